@@ -18,7 +18,7 @@ use std::{
 use http::{HeaderMap, HeaderValue};
 use libfuzzer_sys::fuzz_target;
 
-use self::client_certificate::{Lookup, Provider};
+use self::client_certificate::{CertificateLookup, CertificateProvider};
 
 fuzz_target!(|data: &[u8]| {
     if let Some(length) = proxy_header_length(data) {
@@ -33,8 +33,8 @@ fuzz_target!(|data: &[u8]| {
     let _ = (accept::names_html(&headers), accept::prefers_json(&headers));
     let _ = (accept::encoding(&headers, "gzip"), accept::languages(&headers));
 
-    for provider in [Provider::Envoy, Provider::Nginx] {
-        let lookup = Lookup {
+    for provider in [CertificateProvider::Envoy, CertificateProvider::Nginx] {
+        let lookup = CertificateLookup {
             provider,
             header: "certificate".to_owned(),
             chain_headers: Vec::new(),

@@ -38,7 +38,7 @@ fuzz_target!(|data: &[u8]| {
 });
 
 fn read(token: &str) {
-    let _ = jwe::Encrypted::parse(token).map(|encrypted| encrypted.decrypt(PRIVATE_KEYS.iter()));
+    let _ = jwe::EncryptedToken::parse(token).map(|encrypted| encrypted.decrypt(PRIVATE_KEYS.iter()));
     let _ = jwe::decrypt_direct(token, &[1; 16], &[1; 16]);
     let _ = lenient::decode_unverified(token);
     let _ = jose::verify([&*SECRET], &Algorithm::ALL, token);

@@ -13,7 +13,7 @@ use serde_json::{Deserializer, Value};
 
 use self::representation::json::{
     self,
-    file::{self, Dialect, Step},
+    file::{self, JsonDialect, PathStep},
     shape::Shape,
 };
 
@@ -23,7 +23,7 @@ const MAX_DEPTH: usize = 100;
 
 fuzz_target!(|data: &[u8]| {
     let _ = (json::object(data, REALM), json::lenient_object(data, "UserRepresentation"));
-    let dialect = Dialect { is_yaml: true, substitute: Some(&substitute) };
+    let dialect = JsonDialect { is_yaml: true, substitute: Some(&substitute) };
     if let Err(misread) = file::read(data, 0, &Shape::Class(REALM), dialect) {
         assert!(misread.at <= data.len());
         assert!(file::locate(data, 0, &file::path("", &misread.path)) <= data.len());
@@ -43,11 +43,11 @@ fn compare(data: &[u8]) {
     let is_shallow = data.iter().filter(|byte| matches!(**byte, b'[' | b'{')).count() <= MAX_DEPTH;
     if is_shallow && let Ok(expected) = serde_json::from_slice::<Value>(data) {
         assert_eq!(scanned.as_ref(), Some(&expected));
-        assert_eq!(file::read(data, 0, &Shape::Any, Dialect::default()).unwrap(), expected);
+        assert_eq!(file::read(data, 0, &Shape::Any, JsonDialect::default()).unwrap(), expected);
     }
 }
 
 /// Replaces a placeholder with its own name, so that the input chooses the value.
-fn substitute(text: &str, _: &[Step]) -> Result<String, String> {
+fn substitute(text: &str, _: &[PathStep]) -> Result<String, String> {
     Ok(text.strip_prefix("${").and_then(|rest| rest.strip_suffix('}')).unwrap_or(text).to_owned())
 }

@@ -13,29 +13,29 @@ use std::{path::Path, sync::LazyLock};
 
 use keyraft_crypto::{
     der::{self, INTEGER, OCTET_STRING, SEQUENCE, element},
-    kerberos::Key,
+    kerberos::KerberosKey,
 };
-use keyraft_federation::kerberos::{KerberosError, Service, Token};
+use keyraft_federation::kerberos::{KerberosError, KerberosService, SpnegoToken};
 use keyraft_model::{Component, UnixMs};
 use libfuzzer_sys::fuzz_target;
 
-use self::{keytab::Keytab, principal::Principal};
+use self::{keytab::Keytab, principal::KerberosPrincipal};
 
 const REALM: &str = "EXAMPLE.TEST";
 const KEYTAB: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/seeds/kerberos/keytab");
 /// The time at which the seeds were recorded.
 const NOW: UnixMs = UnixMs::from_secs(1_798_345_904);
 
-static SERVICE: LazyLock<Service> = LazyLock::new(|| {
+static SERVICE: LazyLock<KerberosService> = LazyLock::new(|| {
     let mut provider = Component::default();
     for (name, value) in [("kerberosRealm", REALM), ("serverPrincipal", "*"), ("keyTab", KEYTAB)] {
         provider.config.insert(name.to_owned(), vec![value.to_owned()]);
     }
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-    runtime.block_on(Service::load(&provider)).unwrap()
+    runtime.block_on(KerberosService::load(&provider)).unwrap()
 });
 /// The service's first key, which the seed `plaintexts` also names as the session key.
-static KEY: LazyLock<Key> =
+static KEY: LazyLock<KerberosKey> =
     LazyLock::new(|| Keytab::parse(&std::fs::read(KEYTAB).unwrap()).unwrap().entries.remove(0).key);
 
 fuzz_target!(|data: &[u8]| {
@@ -47,13 +47,13 @@ fuzz_target!(|data: &[u8]| {
     let _ = Keytab::parse(data);
     let text = String::from_utf8_lossy(data);
     let _ = krb5_conf::kdcs_in(&text, REALM);
-    if let Some(principal) = Principal::parse(&text, REALM) {
-        assert_eq!(Principal::parse(&principal.to_string(), "OTHER"), Some(principal));
+    if let Some(principal) = KerberosPrincipal::parse(&text, REALM) {
+        assert_eq!(KerberosPrincipal::parse(&principal.to_string(), "OTHER"), Some(principal));
     }
 });
 
 fn accept(token: &[u8]) {
-    if let Ok(token) = Token::parse(token) {
+    if let Ok(token) = SpnegoToken::parse(token) {
         let _ = SERVICE.accept(&token, NOW);
     }
 }

@@ -5,7 +5,7 @@
 #[path = "../../crates/federation/src/ldap/message.rs"]
 mod message;
 
-use keyraft_federation::ldap::{Dn, Filter, LdapError};
+use keyraft_federation::ldap::{Dn, SearchFilter, LdapError};
 use libfuzzer_sys::fuzz_target;
 
 /// The length up to which every escaped value fits into a DN.
@@ -14,7 +14,7 @@ const MAX_VALUE: usize = 2_000;
 fuzz_target!(|data: &[u8]| {
     let _ = message::Response::decode(data).map(|response| (response.check(), response.cookie()));
     let Ok(text) = str::from_utf8(data) else { return };
-    let _ = Filter::parse(text);
+    let _ = SearchFilter::parse(text);
     if let Ok(dn) = Dn::parse(text) {
         assert_eq!(Dn::parse(&dn.to_string()), Ok(dn));
     }

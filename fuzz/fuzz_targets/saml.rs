@@ -6,14 +6,14 @@ use std::sync::LazyLock;
 
 use keyraft_crypto::keys::KeyMaterial;
 use keyraft_wire::saml::{
-    Document,
+    SamlDocument,
     artifact::Artifact,
     assertion::Assertion,
-    binding::Received,
+    binding::ReceivedMessage,
     message::{ArtifactResolve, AuthnRequest, LogoutRequest, ResponseKind, StatusResponse},
     metadata,
-    open::{self, Protection},
-    signature::Certificate,
+    open::{self, RequiredProtection},
+    signature::PeerCertificate,
     soap,
 };
 use libfuzzer_sys::fuzz_target;
@@ -21,20 +21,20 @@ use libfuzzer_sys::fuzz_target;
 const PRIVATE_KEY: &str = include_str!("../../crates/wire/src/saml/tests/fixtures/rsa.key");
 const CERTIFICATE: &str = include_str!("../../crates/wire/src/saml/tests/fixtures/rsa.crt");
 
-static CERTIFICATES: LazyLock<Vec<Certificate>> =
-    LazyLock::new(|| vec![Certificate::parse(CERTIFICATE).unwrap()]);
+static CERTIFICATES: LazyLock<Vec<PeerCertificate>> =
+    LazyLock::new(|| vec![PeerCertificate::parse(CERTIFICATE).unwrap()]);
 static KEY: LazyLock<KeyMaterial> = LazyLock::new(|| {
     KeyMaterial::from_component(|name| (name == "privateKey").then_some(PRIVATE_KEY)).unwrap().unwrap()
 });
 
 fuzz_target!(|data: &[u8]| {
     let _ = metadata::read(data);
-    if let Ok(document) = soap::open(data).or_else(|_| Document::parse(data)) {
+    if let Ok(document) = soap::open(data).or_else(|_| SamlDocument::parse(data)) {
         read(&document);
     }
     let Ok(text) = str::from_utf8(data) else { return };
     let form = text.split('&').filter_map(|pair| pair.split_once('='));
-    for received in [Received::from_query(text), Received::from_form(form)] {
+    for received in [ReceivedMessage::from_query(text), ReceivedMessage::from_form(form)] {
         if let Ok(Some(received)) = received {
             let _ = received.verify(CERTIFICATES.as_slice());
             read(&received.document);
@@ -45,7 +45,7 @@ fuzz_target!(|data: &[u8]| {
     }
 });
 
-fn read(document: &Document) {
+fn read(document: &SamlDocument) {
     let keys: &[&KeyMaterial] = &[&*KEY];
     let _ = document.claimed_issuer();
     let message = document.verify(CERTIFICATES.as_slice()).unwrap_or_else(|_| document.accept_unsigned());
@@ -56,7 +56,7 @@ fn read(document: &Document) {
         let _ = StatusResponse::read(&message, kind);
     }
     for certificates in [Some(CERTIFICATES.as_slice()), None] {
-        let protection = Protection {
+        let protection = RequiredProtection {
             certificates,
             needs_signed_assertion: false,
             needs_encrypted_assertion: false,

@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 use keyraft_crypto::{
     encoding::from_base64url,
     webauthn::{
-        Algorithm, AttestationPolicy, ClientData, Expected, ExpectedRegistration, StoredCredential,
+        CoseAlgorithm, AttestationPolicy, ClientData, CeremonyExpectations, ExpectedRegistration, StoredCredential,
         verify_assertion, verify_registration,
     },
 };
@@ -35,14 +35,14 @@ static STORED: LazyLock<StoredCredential> =
 
 fuzz_target!(|data: &[u8]| {
     let origins = ["https://id.example.com".to_owned()];
-    let ceremony = Expected { rp_id: "example.com", origins: &origins, requires_user_verification: false };
+    let ceremony = CeremonyExpectations { rp_id: "example.com", origins: &origins, requires_user_verification: false };
     let attestation = AttestationPolicy {
         conveyance: "none",
         acceptable_aaguids: &[],
         trust_anchors: &*ROOTS,
         now: 1_800_000_000,
     };
-    let expected = ExpectedRegistration { ceremony, algorithms: &Algorithm::ALL, attestation };
+    let expected = ExpectedRegistration { ceremony, algorithms: &CoseAlgorithm::ALL, attestation };
     if let Ok(registration) = verify_registration(&expected, CREATE, data) {
         assert_eq!(StoredCredential::parse(&registration.credential.to_json()), Ok(registration.credential));
     }

@@ -6,8 +6,8 @@ use std::sync::LazyLock;
 
 use keyraft_crypto::keys::{Algorithm, KeyMaterial};
 use keyraft_wire::saml::{
-    Document, Error,
-    signature::{Certificate, KeyName, SignatureMethod, Signer},
+    SamlDocument, Error,
+    signature::{PeerCertificate, KeyName, SignatureMethod, SamlSigner},
     xml::{self, Element, SAMLP},
     xpath::XPath,
 };
@@ -16,16 +16,16 @@ use libfuzzer_sys::fuzz_target;
 const KEY: &str = include_str!("../../crates/wire/src/saml/tests/fixtures/rsa.key");
 const CERTIFICATE: &str = include_str!("../../crates/wire/src/saml/tests/fixtures/rsa.crt");
 
-static CERTIFICATES: LazyLock<[Certificate; 1]> =
-    LazyLock::new(|| [Certificate::parse(CERTIFICATE).unwrap()]);
-static SIGNER: LazyLock<Signer> = LazyLock::new(|| {
+static CERTIFICATES: LazyLock<[PeerCertificate; 1]> =
+    LazyLock::new(|| [PeerCertificate::parse(CERTIFICATE).unwrap()]);
+static SIGNER: LazyLock<SamlSigner> = LazyLock::new(|| {
     let key = KeyMaterial::from_component(|name| (name == "privateKey").then_some(KEY)).unwrap().unwrap();
-    Signer::new(&key.signing_key(Algorithm::RS256).unwrap(), SignatureMethod::default(), KeyName::None)
+    SamlSigner::new(&key.signing_key(Algorithm::RS256).unwrap(), SignatureMethod::default(), KeyName::None)
         .unwrap()
 });
 
 fuzz_target!(|data: &[u8]| {
-    if let Ok(document) = Document::parse(data) {
+    if let Ok(document) = SamlDocument::parse(data) {
         let _ = document.to_indented_xml();
         let element = document.accept_unsigned().element().clone();
         assert_same_content(&element, &reread(&element));
@@ -43,7 +43,7 @@ fuzz_target!(|data: &[u8]| {
 });
 
 fn reread(element: &Element) -> Element {
-    Document::parse(element.to_xml().as_bytes()).unwrap().accept_unsigned().element().clone()
+    SamlDocument::parse(element.to_xml().as_bytes()).unwrap().accept_unsigned().element().clone()
 }
 
 fn assert_same_content(one: &Element, other: &Element) {
@@ -59,6 +59,6 @@ fn assert_signature_survives_writing(element: Element) {
     let Ok(signed) = SIGNER.sign(Element::new(SAMLP, "Response").with("ID", "a").with_child(element)) else {
         return;
     };
-    let verified = Document::parse(signed.to_xml().as_bytes()).and_then(|read| read.verify(&*CERTIFICATES));
+    let verified = SamlDocument::parse(signed.to_xml().as_bytes()).and_then(|read| read.verify(&*CERTIFICATES));
     assert!(!matches!(verified, Err(Error::Signature(_))), "{verified:?}");
 }

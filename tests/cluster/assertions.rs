@@ -4,7 +4,7 @@ use anyhow::{Context as _, Result, ensure};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use futures::future::try_join_all;
 use keyraft_crypto::{
-    jose::jwe::Encrypted,
+    jose::jwe::EncryptedToken,
     keys::{Curve, KeyMaterial},
 };
 use keyraft_harness::{Agent, Nodes, Person, Realm, Setup, provider::Provider};
@@ -114,7 +114,7 @@ async fn login_keeps_its_request(nodes: &Nodes, realm: &Realm<'_>, alice: &Perso
 
     for tokens in [redeemed, renewed] {
         ensure!(tokens.claims()?["aud"] == RESOURCE, "{tokens:?}");
-        let encrypted = Encrypted::parse(tokens.text("id_token")?)?;
+        let encrypted = EncryptedToken::parse(tokens.text("id_token")?)?;
         let signed = String::from_utf8(encrypted.decrypt([&key]).context("encrypted to another key")?)?;
         let payload = URL_SAFE_NO_PAD.decode(signed.split('.').nth(1).context("no JWT")?)?;
         let identified: Value = serde_json::from_slice(&payload)?;

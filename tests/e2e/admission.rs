@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use http::Method;
-use keyraft_core::auth::admission::{Path, Rule, Treatment};
+use keyraft_core::auth::admission::{AdmissionPath, Rule, Treatment};
 use keyraft_harness::{CibaChannel, Keyraft, Realm};
 use serde_json::{Value, json};
 
@@ -162,7 +162,7 @@ async fn every_path_treats_every_rule_as_the_table_says() -> Result<()> {
         if let Some(rule) = rule {
             violate(&site, rule).await?;
         }
-        for path in Path::ALL {
+        for path in AdmissionPath::ALL {
             let expected = rule.is_none_or(|rule| matches!(path.treatment(rule), Treatment::Exempt(_)));
             if site.admits(path).await? != expected {
                 wrong.push(format!("{rule:?} on {path:?}: admitted = {}", !expected));
@@ -182,18 +182,18 @@ async fn realm_login_hook_is_asked_once_by_each_login_and_by_no_other_path() -> 
     site.hook.answer(200, json!({ "allow": true }));
     site.ask_hook().await?;
 
-    for path in Path::ALL {
+    for path in AdmissionPath::ALL {
         let before = site.hook.calls().len();
         assert!(site.admits(path).await?, "{path:?}");
         let calls = site.hook.calls().split_off(before);
         let flows: Vec<_> = calls.iter().filter_map(|call| call["data"]["login"]["flow"].as_str()).collect();
         let expected = match path {
-            Path::Login | Path::SingleSignOn | Path::RequiredAction => Some("browser"),
-            Path::BrokeredLogin => Some("post-broker-login"),
-            Path::PasswordGrant => Some("direct-grant"),
-            Path::CibaGrant => Some("ciba"),
-            Path::JwtGrant => Some("jwt-grant"),
-            Path::ImpersonationExchange | Path::ExternalExchange => Some("token-exchange"),
+            AdmissionPath::Login | AdmissionPath::SingleSignOn | AdmissionPath::RequiredAction => Some("browser"),
+            AdmissionPath::BrokeredLogin => Some("post-broker-login"),
+            AdmissionPath::PasswordGrant => Some("direct-grant"),
+            AdmissionPath::CibaGrant => Some("ciba"),
+            AdmissionPath::JwtGrant => Some("jwt-grant"),
+            AdmissionPath::ImpersonationExchange | AdmissionPath::ExternalExchange => Some("token-exchange"),
             _ => None,
         };
         assert_eq!(flows, expected.as_slice(), "{path:?}");
@@ -204,11 +204,11 @@ async fn realm_login_hook_is_asked_once_by_each_login_and_by_no_other_path() -> 
 #[test]
 fn cells_that_keycloak_misses_stay_checked() {
     for (path, rule) in [
-        (Path::JwtGrant, Rule::Provider),
-        (Path::DeviceGrant, Rule::Lockout),
-        (Path::ExternalExchange, Rule::RequiredActions),
-        (Path::CodeGrant, Rule::NotBefore),
-        (Path::Login, Rule::Level),
+        (AdmissionPath::JwtGrant, Rule::Provider),
+        (AdmissionPath::DeviceGrant, Rule::Lockout),
+        (AdmissionPath::ExternalExchange, Rule::RequiredActions),
+        (AdmissionPath::CodeGrant, Rule::NotBefore),
+        (AdmissionPath::Login, Rule::Level),
     ] {
         assert_eq!(path.treatment(rule), Treatment::Checked, "{rule:?} on {path:?}");
     }
@@ -222,16 +222,16 @@ async fn grants_respect_email_verification_sign_out_and_the_providers_organizati
     let mut site = Site::open(&realm, &channel).await?;
 
     realm.change(json!({ "verifyEmail": true })).await?;
-    for path in [Path::CibaGrant, Path::JwtGrant, Path::ExternalExchange, Path::PasswordGrant] {
+    for path in [AdmissionPath::CibaGrant, AdmissionPath::JwtGrant, AdmissionPath::ExternalExchange, AdmissionPath::PasswordGrant] {
         assert!(!site.admits(path).await?, "{path:?} with an unverified address");
     }
     realm.change(json!({ "verifyEmail": false })).await?;
     admin(&realm, Method::POST, "/users/id-alice/logout", Value::Null).await?;
-    assert!(!site.admits(Path::CibaGrant).await?, "an approval from before the sign-out");
+    assert!(!site.admits(AdmissionPath::CibaGrant).await?, "an approval from before the sign-out");
 
     let owner = json!({ "name": "owner", "enabled": false, "domains": [{ "name": "owner.example" }] });
     let owner = realm.create("/organizations", owner).await?;
-    for (alias, path) in [("partner", Path::JwtGrant), ("upstream", Path::ExternalExchange)] {
+    for (alias, path) in [("partner", AdmissionPath::JwtGrant), ("upstream", AdmissionPath::ExternalExchange)] {
         assert!(site.admits(path).await?, "{path:?}");
         admin(&realm, Method::POST, &format!("/organizations/{owner}/identity-providers"), json!(alias))
             .await?;

@@ -3,7 +3,7 @@
 use anyhow::{Context as _, Result};
 use keyraft_core::storage::{migration, seal};
 use keyraft_crypto::seal::MasterKeys;
-use keyraft_store::{Settings, realms};
+use keyraft_store::{DbSettings, realms};
 use serde_json::{Value, json};
 
 use crate::{
@@ -18,7 +18,7 @@ async fn closed_master_gets_503_spares_other_realms_and_opens_with_the_next_star
     let shop = json!({ "realm": "shop", "enabled": true });
     keyraft.admin(http::Method::POST, "/admin/realms", Some(shop)).await?.error_for_status()?;
     drop(keyraft);
-    let settings = Settings::new(format!("sqlite:{}", data.path().join("keyraft.db").display()));
+    let settings = DbSettings::new(format!("sqlite:{}", data.path().join("keyraft.db").display()));
     let key = tokio::fs::read_to_string(data.path().join("master.key")).await?;
     let (db, _) = seal::open_store(&settings, &MasterKeys::parse([key.trim()])?, "run").await?;
     let master = realms::find_by_name(&db, "master").await?.context("master exists")?.value.id;

@@ -4,7 +4,7 @@ use anyhow::{Context as _, Result};
 use http::Method;
 use keyraft_crypto::{
     encoding::base64url,
-    jose::jwe::{self, ContentEncryption, Encrypted, KeyManagement, Recipient},
+    jose::jwe::{self, ContentEncryption, EncryptedToken, KeyManagement, JweRecipient},
     keys::{Curve, KeyMaterial},
 };
 use keyraft_harness::Agent;
@@ -44,7 +44,7 @@ async fn missing_encryption_key_consumes_no_refresh_token() -> Result<()> {
     keyraft.admin(Method::PUT, &path, change("ECDH-ES")).await?;
     let renewed = shop.refresh(refresh_token).await?;
 
-    let encrypted = Encrypted::parse(renewed.text("id_token")?)?;
+    let encrypted = EncryptedToken::parse(renewed.text("id_token")?)?;
     assert_eq!(encrypted.encryption, ContentEncryption::A128CbcHs256);
     let signed = String::from_utf8(encrypted.decrypt([&key]).context("not encrypted to the client's key")?)?;
     assert_eq!(claims(&signed)?["sub"], json!(alice.id));
@@ -76,7 +76,7 @@ async fn request_object_encryption_follows_client_settings_and_policies() -> Res
     .to_string();
     let encrypt = |encryption: ContentEncryption| -> Result<String> {
         let recipient =
-            Recipient::select(&keys, KeyManagement::RsaOaep, encryption).context("no realm key")?;
+            JweRecipient::select(&keys, KeyManagement::RsaOaep, encryption).context("no realm key")?;
         Ok(recipient.encrypt(None, object.as_bytes())?)
     };
     let encrypted = encrypt(ContentEncryption::A256Gcm)?;

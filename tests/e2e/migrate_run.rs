@@ -15,10 +15,10 @@ use keyraft_crypto::{
 use keyraft_harness::{Database, KeycloakRecording};
 use keyraft_model::{Credential, RealmId, UnixMs};
 use keyraft_realm::features::Features;
-use keyraft_store::{Db, Settings, UserRecord, credentials, realms};
+use keyraft_store::{Db, DbSettings, UserRecord, credentials, realms};
 use keyraft_transfer::{
     bootstrap::BootstrapAdmin,
-    migrate::{self, Migration, Progress, Report},
+    migrate::{self, MigrationOptions, MigrationProgress, Report},
 };
 use serde_json::Value;
 
@@ -29,7 +29,7 @@ const NOW: UnixMs = UnixMs(1_737_072_000_000);
 struct Move {
     recording: KeycloakRecording,
     keycloak: Option<Database>,
-    keycloak_db: Option<Settings>,
+    keycloak_db: Option<DbSettings>,
     realm: &'static str,
     events: bool,
     is_final: bool,
@@ -43,7 +43,7 @@ impl Move {
     async fn from_export() -> Result<Self> {
         let (recording, database) = (KeycloakRecording::open("final")?, Database::of_this_test()?);
         let file = format!("sqlite:{}", recording.export().with_file_name("keyraft.db").display());
-        let settings = Settings::new(database.as_ref().map_or(file, Database::url));
+        let settings = DbSettings::new(database.as_ref().map_or(file, Database::url));
         let masters = MasterKeys::parse(["a passphrase of more than 32 characters"])?;
         let (db, keys) = seal::open_store(&settings, &masters, "test").await?;
         Ok(Self {
@@ -64,7 +64,7 @@ impl Move {
     async fn from_database() -> Result<Option<Self>> {
         let this = Self::from_export().await?;
         let Some(keycloak) = this.recording.database()? else { return Ok(None) };
-        Ok(Some(Self { keycloak_db: Some(Settings::new(keycloak.url())), keycloak: Some(keycloak), ..this }))
+        Ok(Some(Self { keycloak_db: Some(DbSettings::new(keycloak.url())), keycloak: Some(keycloak), ..this }))
     }
 
     async fn run(&self) -> Result<Report> {
@@ -73,7 +73,7 @@ impl Move {
             client_secret: Some(keyraft_crypto::Secret::new("its secret")),
             ..BootstrapAdmin::default()
         };
-        let options = Migration {
+        let options = MigrationOptions {
             db: &self.db,
             keys: &self.keys,
             hasher: &Hasher::with_threads(1)?,
@@ -87,7 +87,7 @@ impl Move {
             is_final: self.is_final,
             replace: self.replace,
             now: NOW,
-            progress: &Progress::default(),
+            progress: &MigrationProgress::default(),
         };
         Ok(migrate::run(&options, migrate::open_export(&self.recording.export())?).await?)
     }

@@ -10,12 +10,12 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use anyhow::{Context as _, Result};
 use aws_lc_rs::hmac;
 use keyraft_cluster::{
-    row::{Row, Version},
-    session::{ClientSession, Kind, Limits, UserSession},
+    row::{BackingRow, LogVersion},
+    session::{ClientSession, SessionKind, SessionTimeouts, UserSession},
 };
 use keyraft_core::{
     auth::{
-        cut_off::{CutOff, Revocations, Route},
+        cut_off::{CutOff, Revocations, ArrivalRoute},
         migrated,
     },
     storage::{migration, seal},
@@ -24,7 +24,7 @@ use keyraft_crypto::{encoding, random, seal::MasterKeys};
 use keyraft_harness::{Keyraft, Person, Realm, eventually, not_yet, provider::overridden, ready_if};
 use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
 use keyraft_store::{
-    Settings, migrated_sessions, realms,
+    DbSettings, migrated_sessions, realms,
     sessions::{self, SessionRow},
 };
 use serde_json::{Value, json};
@@ -81,7 +81,7 @@ struct Moved<'a> {
 }
 
 impl Moved<'_> {
-    fn session(&self, sid: &str, kind: Kind, client: &str) -> UserSession {
+    fn session(&self, sid: &str, kind: SessionKind, client: &str) -> UserSession {
         let (started, expires) = (UnixMs::from_secs(self.then), UnixMs::from_secs(self.then + 1_800));
         let held = ClientSession { started, last_use: started, expires, ..ClientSession::default() };
         let user = UserId::from(self.alice.id.as_str());
@@ -94,7 +94,7 @@ impl Moved<'_> {
             started,
             last_use: started,
             expires,
-            limits: Limits::default(),
+            limits: SessionTimeouts::default(),
             remember_me: false,
             ip_address: "192.0.2.1".to_owned(),
             notes: notes.into_iter().map(|(name, value)| (name.to_owned(), value)).collect(),
@@ -104,14 +104,14 @@ impl Moved<'_> {
 
     /// Migrates the realm with these sessions. Only [`SID`] and [`UUID`] get a row in the lookup table.
     async fn migrate(&self, sessions: &[UserSession]) -> Result<()> {
-        let settings = Settings::new(format!("sqlite:{}", self.data.path().join("keyraft.db").display()));
+        let settings = DbSettings::new(format!("sqlite:{}", self.data.path().join("keyraft.db").display()));
         let key = tokio::fs::read_to_string(self.data.path().join("master.key")).await?;
         let (db, _) = seal::open_store(&settings, &MasterKeys::parse([key.trim()])?, "run").await?;
         let run = migration::begin(&db, &self.id, self.realm.name(), false).await?;
 
         let mut realm = realms::find(&db, &self.id).await?.context("no realm")?;
         let at = UnixMs::from_secs(self.then + 50);
-        CutOff { at, route: Route::Rehearsal, revocations: Revocations::Tokens }.store_in(&mut realm.value);
+        CutOff { at, route: ArrivalRoute::Rehearsal, revocations: Revocations::Tokens }.store_in(&mut realm.value);
         realm.value.display_name = Some("Migrated".to_owned());
         let rows: Vec<_> = sessions.iter().map(row).collect();
         let mut ids: Vec<_> =
@@ -149,17 +149,17 @@ impl Moved<'_> {
 }
 
 fn row(session: &UserSession) -> SessionRow {
-    let row = Row::of_session(session, Version::default(), session.started);
+    let row = BackingRow::of_session(session, LogVersion::default(), session.started);
     SessionRow {
         sid: session.sid.clone(),
-        offline: session.kind == Kind::Offline,
+        offline: session.kind == SessionKind::Offline,
         realm: row.realm,
         user: session.user.clone(),
         started: row.created,
         expires: row.expires,
         doc: Some(encoding::base64(&row.payload)),
         clients: row.clients,
-        version: sessions::Version::default(),
+        version: sessions::RowVersion::default(),
     }
 }
 

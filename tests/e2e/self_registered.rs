@@ -5,7 +5,7 @@ use axum::{Router, routing::get};
 use http::Method;
 use keyraft_crypto::{
     encoding::base64url,
-    jose::jwe::Encrypted,
+    jose::jwe::EncryptedToken,
     keys::{Curve, KeyMaterial},
 };
 use keyraft_harness::{Agent, provider::overridden};
@@ -91,7 +91,7 @@ async fn registered_client_gets_its_urls_back_and_signs_in_with_them() -> Result
     let form = [("grant_type", "authorization_code"), ("code", code.as_str()), ("redirect_uri", REDIRECT)];
     let request = http.post(realm.endpoint("token")).basic_auth(id, Some(made.text("client_secret")?));
     let tokens = reply(request.form(&form)).await?;
-    let encrypted = Encrypted::parse(tokens.text("id_token")?)?;
+    let encrypted = EncryptedToken::parse(tokens.text("id_token")?)?;
     let signed = encrypted.decrypt([&key]).context("not encrypted to the key at jwks_uri")?;
     let identified = claims(&String::from_utf8(signed)?)?;
     assert_eq!(identified["nonce"], "n");

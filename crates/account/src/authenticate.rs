@@ -10,7 +10,7 @@ use http::{HeaderMap, StatusCode, request::Parts};
 use keyraft_core::{
     Core, Error, RealmView,
     auth::{
-        admission::{self, Evidence, Refusal},
+        admission::{self, AdmissionEvidence, AdmissionRefusal},
         eligibility::Ineligible,
     },
 };
@@ -20,10 +20,10 @@ use keyraft_model::{Client, PageError, RefusalReason, client_attribute};
 use keyraft_realm::{authz, client_policies};
 use keyraft_web::{
     CookieJar, Fields, Query, RequestId, RequestOrigin,
-    cookies::{self, Lifetime},
+    cookies::{self, CookieLifetime},
     extract::query_value,
     failure, page,
-    pages::Cause,
+    pages::ErrorCause,
 };
 use serde::Deserialize;
 
@@ -81,7 +81,7 @@ pub(crate) async fn authenticate<'a>(
     let console = core.client(&realm, CLIENT).await.map_err(failed)?;
     let (client, console) = client.zip(console).ok_or_else(|| absent(DISABLED_MESSAGE))?;
     let refuse = |status, key: PageError| {
-        Box::new(error_page(&realm, request, None, status, &Cause::new(key.as_str(), "")))
+        Box::new(error_page(&realm, request, None, status, &ErrorCause::new(key.as_str(), "")))
     };
 
     let issuer = request.origin.issuer(&realm.settings);
@@ -89,7 +89,7 @@ pub(crate) async fn authenticate<'a>(
     if request.query.has("kc_locale") && realm.internationalization_enabled {
         // The language stays chosen on the other pages and during a login.
         with_frame(&realm, request, None, |frame| {
-            cookies.set(cookies::LOCALE, frame.t.lang(), Lifetime::Browser);
+            cookies.set(cookies::LOCALE, frame.t.lang(), CookieLifetime::Browser);
         });
     }
     let referrer = Referrer::read(core, &realm, request).await.map_err(failed)?;
@@ -107,15 +107,15 @@ pub(crate) async fn authenticate<'a>(
     let identity =
         identity::find(core, &realm, &issuer, &cookies).await.map_err(failed)?.ok_or_else(sign_in)?;
     // The cookie may come from a login to any client, so the user is admitted to this one.
-    let evidence = Evidence::of_session(&identity.session.notes, identity.session.started);
+    let evidence = AdmissionEvidence::of_session(&identity.session.notes, identity.session.started);
     let admitted =
-        core.admit(admission::Path::AccountPages, &realm, Some(&console), &identity.session.user, evidence);
+        core.admit(admission::AdmissionPath::AccountPages, &realm, Some(&console), &identity.session.user, evidence);
     let user = match admitted.await.map_err(failed)? {
         Ok(user) => Arc::clone(&user),
-        Err(Refusal::SecondFactor) => return Err(sign_in()),
+        Err(AdmissionRefusal::SecondFactor) => return Err(sign_in()),
         Err(refusal) => {
             let user_id = Some(identity.session.user.to_string());
-            let cause = Cause { user_id, ..Cause::new(message_of(refusal).as_str(), &refusal.to_string()) };
+            let cause = ErrorCause { user_id, ..ErrorCause::new(message_of(refusal).as_str(), &refusal.to_string()) };
             return Err(Box::new(error_page(&realm, request, None, StatusCode::FORBIDDEN, &cause)));
         }
     };
@@ -175,10 +175,10 @@ pub(crate) fn sign_in_url(issuer: &str, place: Place, query: &str) -> String {
     )
 }
 
-fn message_of(refusal: Refusal) -> PageError {
+fn message_of(refusal: AdmissionRefusal) -> PageError {
     match refusal {
-        Refusal::Ineligible(Ineligible::RealmDisabled) => PageError::RealmNotEnabled,
-        Refusal::Ineligible(Ineligible::ClientDisabled) => PageError::ClientDisabled,
+        AdmissionRefusal::Ineligible(Ineligible::RealmDisabled) => PageError::RealmNotEnabled,
+        AdmissionRefusal::Ineligible(Ineligible::ClientDisabled) => PageError::ClientDisabled,
         _ => PageError::AccountDisabled,
     }
 }

@@ -3,11 +3,11 @@
 use askama::Template;
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderValue, StatusCode, header};
-use keyraft_cluster::session::Kind;
+use keyraft_cluster::session::SessionKind;
 use keyraft_core::Error;
 use keyraft_model::{DurationMs, UnixMs};
 use keyraft_oidc::local_client;
-use keyraft_realm::required_actions::Action;
+use keyraft_realm::required_actions::BuiltInAction;
 use keyraft_web::{Frame, Messages, Notice, Page, device, page, time};
 use serde_json::{Map, Value, json};
 
@@ -48,8 +48,8 @@ pub(crate) async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error
     let (account, authentication) = (&signed_in.account, authentication(signed_in).await?);
     let may_download = authentication == Authentication::Recent;
     let sign_in = (authentication == Authentication::Old).then(|| signed_in.login_url("prompt", "login"));
-    let may_delete = account.may(DELETES_ACCOUNT) && account.is_enabled(Action::DeleteAccount);
-    let delete = may_delete.then(|| signed_in.login_url("kc_action", Action::DeleteAccount.alias()));
+    let may_delete = account.may(DELETES_ACCOUNT) && account.is_enabled(BuiltInAction::DeleteAccount);
+    let delete = may_delete.then(|| signed_in.login_url("kc_action", BuiltInAction::DeleteAccount.alias()));
     let (t, notice, token) = (&signed_in.t, signed_in.notice(), signed_in.token());
     Ok(signed_in.respond(|frame, bar| {
         Page::built_in(&DataPage { t, frame, bar, notice, may_download, sign_in, delete, token }, t)
@@ -142,7 +142,7 @@ async fn sessions(account: &Account) -> Result<Vec<Value>, Error> {
         json!({
             "device": session.notes.get(device::NOTE), "ipAddress": session.ip_address,
             "started": time::rfc3339(session.started), "lastAccess": time::rfc3339(session.last_use),
-            "offline": session.kind == Kind::Offline, "clients": clients,
+            "offline": session.kind == SessionKind::Offline, "clients": clients,
         })
     });
     Ok(represented.collect())

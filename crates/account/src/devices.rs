@@ -8,7 +8,7 @@ use axum::response::Response;
 use keyraft_cluster::session::UserSession;
 use keyraft_core::Error;
 use keyraft_login::identity;
-use keyraft_realm::required_actions::Action;
+use keyraft_realm::required_actions::BuiltInAction;
 use keyraft_web::{Fields, Page, device};
 
 use super::{
@@ -35,7 +35,7 @@ pub(crate) async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error
     }
     let (t, notice, token) = (&signed_in.t, signed_in.notice(), &signed_in.token());
     let (password, may_manage) =
-        (signed_in.action_url(Action::UpdatePassword), signed_in.account.may(MANAGES));
+        (signed_in.action_url(BuiltInAction::UpdatePassword), signed_in.account.may(MANAGES));
     Ok(signed_in.respond(|frame, bar| {
         Page::built_in(
             &DevicesPage { t, frame, bar, notice, devices: &devices, password, may_manage, token },

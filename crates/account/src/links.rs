@@ -5,7 +5,7 @@ use keyraft_core::{
     Error,
     broker::links::{self, LINKING_ROLES, LinkedAccount, UnlinkRefusal},
 };
-use keyraft_realm::required_actions::Action;
+use keyraft_realm::required_actions::BuiltInAction;
 
 use super::{outcome::Outcome, pages::Button, service::MANAGES, signed_in::SignedInUser};
 
@@ -32,7 +32,7 @@ pub(crate) struct Removal {
 /// Returns a row for each provider that the user is linked to or can link.
 pub(crate) async fn rows(signed_in: &SignedInUser<'_>) -> Result<Vec<LinkRow>, Error> {
     let account = &signed_in.account;
-    let may_link = account.may(LINKING_ROLES) && account.is_enabled(Action::IdpLink);
+    let may_link = account.may(LINKING_ROLES) && account.is_enabled(BuiltInAction::IdpLink);
     let mut accounts = account.linked_accounts()?;
     accounts.retain(|one| may_link || one.link.is_some());
     if accounts.is_empty() {
@@ -51,7 +51,7 @@ fn row(
     let name = t.resolve(links::display_name(&provider)).into_owned();
     let Some(link) = link else {
         let href =
-            signed_in.login_url("kc_action", &format!("{}:{}", Action::IdpLink.alias(), provider.alias));
+            signed_in.login_url("kc_action", &format!("{}:{}", BuiltInAction::IdpLink.alias(), provider.alias));
         let add = Some(Button { is_quiet: false, ..Button::quiet(t, "accountSetUp", &name, href) });
         return LinkRow {
             name,

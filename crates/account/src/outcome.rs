@@ -3,14 +3,14 @@
 use keyraft_model::DurationMs;
 use keyraft_web::{
     Cookie, CookieJar, Fields, Messages, Notice, Tone,
-    cookies::{Lifetime, SameSite},
+    cookies::{CookieLifetime, SameSite},
 };
 
 /// The cookie that holds the result. Unlike a query parameter, it is not shown again on reload or from a bookmark.
 const COOKIE: Cookie =
     Cookie { name: "keyraft-account-notice", scripts: false, same_site: SameSite::Lax, keycloak: false };
 
-const LIFETIME: Lifetime = Lifetime::For(DurationMs::from_secs(60));
+const LIFETIME: CookieLifetime = CookieLifetime::For(DurationMs::from_secs(60));
 
 /// A result: its message key and tone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::{Error, services::mail::Smtp};
 use keyraft_login::{
-    pages::{Control, FieldOption, ProfileField},
+    pages::{ProfileControl, FieldOption, ProfileField},
     profile_form::{self, ProfileForm},
 };
 use keyraft_model::{
@@ -13,12 +13,12 @@ use keyraft_model::{
     user_attribute::{EMAIL, LOCALE, USERNAME},
 };
 use keyraft_realm::{
-    required_actions::Action,
-    user_profile::{self, Fault},
+    required_actions::BuiltInAction,
+    user_profile::{self, ProfileFault},
 };
 use keyraft_web::{
     Fields, Frame, Html, Messages, Notice, Page, Tone,
-    cookies::{self, Lifetime},
+    cookies::{self, CookieLifetime},
     messages::{RealmLocales, autonym},
 };
 
@@ -95,7 +95,7 @@ pub(crate) async fn save(signed_in: &SignedInUser<'_>, form: &Fields) -> Result<
         if locale.is_empty() {
             jar.clear(cookies::LOCALE);
         } else {
-            jar.set(cookies::LOCALE, locale, Lifetime::Browser);
+            jar.set(cookies::LOCALE, locale, CookieLifetime::Browser);
         }
         jar.apply(response.headers_mut());
     }
@@ -106,7 +106,7 @@ pub(crate) async fn save(signed_in: &SignedInUser<'_>, form: &Fields) -> Result<
 pub(crate) fn email_row(signed_in: &SignedInUser<'_>, name_key: &str) -> Row {
     let (t, account) = (&signed_in.t, &signed_in.account);
     let href = if account.has_email_action() {
-        signed_in.action_url(Action::UpdateEmail)
+        signed_in.action_url(BuiltInAction::UpdateEmail)
     } else {
         let is_in_form = is_editable(signed_in) && !account.realm.profile().guards_email;
         (is_in_form && signed_in.place != Place::Profile).then(|| signed_in.url(""))
@@ -125,7 +125,7 @@ pub(crate) fn email_row(signed_in: &SignedInUser<'_>, name_key: &str) -> Row {
 fn confirm_button(signed_in: &SignedInUser<'_>) -> Option<Button> {
     let account = &signed_in.account;
     let is_due = account.email().is_some() && !account.user.user.email_verified;
-    let href = signed_in.action_url(Action::VerifyEmail)?;
+    let href = signed_in.action_url(BuiltInAction::VerifyEmail)?;
     (is_due && Smtp::of(&account.realm.smtp_server).is_ok())
         .then(|| Button::new(&signed_in.t, "mailVerifyLink", href))
 }
@@ -146,7 +146,7 @@ fn scopes(signed_in: &SignedInUser<'_>) -> Vec<String> {
     scopes.map(|scope| scope.name.clone()).collect()
 }
 
-fn render(signed_in: &SignedInUser<'_>, values: &MultiAttributes, faults: &[Fault]) -> Response {
+fn render(signed_in: &SignedInUser<'_>, values: &MultiAttributes, faults: &[ProfileFault]) -> Response {
     let (t, account) = (&signed_in.t, &signed_in.account);
     let mut fields = fields(signed_in, values, faults);
     let has_row = account.has_email_action() || confirm_button(signed_in).is_some();
@@ -169,7 +169,7 @@ fn render(signed_in: &SignedInUser<'_>, values: &MultiAttributes, faults: &[Faul
     })
 }
 
-fn fields(signed_in: &SignedInUser<'_>, values: &MultiAttributes, faults: &[Fault]) -> Vec<ProfileField> {
+fn fields(signed_in: &SignedInUser<'_>, values: &MultiAttributes, faults: &[ProfileFault]) -> Vec<ProfileField> {
     let (t, realm) = (&signed_in.t, &signed_in.account.realm);
     let (profile, scopes) = (realm.profile(), scopes(signed_in));
     let has_username = !realm.registration_email_as_username;
@@ -189,10 +189,10 @@ fn fields(signed_in: &SignedInUser<'_>, values: &MultiAttributes, faults: &[Faul
                 field.read_only |= profile.guards_email;
                 field.hint = field.hint.take().or_else(|| Some(email_status(signed_in)?.text));
             }
-            LOCALE if !languages.is_empty() && !field.read_only && field.control == Control::Input => {
+            LOCALE if !languages.is_empty() && !field.read_only && field.control == ProfileControl::Input => {
                 let option =
                     |tag: &&str| FieldOption { value: (*tag).to_owned(), label: autonym(tag).to_owned() };
-                (field.control, field.options) = (Control::Select, languages.iter().map(option).collect());
+                (field.control, field.options) = (ProfileControl::Select, languages.iter().map(option).collect());
             }
             _ => {}
         }

@@ -6,7 +6,7 @@ use askama::Template;
 use axum::response::Response;
 use keyraft_core::{
     Error,
-    sharing::{Selection, UserResource},
+    sharing::{ResourceSelection, UserResource},
 };
 use keyraft_model::authorization::Scope;
 use keyraft_web::{Frame, Messages, Notice, Page};
@@ -20,10 +20,10 @@ use super::{
 const PAGE_SIZE: usize = 20;
 
 /// The lists, each with its `view` parameter and its message key.
-const VIEWS: [(Selection, &str, &str); 3] = [
-    (Selection::Owned, "own", "resourcesOwn"),
-    (Selection::SharedWithMe, "shared", "resourcesSharedWithMe"),
-    (Selection::Requested, "requested", "resourcesRequested"),
+const VIEWS: [(ResourceSelection, &str, &str); 3] = [
+    (ResourceSelection::Owned, "own", "resourcesOwn"),
+    (ResourceSelection::SharedWithMe, "shared", "resourcesSharedWithMe"),
+    (ResourceSelection::Requested, "requested", "resourcesRequested"),
 ];
 
 #[derive(Template)]
@@ -84,11 +84,11 @@ pub(crate) async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error
     }))
 }
 
-fn entry(signed_in: &SignedInUser<'_>, found: &UserResource, selection: Selection) -> Entry {
+fn entry(signed_in: &SignedInUser<'_>, found: &UserResource, selection: ResourceSelection) -> Entry {
     let (account, client) = (&signed_in.account, &found.client.client);
-    let is_own = selection == Selection::Owned;
+    let is_own = selection == ResourceSelection::Owned;
     let count = |granted| if is_own { found.access(granted).len() } else { 0 };
-    let own_access = || found.access(selection == Selection::SharedWithMe).remove(account.id());
+    let own_access = || found.access(selection == ResourceSelection::SharedWithMe).remove(account.id());
     let scopes = if is_own { Vec::new() } else { own_access().unwrap_or_default() };
     Entry {
         name: title(found).to_owned(),

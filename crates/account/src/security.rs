@@ -5,7 +5,7 @@ use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::Error;
 use keyraft_model::{Credential, UnixMs, credential_type};
-use keyraft_realm::{required_actions::Action, sms::PhoneNumber};
+use keyraft_realm::{required_actions::BuiltInAction, sms::PhoneNumber};
 use keyraft_web::{Fields, Frame, Messages, Notice, Page, Tone};
 
 use super::{
@@ -234,7 +234,7 @@ impl Builder<'_> {
     fn remove(&self, container: &Container, held: &Credential, name: &str) -> Option<Button> {
         let signed_in = self.signed_in;
         (container.removable && signed_in.account.may(MANAGES)).then(|| {
-            let action = format!("{}:{}", Action::DeleteCredential.alias(), held.id);
+            let action = format!("{}:{}", BuiltInAction::DeleteCredential.alias(), held.id);
             Button::quiet(&signed_in.t, "accountRemove", name, signed_in.login_url("kc_action", &action))
         })
     }

@@ -12,7 +12,7 @@ mod resources;
 
 use std::sync::Arc;
 
-use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_core::{
     Core, Error, RealmView, UserRecord,
     auth::migrated::public_sid,
@@ -20,7 +20,7 @@ use keyraft_core::{
 };
 use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Client, Event, EventType, RefusalReason, Role, UserId};
-use keyraft_realm::required_actions::Action;
+use keyraft_realm::required_actions::BuiltInAction;
 use keyraft_web::RequestOrigin;
 
 use super::ACCOUNT;
@@ -37,7 +37,7 @@ pub(crate) const READS_GROUPS: Roles = &["manage-account", "view-groups"];
 pub(crate) const DELETES_ACCOUNT: Roles = &["delete-account"];
 
 /// The session kinds that count as signed in. Offline sessions are included, and last the longest.
-pub(crate) const ALL_KINDS: &[Kind] = &[Kind::Online, Kind::Offline];
+pub(crate) const ALL_KINDS: &[SessionKind] = &[SessionKind::Online, SessionKind::Offline];
 
 /// An authenticated user's access to their own account.
 pub(crate) struct Account {
@@ -93,12 +93,12 @@ impl Account {
     }
 
     /// Whether a required action is enabled in the realm.
-    pub(crate) fn is_enabled(&self, action: Action) -> bool {
+    pub(crate) fn is_enabled(&self, action: BuiltInAction) -> bool {
         self.realm.required_actions.iter().any(|known| known.enabled && known.alias == action.alias())
     }
 
     /// Lists the user's sessions.
-    pub(crate) async fn sessions(&self, kinds: &[Kind]) -> Result<Vec<Arc<UserSession>>, Error> {
+    pub(crate) async fn sessions(&self, kinds: &[SessionKind]) -> Result<Vec<Arc<UserSession>>, Error> {
         self.require(READS_PROFILE)?;
         self.core.admin().list_user_sessions(&self.actor, &self.realm, self.id(), kinds).await
     }

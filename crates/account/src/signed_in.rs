@@ -5,15 +5,15 @@ use std::sync::Arc;
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, StatusCode};
 use keyraft_core::{ClientView, RealmView, UserRecord};
-use keyraft_login::identity::Identity;
+use keyraft_login::identity::CookieIdentity;
 use keyraft_model::{PageError, user_attribute};
-use keyraft_realm::required_actions::Action;
+use keyraft_realm::required_actions::BuiltInAction;
 use keyraft_web::{
     CookieJar, Frame, Locales, Messages, Notice, Page, csrf,
     extract::query_value,
     headers::ContentPolicy,
     page,
-    pages::{Cause, ErrorPage},
+    pages::{ErrorCause, ErrorPage},
 };
 
 use super::{
@@ -44,7 +44,7 @@ pub(crate) fn error_page(
     request: &PageRequest,
     user: Option<&UserRecord>,
     status: StatusCode,
-    cause: &Cause,
+    cause: &ErrorCause,
 ) -> Response {
     let home = format!("{}/account", request.origin.realm_path(&realm.settings));
     with_frame(realm, request, user, |frame| {
@@ -55,7 +55,7 @@ pub(crate) fn error_page(
             frame,
             sentence: &sentence,
             advice: advice.as_deref(),
-            cause: Cause { client_id: Some(CLIENT.to_owned()), ..cause.clone() },
+            cause: ErrorCause { client_id: Some(CLIENT.to_owned()), ..cause.clone() },
             id: request.id,
             at: request.origin.at,
             back: None,
@@ -70,7 +70,7 @@ pub(crate) struct SignedInUser<'a> {
     pub(crate) request: &'a PageRequest,
     pub(crate) place: Place,
     pub(crate) account: Account,
-    pub(crate) identity: Identity,
+    pub(crate) identity: CookieIdentity,
     /// The client that the pages sign in to.
     pub(crate) console: Arc<ClientView>,
     pub(crate) t: Messages,
@@ -93,7 +93,7 @@ impl SignedInUser<'_> {
 
     pub(crate) fn error_page(&self, status: StatusCode, key: PageError, about: &str) -> Response {
         let cause =
-            Cause { user_id: Some(self.account.user.user.id.to_string()), ..Cause::new(key.as_str(), about) };
+            ErrorCause { user_id: Some(self.account.user.user.id.to_string()), ..ErrorCause::new(key.as_str(), about) };
         error_page(&self.account.realm, self.request, Some(&self.account.user), status, &cause)
     }
 
@@ -141,7 +141,7 @@ impl SignedInUser<'_> {
     }
 
     /// Returns the URL that runs an action, if it is enabled and the user may manage their account.
-    pub(crate) fn action_url(&self, action: Action) -> Option<String> {
+    pub(crate) fn action_url(&self, action: BuiltInAction) -> Option<String> {
         let is_offered = self.account.may(MANAGES) && self.account.is_enabled(action);
         is_offered.then(|| self.login_url("kc_action", action.alias()))
     }

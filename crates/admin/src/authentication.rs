@@ -12,7 +12,7 @@ use keyraft_management::flows::FlowError;
 
 use crate::{
     error::Error,
-    json::{self, Object},
+    json::{self, ClassObject},
 };
 
 /// The operation-specific error messages for a rejected flow change.
@@ -65,7 +65,7 @@ impl From<FlowError> for Error {
 }
 
 /// The string field of a free-form body.
-fn string(body: &Object, name: &str) -> Option<String> {
+fn string(body: &ClassObject, name: &str) -> Option<String> {
     json::text(body, name).map(str::to_owned)
 }
 

@@ -5,13 +5,13 @@ use keyraft_management::AdministrationExt as _;
 use keyraft_model::EntityKind;
 use serde_json::Value;
 
-use crate::{context::Context, error::Error, json::Fault, reply::Reply};
+use crate::{context::Context, error::Error, json::JsonFault, reply::Reply};
 
 /// `POST …`.
 pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     let representation = match cx.object("{t}") {
-        Err(Error::Body(Fault::Empty)) => return Err(Error::malformed()),
+        Err(Error::Body(JsonFault::Empty)) => return Err(Error::malformed()),
         read => read?,
     };
     let node = representation.get("node").and_then(Value::as_str);

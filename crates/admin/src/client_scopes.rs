@@ -1,6 +1,6 @@
 //! `client-scopes`.
 
-use keyraft_core::identity::actor::Resource;
+use keyraft_core::identity::actor::AdminResource;
 use keyraft_management::{AdministrationExt as _, client_scopes::ClientScopeInput};
 use keyraft_realm::{admin_roles::Permission, representation::input::Input};
 use serde_json::{Value, json};
@@ -11,7 +11,7 @@ const UNKNOWN: &str = "Could not find client scope";
 
 /// `GET client-scopes`. A caller who may only query clients gets an empty list.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
-    if !cx.may(Permission::ViewClients, Resource::AllClients) {
+    if !cx.may(Permission::ViewClients, AdminResource::AllClients) {
         return Ok(Reply::Json(json!([])));
     }
     Ok(Reply::Json(cx.realm.scopes.values().map(representation::client_scope).collect::<Value>()))

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_management::AdministrationExt as _;
 use serde_json::{Value, json};
 
@@ -10,15 +10,15 @@ use crate::{context::Context, error::Error, query::DEFAULT_MAX, reply::Reply, re
 
 /// `GET …/session-count`.
 pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
-    count_of_kind(cx, Kind::Online).await
+    count_of_kind(cx, SessionKind::Online).await
 }
 
 /// `GET …/offline-session-count`.
 pub(crate) async fn offline_count(cx: Context) -> Result<Reply, Error> {
-    count_of_kind(cx, Kind::Offline).await
+    count_of_kind(cx, SessionKind::Offline).await
 }
 
-async fn count_of_kind(cx: Context, kind: Kind) -> Result<Reply, Error> {
+async fn count_of_kind(cx: Context, kind: SessionKind) -> Result<Reply, Error> {
     let client = cx.client().await?;
     let count = cx.core.admin().count_client_sessions(&cx.actor, &cx.realm, &client.client.id, kind).await?;
     Ok(Reply::Json(json!({"count": count})))
@@ -26,15 +26,15 @@ async fn count_of_kind(cx: Context, kind: Kind) -> Result<Reply, Error> {
 
 /// `GET …/user-sessions`.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
-    list_reply(cx, Kind::Online).await
+    list_reply(cx, SessionKind::Online).await
 }
 
 /// `GET …/offline-sessions`.
 pub(crate) async fn offline(cx: Context) -> Result<Reply, Error> {
-    list_reply(cx, Kind::Offline).await
+    list_reply(cx, SessionKind::Offline).await
 }
 
-async fn list_reply(cx: Context, kind: Kind) -> Result<Reply, Error> {
+async fn list_reply(cx: Context, kind: SessionKind) -> Result<Reply, Error> {
     let page = cx.query.page(Some(DEFAULT_MAX))?;
     let client = cx.client().await?;
     let max = page.max.unwrap_or(usize::MAX);

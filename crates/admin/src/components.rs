@@ -11,7 +11,7 @@ use keyraft_model::{Component, ComponentId, Setting};
 use keyraft_realm::{federation, settings::directories::synchronized_by};
 use serde_json::{Value, json};
 
-use crate::{context::Context, error::Error, json::Fault, reply::Reply, representation::plain};
+use crate::{context::Context, error::Error, json::JsonFault, reply::Reply, representation::plain};
 
 /// `GET components`. With a `type` but no `parent`, lists the direct children of the realm.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
@@ -63,7 +63,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 /// Reads the body. A missing body is a 400 here and a 500 in Keycloak.
 fn read_body(cx: &Context) -> Result<ComponentInput, Error> {
     match cx.input() {
-        Err(Error::Body(Fault::Empty)) => Err(Error::malformed()),
+        Err(Error::Body(JsonFault::Empty)) => Err(Error::malformed()),
         read => read,
     }
 }

@@ -65,7 +65,7 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
 /// Reads the body. A parse error (outer) is reported before the role is looked up, any other error (inner) afterwards.
 fn read(cx: &Context) -> Result<Result<Vec<RoleInput>, Error>, Error> {
     match listed_roles(cx) {
-        Err(Error::Body(fault)) if fault != json::Fault::Empty => Err(Error::Body(fault)),
+        Err(Error::Body(fault)) if fault != json::JsonFault::Empty => Err(Error::Body(fault)),
         read => Ok(read),
     }
 }

@@ -6,8 +6,8 @@ use axum::body::Bytes;
 use http::{HeaderMap, header};
 use keyraft_core::{
     ClientView, Core, RealmView, UserRecord,
-    directory::Purpose,
-    identity::actor::{Actor, Resource},
+    directory::ReadPurpose,
+    identity::actor::{Actor, AdminResource},
 };
 use keyraft_model::{ClientUuid, GroupId, ScopeId, UserId};
 use keyraft_oidc::Oidc;
@@ -20,7 +20,7 @@ use serde_json::Value;
 
 use crate::{
     error::Error,
-    json::{self, Object},
+    json::{self, ClassObject},
     nulls,
     query::Query,
     reply::Reply,
@@ -72,13 +72,13 @@ impl Context {
     }
 
     /// Whether the caller has `permission` for a resource, by a role or by a grant.
-    pub(crate) fn may(&self, permission: Permission, resource: Resource<'_>) -> bool {
+    pub(crate) fn may(&self, permission: Permission, resource: AdminResource<'_>) -> bool {
         self.actor.may(&self.realm, permission, resource)
     }
 
     /// Whether the caller may view a group of the realm.
     pub(crate) fn may_view_group(&self, group: &keyraft_model::Group) -> bool {
-        self.may(Permission::ViewGroups, Resource::Group(&group.id))
+        self.may(Permission::ViewGroups, AdminResource::Group(&group.id))
     }
 
     /// Whether a response may show a role. A caller whom a grant admitted sees only those of containers that they may view.
@@ -90,7 +90,7 @@ impl Context {
     ///
     /// # Errors
     /// 415 for another media type; 400 for an invalid body.
-    pub(crate) fn object(&self, class: &str) -> Result<Object, Error> {
+    pub(crate) fn object(&self, class: &str) -> Result<ClassObject, Error> {
         self.require_media_type("application/json")?;
         let mut object = json::object(&self.body, class)?;
         nulls::strip(&mut object);
@@ -109,7 +109,7 @@ impl Context {
     ///
     /// # Errors
     /// 415 for another media type; 400 for an invalid body.
-    pub(crate) fn string_map(&self) -> Result<Object, Error> {
+    pub(crate) fn string_map(&self) -> Result<ClassObject, Error> {
         self.require_media_type("application/json")?;
         Ok(json::object(&self.body, "{t}")?)
     }
@@ -153,7 +153,7 @@ impl Context {
     /// 404.
     pub(crate) async fn user(&self) -> Result<Arc<UserRecord>, Error> {
         let id = UserId::from(self.parameter("user-id"));
-        let found = self.core.current_user(&self.realm, &id, Purpose::Administration).await?;
+        let found = self.core.current_user(&self.realm, &id, ReadPurpose::Administration).await?;
         found.ok_or_else(|| Error::not_found("User not found"))
     }
 

@@ -13,7 +13,7 @@ use axum::{
 use http::{HeaderValue, Method, StatusCode, header, request::Parts};
 use keyraft_core::{
     RealmView,
-    identity::actor::{Actor, RequestInfo, Resource},
+    identity::actor::{Actor, RequestInfo, AdminResource},
 };
 use keyraft_management::AdministrationExt as _;
 use keyraft_model::{ClientUuid, GroupId, OrganizationId, ScopeId, UserId};
@@ -161,21 +161,21 @@ async fn denied(
     parameters: &Parameters,
 ) -> Result<Error, Error> {
     if let Some(id) =
-        parameters.get("user-id").filter(|_| actor.may(realm, Permission::QueryUsers, Resource::AllUsers))
+        parameters.get("user-id").filter(|_| actor.may(realm, Permission::QueryUsers, AdminResource::AllUsers))
         && oidc.core.user(realm, &UserId::from(id.as_str())).await?.is_none()
     {
         return Ok(Error::not_found("User not found"));
     }
     if let Some(id) = parameters
         .get("client-uuid")
-        .filter(|_| actor.may(realm, Permission::QueryClients, Resource::AllClients))
+        .filter(|_| actor.may(realm, Permission::QueryClients, AdminResource::AllClients))
         && oidc.core.client_by_id(realm, &ClientUuid::from(id.as_str())).await?.is_none()
     {
         return Ok(Error::not_found("Could not find client"));
     }
     let organization = parameters.get("org-id").map(|id| OrganizationId::from(id.as_str()));
     if let Some(id) =
-        organization.filter(|_| actor.may(realm, Permission::QueryOrganizations, Resource::AllOrganizations))
+        organization.filter(|_| actor.may(realm, Permission::QueryOrganizations, AdminResource::AllOrganizations))
         && realm.organizations.find(&id).is_none()
     {
         return Ok(Error::Message(StatusCode::NOT_FOUND, "Organization not found.".to_owned()));

@@ -9,14 +9,14 @@ use keyraft_management::{
 use keyraft_model::Attributes;
 use keyraft_oidc::emails::EmailRequest;
 
-use crate::{context::Context, error::Error, json::Fault, reply::Reply};
+use crate::{context::Context, error::Error, json::JsonFault, reply::Reply};
 
 /// `PUT users/{id}/execute-actions-email`: emails the user a link to perform required actions.
 pub(crate) async fn execute_actions(cx: Context) -> Result<Reply, Error> {
     let (record, options) = (cx.user().await?, link_options(&cx)?);
     let listed = match cx.list("t") {
         Ok(listed) => listed,
-        Err(Error::Body(Fault::Empty)) => Vec::new(),
+        Err(Error::Body(JsonFault::Empty)) => Vec::new(),
         Err(error) => {
             // Errors about the user and the query come before those about the body.
             cx.core.admin().check_action_email(&cx.actor, &cx.realm, &record, &options, &cx.email()).await?;

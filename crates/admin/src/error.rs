@@ -7,10 +7,10 @@ use axum::{body::Body, response::Response};
 use http::{HeaderValue, StatusCode, header};
 use keyraft_core::{Field, services::external_mappers::MapperFailure};
 use keyraft_model::Conflict;
-use keyraft_realm::user_profile::Fault as ProfileFault;
+use keyraft_realm::user_profile::ProfileFault;
 use serde_json::{Value, json};
 
-use crate::{json::Fault, reply};
+use crate::{json::JsonFault, reply};
 
 /// An error response of the admin API.
 #[derive(Debug, thiserror::Error)]
@@ -32,7 +32,7 @@ pub(crate) enum Error {
     Explained(String, String),
     /// An invalid request body.
     #[error(transparent)]
-    Body(#[from] Fault),
+    Body(#[from] JsonFault),
     /// An error from `core`.
     #[error(transparent)]
     Core(#[from] keyraft_core::Error),
@@ -94,7 +94,7 @@ impl Error {
 
     /// Replaces the error for an empty body with an operation-specific one.
     pub(crate) fn on_empty_body(self, sentence: impl FnOnce() -> Self) -> Self {
-        if matches!(self, Self::Body(Fault::Empty)) { sentence() } else { self }
+        if matches!(self, Self::Body(JsonFault::Empty)) { sentence() } else { self }
     }
 
     /// Converts to an HTTP response and logs server errors.
@@ -130,7 +130,7 @@ impl Error {
     }
 }
 
-fn unreadable(fault: &Fault) -> Value {
+fn unreadable(fault: &JsonFault) -> Value {
     match fault.response_fields() {
         (error, Some(description)) => json!({"error": error, "error_description": description}),
         (error, None) => json!({"error": error}),
@@ -256,8 +256,8 @@ mod tests {
 
     #[test]
     fn error_bodies_match_keycloak() {
-        assert_eq!(status_and_body(Fault::Mismatch).1["error"], "unknown_error");
-        assert_eq!(status_and_body(Fault::Broken).1["error"], "invalid_request");
+        assert_eq!(status_and_body(JsonFault::Mismatch).1["error"], "unknown_error");
+        assert_eq!(status_and_body(JsonFault::Broken).1["error"], "invalid_request");
         let taken = keyraft_core::Error::Conflict { what: Conflict::Email, name: "a@b".to_owned() };
         assert_eq!(status_and_body(taken), (409, json!({"errorMessage": "User exists with same email"})));
         assert_eq!(

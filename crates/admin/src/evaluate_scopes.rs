@@ -6,7 +6,7 @@ use keyraft_core::{ClientView, UserRecord};
 use keyraft_management::AdministrationExt as _;
 use keyraft_model::{ClientScope, ClientUuid, ProtocolMapper, Role, UserId};
 use keyraft_oidc::{
-    example::{Example, ExampleRequest, example},
+    example::{ExampleKind, ExampleRequest, example},
     tokens::GrantedScopes,
 };
 use keyraft_realm::authz;
@@ -16,17 +16,17 @@ use crate::{context::Context, error::Error, reply::Reply, representation};
 
 /// `GET …/generate-example-access-token`.
 pub(crate) async fn access_token(cx: Context) -> Result<Reply, Error> {
-    generate_example(&cx, Example::AccessToken).await
+    generate_example(&cx, ExampleKind::AccessToken).await
 }
 
 /// `GET …/generate-example-id-token`.
 pub(crate) async fn id_token(cx: Context) -> Result<Reply, Error> {
-    generate_example(&cx, Example::IdToken).await
+    generate_example(&cx, ExampleKind::IdToken).await
 }
 
 /// `GET …/generate-example-userinfo`.
 pub(crate) async fn userinfo(cx: Context) -> Result<Reply, Error> {
-    generate_example(&cx, Example::UserInfo).await
+    generate_example(&cx, ExampleKind::UserInfo).await
 }
 
 /// `GET …/generate-example-saml-response`. Keycloak sends the XML as a JSON string.
@@ -64,7 +64,7 @@ fn scopes<'a>(cx: &'a Context, client: &'a ClientView) -> Vec<&'a ClientScope> {
     ids.iter().filter_map(|id| cx.realm.scopes.get(id)).collect()
 }
 
-async fn generate_example(cx: &Context, kind: Example) -> Result<Reply, Error> {
+async fn generate_example(cx: &Context, kind: ExampleKind) -> Result<Reply, Error> {
     let client = cx.client().await?;
     let user = example_user(cx, &client).await?;
     let case = ExampleRequest {
@@ -75,13 +75,13 @@ async fn generate_example(cx: &Context, kind: Example) -> Result<Reply, Error> {
         user: &user,
         scope: cx.query.get("scope"),
     };
-    let Some(audience) = audience(cx).await?.filter(|_| kind != Example::UserInfo) else {
+    let Some(audience) = audience(cx).await?.filter(|_| kind != ExampleKind::UserInfo) else {
         return Ok(Reply::Json(example(&cx.oidc, case, kind).await?));
     };
-    let access = example(&cx.oidc, case, Example::AccessToken).await?;
+    let access = example(&cx.oidc, case, ExampleKind::AccessToken).await?;
     let narrowed = narrowed(access, &audience)
         .ok_or_else(|| Error::not_found(&format!("Requested audience not available: {audience}")))?;
-    Ok(Reply::Json(if kind == Example::AccessToken {
+    Ok(Reply::Json(if kind == ExampleKind::AccessToken {
         narrowed
     } else {
         example(&cx.oidc, case, kind).await?

@@ -2,13 +2,13 @@
 
 use keyraft_core::{
     Error as CoreError, Field,
-    services::events::{Filter, represent},
+    services::events::{EventFilter, represent},
 };
 use keyraft_management::{
     AdministrationExt as _,
     events::{AdminFilter, LONGEST_PAGE},
 };
-use keyraft_model::{EventType, Operation, ResourceType};
+use keyraft_model::{EventType, OperationType, ResourceType};
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, query::Query, reply::Reply, representation};
@@ -36,14 +36,14 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let named = enum_values(&cx.query, "type", EventType::from_name)?;
     let (from, to) = dates(&cx.query)?;
     let text = |name: &str| cx.query.get(name).unwrap_or_default().to_owned();
-    let filter = Filter {
+    let filter = EventFilter {
         client_id: text("client"),
         user_id: text("user"),
         ip: text("ipAddress"),
         from: from.unwrap_or(i64::MIN),
         to: to.unwrap_or(i64::MAX),
         ascending: ascending(&cx.query)?,
-        ..Filter::default()
+        ..EventFilter::default()
     };
     let max = page.max.unwrap_or(usize::MAX);
     let found = cx.core.admin().list_events(&cx.actor, &cx.realm, filter, &named, page.first, max).await?;
@@ -62,7 +62,7 @@ pub(crate) async fn list_admin(cx: Context) -> Result<Reply, Error> {
     let (from, to) = dates(&cx.query)?;
     let text = |name: &str| cx.query.get(name).unwrap_or_default().to_owned();
     let filter = AdminFilter {
-        operations: enum_values(&cx.query, "operationTypes", Operation::from_name)?,
+        operations: enum_values(&cx.query, "operationTypes", OperationType::from_name)?,
         resources: enum_values(&cx.query, "resourceTypes", ResourceType::from_name)?,
         path: text("resourcePath"),
         realm: text("authRealm"),

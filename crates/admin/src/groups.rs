@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use http::StatusCode;
-use keyraft_core::{Error as CoreError, identity::actor::Resource};
+use keyraft_core::{Error as CoreError, identity::actor::AdminResource};
 use keyraft_management::{AdministrationExt as _, groups::GroupInput};
 use keyraft_model::{ClientUuid, Group, GroupId};
 use keyraft_realm::{admin_roles::Permission, representation::group::GroupRepresentation};
@@ -32,7 +32,7 @@ pub(crate) async fn client_ids(
         cx.actor.has(if of_realm { Permission::ViewGroups } else { Permission::ViewOrganizations })
     };
     if cx.actor.has_grants() && !groups.iter().all(is_shown_by_role) {
-        clients.retain(|id| cx.may(Permission::ViewClients, Resource::Client(id)));
+        clients.retain(|id| cx.may(Permission::ViewClients, AdminResource::Client(id)));
     }
     Ok(cx.core.client_ids(&cx.realm, clients).await?)
 }

@@ -2,7 +2,7 @@
 
 use keyraft_management::{AdministrationExt as _, endpoints::RotationInput};
 use keyraft_realm::{
-    endpoints::{Endpoint as _, find},
+    endpoints::{SignedEndpoint as _, find},
     hooks::Hook,
 };
 use serde_json::json;

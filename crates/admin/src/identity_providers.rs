@@ -13,7 +13,7 @@ use keyraft_management::{
 use keyraft_model::{IdentityProvider, ListKey};
 use serde_json::{Value, json};
 
-use crate::{components, context::Context, error::Error, json::Fault, reply::Reply};
+use crate::{components, context::Context, error::Error, json::JsonFault, reply::Reply};
 
 pub(crate) use mappers::{
     create as create_mapper, delete as delete_mapper, list as list_mappers, read as read_mapper,
@@ -90,7 +90,7 @@ fn name_matches(alias: &str, search: &str) -> bool {
 /// Reads the body. A missing body is a 400 here and a 500 in Keycloak.
 fn read_body(cx: &Context) -> Result<IdentityProviderInput, Error> {
     match cx.input() {
-        Err(Error::Body(Fault::Empty)) => Err(Error::malformed()),
+        Err(Error::Body(JsonFault::Empty)) => Err(Error::malformed()),
         read => read,
     }
 }

@@ -2,10 +2,10 @@
 
 mod schema;
 
-pub(crate) use keyraft_realm::representation::json::{Fault, Object, lenient_object, list, object, ordered};
+pub(crate) use keyraft_realm::representation::json::{JsonFault, ClassObject, lenient_object, list, object, ordered};
 pub(crate) use schema::{schema, schemas};
 
 /// Returns the string field `name`.
-pub(crate) fn text<'a>(object: &'a Object, name: &str) -> Option<&'a str> {
+pub(crate) fn text<'a>(object: &'a ClassObject, name: &str) -> Option<&'a str> {
     object.get(name)?.as_str()
 }

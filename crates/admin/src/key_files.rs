@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 use keyraft_crypto::{Secret, keystore::KeystoreError};
-use keyraft_management::key_files::{self, Entry, KeyFile, KeyFileError};
+use keyraft_management::key_files::{self, KeystoreEntry, KeyFile, KeyFileError};
 
 use crate::{context::Context, error::Error, form::Form};
 
@@ -21,7 +21,7 @@ pub(crate) async fn uploaded(cx: &Context, no_entry: &str) -> Result<KeyFile, Er
     let file = field("file").filter(|file| !file.is_empty());
     let file = file.ok_or_else(|| Error::plain("file cannot be empty"))?;
     let text = |name: &str| field(name).map(|value| String::from_utf8_lossy(value).into_owned());
-    let entry = Entry {
+    let entry = KeystoreEntry {
         alias: text("keyAlias").unwrap_or_default(),
         store_password: text("storePassword").map(Secret::new),
         key_password: text("keyPassword").map(Secret::new),

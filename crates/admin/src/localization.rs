@@ -10,7 +10,7 @@ use crate::{
     context::Context,
     error::Error,
     form::Form,
-    json::{self, Fault},
+    json::{self, JsonFault},
     reply::Reply,
 };
 
@@ -40,7 +40,7 @@ pub(crate) async fn put_all(cx: Context) -> Result<Reply, Error> {
             json::object(file, "{t}").map_err(|_| Error::plain("Could not read file."))?
         }
         None => match cx.string_map() {
-            Err(Error::Body(Fault::Empty)) => return Err(Error::malformed()),
+            Err(Error::Body(JsonFault::Empty)) => return Err(Error::malformed()),
             read => read?,
         },
     };

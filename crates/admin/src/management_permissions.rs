@@ -1,17 +1,17 @@
 //! The switches of version 1 of fine-grained admin permissions: `management/permissions`.
 
-use keyraft_core::identity::fine_grained::Protected;
+use keyraft_core::identity::fine_grained::ProtectedEntity;
 use keyraft_realm::{admin_roles::Permission, features::AdminPermissions};
 use serde_json::{Value, json};
 
-use crate::{context::Context, error::Error, json::Object, reply::Reply, roles, unbuilt};
+use crate::{context::Context, error::Error, json::ClassObject, reply::Reply, roles, unbuilt};
 
 fn is_off(cx: &Context) -> bool {
     cx.core.features().admin_permissions != Some(AdminPermissions::V1)
 }
 
 /// Reads the permissions, after switching them if the request is a `PUT`.
-async fn answer(cx: &Context, protected: Protected<'_>) -> Result<Reply, Error> {
+async fn answer(cx: &Context, protected: ProtectedEntity<'_>) -> Result<Reply, Error> {
     let permissions = if cx.writes {
         let is_enabled =
             cx.object("ManagementPermissionReference")?.get("enabled") == Some(&Value::Bool(true));
@@ -21,7 +21,7 @@ async fn answer(cx: &Context, protected: Protected<'_>) -> Result<Reply, Error> 
     };
     let Some(permissions) = permissions else { return Ok(Reply::Json(json!({"enabled": false}))) };
     let scopes = permissions.scope_permissions.iter().map(|(scope, id)| ((*scope).to_owned(), json!(id)));
-    let scopes: Object = scopes.collect();
+    let scopes: ClassObject = scopes.collect();
     Ok(Reply::Json(json!({"enabled": true, "resource": permissions.resource, "scopePermissions": scopes})))
 }
 
@@ -31,7 +31,7 @@ pub(crate) async fn users(cx: Context) -> Result<Reply, Error> {
         cx.require(if cx.writes { Permission::ManageUsers } else { Permission::ViewUsers })?;
         return unbuilt::feature_off(cx).await;
     }
-    answer(&cx, Protected::Users).await
+    answer(&cx, ProtectedEntity::Users).await
 }
 
 /// `GET` and `PUT groups/{group-id}/management/permissions`.
@@ -39,7 +39,7 @@ pub(crate) async fn group(cx: Context) -> Result<Reply, Error> {
     if is_off(&cx) {
         return unbuilt::feature_off(cx).await;
     }
-    answer(&cx, Protected::Group(&cx.group_from_path("group-id", "Could not find group by id")?.id)).await
+    answer(&cx, ProtectedEntity::Group(&cx.group_from_path("group-id", "Could not find group by id")?.id)).await
 }
 
 /// `GET` and `PUT clients/{client-uuid}/management/permissions`.
@@ -48,7 +48,7 @@ pub(crate) async fn client(cx: Context) -> Result<Reply, Error> {
         return unbuilt::feature_off(cx).await;
     }
     let client = cx.client().await?;
-    answer(&cx, Protected::Client(&client.client.id)).await
+    answer(&cx, ProtectedEntity::Client(&client.client.id)).await
 }
 
 /// `GET` and `PUT management/permissions` of a role, by name or by id.
@@ -57,7 +57,7 @@ pub(crate) async fn role(cx: Context) -> Result<Reply, Error> {
         return unbuilt::feature_off(cx).await;
     }
     let role = roles::find_role(&cx, cx.writes).await?;
-    answer(&cx, Protected::Role(&role.id)).await
+    answer(&cx, ProtectedEntity::Role(&role.id)).await
 }
 
 /// `GET` and `PUT identity-provider/instances/{alias}/management/permissions`.
@@ -65,5 +65,5 @@ pub(crate) async fn identity_provider(cx: Context) -> Result<Reply, Error> {
     if is_off(&cx) {
         return unbuilt::feature_off(cx).await;
     }
-    answer(&cx, Protected::IdentityProvider(cx.parameter("alias"))).await
+    answer(&cx, ProtectedEntity::IdentityProvider(cx.parameter("alias"))).await
 }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::json::Object;
+use crate::json::ClassObject;
 
 /// The fields that hold a free-form map. As in Keycloak, a `null` entry there can remove the stored entry.
 const MAPS: [&str; 7] = [
@@ -16,7 +16,7 @@ const MAPS: [&str; 7] = [
 ];
 
 /// Removes `null` fields at every depth, except from the [`MAPS`].
-pub(crate) fn strip(object: &mut Object) {
+pub(crate) fn strip(object: &mut ClassObject) {
     object.retain(|name, value| {
         if !(value.is_object() && MAPS.contains(&name.as_str())) {
             strip_within(value);

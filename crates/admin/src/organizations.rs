@@ -12,13 +12,13 @@ pub(crate) use groups::{
     update as update_group,
 };
 use http::StatusCode;
-use keyraft_core::{Error as CoreError, Field, identity::actor::Resource};
+use keyraft_core::{Error as CoreError, Field, identity::actor::AdminResource};
 use keyraft_management::{AdministrationExt as _, organizations};
 use keyraft_model::{Organization, OrganizationId, text};
 use keyraft_realm::admin_roles::Permission;
 use serde_json::json;
 
-use crate::{context::Context, error::Error, json::Fault, reply::Reply, users::attributes};
+use crate::{context::Context, error::Error, json::JsonFault, reply::Reply, users::attributes};
 
 pub(crate) use identity_providers::{
     add as add_provider, list as list_providers, read as read_provider, remove as remove_provider,
@@ -61,7 +61,7 @@ fn list_reply<'a>(cx: &Context, organizations: impl IntoIterator<Item = &'a Orga
 }
 
 fn may_view(cx: &Context, organization: &Organization) -> bool {
-    cx.may(Permission::ViewOrganizations, Resource::Organization(&organization.id))
+    cx.may(Permission::ViewOrganizations, AdminResource::Organization(&organization.id))
 }
 
 /// Returns the organizations that the caller may view and that match the query by attribute, name or domain.
@@ -132,7 +132,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let organization = find_organization(&cx)?;
     let input = match cx.input() {
-        Err(Error::Body(Fault::Empty)) => return Err(Error::malformed()),
+        Err(Error::Body(JsonFault::Empty)) => return Err(Error::malformed()),
         input => input?,
     };
     cx.core

@@ -6,7 +6,7 @@ use keyraft_model::{Conflict, EntityKind};
 use keyraft_transfer::{
     Transfer,
     export::PartialExport,
-    import::partial::{Action, IfExists, ImportResult, PartialImport},
+    import::partial::{ImportAction, IfExists, ImportResult, PartialImport},
     memory,
 };
 use serde_json::{Value, json};
@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use crate::{
     context::Context,
     error::Error,
-    json::{self, Fault},
+    json::{self, JsonFault},
     reply::Reply,
 };
 
@@ -41,11 +41,11 @@ pub(crate) async fn import(cx: Context) -> Result<Reply, Error> {
         .ok_or_else(|| unreadable("unknown_error"))?;
     let imported = Transfer::new(&cx.core).import_partially(&cx.actor, &cx.realm, &document, if_exists).await;
     let done = imported.map_err(map_core_error)?;
-    let count = |action: Action| done.iter().filter(|done| done.action == action).count();
+    let count = |action: ImportAction| done.iter().filter(|done| done.action == action).count();
     Ok(Reply::Json(json!({
-        "overwritten": count(Action::Overwritten),
-        "added": count(Action::Added),
-        "skipped": count(Action::Skipped),
+        "overwritten": count(ImportAction::Overwritten),
+        "added": count(ImportAction::Added),
+        "skipped": count(ImportAction::Skipped),
         "results": done.iter().map(represent).collect::<Value>(),
     })))
 }
@@ -53,9 +53,9 @@ pub(crate) async fn import(cx: Context) -> Result<Reply, Error> {
 fn read_body(cx: &Context) -> Result<PartialImport, Error> {
     cx.require_media_type("application/json")?;
     PartialImport::read(&cx.body).map_err(|fault| match fault {
-        Fault::Broken => unreadable("invalid_request"),
-        Fault::Empty if cx.body.starts_with(b"null") => Error::malformed(),
-        Fault::Empty | Fault::Mismatch | Fault::TooLarge | Fault::Unrecognized { .. } => {
+        JsonFault::Broken => unreadable("invalid_request"),
+        JsonFault::Empty if cx.body.starts_with(b"null") => Error::malformed(),
+        JsonFault::Empty | JsonFault::Mismatch | JsonFault::TooLarge | JsonFault::Unrecognized { .. } => {
             unreadable("unknown_error")
         }
     })
@@ -80,9 +80,9 @@ fn map_core_error(error: CoreError) -> Error {
 
 fn represent(done: &ImportResult) -> Value {
     let action = match done.action {
-        Action::Added => "ADDED",
-        Action::Overwritten => "OVERWRITTEN",
-        Action::Skipped => "SKIPPED",
+        ImportAction::Added => "ADDED",
+        ImportAction::Overwritten => "OVERWRITTEN",
+        ImportAction::Skipped => "SKIPPED",
     };
     json!({"action": action, "resourceType": done.kind, "resourceName": done.name, "id": done.id})
 }

@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::{
     context::Context,
     error::Error,
-    json::{self, Object},
+    json::{self, ClassObject},
     nulls,
 };
 
@@ -16,7 +16,7 @@ pub(crate) const MEDIA_TYPE: &str = "application/merge-patch+json";
 ///
 /// # Errors
 /// 415 for another media type; 400 for an invalid body.
-pub(crate) fn read(cx: &Context, class: &str) -> Result<Object, Error> {
+pub(crate) fn read(cx: &Context, class: &str) -> Result<ClassObject, Error> {
     cx.require_media_type(MEDIA_TYPE).or_else(|_| cx.require_media_type("application/json"))?;
     let mut patch = json::object(&cx.body, class)?;
     let sent = json::object(&cx.body, "{*}")?;

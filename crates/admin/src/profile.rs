@@ -3,7 +3,7 @@
 use keyraft_management::AdministrationExt as _;
 use keyraft_realm::{
     representation::input::Input as _,
-    user_profile::{Editor, UserProfile, input::UserProfileInput},
+    user_profile::{ProfileEditor, UserProfile, input::UserProfileInput},
 };
 use serde_json::json;
 
@@ -28,11 +28,11 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
 
 /// `GET users/profile/metadata`.
 pub(crate) async fn metadata(cx: Context) -> Result<Reply, Error> {
-    Ok(Reply::Json(cx.realm.profile().metadata(Editor::Admin, true)))
+    Ok(Reply::Json(cx.realm.profile().metadata(ProfileEditor::Admin, true)))
 }
 
 /// `GET users/{user-id}/unmanagedAttributes`.
 pub(crate) async fn unmanaged(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    Ok(Reply::Json(json!(cx.realm.profile_of(&record.user).unmanaged(&record.user, Editor::Admin))))
+    Ok(Reply::Json(json!(cx.realm.profile_of(&record.user).unmanaged(&record.user, ProfileEditor::Admin))))
 }

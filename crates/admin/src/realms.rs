@@ -5,7 +5,7 @@ mod list;
 use keyraft_core::{Error as CoreError, Field};
 use keyraft_management::{
     AdministrationExt as _,
-    realms::{Cache, RealmDocument, RealmPatch},
+    realms::{CacheKind, RealmDocument, RealmPatch},
 };
 use keyraft_model::action_id;
 use keyraft_realm::admin_roles::Permission;
@@ -69,25 +69,25 @@ pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
 
 /// `POST clear-realm-cache`.
 pub(crate) async fn clear_realm_cache(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().clear_cache(&cx.actor, &cx.realm, Cache::Realm).await?;
+    cx.core.admin().clear_cache(&cx.actor, &cx.realm, CacheKind::Realm).await?;
     Ok(Reply::NoContent)
 }
 
 /// `POST clear-user-cache`.
 pub(crate) async fn clear_user_cache(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().clear_cache(&cx.actor, &cx.realm, Cache::User).await?;
+    cx.core.admin().clear_cache(&cx.actor, &cx.realm, CacheKind::User).await?;
     Ok(Reply::NoContent)
 }
 
 /// `POST clear-keys-cache`.
 pub(crate) async fn clear_keys_cache(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().clear_cache(&cx.actor, &cx.realm, Cache::Keys).await?;
+    cx.core.admin().clear_cache(&cx.actor, &cx.realm, CacheKind::Keys).await?;
     Ok(Reply::NoContent)
 }
 
 /// `POST clear-crl-cache`.
 pub(crate) async fn clear_crl_cache(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().clear_cache(&cx.actor, &cx.realm, Cache::Crl).await?;
+    cx.core.admin().clear_cache(&cx.actor, &cx.realm, CacheKind::Crl).await?;
     Ok(Reply::NoContent)
 }
 

@@ -28,7 +28,7 @@ use serde_json::{Value, json};
 use self::{caller::Caller, metadata::ResponseExtras};
 use crate::{
     error::Error,
-    json::{self as body, Fault},
+    json::{self as body, JsonFault},
     reply::Reply,
 };
 
@@ -176,8 +176,8 @@ impl RegistrationContext {
             }
         };
         let read = match read {
-            Err(Fault::Empty) if !bytes.is_empty() => return Err(Error::malformed()),
-            Err(Fault::Empty) => JsonObject::new(),
+            Err(JsonFault::Empty) if !bytes.is_empty() => return Err(Error::malformed()),
+            Err(JsonFault::Empty) => JsonObject::new(),
             read => read?,
         };
         if self.format != MetadataFormat::OpenIdConnect {

@@ -1,7 +1,7 @@
 //! Decides how large a request's body may be, and reads it once the caller has the permission.
 
 use axum::{body::Bytes, extract::Request};
-use keyraft_core::identity::actor::Resource;
+use keyraft_core::identity::actor::AdminResource;
 use keyraft_realm::admin_roles::Permission;
 use keyraft_web::body::{self, BodyError, BodyLimit};
 
@@ -34,7 +34,7 @@ pub(crate) async fn read(cx: &Context, route: &Route, request: Request) -> Resul
     let mut limit = limit(route);
     match route.path {
         "/admin/realms" if !cx.actor.may_create_realms() => return Err(Error::forbidden()),
-        "~/user-jobs" if !cx.may(Permission::CreateUsers, Resource::AllUsers) => limit = BULK_ACTION,
+        "~/user-jobs" if !cx.may(Permission::CreateUsers, AdminResource::AllUsers) => limit = BULK_ACTION,
         path if path.starts_with(RESOURCE_SERVER) => {
             authorization::server_for(cx, !path.ends_with("/evaluate")).await?;
         }

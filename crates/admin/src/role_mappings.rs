@@ -1,6 +1,6 @@
 //! Role mappings of users and groups.
 
-use keyraft_core::{Error as CoreError, Field, RolesOf, identity::actor::Resource};
+use keyraft_core::{Error as CoreError, Field, RolesOf, identity::actor::AdminResource};
 use keyraft_management::{AdministrationExt as _, role_lists::RoleList, roles::RoleInput};
 use keyraft_model::{ClientUuid, EntityKind, GroupId, Role, RoleId, UserId};
 use keyraft_realm::{admin_roles::Permission, authz, representation::input::Input};
@@ -79,7 +79,7 @@ pub(crate) fn shown(cx: &Context, ids: &[RoleId]) -> Vec<RoleId> {
 async fn viewed_container(cx: &Context) -> Result<Option<ClientUuid>, Error> {
     let client = container(cx).await?;
     if let Some(id) = client.as_ref().filter(|_| cx.is_delegated) {
-        cx.actor.require(&cx.realm, Permission::ViewClients, Resource::Client(id))?;
+        cx.actor.require(&cx.realm, Permission::ViewClients, AdminResource::Client(id))?;
     }
     Ok(client)
 }

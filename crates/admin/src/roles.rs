@@ -1,7 +1,7 @@
 //! Roles of a realm or a client, by name, and any role by id.
 
 use http::StatusCode;
-use keyraft_core::{Error as CoreError, Field, identity::actor::Resource};
+use keyraft_core::{Error as CoreError, Field, identity::actor::AdminResource};
 use keyraft_management::AdministrationExt as _;
 use keyraft_model::{ClientUuid, Role, RoleId, text};
 use keyraft_realm::admin_roles::Permission;
@@ -37,7 +37,7 @@ pub(crate) async fn find_role(cx: &Context, write: bool) -> Result<Role, Error> 
             (Some(_), false) => Permission::ViewClients,
             (Some(_), true) => Permission::ConfigureClients,
         };
-        cx.actor.require(&cx.realm, permission, Resource::Role(&role.id))?;
+        cx.actor.require(&cx.realm, permission, AdminResource::Role(&role.id))?;
         if let Some(client) = role.client.as_ref().filter(|_| write)
             && cx.core.is_management(&cx.realm, client).await?
         {
@@ -126,10 +126,10 @@ pub(crate) async fn groups(cx: Context) -> Result<Reply, Error> {
     let role = find_role(&cx, false).await?;
     let page = cx.query.page(Some(DEFAULT_MAX))?;
     if cx.is_delegated {
-        cx.actor.require(&cx.realm, Permission::QueryGroups, Resource::AllGroups)?;
+        cx.actor.require(&cx.realm, Permission::QueryGroups, AdminResource::AllGroups)?;
     }
     let mut holders = listed(&cx, cx.realm.groups.iter().filter(|group| group.roles.contains(&role.id)));
-    if !cx.may(Permission::QueryGroups, Resource::AllGroups) {
+    if !cx.may(Permission::QueryGroups, AdminResource::AllGroups) {
         holders.retain(|group| cx.may_view_group(group));
     }
     holders.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));

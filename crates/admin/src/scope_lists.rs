@@ -1,6 +1,6 @@
 //! The default and optional client scopes of a client, and the realm's defaults for new clients.
 
-use keyraft_core::identity::actor::Resource;
+use keyraft_core::identity::actor::AdminResource;
 use keyraft_management::{AdministrationExt as _, client_scopes::ScopeList};
 use keyraft_model::ScopeId;
 use keyraft_realm::admin_roles::Permission;
@@ -11,7 +11,7 @@ use crate::{context::Context, error::Error, reply::Reply, representation::scope_
 const UNKNOWN: &str = "Client scope not found";
 
 fn represent(cx: &Context, ids: &[ScopeId], protocol: bool) -> Reply {
-    let ids = if cx.may(Permission::ViewClients, Resource::AllClients) { ids } else { &[] };
+    let ids = if cx.may(Permission::ViewClients, AdminResource::AllClients) { ids } else { &[] };
     Reply::Json(cx.realm.scopes_of(ids).map(|scope| scope_reference(scope, protocol)).collect::<Value>())
 }
 

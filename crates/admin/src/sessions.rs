@@ -1,6 +1,6 @@
 //! Ends sessions and pushes revocations to legacy client adapters.
 
-use keyraft_cluster::session::Kind;
+use keyraft_cluster::session::SessionKind;
 use keyraft_core::{
     Error as CoreError,
     services::admin_urls::{AdminAction, notify_clients},
@@ -13,7 +13,7 @@ use crate::{context::Context, error::Error, reply::Reply};
 /// `DELETE sessions/{session}`.
 pub(crate) async fn end(cx: Context) -> Result<Reply, Error> {
     let sid = cx.parameter("session");
-    let kind = if cx.query.flag("isOffline") == Some(true) { Kind::Offline } else { Kind::Online };
+    let kind = if cx.query.flag("isOffline") == Some(true) { SessionKind::Offline } else { SessionKind::Online };
     cx.core.admin().end_session(&cx.actor, &cx.realm, sid, kind).await.map_err(|error| match error {
         CoreError::NotFound(_) => Error::not_found("Sesssion not found"),
         other => other.into(),

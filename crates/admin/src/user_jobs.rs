@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use keyraft_management::{
     AdministrationExt as _,
-    user_jobs::{ImportRow, JobAction, JobInput, MAX_PAGE, MAX_ROWS, Outcome, Subjects, Submitter},
+    user_jobs::{ImportRow, JobAction, JobInput, MAX_PAGE, MAX_ROWS, RowOutcome, JobSubjects, Submitter},
     users::UserQuery,
 };
 use keyraft_model::{JsonObject, UserId};
@@ -114,10 +114,10 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let Submission { action, dry_run, label, rows, user_ids, filter } =
         serde_json::from_slice(&cx.body).map_err(invalid)?;
     let subjects = match (rows, user_ids, filter) {
-        (Some(rows), None, None) => Subjects::Rows(parse_rows(rows)?),
-        (None, Some(ids), None) => Subjects::Users(ids),
+        (Some(rows), None, None) => JobSubjects::Rows(parse_rows(rows)?),
+        (None, Some(ids), None) => JobSubjects::Users(ids),
         (None, None, Some(filter)) => {
-            Subjects::Matching(Box::new(query(parse_part(filter).map_err(invalid)?)?))
+            JobSubjects::Matching(Box::new(query(parse_part(filter).map_err(invalid)?)?))
         }
         _ => return Err(Error::message("A job needs exactly one of rows, userIds and filter")),
     };
@@ -142,7 +142,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn rows(cx: Context) -> Result<Reply, Error> {
     let unknown = || Error::message("outcome must be created, done, skipped or failed");
     let outcome =
-        cx.query.filled("outcome").map(|name| Outcome::from_name(name).ok_or_else(unknown)).transpose()?;
+        cx.query.filled("outcome").map(|name| RowOutcome::from_name(name).ok_or_else(unknown)).transpose()?;
     let (first, max) = page(&cx)?;
     let found =
         cx.core.admin().user_job_rows(&cx.actor, &cx.realm, cx.parameter("id"), outcome, first, max).await?;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_core::{ClientView, Error as CoreError, UserRecord, auth::consent_screen};
 use keyraft_management::AdministrationExt as _;
 use keyraft_model::UserId;
@@ -15,7 +15,7 @@ use crate::{context::Context, error::Error, reply::Reply, representation};
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let sessions =
-        cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, &record.user.id, &[Kind::Online]).await?;
+        cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, &record.user.id, &[SessionKind::Online]).await?;
     represent(&cx, &record, &sessions).await
 }
 
@@ -24,7 +24,7 @@ pub(crate) async fn offline(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let client = cx.client_from_path("clientUuid", "Client not found").await?;
     let mut sessions =
-        cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, &record.user.id, &[Kind::Offline]).await?;
+        cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, &record.user.id, &[SessionKind::Offline]).await?;
     sessions.retain(|session| session.clients.contains_key(&client.client.id));
     represent(&cx, &record, &sessions).await
 }
@@ -67,7 +67,7 @@ pub(crate) async fn consents(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let granted = cx.core.admin().list_consents(&cx.actor, &cx.realm, &record.user.id).await?;
     let offline =
-        cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, &record.user.id, &[Kind::Offline]).await?;
+        cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, &record.user.id, &[SessionKind::Offline]).await?;
     let mut with_tokens: Vec<_> =
         offline.iter().flat_map(|session| session.clients.keys().cloned()).collect();
     with_tokens.sort();

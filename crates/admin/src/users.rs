@@ -1,6 +1,6 @@
 //! `users`: searching, creating, reading, changing and deleting.
 
-use keyraft_core::identity::actor::Resource;
+use keyraft_core::identity::actor::AdminResource;
 use keyraft_management::{
     AdministrationExt as _, federated_identities,
     users::{
@@ -12,7 +12,7 @@ use keyraft_model::User;
 use keyraft_realm::{
     admin_roles::Permission,
     representation::{input::Input, user::UserAccess},
-    user_profile::Editor,
+    user_profile::ProfileEditor,
 };
 use serde_json::json;
 
@@ -88,7 +88,7 @@ async fn may_manage(cx: &Context, user: &User) -> Result<bool, Error> {
         return Ok(cx.actor.has(Permission::ManageUsers));
     }
     let record = cx.core.user(&cx.realm, &user.id).await?;
-    Ok(record.is_some_and(|record| cx.may(Permission::ManageUsers, Resource::UserRecord(&record))))
+    Ok(record.is_some_and(|record| cx.may(Permission::ManageUsers, AdminResource::UserRecord(&record))))
 }
 
 /// The users of `search=id:a b`, `username:a b` or `email:a b` that also match `q`; `None` for any other search.
@@ -103,7 +103,7 @@ async fn looked_up(cx: &Context) -> Result<Option<Vec<User>>, Error> {
             "id" => {
                 let found = cx.core.user(&cx.realm, &term.into()).await?;
                 let found =
-                    found.filter(|record| cx.may(Permission::ViewUsers, Resource::UserRecord(record)));
+                    found.filter(|record| cx.may(Permission::ViewUsers, AdminResource::UserRecord(record)));
                 users.extend(found.map(|record| record.user.clone()));
                 continue;
             }
@@ -217,7 +217,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     }
     if cx.query.flag("userProfileMetadata") == Some(true) {
         let editable = cx.realm.edit_username_allowed;
-        shown.details.user_profile_metadata = Some(profile.metadata(Editor::Admin, editable));
+        shown.details.user_profile_metadata = Some(profile.metadata(ProfileEditor::Admin, editable));
     }
     shown.details.access = Some(representation::access(&cx.realm, &record, &cx.actor));
     add_last_sign_ins(&cx, std::slice::from_mut(&mut shown)).await?;

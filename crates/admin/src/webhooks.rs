@@ -6,7 +6,7 @@ use keyraft_management::{
     webhooks::{MessageState, Outbox, represent_message},
 };
 use keyraft_realm::{
-    endpoints::{Endpoint as _, find},
+    endpoints::{SignedEndpoint as _, find},
     webhooks::Webhook,
 };
 use serde_json::{Map, Value, json};

@@ -4,7 +4,7 @@ use http::StatusCode;
 use keyraft_core::Error as CoreError;
 use keyraft_management::{
     AdministrationExt as _,
-    workflows::{self, Definition, Unreadable},
+    workflows::{self, Definition, UnreadableWorkflow},
 };
 use keyraft_model::{
     ComponentId, text,
@@ -17,7 +17,7 @@ use serde_json::Value;
 use crate::{
     context::Context,
     error::Error,
-    json::{self, Fault},
+    json::{self, JsonFault},
     reply::Reply,
     user_jobs::submitter,
 };
@@ -157,17 +157,17 @@ fn read_body(cx: &Context) -> Result<Definition, Error> {
         Definition::from_yaml(&cx.body)
     };
     read.map_err(|fault| match fault {
-        Unreadable::Syntax(cause) => Error::Described(StatusCode::BAD_REQUEST, "invalid_request", cause),
-        Unreadable::Mismatch(_) if is_json => match json::object(&cx.body, "WorkflowRepresentation") {
+        UnreadableWorkflow::Syntax(cause) => Error::Described(StatusCode::BAD_REQUEST, "invalid_request", cause),
+        UnreadableWorkflow::Mismatch(_) if is_json => match json::object(&cx.body, "WorkflowRepresentation") {
             // Keycloak names an unknown field only in the classes that refuse all of them.
-            Err(Fault::Unrecognized { class, .. })
+            Err(JsonFault::Unrecognized { class, .. })
                 if matches!(class.as_str(), "WorkflowRepresentation" | "WorkflowStepRepresentation") =>
             {
-                Fault::Mismatch.into()
+                JsonFault::Mismatch.into()
             }
-            strict => strict.err().unwrap_or(Fault::Mismatch).into(),
+            strict => strict.err().unwrap_or(JsonFault::Mismatch).into(),
         },
-        Unreadable::Mismatch(cause) => Error::Described(StatusCode::BAD_REQUEST, "unknown_error", cause),
+        UnreadableWorkflow::Mismatch(cause) => Error::Described(StatusCode::BAD_REQUEST, "unknown_error", cause),
     })
 }
 

@@ -31,7 +31,7 @@ pub fn segment(text: &str) -> String {
 }
 
 /// The location of a server.
-pub struct Address<'a> {
+pub struct ServerAddress<'a> {
     /// The base URL.
     pub url: &'a str,
     /// The option that sets it, for messages.
@@ -43,7 +43,7 @@ pub struct Address<'a> {
 }
 
 /// The administrator's credentials.
-pub struct Login {
+pub struct AdminLogin {
     /// The realm to sign in to.
     pub realm: String,
     /// The username or client ID.
@@ -54,7 +54,7 @@ pub struct Login {
     pub is_client: bool,
 }
 
-impl Login {
+impl AdminLogin {
     /// Returns the parameters that identify the client.
     fn client(&self) -> Vec<(&str, &str)> {
         if self.is_client {
@@ -93,24 +93,24 @@ pub fn has_status<T>(result: &anyhow::Result<T>, status: StatusCode) -> bool {
 }
 
 /// A server and the realm that relative paths refer to.
-pub struct Server {
+pub struct AdminClient {
     base: String,
     option: &'static str,
     realm: String,
     http: reqwest::Client,
-    login: Login,
+    login: AdminLogin,
     token: Option<(String, Instant)>,
     /// The sessions that signing in has created, by id, each with its refresh token until it is ended.
     sessions: HashMap<String, Option<String>>,
 }
 
-impl Server {
+impl AdminClient {
     /// Creates a client that signs in with its first request.
     ///
     /// # Errors
     /// Fails if the host to connect to is unknown or the HTTP client cannot be created.
-    pub fn new(address: &Address<'_>, login: Login) -> anyhow::Result<Self> {
-        let Address { url: base, option, connect_to, roots } = *address;
+    pub fn new(address: &ServerAddress<'_>, login: AdminLogin) -> anyhow::Result<Self> {
+        let ServerAddress { url: base, option, connect_to, roots } = *address;
         #[expect(clippy::disallowed_methods, reason = "the URL comes from the operator's command line")]
         let mut http = reqwest::Client::builder().connect_timeout(Duration::from_mins(1)).timeout(TIMEOUT);
         if let Some(host) = connect_to {
@@ -170,7 +170,7 @@ impl Server {
         {
             return Ok(token.clone());
         }
-        let Login { realm, name, secret, is_client } = &self.login;
+        let AdminLogin { realm, name, secret, is_client } = &self.login;
         let mut form = self.login.client();
         if *is_client {
             form.push(("grant_type", "client_credentials"));
@@ -352,15 +352,15 @@ mod tests {
         let other = serve(Router::new().fallback(|| async { r#"{"access_token": "token"}"# })).await;
         let url =
             serve(Router::new().fallback(move || std::future::ready(Redirect::temporary(&other)))).await;
-        let address = Address { url: &url, option: "--server", connect_to: None, roots: &[] };
-        let login = Login {
+        let address = ServerAddress { url: &url, option: "--server", connect_to: None, roots: &[] };
+        let login = AdminLogin {
             realm: "master".into(),
             name: "admin".into(),
             secret: Secret::new("secret"),
             is_client: false,
         };
 
-        let error = Server::new(&address, login).expect("is created").token().await.expect_err("is refused");
+        let error = AdminClient::new(&address, login).expect("is created").token().await.expect_err("is refused");
 
         assert!(format!("{error:#}").contains("refused a redirect"), "{error:#}");
     }

@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use http::{Method, StatusCode};
 use keyraft_core::identity::fine_grained;
 use keyraft_management::authorization::policy_providers;
-use keyraft_model::{authorization::Rule, script::Catalog};
+use keyraft_model::{authorization::Rule, script::ScriptCatalog};
 use keyraft_realm::admin_roles::REALM_MANAGEMENT;
 use serde_json::{Value, json};
 
@@ -51,7 +51,7 @@ pub(crate) fn defer(client: &Client, body: &mut Value) {
     if let Some(settings) = &client.authorization_settings
         && !holds_admin_permissions(&client.client_id)
     {
-        let built_in = policy_providers(Catalog::default());
+        let built_in = policy_providers(ScriptCatalog::default());
         let is_built_in =
             |kind: &str| built_in.iter().any(|one| one.kind == kind) || kind == Rule::Uma.type_name();
         let kept = settings.policies.iter().filter(|policy| !is_built_in(&policy.kind));

@@ -12,7 +12,7 @@ use super::{
     desired::{Desired, list_mut},
     objects::Realm,
 };
-use crate::admin_client::{Server, has_status};
+use crate::admin_client::{AdminClient, has_status};
 
 /// The size in bytes above which users are sent separately. Keycloak accepts 10 MiB in a request.
 const MAX_BODY: usize = 8 * 1024 * 1024;
@@ -31,7 +31,7 @@ const ID_FIELDS: [&str; 9] = [
 ];
 
 /// Creates the realm. Returns whether its users were part of the request.
-pub(crate) async fn create(server: &mut Server, desired: &Desired) -> anyhow::Result<bool> {
+pub(crate) async fn create(server: &mut AdminClient, desired: &Desired) -> anyhow::Result<bool> {
     let mut body = desired.file.json.clone();
     refer_to_flows_by_id(&desired.file, &mut body);
     let has_all_users = body.to_string().len() <= MAX_BODY;
@@ -48,7 +48,7 @@ pub(crate) async fn create(server: &mut Server, desired: &Desired) -> anyhow::Re
 }
 
 /// Posts objects with the file's IDs, or with new ones if those are taken, as in a copy of another realm on the server.
-pub(crate) async fn post(server: &mut Server, path: &str, mut body: Value) -> anyhow::Result<()> {
+pub(crate) async fn post(server: &mut AdminClient, path: &str, mut body: Value) -> anyhow::Result<()> {
     let result = server.write(Method::POST, path, &body).await;
     let mut new_ids = HashMap::new();
     if has_status(&result, StatusCode::CONFLICT) {

@@ -3,7 +3,7 @@
 use anyhow::Context as _;
 use keyraft_model::{Attributes, HookKind, realm_attribute::LOGIN_HOOK, secrets::is_placeholder};
 use keyraft_realm::{
-    endpoints::{Endpoint, attributes},
+    endpoints::{SignedEndpoint, attributes},
     hooks::Hook,
     webhooks::Webhook,
 };
@@ -46,7 +46,7 @@ pub(crate) fn attributes_in_file(pass: &Pass<'_>) -> Attributes {
         .collect()
 }
 
-async fn reconcile<E: Endpoint>(
+async fn reconcile<E: SignedEndpoint>(
     pass: &mut Pass<'_>,
     path: &'static str,
     class: &'static str,

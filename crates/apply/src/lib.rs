@@ -52,7 +52,7 @@ use self::{
     pass::{Job, Mode, Pass},
     plan::Plan,
 };
-use crate::admin_client::Server;
+use crate::admin_client::AdminClient;
 
 /// The options of one run.
 #[derive(Clone, Copy, Debug)]
@@ -92,7 +92,7 @@ fn name_of(realm: &Representation) -> &str {
 
 /// Applies the realms and prints the changes.
 pub async fn apply_all(
-    server: &mut Server,
+    server: &mut AdminClient,
     realms: Vec<Representation>,
     options: ApplyOptions,
 ) -> anyhow::Result<()> {
@@ -128,7 +128,7 @@ pub async fn apply_all(
 
 /// Validates a realm and compares it with the server, without writing.
 async fn check(
-    server: &mut Server,
+    server: &mut AdminClient,
     hasher: &Hasher,
     file: Representation,
     options: ApplyOptions,
@@ -144,7 +144,7 @@ async fn check(
     Ok(Checked { job, exists, plan })
 }
 
-async fn apply(server: &mut Server, checked: &Checked, done: &mut Plan) -> anyhow::Result<()> {
+async fn apply(server: &mut AdminClient, checked: &Checked, done: &mut Plan) -> anyhow::Result<()> {
     if checked.plan.is_empty() {
         return Ok(());
     }

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use anyhow::Context as _;
 use http::{Method, StatusCode};
-use keyraft_transfer::import::preview::Preview;
+use keyraft_transfer::import::preview::ImportPreview;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -13,7 +13,7 @@ use super::{
     groups, localization, organizations, plan::Plan, policies, providers, provisioning, roles, schema,
     scopes, settings, users, workflows,
 };
-use crate::admin_client::{Server, has_status, segment};
+use crate::admin_client::{AdminClient, has_status, segment};
 
 /// The ID of an object that a dry pass would have created. Reading below it finds nothing.
 pub(crate) const PLANNED: &str = "\0";
@@ -34,15 +34,15 @@ pub(crate) enum Mode {
 /// The input of all passes over one realm.
 pub(crate) struct Job {
     pub(crate) desired: Desired,
-    pub(crate) preview: Preview,
+    pub(crate) preview: ImportPreview,
     pub(crate) prunes: bool,
 }
 
 /// The state of a pass.
 pub(crate) struct Pass<'a> {
-    pub(crate) server: &'a mut Server,
+    pub(crate) server: &'a mut AdminClient,
     pub(crate) realm: &'a Desired,
-    pub(crate) preview: &'a Preview,
+    pub(crate) preview: &'a ImportPreview,
     pub(crate) mode: Mode,
     pub(crate) prunes: bool,
     pub(crate) plan: &'a mut Plan,
@@ -52,7 +52,7 @@ pub(crate) struct Pass<'a> {
 }
 
 impl<'a> Pass<'a> {
-    pub(crate) fn new(server: &'a mut Server, job: &'a Job, mode: Mode, plan: &'a mut Plan) -> Self {
+    pub(crate) fn new(server: &'a mut AdminClient, job: &'a Job, mode: Mode, plan: &'a mut Plan) -> Self {
         let (realm, preview, catalog) = (&job.desired, &job.preview, Catalog::default());
         Self { server, realm, preview, mode, prunes: job.prunes, plan, catalog, deletions: Vec::new() }
     }

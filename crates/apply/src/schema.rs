@@ -5,7 +5,7 @@ use std::{collections::HashMap, sync::LazyLock};
 
 use keyraft_model::secrets::is_withheld;
 use keyraft_realm::representation::{
-    json::shape::{Members, Shape, classes},
+    json::shape::{ClassFields, Shape, classes},
     passwords::is_left_out,
 };
 use serde_json::{Value, json};
@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 /// The class of a realm.
 pub(crate) const REALM: &str = "RealmRepresentation";
 
-static CLASSES: LazyLock<HashMap<&str, &Members>> =
+static CLASSES: LazyLock<HashMap<&str, &ClassFields>> =
     LazyLock::new(|| classes().map(|(class, fields)| (*class, fields)).collect());
 
 /// Whether a class has that field.

@@ -1,19 +1,19 @@
 //! Asks a server which script providers it has, so that the report does not name them as missing.
 
-use keyraft_model::script::{Catalog, ID_PREFIX, Kind, Script};
+use keyraft_model::script::{ScriptCatalog, ID_PREFIX, ScriptKind, Script};
 use keyraft_transfer::realm_data::Representation;
 use serde_json::Value;
 
-use crate::admin_client::Server;
+use crate::admin_client::AdminClient;
 
 /// Lists the server's scripts without their source, if the file may name one and the administrator may see them.
-pub(crate) async fn deployed(server: &mut Server, file: &Representation) -> Catalog {
+pub(crate) async fn deployed(server: &mut AdminClient, file: &Representation) -> ScriptCatalog {
     if !file.values().any(names_script) {
-        return Catalog::default();
+        return ScriptCatalog::default();
     }
     let info: Value = server.get("/admin/serverinfo").await.unwrap_or_default();
     let mut scripts = Vec::new();
-    for kind in [Kind::Authenticator, Kind::OidcMapper, Kind::SamlMapper, Kind::Policy] {
+    for kind in [ScriptKind::Authenticator, ScriptKind::OidcMapper, ScriptKind::SamlMapper, ScriptKind::Policy] {
         let providers = info["providers"][kind.spi()]["providers"].as_object();
         scripts.extend(providers.into_iter().flatten().filter_map(|(id, _)| {
             let file = id.strip_prefix(ID_PREFIX)?.to_owned();
@@ -21,7 +21,7 @@ pub(crate) async fn deployed(server: &mut Server, file: &Representation) -> Cata
             Some(Script { kind, id: id.clone(), name: file.clone(), description, file, source })
         }));
     }
-    Catalog::leak(scripts)
+    ScriptCatalog::leak(scripts)
 }
 
 fn names_script(value: &Value) -> bool {

@@ -4,7 +4,7 @@ use anyhow::Context as _;
 use keyraft_management::realms::is_smtp_credential;
 use keyraft_model::{WebAuthnPolicy, branding::IMAGE_DATA_PREFIX, realm_attribute, setting::smtp_config};
 use keyraft_realm::{
-    endpoints::Endpoint as _, hooks::Hook, policies::password::PasswordPolicy, provisioning,
+    endpoints::SignedEndpoint as _, hooks::Hook, policies::password::PasswordPolicy, provisioning,
     webhooks::Webhook,
 };
 use serde_json::{Value, json};

@@ -7,7 +7,7 @@ use http::{Method, StatusCode};
 use keyraft_model::{action_id, user_attribute};
 use keyraft_realm::{
     representation::{organization::MembershipType, user::CALLER_SPECIFIC},
-    user_profile::{ROOT, Unmanaged, input::UserProfileInput},
+    user_profile::{ROOT, UnmanagedPolicy, input::UserProfileInput},
 };
 use keyraft_transfer::import::preview::check_passwords;
 use serde_json::{Value, json};
@@ -203,7 +203,7 @@ async fn comparable(pass: &mut Pass<'_>, user: &User, has: &User) -> anyhow::Res
 fn is_editable(profile: &UserProfileInput, name: &str) -> bool {
     let mut attributes = profile.attributes.iter().flatten().flatten();
     let Some(attribute) = attributes.find(|attribute| attribute.name.as_deref() == Some(name)) else {
-        return matches!(profile.unmanaged_attribute_policy, Some(Unmanaged::Enabled | Unmanaged::AdminEdit));
+        return matches!(profile.unmanaged_attribute_policy, Some(UnmanagedPolicy::Enabled | UnmanagedPolicy::AdminEdit));
     };
     let editors = attribute.permissions.as_ref().and_then(|permissions| permissions.edit.as_ref());
     editors.is_some_and(|editors| editors.iter().flatten().any(|editor| editor == "admin"))

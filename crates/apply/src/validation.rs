@@ -6,9 +6,9 @@
 use std::collections::BTreeSet;
 
 use keyraft_crypto::password::Hasher;
-use keyraft_model::{UnixMs, script::Catalog};
+use keyraft_model::{UnixMs, script::ScriptCatalog};
 use keyraft_realm::admin_roles::MASTER;
-use keyraft_transfer::{import::preview::Preview, realm_data::Representation};
+use keyraft_transfer::{import::preview::ImportPreview, realm_data::Representation};
 use serde_json::{Value, json};
 
 use super::{
@@ -26,9 +26,9 @@ pub(crate) async fn preview(
     hasher: &Hasher,
     file: &Representation,
     current: Option<&Value>,
-    scripts: Catalog,
+    scripts: ScriptCatalog,
     now: UnixMs,
-) -> anyhow::Result<Preview> {
+) -> anyhow::Result<ImportPreview> {
     let mut file = file.clone();
     if let Some(current) = current {
         let desired = Desired::of(file.clone())?;
@@ -39,7 +39,7 @@ pub(crate) async fn preview(
         file = diff::merged(&inherited, &amended).as_object().cloned().unwrap_or_default();
         file.retain(|_, value| !value.is_null());
     }
-    Ok(Preview::of(hasher, file, scripts, now).await?)
+    Ok(ImportPreview::of(hasher, file, scripts, now).await?)
 }
 
 /// The names that a realm refers to.

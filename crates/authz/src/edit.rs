@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 use keyraft_model::{
     AuthzScopeId, Conflict,
-    authorization::{Entity, EntityId, Policy, Resource, ResourceServer, Scope},
+    authorization::{AuthorizationEntity, EntityId, Policy, Resource, ResourceServer, Scope},
 };
 
 use crate::PolicySet;
@@ -36,11 +36,11 @@ pub enum EditError {
     },
 }
 
-/// The changes of an [`Edit`].
+/// The changes of a [`PolicySetEdit`].
 #[derive(Clone, Debug, Default)]
-pub struct Changes {
+pub struct PolicySetChanges {
     /// The entities that were added or replaced.
-    pub put: Vec<Entity>,
+    pub put: Vec<AuthorizationEntity>,
     /// The entities that were removed.
     pub removed: Vec<EntityId>,
 }
@@ -49,13 +49,13 @@ pub struct Changes {
 ///
 /// A change that is refused leaves it as it was.
 #[derive(Clone, Debug)]
-pub struct Edit {
+pub struct PolicySetEdit {
     set: PolicySet,
     original: PolicySet,
     touched: BTreeSet<EntityId>,
 }
 
-impl std::ops::Deref for Edit {
+impl std::ops::Deref for PolicySetEdit {
     type Target = PolicySet;
 
     fn deref(&self) -> &PolicySet {
@@ -63,7 +63,7 @@ impl std::ops::Deref for Edit {
     }
 }
 
-impl Edit {
+impl PolicySetEdit {
     /// The most scopes, resources, policies and tickets of one resource server, taken together.
     pub const MAX_ENTITIES: usize = 500_000;
 
@@ -73,8 +73,8 @@ impl Edit {
     }
 
     /// Returns the changed resource server and the changes. An entity that ends as it began is not among them.
-    pub fn finish(self) -> (PolicySet, Changes) {
-        let mut changes = Changes::default();
+    pub fn finish(self) -> (PolicySet, PolicySetChanges) {
+        let mut changes = PolicySetChanges::default();
         for id in self.touched {
             match (entity(&self.original, &id), entity(&self.set, &id)) {
                 (before, Some(after)) if before.as_ref() != Some(&after) => changes.put.push(after),
@@ -97,7 +97,7 @@ impl Edit {
     /// Its name is taken, or it exceeds a limit.
     pub fn put_scope(&mut self, scope: Scope) -> Result<(), EditError> {
         check::scope(&self.set, &scope)?;
-        self.put(Entity::Scope(scope));
+        self.put(AuthorizationEntity::Scope(scope));
         Ok(())
     }
 
@@ -130,7 +130,7 @@ impl Edit {
             let void = tickets.filter(|ticket| ticket.scope.as_ref().is_some_and(|id| lost.contains(id)));
             self.remove_tickets(void.map(|ticket| ticket.id.clone()).collect());
         }
-        self.put(Entity::Resource(resource));
+        self.put(AuthorizationEntity::Resource(resource));
         Ok(())
     }
 
@@ -143,11 +143,11 @@ impl Edit {
         deduplicate(&mut policy.scopes);
         deduplicate(&mut policy.policies);
         check::policy(&self.set, &policy)?;
-        self.put(Entity::Policy(Box::new(policy)));
+        self.put(AuthorizationEntity::Policy(Box::new(policy)));
         Ok(())
     }
 
-    fn put(&mut self, entity: Entity) {
+    fn put(&mut self, entity: AuthorizationEntity) {
         self.touched.insert(entity.id());
         self.set.put(entity);
     }
@@ -158,12 +158,12 @@ impl Edit {
     }
 }
 
-fn entity(set: &PolicySet, id: &EntityId) -> Option<Entity> {
+fn entity(set: &PolicySet, id: &EntityId) -> Option<AuthorizationEntity> {
     match id {
-        EntityId::Scope(id) => set.scope(id).cloned().map(Entity::Scope),
-        EntityId::Resource(id) => set.resource(id).cloned().map(Entity::Resource),
-        EntityId::Policy(id) => set.policy(id).cloned().map(Box::new).map(Entity::Policy),
-        EntityId::Ticket(id) => set.ticket(id).cloned().map(Entity::Ticket),
+        EntityId::Scope(id) => set.scope(id).cloned().map(AuthorizationEntity::Scope),
+        EntityId::Resource(id) => set.resource(id).cloned().map(AuthorizationEntity::Resource),
+        EntityId::Policy(id) => set.policy(id).cloned().map(Box::new).map(AuthorizationEntity::Policy),
+        EntityId::Ticket(id) => set.ticket(id).cloned().map(AuthorizationEntity::Ticket),
     }
 }
 

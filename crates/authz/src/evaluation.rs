@@ -16,20 +16,20 @@ mod time;
 use keyraft_model::{
     MultiAttributes,
     authorization::{Policy, Resource, Rule, Scope},
-    script::{Catalog, Kind},
+    script::{ScriptCatalog, ScriptKind},
 };
 
 use self::{budget::Budget, inheritance::Inheritance, policies::Evaluator};
 pub use self::{
     budget::{MAX_DEPTH, MAX_STEPS},
-    deployed::{MAX_SCRIPT_CALLS, ScriptCall, ScriptDecision, Scripts},
+    deployed::{MAX_SCRIPT_CALLS, ScriptCall, ScriptDecision, PolicyScripts},
     paths::resources_at,
 };
 use crate::{PolicySet, RealmNames, Requester, pattern::Pattern};
 
 /// The input of a decision.
 #[derive(Clone, Copy)]
-pub struct Context<'a> {
+pub struct EvaluationContext<'a> {
     /// The resource server.
     pub set: &'a PolicySet,
     /// Its realm.
@@ -40,7 +40,7 @@ pub struct Context<'a> {
 
 /// Scopes of a resource, or scopes alone: Keycloak's `ResourcePermission`, and its `Permission` in a result.
 #[derive(Clone, Debug, Default)]
-pub struct Access<'a> {
+pub struct ResourceAccess<'a> {
     /// The resource.
     pub resource: Option<&'a Resource>,
     /// The scopes.
@@ -53,7 +53,7 @@ pub struct Access<'a> {
 
 /// One entry of a ticket, of an earlier RPT or of the `permission` parameter.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Requested {
+pub struct RequestedAccess {
     /// The id or name of a resource.
     pub resource: Option<String>,
     /// The names of scopes.
@@ -64,13 +64,13 @@ pub struct Requested {
 
 /// A request of the UMA grant.
 #[derive(Clone, Debug, Default)]
-pub struct Request {
+pub struct UmaRequest {
     /// The requested permissions; empty for everything that the requester may have.
-    pub permissions: Vec<Requested>,
+    pub permissions: Vec<RequestedAccess>,
     /// The `scope` parameter, split at spaces.
     pub scopes: Vec<String>,
     /// The permissions of the RPT to upgrade, if there is an active one.
-    pub previous: Option<Vec<Requested>>,
+    pub previous: Option<Vec<RequestedAccess>>,
     /// The pushed claims.
     pub claims: MultiAttributes,
     /// `response_permissions_limit`.
@@ -83,7 +83,7 @@ pub struct Request {
 #[derive(Clone, Debug, Default)]
 pub struct Decision<'a> {
     /// The granted resources and scopes.
-    pub granted: Vec<Access<'a>>,
+    pub granted: Vec<ResourceAccess<'a>>,
     /// Whether the request succeeds: Keycloak's `AuthorizationTokenService.isGranted`.
     pub is_granted: bool,
     /// The answer for `response_mode=decision`. Unlike `is_granted`, it is false if the request names scopes and none of
@@ -108,11 +108,11 @@ pub struct PolicyResult<'a> {
     pub applied: Vec<PolicyResult<'a>>,
 }
 
-/// The decision on one [`Access`], policy by policy.
+/// The decision on one [`ResourceAccess`], policy by policy.
 #[derive(Clone, Debug)]
-pub struct Explanation<'a> {
+pub struct AccessExplanation<'a> {
     /// The requested resource and scopes.
-    pub asked: Access<'a>,
+    pub asked: ResourceAccess<'a>,
     /// Whether any of it is granted.
     pub is_granted: bool,
     /// The granted scopes.
@@ -141,7 +141,7 @@ pub enum Error {
 ///
 /// # Errors
 /// [`Error::OverBudget`].
-pub fn evaluate<'a>(context: Context<'a>, asked: &[Access<'a>]) -> Result<Vec<Access<'a>>, Error> {
+pub fn evaluate<'a>(context: EvaluationContext<'a>, asked: &[ResourceAccess<'a>]) -> Result<Vec<ResourceAccess<'a>>, Error> {
     Evaluator::new(context).granted(asked)
 }
 
@@ -149,7 +149,7 @@ pub fn evaluate<'a>(context: Context<'a>, asked: &[Access<'a>]) -> Result<Vec<Ac
 ///
 /// # Errors
 /// [`Error::OverBudget`].
-pub fn explain<'a>(context: Context<'a>, asked: &[Access<'a>]) -> Result<Vec<Explanation<'a>>, Error> {
+pub fn explain<'a>(context: EvaluationContext<'a>, asked: &[ResourceAccess<'a>]) -> Result<Vec<AccessExplanation<'a>>, Error> {
     let mut evaluator = Evaluator::new(context);
     asked.iter().map(|access| evaluator.explain(access)).collect()
 }
@@ -158,7 +158,7 @@ pub fn explain<'a>(context: Context<'a>, asked: &[Access<'a>]) -> Result<Vec<Exp
 ///
 /// # Errors
 /// [`Error::OverBudget`].
-pub fn script_calls<'a>(context: Context<'a>, asked: &[Access<'a>]) -> Result<Vec<ScriptCall>, Error> {
+pub fn script_calls<'a>(context: EvaluationContext<'a>, asked: &[ResourceAccess<'a>]) -> Result<Vec<ScriptCall>, Error> {
     let mut evaluator = Evaluator::new(context);
     evaluator.granted(asked)?;
     Ok(evaluator.scripts.into_calls())
@@ -168,13 +168,13 @@ pub fn script_calls<'a>(context: Context<'a>, asked: &[Access<'a>]) -> Result<Ve
 ///
 /// # Errors
 /// [`Error::OverBudget`].
-pub fn everything(context: Context<'_>) -> Result<Vec<Access<'_>>, Error> {
+pub fn everything(context: EvaluationContext<'_>) -> Result<Vec<ResourceAccess<'_>>, Error> {
     request::everything(&mut Evaluator::new(context), usize::MAX)
 }
 
 /// Returns the request for scopes of a resource, all of them if `scopes` is empty: Keycloak's
 /// `Permissions.createResourcePermissions`.
-pub fn access<'a>(set: &'a PolicySet, resource: &'a Resource, scopes: &[&'a Scope]) -> Access<'a> {
+pub fn access<'a>(set: &'a PolicySet, resource: &'a Resource, scopes: &[&'a Scope]) -> ResourceAccess<'a> {
     Inheritance::new(set).access(resource, scopes, &mut Budget::default())
 }
 
@@ -182,7 +182,7 @@ pub fn access<'a>(set: &'a PolicySet, resource: &'a Resource, scopes: &[&'a Scop
 ///
 /// # Errors
 /// The request names an unknown resource or only unknown scopes, or is over the budget.
-pub fn authorize<'a>(context: Context<'a>, request: &Request) -> Result<Decision<'a>, Error> {
+pub fn authorize<'a>(context: EvaluationContext<'a>, request: &UmaRequest) -> Result<Decision<'a>, Error> {
     request::authorize(Evaluator::new(context), request)
 }
 
@@ -190,7 +190,7 @@ pub fn authorize<'a>(context: Context<'a>, request: &Request) -> Result<Decision
 ///
 /// # Errors
 /// [`Error::OverBudget`].
-pub fn grants(context: Context<'_>, policy: &Policy) -> Result<bool, Error> {
+pub fn grants(context: EvaluationContext<'_>, policy: &Policy) -> Result<bool, Error> {
     Ok(Evaluator::new(context).verdict(policy, 0)?.is_granted())
 }
 
@@ -198,7 +198,7 @@ pub fn grants(context: Context<'_>, policy: &Policy) -> Result<bool, Error> {
 ///
 /// # Errors
 /// [`Error::OverBudget`].
-pub fn may_grant(context: Context<'_>, policy: &Policy) -> Result<bool, Error> {
+pub fn may_grant(context: EvaluationContext<'_>, policy: &Policy) -> Result<bool, Error> {
     Ok(Evaluator::new(context).verdict(policy, 0)?.grants != Some(false))
 }
 
@@ -206,7 +206,7 @@ pub fn may_grant(context: Context<'_>, policy: &Policy) -> Result<bool, Error> {
 ///
 /// # Errors
 /// [`Error::OverBudget`].
-pub fn explain_policy<'a>(context: Context<'a>, policy: &'a Policy) -> Result<PolicyResult<'a>, Error> {
+pub fn explain_policy<'a>(context: EvaluationContext<'a>, policy: &'a Policy) -> Result<PolicyResult<'a>, Error> {
     Evaluator::new(context).explain_policy(policy, &mut Vec::new())
 }
 
@@ -239,8 +239,8 @@ pub fn unsupported_pattern(policy: &Policy) -> Option<&str> {
 }
 
 /// Whether a policy is [supported](is_supported) or one of these scripts.
-pub fn is_supported_with(scripts: Catalog, policy: &Policy) -> bool {
-    is_supported(policy) || scripts.find(Kind::Policy, policy.rule.type_name()).is_some()
+pub fn is_supported_with(scripts: ScriptCatalog, policy: &Policy) -> bool {
+    is_supported(policy) || scripts.find(ScriptKind::Policy, policy.rule.type_name()).is_some()
 }
 
 /// Whether a policy can be evaluated. One that cannot denies, whatever its logic is.

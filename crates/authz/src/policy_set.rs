@@ -8,7 +8,7 @@ use std::fmt;
 
 use keyraft_model::{
     AuthzScopeId, PolicyId, ResourceId, TicketId, UserId,
-    authorization::{Entity, EntityId, Policy, Resource, ResourceServer, Scope, Ticket},
+    authorization::{AuthorizationEntity, EntityId, Policy, Resource, ResourceServer, Scope, Ticket},
 };
 
 use self::{
@@ -38,16 +38,16 @@ impl PolicySet {
         Self { server, ..Self::default() }
     }
 
-    /// Adds or replaces an entity that has been validated before. New input goes through [`crate::Edit`].
-    pub fn put(&mut self, entity: Entity) {
+    /// Adds or replaces an entity that has been validated before. New input goes through [`crate::PolicySetEdit`].
+    pub fn put(&mut self, entity: AuthorizationEntity) {
         match entity {
-            Entity::Scope(scope) => self.scopes.put(scope),
-            Entity::Resource(resource) => self.resources.put(resource),
-            Entity::Policy(policy) => {
+            AuthorizationEntity::Scope(scope) => self.scopes.put(scope),
+            AuthorizationEntity::Resource(resource) => self.resources.put(resource),
+            AuthorizationEntity::Policy(policy) => {
                 self.patterns.put(&policy);
                 self.policies.put(*policy);
             }
-            Entity::Ticket(ticket) => self.tickets.put(ticket),
+            AuthorizationEntity::Ticket(ticket) => self.tickets.put(ticket),
         }
     }
 

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use keyraft_model::{ClientUuid, GroupId, JsonObject, MultiAttributes, RoleId, ScopeId, UnixMs, UserId};
 use serde_json::Value;
 
-use crate::evaluation::Scripts;
+use crate::evaluation::PolicyScripts;
 
 /// The user, the client and the time of a request for access.
 #[derive(Clone, Debug, Default)]
@@ -38,7 +38,7 @@ pub struct Requester {
     /// The time of the request. Time policies deny if it is left at its default.
     pub now: UnixMs,
     /// The results of script policies.
-    pub scripts: Scripts,
+    pub scripts: PolicyScripts,
 }
 
 impl Requester {

@@ -6,7 +6,7 @@ use anyhow::Result;
 use keyraft_crypto::{
     Secret,
     keys::{Algorithm, Curve, KeyMaterial, RsaBits, SigningKey},
-    password::{Hash, HashParameters, Memory},
+    password::{PasswordHash, HashParameters, Argon2Memory},
 };
 use rustix::time::{ClockId, clock_gettime};
 
@@ -29,14 +29,14 @@ pub(crate) struct Workload {
     ec: SigningKey,
     ed: SigningKey,
     password: Secret,
-    hash: Hash,
+    hash: PasswordHash,
 }
 
 impl Workload {
     /// Generates the keys and a hash.
     pub(crate) fn new() -> Result<Self> {
         let password = Secret::new("swordfish");
-        let hash = Hash::create(HashParameters::default(), &password, &mut Memory::default())?;
+        let hash = PasswordHash::create(HashParameters::default(), &password, &mut Argon2Memory::default())?;
         Ok(Self {
             rsa: KeyMaterial::generate_rsa(RsaBits::B2048, "bench", 0)?.signing_key(Algorithm::RS256)?,
             ec: KeyMaterial::generate_ec(Curve::P256)?.signing_key(Algorithm::ES256)?,
@@ -48,11 +48,11 @@ impl Workload {
 
     /// Measures each operation on the current thread.
     pub(crate) fn measure(&self) -> Baseline {
-        let mut memory = Memory::default();
+        let mut memory = Argon2Memory::default();
         (0..BATCHES).map(|_| self.batch(&mut memory)).reduce(Baseline::min).unwrap_or_default()
     }
 
-    fn batch(&self, memory: &mut Memory) -> Baseline {
+    fn batch(&self, memory: &mut Argon2Memory) -> Baseline {
         Baseline {
             rs256: signature(&self.rsa, 8),
             es256: signature(&self.ec, 100),

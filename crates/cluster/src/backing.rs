@@ -8,8 +8,8 @@ use futures::future::BoxFuture;
 use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
 
 use crate::{
-    row::{LoadRow, Row, Version},
-    session::Kind,
+    row::{LoadRow, BackingRow, LogVersion},
+    session::SessionKind,
 };
 
 /// The reason a database operation failed.
@@ -25,22 +25,22 @@ pub enum BackingError {
 
 /// Rows to be written in one transaction.
 #[derive(Clone, Debug, Default)]
-pub struct Batch {
+pub struct RowBatch {
     /// The rows; each may only replace one of a lower version.
-    pub rows: Vec<Row>,
+    pub rows: Vec<BackingRow>,
     /// The new value of the position row, unless it has already reached it.
-    pub position: Version,
+    pub position: LogVersion,
     /// The position that is known to be flushed. A database behind it has lost rows.
-    pub flushed: Version,
+    pub flushed: LogVersion,
 }
 
 /// The result of writing a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Flushed {
+pub enum BatchOutcome {
     /// The rows are stored in these versions or later ones.
     Done,
     /// Nothing was written, because the position row holds this version, which is behind the flushed position.
-    Behind(Version),
+    Behind(LogVersion),
 }
 
 /// Session rows read from the database.
@@ -49,7 +49,7 @@ pub struct FoundRows {
     /// The rows found, including those of ended sessions.
     pub rows: Vec<LoadRow>,
     /// The value of the position row before the rows were read.
-    pub position: Version,
+    pub position: LogVersion,
 }
 
 /// The realm, user or client whose sessions are listed.
@@ -65,7 +65,7 @@ pub enum SessionOwner {
 
 /// The realms whose rows a migration wrote past the log.
 #[derive(Clone, Debug, Default)]
-pub struct Migrations {
+pub struct MigratedRealms {
     /// The realms that await their reload, each with the id of the run that wrote it.
     pub written: Vec<(RealmId, String)>,
     /// An upper bound on the expiry of their rows.
@@ -77,35 +77,35 @@ pub struct Migrations {
 /// Storage of rows in one database.
 pub trait Backing: Send + Sync + fmt::Debug + 'static {
     /// Writes a batch in one transaction.
-    fn flush(&self, batch: Batch) -> BoxFuture<'_, Result<Flushed, BackingError>>;
+    fn flush(&self, batch: RowBatch) -> BoxFuture<'_, Result<BatchOutcome, BackingError>>;
 
     /// Reads the position row; `None` if nothing was ever flushed.
-    fn position(&self) -> BoxFuture<'_, Result<Option<Version>, BackingError>>;
+    fn position(&self) -> BoxFuture<'_, Result<Option<LogVersion>, BackingError>>;
 
     /// Reads the rows of sessions, and then the fences of their realms and users.
-    fn find(&self, sessions: Vec<(String, Kind)>) -> BoxFuture<'_, Result<FoundRows, BackingError>>;
+    fn find(&self, sessions: Vec<(String, SessionKind)>) -> BoxFuture<'_, Result<FoundRows, BackingError>>;
 
     /// Lists at most `limit` of the owner's sessions that are live at `now`, ordered by user and session ID, starting
     /// after `after`.
     fn list(
         &self,
         owner: SessionOwner,
-        kind: Kind,
+        kind: SessionKind,
         now: UnixMs,
         after: Option<(UserId, String)>,
         limit: usize,
     ) -> BoxFuture<'_, Result<FoundRows, BackingError>>;
 
     /// Reads at most `limit` rows of unsettled logout notifications, ordered by ID, starting after `after`. See
-    /// [`Row::of_stored_notification`].
+    /// [`BackingRow::of_stored_notification`].
     fn notifications(
         &self,
         after: Option<u64>,
         limit: usize,
-    ) -> BoxFuture<'_, Result<Vec<Row>, BackingError>>;
+    ) -> BoxFuture<'_, Result<Vec<BackingRow>, BackingError>>;
 
     /// Reads the state of migrated realms.
-    fn migrations(&self) -> BoxFuture<'_, Result<Migrations, BackingError>>;
+    fn migrations(&self) -> BoxFuture<'_, Result<MigratedRealms, BackingError>>;
 
     /// Opens a realm that was reloaded for `run`, unless a later run has begun. No batch writes its rows before that, nor
     /// afterwards those up to the version `floor`.
@@ -113,6 +113,6 @@ pub trait Backing: Send + Sync + fmt::Debug + 'static {
         &self,
         realm: RealmId,
         run: String,
-        floor: Version,
+        floor: LogVersion,
     ) -> BoxFuture<'_, Result<(), BackingError>>;
 }

@@ -8,9 +8,9 @@ use postcard::ser_flavors::Size;
 use tokio::runtime::Handle;
 
 use crate::{
-    Error, View,
+    Error, ClusterView,
     backing::Backing,
-    command::{Command, Outcome, SessionStep, SignIn},
+    command::{Command, CommandOutcome, SessionStep, SignIn},
     engine::{Engine, housekeeping},
     handle,
     members::Members,
@@ -25,7 +25,7 @@ const EPOCH_POLL: Duration = Duration::from_millis(20);
 
 /// Storage and replication settings of a node.
 #[derive(Clone, Debug)]
-pub struct Settings {
+pub struct ClusterSettings {
     /// The directory for the log and snapshots, created if missing. Only one process may use it at a time.
     pub dir: PathBuf,
     /// The state size in bytes at which new sessions and markers are rejected. Default: 1 GiB.
@@ -36,9 +36,9 @@ pub struct Settings {
     /// the log. Default: 10,000.
     pub kept_entries: u64,
     /// The other members of the group. Default: none.
-    pub group: Group,
+    pub group: RaftGroup,
     /// Heartbeat, election and connection timeouts.
-    pub timing: Timing,
+    pub timing: RaftTiming,
     /// The database behind the maps. Default: none, so the state exists only in memory and on disk.
     pub backing: Option<Arc<dyn Backing>>,
     /// The runtime for Raft, its log and peer connections. A dedicated thread works best
@@ -48,7 +48,7 @@ pub struct Settings {
 
 /// The nodes that replicate the maps.
 #[derive(Clone, Debug, Default)]
-pub enum Group {
+pub enum RaftGroup {
     /// This node alone: no network, no certificates.
     #[default]
     Alone,
@@ -58,7 +58,7 @@ pub enum Group {
 
 /// Heartbeat, election and connection timeouts. They must be the same on every node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Timing {
+pub struct RaftTiming {
     /// The interval between the leader's heartbeats. Default: 100 ms.
     pub heartbeat: Duration,
     /// The minimum election timeout. Default: 300 ms.
@@ -71,7 +71,7 @@ pub struct Timing {
     pub connect: Duration,
 }
 
-impl Default for Timing {
+impl Default for RaftTiming {
     fn default() -> Self {
         Self {
             heartbeat: Duration::from_millis(100),
@@ -83,7 +83,7 @@ impl Default for Timing {
     }
 }
 
-impl Settings {
+impl ClusterSettings {
     /// Returns the default settings for a data directory.
     pub fn new(dir: impl Into<PathBuf>) -> Self {
         Self {
@@ -91,8 +91,8 @@ impl Settings {
             max_state_bytes: 1 << 30,
             snapshot_after_bytes: 16 << 20,
             kept_entries: 10_000,
-            group: Group::Alone,
-            timing: Timing::default(),
+            group: RaftGroup::Alone,
+            timing: RaftTiming::default(),
             backing: None,
             runtime: None,
         }
@@ -146,9 +146,9 @@ impl Cluster {
     /// [`Error::Storage`] if the directory is unusable (for example, locked by another process), [`Error::Damaged`] if
     /// a checksum fails, and [`Error::Unavailable`] if the directory is empty and the database cannot be checked for
     /// sessions.
-    pub fn open(settings: Settings) -> BoxFuture<'static, Result<Self, Error>> {
+    pub fn open(settings: ClusterSettings) -> BoxFuture<'static, Result<Self, Error>> {
         Box::pin(async move {
-            let (backing, is_alone) = (settings.backing.clone(), matches!(settings.group, Group::Alone));
+            let (backing, is_alone) = (settings.backing.clone(), matches!(settings.group, RaftGroup::Alone));
             let (engine, shared) = match settings.runtime.clone() {
                 Some(runtime) => {
                     runtime.spawn(Engine::open(settings)).await.map_err(|_| Error::Stopped)??
@@ -174,14 +174,14 @@ impl Cluster {
     /// # Errors
     /// [`Error::Invalid`] before anything is written; [`Error::Unavailable`] if the command needs a row that cannot be
     /// read. After any other error the command may or may not have been applied.
-    pub async fn write(&self, command: Command) -> Result<Outcome, Error> {
+    pub async fn write(&self, command: Command) -> Result<CommandOutcome, Error> {
         check(&command)?;
         let Some(persist) = &self.persist else { return self.engine.write(command).await };
         self.check_begun()?;
         self.check_not_suspended()?;
         for _ in 0..MAX_LOAD_ATTEMPTS {
             match self.engine.write(command.clone()).await? {
-                Outcome::NotLoaded { key: RowKey::Session { sid, kind } } => {
+                CommandOutcome::NotLoaded { key: RowKey::Session { sid, kind } } => {
                     persist.loader.load(&[(sid, kind)], None).await?;
                 }
                 // A command that was applied after the suspension may miss the last batch.
@@ -219,12 +219,12 @@ impl Cluster {
     /// # Errors
     /// [`Error::NoQuorum`] or [`Error::Stopped`] if this node cannot confirm that it is up to date. A new cluster
     /// returns [`Error::Unavailable`] until it has checked the database for sessions.
-    pub async fn view(&self) -> Result<View, Error> {
+    pub async fn view(&self) -> Result<ClusterView, Error> {
         self.engine.read().await?;
         self.check_begun()?;
         self.check_not_suspended()?;
         loop {
-            let view = View::new(Arc::clone(&self.shared));
+            let view = ClusterView::new(Arc::clone(&self.shared));
             // Access tokens from before a new epoch are refused by `iat`, which counts whole seconds. Waiting out the
             // epoch's first second keeps new tokens from falling into it.
             match view.epoch_began() {

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use crate::{Cluster, Error, command::Command, row::Version};
+use crate::{Cluster, Error, command::Command, row::LogVersion};
 
 impl Cluster {
     /// Makes this node refuse commands and linearizable reads, or accept them again. Raft keeps running, and dirty rows
@@ -31,7 +31,7 @@ impl Cluster {
 
     /// Returns the log's position, which no row that this log has written exceeds. `None` unless this node is the leader
     /// and has checked the database for rows of a lost log.
-    pub async fn position_as_leader(&self) -> Option<Version> {
+    pub async fn position_as_leader(&self) -> Option<LogVersion> {
         let is_known = self.metrics().is_leader && self.has_begun() && self.engine().read().await.is_ok();
         is_known.then(|| self.local_view().position())
     }
@@ -40,7 +40,7 @@ impl Cluster {
     ///
     /// # Errors
     /// As [`Self::write`].
-    pub async fn begin_epoch_above(&self, other: Version) -> Result<(), Error> {
+    pub async fn begin_epoch_above(&self, other: LogVersion) -> Result<(), Error> {
         self.engine().write(Command::NewEpoch { epoch: other.epoch + 1, over_rows: true }).await.map(drop)
     }
 }

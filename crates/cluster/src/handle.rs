@@ -8,7 +8,7 @@ use keyraft_model::{RealmId, UserId};
 use rand::RngExt;
 use sha2::{Digest, Sha256};
 
-use crate::command::Hash;
+use crate::command::HandleHash;
 
 /// The number of slots that the maps are divided into. Stored data depends on it, so it must never change.
 pub const SLOTS: u16 = 1024;
@@ -71,7 +71,7 @@ pub fn new_sid(realm: &RealmId, user: &UserId) -> String {
 }
 
 /// Generates a random device code that encodes the slot of the request with this user code.
-pub fn new_device_code(realm: &RealmId, user_code: &Hash) -> String {
+pub fn new_device_code(realm: &RealmId, user_code: &HandleHash) -> String {
     in_slot(slot_of_user_code(realm, user_code))
 }
 
@@ -117,7 +117,7 @@ pub(crate) fn slot_and_tag_of_user(realm: &RealmId, user: &UserId) -> (u16, [u8;
 }
 
 /// Returns the slot of a device authorization request.
-pub(crate) fn slot_of_user_code(realm: &RealmId, user_code: &Hash) -> u16 {
+pub(crate) fn slot_of_user_code(realm: &RealmId, user_code: &HandleHash) -> u16 {
     first_ten_bits(&digest([realm.as_str().as_bytes(), user_code]))
 }
 

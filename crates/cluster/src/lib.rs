@@ -36,19 +36,19 @@ mod time;
 mod versions;
 mod view;
 
-pub use cluster::{Cluster, Group, MapUsage, Metrics, Settings, Timing};
-pub use discovery::{Discovery, DnsNames};
+pub use cluster::{Cluster, RaftGroup, MapUsage, Metrics, ClusterSettings, RaftTiming};
+pub use discovery::{PeerDiscovery, DnsNames};
 pub use engine::peer_queries::{CacheSource, RefusalSource};
 pub use engine::types::Member;
 pub use error::Error;
 pub use log_targets::NOISY_LOG_TARGETS;
-pub use machine::journal::Applied;
+pub use machine::journal::AppliedEvent;
 pub use members::{
-    ClusterRow, Founder, Founding, MemberTimeouts, Node, Registry, RegistryError, Role, Status,
+    ClusterRow, Founder, FoundingSettings, MemberTimeouts, Node, MemberRegistry, RegistryError, RaftRole, Status,
 };
-pub use net::{CaSeed, Formation, NetworkSettings, Tls, bind};
-pub use operations::{Operation, OperatorHandle};
+pub use net::{CaSeed, Formation, NetworkSettings, PeerTls, bind};
+pub use operations::{ClusterOperation, OperatorHandle};
 pub use peer_probe::{PeerInfo, ProbeResult, probe_peers};
-pub use presented::Presented;
+pub use presented::PresentedCode;
 pub use small_map::SmallMap;
-pub use view::{Found, View};
+pub use view::{Found, ClusterView};

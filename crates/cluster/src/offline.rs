@@ -6,7 +6,7 @@ use std::{
 };
 
 use crate::{
-    ClusterRow, Error, Founder, Member, Registry,
+    ClusterRow, Error, Founder, Member, MemberRegistry,
     engine::offline::{Rewritten, rewrite},
     machine::skips::Skips,
     members::{founder_id, hex},
@@ -43,7 +43,7 @@ pub struct Recovered {
 pub async fn recover(
     folder: &Path,
     survivor: &Survivor,
-    registry: &dyn Registry,
+    registry: &dyn MemberRegistry,
 ) -> Result<Recovered, Error> {
     let opened = rewrite(folder.to_owned()).await?;
     let identity = opened.identity().clone();

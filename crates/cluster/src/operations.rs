@@ -8,7 +8,7 @@ use crate::{Cluster, Error, Status, members::Members};
 
 /// An operator command.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Operation {
+pub enum ClusterOperation {
     /// Look for other nodes at this address as well, `host:port`.
     Join(String),
     /// Remove this node from the cluster permanently.
@@ -58,19 +58,19 @@ impl OperatorHandle {
     ///
     /// # Errors
     /// [`Error::Refused`] with a human-readable reason; [`Error::NoQuorum`] if there is no leader to decide.
-    pub fn operate(&self, operation: Operation) -> BoxFuture<'_, Result<(), Error>> {
+    pub fn operate(&self, operation: ClusterOperation) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             let members = self.members()?;
             match operation {
-                Operation::Join(address) => {
+                ClusterOperation::Join(address) => {
                     members.propose_address(address);
                     Ok(())
                 }
-                Operation::Leave => members.leave().await,
-                Operation::Remove(name) => members.remove_member(name).await,
-                Operation::Transfer(name) => members.transfer_leadership(name).await,
-                Operation::Reform => members.reform(),
-                Operation::Snapshot => members.snapshot().await,
+                ClusterOperation::Leave => members.leave().await,
+                ClusterOperation::Remove(name) => members.remove_member(name).await,
+                ClusterOperation::Transfer(name) => members.transfer_leadership(name).await,
+                ClusterOperation::Reform => members.reform(),
+                ClusterOperation::Snapshot => members.snapshot().await,
             }
         })
     }

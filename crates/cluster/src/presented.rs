@@ -4,15 +4,15 @@ use keyraft_model::{RealmId, UserId};
 
 use crate::{
     Cluster, Error,
-    command::Hash,
+    command::HandleHash,
     machine::record::CodeState,
     maps::{codes, user_sessions},
-    session::{Kind, Notes},
+    session::{SessionKind, SessionNotes},
 };
 
 /// The state of a presented authorization code.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Presented {
+pub enum PresentedCode {
     /// It was never issued, has expired or was invalidated, so redeeming it would change nothing.
     Unknown,
     /// It was already redeemed, or its session does not exist.
@@ -24,9 +24,9 @@ pub enum Presented {
         /// The user who signed in.
         user: UserId,
         /// The parameters of the authorization request.
-        notes: Notes,
+        notes: SessionNotes,
         /// The notes of the user session.
-        session_notes: Notes,
+        session_notes: SessionNotes,
     },
 }
 
@@ -38,32 +38,32 @@ impl Cluster {
     ///
     /// # Errors
     /// As [`Cluster::view_of`].
-    pub async fn presented(&self, sid: &str, hash: &Hash) -> Result<Presented, Error> {
+    pub async fn presented(&self, sid: &str, hash: &HandleHash) -> Result<PresentedCode, Error> {
         let mut presented = self.presented_here(sid, hash);
-        if presented == Presented::Unknown {
+        if presented == PresentedCode::Unknown {
             self.view().await?;
             presented = self.presented_here(sid, hash);
         }
-        if presented == Presented::Spent {
+        if presented == PresentedCode::Spent {
             // Its session may have been evicted.
-            self.view_of(sid, Kind::Online).await?;
+            self.view_of(sid, SessionKind::Online).await?;
             presented = self.presented_here(sid, hash);
         }
         Ok(presented)
     }
 
-    fn presented_here(&self, sid: &str, hash: &Hash) -> Presented {
+    fn presented_here(&self, sid: &str, hash: &HandleHash) -> PresentedCode {
         let state = self.shared().read();
-        let Some(code) = codes::find(&state, sid, hash) else { return Presented::Unknown };
-        match (&code.state, user_sessions::live(&state, code.sid, Kind::Online, state.clock)) {
-            (CodeState::Burnt, _) => Presented::Unknown,
-            (CodeState::Fresh { notes, .. }, Some(session)) => Presented::Fresh {
+        let Some(code) = codes::find(&state, sid, hash) else { return PresentedCode::Unknown };
+        match (&code.state, user_sessions::live(&state, code.sid, SessionKind::Online, state.clock)) {
+            (CodeState::Burnt, _) => PresentedCode::Unknown,
+            (CodeState::Fresh { notes, .. }, Some(session)) => PresentedCode::Fresh {
                 realm: session.realm,
                 user: session.user,
                 notes: notes.clone(),
                 session_notes: session.notes,
             },
-            (CodeState::Fresh { .. }, None) | (CodeState::Redeemed { .. }, _) => Presented::Spent,
+            (CodeState::Fresh { .. }, None) | (CodeState::Redeemed { .. }, _) => PresentedCode::Spent,
         }
     }
 }

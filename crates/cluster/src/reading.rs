@@ -6,10 +6,10 @@ use futures::future::BoxFuture;
 use keyraft_model::{ClientUuid, RealmId, UserId};
 
 use crate::{
-    Applied, CacheSource, Cluster, Error, RefusalSource, View,
+    AppliedEvent, CacheSource, Cluster, Error, RefusalSource, ClusterView,
     backing::SessionOwner,
-    command::{ChangeRecord, Used},
-    session::{Kind, UserSession},
+    command::{ChangeRecord, SessionUse},
+    session::{SessionKind, UserSession},
     view::Found,
 };
 
@@ -22,7 +22,7 @@ impl Cluster {
     ///
     /// # Errors
     /// As [`Cluster::view`]; [`Error::Unavailable`] if the database is needed and cannot be read.
-    pub async fn view_of(&self, sid: &str, kind: Kind) -> Result<View, Error> {
+    pub async fn view_of(&self, sid: &str, kind: SessionKind) -> Result<ClusterView, Error> {
         Ok(self.find(sid, kind, None).await?.0)
     }
 
@@ -36,9 +36,9 @@ impl Cluster {
     pub async fn find(
         &self,
         sid: &str,
-        kind: Kind,
-        used: Option<&Used>,
-    ) -> Result<(View, Option<Arc<UserSession>>), Error> {
+        kind: SessionKind,
+        used: Option<&SessionUse>,
+    ) -> Result<(ClusterView, Option<Arc<UserSession>>), Error> {
         let mut has_asked = false;
         for _ in 0..TRIES {
             let view = self.view().await?;
@@ -59,7 +59,7 @@ impl Cluster {
     ///
     /// # Errors
     /// As [`Cluster::view_of`].
-    pub async fn view_of_user(&self, realm: &RealmId, user: &UserId, kind: Kind) -> Result<View, Error> {
+    pub async fn view_of_user(&self, realm: &RealmId, user: &UserId, kind: SessionKind) -> Result<ClusterView, Error> {
         let view = self.view().await?;
         if !view.may_be_stored_of_realm(realm) {
             return Ok(view);
@@ -77,7 +77,7 @@ impl Cluster {
     pub async fn page(
         &self,
         owner: &SessionOwner,
-        kind: Kind,
+        kind: SessionKind,
         first: usize,
         max: usize,
     ) -> Result<Vec<Arc<UserSession>>, Error> {
@@ -121,7 +121,7 @@ impl Cluster {
         &self,
         realm: &RealmId,
         client: &ClientUuid,
-        kind: Kind,
+        kind: SessionKind,
     ) -> Result<u64, Error> {
         let view = self.view().await?;
         let mut count = view.count_of_client(realm, client, kind);
@@ -150,11 +150,11 @@ impl Cluster {
         let known = known.into_iter().map(|(client, online, offline)| (client, (online, offline)));
         let mut counts: BTreeMap<ClientUuid, (u64, u64)> = known.collect();
         let owner = SessionOwner::Realm(realm.clone());
-        for kind in [Kind::Online, Kind::Offline] {
+        for kind in [SessionKind::Online, SessionKind::Offline] {
             let stored = self.loader()?.visit(&owner, kind, &view, |session| {
                 for client in session.clients.keys().cloned() {
                     let (online, offline) = counts.entry(client).or_default();
-                    *(if kind == Kind::Online { online } else { offline }) += 1;
+                    *(if kind == SessionKind::Online { online } else { offline }) += 1;
                 }
                 ControlFlow::Continue(())
             });
@@ -186,13 +186,13 @@ impl Cluster {
     /// The entity changes and sign-ins that this node has applied since the last call, for a single consumer.
     ///
     /// Returns `None` if some may be missing: on the first call, after a snapshot, or after more than 4,096.
-    pub fn take_applied(&self) -> Option<Vec<Applied>> {
+    pub fn take_applied(&self) -> Option<Vec<AppliedEvent>> {
         self.shared().take_applied()
     }
 
     /// The state as this node has applied it. Unlike [`Cluster::view`] it may be stale, so it must not decide a request.
-    pub fn local_view(&self) -> View {
-        View::new(Arc::clone(self.shared()))
+    pub fn local_view(&self) -> ClusterView {
+        ClusterView::new(Arc::clone(self.shared()))
     }
 
     /// Returns the cluster's epoch. Sequence numbers from different epochs are not comparable.

@@ -6,18 +6,18 @@ use serde::{Deserialize, Serialize};
 use crate::SmallMap;
 
 /// The notes of a session: short strings under Keycloak's names (`AUTH_TIME`, `acr`, `loa-map`, …).
-pub type Notes = SmallMap<String, String>;
+pub type SessionNotes = SmallMap<String, String>;
 
 /// The maximum lifespan and idle timeout of a session; `None` means no limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Limits {
+pub struct SessionTimeouts {
     /// The maximum lifespan from its start, regardless of use.
     pub max: Option<DurationMs>,
     /// The idle timeout from its last use.
     pub idle: Option<DurationMs>,
 }
 
-impl Limits {
+impl SessionTimeouts {
     /// Returns the absolute expiry, `min(started + max, last_use + idle)`; the maximum time if there are no limits.
     pub fn end(&self, started: UnixMs, last_use: UnixMs) -> UnixMs {
         let max = self.max.map_or(UnixMs(i64::MAX), |max| started.plus(max));
@@ -34,7 +34,7 @@ impl Limits {
 
 /// Distinguishes the two sessions of one `sid`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Kind {
+pub enum SessionKind {
     /// The browser's own session, or a direct grant's.
     #[default]
     Online,
@@ -48,7 +48,7 @@ pub struct UserSession {
     /// The session ID: 24 characters of base64url, whose first ten bits encode its slot.
     pub sid: String,
     /// Online or offline.
-    pub kind: Kind,
+    pub kind: SessionKind,
     /// Its realm.
     pub realm: RealmId,
     /// The signed-in user.
@@ -60,13 +60,13 @@ pub struct UserSession {
     /// The expiry if it is not used again.
     pub expires: UnixMs,
     /// The limits that `expires` follows from.
-    pub limits: Limits,
+    pub limits: SessionTimeouts,
     /// Whether the user asked to stay signed in.
     pub remember_me: bool,
     /// The IP address that it started from.
     pub ip_address: String,
     /// Notes of the whole session.
-    pub notes: Notes,
+    pub notes: SessionNotes,
     /// Its client sessions.
     pub clients: SmallMap<ClientUuid, ClientSession>,
 }
@@ -88,15 +88,15 @@ pub struct ClientSession {
     /// The expiry if it is not used again; never later than that of its user session.
     pub expires: UnixMs,
     /// Its own limits, in addition to those of the user session.
-    pub limits: Limits,
+    pub limits: SessionTimeouts,
     /// Granted scope, space-separated (RFC 6749 section 3.3).
     pub scope: String,
     /// The URI that the code was sent to, for `redirect_uri` comparisons and logout pages.
     pub redirect_uri: Option<String>,
     /// Notes of this client session (`acr`, `nonce`, …).
-    pub notes: Notes,
+    pub notes: SessionNotes,
     /// Refresh chains by `reuse_id`; only in realms that revoke refresh tokens.
-    pub chains: SmallMap<String, Chain>,
+    pub chains: SmallMap<String, RefreshChain>,
 }
 
 impl ClientSession {
@@ -110,7 +110,7 @@ impl ClientSession {
 ///
 /// A chain is created on the first use of a token that names it, so a token that is never used costs nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Chain {
+pub struct RefreshChain {
     /// `jti` of the token that was used last.
     pub jti: String,
     /// The number of uses of that token.
@@ -121,7 +121,7 @@ pub struct Chain {
     pub expires: UnixMs,
 }
 
-impl Chain {
+impl RefreshChain {
     /// Whether the token with this `jti` may be used now, given `max_reuse` allowed uses after the first.
     pub fn admits(&self, jti: &str, max_reuse: u32) -> bool {
         if self.jti == jti { self.uses <= max_reuse } else { self.issued.iter().any(|next| next == jti) }

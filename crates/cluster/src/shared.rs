@@ -9,7 +9,7 @@ use std::{
 };
 
 use crate::{
-    command::Outcome,
+    command::CommandOutcome,
     machine::{Entry, State, skips::Skips, usage::Map},
     time::{LeaderTime, LeadershipStart},
     versions,
@@ -53,7 +53,7 @@ impl Shared {
     ///
     /// # Errors
     /// If this build cannot decode the entry and it is not marked to be skipped. The node must then stop with an error.
-    pub(crate) fn apply(&self, index: u64, entry: &Entry) -> io::Result<Arc<Outcome>> {
+    pub(crate) fn apply(&self, index: u64, entry: &Entry) -> io::Result<Arc<CommandOutcome>> {
         let mut state = self.write();
         let outcome = match state.apply(index, entry) {
             Ok(outcome) => outcome,
@@ -86,7 +86,7 @@ impl Shared {
     }
 
     /// See [`crate::Cluster::take_applied`].
-    pub(crate) fn take_applied(&self) -> Option<Vec<crate::Applied>> {
+    pub(crate) fn take_applied(&self) -> Option<Vec<crate::AppliedEvent>> {
         self.write().changes.journal.take()
     }
 
@@ -95,7 +95,7 @@ impl Shared {
         self.epoch.load(Ordering::Acquire)
     }
 
-    /// Returns the sequence number of the last applied `Changed` without locking; see [`crate::View::changes_seq`].
+    /// Returns the sequence number of the last applied `Changed` without locking; see [`crate::ClusterView::changes_seq`].
     pub(crate) fn changes_seq(&self) -> u64 {
         self.changes_seq.load(Ordering::Acquire)
     }

@@ -13,21 +13,21 @@ use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
 
 use crate::{
     command::{
-        DeviceRequest, Hash, LeaseState, LoginFailures, LogoutNotification, OnceKey, Outcome, PendingKind,
-        Polled,
+        DeviceRequest, HandleHash, LeaseState, LoginFailures, LogoutNotification, OnceKey, CommandOutcome, PendingKind,
+        PollOutcome,
     },
     handle::Sid,
     maps::{
         device_codes, leases, login_failures, outbox, pending, pushed_requests, revocations, single_use,
         user_sessions,
     },
-    session::{Kind, UserSession},
+    session::{SessionKind, UserSession},
     shared::Shared,
 };
 
 /// A linearizable read; see [`crate::Cluster::view`].
 #[derive(Clone)]
-pub struct View {
+pub struct ClusterView {
     shared: Arc<Shared>,
     now: UnixMs,
 }
@@ -43,9 +43,9 @@ pub enum Found {
     NotLoaded,
 }
 
-keyraft_model::redacted_debug!(View: now);
+keyraft_model::redacted_debug!(ClusterView: now);
 
-impl View {
+impl ClusterView {
     pub(crate) fn new(shared: Arc<Shared>) -> Self {
         let clock = shared.read().clock;
         let now = shared.time.now().max(clock);
@@ -58,19 +58,19 @@ impl View {
     }
 
     /// Returns a live session with its live clients. Also returns `None` if the session may be only in the database;
-    /// see [`View::find`].
-    pub fn session(&self, sid: &str, kind: Kind) -> Option<Arc<UserSession>> {
+    /// see [`ClusterView::find`].
+    pub fn session(&self, sid: &str, kind: SessionKind) -> Option<Arc<UserSession>> {
         user_sessions::live(&self.shared.read(), Sid::parse(sid)?, kind, self.now).map(Arc::new)
     }
 
-    /// Like [`View::session`] for an ID whose slot is unknown. It costs one lookup in each slot.
-    pub fn session_in_any_slot(&self, sid: &str, kind: Kind) -> Option<Arc<UserSession>> {
+    /// Like [`ClusterView::session`] for an ID whose slot is unknown. It costs one lookup in each slot.
+    pub fn session_in_any_slot(&self, sid: &str, kind: SessionKind) -> Option<Arc<UserSession>> {
         let (mut sids, state) = (Sid::parse(sid)?.in_every_slot(), self.shared.read());
         sids.find_map(|sid| user_sessions::live(&state, sid, kind, self.now)).map(Arc::new)
     }
 
     /// Looks up a live session, distinguishing a certain absence from a session that is not loaded.
-    pub fn find(&self, sid: &str, kind: Kind) -> Found {
+    pub fn find(&self, sid: &str, kind: SessionKind) -> Found {
         let Some(sid) = Sid::parse(sid) else { return Found::Absent };
         match user_sessions::find(&self.shared.read(), sid, kind, self.now) {
             Ok(session) => Found::Live(Arc::new(session)),
@@ -116,20 +116,20 @@ impl View {
     }
 
     /// Returns the device authorization request for a user code while it is pending.
-    pub fn device_request(&self, realm: &RealmId, user_code: &Hash) -> Option<DeviceRequest> {
+    pub fn device_request(&self, realm: &RealmId, user_code: &HandleHash) -> Option<DeviceRequest> {
         device_codes::request(&self.shared.read(), realm, user_code, self.now)
     }
 
     /// Returns the response that a device's poll would get, without consuming anything.
-    pub fn device_answer(&self, slot: u16, device_code: &Hash, client: &ClientUuid) -> Polled {
+    pub fn device_answer(&self, slot: u16, device_code: &HandleHash, client: &ClientUuid) -> PollOutcome {
         let decision = device_codes::poll(&self.shared.read(), slot, device_code, client);
-        if let Outcome::Polled(polled) = decision.outcome { polled } else { Polled::Unknown }
+        if let CommandOutcome::Polled(polled) = decision.outcome { polled } else { PollOutcome::Unknown }
     }
 
     /// Returns this client's pushed request without consuming it.
     pub fn pushed_request(&self, realm: &RealmId, handle: &str, client: &ClientUuid) -> Option<Vec<u8>> {
         let decision = pushed_requests::take(&self.shared.read(), realm, handle, client);
-        if let Outcome::Kept(value) = decision.outcome { value } else { None }
+        if let CommandOutcome::Kept(value) = decision.outcome { value } else { None }
     }
 
     /// Returns the current lease on a job.

@@ -1,6 +1,6 @@
 //! Reads users from the CSV files that spreadsheets save, for the console and for `keyraft import-users`.
 //!
-//! A [`Sheet`] is a checked table, a [`Mapping`] says what its columns mean, and [`Mapping::rows`] makes the rows of an
+//! A [`Sheet`] is a checked table, a [`SheetMapping`] says what its columns mean, and [`SheetMapping::rows`] makes the rows of an
 //! import job. A fault of the file is an [`Unreadable`]; a fault of one value fails only its row. Whatever is left out
 //! is named in [`Sheet::notes`] or in the mapping.
 
@@ -21,9 +21,9 @@ pub use keyraft_management::user_jobs::{MAX_ROWS, MAX_UPLOAD as MAX_BYTES};
 use keyraft_model::action_id;
 
 pub use self::{
-    mapping::{Grants, Mapping},
+    mapping::{Grants, SheetMapping},
     sheet::{Column, Sheet},
-    target::Target,
+    target::ColumnTarget,
 };
 
 /// The text between several values in one cell.
@@ -40,7 +40,7 @@ const EXCERPT: usize = 60;
 
 /// Replaces the detection of a file's format.
 #[derive(Clone, Debug, Default)]
-pub struct Format {
+pub struct SheetFormat {
     /// One character, `tab` or `space`.
     pub separator: Option<String>,
     /// A label of the WHATWG Encoding Standard. A byte order mark takes precedence.

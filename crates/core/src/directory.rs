@@ -23,10 +23,10 @@ pub use self::connection_test::testable;
 pub use self::defects::log_defects;
 pub(crate) use self::providers::Directories;
 pub use self::{
-    connection_test::{Capability, ConnectionTestInput, Step, StepResult},
+    connection_test::{Capability, ConnectionTestInput, LdapTestStep, StepResult},
     defects::defects,
     providers::LdapProvider,
-    revalidate::Purpose,
+    revalidate::ReadPurpose,
     sync::{StartedSync, SyncFailure, SyncKind, SyncResult, SyncRun, SyncStatus},
     user_handle::{is_handle_of, user_handle},
 };

@@ -74,7 +74,7 @@ pub struct Parts {
     /// The running calls of hooks.
     pub(crate) hook_calls: services::hooks::RunningCalls,
     /// The wire format in which applications are provisioned.
-    pub(crate) provisioning_protocol: std::sync::OnceLock<&'static dyn provisioning::Protocol>,
+    pub(crate) provisioning_protocol: std::sync::OnceLock<&'static dyn provisioning::ProvisioningProtocol>,
     /// The access tokens for provisioned applications.
     pub(crate) provisioning_tokens: services::access_tokens::Tokens,
     /// The metadata of SAML peers.
@@ -108,7 +108,7 @@ pub struct Parts {
     /// The features that the operator has switched on or off.
     pub(crate) features: std::sync::OnceLock<keyraft_realm::features::Features>,
     /// Runs the deployed scripts, if there are any.
-    pub(crate) script_runner: std::sync::OnceLock<Arc<dyn keyraft_model::script::Runner>>,
+    pub(crate) script_runner: std::sync::OnceLock<Arc<dyn keyraft_model::script::ScriptRunner>>,
     /// The operator's settings that bind every realm.
     pub(crate) operator: std::sync::OnceLock<operator::OperatorSettings>,
     /// The addresses from which clients have presented their secrets to this node.

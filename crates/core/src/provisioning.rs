@@ -2,7 +2,7 @@
 //!
 //! A message in the webhooks' outbox names only a user or group. Its sender compares the current state with what the
 //! application has received, and sends the difference. A reconciliation queues the differences that no message announces.
-//! The requests themselves belong to a [`Protocol`].
+//! The requests themselves belong to a [`ProvisioningProtocol`].
 
 pub mod connection;
 pub(crate) mod converge;
@@ -11,22 +11,22 @@ pub(crate) mod scan;
 pub mod scope;
 
 use keyraft_model::{GroupId, User};
-pub use keyraft_store::provisioning::Subject;
+pub use keyraft_store::provisioning::ProvisioningSubject;
 use serde_json::Value;
 
-pub use self::scan::{Affected, Differences, Preview};
+pub use self::scan::{AffectedSubjects, Differences, ReconciliationPreview};
 use crate::{Core, Error, RealmView};
 
 /// A user or group as an application receives it, without memberships.
 #[derive(Clone, Debug)]
-pub struct Document {
+pub struct ProvisioningDocument {
     /// The name by which the application finds it.
     pub name: String,
     /// Its attributes.
     pub body: Value,
 }
 
-impl Document {
+impl ProvisioningDocument {
     fn digest(&self) -> String {
         keyraft_crypto::digest::sha256_base64url(self.body.to_string().as_bytes())
     }
@@ -34,13 +34,13 @@ impl Document {
 
 /// A request about one user or group. All ids are the application's.
 #[derive(Clone, Copy, Debug)]
-pub enum Call<'a> {
+pub enum ProvisioningCall<'a> {
     /// Looks for the one with this name.
     Find(&'a str),
     /// Creates it.
-    Create(&'a Document),
+    Create(&'a ProvisioningDocument),
     /// Sets the attributes of the one with this id, and activates a user.
-    Update(&'a str, &'a Document),
+    Update(&'a str, &'a ProvisioningDocument),
     /// Deactivates the user, or deletes the group, with this id.
     Remove(&'a str),
     /// Adds the user with the second id to the group with the first.
@@ -51,7 +51,7 @@ pub enum Call<'a> {
 
 /// A user or group of an application.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Remote {
+pub struct RemoteResource {
     /// The application's id.
     pub id: String,
     /// The id that its provisioning client gave it, if the application keeps that.
@@ -60,9 +60,9 @@ pub struct Remote {
 
 /// The meaning of a response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum ProvisioningAnswer {
     /// The user or group that was found or created.
-    Found(Remote),
+    Found(RemoteResource),
     /// The change is made, or was made before.
     Done,
     /// The application has no such user or group.
@@ -70,12 +70,12 @@ pub enum Answer {
 }
 
 /// The wire format of provisioning, without I/O.
-pub trait Protocol: Sync {
+pub trait ProvisioningProtocol: Sync {
     /// Describes an active user.
-    fn user(&self, realm: &RealmView, user: &User) -> Document;
+    fn user(&self, realm: &RealmView, user: &User) -> ProvisioningDocument;
 
     /// Describes a group.
-    fn group(&self, id: &GroupId, name: &str) -> Document;
+    fn group(&self, id: &GroupId, name: &str) -> ProvisioningDocument;
 
     /// Builds a request, without its credentials.
     ///
@@ -84,25 +84,25 @@ pub trait Protocol: Sync {
     fn request(
         &self,
         base_url: &str,
-        subject: &Subject,
-        call: Call<'_>,
+        subject: &ProvisioningSubject,
+        call: ProvisioningCall<'_>,
     ) -> http::Result<http::Request<Vec<u8>>>;
 
     /// Reads a response.
     ///
     /// # Errors
     /// A short reason for the delivery log.
-    fn answer(&self, subject: &Subject, call: Call<'_>, status: u16, body: &[u8]) -> Result<Answer, String>;
+    fn answer(&self, subject: &ProvisioningSubject, call: ProvisioningCall<'_>, status: u16, body: &[u8]) -> Result<ProvisioningAnswer, String>;
 }
 
 impl Core {
     /// Sets the protocol at startup. Later calls have no effect.
-    pub fn set_provisioning_protocol(&self, protocol: &'static dyn Protocol) {
+    pub fn set_provisioning_protocol(&self, protocol: &'static dyn ProvisioningProtocol) {
         self.provisioning_protocol.get_or_init(|| protocol);
     }
 }
 
-fn protocol(core: &Core) -> Result<&'static dyn Protocol, Error> {
+fn protocol(core: &Core) -> Result<&'static dyn ProvisioningProtocol, Error> {
     let missing = || Error::Internal("this process has no provisioning protocol".to_owned());
     core.provisioning_protocol.get().copied().ok_or_else(missing)
 }

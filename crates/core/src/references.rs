@@ -15,7 +15,7 @@ use std::{collections::HashSet, fmt};
 
 use keyraft_model::{
     ClientUuid, FlowId, HookKind, ScopeId,
-    setting::{Effect, Target},
+    setting::{ReferenceEffect, ReferenceTarget},
     workflow,
 };
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
@@ -28,12 +28,12 @@ use self::{
 use crate::{
     Core, Error, RealmView,
     auth::client_access::AccessList,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
 
 pub use self::follow::Rename;
-pub use self::names::Names;
-pub use self::restricting::Restricting;
+pub use self::names::EntityNames;
+pub use self::restricting::RestrictingIds;
 
 /// The way in which a reference names its target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,26 +60,26 @@ enum Kind {
     Id,
 }
 
-impl From<Target> for Kind {
-    fn from(target: Target) -> Self {
+impl From<ReferenceTarget> for Kind {
+    fn from(target: ReferenceTarget) -> Self {
         match target {
-            Target::Role => Self::Role,
-            Target::Group => Self::Group,
-            Target::GroupName => Self::GroupName,
-            Target::StoreRole => Self::InStore(StoreKind::Role),
-            Target::StoreGroup => Self::InStore(StoreKind::Group),
-            Target::Client => Self::Client,
-            Target::ClientScope => Self::ClientScope,
-            Target::Flow => Self::Flow,
-            Target::Attribute => Self::Attribute,
-            Target::Hook(kind) => Self::Hook(kind),
+            ReferenceTarget::Role => Self::Role,
+            ReferenceTarget::Group => Self::Group,
+            ReferenceTarget::GroupName => Self::GroupName,
+            ReferenceTarget::StoreRole => Self::InStore(StoreKind::Role),
+            ReferenceTarget::StoreGroup => Self::InStore(StoreKind::Group),
+            ReferenceTarget::Client => Self::Client,
+            ReferenceTarget::ClientScope => Self::ClientScope,
+            ReferenceTarget::Flow => Self::Flow,
+            ReferenceTarget::Attribute => Self::Attribute,
+            ReferenceTarget::Hook(kind) => Self::Hook(kind),
         }
     }
 }
 
 /// The setting that holds a reference.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Owner {
+pub enum ReferenceOwner {
     /// The realm's requirement of a second factor.
     SecondFactor,
     /// The realm's login settings.
@@ -116,12 +116,12 @@ pub enum Owner {
 
 #[derive(Clone, Copy, Debug)]
 struct Site<'a> {
-    owner: &'a Owner,
+    owner: &'a ReferenceOwner,
     kind: Kind,
-    effect: Effect,
+    effect: ReferenceEffect,
 }
 
-impl fmt::Display for Owner {
+impl fmt::Display for ReferenceOwner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::SecondFactor => f.write_str("the realm's second factor requirement"),
@@ -144,17 +144,17 @@ impl fmt::Display for Owner {
     }
 }
 
-impl Owner {
+impl ReferenceOwner {
     fn is_visible_to(&self, actor: &Actor, realm: &RealmView) -> bool {
         match self {
-            Self::Client(id, _) => actor.may(realm, Permission::ViewClients, Resource::Client(id)),
-            Self::Policy(id, _) => actor.may(realm, Permission::ViewAuthorization, Resource::Client(id)),
-            Self::ClientScope(id, _) => actor.may(realm, Permission::ViewClients, Resource::ClientScope(id)),
+            Self::Client(id, _) => actor.may(realm, Permission::ViewClients, AdminResource::Client(id)),
+            Self::Policy(id, _) => actor.may(realm, Permission::ViewAuthorization, AdminResource::Client(id)),
+            Self::ClientScope(id, _) => actor.may(realm, Permission::ViewClients, AdminResource::ClientScope(id)),
             Self::IdentityProvider(_) | Self::ProviderMapper(_) => {
-                actor.may(realm, Permission::ViewIdentityProviders, Resource::Realm)
+                actor.may(realm, Permission::ViewIdentityProviders, AdminResource::Realm)
             }
-            Self::Workflow(..) => actor.may(realm, Permission::RealmAdmin, Resource::Realm),
-            _ => actor.may(realm, Permission::ViewRealm, Resource::Realm),
+            Self::Workflow(..) => actor.may(realm, Permission::RealmAdmin, AdminResource::Realm),
+            _ => actor.may(realm, Permission::ViewRealm, AdminResource::Realm),
         }
     }
 }
@@ -201,20 +201,20 @@ impl Core {
         &self,
         actor: &Actor,
         realm: &RealmView,
-        names: &Names,
-    ) -> Result<Vec<Owner>, Error> {
+        names: &EntityNames,
+    ) -> Result<Vec<ReferenceOwner>, Error> {
         self.referrers(realm, names, &|site| site.owner.is_visible_to(actor, realm)).await
     }
 
     /// Whether an entity decides whether a rule applies.
-    pub async fn decides_a_rule(&self, realm: &RealmView, names: &Names) -> Result<bool, Error> {
-        Ok(!self.referrers(realm, names, &|site| site.effect == Effect::Restricts).await?.is_empty())
+    pub async fn decides_a_rule(&self, realm: &RealmView, names: &EntityNames) -> Result<bool, Error> {
+        Ok(!self.referrers(realm, names, &|site| site.effect == ReferenceEffect::Restricts).await?.is_empty())
     }
 
     /// Returns the entities that decide whether a rule applies.
-    pub async fn restricting(&self, realm: &RealmView) -> Result<Restricting, Error> {
+    pub async fn restricting(&self, realm: &RealmView) -> Result<RestrictingIds, Error> {
         let sets: Vec<_> = self.resource_servers(realm).await?.into_iter().map(|(_, set)| set).collect();
-        Restricting::of(&self.store, realm, &sets).await
+        RestrictingIds::of(&self.store, realm, &sets).await
     }
 
     /// Refuses the deletion of an entity that decides whether a rule applies. The rules of `deleted_clients` go with it.
@@ -222,15 +222,15 @@ impl Core {
         &self,
         actor: &Actor,
         realm: &RealmView,
-        names: &Names,
+        names: &EntityNames,
         deleted_clients: &[ClientUuid],
     ) -> Result<(), Error> {
         let restricts = |site: Site<'_>| {
-            site.effect == Effect::Restricts
-                && !matches!(site.owner, Owner::Client(id, _) | Owner::Policy(id, _) if deleted_clients.contains(id))
+            site.effect == ReferenceEffect::Restricts
+                && !matches!(site.owner, ReferenceOwner::Client(id, _) | ReferenceOwner::Policy(id, _) if deleted_clients.contains(id))
         };
         for owner in self.referrers(realm, names, &restricts).await? {
-            if let Owner::FlowStep(config, _) = &owner
+            if let ReferenceOwner::FlowStep(config, _) = &owner
                 && !self.is_step_in_use(realm, config, deleted_clients).await?
             {
                 continue;
@@ -262,10 +262,10 @@ impl Core {
             .collect();
         let mut seen = HashSet::new();
         while let Some(flow) = pending.pop() {
-            let is_binding = |site: Site<'_>| !matches!(site.owner, Owner::FlowStep(..));
+            let is_binding = |site: Site<'_>| !matches!(site.owner, ReferenceOwner::FlowStep(..));
             let overriding = clients::containing(&self.store, &realm.id, flow.id.as_str()).await?;
             if overriding.iter().any(|client| !deleted_clients.contains(&client.id))
-                || !self.referrers(realm, &Names::of_flow(&flow.alias), &is_binding).await?.is_empty()
+                || !self.referrers(realm, &EntityNames::of_flow(&flow.alias), &is_binding).await?.is_empty()
             {
                 return Ok(true);
             }
@@ -281,9 +281,9 @@ impl Core {
     async fn referrers(
         &self,
         realm: &RealmView,
-        names: &Names,
+        names: &EntityNames,
         counts: &(dyn Fn(Site<'_>) -> bool + Sync),
-    ) -> Result<Vec<Owner>, Error> {
+    ) -> Result<Vec<ReferenceOwner>, Error> {
         let clients = match names.marker_in_clients() {
             Some(marker) => clients::containing(&self.store, &realm.id, &marker).await?,
             None => Vec::new(),
@@ -299,14 +299,14 @@ impl Core {
         visit_all(&clients, visit);
         for (server, set) in &servers {
             for (policy, effect) in policies::naming(set, &names.ids) {
-                let owner = Owner::Policy(server.client.id.clone(), policy.name.clone());
+                let owner = ReferenceOwner::Policy(server.client.id.clone(), policy.name.clone());
                 if counts(Site { owner: &owner, kind: Kind::Id, effect }) && !owners.contains(&owner) {
                     owners.push(owner);
                 }
             }
         }
         for owner in &mut owners {
-            if let Owner::Workflow(id, name) = owner {
+            if let ReferenceOwner::Workflow(id, name) = owner {
                 let workflow = realm.components.iter().find(|workflow| workflow.id.as_str() == id.as_str());
                 name.extend(workflow.and_then(|workflow| workflow.config(workflow::key::NAME)));
             }

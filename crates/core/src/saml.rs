@@ -10,9 +10,9 @@ use keyraft_crypto::{
     keys::{Algorithm, KeyMaterial},
 };
 use keyraft_model::{Client, DurationMs, RealmId, UnixMs};
-use keyraft_wire::saml::signature::{KeyName, SignatureMethod, Signer};
+use keyraft_wire::saml::signature::{KeyName, SignatureMethod, SamlSigner};
 
-pub use self::metadata::Freshness;
+pub use self::metadata::MetadataFreshness;
 pub(crate) use self::metadata::MetadataCache;
 use crate::{Core, Error, RealmView, services::outbound::UrlSource};
 
@@ -27,9 +27,9 @@ pub fn signer(
     realm: &RealmView,
     method: SignatureMethod,
     key_name: KeyName,
-) -> Result<Signer, keyraft_wire::saml::Error> {
+) -> Result<SamlSigner, keyraft_wire::saml::Error> {
     let key = realm.keys.active(Algorithm::RS256);
-    Signer::new(
+    SamlSigner::new(
         key.ok_or_else(|| keyraft_wire::saml::Error::Key("the realm has no active RS256 key".to_owned()))?,
         method,
         key_name,

@@ -1,6 +1,6 @@
 //! Applies the rules of User-Managed Access: who may register resources, and who may share them.
 //!
-//! The protection API acts for a [`Caller`], and the account pages for a user. Ownership is checked inside the edit that
+//! The protection API acts for a [`ProtectionCaller`], and the account pages for a user. Ownership is checked inside the edit that
 //! makes a change, so that the check and the change see the same state.
 
 mod account;
@@ -12,7 +12,7 @@ mod tickets;
 
 use std::sync::{Arc, OnceLock};
 
-use keyraft_authz::{Edit, PolicySet};
+use keyraft_authz::{PolicySetEdit, PolicySet};
 use keyraft_model::{ClientUuid, UserId, authorization::Resource, text};
 use keyraft_realm::{admin_roles::Principal, webhooks::Webhook};
 use keyraft_store::users;
@@ -29,7 +29,7 @@ use crate::{
 };
 
 pub use self::{
-    account::{Grant, Selection, Share, Unlisted, UserResource},
+    account::{ShareGrant, ResourceSelection, Share, UnlistedScopes, UserResource},
     error::SharingError,
     policies::UmaPolicyInput,
     tickets::{TicketFilter, TicketInput},
@@ -37,7 +37,7 @@ pub use self::{
 
 /// An authenticated caller of the protection API.
 #[derive(Debug)]
-pub struct Caller {
+pub struct ProtectionCaller {
     /// The realm.
     pub realm: Arc<RealmView>,
     /// The resource server's client, which the token was issued to.
@@ -48,7 +48,7 @@ pub struct Caller {
     pub ip: String,
 }
 
-impl Caller {
+impl ProtectionCaller {
     /// Returns the caller as an owner of resources: `None` stands for the resource server.
     fn owner(&self) -> Option<&UserId> {
         let user = &self.user.user;
@@ -89,7 +89,7 @@ impl Core {
         realm: &RealmView,
         client: &ClientUuid,
         user: Option<&UserId>,
-        change: impl Fn(&mut Edit) -> Result<(T, Audit), SharingError> + Send + Sync,
+        change: impl Fn(&mut PolicySetEdit) -> Result<(T, Audit), SharingError> + Send + Sync,
     ) -> Result<T, SharingError> {
         // Prevents privilege escalation: the policies of these clients grant admin permissions.
         if is_admin_permissions_client(realm, client) || self.is_management(realm, client).await? {
@@ -116,7 +116,7 @@ impl Core {
     }
 
     /// Returns the actor of a caller's admin events. As in Keycloak, they name the resource server's service account.
-    async fn auditor(&self, caller: &Caller) -> Result<Actor, Error> {
+    async fn auditor(&self, caller: &ProtectionCaller) -> Result<Actor, Error> {
         let realm = &caller.realm;
         if !AuditSettings::of(&realm.settings).enabled
             && !realm.event_receivers().any(Webhook::wants_admin_events)

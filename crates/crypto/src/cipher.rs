@@ -17,7 +17,7 @@ use des::{
     TdesEde3,
     cipher::{BlockCipherDecrypt, KeyInit as _, consts::U8},
 };
-pub use keyraft_oaep::Hash as MaskHash;
+pub use keyraft_oaep::OaepHash;
 use zeroize::Zeroizing;
 
 use crate::{Error, digest::DigestAlgorithm, keys::PublicKey, random};
@@ -79,7 +79,7 @@ impl OaepKey {
     pub fn decrypt_with_mask(
         &self,
         hash: DigestAlgorithm,
-        mask: MaskHash,
+        mask: OaepHash,
         label: &[u8],
         ciphertext: &[u8],
     ) -> Option<Zeroizing<Vec<u8>>> {
@@ -90,7 +90,7 @@ impl OaepKey {
     }
 }
 
-impl From<DigestAlgorithm> for MaskHash {
+impl From<DigestAlgorithm> for OaepHash {
     fn from(hash: DigestAlgorithm) -> Self {
         match hash {
             DigestAlgorithm::Sha1 => Self::Sha1,

@@ -26,7 +26,7 @@ const MAX_BYTES: usize = 32 * 1024;
 
 /// The party that received a certificate in its handshake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Source {
+pub enum CertificateSource {
     /// This server.
     Handshake,
     /// A trusted proxy, which passed it on in a header.
@@ -65,7 +65,7 @@ struct Inner {
     alternative_names: Vec<AlternativeName>,
     /// The first and the last second of the validity period.
     validity: (i64, i64),
-    source: Source,
+    source: CertificateSource,
     trust: Arc<TrustStore>,
 }
 
@@ -83,7 +83,7 @@ impl ClientCertificate {
     /// # Errors
     /// `KeyUnusable` if the chain is empty or has more than 10 certificates, one exceeds 32 KiB, or the first is
     /// malformed.
-    pub fn new(chain: Vec<Vec<u8>>, source: Source, trust: Arc<TrustStore>) -> Result<Self, Error> {
+    pub fn new(chain: Vec<Vec<u8>>, source: CertificateSource, trust: Arc<TrustStore>) -> Result<Self, Error> {
         if chain.len() > MAX_CHAIN || chain.iter().any(|it| it.len() > MAX_BYTES) {
             return Err(Error::KeyUnusable("the chain exceeds 10 certificates of 32 KiB"));
         }
@@ -145,7 +145,7 @@ impl ClientCertificate {
     }
 
     /// Returns the party that received the certificate.
-    pub fn source(&self) -> Source {
+    pub fn source(&self) -> CertificateSource {
         self.0.source
     }
 
@@ -167,7 +167,7 @@ impl ClientCertificate {
     /// Whether the certificate's names can be believed at `now`: it has a path to the trust store, or a verifying proxy
     /// vouches for it. Revocation is not checked.
     pub fn is_verified(&self, now: i64) -> bool {
-        self.is_valid_at(now) && (self.0.source == Source::VerifyingProxy || self.trusted_path(now).is_some())
+        self.is_valid_at(now) && (self.0.source == CertificateSource::VerifyingProxy || self.trusted_path(now).is_some())
     }
 }
 

@@ -74,12 +74,12 @@ impl EncryptionType {
 
 /// A long-term key or a session key. It is zeroized on drop and compared in constant time.
 #[derive(Clone)]
-pub struct Key {
+pub struct KerberosKey {
     kind: EncryptionType,
     bytes: Zeroizing<Vec<u8>>,
 }
 
-impl Key {
+impl KerberosKey {
     /// Wraps key bytes; `None` if their length does not fit the type.
     pub fn new(kind: EncryptionType, bytes: &[u8]) -> Option<Self> {
         (bytes.len() == kind.key_len()).then(|| Self { kind, bytes: Zeroizing::new(bytes.to_vec()) })
@@ -177,15 +177,15 @@ impl Key {
     }
 }
 
-impl PartialEq for Key {
+impl PartialEq for KerberosKey {
     fn eq(&self, other: &Self) -> bool {
         self.kind == other.kind && constant_time_eq(&self.bytes, &other.bytes)
     }
 }
 
-impl fmt::Debug for Key {
+impl fmt::Debug for KerberosKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Key({:?}, …)", self.kind)
+        write!(f, "KerberosKey({:?}, …)", self.kind)
     }
 }
 

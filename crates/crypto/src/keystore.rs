@@ -18,7 +18,7 @@ use std::fmt;
 
 pub use self::{
     error::KeystoreError,
-    file::{Format, KeystoreFile, MAX_BYTES, decrypt_pkcs8},
+    file::{KeystoreFormat, KeystoreFile, MAX_BYTES, decrypt_pkcs8},
 };
 use crate::{Error, Secret};
 

@@ -22,7 +22,7 @@ mod stored;
 mod tests;
 mod tpm;
 
-pub use algorithm::Algorithm;
+pub use algorithm::CoseAlgorithm;
 pub use attestation::{Attestation, AttestationPolicy};
 pub use authenticator_data::Flags;
 pub use client_data::ClientData;
@@ -42,7 +42,7 @@ pub const MAX_CREDENTIAL_ID: usize = 1023;
 
 /// The relying party's expectations in both ceremonies.
 #[derive(Debug, Clone, Copy)]
-pub struct Expected<'a> {
+pub struct CeremonyExpectations<'a> {
     /// The RP ID that the browser was given.
     pub rp_id: &'a str,
     /// The allowed origins. In an HTTP(S) origin, letter case, a default port and a path are ignored.
@@ -55,9 +55,9 @@ pub struct Expected<'a> {
 #[derive(Debug, Clone, Copy)]
 pub struct ExpectedRegistration<'a> {
     /// The expectations that apply to assertions too.
-    pub ceremony: Expected<'a>,
+    pub ceremony: CeremonyExpectations<'a>,
     /// The allowed algorithms of the credential's key.
-    pub algorithms: &'a [Algorithm],
+    pub algorithms: &'a [CoseAlgorithm],
     /// The required evidence of the authenticator's model.
     pub attestation: AttestationPolicy<'a>,
 }
@@ -75,7 +75,7 @@ pub struct Registration {
 
 /// A verified assertion.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Assertion {
+pub struct VerifiedAssertion {
     /// The signature counter to store. It stays 0 for an authenticator without a counter.
     pub counter: u32,
     /// The authenticator's flags.
@@ -114,12 +114,12 @@ pub fn verify_registration(
 /// # Errors
 /// The first check that failed. `CounterNotIncreased` is returned only for a valid signature.
 pub fn verify_assertion(
-    expected: &Expected<'_>,
+    expected: &CeremonyExpectations<'_>,
     stored: &StoredCredential,
     client_data_json: &[u8],
     authenticator_data: &[u8],
     signature: &[u8],
-) -> Result<Assertion, Error> {
+) -> Result<VerifiedAssertion, Error> {
     ClientData::parse(client_data_json)?.check("webauthn.get", expected.origins)?;
     let data = AuthenticatorData::parse(authenticator_data)?;
     if data.credential.is_some() {
@@ -134,5 +134,5 @@ pub fn verify_assertion(
     if stored.counter() > 0 && data.counter <= stored.counter() {
         return Err(Error::CounterNotIncreased { stored: stored.counter(), received: data.counter });
     }
-    Ok(Assertion { counter: data.counter, flags: data.flags })
+    Ok(VerifiedAssertion { counter: data.counter, flags: data.flags })
 }

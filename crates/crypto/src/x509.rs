@@ -18,7 +18,7 @@ const MAX_BYTES: usize = 32 * 1024;
 
 /// A signature scheme.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Scheme {
+pub enum X509SignatureScheme {
     /// RSASSA-PKCS1-v1_5.
     RsaPkcs1,
     /// RSASSA-PSS, with MGF1 over the same hash and a salt of the hash's length.
@@ -83,7 +83,7 @@ impl Certificate {
     }
 
     /// Whether a signature is valid. An ECDSA signature is `r` and `s` at full length, or their DER sequence.
-    pub fn verifies(&self, scheme: Scheme, hash: DigestAlgorithm, message: &[u8], signature: &[u8]) -> bool {
+    pub fn verifies(&self, scheme: X509SignatureScheme, hash: DigestAlgorithm, message: &[u8], signature: &[u8]) -> bool {
         let Some(algorithm) = algorithm(&self.0.key, scheme, hash) else { return false };
         let key = UnparsedPublicKey::new(algorithm, self.0.key.raw());
         match &self.0.key {
@@ -105,24 +105,24 @@ fn distinguished_name(name: &X509Name<'_>) -> String {
 
 fn algorithm(
     key: &PublicKey,
-    scheme: Scheme,
+    scheme: X509SignatureScheme,
     hash: DigestAlgorithm,
 ) -> Option<&'static dyn VerificationAlgorithm> {
     use DigestAlgorithm::{Sha1, Sha256, Sha384, Sha512};
     Some(match (key, scheme) {
-        (PublicKey::Rsa { .. }, Scheme::RsaPkcs1) => match hash {
+        (PublicKey::Rsa { .. }, X509SignatureScheme::RsaPkcs1) => match hash {
             Sha1 => &signature::RSA_PKCS1_1024_8192_SHA1_FOR_LEGACY_USE_ONLY,
             Sha256 => &signature::RSA_PKCS1_1024_8192_SHA256_FOR_LEGACY_USE_ONLY,
             Sha384 => &signature::RSA_PKCS1_2048_8192_SHA384,
             Sha512 => &signature::RSA_PKCS1_1024_8192_SHA512_FOR_LEGACY_USE_ONLY,
         },
-        (PublicKey::Rsa { .. }, Scheme::RsaPss) => match hash {
+        (PublicKey::Rsa { .. }, X509SignatureScheme::RsaPss) => match hash {
             Sha1 => return None,
             Sha256 => &signature::RSA_PSS_2048_8192_SHA256,
             Sha384 => &signature::RSA_PSS_2048_8192_SHA384,
             Sha512 => &signature::RSA_PSS_2048_8192_SHA512,
         },
-        (PublicKey::Ec { curve, .. }, Scheme::Ecdsa) => match (curve, hash) {
+        (PublicKey::Ec { curve, .. }, X509SignatureScheme::Ecdsa) => match (curve, hash) {
             (_, Sha1) => return None,
             (Curve::P256, Sha256) => &signature::ECDSA_P256_SHA256_ASN1,
             (Curve::P256, Sha384) => &signature::ECDSA_P256_SHA384_ASN1,

@@ -19,10 +19,10 @@ use tokio::io::AsyncReadExt as _;
 use zeroize::Zeroizing;
 
 pub use self::{
-    acceptor::Accepted,
+    acceptor::AcceptedToken,
     kdc::Kdc,
-    principal::Principal,
-    spnego::{MAX_TOKEN, Token},
+    principal::KerberosPrincipal,
+    spnego::{MAX_TOKEN, SpnegoToken},
 };
 use self::{keytab::Keytab, krb5_conf::Address};
 
@@ -57,14 +57,14 @@ pub enum KerberosError {
 
 /// A provider's service principal with its keys.
 #[derive(Debug)]
-pub struct Service {
+pub struct KerberosService {
     realm: String,
     keytab: Keytab,
     /// Whether a ticket may list transited realms without `TRANSITED-POLICY-CHECKED`.
     trusts_transited: bool,
 }
 
-impl Service {
+impl KerberosService {
     /// Reads `kerberosRealm`, `serverPrincipal` and the file `keyTab`. The principal `*` stands for all in the keytab.
     ///
     /// # Errors
@@ -99,7 +99,7 @@ impl Service {
             Keytab::parse(keytab).ok_or(Misconfigured("keyTab is not a readable keytab of at most 1 MiB"))?;
         if principal != "*" {
             let principal =
-                Principal::parse(principal, realm).ok_or(Misconfigured("serverPrincipal is malformed"))?;
+                KerberosPrincipal::parse(principal, realm).ok_or(Misconfigured("serverPrincipal is malformed"))?;
             keytab.entries.retain(|entry| entry.principal.eq_ignore_case(&principal));
         }
         if keytab.entries.is_empty() {
@@ -114,7 +114,7 @@ impl Service {
     }
 
     /// Whether a principal is of the provider's `kerberosRealm`.
-    pub fn is_local(&self, principal: &Principal) -> bool {
+    pub fn is_local(&self, principal: &KerberosPrincipal) -> bool {
         principal.realm().eq_ignore_ascii_case(&self.realm)
     }
 }

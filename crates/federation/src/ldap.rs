@@ -18,12 +18,12 @@ pub mod users;
 
 pub use self::{
     code::describe as describe_result,
-    diagnose::{Capability, Depth, Failure, Step, StepResult, capabilities, diagnose},
-    directory::{Change, Directory},
+    diagnose::{Capability, LdapTestDepth, LdapTestFailure, LdapTestStep, StepResult, capabilities, diagnose},
+    directory::{LdapChange, Directory},
     dn::Dn,
-    entry::Entry,
-    filter::Filter,
-    search::{Pages, Scope, Search},
+    entry::LdapEntry,
+    filter::SearchFilter,
+    search::{Pages, SearchScope, LdapSearch},
     settings::{configured_dn, expects_referrals, referral_urls},
 };
 

@@ -15,9 +15,9 @@ mod tests;
 pub use self::{
     checks::{check_addressing, check_settings, is_same_url},
     identity::{Statements, identity_of, response_in, tokens_of},
-    refusal::{Check, Refusal},
-    request::{Login, authn_request},
-    response::{Expected, Response, validity},
+    refusal::{SamlCheck, FailedSamlCheck},
+    request::{LoginParameters, authn_request},
+    response::{ResponseExpectations, ProviderResponse, validity},
     session::{NAME_ID_NOTE, SESSION_INDEX_NOTE, name_id_from_note, name_id_note, session_notes},
-    settings::{Principal, Settings, is_saml},
+    settings::{PrincipalSource, SamlProviderSettings, is_saml},
 };

@@ -1,7 +1,7 @@
 //! The client of upstream OpenID Connect and OAuth 2 providers.
 //!
 //! The `openidconnect` and `oauth2` crates build the requests and verify ID tokens. Signatures are checked by
-//! `keyraft-crypto`, and every request goes through the caller's [`Host`]. The configuration keys are Keycloak's.
+//! `keyraft-crypto`, and every request goes through the caller's [`BrokerHost`]. The configuration keys are Keycloak's.
 
 mod assertions;
 mod authorize;
@@ -26,14 +26,14 @@ mod transport;
 mod trust;
 
 use futures::future::BoxFuture;
-use keyraft_crypto::jose::jwe::Encrypted;
+use keyraft_crypto::jose::jwe::EncryptedToken;
 use keyraft_crypto::keys::{Algorithm, SigningKey};
 use keyraft_model::IdentityProvider;
 pub use oauth2::{HttpRequest, HttpResponse};
 
 pub use self::{
     client_auth::is_apple_key,
-    diagnose::{Finding, Outcome, Step},
+    diagnose::{UpstreamTestFinding, UpstreamTestOutcome, UpstreamTestStep},
     endpoints::has_issuer,
     entra::{GROUPS_LINK, has_group_overage, leaves_email_open},
     external::{ExternalToken, accepts_external_tokens},
@@ -49,7 +49,7 @@ use self::{kinds::Kind, settings::Settings};
 use crate::identity::{BrokeredIdentity, Claims};
 
 /// The server and realm on whose behalf a provider is called.
-pub trait Host: Sync {
+pub trait BrokerHost: Sync {
     /// Sends a request and returns the response, whatever its status. It follows no redirect, and limits time and size.
     fn send(
         &self,
@@ -72,7 +72,7 @@ pub trait Host: Sync {
     fn signing_key(&self, algorithm: Algorithm) -> Option<&SigningKey>;
 
     /// Decrypts a token with the realm's encryption keys.
-    fn decrypt(&self, token: &Encrypted<'_>) -> Option<Vec<u8>>;
+    fn decrypt(&self, token: &EncryptedToken<'_>) -> Option<Vec<u8>>;
 
     /// Whether a regular expression matches all of one of the texts; `None` if it is invalid.
     fn matches_any(&self, pattern: &str, texts: &[String]) -> Option<bool>;
@@ -96,7 +96,7 @@ pub struct Upstream<'a> {
     kind: &'static Kind,
     settings: Settings<'a>,
     state: &'a ProviderState,
-    host: &'a dyn Host,
+    host: &'a dyn BrokerHost,
 }
 
 impl<'a> Upstream<'a> {
@@ -107,7 +107,7 @@ impl<'a> Upstream<'a> {
     pub fn new(
         provider: &'a IdentityProvider,
         state: &'a ProviderState,
-        host: &'a dyn Host,
+        host: &'a dyn BrokerHost,
     ) -> Result<Self, UpstreamError> {
         Ok(Self { kind: Kind::of(provider)?, settings: Settings(provider), state, host })
     }
@@ -152,7 +152,7 @@ fn misconfigured(reason: impl Into<String>) -> UpstreamError {
 
 /// The values of one authorization request that its answer is checked against.
 #[derive(Clone, Copy)]
-pub struct Exchange<'a> {
+pub struct AuthorizationExchange<'a> {
     /// The broker endpoint of the provider.
     pub redirect_uri: &'a str,
     /// The nonce. It is sent only to providers that return it.
@@ -165,7 +165,7 @@ pub struct Exchange<'a> {
 #[derive(Clone, Copy)]
 pub struct AuthorizationRequest<'a> {
     /// The values that the answer is checked against.
-    pub exchange: Exchange<'a>,
+    pub exchange: AuthorizationExchange<'a>,
     /// The `state`.
     pub state: &'a str,
     /// The parameters of the client's request, such as `prompt`, `login_hint`, `max_age` and `acr_values`. The provider's
@@ -179,7 +179,7 @@ pub struct AuthorizationRequest<'a> {
 #[derive(Clone, Copy)]
 pub struct Callback<'a> {
     /// The values of the request.
-    pub exchange: Exchange<'a>,
+    pub exchange: AuthorizationExchange<'a>,
     /// The parameters of the client's request, as in [`AuthorizationRequest::parameters`].
     pub parameters: &'a [(String, String)],
     /// The parameters of the response: `code`, and possibly `iss` (RFC 9207) and Apple's `user`.

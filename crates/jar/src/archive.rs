@@ -4,13 +4,13 @@ use std::io::{Read, Seek};
 
 use zip::ZipArchive;
 
-use crate::{Contents, Error, Limits, contents::Collector};
+use crate::{JarContents, Error, JarLimits, contents::Collector};
 
 pub(crate) fn read(
     jar: impl Read + Seek,
-    limits: Limits,
+    limits: JarLimits,
     wanted: &dyn Fn(&str) -> bool,
-) -> Result<Contents, Error> {
+) -> Result<JarContents, Error> {
     let (mut archive, mut collector) = (ZipArchive::new(jar)?, Collector::new(limits));
     for index in 0..archive.len() {
         let path = archive.name_for_index(index).unwrap_or_default().to_owned();

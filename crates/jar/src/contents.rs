@@ -8,7 +8,7 @@ use crate::{Error, MAX_PATH_BYTES};
 
 /// The limits on one JAR or folder. Sizes are those after decompression.
 #[derive(Clone, Copy, Debug)]
-pub struct Limits {
+pub struct JarLimits {
     /// The largest file.
     pub file_bytes: u64,
     /// The largest total size of the files that are read.
@@ -21,10 +21,10 @@ pub struct Limits {
 
 /// The result of reading a JAR or folder. Paths are relative and separated by `/`.
 #[derive(Debug, Default)]
-pub struct Contents {
+pub struct JarContents {
     /// The wanted files. No path has an empty part, `.` or `..`.
     pub files: BTreeMap<String, Bytes>,
-    /// The paths that were not wanted; at most [`Limits::entries`].
+    /// The paths that were not wanted; at most [`JarLimits::entries`].
     pub unwanted: Vec<String>,
     /// The wanted paths that were not read.
     pub refused: BTreeMap<String, Error>,
@@ -32,15 +32,15 @@ pub struct Contents {
 
 /// The reading of one source. An error of [`Self::count`] or [`Self::add`] ends it.
 pub(crate) struct Collector {
-    pub(crate) limits: Limits,
-    pub(crate) contents: Contents,
+    pub(crate) limits: JarLimits,
+    pub(crate) contents: JarContents,
     entries: usize,
     bytes: u64,
 }
 
 impl Collector {
-    pub(crate) fn new(limits: Limits) -> Self {
-        Self { limits, contents: Contents::default(), entries: 0, bytes: 0 }
+    pub(crate) fn new(limits: JarLimits) -> Self {
+        Self { limits, contents: JarContents::default(), entries: 0, bytes: 0 }
     }
 
     pub(crate) fn count(&mut self) -> Result<(), Error> {
@@ -78,7 +78,7 @@ impl Collector {
     }
 
     pub(crate) fn add(&mut self, path: String, file: Result<impl Read, Error>) -> Result<(), Error> {
-        let Limits { file_bytes, total_bytes, .. } = self.limits;
+        let JarLimits { file_bytes, total_bytes, .. } = self.limits;
         // Stops a decompression bomb: a declared size is not trusted, and the bytes of a refused file count too.
         let mut bytes = Vec::new();
         let result =

@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crate::{Contents, Error, Limits, contents::Collector};
+use crate::{JarContents, Error, JarLimits, contents::Collector};
 
 /// Names or relative paths, each with its path in the file system.
 type Entries = Vec<(String, PathBuf)>;
@@ -51,7 +51,7 @@ impl Listing {
     pub(crate) fn of(
         root: &Path,
         folder: &Path,
-        limits: Limits,
+        limits: JarLimits,
         wanted: &dyn Fn(&str) -> bool,
     ) -> Result<Self, Error> {
         let (mut files, mut collector) = (Entries::new(), Collector::new(limits));
@@ -80,7 +80,7 @@ impl Listing {
         Ok(Self { files, collector })
     }
 
-    pub(crate) fn read(self) -> Result<Contents, Error> {
+    pub(crate) fn read(self) -> Result<JarContents, Error> {
         let Self { files, mut collector } = self;
         for (name, path) in files {
             collector.add(name, open(&path, collector.limits.file_bytes))?;

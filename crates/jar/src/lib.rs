@@ -1,6 +1,6 @@
 //! Reads the files of a JAR or a folder into memory, within limits.
 //!
-//! Both give the same [`Contents`], so a theme or script works packed and unpacked. Nothing is extracted to disk, and
+//! Both give the same [`JarContents`], so a theme or script works packed and unpacked. Nothing is extracted to disk, and
 //! hidden names are skipped. Every function blocks.
 //!
 //! In a folder, symbolic links are followed as long as they stay inside the folder that was listed or opened, because
@@ -16,7 +16,7 @@ use std::{
     time::SystemTime,
 };
 
-pub use self::contents::{Contents, Limits};
+pub use self::contents::{JarContents, JarLimits};
 
 /// The longest path of a file in a JAR or folder.
 const MAX_PATH_BYTES: usize = 1_024;
@@ -41,23 +41,23 @@ pub enum Error {
     /// The path is absolute or too long, or has `..`, a backslash or a control character.
     #[error("not a plain relative path of at most {MAX_PATH_BYTES} bytes")]
     InvalidPath,
-    /// See [`Limits::file_bytes`].
+    /// See [`JarLimits::file_bytes`].
     #[error("larger than {0} bytes")]
     FileTooLarge(u64),
-    /// See [`Limits::total_bytes`].
+    /// See [`JarLimits::total_bytes`].
     #[error("the files together are larger than {0} bytes")]
     TooLarge(u64),
-    /// See [`Limits::entries`].
+    /// See [`JarLimits::entries`].
     #[error("more than {0} files and folders")]
     TooManyEntries(usize),
-    /// See [`Limits::depth`].
+    /// See [`JarLimits::depth`].
     #[error("more than {0} folders deep")]
     TooDeep(usize),
 }
 
 /// A JAR or a folder.
 #[derive(Clone, Debug)]
-pub struct Source {
+pub struct JarSource {
     name: String,
     path: PathBuf,
     /// The canonical path that no symbolic link may leave.
@@ -66,21 +66,21 @@ pub struct Source {
 
 /// The paths, sizes and modification times of a source's files. Two are compared to notice an edit.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Version(Vec<(PathBuf, u64, Option<SystemTime>)>);
+pub struct JarVersion(Vec<(PathBuf, u64, Option<SystemTime>)>);
 
 /// Returns the JARs and subfolders of a folder, sorted by name.
 ///
 /// # Errors
 ///
 /// Fails if the folder cannot be listed.
-pub fn list(folder: &Path) -> io::Result<Vec<Source>> {
+pub fn list(folder: &Path) -> io::Result<Vec<JarSource>> {
     let root = folder.canonicalize()?;
     let is_jar = |path: &Path| path.extension().is_some_and(|ending| ending.eq_ignore_ascii_case("jar"));
     let entries = folder::entries(&root)?.into_iter().filter(|(_, path)| path.is_dir() || is_jar(path));
-    Ok(entries.map(|(name, path)| Source { name, path, root: root.clone() }).collect())
+    Ok(entries.map(|(name, path)| JarSource { name, path, root: root.clone() }).collect())
 }
 
-impl Source {
+impl JarSource {
     /// Returns the folder at a path, or else takes the file there for a JAR.
     ///
     /// # Errors
@@ -109,8 +109,8 @@ impl Source {
     /// # Errors
     ///
     /// Fails if the source cannot be opened, or exceeds the limit on entries or on the total size. The problem of a
-    /// single file is in [`Contents::refused`].
-    pub fn read(&self, limits: Limits, wanted: impl Fn(&str) -> bool) -> Result<Contents, Error> {
+    /// single file is in [`JarContents::refused`].
+    pub fn read(&self, limits: JarLimits, wanted: impl Fn(&str) -> bool) -> Result<JarContents, Error> {
         let path = folder::resolve(&self.root, &self.path)?;
         if path.is_dir() {
             return folder::Listing::of(&self.root, &path, limits, &wanted)?.read();
@@ -119,7 +119,7 @@ impl Source {
     }
 
     /// Returns the version of the files that [`Self::read`] would read, without reading them.
-    pub fn version(&self, limits: Limits, wanted: impl Fn(&str) -> bool) -> Version {
+    pub fn version(&self, limits: JarLimits, wanted: impl Fn(&str) -> bool) -> JarVersion {
         let listing = folder::resolve(&self.root, &self.path)
             .and_then(|path| folder::Listing::of(&self.root, &path, limits, &wanted));
         let files = listing.into_iter().flat_map(|listing| listing.files).map(|(_, path)| path);
@@ -127,7 +127,7 @@ impl Source {
             let metadata = path.metadata().ok()?;
             Some((path, metadata.len(), metadata.modified().ok()))
         });
-        Version(stamps.collect())
+        JarVersion(stamps.collect())
     }
 }
 

@@ -12,7 +12,7 @@ use zip::{ZipWriter, write::SimpleFileOptions};
 
 use super::*;
 
-const LIMITS: Limits = Limits { file_bytes: 100, total_bytes: 250, entries: 12, depth: 2 };
+const LIMITS: JarLimits = JarLimits { file_bytes: 100, total_bytes: 250, entries: 12, depth: 2 };
 
 /// Returns a JAR of files with the given paths and lengths.
 fn jar(files: &[(&str, usize)]) -> Vec<u8> {
@@ -24,7 +24,7 @@ fn jar(files: &[(&str, usize)]) -> Vec<u8> {
     writer.finish().unwrap().into_inner()
 }
 
-fn unpack(jar: &[u8]) -> Result<Contents, Error> {
+fn unpack(jar: &[u8]) -> Result<JarContents, Error> {
     archive::read(Cursor::new(jar), LIMITS, &|_| true)
 }
 
@@ -43,7 +43,7 @@ impl Both {
         Self(root)
     }
 
-    fn sources(&self) -> [Source; 2] {
+    fn sources(&self) -> [JarSource; 2] {
         list(&self.0).unwrap().try_into().unwrap()
     }
 }
@@ -66,8 +66,8 @@ fn jar_and_folder_give_the_same_files_within_the_same_limits() {
         let reasons: Vec<_> = contents.refused.values().map(Error::to_string).collect();
         assert_eq!(reasons, ["more than 2 folders deep", "larger than 100 bytes"]);
         let read = |limits| source.read(limits, |_| true);
-        assert!(matches!(read(Limits { entries: 3, ..LIMITS }), Err(Error::TooManyEntries(3))));
-        assert!(matches!(read(Limits { total_bytes: 100, ..LIMITS }), Err(Error::TooLarge(100))));
+        assert!(matches!(read(JarLimits { entries: 3, ..LIMITS }), Err(Error::TooManyEntries(3))));
+        assert!(matches!(read(JarLimits { total_bytes: 100, ..LIMITS }), Err(Error::TooLarge(100))));
     }
 }
 
@@ -78,7 +78,7 @@ fn links_are_followed_only_inside_the_folder() {
     symlink("../a.jar", both.0.join("a/outside")).unwrap();
     symlink(".", both.0.join("a/cycle")).unwrap();
 
-    let contents = Source::open(&both.0.join("a")).unwrap().read(LIMITS, |_| true).unwrap();
+    let contents = JarSource::open(&both.0.join("a")).unwrap().read(LIMITS, |_| true).unwrap();
 
     assert_eq!(contents.files["inside"], "x");
     assert!(matches!(contents.refused["outside"], Error::LinksOut));

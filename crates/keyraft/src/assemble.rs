@@ -25,20 +25,20 @@ use keyraft_core::{
         database_backing::DatabaseBacking,
         disk_cache::DiskCache,
         migration,
-        seal::{self, OpenError, Opened},
+        seal::{self, OpenError, OpenedStore},
     },
 };
 use keyraft_crypto::{
     password::Hasher,
     seal::{DataKeys, MasterKeys},
 };
-use keyraft_login::{Login, protocol::Protocols};
+use keyraft_login::{Login, protocol::LoginProtocols};
 use keyraft_model::{DurationMs, Event, Realm, UnixMs};
 use keyraft_oidc::{Oidc, OpenIdConnect};
 use keyraft_saml::SamlProtocol;
 use keyraft_store::{Db, Error as StoreError};
 use keyraft_transfer::bootstrap;
-use keyraft_web::{RealmSource, RequestId, RequestOrigin, assets, layers, page, pages::Cause};
+use keyraft_web::{RealmSource, RequestId, RequestOrigin, assets, layers, page, pages::ErrorCause};
 use tokio::runtime::Handle;
 
 use self::deferred_start::DeferredStart;
@@ -89,7 +89,7 @@ pub(crate) async fn open(
     cluster: Handle,
     fence: Fence,
 ) -> anyhow::Result<App> {
-    let Opened { store, keys, is_unavailable } = open_store_or_kept(config).await?;
+    let OpenedStore { store, keys, is_unavailable } = open_store_or_kept(config).await?;
     // A replacement that cannot start must fail before it stops the node that serves.
     if !is_unavailable && Ownership::may_displace_node(&store).await {
         config.egress()?;
@@ -167,17 +167,17 @@ fn spawn_event_mail(loops: &SupervisedTasks, config: &Config, core: &Core) {
 /// Starts this node's workers for workflows, imports of users and bulk actions.
 fn spawn_admin_workers(loops: &SupervisedTasks, config: &Config, core: &Core) {
     use keyraft_management::{
-        user_jobs::worker::{self, Texts},
+        user_jobs::worker::{self, JobTexts},
         workflow_runs::runner,
     };
-    let texts = Texts {
+    let texts = JobTexts {
         email: keyraft_oidc::emails::without_request,
         describe: keyraft_console::admin::describe_row,
     };
     if core.features().workflows {
         let (core, interval) = (core.clone(), config.workflows.interval);
         let public_url = config.names().frontend.and(config.public_url());
-        let settings = Arc::new(runner::Settings {
+        let settings = Arc::new(runner::RunnerSettings {
             texts,
             interval,
             public_url,
@@ -199,8 +199,8 @@ fn jobs(core: &Core) -> Vec<Job> {
 }
 
 /// The protocols through which clients sign users in and out.
-fn protocols(core: &Core) -> Protocols {
-    Protocols::new(Arc::new(OpenIdConnect::new(core.clone()))).with(Arc::new(SamlProtocol::new(core.clone())))
+fn protocols(core: &Core) -> LoginProtocols {
+    LoginProtocols::new(Arc::new(OpenIdConnect::new(core.clone()))).with(Arc::new(SamlProtocol::new(core.clone())))
 }
 
 /// Returns the cluster's time, waiting for a leader first. The first election may take a while; a single node leads
@@ -221,7 +221,7 @@ async fn cluster_time(core: &Core) -> anyhow::Result<UnixMs> {
 ///
 /// A first start waits for the database for a while, because a server that is started together with its database is
 /// usually up first.
-async fn open_store_or_kept(config: &Config) -> anyhow::Result<Opened> {
+async fn open_store_or_kept(config: &Config) -> anyhow::Result<OpenedStore> {
     let (settings, masters) = (store_settings(config)?, master_keys(config)?);
     let key_cache = saved_keys(config);
     let (began, mut last_logged) = (Instant::now(), String::new());
@@ -299,12 +299,12 @@ fn explain(config: &Config, error: OpenError) -> anyhow::Error {
 ///
 /// # Errors
 /// Fails only on problems that configuration validation has already reported.
-pub(crate) fn store_settings(config: &Config) -> Result<keyraft_store::Settings, Problems> {
+pub(crate) fn store_settings(config: &Config) -> Result<keyraft_store::DbSettings, Problems> {
     let url = match config.database_target().map_err(|problem| Problems(vec![problem]))? {
         Target::Sqlite(path) => format!("sqlite:{}", path.display()),
         Target::Postgres(url) => url.expose().to_owned(),
     };
-    let mut settings = keyraft_store::Settings::new(url);
+    let mut settings = keyraft_store::DbSettings::new(url);
     settings.max_connections = config.database.pool_max_size;
     settings.keystores = Some(Arc::new(config.database.keystores()));
     if config.database.tls_mode == Some(TlsMode::VerifyServer) {
@@ -382,7 +382,7 @@ fn router(config: &Config, core: &Core, fence: Fence) -> Router {
     let path = names.relative_path.trim_end_matches('/').to_owned();
     let router = if path.is_empty() { router } else { nest_below(&path, router) };
     core.events.set_request_id_source(|| RequestId::current().to_string());
-    let bodies = keyraft_web::body::Budget::new(config.http.body_memory());
+    let bodies = keyraft_web::body::BodyBudget::new(config.http.body_memory());
     layers(router, names, Realms { core: core.clone(), fence }, bodies)
 }
 
@@ -421,7 +421,7 @@ impl RealmSource for Realms {
         self.fence.is_closed()
     }
 
-    fn report_error_page(&self, realm: Option<&Realm>, id: RequestId, ip: Option<IpAddr>, cause: Cause) {
+    fn report_error_page(&self, realm: Option<&Realm>, id: RequestId, ip: Option<IpAddr>, cause: ErrorCause) {
         self.core.events.remember(&Event {
             kind: refusals::ERROR_PAGE.to_owned(),
             realm_id: realm.map(|realm| realm.id.clone()).unwrap_or_default(),

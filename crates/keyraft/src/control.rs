@@ -13,7 +13,7 @@ use std::{
 };
 
 use anyhow::{Context as _, bail};
-use keyraft_cluster::{Operation, OperatorHandle, Status};
+use keyraft_cluster::{ClusterOperation, OperatorHandle, Status};
 use serde::{Deserialize, Serialize};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},
@@ -146,12 +146,12 @@ async fn execute(request: ControlRequest, operators: &OperatorHandle) -> Control
                 Err(error) => ControlResponse::Failed(error.to_string()),
             };
         }
-        ControlRequest::Join(address) => Operation::Join(address),
-        ControlRequest::Leave => Operation::Leave,
-        ControlRequest::Remove(name) => Operation::Remove(name),
-        ControlRequest::Transfer(name) => Operation::Transfer(name),
-        ControlRequest::Reform => Operation::Reform,
-        ControlRequest::Snapshot => Operation::Snapshot,
+        ControlRequest::Join(address) => ClusterOperation::Join(address),
+        ControlRequest::Leave => ClusterOperation::Leave,
+        ControlRequest::Remove(name) => ClusterOperation::Remove(name),
+        ControlRequest::Transfer(name) => ClusterOperation::Transfer(name),
+        ControlRequest::Reform => ClusterOperation::Reform,
+        ControlRequest::Snapshot => ClusterOperation::Snapshot,
     };
     tracing::info!(?operation, "received an operator request");
     match operators.operate(operation).await {

@@ -33,8 +33,8 @@ use hyper_util::{
     rt::{TokioExecutor, TokioIo, TokioTimer},
     server::conn::auto::Builder,
 };
-use keyraft_crypto::client_certificate::{ClientCertificate, MAX_CHAIN, Source, TrustStore};
-use keyraft_web::{guard, hostname::IpRange, layers::Encrypted};
+use keyraft_crypto::client_certificate::{ClientCertificate, MAX_CHAIN, CertificateSource, TrustStore};
+use keyraft_web::{guard, hostname::IpRange, layers::TlsConnection};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::{TcpListener, TcpStream},
@@ -203,7 +203,7 @@ impl Connection {
             Ok(Ok(stream)) => {
                 let certificate = stream.get_ref().1.peer_certificates().and_then(|chain| {
                     let chain = chain.iter().take(MAX_CHAIN).map(|der| der.to_vec()).collect();
-                    ClientCertificate::new(chain, Source::Handshake, Arc::clone(&self.protocols.client_trust))
+                    ClientCertificate::new(chain, CertificateSource::Handshake, Arc::clone(&self.protocols.client_trust))
                         .ok()
                 });
                 self.serve_http(stream, exchange, true, certificate).await;
@@ -254,7 +254,7 @@ impl Connection {
             }
             request.extensions_mut().insert(ConnectInfo(peer));
             if encrypted {
-                request.extensions_mut().insert(Encrypted);
+                request.extensions_mut().insert(TlsConnection);
             }
             if let Some(certificate) = &certificate {
                 request.extensions_mut().insert(certificate.clone());

@@ -10,7 +10,7 @@ mod single;
 use std::sync::Arc;
 
 use anyhow::Context as _;
-use keyraft_cluster::{Cluster, Settings};
+use keyraft_cluster::{Cluster, ClusterSettings};
 use keyraft_core::{
     Error,
     runtime::supervised_tasks::SupervisedTasks,
@@ -45,7 +45,7 @@ impl Ownership {
     pub(crate) async fn acquire(
         config: &Config,
         store: &Db,
-        log: Settings,
+        log: ClusterSettings,
         fence: Fence,
         is_outage: bool,
     ) -> anyhow::Result<(Self, Cluster)> {
@@ -107,7 +107,7 @@ impl Ownership {
     }
 }
 
-async fn open_log(settings: Settings) -> anyhow::Result<Cluster> {
+async fn open_log(settings: ClusterSettings) -> anyhow::Result<Cluster> {
     Cluster::open(settings).await.context("failed to open the session log")
 }
 

@@ -4,8 +4,8 @@ use std::{net::SocketAddr, sync::Arc};
 
 use anyhow::Context as _;
 use keyraft_cluster::{
-    CaSeed, Discovery, DnsNames, Formation, Founding, Group, MemberTimeouts, NetworkSettings, OperatorHandle,
-    Settings, Timing, Tls,
+    CaSeed, PeerDiscovery, DnsNames, Formation, FoundingSettings, RaftGroup, MemberTimeouts, NetworkSettings, OperatorHandle,
+    ClusterSettings, RaftTiming, PeerTls,
 };
 use keyraft_core::storage::registry::ClusterRegistry;
 use keyraft_crypto::{Secret, seal::MasterKeys};
@@ -17,26 +17,26 @@ use crate::config::{Cluster, Config};
 ///
 /// # Errors
 /// Fails for an unusable master key.
-pub(crate) fn settings(config: &Config, store: &Db, operators: OperatorHandle) -> anyhow::Result<Settings> {
+pub(crate) fn settings(config: &Config, store: &Db, operators: OperatorHandle) -> anyhow::Result<ClusterSettings> {
     let cluster = &config.cluster;
-    let mut settings = Settings::new(config.general.data_dir.join("cluster"));
+    let mut settings = ClusterSettings::new(config.general.data_dir.join("cluster"));
     settings.max_state_bytes = u64::from(cluster.max_state_mib) << 20;
     settings.snapshot_after_bytes = u64::from(cluster.snapshot_mib) << 20;
     let Some(expect) = cluster.expect else { return Ok(settings) };
-    settings.timing = Timing {
+    settings.timing = RaftTiming {
         heartbeat: cluster.heartbeat,
         election_min: cluster.election_min,
         election_max: cluster.election_max,
         lost: cluster.lost,
         connect: cluster.connect,
     };
-    settings.group = Group::Network(Box::new(NetworkSettings {
+    settings.group = RaftGroup::Network(Box::new(NetworkSettings {
         cluster: cluster.name.clone(),
         name: cluster.node(),
         listen: SocketAddr::new(cluster.listen, cluster.port),
         advertise: cluster.advertised(),
         tls: tls(config)?,
-        formation: Formation::Founded(Founding {
+        formation: Formation::Founded(FoundingSettings {
             expect: usize::from(expect),
             discovery: discovery(cluster),
             registry: Some(Arc::new(ClusterRegistry::new(store.clone()))),
@@ -58,11 +58,11 @@ pub(crate) fn settings(config: &Config, store: &Db, operators: OperatorHandle) -
     Ok(settings)
 }
 
-fn discovery(cluster: &Cluster) -> Discovery {
+fn discovery(cluster: &Cluster) -> PeerDiscovery {
     if cluster.dns_names.is_empty() {
-        return Discovery::Static(cluster.nodes.clone());
+        return PeerDiscovery::Static(cluster.nodes.clone());
     }
-    Discovery::Dns(DnsNames {
+    PeerDiscovery::Dns(DnsNames {
         names: cluster.dns_names.clone(),
         port: cluster.port,
         resolver: cluster.dns_server,
@@ -70,15 +70,15 @@ fn discovery(cluster: &Cluster) -> Discovery {
 }
 
 /// Returns the node's TLS settings: certificates from files, or derived from the shared master key.
-fn tls(config: &Config) -> anyhow::Result<Tls> {
+fn tls(config: &Config) -> anyhow::Result<PeerTls> {
     let cluster = &config.cluster;
     if let (Some(ca), Some(cert), Some(key)) =
         (&cluster.ca_file, &cluster.certificate_file, &cluster.key_file)
     {
-        return Ok(Tls::Files { ca: ca.clone(), cert: cert.clone(), key: key.clone() });
+        return Ok(PeerTls::Files { ca: ca.clone(), cert: cert.clone(), key: key.clone() });
     }
     let master =
         MasterKeys::parse(config.general.master_key.iter().map(Secret::expose)).context("master_key")?;
     let seeds = master.derive(&format!("keyraft cluster CA of {}", cluster.name));
-    Ok(Tls::Derived(seeds.into_iter().map(CaSeed::new).collect()))
+    Ok(PeerTls::Derived(seeds.into_iter().map(CaSeed::new).collect()))
 }

@@ -10,12 +10,12 @@ use http::StatusCode;
 use keyraft_core::{
     Error, UserRecord,
     auth::{
-        action_tokens::{ActionToken, ActionTokenError, Purpose},
+        action_tokens::{ActionToken, ActionTokenError, ActionTokenPurpose},
         eligibility,
     },
 };
 use keyraft_model::{EventType, PageError, UserId, action_id};
-use keyraft_realm::{federation, required_actions::Action};
+use keyraft_realm::{federation, required_actions::BuiltInAction};
 use keyraft_web::page::redirect;
 
 use crate::{
@@ -23,11 +23,11 @@ use crate::{
     auth_session::{self, FlowBinding, FollowedLink},
     authenticators::idp_email_verification,
     browser_request::BrowserRequest,
-    flow::Step,
+    flow::NextStep,
     invitation,
     login::{BROWSER, Login},
     mailing,
-    protocol::Browser,
+    protocol::BrowserContext,
     view::{self, Confirmation, Notice},
 };
 
@@ -53,7 +53,7 @@ async fn handle(login: &Login, req: &BrowserRequest, key: &str) -> Result<Respon
         Err(ActionTokenError::Expired(token)) => return expired(login, req, &token).await,
     };
     let user = core
-        .current_user(realm, &UserId::from(token.sub.as_str()), keyraft_core::directory::Purpose::SignIn)
+        .current_user(realm, &UserId::from(token.sub.as_str()), keyraft_core::directory::ReadPurpose::SignIn)
         .await?;
     let Some(user) = user else { return refuse(login, req, Some(&token), PageError::InvalidUser).await };
     if eligibility::check_user(realm, &user).is_err() {
@@ -62,17 +62,17 @@ async fn handle(login: &Login, req: &BrowserRequest, key: &str) -> Result<Respon
     // Prevents account takeover: the link was sent to an email address that the user no longer has.
     let purpose = token.purpose();
     if token.eml.is_some() && token.eml != user.user.email {
-        let invites = purpose == Purpose::JoinOrganization;
+        let invites = purpose == ActionTokenPurpose::JoinOrganization;
         let key = if invites { PageError::StaleInviteOrgLink } else { PageError::InvalidEmail };
         return refuse(login, req, Some(&token), key).await;
     }
-    let is_done = purpose == Purpose::VerifyEmail && user.user.email_verified;
+    let is_done = purpose == ActionTokenPurpose::VerifyEmail && user.user.email_verified;
     if !is_done && core.is_action_token_spent(realm, &token).await? {
         return refuse(login, req, Some(&token), PageError::ExpiredAction).await;
     }
-    let sets_password = purpose == Purpose::ResetCredentials
+    let sets_password = purpose == ActionTokenPurpose::ResetCredentials
         || token.rqac.iter().flatten().any(|action| action == action_id::UPDATE_PASSWORD);
-    if (purpose == Purpose::ResetCredentials && !realm.reset_password_allowed)
+    if (purpose == ActionTokenPurpose::ResetCredentials && !realm.reset_password_allowed)
         || (sets_password && !federation::may_reset_password(realm, &user.user))
     {
         return refuse(login, req, Some(&token), PageError::ResetCredentialNotAllowed).await;
@@ -84,12 +84,12 @@ async fn handle(login: &Login, req: &BrowserRequest, key: &str) -> Result<Respon
     let verified_link = VerifiedLink { token, user, is_own };
     match purpose {
         _ if is_done => Ok(view::email_verified(&cx, verified_link.back(), true)),
-        Purpose::ResetCredentials => reset(cx, verified_link).await,
-        Purpose::VerifyEmail => verify(cx, verified_link).await,
-        Purpose::ExecuteActions => execute(cx, verified_link).await,
-        Purpose::JoinOrganization => invitation::join(cx, verified_link).await,
-        Purpose::LinkIdentityProvider => Box::pin(idp_email_verification::follow(cx, verified_link)).await,
-        Purpose::UpdateEmail => Box::pin(crate::actions::update_email::follow(cx, verified_link)).await,
+        ActionTokenPurpose::ResetCredentials => reset(cx, verified_link).await,
+        ActionTokenPurpose::VerifyEmail => verify(cx, verified_link).await,
+        ActionTokenPurpose::ExecuteActions => execute(cx, verified_link).await,
+        ActionTokenPurpose::JoinOrganization => invitation::join(cx, verified_link).await,
+        ActionTokenPurpose::LinkIdentityProvider => Box::pin(idp_email_verification::follow(cx, verified_link)).await,
+        ActionTokenPurpose::UpdateEmail => Box::pin(crate::actions::update_email::follow(cx, verified_link)).await,
     }
 }
 
@@ -152,7 +152,7 @@ async fn resume(
 
 async fn begin(
     login: &Login,
-    browser: Browser,
+    browser: BrowserContext,
     request: crate::protocol::LoginRequest,
     browser_id: String,
     tab_id: String,
@@ -163,7 +163,7 @@ async fn begin(
 /// Handles a password reset link: it passes the flow's email step, and the flow determines the required actions.
 async fn reset(mut cx: AuthContext, verified_link: VerifiedLink) -> Result<Response, Error> {
     cx.enter(FlowBinding::ResetCredentials);
-    if let Ok(Step::Ask(prompt)) = cx.step().await?
+    if let Ok(NextStep::Ask(prompt)) = cx.step().await?
         && crate::authenticators::begins(prompt.authenticator, FlowBinding::ResetCredentials)
     {
         cx.record_success(&prompt.execution, Some(&verified_link.user), "").await?;
@@ -196,7 +196,7 @@ async fn verify(mut cx: AuthContext, verified_link: VerifiedLink) -> Result<Resp
     // The tab may have moved on to another account, whose verification this link must not complete.
     let is_own_login =
         !verified_link.is_confirmed() && cx.user.as_ref().is_some_and(|own| own.user.id == user.id);
-    let awaits_first_password = user.required_actions.iter().any(|due| due == Action::UpdatePassword.alias())
+    let awaits_first_password = user.required_actions.iter().any(|due| due == BuiltInAction::UpdatePassword.alias())
         && core.credentials_with_federated(&realm.id, &user.id).await?.is_empty();
     if awaits_first_password && !is_own_login {
         let link = FollowedLink { taken: true, ..verified_link.link(true) };

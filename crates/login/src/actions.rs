@@ -23,13 +23,13 @@ use std::collections::BTreeSet;
 use axum::response::Response;
 use futures::future::BoxFuture;
 use http::StatusCode;
-use keyraft_cluster::session::Kind;
+use keyraft_cluster::session::SessionKind;
 use keyraft_core::{
     Error, UserRecord,
     auth::account_setup::{self, FlowLogin},
 };
 use keyraft_model::{PageError, action_id, credential_type};
-use keyraft_realm::{required_actions::Action, user_profile::Fault};
+use keyraft_realm::{required_actions::BuiltInAction, user_profile::ProfileFault};
 use keyraft_web::Fields;
 
 use crate::{
@@ -47,30 +47,30 @@ pub(crate) trait RequiredAction: Sync {
     fn prepare<'a>(
         &'a self,
         _: &'a mut AuthContext,
-        _: Action,
+        _: BuiltInAction,
         _: &'a UserRecord,
     ) -> BoxFuture<'a, Result<Prepared, Error>> {
         Box::pin(async { Ok(Prepared::Show) })
     }
 
-    fn page(&self, cx: &AuthContext, action: Action, user: &UserRecord, notice: &Notice) -> Response;
+    fn page(&self, cx: &AuthContext, action: BuiltInAction, user: &UserRecord, notice: &Notice) -> Response;
 
     /// Handles the page's form.
     fn submit<'a>(
         &'a self,
         cx: &'a mut AuthContext,
-        action: Action,
+        action: BuiltInAction,
         user: &'a UserRecord,
         form: &'a Fields,
     ) -> BoxFuture<'a, Result<ActionOutcome, Error>>;
 
     /// The means of signing in that it changes, which decides whether a second factor must precede it.
-    fn changes(&self, action: Action) -> Option<Change> {
+    fn changes(&self, action: BuiltInAction) -> Option<Change> {
         action.enrols().map(|_| Change::Credential)
     }
 
     /// The type of credential whose level of authentication it needs if a client requests it.
-    fn guarded_credential<'a>(&self, _: &'a AuthContext, action: Action, _held: &[&str]) -> Option<&'a str> {
+    fn guarded_credential<'a>(&self, _: &'a AuthContext, action: BuiltInAction, _held: &[&str]) -> Option<&'a str> {
         action.enrols()
     }
 
@@ -101,21 +101,21 @@ pub(crate) enum Change {
 }
 
 /// The implementation of an action.
-pub(crate) fn of(action: Action) -> &'static dyn RequiredAction {
+pub(crate) fn of(action: BuiltInAction) -> &'static dyn RequiredAction {
     match action {
-        Action::ConfigureRecoveryCodes => &configure_recovery_codes::ConfigureRecoveryCodes,
-        Action::ConfigureSms => &configure_sms::ConfigureSms,
-        Action::ConfigureTotp => &configure_totp::ConfigureTotp,
-        Action::DeleteAccount => &delete_account::DeleteAccount,
-        Action::DeleteCredential => &delete_credential::DeleteCredential,
-        Action::IdpLink => &idp_link::IdpLink,
-        Action::Terms => &terms::Terms,
-        Action::UpdateEmail => &update_email::UpdateEmail,
-        Action::UpdateLocale => &update_locale::UpdateLocale,
-        Action::UpdatePassword => &update_password::UpdatePassword,
-        Action::UpdateProfile | Action::VerifyProfile => &update_profile::UpdateProfile,
-        Action::VerifyEmail => &verify_email::VerifyEmail,
-        Action::WebAuthnRegister | Action::WebAuthnRegisterPasswordless => {
+        BuiltInAction::ConfigureRecoveryCodes => &configure_recovery_codes::ConfigureRecoveryCodes,
+        BuiltInAction::ConfigureSms => &configure_sms::ConfigureSms,
+        BuiltInAction::ConfigureTotp => &configure_totp::ConfigureTotp,
+        BuiltInAction::DeleteAccount => &delete_account::DeleteAccount,
+        BuiltInAction::DeleteCredential => &delete_credential::DeleteCredential,
+        BuiltInAction::IdpLink => &idp_link::IdpLink,
+        BuiltInAction::Terms => &terms::Terms,
+        BuiltInAction::UpdateEmail => &update_email::UpdateEmail,
+        BuiltInAction::UpdateLocale => &update_locale::UpdateLocale,
+        BuiltInAction::UpdatePassword => &update_password::UpdatePassword,
+        BuiltInAction::UpdateProfile | BuiltInAction::VerifyProfile => &update_profile::UpdateProfile,
+        BuiltInAction::VerifyEmail => &verify_email::VerifyEmail,
+        BuiltInAction::WebAuthnRegister | BuiltInAction::WebAuthnRegisterPasswordless => {
             &webauthn_register::WebAuthnRegister
         }
     }
@@ -146,7 +146,7 @@ pub(crate) enum Prepared {
 /// Performs the work that precedes an action's page.
 pub(crate) async fn prepare(
     cx: &mut AuthContext,
-    action: Action,
+    action: BuiltInAction,
     user: &UserRecord,
 ) -> Result<Prepared, Error> {
     if is_skipped(cx, action, user).await? {
@@ -161,7 +161,7 @@ pub(crate) async fn prepare(
 }
 
 /// Whether the client asked with `skip_if_exists` to enrol a type of credential that the user already has.
-async fn is_skipped(cx: &mut AuthContext, action: Action, user: &UserRecord) -> Result<bool, Error> {
+async fn is_skipped(cx: &mut AuthContext, action: BuiltInAction, user: &UserRecord) -> Result<bool, Error> {
     let Some(kind) = action.enrols() else { return Ok(false) };
     cx.load_credentials().await?;
     Ok(cx.request.action_parameter() == Some("skip_if_exists")
@@ -174,7 +174,7 @@ async fn is_skipped(cx: &mut AuthContext, action: Action, user: &UserRecord) -> 
 /// Rejects adding another second factor with only a password, which would bypass another client's step-up.
 async fn refuse_enrolment(
     cx: &mut AuthContext,
-    action: Action,
+    action: BuiltInAction,
     user: &UserRecord,
 ) -> Result<Option<Box<Response>>, Error> {
     let is_refused = needs_step_up(cx, action, user).await?;
@@ -185,7 +185,7 @@ async fn refuse_enrolment(
 ///
 /// An enrolment that a link, the flow or the account requires is exempt, because the user may have no other way in.
 /// See [`RequiredAction::awaits_step_up`] for the exception.
-async fn needs_step_up(cx: &mut AuthContext, action: Action, user: &UserRecord) -> Result<bool, Error> {
+async fn needs_step_up(cx: &mut AuthContext, action: BuiltInAction, user: &UserRecord) -> Result<bool, Error> {
     let Some(kind) = action.enrols() else { return Ok(false) };
     cx.load_credentials().await?;
     let is_pending = cx.auth_session.pending_actions.iter().any(|pending| pending == action.alias());
@@ -201,10 +201,10 @@ pub(crate) use configure_totp::{offered as offered_otp, uri as otp_uri};
 pub(crate) async fn due(
     cx: &mut AuthContext,
     user: &UserRecord,
-) -> Result<Result<Option<Action>, String>, Error> {
+) -> Result<Result<Option<BuiltInAction>, String>, Error> {
     cx.load_credentials().await?;
     let mut names = names_due(cx, user);
-    for action in Action::ALL {
+    for action in BuiltInAction::ALL {
         if of(action).awaits_step_up()
             && names.contains(action.alias())
             && cx.request.action_name() != Some(action.alias())
@@ -217,11 +217,11 @@ pub(crate) async fn due(
         cx.browser.realm.required_actions.iter().filter(|action| action.enabled).collect();
     // A new account has no owner until its email address is verified, so no credential may be set before that.
     let is_new = cx.auth_session.binding == FlowBinding::Registration;
-    enabled.sort_by_key(|action| (!(is_new && action.alias == Action::VerifyEmail.alias()), action.priority));
+    enabled.sort_by_key(|action| (!(is_new && action.alias == BuiltInAction::VerifyEmail.alias()), action.priority));
     let Some(first) = enabled.into_iter().find(|action| names.contains(action.alias.as_str())) else {
         return Ok(Ok(None));
     };
-    Ok(Action::parse(&first.alias).map(Some).ok_or_else(|| first.alias.clone()))
+    Ok(BuiltInAction::parse(&first.alias).map(Some).ok_or_else(|| first.alias.clone()))
 }
 
 fn names_due(cx: &AuthContext, user: &UserRecord) -> BTreeSet<String> {
@@ -237,13 +237,13 @@ fn names_due(cx: &AuthContext, user: &UserRecord) -> BTreeSet<String> {
     }
 
     // These have no page of their own to show, except that a client can name a credential or a provider.
-    names.retain(|name| Action::parse(name).is_none_or(Action::is_assignable));
+    names.retain(|name| BuiltInAction::parse(name).is_none_or(BuiltInAction::is_assignable));
     update_email::trigger(cx, user, &mut names);
     // A link that signs nobody in runs only its own actions, whichever request it is combined with.
     if let Some(requested) = cx.request.action_name()
         && cx.auth_session.link.as_ref().is_none_or(|link| !link.ends_here)
         && cx.auth_session.action_status.is_none()
-        && Action::parse(requested).is_none_or(Action::is_application_initiated)
+        && BuiltInAction::parse(requested).is_none_or(BuiltInAction::is_application_initiated)
     {
         names.insert(requested.to_owned());
     }
@@ -257,7 +257,7 @@ fn names_due(cx: &AuthContext, user: &UserRecord) -> BTreeSet<String> {
 /// Handles the form of a due action.
 pub(crate) async fn submit(
     cx: &mut AuthContext,
-    action: Action,
+    action: BuiltInAction,
     user: &UserRecord,
     form: &Fields,
 ) -> Result<ActionOutcome, Error> {
@@ -276,7 +276,7 @@ pub(crate) async fn submit(
 }
 
 /// Marks an action as done, so that it is not requested again.
-async fn complete(cx: &mut AuthContext, action: Action, user: &UserRecord) -> Result<(), Error> {
+async fn complete(cx: &mut AuthContext, action: BuiltInAction, user: &UserRecord) -> Result<(), Error> {
     cx.core().remove_required_action(&cx.browser.realm, &user.user.id, action.alias()).await?;
     cx.note_done(action.alias());
     reload(cx, user).await?;
@@ -288,7 +288,7 @@ async fn complete(cx: &mut AuthContext, action: Action, user: &UserRecord) -> Re
 }
 
 /// Gives up on an action that cannot be performed. A client that requested it gets `kc_action_status=error`.
-fn abandon(cx: &mut AuthContext, action: Action) -> Prepared {
+fn abandon(cx: &mut AuthContext, action: BuiltInAction) -> Prepared {
     cx.note_done(action.alias());
     if cx.request.action_name() == Some(action.alias()) {
         cx.auth_session.action_status = Some("error".to_owned());
@@ -297,14 +297,14 @@ fn abandon(cx: &mut AuthContext, action: Action) -> Prepared {
 }
 
 /// Whether the action may be cancelled: the client requested it and the account does not require it.
-pub(crate) fn is_cancellable(cx: &AuthContext, action: Action, user: &UserRecord) -> bool {
+pub(crate) fn is_cancellable(cx: &AuthContext, action: BuiltInAction, user: &UserRecord) -> bool {
     let is_requested = cx.request.action_name() == Some(action.alias());
     is_requested
         && !(action.is_assignable() && user.user.required_actions.iter().any(|due| due == action.alias()))
 }
 
 /// Returns the validation errors of the user's profile.
-pub(crate) fn profile_faults(cx: &AuthContext, user: &UserRecord) -> Vec<Fault> {
+pub(crate) fn profile_faults(cx: &AuthContext, user: &UserRecord) -> Vec<ProfileFault> {
     update_profile::faults(cx, user)
 }
 
@@ -327,7 +327,7 @@ pub(crate) async fn end_others(cx: &AuthContext, user: &UserRecord) -> Result<()
     let sessions = &cx.core().sessions;
     let realm = &cx.browser.realm.id;
     let mut others = Vec::new();
-    for kind in [Kind::Online, Kind::Offline] {
+    for kind in [SessionKind::Online, SessionKind::Offline] {
         let view = sessions.view_of_user(realm, &user.user.id, kind).await?;
         for session in view.sessions_of_user(realm, &user.user.id, kind) {
             if Some(&session.sid) != own.as_ref() {

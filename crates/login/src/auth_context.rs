@@ -14,30 +14,30 @@ mod run_flow;
 
 use std::sync::Arc;
 
-use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_core::{
     Core, Error, UserRecord,
     auth::{attempts::SuccessfulAttempt, conditions::NamedRoles, eligibility},
 };
 use keyraft_crypto::{digest, encoding};
 use keyraft_model::{CredentialSummary, UnixMs, UserId, credential_type};
-use keyraft_realm::required_actions::Action;
+use keyraft_realm::required_actions::BuiltInAction;
 
 use crate::{
     actions::update_locale,
     auth_session::{AuthSession, ClientRef, FlowBinding, FollowedLink, TabRef},
     ceremony::CeremonyState,
-    flow::Completion,
-    identity::{self, Identity},
+    flow::FlowCompletion,
+    identity::{self, CookieIdentity},
     invited::Invited,
     login::{Login, TAB},
-    protocol::{Browser, LoginRequest, Protocol},
+    protocol::{BrowserContext, LoginRequest, LoginProtocol},
 };
 
 /// The context of one request in a login in progress.
 pub(crate) struct AuthContext {
     pub(crate) login: Login,
-    pub(crate) browser: Browser,
+    pub(crate) browser: BrowserContext,
     pub(crate) request: LoginRequest,
     /// The browser's random cookie.
     pub(crate) browser_id: String,
@@ -46,7 +46,7 @@ pub(crate) struct AuthContext {
     pub(crate) is_new_tab: bool,
     pub(crate) auth_session: AuthSession,
     /// The browser's existing single sign-on session.
-    pub(crate) identity: Option<Identity>,
+    pub(crate) identity: Option<CookieIdentity>,
     /// The user, once known: from the authentication session, or else from the existing session.
     pub(crate) user: Option<Arc<UserRecord>>,
     /// The user's credentials, loaded on demand.
@@ -56,7 +56,7 @@ pub(crate) struct AuthContext {
     /// The invitation that the request names, if it is still valid.
     pub(crate) invited: Option<Invited>,
     /// The result of the flow, once it has succeeded in this request.
-    pub(crate) completion: Completion,
+    pub(crate) completion: FlowCompletion,
     /// The successful credential attempt of this request.
     pub(crate) attempt: SuccessfulAttempt,
     /// The WebAuthn data of this request.
@@ -66,7 +66,7 @@ pub(crate) struct AuthContext {
     /// Whether this request asks a theme for the OTP key instead of its QR code.
     pub(crate) wants_otp_key: bool,
     /// The state of the user's recovery codes, loaded for their page.
-    pub(crate) recovery_codes: Option<keyraft_core::auth::recovery_codes::Remaining>,
+    pub(crate) recovery_codes: Option<keyraft_core::auth::recovery_codes::RemainingCodes>,
     /// The answer of the identity provider that this login rests on.
     pub(crate) brokered: Option<Box<crate::broker::BrokerLogin>>,
     /// The accounts that a first broker login could end with.
@@ -80,11 +80,11 @@ impl AuthContext {
     /// Builds the context. The error carries the data for an error page.
     pub(crate) async fn new(
         login: Login,
-        mut browser: Browser,
+        mut browser: BrowserContext,
         request: LoginRequest,
         browser_id: String,
         tab_id: String,
-    ) -> Result<Self, (Box<Browser>, Error)> {
+    ) -> Result<Self, (Box<BrowserContext>, Error)> {
         let gathered = Self::gather(&login, &mut browser, &request, &browser_id, &tab_id).await;
         let roles = login.services().core.roles_of_conditions(&browser.realm).await;
         let invited = invited(&login, &browser, &request).await;
@@ -102,7 +102,7 @@ impl AuthContext {
                 credentials: None,
                 roles,
                 invited,
-                completion: Completion::default(),
+                completion: FlowCompletion::default(),
                 attempt: SuccessfulAttempt::default(),
                 ceremony: CeremonyState::default(),
                 device: crate::flow::Device::Ineligible,
@@ -160,11 +160,11 @@ impl AuthContext {
 
     async fn gather(
         login: &Login,
-        browser: &mut Browser,
+        browser: &mut BrowserContext,
         request: &LoginRequest,
         browser_id: &str,
         tab_id: &str,
-    ) -> Result<(AuthSession, Option<Identity>, Option<Arc<UserRecord>>, UnixMs), Error> {
+    ) -> Result<(AuthSession, Option<CookieIdentity>, Option<Arc<UserRecord>>, UnixMs), Error> {
         let core = &login.services().core;
         let issuer = browser.origin.issuer(&browser.realm.settings);
         let mut identity = identity::find(core, &browser.realm, &issuer, &browser.cookies).await?;
@@ -173,13 +173,13 @@ impl AuthContext {
         }
         if let Some(found) = &identity
             && core
-                .current_user(&browser.realm, &found.session.user, keyraft_core::directory::Purpose::Session)
+                .current_user(&browser.realm, &found.session.user, keyraft_core::directory::ReadPurpose::Session)
                 .await?
                 .is_none_or(|user| eligibility::check_user(&browser.realm, &user).is_err())
         {
             // As in Keycloak, a session ends when its user is found disabled; after being re-enabled, the user signs in
             // again.
-            core.sessions.end(&found.session.sid, Kind::Online).await?;
+            core.sessions.end(&found.session.sid, SessionKind::Online).await?;
             identity::clear(&browser.realm, &mut browser.cookies);
             identity = None;
         }
@@ -210,12 +210,12 @@ impl AuthContext {
     }
 
     /// The protocol of the login's client.
-    pub(crate) fn protocol(&self) -> &Arc<dyn Protocol> {
+    pub(crate) fn protocol(&self) -> &Arc<dyn LoginProtocol> {
         self.login.protocol_of(&self.browser)
     }
 
     /// Ends sessions of this realm, queues logout notifications for their clients, and returns them.
-    pub(crate) async fn end_sessions(&self, sessions: &[(String, Kind)]) -> Result<Vec<UserSession>, Error> {
+    pub(crate) async fn end_sessions(&self, sessions: &[(String, SessionKind)]) -> Result<Vec<UserSession>, Error> {
         let realm = &self.browser.realm;
         let issuer = self.browser.origin.issuer(&realm.settings);
         Box::pin(keyraft_core::auth::logout::end_several(self.core(), realm, &issuer, sessions)).await
@@ -255,7 +255,7 @@ impl AuthContext {
 }
 
 /// Returns the invitation that a request names, if it can be accepted now.
-async fn invited(login: &Login, browser: &Browser, request: &LoginRequest) -> Result<Option<Invited>, Error> {
+async fn invited(login: &Login, browser: &BrowserContext, request: &LoginRequest) -> Result<Option<Invited>, Error> {
     let Some(id) = &request.invitation else { return Ok(None) };
     let core = &login.services().core;
     let now = core.sessions.view().await?.now();
@@ -265,7 +265,7 @@ async fn invited(login: &Login, browser: &Browser, request: &LoginRequest) -> Re
 /// Whether an authentication session is still valid: the user exists and their credentials are unchanged.
 async fn is_still_valid(
     core: &Core,
-    browser: &Browser,
+    browser: &BrowserContext,
     auth_session: &AuthSession,
     user: Option<&UserRecord>,
 ) -> Result<bool, Error> {
@@ -275,7 +275,7 @@ async fn is_still_valid(
     let awaits_verification = auth_session
         .pending_actions
         .iter()
-        .any(|pending_actions| pending_actions == Action::VerifyEmail.alias());
+        .any(|pending_actions| pending_actions == BuiltInAction::VerifyEmail.alias());
     if auth_session.binding == FlowBinding::Registration && awaits_verification && user.user.email_verified {
         return Ok(false);
     }

@@ -21,7 +21,7 @@ use keyraft_crypto::{encoding, random, seal::DataKeys};
 use keyraft_model::{DurationMs, FlowId, RealmId, UnixMs, UserId};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use crate::{flow::Progress, protocol::LoginRequest};
+use crate::{flow::FlowProgress, protocol::LoginRequest};
 
 /// The maximum length of a sealed request in a form's URL.
 ///
@@ -174,7 +174,7 @@ keyraft_model::redacted_debug!(AuthSession: binding, user);
 /// It trails the sealed value, where nodes of the previous release ignore it, so a login survives a rolling upgrade.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuthSessionExtension {
-    /// See [`Progress::chosen`].
+    /// See [`FlowProgress::chosen`].
     pub chosen: BTreeMap<FlowId, FlowId>,
     /// Whether the actions of the flow's reset steps were added to [`AuthSession::pending_actions`].
     pub has_resets: bool,
@@ -194,8 +194,8 @@ impl AuthSession {
     }
 
     /// Returns the progress for the flow interpreter.
-    pub fn progress(&self) -> Progress {
-        Progress { passed: self.passed.clone(), chosen: self.extension.chosen.clone() }
+    pub fn progress(&self) -> FlowProgress {
+        FlowProgress { passed: self.passed.clone(), chosen: self.extension.chosen.clone() }
     }
 }
 

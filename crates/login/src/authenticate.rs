@@ -12,7 +12,7 @@ use crate::{
     auth_session::FlowBinding,
     authenticators::{self, Property},
     extractors::{FormSubmission, ResumedLogin},
-    flow::{Prompt, Step},
+    flow::{Prompt, NextStep},
     protocol::AbortReason,
     view::{self, Notice},
 };
@@ -27,7 +27,7 @@ async fn show_step(cx: &mut AuthContext, query: &Fields) -> Result<Option<Respon
     // A theme asks for another email, or continues after it, with a link to the form's URL.
     if cx.is_first_login() && cx.is_session_code(query.filled("session_code")) {
         return match cx.step().await? {
-            Ok(Step::Ask(prompt)) if prompt.authenticator == Authenticator::IdpEmailVerification => {
+            Ok(NextStep::Ask(prompt)) if prompt.authenticator == Authenticator::IdpEmailVerification => {
                 Box::pin(respond(cx, prompt, &Fields::default())).await
             }
             _ => Ok(None),
@@ -39,7 +39,7 @@ async fn show_step(cx: &mut AuthContext, query: &Fields) -> Result<Option<Respon
         return Ok(Some(redirect(StatusCode::FOUND, &url)));
     }
     match cx.step().await? {
-        Ok(Step::Ask(prompt)) if query.has("execution") => cx.page(&prompt, Notice::Expired).await.map(Some),
+        Ok(NextStep::Ask(prompt)) if query.has("execution") => cx.page(&prompt, Notice::Expired).await.map(Some),
         _ => Ok(None),
     }
 }
@@ -66,12 +66,12 @@ async fn handle_form(cx: &mut AuthContext, query: &Fields, form: &Fields) -> Res
         return Ok(Some(redirect(StatusCode::FOUND, &url)));
     }
     match cx.step().await? {
-        Ok(Step::Ask(prompt)) if prompt.execution.as_str() == execution => respond(cx, prompt, form).await,
-        Ok(Step::Ask(prompt)) => Ok(Some(view::page_expired(cx, prompt.execution.as_str()))),
-        Ok(Step::Done(_)) if cx.is_first_login() => Ok(None),
+        Ok(NextStep::Ask(prompt)) if prompt.execution.as_str() == execution => respond(cx, prompt, form).await,
+        Ok(NextStep::Ask(prompt)) => Ok(Some(view::page_expired(cx, prompt.execution.as_str()))),
+        Ok(NextStep::Done(_)) if cx.is_first_login() => Ok(None),
         // The user signed in from another tab. Continue with that session, unless the form names another user.
-        Ok(Step::Done(_)) => check_other_user(cx, form).await,
-        Ok(Step::Redirect(_)) | Err(_) => Ok(None),
+        Ok(NextStep::Done(_)) => check_other_user(cx, form).await,
+        Ok(NextStep::Redirect(_)) | Err(_) => Ok(None),
     }
 }
 
@@ -102,7 +102,7 @@ async fn handle_first_form(
         return Ok(Some(redirect(StatusCode::FOUND, &url)));
     }
     match cx.step().await? {
-        Ok(Step::Ask(prompt)) => respond(cx, prompt, form).await,
+        Ok(NextStep::Ask(prompt)) => respond(cx, prompt, form).await,
         _ => Ok(None),
     }
 }

@@ -50,7 +50,7 @@ use keyraft_web::Fields;
 use crate::{
     auth_context::AuthContext,
     auth_session::FlowBinding,
-    flow::{Context, Facts, FlowFailure, Outcome, Prompt, tree::NodeId},
+    flow::{Context, FlowFacts, FlowFailure, Outcome, Prompt, tree::NodeId},
     view::Notice,
 };
 
@@ -67,12 +67,12 @@ pub(crate) trait Authenticate: Sync {
     }
 
     /// Whether this request could pass it, so that it is offered as another way.
-    fn is_usable(&self, _: &Facts<'_>) -> bool {
+    fn is_usable(&self, _: &FlowFacts<'_>) -> bool {
         true
     }
 
     /// Whether its configuration keeps every user from answering it. The review of a flow reports that.
-    fn is_broken(&self, _: &Prompt, _: &Facts<'_>) -> bool {
+    fn is_broken(&self, _: &Prompt, _: &FlowFacts<'_>) -> bool {
         false
     }
 
@@ -256,12 +256,12 @@ pub(crate) async fn verify(
 
 #[cfg(test)]
 mod tests {
-    use keyraft_realm::flows::providers::{self, Kind};
+    use keyraft_realm::flows::providers::{self, FlowProviderKind};
 
     use super::*;
 
     fn ids(keep: impl Fn(Authenticator) -> bool) -> Vec<&'static str> {
-        let kept = providers::all().filter(|row| matches!(row.kind, Kind::Authenticator(step) if keep(step)));
+        let kept = providers::all().filter(|row| matches!(row.kind, FlowProviderKind::Authenticator(step) if keep(step)));
         kept.map(|row| row.id).collect()
     }
 

@@ -10,7 +10,7 @@ use crate::{
     auth_session::ClientRef,
     custom_steps::script::input::ScriptRequest,
     login::Login,
-    protocol::{Browser, LoginRequest},
+    protocol::{BrowserContext, LoginRequest},
     realm_request::RealmRequest,
 };
 
@@ -38,9 +38,9 @@ impl BrowserRequest {
         }
     }
 
-    /// Returns the [`Browser`] for this request and client.
-    pub(crate) fn browser(&self, client: Arc<ClientView>) -> Browser {
-        Browser {
+    /// Returns the [`BrowserContext`] for this request and client.
+    pub(crate) fn browser(&self, client: Arc<ClientView>) -> BrowserContext {
+        BrowserContext {
             realm: Arc::clone(&self.realm),
             client,
             cookies: self.cookies(),

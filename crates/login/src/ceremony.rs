@@ -4,7 +4,7 @@ use keyraft_cluster::command::{OnceKey, OnceKind};
 use keyraft_core::{Error, RealmView, auth::webauthn_keys::WebAuthnKey};
 use keyraft_crypto::{
     digest, encoding,
-    webauthn::{self, ClientData, Expected},
+    webauthn::{self, ClientData, CeremonyExpectations},
 };
 use keyraft_model::{WebAuthnPolicy, WebAuthnPolicyKind, credential_type};
 use keyraft_web::Fields;
@@ -85,9 +85,9 @@ impl RelyingParty {
     }
 
     /// Returns the expectations that the verifier checks.
-    pub(crate) fn expected(&self) -> Expected<'_> {
+    pub(crate) fn expected(&self) -> CeremonyExpectations<'_> {
         let requires_user_verification = self.policy.user_verification_requirement == "required";
-        Expected { rp_id: &self.id, origins: &self.origins, requires_user_verification }
+        CeremonyExpectations { rp_id: &self.id, origins: &self.origins, requires_user_verification }
     }
 
     /// Generates a challenge for a page, in base64url. It lasts as long as a login may.

@@ -10,26 +10,26 @@ mod user_attribute;
 mod user_configured;
 mod user_role;
 
-use keyraft_realm::flows::providers::Condition;
+use keyraft_realm::flows::providers::FlowCondition;
 
 use crate::flow::{Context, FlowFailure, tree::NodeId};
 
 /// Whether the condition at `node` holds at this point of the login.
 pub(crate) fn holds(
-    condition: Condition,
+    condition: FlowCondition,
     node: NodeId,
     context: &mut Context<'_>,
 ) -> Result<bool, FlowFailure> {
     let config = context.config(node);
     Ok(match condition {
-        Condition::ClientScope => client_scope::holds(config, context),
-        Condition::Credential => credential::holds(config, context),
-        Condition::CredentialConfigured => credential_configured::holds(config, context)?,
-        Condition::Level => level::holds(config, context),
-        Condition::SubFlowExecuted => sub_flow_executed::holds(config, context),
-        Condition::TrustedDevice => trusted_device::holds(node, context),
-        Condition::UserAttribute => user_attribute::holds(config, context)?,
-        Condition::UserConfigured => user_configured::holds(node, context),
-        Condition::UserRole => user_role::holds(config, context),
+        FlowCondition::ClientScope => client_scope::holds(config, context),
+        FlowCondition::Credential => credential::holds(config, context),
+        FlowCondition::CredentialConfigured => credential_configured::holds(config, context)?,
+        FlowCondition::Level => level::holds(config, context),
+        FlowCondition::SubFlowExecuted => sub_flow_executed::holds(config, context),
+        FlowCondition::TrustedDevice => trusted_device::holds(node, context),
+        FlowCondition::UserAttribute => user_attribute::holds(config, context)?,
+        FlowCondition::UserConfigured => user_configured::holds(node, context),
+        FlowCondition::UserRole => user_role::holds(config, context),
     })
 }

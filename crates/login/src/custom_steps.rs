@@ -11,7 +11,7 @@ const MAX_TEXT: usize = 500;
 
 /// The refusal of a login by a hook or a script, or because one has failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Rejection {
+pub struct StepRejection {
     /// The event's error.
     pub error: EventError,
     /// The event's details.
@@ -24,7 +24,7 @@ pub struct Rejection {
     pub default_key: &'static str,
 }
 
-impl Rejection {
+impl StepRejection {
     /// The message key or text for a page.
     pub(crate) fn text(&self) -> &str {
         self.message.as_deref().unwrap_or(self.default_key)

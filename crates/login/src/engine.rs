@@ -18,7 +18,7 @@ use crate::{
     auth_session::{FlowBinding, FollowedLink},
     authenticators::{self, Property, organization},
     consent,
-    flow::{FlowFailure, Prompt, Step},
+    flow::{FlowFailure, Prompt, NextStep},
     protocol::AbortReason,
     view::{self, Notice},
 };
@@ -67,11 +67,11 @@ impl AuthContext {
         }
         match self.step().await? {
             Err(failure) => Ok(self.refuse(&failure).await),
-            Ok(Step::Redirect(alias)) => Ok(Box::pin(self.follow_redirector(&alias)).await),
-            Ok(Step::Ask(prompt)) => self.ask(&prompt, notice).await,
-            Ok(Step::Done(_)) if self.is_first_login() => Box::pin(self.conclude_first_login()).await,
+            Ok(NextStep::Redirect(alias)) => Ok(Box::pin(self.follow_redirector(&alias)).await),
+            Ok(NextStep::Ask(prompt)) => self.ask(&prompt, notice).await,
+            Ok(NextStep::Done(_)) if self.is_first_login() => Box::pin(self.conclude_first_login()).await,
             // Boxed, so that requests that only show a page do not carry this large future.
-            Ok(Step::Done(_)) => Box::pin(self.after_flow()).await,
+            Ok(NextStep::Done(_)) => Box::pin(self.after_flow()).await,
         }
     }
 

@@ -5,10 +5,10 @@ use http::StatusCode;
 use keyraft_model::PageError;
 use keyraft_web::{
     Fields, Frame, Locales, Messages, RequestId,
-    pages::{Cause, ErrorPage, advice},
+    pages::{ErrorCause, ErrorPage, advice},
 };
 
-use crate::{protocol::Browser, realm_request::RealmRequest, view};
+use crate::{protocol::BrowserContext, realm_request::RealmRequest, view};
 
 /// The message of an error page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,7 +75,7 @@ pub fn explained_error(
 }
 
 /// Renders the error page that ends a login, in the browser's language and with a link to its client.
-pub fn error_in_login(browser: &Browser, sentence: ErrorMessage) -> Response {
+pub fn error_in_login(browser: &BrowserContext, sentence: ErrorMessage) -> Response {
     let back = view::home(&browser.client, &browser.realm, &browser.origin);
     render(&RealmRequest::of(browser), &view::messages(browser, None), sentence, None, back.as_deref())
 }
@@ -96,7 +96,7 @@ fn render(
         frame: &frame,
         sentence: &text,
         advice: explanation.or(advice.as_deref()),
-        cause: Cause::new(key, sentence.argument),
+        cause: ErrorCause::new(key, sentence.argument),
         id: req.id.unwrap_or_else(RequestId::current),
         at: req.origin.at,
         back,
@@ -114,7 +114,7 @@ pub fn description(req: &RealmRequest, query: &Fields, text: &str) -> Response {
         frame: &frame,
         sentence: text,
         advice: None,
-        cause: Cause::new(text, ""),
+        cause: ErrorCause::new(text, ""),
         id: req.id.unwrap_or_else(RequestId::current),
         at: req.origin.at,
         back: None,

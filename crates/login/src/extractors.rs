@@ -20,7 +20,7 @@ use crate::{
     browser_request::BrowserRequest,
     login::{BROWSER, Login},
     migrated,
-    protocol::{AbortReason, Browser, LoginRequest},
+    protocol::{AbortReason, BrowserContext, LoginRequest},
     view,
 };
 
@@ -132,11 +132,11 @@ impl BrowserRequest {
         Ok(Some((client, request)))
     }
 
-    /// Returns the [`Browser`] for the account client; `None` if the realm has none.
+    /// Returns the [`BrowserContext`] for the account client; `None` if the realm has none.
     ///
     /// # Errors
     /// The response to send if the client cannot be loaded.
-    pub(crate) async fn account(&self, login: &Login) -> Result<Option<Browser>, Box<Response>> {
+    pub(crate) async fn account(&self, login: &Login) -> Result<Option<BrowserContext>, Box<Response>> {
         let found = login.services().core.client(&self.realm, ACCOUNT).await;
         let client = found.map_err(|error| {
             Box::new(view::unavailable_without_realm(&self.headers, self.origin.at, &error))

@@ -1,6 +1,6 @@
 //! Decides the next step of a login by interpreting the realm's authentication flow as Keycloak does.
 //!
-//! [`next`] is pure. It runs the flow from the start for every request and uses the answers in [`Progress`] as it
+//! [`next`] is pure. It runs the flow from the start for every request and uses the answers in [`FlowProgress`] as it
 //! reaches their steps, so a condition sees only what earlier steps established. It is stricter than Keycloak in three
 //! ways:
 //!
@@ -25,30 +25,30 @@ pub(crate) mod tree;
 
 use std::collections::BTreeMap;
 
-use keyraft_core::auth::{admission::Refusal, client_access::NotAdmitted, eligibility::Ineligible};
+use keyraft_core::auth::{admission::AdmissionRefusal, client_access::NotAdmitted, eligibility::Ineligible};
 use keyraft_model::{FlowId, RefusalReason, credential_type};
 use keyraft_realm::flows::providers::Authenticator;
 
 use self::first_login::NoAccount;
-use crate::custom_steps::{Rejection, script::PendingScript};
+use crate::custom_steps::{StepRejection, script::PendingScript};
 
 pub(crate) use self::interpreter::{Context, Outcome, Status};
 pub use self::{
-    completion::Completion,
-    facts::{Device, Facts, Session},
+    completion::FlowCompletion,
+    facts::{Device, FlowFacts, Session},
     tree::Flows,
 };
 
 /// The answers that the user has given so far.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Progress {
+pub struct FlowProgress {
     /// The executions that were passed, each with the type of credential that was used (empty for none).
     pub passed: BTreeMap<FlowId, String>,
     /// The alternatives that were picked with "try another way", by [`Prompt::origin`].
     pub chosen: BTreeMap<FlowId, FlowId>,
 }
 
-impl Progress {
+impl FlowProgress {
     /// Whether an identity provider has authenticated the user, as before a post broker login flow.
     pub(crate) fn is_brokered(&self) -> bool {
         self.passed.values().any(|kind| kind == crate::broker::ANSWER)
@@ -57,13 +57,13 @@ impl Progress {
 
 /// The next step of a flow.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum NextStep {
     /// An answer from the user.
     Ask(Prompt),
     /// A redirect to the identity provider with this alias.
     Redirect(String),
     /// Nothing: the flow has succeeded.
-    Done(Completion),
+    Done(FlowCompletion),
 }
 
 /// A step that waits for the user.
@@ -90,7 +90,7 @@ pub enum FlowFailure {
     Denied(Option<String>),
     /// A hook or a script has refused the login, or has failed.
     #[error("a hook or a script refused the login")]
-    Rejected(Box<Rejection>),
+    Rejected(Box<StepRejection>),
     /// The flow has reached a script without a verdict. The caller runs the script, and then the flow again.
     #[error("the script {:?} has not run", .0.provider)]
     AwaitsScript(PendingScript),
@@ -108,7 +108,7 @@ pub enum FlowFailure {
     NoSecondFactor,
     /// Admission refuses for another reason.
     #[error(transparent)]
-    Refused(Refusal),
+    Refused(AdmissionRefusal),
     /// The user is not a member of the organization with this name, or of any.
     #[error("{}", RefusalReason::NotMember)]
     NotMember(Option<String>),
@@ -132,20 +132,20 @@ pub enum FlowFailure {
     Broken(String),
 }
 
-impl From<Refusal> for FlowFailure {
-    fn from(refusal: Refusal) -> Self {
+impl From<AdmissionRefusal> for FlowFailure {
+    fn from(refusal: AdmissionRefusal) -> Self {
         match refusal {
-            Refusal::Ineligible(cause) => Self::Ineligible(cause),
-            Refusal::ClientAccess(cause) => Self::NotAdmitted(cause),
-            Refusal::Level => Self::LevelNotReached,
-            Refusal::SecondFactor => Self::NoSecondFactor,
-            Refusal::NotMember => Self::NotMember(None),
-            Refusal::NoUser
-            | Refusal::LoginHook
-            | Refusal::Provider
-            | Refusal::LockedOut
-            | Refusal::RequiredAction
-            | Refusal::NotBefore => Self::Refused(refusal),
+            AdmissionRefusal::Ineligible(cause) => Self::Ineligible(cause),
+            AdmissionRefusal::ClientAccess(cause) => Self::NotAdmitted(cause),
+            AdmissionRefusal::Level => Self::LevelNotReached,
+            AdmissionRefusal::SecondFactor => Self::NoSecondFactor,
+            AdmissionRefusal::NotMember => Self::NotMember(None),
+            AdmissionRefusal::NoUser
+            | AdmissionRefusal::LoginHook
+            | AdmissionRefusal::Provider
+            | AdmissionRefusal::LockedOut
+            | AdmissionRefusal::RequiredAction
+            | AdmissionRefusal::NotBefore => Self::Refused(refusal),
         }
     }
 }
@@ -164,13 +164,13 @@ impl FlowFailure {
 ///
 /// # Errors
 /// The [`FlowFailure`] that ends the login.
-pub fn next(alias: &str, progress: &Progress, facts: &Facts<'_>) -> Result<Step, FlowFailure> {
+pub fn next(alias: &str, progress: &FlowProgress, facts: &FlowFacts<'_>) -> Result<NextStep, FlowFailure> {
     let tree = tree::Tree::build(Flows::of(facts.realm), alias)?;
     let spent = credential_type::RECOVERY_CODES;
     if !facts.credentials.contains(&spent) && progress.passed.values().any(|kind| kind == spent) {
         // The last recovery code removes its set, and the step that it answered must stay passed.
         let credentials = [facts.credentials, &[spent]].concat();
-        return interpreter::run(&tree, progress, &Facts { credentials: &credentials, ..*facts });
+        return interpreter::run(&tree, progress, &FlowFacts { credentials: &credentials, ..*facts });
     }
     interpreter::run(&tree, progress, facts)
 }

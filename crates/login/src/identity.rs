@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_core::{
     Core, Error, RealmView,
     auth::{
@@ -18,7 +18,7 @@ use keyraft_crypto::{digest, encoding, random};
 use keyraft_model::{DurationMs, UnixMs};
 use keyraft_web::{
     CookieJar,
-    cookies::{Cookie, Lifetime, SameSite},
+    cookies::{Cookie, CookieLifetime, SameSite},
 };
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
@@ -74,22 +74,22 @@ impl Claims {
     }
 
     /// Returns the identity if the cookie is still valid for the session that it names.
-    fn identify(self, realm: &RealmView, session: Option<Arc<UserSession>>, now: UnixMs) -> Option<Identity> {
+    fn identify(self, realm: &RealmView, session: Option<Arc<UserSession>>, now: UnixMs) -> Option<CookieIdentity> {
         let is_valid = now.secs() < self.exp && self.iat >= realm.not_before;
         let session = session.filter(|session| is_valid && session.user.as_str() == self.sub)?;
-        Some(Identity { session, state_checker: self.state_checker })
+        Some(CookieIdentity { session, state_checker: self.state_checker })
     }
 }
 
 /// The live session that the identity cookie names, and the cookie's CSRF secret.
 #[derive(Clone)]
-pub struct Identity {
+pub struct CookieIdentity {
     /// The session.
     pub session: Arc<UserSession>,
     /// Keycloak's `state_checker`, which protects the forms of a signed-in user.
     pub state_checker: String,
 }
-keyraft_model::redacted_debug!(Identity);
+keyraft_model::redacted_debug!(CookieIdentity);
 
 /// Returns the browser's session, if it is still active.
 ///
@@ -100,11 +100,11 @@ pub async fn find(
     realm: &RealmView,
     issuer: &str,
     cookies: &CookieJar,
-) -> Result<Option<Identity>, Error> {
+) -> Result<Option<CookieIdentity>, Error> {
     let own = cookies.get(IDENTITY).and_then(|token| verify(realm, issuer, token));
     if let Some((claims, false)) = own {
-        let view = core.sessions.view_of(&claims.sid, Kind::Online).await?;
-        let session = sessions::find_in(&view, realm, claims.sid.as_str().into(), Kind::Online);
+        let view = core.sessions.view_of(&claims.sid, SessionKind::Online).await?;
+        let session = sessions::find_in(&view, realm, claims.sid.as_str().into(), SessionKind::Online);
         if let Some(identity) = claims.identify(realm, session, view.now()) {
             return Ok(Some(identity));
         }
@@ -115,7 +115,7 @@ pub async fn find(
     };
     // Limits cookie injection: a sibling host can set a name without `__Host-`, but cannot start a migrated session.
     let named = NamedSession { sid: &claims.sid, user: Some(&claims.sub), must_be_migrated: true };
-    let session = Box::pin(core.sessions.find_named(realm, named, Kind::Online)).await?;
+    let session = Box::pin(core.sessions.find_named(realm, named, SessionKind::Online)).await?;
     Ok(claims.identify(realm, session, core.sessions.view().await?.now()))
 }
 
@@ -139,11 +139,11 @@ pub async fn replace_migrated(
     core: &Core,
     realm: &RealmView,
     issuer: &str,
-    identity: &Identity,
+    identity: &CookieIdentity,
     cookies: &mut CookieJar,
 ) -> Result<(), Error> {
     if migrated::identity(realm, cookies).is_some() {
-        let (Identity { session, state_checker }, now) =
+        let (CookieIdentity { session, state_checker }, now) =
             (identity.clone(), core.sessions.view().await?.now());
         let claims = Claims { state_checker, ..Claims::new(realm, issuer, &session, now) };
         set(realm, &session, &Signed(core.sign_internal_token(realm, &claims).await?), now, cookies);
@@ -173,7 +173,7 @@ pub async fn sign(
 pub fn set(realm: &RealmView, session: &UserSession, signed: &Signed, now: UnixMs, cookies: &mut CookieJar) {
     let max = realm.session_max(session.remember_me);
     let left = session.started.plus(max).since(now);
-    let lifetime = if session.remember_me { Lifetime::For(left) } else { Lifetime::Browser };
+    let lifetime = if session.remember_me { CookieLifetime::For(left) } else { CookieLifetime::Browser };
     cookies.set(IDENTITY, &signed.0, lifetime);
     migrated::clear(realm, cookies);
     let sid = public_sid(session);
@@ -182,7 +182,7 @@ pub fn set(realm: &RealmView, session: &UserSession, signed: &Signed, now: UnixM
         return;
     }
     // As in Keycloak, this cookie lasts the realm's full maximum from now; the session itself is authoritative.
-    cookies.set(SESSION, &session_digest(sid), Lifetime::For(max.max(DurationMs::from_secs(1))));
+    cookies.set(SESSION, &session_digest(sid), CookieLifetime::For(max.max(DurationMs::from_secs(1))));
 }
 
 /// Clears the identity and `KEYCLOAK_SESSION` cookies.
@@ -203,7 +203,7 @@ pub fn sign_out(realm: &RealmView, cookies: &mut CookieJar) {
 /// Remembers a username for the next login, as Keycloak does for "remember me".
 pub(crate) fn remember_name(name: &str, cookies: &mut CookieJar) {
     let name = utf8_percent_encode(name, COOKIE_UNSAFE);
-    cookies.set(REMEMBER_ME, &format!("\"username:{name}\""), Lifetime::For(REMEMBER_NAME));
+    cookies.set(REMEMBER_ME, &format!("\"username:{name}\""), CookieLifetime::For(REMEMBER_NAME));
 }
 
 /// Returns the remembered username.

@@ -10,7 +10,7 @@ use futures::future::BoxFuture;
 use http::{HeaderMap, StatusCode};
 use keyraft_core::{
     Error, RealmView,
-    auth::action_tokens::{ActionToken, ActionTokenError, Purpose},
+    auth::action_tokens::{ActionToken, ActionTokenError, ActionTokenPurpose},
 };
 use keyraft_model::{EventError, EventType, PageError};
 use keyraft_web::{Fields, RequestOrigin, page::redirect};
@@ -97,7 +97,7 @@ async fn handle(login: &Login, req: &BrowserRequest) -> Result<Response, Error> 
     let key = req.query.filled("token").unwrap_or_default();
     let token = match ActionToken::read(realm, &req.origin.issuer(&realm.settings), key, now) {
         // An invitation for an existing user does not allow registration.
-        Ok(token) if token.purpose() == Purpose::JoinOrganization && token.sub.is_empty() => token,
+        Ok(token) if token.purpose() == ActionTokenPurpose::JoinOrganization && token.sub.is_empty() => token,
         Ok(_) | Err(ActionTokenError::Invalid) => return refuse(PageError::InvalidCode),
         Err(ActionTokenError::Expired(_)) => return refuse(PageError::ExpiredActionTokenNoSession),
     };

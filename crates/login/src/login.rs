@@ -7,7 +7,7 @@ use keyraft_web::cookies::{Cookie, SameSite};
 
 use crate::{
     auth_session::Sealing,
-    protocol::{Browser, Protocol, Protocols},
+    protocol::{BrowserContext, LoginProtocol, LoginProtocols},
 };
 
 /// The browser's random cookie, to which all state of a login in progress is bound.
@@ -29,24 +29,24 @@ pub struct Login(Arc<Services>);
 /// The dependencies of every login step.
 pub(crate) struct Services {
     pub(crate) core: Core,
-    pub(crate) protocols: Protocols,
+    pub(crate) protocols: LoginProtocols,
     pub(crate) sealing: Sealing,
 }
 
 impl Login {
     /// Creates the login service for these protocols.
-    pub fn new(core: Core, protocols: Protocols) -> Self {
+    pub fn new(core: Core, protocols: LoginProtocols) -> Self {
         let sealing = Sealing::new(&core.keys);
         Self(Arc::new(Services { core, protocols, sealing }))
     }
 
     /// The protocol of a client.
-    pub fn protocol(&self, client: &keyraft_model::Client) -> &Arc<dyn Protocol> {
+    pub fn protocol(&self, client: &keyraft_model::Client) -> &Arc<dyn LoginProtocol> {
         self.0.protocols.of(client)
     }
 
     /// The protocol of the browser's client.
-    pub(crate) fn protocol_of(&self, browser: &Browser) -> &Arc<dyn Protocol> {
+    pub(crate) fn protocol_of(&self, browser: &BrowserContext) -> &Arc<dyn LoginProtocol> {
         self.0.protocols.of(&browser.client.client)
     }
 

@@ -13,6 +13,6 @@ pub(crate) mod steps;
 pub use self::{
     delivery::job,
     ending::Logout,
-    sequence::{Awaited, FrontChannel, Initiator, LogoutMessage, Sequence, saml_status},
+    sequence::{AwaitedParty, FrontChannel, LogoutInitiator, LogoutMessage, Sequence, saml_status},
     steps::VISITOR,
 };

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use keyraft_core::{
     Error, UserRecord,
-    auth::action_tokens::{ActionToken, Purpose},
-    services::mail::{MailError, Message},
+    auth::action_tokens::{ActionToken, ActionTokenPurpose},
+    services::mail::{MailError, MailMessage},
 };
 use keyraft_model::{DurationMs, Event, EventError, EventType};
 use keyraft_web::{
@@ -19,7 +19,7 @@ use crate::{auth_context::AuthContext, view};
 /// Returns the URL of an action link for this login, and its lifespan.
 pub(crate) async fn link(
     cx: &AuthContext,
-    purpose: Purpose,
+    purpose: ActionTokenPurpose,
     user: &UserRecord,
     execution: Option<&str>,
 ) -> Result<(String, DurationMs), Error> {
@@ -28,7 +28,7 @@ pub(crate) async fn link(
 }
 
 /// Returns the unsigned token of an action link for this login, and its lifespan.
-pub(crate) fn token(cx: &AuthContext, purpose: Purpose, user: &UserRecord) -> (ActionToken, DurationMs) {
+pub(crate) fn token(cx: &AuthContext, purpose: ActionTokenPurpose, user: &UserRecord) -> (ActionToken, DurationMs) {
     let realm = &cx.browser.realm;
     let lifespan = purpose.lifespan(&realm.settings);
     let issuer = cx.browser.origin.issuer(&realm.settings);
@@ -83,7 +83,7 @@ pub(crate) fn send_reset_later(cx: &AuthContext, user: &UserRecord, to: String, 
     let kind = EventType::SendResetPassword;
     let (core, realm) = (cx.core().clone(), Arc::clone(&cx.browser.realm));
     let (sent_event, failed_event) = (event(cx, kind, user, true), event(cx, kind, user, false));
-    let (token, lifespan) = token(cx, Purpose::ResetCredentials, user);
+    let (token, lifespan) = token(cx, ActionTokenPurpose::ResetCredentials, user);
     let (url, head) = (cx.url("action-token", Some(execution), false), letterhead(cx, user, &to));
     let (user, ip) = (user.user.id.clone(), cx.browser.origin.client_ip);
     let base = cx.browser.origin.realm_base(&realm.settings).to_owned();
@@ -108,8 +108,8 @@ pub(crate) fn send_reset_later(cx: &AuthContext, user: &UserRecord, to: String, 
     });
 }
 
-pub(crate) fn message(to: String, rendered: RenderedEmail) -> Message {
-    Message { to, subject: rendered.subject, text: rendered.text, html: rendered.html }
+pub(crate) fn message(to: String, rendered: RenderedEmail) -> MailMessage {
+    MailMessage { to, subject: rendered.subject, text: rendered.text, html: rendered.html }
 }
 
 fn event(cx: &AuthContext, kind: EventType, user: &UserRecord, is_sent: bool) -> Event {

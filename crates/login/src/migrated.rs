@@ -12,7 +12,7 @@ use keyraft_web::{
     page::redirect,
 };
 
-use crate::{browser_request::BrowserRequest, login::Login, protocol::Restart};
+use crate::{browser_request::BrowserRequest, login::Login, protocol::RestartOutcome};
 
 /// Keycloak's identity cookie, and the copy without `SameSite` that older releases added.
 const IDENTITY: [Cookie; 2] = [cookie("KEYCLOAK_IDENTITY"), cookie("KEYCLOAK_IDENTITY_LEGACY")];
@@ -63,7 +63,7 @@ pub(crate) async fn restart(
     let browser = req.browser(client);
     Some(match protocol.restart(&browser, &open)? {
         // 303, so that the browser does not post the password again.
-        Restart::At(url) => redirect(StatusCode::SEE_OTHER, &url),
-        Restart::With(request) => login.begin_once(browser, *request).await,
+        RestartOutcome::At(url) => redirect(StatusCode::SEE_OTHER, &url),
+        RestartOutcome::With(request) => login.begin_once(browser, *request).await,
     })
 }

@@ -3,11 +3,11 @@
 //! Registration, the required actions and the account pages share it. Fields render with `login/profile_field.html`.
 
 use keyraft_model::{MultiAttributes, user_attribute};
-use keyraft_realm::user_profile::{Attribute, Editor, Fault, UserProfile};
+use keyraft_realm::user_profile::{Attribute, ProfileEditor, ProfileFault, UserProfile};
 use keyraft_web::{Fields, Messages};
 use serde_json::Value;
 
-use crate::pages::{Control, FieldGroup, FieldOption, ProfileField};
+use crate::pages::{ProfileControl, FieldGroup, FieldOption, ProfileField};
 
 /// The types of `<input>` that `inputType` may name, with or without the prefix `html5-`. Any other is `text`.
 const INPUT_TYPES: [&str; 12] = [
@@ -46,7 +46,7 @@ pub struct ProfileForm<'a> {
     /// The stored or submitted attributes.
     pub values: &'a MultiAttributes,
     /// The validation errors.
-    pub faults: &'a [Fault],
+    pub faults: &'a [ProfileFault],
     /// The names of the requested client scopes, for attributes that depend on them.
     pub scopes: &'a [String],
     /// Whether the username has a field.
@@ -56,8 +56,8 @@ pub struct ProfileForm<'a> {
 /// Returns the fields that the user may view, in the order of `profile` (see `RealmView::profile`).
 pub fn fields(profile: &UserProfile, t: &Messages, form: &ProfileForm<'_>) -> Vec<ProfileField> {
     let shown = profile.attributes().filter(|attribute| {
-        attribute.may_view(Editor::User)
-            && attribute.is_selected(Editor::User, form.scopes)
+        attribute.may_view(ProfileEditor::User)
+            && attribute.is_selected(ProfileEditor::User, form.scopes)
             && (form.has_username || attribute.name != user_attribute::USERNAME)
     });
     let mut current_group = None;
@@ -76,7 +76,7 @@ pub fn fields(profile: &UserProfile, t: &Messages, form: &ProfileForm<'_>) -> Ve
 /// edit are ignored.
 pub fn read(profile: &UserProfile, stored: &MultiAttributes, form: &Fields) -> MultiAttributes {
     let mut merged = stored.clone();
-    let editable = profile.attributes().filter(|attribute| attribute.may_edit(Editor::User));
+    let editable = profile.attributes().filter(|attribute| attribute.may_edit(ProfileEditor::User));
     for attribute in editable.filter(|attribute| form.has(&attribute.name)) {
         let values = form.all(&attribute.name).map(str::trim).filter(|value| !value.is_empty());
         merged.insert(attribute.name.clone(), values.map(str::to_owned).collect());
@@ -85,7 +85,7 @@ pub fn read(profile: &UserProfile, stored: &MultiAttributes, form: &Fields) -> M
 }
 
 /// Returns the localized text of a validation error.
-pub fn error_text(t: &Messages, fault: &Fault) -> String {
+pub fn error_text(t: &Messages, fault: &ProfileFault) -> String {
     // `{0}` of these texts is the field's name.
     let arguments: Vec<String> =
         std::iter::once(fault.field.clone()).chain(fault.params.iter().map(plain)).collect();
@@ -104,8 +104,8 @@ fn field(attribute: &Attribute, t: &Messages, form: &ProfileForm<'_>) -> Profile
     let label = t.resolve(attribute.display_name.as_deref().unwrap_or(name));
     let text = |key| annotation(attribute, key).map(|text| t.resolve(&text).into_owned());
     let mut field = ProfileField {
-        required: attribute.is_required(Editor::User, form.scopes),
-        read_only: !attribute.may_edit(Editor::User),
+        required: attribute.is_required(ProfileEditor::User, form.scopes),
+        read_only: !attribute.may_edit(ProfileEditor::User),
         hint: text("inputHelperTextBefore"),
         hint_after: text("inputHelperTextAfter"),
         error: form.faults.iter().find(|fault| fault.field == *name).map(|fault| error_text(t, fault)),
@@ -115,13 +115,13 @@ fn field(attribute: &Attribute, t: &Messages, form: &ProfileForm<'_>) -> Profile
     let input_type = annotation(attribute, "inputType").unwrap_or_default();
     let (control, annotations) = match input_type.as_str() {
         // An error needs a field in which it can be corrected.
-        "hidden" if field.error.is_none() => (Control::Hidden, &[][..]),
-        "textarea" if values.len() < 2 => (Control::TextArea, OF_TEXT_AREA),
-        "select" => (Control::Select, OF_SELECT),
-        "multiselect" => (Control::MultiSelect, OF_SELECT),
-        "select-radiobuttons" => (Control::Radios, &[][..]),
-        "multiselect-checkboxes" => (Control::Checkboxes, &[][..]),
-        _ => (Control::Input, OF_INPUT),
+        "hidden" if field.error.is_none() => (ProfileControl::Hidden, &[][..]),
+        "textarea" if values.len() < 2 => (ProfileControl::TextArea, OF_TEXT_AREA),
+        "select" => (ProfileControl::Select, OF_SELECT),
+        "multiselect" => (ProfileControl::MultiSelect, OF_SELECT),
+        "select-radiobuttons" => (ProfileControl::Radios, &[][..]),
+        "multiselect-checkboxes" => (ProfileControl::Checkboxes, &[][..]),
+        _ => (ProfileControl::Input, OF_INPUT),
     };
     if control.has_options() && field.read_only {
         // HTML has no read-only choice, so the chosen labels are shown as text.
@@ -137,7 +137,7 @@ fn field(attribute: &Attribute, t: &Messages, form: &ProfileForm<'_>) -> Profile
     field.html_attributes = annotations.iter().filter_map(|(key, html)| Some((*html, text(key)?))).collect();
     if control.has_options() {
         field.options = options(attribute, t);
-    } else if control == Control::Input {
+    } else if control == ProfileControl::Input {
         let named = input_type.strip_prefix("html5-").unwrap_or(&input_type);
         field.kind = INPUT_TYPES.into_iter().find(|known| *known == named).unwrap_or(field.kind);
         // One empty input adds a value without JavaScript. These two types cannot be empty.

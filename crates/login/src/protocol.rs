@@ -1,6 +1,6 @@
 //! The interface between the login and the protocol that requested it.
 //!
-//! The login depends on neither OAuth nor SAML. A protocol passes it a [`LoginRequest`] and implements [`Protocol`],
+//! The login depends on neither OAuth nor SAML. A protocol passes it a [`LoginRequest`] and implements [`LoginProtocol`],
 //! which determines the grant for an authenticated user and the response to the client.
 
 mod exchange;
@@ -10,8 +10,8 @@ use std::sync::Arc;
 use axum::response::Response;
 use futures::future::BoxFuture;
 use keyraft_cluster::{
-    command::{Hash, LogoutNotification, NewClientSession, NewCode},
-    session::{ClientSession, Notes, UserSession},
+    command::{HandleHash, LogoutNotification, NewClientSession, NewCode},
+    session::{ClientSession, SessionNotes, UserSession},
 };
 use keyraft_core::{
     ClientView, Core, Error, RealmView,
@@ -27,7 +27,7 @@ use crate::{
     realm_request::RealmRequest,
 };
 
-pub use self::exchange::{AssertionRequest, Exchanged};
+pub use self::exchange::{AssertionRequest, ExchangeOutcome};
 
 /// A client's login request. It travels sealed in `client_data`, so that an expired form can always restart the same
 /// request.
@@ -87,7 +87,7 @@ impl LoginRequest {
 
 /// The context of a browser's request.
 #[derive(Clone, Debug)]
-pub struct Browser {
+pub struct BrowserContext {
     /// The realm.
     pub realm: Arc<RealmView>,
     /// The client.
@@ -106,7 +106,7 @@ pub struct Browser {
     pub authorization: Option<keyraft_crypto::Secret>,
 }
 
-impl Browser {
+impl BrowserContext {
     /// Emits an error event if the client got no response because a script mapper or a hook mapper failed.
     pub fn emit_mapper_failure(&self, core: &Core, error: &Error) {
         if MapperFailure::of(&error).is_some() {
@@ -125,7 +125,7 @@ impl Browser {
 
 /// The result of a successful login, before its session is started.
 #[derive(Clone, Debug)]
-pub struct Finished {
+pub struct FinishedLogin {
     /// The authenticated user.
     pub user: Admitted,
     /// The time of the last authentication.
@@ -142,7 +142,7 @@ pub struct Finished {
 
 /// The protocol's part of the command that starts the session.
 #[derive(Clone)]
-pub struct Grant {
+pub struct SessionGrant {
     /// The client session.
     pub client: NewClientSession,
     /// The authorization code, if one is issued.
@@ -150,12 +150,12 @@ pub struct Grant {
     /// The protocol's input to its response, such as the code's secret part. It is opaque to the login and not stored.
     pub secret: String,
     /// Notes of the user session.
-    pub notes: Notes,
+    pub notes: SessionNotes,
     /// The user code of a device that waits for this login.
-    pub device: Option<Hash>,
+    pub device: Option<HandleHash>,
 }
 
-keyraft_model::redacted_debug!(Grant);
+keyraft_model::redacted_debug!(SessionGrant);
 
 /// The details of an event, by name.
 pub type EventDetails = Vec<(&'static str, String)>;
@@ -177,9 +177,9 @@ pub enum AbortReason {
     NotAllowed,
 }
 
-/// The result of [`Protocol::unsolicited_request`].
+/// The result of [`LoginProtocol::unsolicited_request`].
 #[derive(Clone, Debug)]
-pub enum Unsolicited {
+pub enum UnsolicitedOutcome {
     /// The enabled client with this URL name, and its request.
     Request(Arc<ClientView>, Box<LoginRequest>),
     /// No login can start. The answer is an error page with status 400.
@@ -191,9 +191,9 @@ pub enum Unsolicited {
     },
 }
 
-/// The result of [`Protocol::restart`].
+/// The result of [`LoginProtocol::restart`].
 #[derive(Clone, Debug)]
-pub enum Restart {
+pub enum RestartOutcome {
     /// The browser repeats the request at this URL, where it is checked.
     At(String),
     /// The request has passed the protocol's checks.
@@ -201,7 +201,7 @@ pub enum Restart {
 }
 
 /// A protocol that uses the login to authenticate users.
-pub trait Protocol: Send + Sync {
+pub trait LoginProtocol: Send + Sync {
     /// The value of `protocol` in the settings of its clients.
     fn id(&self) -> &'static str;
 
@@ -211,31 +211,31 @@ pub trait Protocol: Send + Sync {
     /// The reason why the protocol cannot continue.
     fn grant(
         &self,
-        browser: &Browser,
+        browser: &BrowserContext,
         request: &LoginRequest,
-        finished: &Finished,
+        finished: &FinishedLogin,
         sid: &str,
-    ) -> Result<Grant, AbortReason>;
+    ) -> Result<SessionGrant, AbortReason>;
 
     /// Adds the parts of a grant that must be read or stored, before the session is started.
     fn complete_grant<'a>(
         &'a self,
-        _: &'a Browser,
+        _: &'a BrowserContext,
         _: &'a LoginRequest,
-        _: &'a Finished,
+        _: &'a FinishedLogin,
         _sid: &'a str,
-        _: &'a mut Grant,
+        _: &'a mut SessionGrant,
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(std::future::ready(Ok(())))
     }
 
     /// The alias and level of the browser flow that a client policy selects for this request. It takes precedence over the
     /// client's override and the realm's binding.
-    fn browser_flow(&self, browser: &Browser, request: &LoginRequest) -> Option<(String, Option<i64>)>;
+    fn browser_flow(&self, browser: &BrowserContext, request: &LoginRequest) -> Option<(String, Option<i64>)>;
 
     /// Builds the request for a login that the client did not start, such as from an emailed link or a password reset.
     /// It ends at `page`, or else at the account pages.
-    fn default_request(&self, browser: &Browser, page: Option<&str>) -> LoginRequest;
+    fn default_request(&self, browser: &BrowserContext, page: Option<&str>) -> LoginRequest;
 
     /// Builds the request of an IdP-initiated login to the client with this URL name.
     fn unsolicited_request<'a>(
@@ -243,8 +243,8 @@ pub trait Protocol: Send + Sync {
         _: &'a RealmView,
         _: &'a RequestOrigin,
         _url_name: &'a str,
-    ) -> BoxFuture<'a, Result<Unsolicited, Error>> {
-        let refused = Unsolicited::Refused {
+    ) -> BoxFuture<'a, Result<UnsolicitedOutcome, Error>> {
+        let refused = UnsolicitedOutcome::Refused {
             message_key: PageError::ClientNotFound,
             error: EventError::ClientNotFound,
         };
@@ -252,12 +252,12 @@ pub trait Protocol: Send + Sync {
     }
 
     /// Repeats a request whose login Keycloak began; `None` if that is impossible or no longer allowed.
-    fn restart(&self, _: &Browser, _: &OpenLogin) -> Option<Restart> {
+    fn restart(&self, _: &BrowserContext, _: &OpenLogin) -> Option<RestartOutcome> {
         None
     }
 
     /// Returns the lowest level of authentication that the browser's client accepts.
-    fn minimum_level(&self, browser: &Browser) -> Option<i64>;
+    fn minimum_level(&self, browser: &BrowserContext) -> Option<i64>;
 
     /// Returns the request's scopes with the values of parameterized ones, separated by spaces.
     fn scope(&self, _: &LoginRequest) -> String {
@@ -265,15 +265,15 @@ pub trait Protocol: Send + Sync {
     }
 
     /// Returns the aliases of the organizations that the request names.
-    fn organizations(&self, browser: &Browser, request: &LoginRequest) -> Vec<String>;
+    fn organizations(&self, browser: &BrowserContext, request: &LoginRequest) -> Vec<String>;
 
     /// Whether the request asks for one of the user's organizations without naming it.
-    fn asks_for_one_organization(&self, _: &Browser, _: &LoginRequest) -> bool {
+    fn asks_for_one_organization(&self, _: &BrowserContext, _: &LoginRequest) -> bool {
         false
     }
 
     /// Returns such a request with the organization that the user chose.
-    fn for_organization(&self, _: &Browser, request: &LoginRequest, _alias: &str) -> LoginRequest {
+    fn for_organization(&self, _: &BrowserContext, request: &LoginRequest, _alias: &str) -> LoginRequest {
         request.clone()
     }
 
@@ -283,15 +283,15 @@ pub trait Protocol: Send + Sync {
     /// Returns the response that delivers the result to the client, and additional details for the login event.
     fn respond<'a>(
         &'a self,
-        browser: &'a Browser,
+        browser: &'a BrowserContext,
         request: &'a LoginRequest,
-        finished: &'a Finished,
-        granted: Granted<'a>,
+        finished: &'a FinishedLogin,
+        granted: GrantedSession<'a>,
     ) -> BoxFuture<'a, (Response, EventDetails)>;
 
     /// Returns an assertion for one of its clients, which another client has requested by token exchange.
-    fn exchange_assertion<'a>(&'a self, _: AssertionRequest<'a>) -> BoxFuture<'a, Result<Exchanged, Error>> {
-        let refused = Exchanged::Refused("the protocol of the audience has no assertions".to_owned());
+    fn exchange_assertion<'a>(&'a self, _: AssertionRequest<'a>) -> BoxFuture<'a, Result<ExchangeOutcome, Error>> {
+        let refused = ExchangeOutcome::Refused("the protocol of the audience has no assertions".to_owned());
         Box::pin(std::future::ready(Ok(refused)))
     }
 
@@ -330,7 +330,7 @@ pub trait Protocol: Send + Sync {
     /// Returns the response that reports an aborted login to the client.
     fn refuse<'a>(
         &'a self,
-        browser: &'a Browser,
+        browser: &'a BrowserContext,
         request: &'a LoginRequest,
         why: AbortReason,
     ) -> BoxFuture<'a, Response>;
@@ -338,26 +338,26 @@ pub trait Protocol: Send + Sync {
 
 /// The registered protocols. Login and logout both find a client's protocol here.
 #[derive(Clone)]
-pub struct Protocols {
-    default: Arc<dyn Protocol>,
-    others: Vec<Arc<dyn Protocol>>,
+pub struct LoginProtocols {
+    default: Arc<dyn LoginProtocol>,
+    others: Vec<Arc<dyn LoginProtocol>>,
 }
 
-impl Protocols {
+impl LoginProtocols {
     /// Starts with the protocol of clients that name none.
-    pub fn new(default: Arc<dyn Protocol>) -> Self {
+    pub fn new(default: Arc<dyn LoginProtocol>) -> Self {
         Self { default, others: Vec::new() }
     }
 
     /// Registers a further protocol.
     #[must_use]
-    pub fn with(mut self, protocol: Arc<dyn Protocol>) -> Self {
+    pub fn with(mut self, protocol: Arc<dyn LoginProtocol>) -> Self {
         self.others.push(protocol);
         self
     }
 
-    /// The protocol with this [`Protocol::id`].
-    pub fn named(&self, id: &str) -> Option<&Arc<dyn Protocol>> {
+    /// The protocol with this [`LoginProtocol::id`].
+    pub fn named(&self, id: &str) -> Option<&Arc<dyn LoginProtocol>> {
         self.others.iter().chain([&self.default]).find(|protocol| protocol.id() == id)
     }
 
@@ -365,13 +365,13 @@ impl Protocols {
     ///
     /// A client of an unregistered protocol gets the default one. It cannot start a login, because every protocol's
     /// endpoints refuse the clients of other protocols, but an email action link can name it.
-    pub fn of(&self, client: &Client) -> &Arc<dyn Protocol> {
-        let is_named = |protocol: &&Arc<dyn Protocol>| client.protocol.as_deref() == Some(protocol.id());
+    pub fn of(&self, client: &Client) -> &Arc<dyn LoginProtocol> {
+        let is_named = |protocol: &&Arc<dyn LoginProtocol>| client.protocol.as_deref() == Some(protocol.id());
         self.others.iter().find(is_named).unwrap_or(&self.default)
     }
 }
 
-impl std::fmt::Debug for Protocols {
+impl std::fmt::Debug for LoginProtocols {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_list().entry(&self.default.id()).entries(self.others.iter().map(|other| other.id())).finish()
     }
@@ -379,18 +379,18 @@ impl std::fmt::Debug for Protocols {
 
 /// The result of starting a session with a grant.
 #[derive(Clone, Copy)]
-pub struct Granted<'a> {
+pub struct GrantedSession<'a> {
     /// The current session.
     pub session: &'a UserSession,
-    /// The value of [`Grant::secret`].
+    /// The value of [`SessionGrant::secret`].
     pub secret: &'a str,
     /// The current time by the cluster's clock.
     pub now: UnixMs,
-    /// Whether [`Grant::device`] was still waiting and is now approved.
+    /// Whether [`SessionGrant::device`] was still waiting and is now approved.
     pub has_device: bool,
 }
 
-keyraft_model::redacted_debug!(Granted<'_>);
+keyraft_model::redacted_debug!(GrantedSession<'_>);
 
 #[cfg(test)]
 mod tests;

@@ -11,7 +11,7 @@ use keyraft_core::{ClientView, Core, RealmView, auth::conditional_otp::HeaderLin
 use keyraft_model::RefusalReason;
 use keyraft_web::{CookieJar, Fields, Locales, RequestId, RequestOrigin, failure};
 
-use crate::{authenticators::spnego, custom_steps::script::input::ScriptRequest, protocol::Browser};
+use crate::{authenticators::spnego, custom_steps::script::input::ScriptRequest, protocol::BrowserContext};
 
 /// A request below `/realms/{realm}`. An unknown realm is rejected before any handler runs.
 #[derive(Clone)]
@@ -50,9 +50,9 @@ impl RealmRequest {
         self.origin.is_secure_enough(&self.realm.settings)
     }
 
-    /// Returns the login's [`Browser`] for this request and a client.
-    pub fn into_browser(self, query: &Fields, client: Arc<ClientView>) -> Browser {
-        Browser {
+    /// Returns the login's [`BrowserContext`] for this request and a client.
+    pub fn into_browser(self, query: &Fields, client: Arc<ClientView>) -> BrowserContext {
+        BrowserContext {
             cookies: CookieJar::read(&self.headers, &self.origin, &self.realm.settings),
             locales: Locales::read(&self.headers, query),
             headers: HeaderLines::read(&self.realm, &self.headers, self.origin.is_peer_trusted),
@@ -65,7 +65,7 @@ impl RealmRequest {
     }
 
     /// Returns the request of a login's browser, without its headers.
-    pub fn of(browser: &Browser) -> Self {
+    pub fn of(browser: &BrowserContext) -> Self {
         Self {
             realm: Arc::clone(&browser.realm),
             issuer: browser.origin.issuer(&browser.realm.settings),

@@ -10,14 +10,14 @@ mod requirement;
 use keyraft_cluster::session::UserSession;
 use keyraft_core::{
     Error,
-    auth::{challenge::Recipient, notes::given as note_name, second_factor::has_step_for},
+    auth::{challenge::ChallengeRecipient, notes::given as note_name, second_factor::has_step_for},
 };
 use keyraft_model::{UserId, credential_type};
 use keyraft_realm::flows::providers::{self, EMAIL_FACTOR};
 
 use crate::{
     auth_context::AuthContext,
-    flow::{Device, Progress},
+    flow::{Device, FlowProgress},
 };
 
 pub(crate) use self::guard::{login_needs_step_up, needs_step_up_to_enrol};
@@ -37,7 +37,7 @@ pub const GUARDED: [&str; 6] = [
 const SUBSTITUTES: [&str; 3] = [providers::KERBEROS, providers::CERTIFICATE, credential_type::TRUSTED_DEVICE];
 
 /// Whether a login with this progress verified a credential of this type.
-pub(crate) fn is_verified(progress: &Progress, kind: &str) -> bool {
+pub(crate) fn is_verified(progress: &FlowProgress, kind: &str) -> bool {
     progress.passed.values().any(|verified| verified == kind)
 }
 
@@ -49,7 +49,7 @@ pub(crate) fn holds(cx: &AuthContext, kind: &str) -> bool {
         return cx.credentials.iter().flatten().any(|held| held.kind == kind);
     }
     let realm = &cx.browser.realm;
-    Recipient::of(realm, cx.user.as_deref()).is_ok() && has_step_for(realm, EMAIL_FACTOR)
+    ChallengeRecipient::of(realm, cx.user.as_deref()).is_ok() && has_step_for(realm, EMAIL_FACTOR)
 }
 
 /// Returns the session notes for a login that has verified these kinds of credentials.

@@ -1,12 +1,12 @@
 //! Sends codes by SMS through the realm's hook, for `keyraft-sms-code` and `keyraft-configure-sms`.
 //!
-//! The only state is a sealed note with the time of sending and the number; the code is derived from a [`Challenge`].
+//! The only state is a sealed note with the time of sending and the number; the code is derived from a [`LoginChallenge`].
 
 use keyraft_core::{
     Error, UserRecord,
     auth::{
         abuse_limits::SmsPurpose,
-        challenge::{Challenge, Channel, Recipient},
+        challenge::{LoginChallenge, ChallengeChannel, ChallengeRecipient},
     },
     services::hooks::{HookCall, HookError, payload},
 };
@@ -57,15 +57,15 @@ impl SmsCodes {
     }
 
     /// The challenge of a code; `None` if the realm is not set up for SMS.
-    pub(crate) fn challenge<'a>(&'a self, cx: &'a AuthContext, sent: &'a SentCode) -> Option<Challenge<'a>> {
+    pub(crate) fn challenge<'a>(&'a self, cx: &'a AuthContext, sent: &'a SentCode) -> Option<LoginChallenge<'a>> {
         let realm = &cx.browser.realm;
-        Some(Challenge {
+        Some(LoginChallenge {
             realm,
-            channel: Channel::Sms,
+            channel: ChallengeChannel::Sms,
             recipient: cx
                 .user
                 .as_ref()
-                .map(|user| Recipient { user: &user.user.id, address: sent.to.as_str() }),
+                .map(|user| ChallengeRecipient { user: &user.user.id, address: sent.to.as_str() }),
             login: &self.login,
             execution: self.purpose.as_str(),
             sent_at: sent.at,
@@ -117,7 +117,7 @@ impl SmsCodes {
         if self.last(cx).is_some_and(|last| cx.now < last.at.plus(settings.options.resend_cooldown)) {
             return Ok(Err("smsTooSoon"));
         }
-        let recipient = Recipient { user: &user.user.id, address: code.to.as_str() };
+        let recipient = ChallengeRecipient { user: &user.user.id, address: code.to.as_str() };
         if !cx.core().may_send_sms(realm, self.purpose, recipient, cx.browser.origin.client_ip).await? {
             return Ok(Err("rateLimitedMessage"));
         }
@@ -139,7 +139,7 @@ impl SmsCodes {
         hook: &str,
         user: &UserRecord,
         to: &PhoneNumber,
-        challenge: &Challenge<'_>,
+        challenge: &LoginChallenge<'_>,
     ) -> Result<IgnoredAny, HookError> {
         let (browser, t, code) = (&cx.browser, view::texts(cx), cx.core().code_of(challenge));
         let user_agent = browser.origin.user_agent.as_ref().and_then(|value| value.to_str().ok());

@@ -2,7 +2,7 @@
 
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
-use keyraft_cluster::session::Kind;
+use keyraft_cluster::session::SessionKind;
 use keyraft_core::Error;
 use keyraft_model::{EventType, PageError};
 use keyraft_web::Page;
@@ -43,7 +43,7 @@ pub(crate) async fn submit(FormSubmission { resumed, form }: FormSubmission) -> 
 
 async fn sign_out(cx: &mut AuthContext) -> Result<(), Error> {
     let Some(session) = cx.identity.as_ref().map(|identity| &identity.session) else { return Ok(()) };
-    cx.end_sessions(&[(session.sid.clone(), Kind::Online)]).await?;
+    cx.end_sessions(&[(session.sid.clone(), SessionKind::Online)]).await?;
     let user = cx.core().user(&cx.browser.realm, &session.user).await?;
     cx.event_about(user.as_deref(), EventType::Logout, None, &[]);
     identity::sign_out(&cx.browser.realm, &mut cx.browser.cookies);

@@ -8,13 +8,13 @@ mod steps;
 use axum::response::{IntoResponse as _, Response};
 use keyraft_core::{UserRecord, auth::consent_screen::ConsentItem};
 use keyraft_model::{MultiAttributes, branding::Branding, client_attribute, user_attribute};
-use keyraft_realm::user_profile::Fault;
+use keyraft_realm::user_profile::ProfileFault;
 use keyraft_web::{Frame, Locales, Messages, Page, headers::ContentPolicy, layout, messages::RealmLocales};
 
 use crate::{
     auth_context::AuthContext,
     pages::{ConsentPage, ConsentScope},
-    protocol::Browser,
+    protocol::BrowserContext,
 };
 
 pub(crate) use self::{
@@ -52,7 +52,7 @@ pub(crate) enum Notice {
     /// An invalid field: its name, the message key and its arguments.
     Field(&'static str, String, Vec<String>),
     /// A submitted profile and its validation errors.
-    Profile(MultiAttributes, Vec<Fault>),
+    Profile(MultiAttributes, Vec<ProfileFault>),
     /// No username or email address was entered.
     NoUsername,
     /// An email was sent, provided that the user exists.
@@ -66,7 +66,7 @@ pub(crate) enum Notice {
 }
 
 /// Returns the messages in this browser's language.
-pub(crate) fn messages(browser: &Browser, ui_locales: Option<&str>) -> Messages {
+pub(crate) fn messages(browser: &BrowserContext, ui_locales: Option<&str>) -> Messages {
     let mut locales = browser.locales.clone();
     locales.client = locales.client.or_else(|| ui_locales.map(str::to_owned));
     Messages::for_locale(&browser.realm.settings, &locales).for_client(&browser.client.client)
@@ -89,7 +89,7 @@ pub(crate) fn locales_of(cx: &AuthContext, user: &UserRecord) -> Locales {
     locales
 }
 
-pub(crate) fn client_name<'a>(browser: &'a Browser, t: &'a Messages) -> String {
+pub(crate) fn client_name<'a>(browser: &'a BrowserContext, t: &'a Messages) -> String {
     t.resolve(browser.client.client.title()).into_owned()
 }
 

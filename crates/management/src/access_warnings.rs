@@ -1,9 +1,9 @@
 //! The settings that protect less than they seem to. `keyraft doctor` and the console's home page report them.
 
-use keyraft_core::{Error, auth::second_factor::Requirement};
+use keyraft_core::{Error, auth::second_factor::SecondFactorRequirement};
 use keyraft_model::{Client, ClientUuid, HasSettings as _, Realm, client_attribute, setting::broker_config};
 use keyraft_realm::{event_senders, features::Features};
-use keyraft_store::{Source, clients};
+use keyraft_store::{ReadSource, clients};
 
 /// One such setting.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -49,7 +49,7 @@ impl AccessWarning {
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn of_realm(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &Realm,
     features: Features,
 ) -> Result<Vec<AccessWarning>, Error> {
@@ -79,5 +79,5 @@ fn has_grant_below_level(realm: &Realm, client: &Client, features: Features) -> 
             .is_some_and(|level| !matches!(level, "0" | "1"))
         && [&realm.attributes, &client.attributes]
             .into_iter()
-            .all(|own| Requirement::of(own) != Requirement::Everybody)
+            .all(|own| SecondFactorRequirement::of(own) != SecondFactorRequirement::Everybody)
 }

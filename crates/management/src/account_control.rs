@@ -9,13 +9,13 @@ use keyraft_core::{
     Error, RealmView, RolesOf, UserRecord,
     auth::{
         client_access::OWN_CLIENTS,
-        new_user::Origin,
-        second_factor::{self, Requirement},
+        new_user::UserOrigin,
+        second_factor::{self, SecondFactorRequirement},
     },
     authorization::requester::NAME_CLAIMS,
     broker::mappers::mappers_of,
-    identity::actor::{Actor, Resource},
-    references::{self, Names},
+    identity::actor::{Actor, AdminResource},
+    references::{self, EntityNames},
 };
 use keyraft_model::{
     Client, ClientUuid, EntityKind, GroupId, IdentityProvider, ListKey, MultiAttributes, OrganizationId,
@@ -58,7 +58,7 @@ impl Administration<'_> {
             actor.require(
                 realm,
                 Permission::ManageOrganizationIdentityProviders,
-                Resource::Organization(id),
+                AdminResource::Organization(id),
             )?;
         }
         if before.is_some_and(|before| without_appearance(before) == without_appearance(after)) {
@@ -213,7 +213,7 @@ impl Administration<'_> {
         };
         for scope in realm.scopes.values() {
             if lists(before, &scope.id) != lists(after, &scope.id)
-                && self.decides_a_rule(realm, &Names::of_client_scope(&scope.name)).await?
+                && self.decides_a_rule(realm, &EntityNames::of_client_scope(&scope.name)).await?
             {
                 return Ok(true);
             }
@@ -324,10 +324,10 @@ impl Administration<'_> {
         }
         let clients = self.clients_with_second_factor(realm).await?;
         let mut requirements: Vec<_> =
-            clients.iter().map(|client| Requirement::of(&client.attributes)).collect();
-        requirements.push(Requirement::of(&realm.attributes));
+            clients.iter().map(|client| SecondFactorRequirement::of(&client.attributes)).collect();
+        requirements.push(SecondFactorRequirement::of(&realm.attributes));
         for requirement in &requirements {
-            if let Requirement::Listed(lists) = requirement
+            if let SecondFactorRequirement::Listed(lists) = requirement
                 && self.is_listed(realm, lists, holder).await?
             {
                 return Ok(true);
@@ -414,7 +414,7 @@ fn changes_logins(before: &Client, after: &Client) -> bool {
         || before.redirect_uris.iter().collect::<BTreeSet<_>>()
             != after.redirect_uris.iter().collect::<BTreeSet<_>>()
         || before.authentication_flow_binding_overrides != after.authentication_flow_binding_overrides
-        || Requirement::of(&before.attributes) != Requirement::of(&after.attributes)
+        || SecondFactorRequirement::of(&before.attributes) != SecondFactorRequirement::of(&after.attributes)
         || login_attributes(before) != login_attributes(after)
 }
 
@@ -430,7 +430,7 @@ fn require_no_gain_by_logins(
     }
     let mut new = (provider.link_only != Some(true)).then(UserRecord::default);
     if let Some(new) = &mut new {
-        Origin::apply_defaults(realm, new);
+        UserOrigin::apply_defaults(realm, new);
         actor.require_no_gain(realm, None, new)?;
     }
     actor.require_no_gain_by_claims(realm, new.as_ref(), &NAME_CLAIMS)

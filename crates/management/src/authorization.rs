@@ -15,18 +15,18 @@ use keyraft_core::{
     ClientView, Core, Error, RealmView,
     authorization::representation::{self, ImportMode, ResourceServerInput, mentioned, show_settings},
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::Audit,
         fine_grained::schema,
     },
 };
-use keyraft_model::{EntityKind, Operation, ResourceType, authorization::ResourceServer};
+use keyraft_model::{EntityKind, OperationType, ResourceType, authorization::ResourceServer};
 use keyraft_realm::{admin_roles::Permission, features::AdminPermissions};
 
 use super::Administration;
 
 pub use self::{
-    evaluation::{Evaluation, EvaluationInput, PolicyVerdict, TrialSubject, Verdict},
+    evaluation::{TrialEvaluation, EvaluationInput, PolicyVerdict, TrialSubject, AccessVerdict},
     policies::{PolicyProvider, PolicyRelations, PolicyView, policy_providers},
     resources::ResourceRelations,
     scopes::ScopeRelations,
@@ -38,7 +38,7 @@ fn audit(
     actor: &Actor,
     realm: &RealmView,
     client: &ClientView,
-    operation: Operation,
+    operation: OperationType,
     resource: ResourceType,
     path: &str,
 ) -> Audit {
@@ -69,7 +69,7 @@ impl Administration<'_> {
     ) -> Result<Arc<PolicySet>, Error> {
         let id = &client.client.id;
         if !Core::require_admin_policy_viewer(actor, realm, id)? {
-            let require = |permission| actor.require(realm, permission, Resource::Client(id));
+            let require = |permission| actor.require(realm, permission, AdminResource::Client(id));
             require(Permission::ViewAuthorization).or_else(|denied| {
                 // As in Keycloak, the permission to view a client includes its resource server only in version 2.
                 let is_included = self.features().admin_permissions == Some(AdminPermissions::V2);
@@ -92,9 +92,9 @@ impl Administration<'_> {
         let id = &client.client.id;
         if !self.require_admin_policy_editor(actor, realm, id).await? {
             let has_v2 = self.features().admin_permissions == Some(AdminPermissions::V2);
-            let target = if has_v2 { Resource::Client(id) } else { Resource::Realm };
+            let target = if has_v2 { AdminResource::Client(id) } else { AdminResource::Realm };
             actor
-                .require(realm, Permission::ManageAuthorization, Resource::Client(id))
+                .require(realm, Permission::ManageAuthorization, AdminResource::Client(id))
                 .or_else(|_| actor.require(realm, Permission::ManageClients, target))?;
         }
         self.resource_server(realm, client).await?.ok_or(Error::NotFound(EntityKind::ResourceServer))
@@ -176,7 +176,7 @@ impl Administration<'_> {
         self.edit_resource_server(realm, id, |edit| {
             representation::import(edit, realm, &names, input, ImportMode::Strict)?;
             let kind = ResourceType::AuthorizationResourceServer;
-            let audit = audit(actor, realm, client, Operation::Update, kind, path);
+            let audit = audit(actor, realm, client, OperationType::Update, kind, path);
             Ok(((), audit.input(&identified(&edit.server, client))))
         })
         .await

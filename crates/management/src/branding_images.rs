@@ -3,10 +3,10 @@
 use bytes::Bytes;
 use keyraft_core::{
     Error, RealmView,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
     storage::images,
 };
-use keyraft_model::{EntityKind, Operation, ResourceType, branding::ImageId};
+use keyraft_model::{EntityKind, OperationType, ResourceType, branding::ImageId};
 use keyraft_realm::{admin_roles::Permission, branding::Image, representation::merge::invalid};
 use keyraft_store::branding_images;
 use serde_json::json;
@@ -29,13 +29,13 @@ impl Administration<'_> {
         name: &str,
         file: &[u8],
     ) -> Result<ImageInfo, Error> {
-        actor.require(realm, Permission::ManageBrandingImages, Resource::Realm)?;
+        actor.require(realm, Permission::ManageBrandingImages, AdminResource::Realm)?;
         if name.chars().count() > MAX_NAME || name.contains(char::is_control) {
             return Err(invalid("name", format!("A name is one line of at most {MAX_NAME} characters.")));
         }
         let image = &Image::new(Bytes::copy_from_slice(file))?;
         let audit = actor
-            .audit(realm, Operation::Create, ResourceType::Realm, "branding/images")
+            .audit(realm, OperationType::Create, ResourceType::Realm, "branding/images")
             .created(image.id)
             .verbatim(|| json!({"id": image.id.to_string(), "name": name, "size": file.len()}));
         let (id, now) = (&realm.id, self.sessions.view().await?.now());
@@ -51,7 +51,7 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
     ) -> Result<Vec<ImageInfo>, Error> {
-        actor.require(realm, Permission::AnyAdmin, Resource::Realm)?;
+        actor.require(realm, Permission::AnyAdmin, AdminResource::Realm)?;
         let mut images = branding_images::list(&self.store, &realm.id).await?;
         images.sort_by(|one, other| one.name.cmp(&other.name));
         Ok(images)
@@ -67,10 +67,10 @@ impl Administration<'_> {
         realm: &RealmView,
         id: &str,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageBrandingImages, Resource::Realm)?;
+        actor.require(realm, Permission::ManageBrandingImages, AdminResource::Realm)?;
         let id = ImageId::parse(id).ok_or(Error::NotFound(EntityKind::Image))?;
         let audit =
-            actor.audit(realm, Operation::Delete, ResourceType::Realm, format!("branding/images/{id}"));
+            actor.audit(realm, OperationType::Delete, ResourceType::Realm, format!("branding/images/{id}"));
         let of = &realm.id;
         self.write_audited(&audit, async |tx| {
             if !branding_images::delete(&tx, of, &id.to_string()).await? {

@@ -2,9 +2,9 @@
 
 use keyraft_core::{
     Error, RealmView, UserRecord,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
-use keyraft_model::{Group, User, filter::Times};
+use keyraft_model::{Group, User, filter::EntityTimes};
 use keyraft_realm::admin_roles::Permission;
 use keyraft_store::change_times;
 
@@ -20,8 +20,8 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         users: &[&User],
-    ) -> Result<Vec<Times>, Error> {
-        if !actor.may(realm, Permission::QueryUsers, Resource::AllUsers) {
+    ) -> Result<Vec<EntityTimes>, Error> {
+        if !actor.may(realm, Permission::QueryUsers, AdminResource::AllUsers) {
             let ids: Vec<_> = users.iter().map(|user| &user.id).collect();
             Box::pin(self.require_view_users(actor, realm, &ids)).await?;
         }
@@ -37,9 +37,9 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         groups: &[&Group],
-    ) -> Result<Vec<Times>, Error> {
+    ) -> Result<Vec<EntityTimes>, Error> {
         for group in groups {
-            actor.require(realm, Permission::ViewGroups, Resource::Group(&group.id))?;
+            actor.require(realm, Permission::ViewGroups, AdminResource::Group(&group.id))?;
         }
         Ok(change_times::of_groups(&self.store, &realm.id, groups).await?)
     }
@@ -53,8 +53,8 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         record: &UserRecord,
-    ) -> Result<Times, Error> {
-        actor.require(realm, Permission::ManageUsers, Resource::UserRecord(record))?;
+    ) -> Result<EntityTimes, Error> {
+        actor.require(realm, Permission::ManageUsers, AdminResource::UserRecord(record))?;
         let now = self.sessions.view().await?.now();
         Ok(change_times::mark_user(&self.store, &realm.id, &record.user, now).await?)
     }
@@ -68,8 +68,8 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         group: &Group,
-    ) -> Result<Times, Error> {
-        actor.require(realm, Permission::ManageUsers, Resource::Group(&group.id))?;
+    ) -> Result<EntityTimes, Error> {
+        actor.require(realm, Permission::ManageUsers, AdminResource::Group(&group.id))?;
         let now = self.sessions.view().await?.now();
         Ok(change_times::mark_group(&self.store, &realm.id, &group.id, now).await?)
     }

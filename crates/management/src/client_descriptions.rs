@@ -1,7 +1,7 @@
 //! Converts the description of a client to a `ClientRepresentation`.
 
 use keyraft_model::{JsonObject, Setting, client_attribute};
-use keyraft_realm::representation::json::{self as body, Fault};
+use keyraft_realm::representation::json::{self as body, JsonFault};
 use serde_json::{Value, json};
 
 /// The grant types that client metadata may list, and the attributes that enable them.
@@ -48,7 +48,7 @@ pub enum DescriptionError {
     Unsupported,
     /// Its JSON does not fit its format.
     #[error(transparent)]
-    Json(#[from] Fault),
+    Json(#[from] JsonFault),
 }
 
 /// Converts a file with a `ClientRepresentation` or with OpenID Connect client metadata.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use keyraft_core::{
     Error, RealmView,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
 use keyraft_model::{Client, ClientUuid};
 use keyraft_realm::admin_roles::Permission;
@@ -52,7 +52,7 @@ impl Administration<'_> {
         realm: &RealmView,
         risk: ClientRisk,
     ) -> Result<BTreeSet<(String, ClientUuid)>, Error> {
-        actor.require(realm, Permission::ViewClients, Resource::Realm)?;
+        actor.require(realm, Permission::ViewClients, AdminResource::Realm)?;
         let mut found = BTreeSet::new();
         for marker in risk.markers() {
             let candidates = clients::containing(&self.store, &realm.id, marker).await?.into_iter();
@@ -72,7 +72,7 @@ impl Administration<'_> {
         realm: &RealmView,
         id: &str,
     ) -> Result<Option<(String, ClientUuid)>, Error> {
-        actor.require(realm, Permission::ViewClients, Resource::Realm)?;
+        actor.require(realm, Permission::ViewClients, AdminResource::Realm)?;
         let candidates = clients::containing(&self.store, &realm.id, &format!(r#""id":"{id}""#)).await?;
         Ok(candidates.into_iter().find_map(|client| {
             let mapper = client.protocol_mappers.into_iter().find(|mapper| mapper.id == id)?;

@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     Error, RealmView,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
 use keyraft_realm::{
     admin_roles::Permission,
@@ -36,7 +36,7 @@ impl Administration<'_> {
         realm: &RealmView,
         input: &ClientProfilesInput,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
         let proposed = input.profiles.as_deref().unwrap_or_default();
         let named = names(
             proposed.iter().map(|profile| profile.name.as_deref()),
@@ -75,7 +75,7 @@ impl Administration<'_> {
         realm: &RealmView,
         input: &ClientPoliciesInput,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
         let proposed = input.policies.as_deref().unwrap_or_default();
         names(
             proposed.iter().map(|policy| policy.name.as_deref()),

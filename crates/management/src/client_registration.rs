@@ -25,8 +25,8 @@ use keyraft_crypto::Secret;
 use keyraft_model::{Client, ClientUuid, EntityKind, EventType, UnixMs, setting::mapper_config};
 use keyraft_realm::{
     admin_roles::Permission,
-    client_policies::{Effects, Event, Violation, check_access},
-    client_secrets::{self, Generation, SecretError},
+    client_policies::{PolicyEffects, PolicyEvent, PolicyViolation, check_access},
+    client_secrets::{self, SecretGeneration, SecretError},
 };
 
 use self::access::{Step, classify, keep_restriction, require_access, require_role};
@@ -280,7 +280,7 @@ impl Administration<'_> {
         realm: &RealmView,
         stored: Option<&Client>,
         registration: Registration,
-    ) -> Result<(ClientInput, Effects), RegistrationError> {
+    ) -> Result<(ClientInput, PolicyEffects), RegistrationError> {
         let Registration { client: mut input, metadata } = registration;
         keep_restriction(actor, is_changed_by(stored, &input))?;
         reserved::check(actor, stored, &input)?;
@@ -325,7 +325,7 @@ impl Administration<'_> {
                 self.emit_registration(actor, realm, step, stored, Some(&violation));
                 Error::from(violation)
             })?;
-        Ok((input, Effects { secret_rotation, ..effects }))
+        Ok((input, PolicyEffects { secret_rotation, ..effects }))
     }
 
     /// Runs the client policies before a client is read or deleted.
@@ -336,7 +336,7 @@ impl Administration<'_> {
         step: Step,
         client: &Client,
     ) -> Result<(), RegistrationError> {
-        let event = if step == Step::Delete { Event::Unregister } else { Event::View };
+        let event = if step == Step::Delete { PolicyEvent::Unregister } else { PolicyEvent::View };
         check_access(realm, event, client)
             .map_err(|violation| self.refuse_registration(actor, realm, step, Some(client), &violation))
     }
@@ -348,7 +348,7 @@ impl Administration<'_> {
         realm: &RealmView,
         step: Step,
         client: Option<&Client>,
-        violation: &Violation,
+        violation: &PolicyViolation,
     ) -> RegistrationError {
         self.emit_registration(actor, realm, step, client, Some(violation));
         RegistrationError::Forbidden(violation.error.to_string())
@@ -360,7 +360,7 @@ impl Administration<'_> {
         realm: &RealmView,
         step: Step,
         client: Option<&Client>,
-        violation: Option<&Violation>,
+        violation: Option<&PolicyViolation>,
     ) {
         let (success, error) = match step {
             Step::Create => (EventType::ClientRegister, EventType::ClientRegisterError),
@@ -374,7 +374,7 @@ impl Administration<'_> {
             client_id: client.map(|client| client.client_id.clone()),
             ip_address: Some(actor.request().ip.clone()),
             error: violation.map(|violation| violation.error.to_string()),
-            details: violation.into_iter().flat_map(Violation::details).collect(),
+            details: violation.into_iter().flat_map(PolicyViolation::details).collect(),
             ..keyraft_model::Event::default()
         });
     }
@@ -388,7 +388,7 @@ fn is_own_secret(client: &Client, sent: &str, now: UnixMs) -> bool {
         |text| Ok(Secret::new(text)),
         |secret| secret.matches(sent).then_some(()),
     );
-    matches!(found, Ok(_) | Err(SecretError::Expired(Generation::Current)))
+    matches!(found, Ok(_) | Err(SecretError::Expired(SecretGeneration::Current)))
 }
 
 fn invalid_metadata(message: &str) -> RegistrationError {

@@ -4,13 +4,13 @@ use keyraft_core::{
     Error, RealmView,
     auth::client_access::OWN_CLIENTS,
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::Audit,
     },
-    references::{Names, Rename},
+    references::{EntityNames, Rename},
 };
 use keyraft_model::{
-    Client, ClientScope, ClientUuid, Conflict, EntityKind, Operation, ResourceType, ScopeId,
+    Client, ClientScope, ClientUuid, Conflict, EntityKind, OperationType, ResourceType, ScopeId,
 };
 use keyraft_realm::{
     admin_roles::Permission,
@@ -102,7 +102,7 @@ impl Administration<'_> {
         realm: &RealmView,
         input: &ClientScopeInput,
     ) -> Result<ClientScope, Error> {
-        actor.require(realm, Permission::ManageClients, Resource::AllClients)?;
+        actor.require(realm, Permission::ManageClients, AdminResource::AllClients)?;
         let protocol_mappers = initial_mappers_of(input.protocol_mappers.as_deref().unwrap_or_default())?;
         for mapper in &protocol_mappers {
             self.check_mapper(realm, mapper, actor).await?;
@@ -119,11 +119,11 @@ impl Administration<'_> {
         own_settings::check(None, &scope.attributes)?;
         own_settings::check_mappers(&[], &scope.protocol_mappers)?;
         self.check_scope_parameter(&scope)?;
-        let audit = actor.audit(realm, Operation::Create, ResourceType::ClientScope, "client-scopes");
+        let audit = actor.audit(realm, OperationType::Create, ResourceType::ClientScope, "client-scopes");
         let audit = audit.created(&scope.id);
         let inserted = self.write_audited(&audit, async |tx| {
             client_scopes::insert(&tx, &realm.id, &scope).await?;
-            let (from, to) = (Names::default(), Names::of_client_scope(name));
+            let (from, to) = (EntityNames::default(), EntityNames::of_client_scope(name));
             Box::pin(Rename { actor, from, to, may_grant: true }.follow(&tx, realm)).await
         });
         inserted.await.map_err(|error| taken(error, Conflict::ClientScope, name))?;
@@ -141,7 +141,7 @@ impl Administration<'_> {
         id: &ScopeId,
         input: &ClientScopeInput,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageClients, Resource::ClientScope(id))?;
+        actor.require(realm, Permission::ManageClients, AdminResource::ClientScope(id))?;
         let current = realm.scopes.get(id).ok_or(Error::NotFound(EntityKind::ClientScope))?;
         let name = input.name.as_deref().unwrap_or(&current.name);
         if realm.scope_by_name(name).is_some_and(|other| other.id != *id) {
@@ -149,12 +149,12 @@ impl Administration<'_> {
         }
         check_name(name)?;
         let path = format!("client-scopes/{id}");
-        let audit = actor.audit(realm, Operation::Update, ResourceType::ClientScope, path);
+        let audit = actor.audit(realm, OperationType::Update, ResourceType::ClientScope, path);
         let changed = self.write_audited(&audit, async |tx| {
             let mut found = client_scopes::find(&tx, &realm.id, id)
                 .await?
                 .ok_or(Error::NotFound(EntityKind::ClientScope))?;
-            let from = Names::of_client_scope(&found.value.name);
+            let from = EntityNames::of_client_scope(&found.value.name);
             input.apply_to(&mut found.value);
             own_settings::check(Some(&current.attributes), &found.value.attributes)?;
             // An imported pattern that is not supported must not block other changes.
@@ -162,7 +162,7 @@ impl Administration<'_> {
                 self.check_scope_parameter(&found.value)?;
             }
             client_scopes::update(&tx, &realm.id, &found.value, found.ver).await?;
-            let to = Names::of_client_scope(&found.value.name);
+            let to = EntityNames::of_client_scope(&found.value.name);
             Box::pin(Rename { actor, from, to, may_grant: true }.follow(&tx, realm)).await
         });
         changed.await.map_err(|error| taken(error, Conflict::ClientScope, name))
@@ -202,11 +202,11 @@ impl Administration<'_> {
         realm: &RealmView,
         id: &ScopeId,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageClients, Resource::ClientScope(id))?;
+        actor.require(realm, Permission::ManageClients, AdminResource::ClientScope(id))?;
         let path = format!("client-scopes/{id}");
         actor.require_unguarded_scopes(realm, [id])?;
         if let Some(scope) = realm.scopes.get(id) {
-            let names = Names::of_client_scope(&scope.name).with_ids([&scope.id]);
+            let names = EntityNames::of_client_scope(&scope.name).with_ids([&scope.id]);
             self.require_deletable(actor, realm, &names, &[]).await?;
         }
         for client_id in OWN_CLIENTS {
@@ -214,7 +214,7 @@ impl Administration<'_> {
             let detach = |client: &mut Client| unassign(client, id);
             Box::pin(self.require_control_of_change(actor, realm, &console.client.id, &detach)).await?;
         }
-        let audit = actor.audit(realm, Operation::Delete, ResourceType::ClientScope, path);
+        let audit = actor.audit(realm, OperationType::Delete, ResourceType::ClientScope, path);
         let of = &realm.id;
         self.write_audited(&audit, async |tx| {
             if client_scopes::delete(&tx, of, id).await? {
@@ -237,7 +237,7 @@ impl Administration<'_> {
         id: &ScopeId,
         list: ScopeList,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageClients, Resource::ClientScope(id))?;
+        actor.require(realm, Permission::ManageClients, AdminResource::ClientScope(id))?;
         actor.require_unguarded_scopes(realm, [id])?;
         if list == ScopeList::Default && realm.scope_parameters.contains_key(id) {
             return Err(invalid("scope", "Can't assign a Parameterized Scope as a Default Scope"));
@@ -246,7 +246,7 @@ impl Administration<'_> {
             return Err(Error::Conflict { what: Conflict::RealmClientScope, name: id.to_string() });
         }
         let path = format!("default-{}/{id}", list.segment());
-        let audit = actor.audit(realm, Operation::Create, ResourceType::ClientScope, path);
+        let audit = actor.audit(realm, OperationType::Create, ResourceType::ClientScope, path);
         let (of, is_default) = (&realm.id, list == ScopeList::Default);
         self.write_audited(&audit, async |tx| client_scopes::add_to_realm(&tx, of, id, is_default).await)
             .await?;
@@ -264,9 +264,9 @@ impl Administration<'_> {
         id: &ScopeId,
         list: ScopeList,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageClients, Resource::ClientScope(id))?;
+        actor.require(realm, Permission::ManageClients, AdminResource::ClientScope(id))?;
         let path = format!("default-{}/{id}", list.segment());
-        let audit = actor.audit(realm, Operation::Delete, ResourceType::ClientScope, path);
+        let audit = actor.audit(realm, OperationType::Delete, ResourceType::ClientScope, path);
         let of = &realm.id;
         self.write_audited(&audit, async |tx| client_scopes::remove_from_realm(&tx, of, id).await).await?;
         Ok(())
@@ -286,7 +286,7 @@ impl Administration<'_> {
         list: ScopeList,
     ) -> Result<(), Error> {
         self.require_manage_client(actor, realm, client).await?;
-        actor.require(realm, Permission::ManageClients, Resource::ClientScope(scope))?;
+        actor.require(realm, Permission::ManageClients, AdminResource::ClientScope(scope))?;
         actor.require_unguarded_scopes(realm, [scope])?;
         let scope = realm.scopes.get(scope).ok_or(Error::NotFound(EntityKind::ClientScope))?;
         if list == ScopeList::Default && realm.scope_parameters.contains_key(&scope.id) {
@@ -298,7 +298,7 @@ impl Administration<'_> {
         let attach = |client: &mut Client| assign(client, scope, list);
         Box::pin(self.require_control_of_change(actor, realm, client, &attach)).await?;
         let path = format!("clients/{client}/{}/{}", list.segment(), scope.id);
-        let audit = actor.audit(realm, Operation::Create, ResourceType::ClientScopeClientMapping, path);
+        let audit = actor.audit(realm, OperationType::Create, ResourceType::ClientScopeClientMapping, path);
         self.change_client(&audit, realm, client, |client| {
             attach(client);
             Ok(())
@@ -319,12 +319,12 @@ impl Administration<'_> {
         list: ScopeList,
     ) -> Result<(), Error> {
         self.require_manage_client(actor, realm, client).await?;
-        actor.require(realm, Permission::ManageClients, Resource::ClientScope(scope))?;
+        actor.require(realm, Permission::ManageClients, AdminResource::ClientScope(scope))?;
         actor.require_unguarded_scopes(realm, [scope])?;
         let detach = |client: &mut Client| unassign(client, scope);
         Box::pin(self.require_control_of_change(actor, realm, client, &detach)).await?;
         let path = format!("clients/{client}/{}/{scope}", list.segment());
-        let audit = actor.audit(realm, Operation::Delete, ResourceType::ClientScopeClientMapping, path);
+        let audit = actor.audit(realm, OperationType::Delete, ResourceType::ClientScopeClientMapping, path);
         self.change_client(&audit, realm, client, |client| {
             detach(client);
             Ok(())

@@ -28,23 +28,23 @@ pub use input::{ClientInput, ClientPatch};
 use keyraft_core::{
     ClientView, Error, RealmView,
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::{Audit, IdPosition},
-        fine_grained::{Deleted, schema},
+        fine_grained::{DeletedEntities, schema},
     },
-    references::{Names, Rename},
+    references::{EntityNames, Rename},
     services::outbound::UrlSource,
 };
 use keyraft_crypto::random;
-use keyraft_model::{Client, ClientUuid, Conflict, EntityKind, Operation, ResourceType, UnixMs};
+use keyraft_model::{Client, ClientUuid, Conflict, EntityKind, OperationType, ResourceType, UnixMs};
 use keyraft_realm::{
     admin_roles::{Permission, REALM_MANAGEMENT},
-    client_policies::{Event, check_access},
-    client_secrets::Rotation,
+    client_policies::{PolicyEvent, check_access},
+    client_secrets::RotationPeriods,
     own_settings,
     representation::{input::Input, merge::invalid},
 };
-use keyraft_store::{clients, dependents::Owner};
+use keyraft_store::{clients, dependents::DependentsOwner};
 use serde_json::json;
 
 use self::{
@@ -116,7 +116,7 @@ struct Change<'a> {
 #[derive(Clone, Copy)]
 pub(crate) struct Creation {
     pub(crate) source: UrlSource,
-    pub(crate) rotation: Option<Rotation>,
+    pub(crate) rotation: Option<RotationPeriods>,
 }
 
 /// The fields that an update sets, with its origin.
@@ -130,7 +130,7 @@ pub(crate) struct Update<'a> {
 pub(crate) fn client_audit(
     actor: &Actor,
     realm: &RealmView,
-    operation: Operation,
+    operation: OperationType,
     client: &Client,
     suffix: &str,
 ) -> Audit {
@@ -145,7 +145,7 @@ impl Administration<'_> {
         realm: &RealmView,
         client: &ClientUuid,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageClients, Resource::Client(client))?;
+        actor.require(realm, Permission::ManageClients, AdminResource::Client(client))?;
         self.require_changeable(realm, client).await
     }
 
@@ -156,7 +156,7 @@ impl Administration<'_> {
         realm: &RealmView,
         client: &ClientUuid,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ConfigureClients, Resource::Client(client))?;
+        actor.require(realm, Permission::ConfigureClients, AdminResource::Client(client))?;
         self.require_changeable(realm, client).await
     }
 
@@ -171,11 +171,11 @@ impl Administration<'_> {
         realm: &RealmView,
         input: &ClientInput,
     ) -> Result<Client, Error> {
-        actor.require(realm, Permission::ManageClients, Resource::AllClients)?;
+        actor.require(realm, Permission::ManageClients, AdminResource::AllClients)?;
         vault::check_input(actor, None, input)?;
         let (input, rotation) = self.apply_client_policies(actor, realm, None, input).await?;
         let audit = |id: &ClientUuid| {
-            let audit = actor.audit(realm, Operation::Create, ResourceType::Client, "clients");
+            let audit = actor.audit(realm, OperationType::Create, ResourceType::Client, "clients");
             audit.created(id).input_with_id(&input, id, IdPosition::First)
         };
         self.insert_client(
@@ -195,7 +195,7 @@ impl Administration<'_> {
         realm: &RealmView,
         stored: Option<&Client>,
         input: &ClientInput,
-    ) -> Result<(ClientInput, Option<Rotation>), Error> {
+    ) -> Result<(ClientInput, Option<RotationPeriods>), Error> {
         let updater = self.client_updater(actor, realm, Source::AdminApi).await?;
         let mut input = input.clone();
         updater::check_input(&updater, realm, stored, &mut input)?;
@@ -269,7 +269,7 @@ impl Administration<'_> {
     ) -> Result<(), Error> {
         self.require_configure_client(actor, realm, &view.client.id).await?;
         let (input, rotation) = self.apply_client_policies(actor, realm, Some(&view.client), input).await?;
-        let audit = client_audit(actor, realm, Operation::Update, &view.client, "").input(&input);
+        let audit = client_audit(actor, realm, OperationType::Update, &view.client, "").input(&input);
         self.merge_client(
             actor,
             realm,
@@ -349,7 +349,7 @@ impl Administration<'_> {
         let changes_tokens = changed.full_scope_allowed != current.full_scope_allowed
             || changed.protocol_mappers != current.protocol_mappers;
         if changes_tokens && actor.has_grants() {
-            actor.require(realm, Permission::ManageClients, Resource::Client(&current.id))?;
+            actor.require(realm, Permission::ManageClients, AdminResource::Client(&current.id))?;
         }
         build::check_change(realm, current, &changed)?;
         own_settings::check_client(Some(current), &changed)?;
@@ -380,7 +380,7 @@ impl Administration<'_> {
                 // Two changes that are valid alone can be invalid together.
                 build::check_change(realm, &found.value, &changed)?;
                 clients::update(&tx, of, &changed, found.ver).await?;
-                let (from, to) = (Names::of_client(realm, &found.value), Names::of_client(realm, &changed));
+                let (from, to) = (EntityNames::of_client(realm, &found.value), EntityNames::of_client(realm, &changed));
                 let may_grant =
                     actor.has_all_permissions_of(realm, realm.roles.of(Some(id)).map(|role| &role.id));
                 Box::pin(Rename { actor, from, to, may_grant }.follow(&tx, realm)).await?;
@@ -427,8 +427,8 @@ impl Administration<'_> {
     ) -> Result<(), Error> {
         let client = &view.client;
         self.require_manage_client(actor, realm, &client.id).await?;
-        check_access(realm, Event::Unregister, client)?;
-        let audit = client_audit(actor, realm, Operation::Delete, client, "")
+        check_access(realm, PolicyEvent::Unregister, client)?;
+        let audit = client_audit(actor, realm, OperationType::Delete, client, "")
             .representation(ClientInput::CLASS, || json!({"id": client.id, "clientId": client.client_id}));
         self.remove_client(actor, realm, view, &audit).await
     }
@@ -457,14 +457,14 @@ impl Administration<'_> {
         self.require_deletable(
             actor,
             realm,
-            &Names::of_client(realm, &view.client),
+            &EntityNames::of_client(realm, &view.client),
             std::slice::from_ref(id),
         )
         .await?;
         let account = self.service_account(realm, id).await?.map(|account| account.user.id.clone());
-        let deleted = Deleted::client(realm, id);
+        let deleted = DeletedEntities::client(realm, id);
         let was_there = self
-            .delete_in_batches(audit, of, Owner::Client(id), async |tx| clients::delete(&tx, of, id).await)
+            .delete_in_batches(audit, of, DependentsOwner::Client(id), async |tx| clients::delete(&tx, of, id).await)
             .await?;
         if !was_there {
             return Err(Error::NotFound(EntityKind::Client));
@@ -472,7 +472,7 @@ impl Administration<'_> {
         self.sessions
             .end_before(
                 keyraft_cluster::command::FenceScope::Client(of.clone(), id.clone()),
-                &[keyraft_cluster::session::Kind::Online, keyraft_cluster::session::Kind::Offline],
+                &[keyraft_cluster::session::SessionKind::Online, keyraft_cluster::session::SessionKind::Offline],
             )
             .await?;
         self.finish_removal(actor, realm, account.as_slice()).await?;

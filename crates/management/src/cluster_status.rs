@@ -3,7 +3,7 @@
 use keyraft_cluster::Status;
 use keyraft_core::{
     Error, RealmView,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
 use keyraft_realm::admin_roles::{MASTER, Permission};
 
@@ -16,7 +16,7 @@ impl Administration<'_> {
     /// # Errors
     /// [`Error::Denied`], also if `realm` is not `master`.
     pub async fn cluster_status(&self, actor: &Actor, realm: &RealmView) -> Result<Option<Status>, Error> {
-        actor.require(realm, Permission::RealmAdmin, Resource::Realm)?;
+        actor.require(realm, Permission::RealmAdmin, AdminResource::Realm)?;
         if realm.name != MASTER {
             return Err(Error::Denied("only administrators of master may view the cluster"));
         }

@@ -8,22 +8,22 @@ mod providers;
 
 use keyraft_core::{
     Error, Field, RealmView,
-    auth::cut_off::keys::{Arrival, brings_key},
+    auth::cut_off::keys::{KeyArrival, brings_key},
     directory::{StepResult, kerberos::executions as spnego, testable},
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::Audit,
     },
 };
 use keyraft_model::{
-    Component, ComponentId, Conflict, EntityKind, JsonObject, MultiAttributes, Operation, ResourceType,
+    Component, ComponentId, Conflict, EntityKind, JsonObject, MultiAttributes, OperationType, ResourceType,
     component::KEY_PROVIDER,
     secrets::{is_withheld, mask},
     setting::{registration_config, user_store_config},
 };
 use keyraft_realm::{
     admin_roles::Permission,
-    endpoints::{Endpoint as _, is_endpoint},
+    endpoints::{SignedEndpoint as _, is_endpoint},
     federation::{self, LDAP_MAPPER, is_ldap},
     key_providers, own_settings,
     representation::{
@@ -101,7 +101,7 @@ pub fn masked(component: &Component) -> Component {
     component
 }
 
-fn audit(actor: &Actor, realm: &RealmView, operation: Operation, id: &ComponentId) -> Audit {
+fn audit(actor: &Actor, realm: &RealmView, operation: OperationType, id: &ComponentId) -> Audit {
     actor.audit(realm, operation, ResourceType::Component, format_args!("components/{id}"))
 }
 
@@ -117,11 +117,11 @@ impl Administration<'_> {
         realm: &RealmView,
         input: &ComponentInput,
     ) -> Result<Component, Error> {
-        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
         let mut component = created(realm, input)?;
         let arrival = &self.prepare(realm, &mut component, None).await?;
         keyraft_core::directory::log_defects(realm, &component);
-        let audit = actor.audit(realm, Operation::Create, ResourceType::Component, "components");
+        let audit = actor.audit(realm, OperationType::Create, ResourceType::Component, "components");
         let audit = audit.created(&component.id).input(input);
         let (of, stored) = (&realm.id, &component);
         let written = self
@@ -149,7 +149,7 @@ impl Administration<'_> {
         id: &ComponentId,
         input: &ComponentInput,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
         let of = &realm.id;
         let found = components::find(&self.store, of, id).await?;
         let found = found.filter(|found| !is_endpoint(&found.value));
@@ -164,7 +164,7 @@ impl Administration<'_> {
             None
         };
         keyraft_core::directory::log_defects(realm, &component);
-        let audit = audit(actor, realm, Operation::Update, id).input(input);
+        let audit = audit(actor, realm, OperationType::Update, id).input(input);
         let (stored, was) = (&component, &was);
         let written = self
             .write_audited(&audit, async |tx| {
@@ -191,7 +191,7 @@ impl Administration<'_> {
         stored: Option<&ComponentId>,
         input: &ComponentInput,
     ) -> Result<Vec<StepResult>, Error> {
-        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
         let mut provider = match stored {
             Some(id) => changed(testable(realm, id)?, input)?,
             None => created(realm, input)?,
@@ -212,7 +212,7 @@ impl Administration<'_> {
         realm: &RealmView,
         id: &ComponentId,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
         if realm.webhooks.iter().any(|webhook| webhook.component_id() == *id)
             || realm.hooks.iter().any(|hook| hook.component_id() == *id)
             || realm.provisioning.iter().any(|target| target.id == id.as_str())
@@ -231,7 +231,7 @@ impl Administration<'_> {
             self.remove_users_of(actor, realm, id, Users::All).await?;
             self.forget_ldap_provider(realm, id);
         }
-        let audit = audit(actor, realm, Operation::Delete, id);
+        let audit = audit(actor, realm, OperationType::Delete, id);
         let of = &realm.id;
         self.write_audited(&audit, async |tx| {
             if !components::delete(&tx, of, id).await? {
@@ -250,7 +250,7 @@ impl Administration<'_> {
         realm: &RealmView,
         component: &mut Component,
         was: Option<&Component>,
-    ) -> Result<Option<Arrival>, Error> {
+    ) -> Result<Option<KeyArrival>, Error> {
         fits("id", component.id.as_str(), 36)?;
         // Deleting a component deletes those below its id. With the realm's id, that would be all workflows and keys.
         if was.is_none() && component.id.as_str() == realm.id.as_str() {
@@ -269,7 +269,7 @@ impl Administration<'_> {
                 } else {
                     key_providers::prepare(component, was, &realm.name, now).await?;
                 }
-                return Ok(if is_foreign { Arrival::of(realm, component, now) } else { None });
+                return Ok(if is_foreign { KeyArrival::of(realm, component, now) } else { None });
             }
             USER_PROFILE => check_profile(realm, component)?,
             LDAP_MAPPER => self.check_ldap_mapper(realm, component).await?,

@@ -1,8 +1,8 @@
 //! Lists, replaces and revokes the consents that users gave to clients.
 
-use keyraft_cluster::session::Kind;
+use keyraft_cluster::session::SessionKind;
 use keyraft_core::{Error, Field, RealmView, identity::actor::Actor};
-use keyraft_model::{Client, Consent, EntityKind, Operation, ScopeId, UserId};
+use keyraft_model::{Client, Consent, EntityKind, OperationType, ScopeId, UserId};
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
 use keyraft_store::consents;
 
@@ -67,11 +67,11 @@ impl Administration<'_> {
         self.require_user_or_self(actor, realm, Permission::ManageUsers, user).await?;
         let of = &realm.id;
         let may_be_absent = actor.is_self(realm, user) || {
-            let offline = self.sessions.of_user(of, user, &[Kind::Offline]).await?;
+            let offline = self.sessions.of_user(of, user, &[SessionKind::Offline]).await?;
             offline.iter().any(|session| session.clients.contains_key(&client.id))
         };
         let audit =
-            actor.audit_user(realm, Operation::Action, user, &format!("/consents/{}", client.client_id));
+            actor.audit_user(realm, OperationType::Action, user, &format!("/consents/{}", client.client_id));
         let existed =
             self.write_audited(&audit, async |tx| consents::delete(&tx, of, user, &client.id).await).await?;
         if !existed && !may_be_absent {

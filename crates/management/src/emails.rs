@@ -5,18 +5,18 @@
 use keyraft_core::{
     Error, RealmView, UserRecord,
     auth::{
-        action_tokens::{ActionToken, Purpose},
+        action_tokens::{ActionToken, ActionTokenPurpose},
         eligibility,
     },
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
     services::mail::{
         self, MailError,
         content::{EmailContent, EmailContext, EmailLink},
     },
 };
-use keyraft_model::{Attributes, DurationMs, Operation, Realm, User, action_id};
+use keyraft_model::{Attributes, DurationMs, OperationType, Realm, User, action_id};
 use keyraft_realm::{
-    admin_roles::Permission, federation, representation::merge::invalid, required_actions::Action,
+    admin_roles::Permission, federation, representation::merge::invalid, required_actions::BuiltInAction,
 };
 
 use super::{Administration, realms::MASKED};
@@ -59,7 +59,7 @@ impl Administration<'_> {
         options: &LinkOptions,
         context: &dyn EmailContext,
     ) -> Result<&'a str, Error> {
-        actor.require(realm, Permission::ManageUsers, Resource::UserRecord(record))?;
+        actor.require(realm, Permission::ManageUsers, AdminResource::UserRecord(record))?;
         let address = address_of(&record.user).ok_or_else(|| invalid("email", "User email missing"))?;
         eligibility::check_user(realm, record).map_err(|_| invalid("user", "User is disabled"))?;
         if options.redirect_uri.is_some() && options.client_id.is_none() {
@@ -107,7 +107,7 @@ impl Administration<'_> {
             actions.as_deref().unwrap_or_default(),
             options.lifespan,
         )?;
-        let purpose = if actions.is_some() { Purpose::ExecuteActions } else { Purpose::VerifyEmail };
+        let purpose = if actions.is_some() { ActionTokenPurpose::ExecuteActions } else { ActionTokenPurpose::VerifyEmail };
         let seconds = options.lifespan.unwrap_or(realm.action_token_generated_by_admin_lifespan);
         let (lifespan, now) = (DurationMs::from_secs(seconds.max(0)), self.sessions.view().await?.now());
         let (issuer, client_id) = (issuer_of(actor)?, options.client_id.as_deref().unwrap_or(ACCOUNT));
@@ -122,7 +122,7 @@ impl Administration<'_> {
         };
         let sent = self.send_mail(realm, context.base_url(), &context.render(address, user, content)).await;
         if sent.is_ok() {
-            self.write_audit(&actor.audit_user(realm, Operation::Action, &user.id, subpath)).await?;
+            self.write_audit(&actor.audit_user(realm, OperationType::Action, &user.id, subpath)).await?;
         }
         Ok(sent)
     }
@@ -139,7 +139,7 @@ impl Administration<'_> {
         recipient: &User,
         context: &dyn EmailContext,
     ) -> Result<Result<(), MailError>, Error> {
-        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
         let send = async {
             let address = address_of(recipient).ok_or(MailError::Recipient)?;
             let smtp = self.smtp_of(realm, unmasked(settings, &realm.smtp_server))?;
@@ -174,10 +174,10 @@ pub(crate) fn require_control_of_link(
     lifespan: Option<i64>,
 ) -> Result<(), Error> {
     let is_routine = |alias: &String| {
-        matches!(Action::parse(alias), Some(Action::VerifyEmail | Action::Terms | Action::UpdatePassword))
+        matches!(BuiltInAction::parse(alias), Some(BuiltInAction::VerifyEmail | BuiltInAction::Terms | BuiltInAction::UpdatePassword))
     };
     // A link also leads to the actions that are due already.
-    let enrols = |alias: &String| Action::parse(alias).and_then(Action::enrols).is_some();
+    let enrols = |alias: &String| BuiltInAction::parse(alias).and_then(BuiltInAction::enrols).is_some();
     if actions.iter().all(is_routine)
         && !record.user.required_actions.iter().any(enrols)
         && lifespan.is_none_or(|seconds| seconds <= realm.action_token_generated_by_admin_lifespan)

@@ -3,7 +3,7 @@
 use keyraft_core::{Error, RealmView, identity::audit::Audit};
 use keyraft_model::{DurationMs, secrets::MASKED};
 use keyraft_realm::{
-    endpoints::{Endpoint, MAX_ENDPOINTS, secrets::new_secret},
+    endpoints::{SignedEndpoint, MAX_ENDPOINTS, secrets::new_secret},
     representation::{input::Input, merge::invalid},
 };
 use keyraft_store::components;
@@ -46,7 +46,7 @@ pub(crate) fn recorded(input: &impl Input) -> Value {
 
 impl Administration<'_> {
     /// Validates and stores a new endpoint.
-    pub(crate) async fn insert_endpoint<E: Endpoint>(
+    pub(crate) async fn insert_endpoint<E: SignedEndpoint>(
         &self,
         audit: &Audit,
         realm: &RealmView,
@@ -71,7 +71,7 @@ impl Administration<'_> {
     }
 
     /// Reads, changes, validates and writes an endpoint in one transaction.
-    pub(crate) async fn change_endpoint<E: Endpoint>(
+    pub(crate) async fn change_endpoint<E: SignedEndpoint>(
         &self,
         audit: &Audit,
         realm: &RealmView,
@@ -91,7 +91,7 @@ impl Administration<'_> {
     }
 
     /// Gives an endpoint a new secret and returns it.
-    pub(crate) async fn rotate_endpoint_secret<E: Endpoint>(
+    pub(crate) async fn rotate_endpoint_secret<E: SignedEndpoint>(
         &self,
         audit: &Audit,
         realm: &RealmView,
@@ -110,7 +110,7 @@ impl Administration<'_> {
         Ok(secret)
     }
 
-    pub(crate) async fn delete_endpoint<E: Endpoint>(
+    pub(crate) async fn delete_endpoint<E: SignedEndpoint>(
         &self,
         audit: &Audit,
         realm: &RealmView,

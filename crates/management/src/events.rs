@@ -6,13 +6,13 @@ pub mod settings;
 
 use keyraft_core::{
     Error, RealmView,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
-use keyraft_model::{AdminEvent, EventType, Operation, ResourceType, UnixMs};
+use keyraft_model::{AdminEvent, EventType, OperationType, ResourceType, UnixMs};
 use keyraft_realm::admin_roles::Permission;
 use keyraft_store::{
     admin_events,
-    events::{self, Cursor, Filter, Stored},
+    events::{self, EventCursor, EventFilter, StoredEvent},
 };
 
 use super::Administration;
@@ -27,7 +27,7 @@ pub const LONGEST_PAGE: usize = 100;
 #[derive(Clone, Debug, Default)]
 pub struct AdminFilter {
     /// `CREATE`, `UPDATE`, `DELETE`, `ACTION`.
-    pub operations: Vec<Operation>,
+    pub operations: Vec<OperationType>,
     /// The resource types.
     pub resources: Vec<ResourceType>,
     /// A resource path, where `*` and `%` match any string and `_` any character.
@@ -52,7 +52,7 @@ impl AdminFilter {
     fn fits(&self, event: &AdminEvent) -> bool {
         let is = |wanted: &str, held: &str| wanted.is_empty() || wanted == held;
         let by = &event.auth_details;
-        is_among(&self.operations, Operation::from_name(&event.operation_type))
+        is_among(&self.operations, OperationType::from_name(&event.operation_type))
             && is_among(&self.resources, ResourceType::from_name(&event.resource_type))
             && is(&self.realm, by.realm_id.as_str())
             && is(&self.client, by.client_id.as_str())
@@ -103,27 +103,27 @@ impl Administration<'_> {
         &self,
         actor: &Actor,
         realm: &RealmView,
-        filter: Filter,
+        filter: EventFilter,
         kinds: &[EventType],
         first: usize,
         max: usize,
-    ) -> Result<Vec<Stored>, Error> {
+    ) -> Result<Vec<StoredEvent>, Error> {
         if filter.user_id.is_empty() || !actor.is_self(realm, &filter.user_id.as_str().into()) {
-            actor.require(realm, Permission::ViewEvents, Resource::Realm)?;
+            actor.require(realm, Permission::ViewEvents, AdminResource::Realm)?;
         }
         self.events_written().await;
         let filter = match kinds {
-            [kind] => Filter { kind: kind.to_string(), ..filter },
+            [kind] => EventFilter { kind: kind.to_string(), ..filter },
             _ => filter,
         };
-        let (mut found, mut place) = (Vec::new(), Some(Cursor::start(filter.ascending)));
+        let (mut found, mut place) = (Vec::new(), Some(EventCursor::start(filter.ascending)));
         let wanted = first.saturating_add(max);
         // Anyone can add failures, and a name that nobody entered would have all of them decoded.
         let mut budget = if filter.entered_name.is_empty() { i64::MAX } else { refusals::MAX_SCANNED };
         while let Some(after) = place.filter(|_| found.len() < wanted && budget > 0) {
             let (page, end) = events::list(&self.store, &realm.id, &filter, &after, PAGE).await?;
             budget -= PAGE;
-            let fits = |stored: &Stored| is_among(kinds, EventType::from_name(&stored.event.kind));
+            let fits = |stored: &StoredEvent| is_among(kinds, EventType::from_name(&stored.event.kind));
             found.extend(page.into_iter().filter(fits));
             place = end;
         }
@@ -142,10 +142,10 @@ impl Administration<'_> {
         first: usize,
         max: usize,
     ) -> Result<Vec<AdminEvent>, Error> {
-        actor.require(realm, Permission::ViewEvents, Resource::Realm)?;
+        actor.require(realm, Permission::ViewEvents, AdminResource::Realm)?;
         let from = filter.from.unwrap_or(i64::MIN);
         let to = filter.to.unwrap_or(i64::MAX);
-        let (mut found, mut place) = (Vec::new(), Some(Cursor::start(filter.ascending)));
+        let (mut found, mut place) = (Vec::new(), Some(EventCursor::start(filter.ascending)));
         let wanted = first.saturating_add(max);
         while let Some(after) = place.filter(|_| found.len() < wanted) {
             let (page, end) =
@@ -165,8 +165,8 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         id: &str,
-    ) -> Result<Option<Stored>, Error> {
-        actor.require(realm, Permission::ViewEvents, Resource::Realm)?;
+    ) -> Result<Option<StoredEvent>, Error> {
+        actor.require(realm, Permission::ViewEvents, AdminResource::Realm)?;
         Ok(events::find(&self.store, &realm.id, id).await?)
     }
 
@@ -180,7 +180,7 @@ impl Administration<'_> {
         realm: &RealmView,
         id: &str,
     ) -> Result<Option<AdminEvent>, Error> {
-        actor.require(realm, Permission::ViewEvents, Resource::Realm)?;
+        actor.require(realm, Permission::ViewEvents, AdminResource::Realm)?;
         Ok(admin_events::find(&self.store, &realm.id, id).await?)
     }
 
@@ -189,7 +189,7 @@ impl Administration<'_> {
     /// # Errors
     /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn clear_events(&self, actor: &Actor, realm: &RealmView) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageEvents, Resource::Realm)?;
+        actor.require(realm, Permission::ManageEvents, AdminResource::Realm)?;
         self.events_written().await;
         events::delete_before(&self.store, &realm.id, UnixMs(i64::MAX)).await?;
         Ok(())
@@ -200,7 +200,7 @@ impl Administration<'_> {
     /// # Errors
     /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn clear_admin_events(&self, actor: &Actor, realm: &RealmView) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageEvents, Resource::Realm)?;
+        actor.require(realm, Permission::ManageEvents, AdminResource::Realm)?;
         admin_events::delete_before(&self.store, &realm.id, UnixMs(i64::MAX)).await?;
         Ok(())
     }

@@ -5,9 +5,9 @@
 
 use keyraft_core::{
     Error, RealmView, UserRecord,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
-use keyraft_model::{Conflict, EntityKind, FederatedIdentity, Operation, User, UserId};
+use keyraft_model::{Conflict, EntityKind, FederatedIdentity, OperationType, User, UserId};
 use keyraft_realm::{admin_roles::Permission, representation::input::Input};
 use keyraft_store::users;
 use serde::{Deserialize, Serialize};
@@ -78,14 +78,14 @@ impl Administration<'_> {
         input: &FederatedIdentityInput,
     ) -> Result<(), Error> {
         let id = &record.user.id;
-        actor.require(realm, Permission::ManageUsers, Resource::UserRecord(record))?;
+        actor.require(realm, Permission::ManageUsers, AdminResource::UserRecord(record))?;
         actor.require_permissions_of_user(realm, record)?;
         if is_linked(&record.user, provider) {
             return Err(Error::Conflict { what: Conflict::Link, name: provider.to_owned() });
         }
         let identity = input.at(provider);
         let audit =
-            actor.audit_user(realm, Operation::Create, id, &format!("/federated-identity/{provider}"));
+            actor.audit_user(realm, OperationType::Create, id, &format!("/federated-identity/{provider}"));
         self.change_user_audited(&audit.input(input), realm, id, |user| {
             user.remove_federated_identity(provider);
             user.add_federated_identity(&identity);
@@ -105,13 +105,13 @@ impl Administration<'_> {
         provider: &str,
     ) -> Result<(), Error> {
         let id = &record.user.id;
-        actor.require(realm, Permission::ManageUsers, Resource::UserRecord(record))?;
+        actor.require(realm, Permission::ManageUsers, AdminResource::UserRecord(record))?;
         if !is_linked(&record.user, provider) {
             return Err(Error::NotFound(EntityKind::Link));
         }
         actor.require_permissions_of_user(realm, record)?;
         let audit =
-            actor.audit_user(realm, Operation::Delete, id, &format!("/federated-identity/{provider}"));
+            actor.audit_user(realm, OperationType::Delete, id, &format!("/federated-identity/{provider}"));
         self.change_user_audited(&audit, realm, id, |user| user.remove_federated_identity(provider)).await
     }
 

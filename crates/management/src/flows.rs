@@ -15,14 +15,14 @@ use std::{collections::HashMap, fmt::Display};
 use keyraft_core::{
     Error, RealmView,
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::{Audit, IdPosition},
     },
-    references::{Names, Owner, Rename},
+    references::{EntityNames, ReferenceOwner, Rename},
 };
-use keyraft_model::{EntityKind, FlowId, Operation, RealmId, ResourceType};
+use keyraft_model::{EntityKind, FlowId, OperationType, RealmId, ResourceType};
 use keyraft_realm::admin_roles::Permission;
-use keyraft_store::{Error as StoreError, Source, Tx, Versioned, clients, flows as rows, realms};
+use keyraft_store::{Error as StoreError, ReadSource, Tx, Versioned, clients, flows as rows, realms};
 
 use super::Administration;
 
@@ -40,14 +40,14 @@ const RESERVED: &str = ":/?#@!$&()*+,;=[]\\";
 
 /// The direction in which an execution or required action moves by one position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Direction {
+pub enum MoveDirection {
     /// It runs earlier.
     Raise,
     /// It runs later.
     Lower,
 }
 
-impl Direction {
+impl MoveDirection {
     fn path_segment(self) -> &'static str {
         match self {
             Self::Raise => "raise-priority",
@@ -85,7 +85,7 @@ pub enum FlowError {
     Endless,
     /// A flow binding of the realm, a client or an identity provider uses the flow.
     #[error("{0} uses the flow")]
-    Bound(Owner),
+    Bound(ReferenceOwner),
     /// The input breaks a rule; the text is Keycloak's.
     #[error("{0}")]
     Rejected(String),
@@ -119,11 +119,11 @@ pub fn validate_alias(alias: &str) -> Result<(), FlowError> {
 fn authorize(
     actor: &Actor,
     realm: &RealmView,
-    operation: Operation,
+    operation: OperationType,
     resource: ResourceType,
     path: impl Display,
 ) -> Result<Audit, Error> {
-    actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+    actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
     Ok(actor.audit(realm, operation, resource, format_args!("authentication/{path}")))
 }
 
@@ -138,7 +138,7 @@ impl Administration<'_> {
         realm: &RealmView,
         input: &FlowInput,
     ) -> Result<FlowId, FlowError> {
-        let audit = authorize(actor, realm, Operation::Create, ResourceType::AuthFlow, "flows")?;
+        let audit = authorize(actor, realm, OperationType::Create, ResourceType::AuthFlow, "flows")?;
         let (new, random) = (input.to_new_flow(), FlowId::random());
         let id = new.id.unwrap_or(random.as_str());
         if realm.flow_by_alias(new.alias).is_none() {
@@ -163,7 +163,7 @@ impl Administration<'_> {
         let audit = authorize(
             actor,
             realm,
-            Operation::Create,
+            OperationType::Create,
             ResourceType::AuthFlow,
             format!("flows/{alias}/copy"),
         )?;
@@ -185,7 +185,7 @@ impl Administration<'_> {
         flow: &FlowId,
     ) -> Result<(), FlowError> {
         let audit =
-            authorize(actor, realm, Operation::Delete, ResourceType::AuthFlow, format!("flows/{flow}"))?;
+            authorize(actor, realm, OperationType::Delete, ResourceType::AuthFlow, format!("flows/{flow}"))?;
         self.change_flows(&audit, realm, |flows| flows.delete(flow)).await
     }
 
@@ -201,7 +201,7 @@ impl Administration<'_> {
         input: &FlowInput,
     ) -> Result<(), FlowError> {
         let audit =
-            authorize(actor, realm, Operation::Update, ResourceType::AuthFlow, format!("flows/{flow}"))?
+            authorize(actor, realm, OperationType::Update, ResourceType::AuthFlow, format!("flows/{flow}"))?
                 .input(input);
         self.change_flows(&audit, realm, |flows| flows.update(flow, &input.to_new_flow())).await
     }
@@ -225,7 +225,7 @@ impl Administration<'_> {
                     before.flows.iter().find(|old| old.id == flow.id && old.alias != flow.alias)
                 {
                     // Only `manage-realm` changes flows, and may take any alias.
-                    let (from, to) = (Names::of_flow(&old.alias), Names::of_flow(&flow.alias));
+                    let (from, to) = (EntityNames::of_flow(&old.alias), EntityNames::of_flow(&flow.alias));
                     Box::pin(
                         Rename { actor: &Actor::system(), from, to, may_grant: true }.follow(&tx, realm),
                     )
@@ -244,7 +244,7 @@ struct Versions {
     configs: HashMap<FlowId, i64>,
 }
 
-async fn load(on: &impl Source, realm: &RealmId) -> Result<(Flows, Versions), StoreError> {
+async fn load(on: &impl ReadSource, realm: &RealmId) -> Result<(Flows, Versions), StoreError> {
     let (flows, configs) = (rows::list(on, realm).await?, rows::list_configs(on, realm).await?);
     let versions = Versions {
         flows: flows.iter().map(|found| (found.value.id.clone(), found.ver)).collect(),
@@ -302,16 +302,16 @@ async fn require_deleted_unbound(
     let clients = values(clients::list(tx, realm, None, 0, None).await?);
     for flow in deleted {
         if settings.bound_flows().contains(&flow.alias.as_str()) {
-            return Err(FlowError::Bound(Owner::FlowBinding));
+            return Err(FlowError::Bound(ReferenceOwner::FlowBinding));
         }
         let overriding = clients.iter().find(|client| {
             client.authentication_flow_binding_overrides.values().any(|id| id == flow.id.as_str())
         });
         if let Some(client) = overriding {
-            return Err(FlowError::Bound(Owner::Client(client.id.clone(), client.client_id.clone())));
+            return Err(FlowError::Bound(ReferenceOwner::Client(client.id.clone(), client.client_id.clone())));
         }
         if let Some(provider) = settings.identity_providers.iter().find(|idp| idp.uses_flow(&flow.alias)) {
-            return Err(FlowError::Bound(Owner::IdentityProvider(provider.alias.clone())));
+            return Err(FlowError::Bound(ReferenceOwner::IdentityProvider(provider.alias.clone())));
         }
     }
     Ok(())

@@ -7,14 +7,14 @@ use keyraft_core::{
     Error, RealmView,
     directory::groups::maps_groups,
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::{Audit, IdPosition},
-        fine_grained::Deleted,
+        fine_grained::DeletedEntities,
         memberships::may_join,
     },
-    references::{Names, Rename},
+    references::{EntityNames, Rename},
 };
-use keyraft_model::{Conflict, EntityKind, Group, GroupId, JsonObject, Operation, ResourceType};
+use keyraft_model::{Conflict, EntityKind, Group, GroupId, JsonObject, OperationType, ResourceType};
 use keyraft_realm::{
     admin_roles::Permission,
     group_index::MAX_DEPTH,
@@ -24,7 +24,7 @@ use keyraft_realm::{
         merge::{fits, invalid},
     },
 };
-use keyraft_store::{Tx, dependents::Owner, groups, realms};
+use keyraft_store::{Tx, dependents::DependentsOwner, groups, realms};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -93,10 +93,10 @@ impl<'a> Tree<'a> {
             Self::Realm => actor.require(
                 realm,
                 Permission::ManageUsers,
-                group.map_or(Resource::AllGroups, Resource::Group),
+                group.map_or(AdminResource::AllGroups, AdminResource::Group),
             ),
             Self::Organization(id) => {
-                actor.require(realm, Permission::ManageOrganizations, Resource::Organization(&id.into()))
+                actor.require(realm, Permission::ManageOrganizations, AdminResource::Organization(&id.into()))
             }
         }
     }
@@ -112,10 +112,10 @@ impl<'a> Tree<'a> {
             Some(parent) => format!("{}/{parent}/children", self.path()),
             None => self.path(),
         };
-        actor.audit(realm, Operation::Create, self.resource_type(), path)
+        actor.audit(realm, OperationType::Create, self.resource_type(), path)
     }
 
-    fn audit(self, actor: &Actor, realm: &RealmView, operation: Operation, group: &GroupId) -> Audit {
+    fn audit(self, actor: &Actor, realm: &RealmView, operation: OperationType, group: &GroupId) -> Audit {
         actor.audit(realm, operation, self.resource_type(), format_args!("{}/{group}", self.path()))
     }
 }
@@ -220,7 +220,7 @@ impl Administration<'_> {
         }
         let renamed = Group { name: name.to_owned(), ..group.clone() };
         Box::pin(self.require_group_stays_mapped(actor, realm, group, &renamed)).await?;
-        let audit = tree.audit(actor, realm, Operation::Update, &group.id).input(input);
+        let audit = tree.audit(actor, realm, OperationType::Update, &group.id).input(input);
         let audit = self.check_memberships(actor, realm, Some(audit), memberships).await?;
         Box::pin(self.change_directory_groups(actor, realm, memberships)).await?;
         let (of, id) = (&realm.id, &group.id);
@@ -308,15 +308,15 @@ impl Administration<'_> {
         }
         check_move(realm, id, None, actor)?;
         self.require_control_of_subgroup(actor, realm, id, realm.tree_of(id).subtree(id)).await?;
-        self.require_deletable(actor, realm, &Names::of_group(&self.store, realm, group).await?, &[]).await?;
-        let mut audit = tree.audit(actor, realm, Operation::Delete, id);
+        self.require_deletable(actor, realm, &EntityNames::of_group(&self.store, realm, group).await?, &[]).await?;
+        let mut audit = tree.audit(actor, realm, OperationType::Delete, id);
         if tree == Tree::Realm {
             audit = audit.representation(GroupInput::CLASS, || json!({"id": id, "name": group.name}));
         }
         let was_there = self
-            .delete_in_batches(&audit, of, Owner::Group(id), async |tx| groups::delete(&tx, of, id).await)
+            .delete_in_batches(&audit, of, DependentsOwner::Group(id), async |tx| groups::delete(&tx, of, id).await)
             .await?;
-        self.remove_admin_permissions(realm, &Deleted::groups(realm, id.as_str())).await?;
+        self.remove_admin_permissions(realm, &DeletedEntities::groups(realm, id.as_str())).await?;
         if was_there { Ok(()) } else { Err(Error::NotFound(EntityKind::Group)) }
     }
 
@@ -331,7 +331,7 @@ impl Administration<'_> {
         group: &GroupId,
         is_default: bool,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageRealm, Resource::Group(group))?;
+        actor.require(realm, Permission::ManageRealm, AdminResource::Group(group))?;
         if Tree::of(realm, Some(group)) != Tree::Realm {
             return Err(invalid(
                 "groupId",
@@ -341,7 +341,7 @@ impl Administration<'_> {
         if is_default && !may_join(realm, group, actor) {
             return Err(Error::Denied("the group grants permissions that the caller lacks"));
         }
-        let operation = if is_default { Operation::Create } else { Operation::Delete };
+        let operation = if is_default { OperationType::Create } else { OperationType::Delete };
         let audit =
             actor.audit(realm, operation, ResourceType::Group, format_args!("default-groups/{group}"));
         let id = &realm.id;
@@ -361,7 +361,7 @@ impl Administration<'_> {
 /// Returns the realm's default groups, without those that fine-grained permissions hide from the actor.
 pub fn visible_defaults<'a>(realm: &'a RealmView, actor: &Actor) -> Vec<&'a Group> {
     let is_visible =
-        |id: &&GroupId| !actor.has_grants() || actor.may(realm, Permission::ViewGroups, Resource::Group(id));
+        |id: &&GroupId| !actor.has_grants() || actor.may(realm, Permission::ViewGroups, AdminResource::Group(id));
     realm.default_groups.iter().filter(is_visible).filter_map(|id| realm.groups.find(id)).collect()
 }
 
@@ -451,13 +451,13 @@ async fn follow(
     group: &Group,
 ) -> Result<(), Error> {
     let from = match before {
-        Some(before) => Names::of_group(tx, realm, before).await?,
-        None => Names::default(),
+        Some(before) => EntityNames::of_group(tx, realm, before).await?,
+        None => EntityNames::default(),
     };
     let may_grant = actor.has_every_permission()
         || realm.groups.subtree(&group.id).iter().chain(&group.parent).all(|id| may_join(realm, id, actor));
     Box::pin(
-        Rename { actor, from, to: Names::of_group(tx, realm, group).await?, may_grant }.follow(tx, realm),
+        Rename { actor, from, to: EntityNames::of_group(tx, realm, group).await?, may_grant }.follow(tx, realm),
     )
     .await
 }

@@ -7,13 +7,13 @@ use std::time::{Duration, Instant};
 use keyraft_core::{
     Error, RealmView,
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::Audit,
     },
-    references::Names,
+    references::EntityNames,
     services::hooks::{HookCall, HookError},
 };
-use keyraft_model::{Operation, ResourceType};
+use keyraft_model::{OperationType, ResourceType};
 use keyraft_realm::{
     admin_roles::Permission,
     endpoints::{SigningSecrets, find},
@@ -67,7 +67,7 @@ pub struct HookTest {
     pub error: Option<HookError>,
 }
 
-fn audit(actor: &Actor, realm: &RealmView, operation: Operation, path: &str) -> Audit {
+fn audit(actor: &Actor, realm: &RealmView, operation: OperationType, path: &str) -> Audit {
     actor.audit(realm, operation, ResourceType::Custom, format!("hooks/{path}"))
 }
 
@@ -82,7 +82,7 @@ impl Administration<'_> {
         realm: &RealmView,
         input: &HookInput,
     ) -> Result<Hook, Error> {
-        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
         let mut hook = Hook {
             name: input.name.clone().unwrap_or_default(),
             kind: parse_kind(input.kind.as_deref().unwrap_or_default())?,
@@ -91,7 +91,7 @@ impl Administration<'_> {
             secrets: SigningSecrets::generate(),
         };
         input.apply(&mut hook);
-        let audit = actor.audit(realm, Operation::Create, ResourceType::Custom, "hooks");
+        let audit = actor.audit(realm, OperationType::Create, ResourceType::Custom, "hooks");
         let audit = audit.created(&hook.name).verbatim(|| recorded(input));
         self.insert_endpoint(&audit, realm, &hook).await?;
         Ok(hook)
@@ -108,7 +108,7 @@ impl Administration<'_> {
         name: &str,
         input: &HookInput,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
         let hook = find(&realm.hooks, name)?;
         for (field, wanted, stored) in
             [("name", &input.name, name), ("kind", &input.kind, hook.kind.as_str())]
@@ -117,7 +117,7 @@ impl Administration<'_> {
                 return Err(invalid(field, format!("{field} cannot be changed; create another hook")));
             }
         }
-        let audit = audit(actor, realm, Operation::Update, name).verbatim(|| recorded(input));
+        let audit = audit(actor, realm, OperationType::Update, name).verbatim(|| recorded(input));
         self.change_endpoint(&audit, realm, hook, &|stored: &mut Hook| input.apply(stored)).await
     }
 
@@ -132,8 +132,8 @@ impl Administration<'_> {
         name: &str,
         input: &RotationInput,
     ) -> Result<String, Error> {
-        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
-        let audit = audit(actor, realm, Operation::Action, &format!("{name}/secret"));
+        actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
+        let audit = audit(actor, realm, OperationType::Action, &format!("{name}/secret"));
         self.rotate_endpoint_secret(&audit, realm, find(&realm.hooks, name)?, input).await
     }
 
@@ -142,10 +142,10 @@ impl Administration<'_> {
     /// # Errors
     /// [`Error::Denied`], [`Error::NotFound`]; [`Error::Invalid`] while it is in use.
     pub async fn delete_hook(&self, actor: &Actor, realm: &RealmView, name: &str) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
         let hook = find(&realm.hooks, name)?;
-        self.require_deletable(actor, realm, &Names::of_hook(hook), &[]).await?;
-        self.delete_endpoint(&audit(actor, realm, Operation::Delete, name), realm, hook).await
+        self.require_deletable(actor, realm, &EntityNames::of_hook(hook), &[]).await?;
+        self.delete_endpoint(&audit(actor, realm, OperationType::Delete, name), realm, hook).await
     }
 
     /// Makes one call of the type `hook.test`. The answer is not returned, so that it cannot read an internal service.
@@ -153,9 +153,9 @@ impl Administration<'_> {
     /// # Errors
     /// [`Error::Denied`], [`Error::NotFound`]. A failed call is a [`HookTest`] with an error.
     pub async fn test_hook(&self, actor: &Actor, realm: &RealmView, name: &str) -> Result<HookTest, Error> {
-        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
         let kind = find(&realm.hooks, name)?.kind;
-        self.write_audit(&audit(actor, realm, Operation::Action, &format!("{name}/test"))).await?;
+        self.write_audit(&audit(actor, realm, OperationType::Action, &format!("{name}/test"))).await?;
         let data = json!({"name": name, "kind": kind.as_str()});
         let (call, start) = (HookCall { hook: name, kind, operation: "hook.test", data }, Instant::now());
         let error = self.call_hook::<IgnoredAny>(realm, call).await.err();

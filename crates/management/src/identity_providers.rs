@@ -15,15 +15,15 @@ use keyraft_core::{
     Error, RealmView,
     broker::organizations::{ANY, DOMAIN},
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::Audit,
-        fine_grained::Deleted,
+        fine_grained::DeletedEntities,
     },
 };
 use keyraft_crypto::random;
 use keyraft_model::{
     Attributes, Conflict, EntityKind, IdentityProvider, IdentityProviderMapper, JsonObject, ListKey,
-    Operation, Organization, ProviderEntries, Realm, ResourceType,
+    OperationType, Organization, ProviderEntries, Realm, ResourceType,
     secrets::{is_placeholder, mask, names_vault},
     setting::broker_config,
 };
@@ -41,7 +41,7 @@ pub use self::mappers::imported_mapper;
 pub use self::{
     input::{IdentityProviderInput, IdentityProviderMapperInput},
     mappers::find_mapper,
-    providers::{MapperType, Provider, mapper_type, mapper_types, provider, providers},
+    providers::{MapperType, IdentityProviderType, mapper_type, mapper_types, provider, providers},
 };
 
 /// The admin API's path of a realm's identity providers.
@@ -295,10 +295,10 @@ pub(crate) fn audit_creation(
     alias: &str,
     input: &IdentityProviderInput,
 ) -> Audit {
-    actor.audit(view, Operation::Create, ResourceType::IdentityProvider, PATH).created(alias).input(input)
+    actor.audit(view, OperationType::Create, ResourceType::IdentityProvider, PATH).created(alias).input(input)
 }
 
-pub(crate) fn audit(actor: &Actor, view: &RealmView, operation: Operation, alias: &str) -> Audit {
+pub(crate) fn audit(actor: &Actor, view: &RealmView, operation: OperationType, alias: &str) -> Audit {
     actor.audit(view, operation, ResourceType::IdentityProvider, format_args!("{PATH}/{alias}"))
 }
 
@@ -342,7 +342,7 @@ impl Administration<'_> {
         view: &RealmView,
         input: &IdentityProviderInput,
     ) -> Result<IdentityProvider, Error> {
-        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        actor.require(view, Permission::ManageIdentityProviders, AdminResource::Realm)?;
         let idp = stored(input, None);
         check::all(view, input, &idp)?;
         if input.alias.is_none() {
@@ -362,7 +362,7 @@ impl Administration<'_> {
         alias: &str,
         input: &IdentityProviderInput,
     ) -> Result<IdentityProvider, Error> {
-        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        actor.require(view, Permission::ManageIdentityProviders, AdminResource::Realm)?;
         let was = find(&view.settings, alias).ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
         let idp = stored(input, Some(&was));
         check::all(view, input, &idp)?;
@@ -392,7 +392,7 @@ impl Administration<'_> {
     ) -> Result<(), Error> {
         self.check_changed_provider(actor, view, alias, input).await?;
         self.change_provider(
-            &audit(actor, view, Operation::Update, alias).input(input),
+            &audit(actor, view, OperationType::Update, alias).input(input),
             view,
             alias,
             &|entries| {
@@ -421,21 +421,21 @@ impl Administration<'_> {
         view: &RealmView,
         alias: &str,
     ) -> Result<(), Error> {
-        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        actor.require(view, Permission::ManageIdentityProviders, AdminResource::Realm)?;
         find(&view.settings, alias).ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
         actor.require_no_workflow_on_provider(alias)?;
         Box::pin(self.require_control_of_linked_users(actor, view, alias)).await?;
         // Delete federated identities first: after a failure, none may be left for a later provider with the same
         // alias.
         self.remove_federated_identities(view, alias).await?;
-        self.change_provider(&audit(actor, view, Operation::Delete, alias), view, alias, &|entries| {
+        self.change_provider(&audit(actor, view, OperationType::Delete, alias), view, alias, &|entries| {
             entries.providers.remove(|_| true);
             entries.mappers.remove(|_| true);
             Ok(())
         })
         .await?;
         let id = view.identity_provider(alias).and_then(|provider| provider.internal_id);
-        self.remove_admin_permissions(view, &Deleted::provider(id)).await?;
+        self.remove_admin_permissions(view, &DeletedEntities::provider(id)).await?;
         // Delete those that were added in the meantime.
         self.remove_federated_identities(view, alias).await
     }

@@ -8,14 +8,14 @@ use keyraft_core::{
     auth::migrated::{InternalToken, verify_internal},
     identity::{
         actor::{
-            Actor, Resource,
+            Actor, AdminResource,
             registration::{RegistrationAuth, RegistrationToken},
         },
         audit::Audit,
     },
 };
 use keyraft_crypto::{jose, random};
-use keyraft_model::{Client, InitialAccess, Operation, ResourceType};
+use keyraft_model::{Client, InitialAccess, OperationType, ResourceType};
 use keyraft_realm::{
     admin_roles::Permission,
     representation::{
@@ -142,7 +142,7 @@ impl Administration<'_> {
         realm: &RealmView,
         input: &InitialAccessInput,
     ) -> Result<(InitialAccess, String), Error> {
-        actor.require(realm, Permission::ManageClients, Resource::Realm)?;
+        actor.require(realm, Permission::ManageClients, AdminResource::Realm)?;
         clients::service_accounts::require_may_add_any(actor, realm)?;
         let (count, expiration) = (input.count.unwrap_or(1), input.expiration.unwrap_or(0));
         if expiration < 0 {
@@ -171,7 +171,7 @@ impl Administration<'_> {
             allowed_origins: input.web_origins.clone().map(|origins| origins.0),
         };
         let token = self.sign_internal_token(realm, &claims).await?;
-        let audit = actor.audit(realm, Operation::Create, ResourceType::ClientInitialAccessModel, PATH);
+        let audit = actor.audit(realm, OperationType::Create, ResourceType::ClientInitialAccessModel, PATH);
         self.change_realm(&audit.created(&entry.id).input(input), realm, |realm| {
             let mut tokens = realm.initial_access_tokens();
             tokens.retain(|token| !token.is_spent(now));
@@ -199,9 +199,9 @@ impl Administration<'_> {
         realm: &RealmView,
         id: &str,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageClients, Resource::Realm)?;
+        actor.require(realm, Permission::ManageClients, AdminResource::Realm)?;
         let path = format!("{PATH}/{id}");
-        let audit = actor.audit(realm, Operation::Delete, ResourceType::ClientInitialAccessModel, path);
+        let audit = actor.audit(realm, OperationType::Delete, ResourceType::ClientInitialAccessModel, path);
         self.change_realm(&audit, realm, |realm| {
             let mut tokens = realm.initial_access_tokens();
             tokens.retain(|token| token.id != id);
@@ -226,7 +226,7 @@ impl Administration<'_> {
         clients::service_accounts::require_may_add(actor, realm, client)?;
         let masked = clients::masked(client, false);
         let audit =
-            clients::client_audit(actor, realm, Operation::Action, client, "/registration-access-token")
+            clients::client_audit(actor, realm, OperationType::Action, client, "/registration-access-token")
                 .representation(ClientInput::CLASS, || clients::representation(realm, &masked).into());
         let token = self
             .issue_registration_token(actor, realm, client, RegistrationAuth::Authenticated, &audit)

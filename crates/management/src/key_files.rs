@@ -4,7 +4,7 @@ use keyraft_core::services::keystores;
 use keyraft_crypto::{
     Secret, encoding,
     keys::{KeyMaterial, PublicKey, VerifyingKey},
-    keystore::{Format, KeystoreError, KeystoreFile},
+    keystore::{KeystoreFormat, KeystoreError, KeystoreFile},
 };
 use serde_json::{Map, Value, json};
 
@@ -38,7 +38,7 @@ pub enum KeyFileError {
 
 /// The entry to read from a keystore.
 #[derive(Debug)]
-pub struct Entry {
+pub struct KeystoreEntry {
     /// Its alias.
     pub alias: String,
     /// The file's password. Without it, the file's integrity is not checked.
@@ -86,7 +86,7 @@ impl KeyFile {
 ///
 /// # Errors
 /// See [`KeyFileError`].
-pub async fn parse(format: &str, file: &[u8], entry: Entry) -> Result<KeyFile, KeyFileError> {
+pub async fn parse(format: &str, file: &[u8], entry: KeystoreEntry) -> Result<KeyFile, KeyFileError> {
     let text = || std::str::from_utf8(file).map(str::trim).map_err(|_| KeyFileError::Malformed);
     match format {
         "Certificate PEM" => certificate(text()?),
@@ -120,11 +120,11 @@ fn certificate_der(der: &[u8]) -> Result<KeyFile, KeyFileError> {
     })
 }
 
-fn keystore(bytes: &[u8], entry: &Entry) -> Result<KeyFile, KeyFileError> {
+fn keystore(bytes: &[u8], entry: &KeystoreEntry) -> Result<KeyFile, KeyFileError> {
     let file = KeystoreFile::open(bytes, entry.store_password.as_ref()).map_err(KeyFileError::Keystore)?;
     let certificate = file.chain(&entry.alias).first().copied().ok_or(KeyFileError::NoEntry)?;
     // As in Keycloak, the password of a PKCS #12 file opens its keys, and a key that stays locked is left out.
-    let shared = entry.store_password.as_ref().filter(|_| matches!(Format::of(bytes), Some(Format::Pkcs12)));
+    let shared = entry.store_password.as_ref().filter(|_| matches!(KeystoreFormat::of(bytes), Some(KeystoreFormat::Pkcs12)));
     let private_key = shared
         .into_iter()
         .chain(&entry.key_password)

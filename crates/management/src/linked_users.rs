@@ -2,9 +2,9 @@
 
 use keyraft_core::{
     Error, RealmView,
-    auth::removal::Removal,
+    auth::removal::RemovalReason,
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::Audit,
     },
 };
@@ -48,7 +48,7 @@ impl Administration<'_> {
         realm: &RealmView,
         provider: &ComponentId,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
         let (of, unique_email) = (&realm.id, !realm.duplicate_emails_allowed);
         let mut after = String::new();
         while let Some(linked) = self.next_linked(realm, provider, Users::Imported, &mut after).await? {
@@ -79,7 +79,7 @@ impl Administration<'_> {
         realm: &RealmView,
         provider: &ComponentId,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
         self.remove_users_of(actor, realm, provider, Users::Unblocked).await
     }
 
@@ -94,7 +94,7 @@ impl Administration<'_> {
         let mut after = String::new();
         while let Some(linked) = self.next_linked(realm, provider, which, &mut after).await? {
             for id in &linked {
-                match self.remove_user(actor, &Audit::default(), realm, id, Removal::Copy).await {
+                match self.remove_user(actor, &Audit::default(), realm, id, RemovalReason::Copy).await {
                     Ok(()) | Err(Error::NotFound(_)) => {}
                     Err(error) => return Err(error),
                 }

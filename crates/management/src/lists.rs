@@ -7,10 +7,10 @@ use std::collections::HashSet;
 
 use keyraft_core::{
     Error, RealmView,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
 use keyraft_model::{Client, User, UserId, credential_type};
-use keyraft_realm::{admin_roles::Permission, federation, group_index::Groups};
+use keyraft_realm::{admin_roles::Permission, federation, group_index::GroupIndex};
 use keyraft_store::{RealmParts, clients, credentials, realm_lists, realm_parts, realms, users};
 
 use super::{Administration, users::UserQuery};
@@ -25,7 +25,7 @@ pub(crate) fn values<T>(found: Vec<keyraft_store::Versioned<T>>) -> Vec<T> {
 /// A realm with no parts but its default role and its default groups with their ancestors.
 fn only_defaults(parts: RealmParts) -> RealmParts {
     let RealmParts { realm, ver, roles, groups, .. } = parts;
-    let tree = Groups::new(groups);
+    let tree = GroupIndex::new(groups);
     let groups = realm.default_groups.iter().flat_map(|id| tree.with_ancestors(id)).cloned().collect();
     let roles = roles.into_iter().filter(|role| role.id == realm.default_role).collect();
     RealmParts { realm, ver, roles, groups, ..RealmParts::default() }
@@ -97,7 +97,7 @@ impl Administration<'_> {
         first: i64,
         max: Option<i64>,
     ) -> Result<Vec<User>, Error> {
-        actor.require(realm, Permission::QueryUsers, Resource::AllUsers)?;
+        actor.require(realm, Permission::QueryUsers, AdminResource::AllUsers)?;
         let Some(query) = &restrict(actor, realm, query) else { return Ok(Vec::new()) };
         let max = max.unwrap_or(i64::MAX);
         if federation::has_providers(realm) {
@@ -116,7 +116,7 @@ impl Administration<'_> {
         realm: &RealmView,
         query: &UserQuery,
     ) -> Result<i64, Error> {
-        actor.require(realm, Permission::QueryUsers, Resource::AllUsers)?;
+        actor.require(realm, Permission::QueryUsers, AdminResource::AllUsers)?;
         let Some(query) = &restrict(actor, realm, query) else { return Ok(0) };
         let all = users::search::count(&self.store, &realm.id, query).await?;
         Ok((all - self.count_external_users(realm, query).await?).max(0))

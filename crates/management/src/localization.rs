@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     Error, RealmView,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
 use keyraft_model::EntityKind;
 use keyraft_realm::{
@@ -27,7 +27,7 @@ impl Administration<'_> {
         locale: &str,
         input: &AttributesInput,
     ) -> Result<(), Error> {
-        actor.require(view, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(view, Permission::ManageRealm, AdminResource::Realm)?;
         fits("locale", locale, MAX_NAME)?;
         for key in input.0.keys() {
             fits("key", key, MAX_NAME)?;
@@ -57,7 +57,7 @@ impl Administration<'_> {
         locale: &str,
         key: &str,
     ) -> Result<(), Error> {
-        actor.require(view, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(view, Permission::ManageRealm, AdminResource::Realm)?;
         self.change_realm(&actor.without_event(view), view, |realm| {
             let mut texts = realm.localization_texts(locale).unwrap_or_default();
             texts.shift_remove(key).ok_or(Error::NotFound(EntityKind::LocalizationText))?;
@@ -77,7 +77,7 @@ impl Administration<'_> {
         view: &RealmView,
         locale: &str,
     ) -> Result<(), Error> {
-        actor.require(view, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(view, Permission::ManageRealm, AdminResource::Realm)?;
         self.change_realm(&actor.without_event(view), view, |realm| {
             realm.localization_texts(locale).ok_or(Error::NotFound(EntityKind::Locale))?;
             realm.set_localization_texts(locale, None);

@@ -6,8 +6,8 @@ use keyraft_core::{
     auth::login_effects::{DocumentRequest, LoginEffects},
     identity::actor::Actor,
 };
-use keyraft_model::{Client, UnixMs, script::Effect};
-use keyraft_realm::client_secrets::Rotation;
+use keyraft_model::{Client, UnixMs, script::ScriptEffect};
+use keyraft_realm::client_secrets::RotationPeriods;
 
 use crate::{
     AdministrationExt as _,
@@ -40,7 +40,7 @@ impl LoginEffects for Operations {
         core: &'a Core,
         realm: &'a RealmView,
         client: &'a Client,
-        rotation: Rotation,
+        rotation: RotationPeriods,
         now: UnixMs,
     ) -> BoxFuture<'a, ()> {
         Box::pin(async move { core.admin().start_secret_lifespan(realm, client, rotation, now).await })
@@ -51,7 +51,7 @@ impl LoginEffects for Operations {
         core: &'a Core,
         realm: &'a RealmView,
         user: &'a UserRecord,
-        effect: &'a Effect,
+        effect: &'a ScriptEffect,
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(change_membership(core, realm, user, effect))
     }
@@ -62,11 +62,11 @@ async fn change_membership(
     core: &Core,
     realm: &RealmView,
     user: &UserRecord,
-    effect: &Effect,
+    effect: &ScriptEffect,
 ) -> Result<(), Error> {
     let (admin, actor) = (core.admin(), Actor::system());
     match effect {
-        Effect::Role(id, is_granted) if user.roles.contains(id) != *is_granted => {
+        ScriptEffect::Role(id, is_granted) if user.roles.contains(id) != *is_granted => {
             let client = realm.roles.find(id).and_then(|role| role.client.as_ref());
             let list = RoleList { holder: RolesOf::User(&user.user.id), client };
             let roles = [RoleInput { id: Some(id.to_string()), ..RoleInput::default() }];
@@ -76,7 +76,7 @@ async fn change_membership(
                 admin.revoke_roles(&actor, realm, list, &roles).await
             }
         }
-        Effect::Group(id, joins) if user.groups.contains(id) != *joins => match realm.groups.find(id) {
+        ScriptEffect::Group(id, joins) if user.groups.contains(id) != *joins => match realm.groups.find(id) {
             Some(group) if *joins => admin.join_group(&actor, realm, user, group).await,
             Some(group) => admin.leave_group(&actor, realm, user, group).await,
             None => Ok(()),

@@ -4,11 +4,11 @@ use keyraft_cluster::command::LoginFailures;
 use keyraft_core::{
     Error, RealmView, UserRecord,
     auth::attempts,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
-use keyraft_model::{EntityKind, Operation, ResourceType, UserId};
+use keyraft_model::{EntityKind, OperationType, ResourceType, UserId};
 use keyraft_realm::admin_roles::Permission;
-use keyraft_store::users::search::{Among, Restriction};
+use keyraft_store::users::search::{SearchBase, SearchRestriction};
 
 use super::Administration;
 
@@ -19,7 +19,7 @@ pub const MAX_LOCKED_OUT: usize = 10_000;
 #[derive(Clone, Debug)]
 pub struct LockedOut {
     /// Limits a user search to them.
-    pub restriction: Box<Restriction>,
+    pub restriction: Box<SearchRestriction>,
     /// Whether there are more than [`MAX_LOCKED_OUT`], of whom these failed last.
     pub is_truncated: bool,
 }
@@ -72,7 +72,7 @@ impl Administration<'_> {
     /// # Errors
     /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn locked_out(&self, actor: &Actor, realm: &RealmView) -> Result<LockedOut, Error> {
-        actor.require(realm, Permission::QueryUsers, Resource::AllUsers)?;
+        actor.require(realm, Permission::QueryUsers, AdminResource::AllUsers)?;
         let view = self.sessions.view().await?;
         let if_locked = |user: UserId| {
             let failures = view.failures(&realm.id, &user)?;
@@ -83,7 +83,7 @@ impl Administration<'_> {
             view.users_with_failures(&realm.id).into_iter().filter_map(if_locked).collect();
         locked.sort_unstable();
         let ids = locked.iter().rev().take(MAX_LOCKED_OUT).map(|(_, user)| user.to_string()).collect();
-        let restriction = Box::new(Restriction { among: Some(Among::Users(ids)), ..Restriction::default() });
+        let restriction = Box::new(SearchRestriction { among: Some(SearchBase::Users(ids)), ..SearchRestriction::default() });
         Ok(LockedOut { restriction, is_truncated: locked.len() > MAX_LOCKED_OUT })
     }
 
@@ -106,10 +106,10 @@ impl Administration<'_> {
             attempts::clear(&self.sessions, &realm.id, Some(user)).await?;
             path = format!("{path}/{user}");
         } else {
-            actor.require(realm, Permission::ManageUsers, Resource::AllUsers)?;
+            actor.require(realm, Permission::ManageUsers, AdminResource::AllUsers)?;
             Box::pin(self.clear_all_failures(actor, realm)).await?;
         }
-        self.write_audit(&actor.audit(realm, Operation::Delete, ResourceType::UserLoginFailure, path)).await
+        self.write_audit(&actor.audit(realm, OperationType::Delete, ResourceType::UserLoginFailure, path)).await
     }
 
     /// Checks that the actor may clear a user's failures, and returns whether there are any.

@@ -4,14 +4,14 @@
 
 use keyraft_cluster::{
     command::FenceScope,
-    session::{Kind, UserSession},
+    session::{SessionKind, UserSession},
 };
 use keyraft_core::{
     Error, RealmView,
     auth::logout::{BOTH_KINDS, end_several},
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
-use keyraft_model::{Client, EntityKind, Operation, ResourceType, UserId};
+use keyraft_model::{Client, EntityKind, OperationType, ResourceType, UserId};
 use keyraft_realm::admin_roles::Permission;
 use keyraft_store::clients;
 use serde_json::json;
@@ -28,16 +28,16 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         sid: &str,
-        kind: Kind,
+        kind: SessionKind,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageUsers, Resource::AllUsers)?;
+        actor.require(realm, Permission::ManageUsers, AdminResource::AllUsers)?;
         let session =
             self.sessions.find(realm, sid, kind).await?.ok_or(Error::NotFound(EntityKind::Session))?;
         self.require_user(actor, realm, Permission::ManageUsers, &session.user).await?;
         let ended = self.end_for(actor, realm, &session.sid, kind).await?;
         self.log_out_upstream_for(actor, realm, &ended).await;
         let audit =
-            actor.audit(realm, Operation::Delete, ResourceType::UserSession, format_args!("sessions/{sid}"));
+            actor.audit(realm, OperationType::Delete, ResourceType::UserSession, format_args!("sessions/{sid}"));
         self.write_audit(&audit).await
     }
 
@@ -75,7 +75,7 @@ impl Administration<'_> {
     pub async fn log_out_user(&self, actor: &Actor, realm: &RealmView, user: &UserId) -> Result<(), Error> {
         self.require_user(actor, realm, Permission::ManageUsers, user).await?;
         let now = self.sessions.view().await?.now();
-        let audit = actor.audit_user(realm, Operation::Action, user, "/logout");
+        let audit = actor.audit_user(realm, OperationType::Action, user, "/logout");
         self.change_user_audited(&audit, realm, user, |user| user.not_before = now.secs()).await?;
         let ended = self.end_user(actor, realm, user).await?;
         self.log_out_upstream_for(actor, realm, &ended).await;
@@ -94,10 +94,10 @@ impl Administration<'_> {
         realm: &RealmView,
         push: impl FnOnce(Vec<Client>, i64) -> F,
     ) -> Result<T, E> {
-        actor.require(realm, Permission::ManageUsers, Resource::AllUsers)?;
+        actor.require(realm, Permission::ManageUsers, AdminResource::AllUsers)?;
         let not_before = self.sessions.view().await?.now().secs();
         let audit =
-            actor.audit(realm, Operation::Action, ResourceType::Realm, "logout-all").verbatim(|| json!({}));
+            actor.audit(realm, OperationType::Action, ResourceType::Realm, "logout-all").verbatim(|| json!({}));
         self.change_realm(&audit, realm, |stored| {
             stored.not_before = not_before;
             Ok(())
@@ -121,9 +121,9 @@ impl Administration<'_> {
         realm: &RealmView,
         push: impl FnOnce(Vec<Client>) -> F,
     ) -> Result<T, E> {
-        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
         let result = push(self.clients_to_notify(realm).await?).await?;
-        let audit = actor.audit(realm, Operation::Action, ResourceType::Realm, "push-revocation");
+        let audit = actor.audit(realm, OperationType::Action, ResourceType::Realm, "push-revocation");
         self.write_audit(&audit.verbatim(|| json!({}))).await?;
         Ok(result)
     }
@@ -139,11 +139,11 @@ impl Administration<'_> {
         client: &Client,
         push: impl Future<Output = Result<T, E>>,
     ) -> Result<T, E> {
-        actor.require(realm, Permission::ConfigureClients, Resource::Client(&client.id))?;
+        actor.require(realm, Permission::ConfigureClients, AdminResource::Client(&client.id))?;
         self.require_changeable(realm, &client.id).await?;
         let result = push.await?;
         let path = format!("clients/{}/push-revocation", client.id);
-        self.write_audit(&actor.audit(realm, Operation::Action, ResourceType::Client, path)).await?;
+        self.write_audit(&actor.audit(realm, OperationType::Action, ResourceType::Client, path)).await?;
         Ok(result)
     }
 
@@ -163,10 +163,10 @@ impl Administration<'_> {
         } else {
             Permission::ConfigureClients
         };
-        actor.require(realm, permission, Resource::Client(&client.id))?;
+        actor.require(realm, permission, AdminResource::Client(&client.id))?;
         let result = push.await?;
         let path = format!("clients/{}/test-nodes-available", client.id);
-        let audit = actor.audit(realm, Operation::Action, ResourceType::ClusterNode, path);
+        let audit = actor.audit(realm, OperationType::Action, ResourceType::ClusterNode, path);
         self.write_audit(&audit.verbatim(|| json!({}))).await?;
         Ok(result)
     }

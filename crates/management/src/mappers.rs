@@ -11,12 +11,12 @@ use std::collections::BTreeSet;
 use keyraft_core::{
     Error, Field, RealmView,
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::Audit,
     },
 };
 use keyraft_model::{
-    Conflict, EntityKind, HookKind, JsonObject, Operation, ProtocolMapper, ResourceType,
+    Conflict, EntityKind, HookKind, JsonObject, OperationType, ProtocolMapper, ResourceType,
     setting::mapper_config,
 };
 use keyraft_realm::{
@@ -48,15 +48,15 @@ pub enum MapperOwner {
 }
 
 impl MapperOwner {
-    fn resource(&self) -> Resource<'_> {
+    fn resource(&self) -> AdminResource<'_> {
         match self {
-            Self::Client(id) => Resource::Client(id),
-            Self::Scope(id) => Resource::ClientScope(id),
+            Self::Client(id) => AdminResource::Client(id),
+            Self::Scope(id) => AdminResource::ClientScope(id),
         }
     }
 
     /// The admin event for `path` below the owner's `protocol-mappers`.
-    fn audit(&self, actor: &Actor, realm: &RealmView, operation: Operation, path: &str) -> Audit {
+    fn audit(&self, actor: &Actor, realm: &RealmView, operation: OperationType, path: &str) -> Audit {
         let path = match self {
             Self::Client(id) => format!("clients/{id}/protocol-mappers/{path}"),
             Self::Scope(id) => format!("client-scopes/{id}/protocol-mappers/{path}"),
@@ -215,7 +215,7 @@ impl Administration<'_> {
         actor.require(realm, Permission::ManageClients, owner.resource())?;
         input.known_type(realm)?;
         let mapper = input.to_mapper()?;
-        let audit = owner.audit(actor, realm, Operation::Create, "models").created(&mapper.id).input(input);
+        let audit = owner.audit(actor, realm, OperationType::Create, "models").created(&mapper.id).input(input);
         self.insert_mappers(actor, realm, owner, std::slice::from_ref(&mapper), &audit).await?;
         Ok(mapper.id)
     }
@@ -236,7 +236,7 @@ impl Administration<'_> {
         let added = inputs.iter().map(|input| input.known_type(realm).and_then(|_| input.to_mapper()));
         let added = added.collect::<Result<Vec<_>, _>>()?;
         let audit = owner
-            .audit(actor, realm, Operation::Create, "add-models")
+            .audit(actor, realm, OperationType::Create, "add-models")
             .representation("[ProtocolMapperRepresentation]", || {
                 inputs.iter().map(Input::to_object).collect()
             });
@@ -299,7 +299,7 @@ impl Administration<'_> {
         input.replace_config(&mut mapper, salt.as_deref());
         self.check_mapper(realm, &mapper, actor).await?;
         self.check_owner(realm, owner, std::slice::from_ref(&mapper)).await?;
-        let audit = owner.audit(actor, realm, Operation::Update, &format!("models/{id}")).input(input);
+        let audit = owner.audit(actor, realm, OperationType::Update, &format!("models/{id}")).input(input);
         self.change_mappers(actor, &audit, realm, owner, |mappers| {
             let stored = mappers.iter_mut().find(|stored| stored.id == id);
             let stored = stored.ok_or(Error::NotFound(EntityKind::ProtocolMapper))?;
@@ -324,7 +324,7 @@ impl Administration<'_> {
         id: &str,
     ) -> Result<(), Error> {
         actor.require(realm, Permission::ManageClients, owner.resource())?;
-        let audit = owner.audit(actor, realm, Operation::Delete, &format!("models/{id}"));
+        let audit = owner.audit(actor, realm, OperationType::Delete, &format!("models/{id}"));
         self.change_mappers(actor, &audit, realm, owner, |mappers| {
             mappers.retain(|mapper| mapper.id != id);
             Ok(())

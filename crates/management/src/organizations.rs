@@ -9,15 +9,15 @@ mod routing;
 pub use invitations::InvitationInput;
 use keyraft_core::{
     Error, RealmView,
-    auth::removal::Removal,
+    auth::removal::RemovalReason,
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::{Audit, IdPosition},
         memberships::join,
     },
 };
 use keyraft_model::{
-    Conflict, EntityKind, Operation, Organization, OrganizationId, ResourceType, User, UserId,
+    Conflict, EntityKind, OperationType, Organization, OrganizationId, ResourceType, User, UserId,
 };
 use keyraft_realm::{
     admin_roles::Permission,
@@ -26,7 +26,7 @@ use keyraft_realm::{
 };
 use keyraft_store::{
     organizations::{self, MemberQuery},
-    users::{self, search::Among},
+    users::{self, search::SearchBase},
 };
 
 use super::{Administration, identity_providers, roles::taken};
@@ -66,7 +66,7 @@ impl Administration<'_> {
         organization: &Organization,
         input: &OrganizationInput,
     ) -> Result<(), Error> {
-        actor.require(view, Permission::ManageOrganizations, Resource::Organization(&organization.id))?;
+        actor.require(view, Permission::ManageOrganizations, AdminResource::Organization(&organization.id))?;
         let name = input.name.as_deref().unwrap_or_default();
         let is_free = view.organizations.find_by_name(name).is_none_or(|other| other.id == organization.id);
         if name.trim().is_empty() || !is_free {
@@ -82,7 +82,7 @@ impl Administration<'_> {
         }
         let (realm, id, renewed) = (&view.id, &organization.id, &renewed);
         let path = format!("organizations/{id}");
-        let audit = actor.audit(view, Operation::Update, ResourceType::Organization, path).input(input);
+        let audit = actor.audit(view, OperationType::Update, ResourceType::Organization, path).input(input);
         let written = self
             .write_audited(&audit, async |tx| {
                 let found = organizations::find(&tx, realm, id)
@@ -136,9 +136,9 @@ impl Administration<'_> {
         user: &UserId,
     ) -> Result<(), Error> {
         let (realm, id) = (&view.id, &organization.id);
-        actor.require(view, Permission::ManageMembers, Resource::Organization(id))?;
+        actor.require(view, Permission::ManageMembers, AdminResource::Organization(id))?;
         self.require_user(actor, view, Permission::ManageUsers, user).await?;
-        let audit = audit_membership(actor, view, Operation::Create, organization, "members");
+        let audit = audit_membership(actor, view, OperationType::Create, organization, "members");
         self.write_audited(&audit, async |tx| {
             let found = users::find(&tx, realm, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
             join(&tx, view, id, found, false).await
@@ -158,10 +158,10 @@ impl Administration<'_> {
         user: &UserId,
     ) -> Result<(), Error> {
         let id = &organization.id;
-        actor.require(view, Permission::ManageMembers, Resource::Organization(id))?;
+        actor.require(view, Permission::ManageMembers, AdminResource::Organization(id))?;
         self.require_user(actor, view, Permission::ManageUsers, user).await?;
         let audit =
-            audit_membership(actor, view, Operation::Delete, organization, &format!("members/{user}"));
+            audit_membership(actor, view, OperationType::Delete, organization, &format!("members/{user}"));
         let (realm, unique_email) = (&view.id, !view.duplicate_emails_allowed);
         let now = self.sessions.view().await?.now();
         let is_gone = self
@@ -173,7 +173,7 @@ impl Administration<'_> {
                     let record =
                         users::load(&tx, realm, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
                     actor.require_permissions_of_user(view, &record.value)?;
-                    Removal::Final.delete(&tx, view, user, now).await?;
+                    RemovalReason::Final.delete(&tx, view, user, now).await?;
                     return Ok(true);
                 }
                 found.value.organizations.retain(|other| other.id != *id);
@@ -206,9 +206,9 @@ impl Administration<'_> {
         first: i64,
         max: Option<i64>,
     ) -> Result<Vec<User>, Error> {
-        actor.require(view, Permission::QueryMembers, Resource::Organization(id))?;
+        actor.require(view, Permission::QueryMembers, AdminResource::Organization(id))?;
         if !actor.has(Permission::ViewUsers) {
-            let among = Among::Organization(id.clone(), query.clone());
+            let among = SearchBase::Organization(id.clone(), query.clone());
             return self.list_visible(actor, view, among, first, max).await;
         }
         Ok(organizations::members(&self.store, &view.id, id, query, first, max.unwrap_or(i64::MAX)).await?)
@@ -224,10 +224,10 @@ impl Administration<'_> {
         view: &RealmView,
         id: &OrganizationId,
     ) -> Result<i64, Error> {
-        actor.require(view, Permission::QueryMembers, Resource::Organization(id))?;
+        actor.require(view, Permission::QueryMembers, AdminResource::Organization(id))?;
         if !actor.has(Permission::ViewUsers) {
             return self
-                .count_visible(actor, view, Among::Organization(id.clone(), MemberQuery::default()))
+                .count_visible(actor, view, SearchBase::Organization(id.clone(), MemberQuery::default()))
                 .await;
         }
         Ok(organizations::count_members(&self.store, &view.id, id).await?)
@@ -245,7 +245,7 @@ impl Administration<'_> {
         id: &OrganizationId,
         alias_or_id: &str,
     ) -> Result<(), Error> {
-        actor.require(view, Permission::ManageOrganizationIdentityProviders, Resource::Organization(id))?;
+        actor.require(view, Permission::ManageOrganizationIdentityProviders, AdminResource::Organization(id))?;
         let provider = identity_providers::find_by_alias_or_id(&view.settings, alias_or_id);
         let provider =
             provider.ok_or_else(|| invalid("alias", "Identity provider not found with the given alias"))?;
@@ -272,7 +272,7 @@ impl Administration<'_> {
         id: &OrganizationId,
         alias_or_id: &str,
     ) -> Result<(), Error> {
-        actor.require(view, Permission::ManageOrganizationIdentityProviders, Resource::Organization(id))?;
+        actor.require(view, Permission::ManageOrganizationIdentityProviders, AdminResource::Organization(id))?;
         let provider = identity_providers::find_by_alias_or_id(&view.settings, alias_or_id);
         let provider = provider.filter(|provider| provider.belongs_to(id));
         let provider = provider.ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
@@ -307,7 +307,7 @@ fn check_new(
     view: &RealmView,
     input: &OrganizationInput,
 ) -> Result<(Organization, Audit), Error> {
-    actor.require(view, Permission::ManageOrganizations, Resource::AllOrganizations)?;
+    actor.require(view, Permission::ManageOrganizations, AdminResource::AllOrganizations)?;
     if !view.organizations_enabled() {
         return Err(invalid("organizationsEnabled", "Organizations not enabled for this realm."));
     }
@@ -319,7 +319,7 @@ fn check_new(
         return Err(Error::Conflict { what: Conflict::OrganizationAlias, name: organization.alias });
     }
     let audit = actor
-        .audit(view, Operation::Create, ResourceType::Organization, "organizations")
+        .audit(view, OperationType::Create, ResourceType::Organization, "organizations")
         .created(&organization.id)
         .input_with_id(input, &organization.id, IdPosition::First);
     Ok((organization, audit))
@@ -329,7 +329,7 @@ fn check_new(
 fn audit_membership(
     actor: &Actor,
     view: &RealmView,
-    operation: Operation,
+    operation: OperationType,
     organization: &Organization,
     subpath: &str,
 ) -> Audit {

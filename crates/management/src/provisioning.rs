@@ -5,24 +5,24 @@ use keyraft_core::{
     Error, RealmView,
     auth::client_access::AccessList,
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::Audit,
     },
-    provisioning::{Preview, connection::Connection, reconcile, scope::Scope},
+    provisioning::{ReconciliationPreview, connection::ProvisioningConnection, reconcile, scope::ProvisioningScope},
 };
 use keyraft_model::{
-    Client, ClientUuid, EntityKind, Operation, ResourceType, UnixMs,
+    Client, ClientUuid, EntityKind, OperationType, ResourceType, UnixMs,
     secrets::{is_placeholder, names_vault},
 };
 use keyraft_realm::{
     admin_roles::Permission,
-    provisioning::{Settings, Target, check_count},
+    provisioning::{Settings, ProvisioningTarget, check_count},
     representation::{input::Input, merge::invalid},
 };
 use keyraft_store::{
     Tx, components,
-    provisioning::{self, Phase},
-    webhook_messages::Attempt,
+    provisioning::{self, ReconciliationPhase},
+    webhook_messages::DeliveryAttempt,
 };
 use serde::{Deserialize, Serialize};
 
@@ -50,7 +50,7 @@ impl Input for ProvisioningInput {
 
 impl ProvisioningInput {
     /// Returns the valid settings that `actor` gets by applying this to a target.
-    fn applied(&self, actor: &Actor, stored: Option<&Target>) -> Result<Settings, Error> {
+    fn applied(&self, actor: &Actor, stored: Option<&ProvisioningTarget>) -> Result<Settings, Error> {
         let was = stored.map(|target| target.settings.clone()).unwrap_or_default();
         let (input, kept) = (self.clone(), was.clone());
         let secret = input.secret.filter(|secret| !is_placeholder(secret));
@@ -121,13 +121,13 @@ fn require(
     permission: Permission,
     client: &ClientUuid,
 ) -> Result<(), Error> {
-    actor.require(realm, permission, Resource::Client(client))?;
+    actor.require(realm, permission, AdminResource::Client(client))?;
     require_reader_of_users(actor, realm)
 }
 
 /// Prevents exfiltration of the realm's users by the administrator of one client.
 fn require_reader_of_users(actor: &Actor, realm: &RealmView) -> Result<(), Error> {
-    actor.require(realm, Permission::ViewUsers, Resource::Realm)
+    actor.require(realm, Permission::ViewUsers, AdminResource::Realm)
 }
 
 /// Checks that the actor may choose which users a provisioned client admits, because its application receives them.
@@ -156,7 +156,7 @@ pub fn target<'a>(
     realm: &'a RealmView,
     permission: Permission,
     client: &ClientUuid,
-) -> Result<&'a Target, Error> {
+) -> Result<&'a ProvisioningTarget, Error> {
     require(actor, realm, permission, client)?;
     realm.provisioning_of(client).ok_or(Error::NotFound(EntityKind::Provisioning))
 }
@@ -165,7 +165,7 @@ pub fn target<'a>(
 pub(crate) fn audit(
     actor: &Actor,
     realm: &RealmView,
-    operation: Operation,
+    operation: OperationType,
     client: &ClientUuid,
     below: &str,
 ) -> Audit {
@@ -181,12 +181,12 @@ async fn store(
 ) -> Result<(), Error> {
     let all = components::list(tx, &realm.id).await?;
     let targets: Vec<_> =
-        all.iter().filter_map(|it| Some((Target::from_component(&it.value)?, it.ver))).collect();
+        all.iter().filter_map(|it| Some((ProvisioningTarget::from_component(&it.value)?, it.ver))).collect();
     let stored = targets.iter().find(|(target, _)| target.client == *client);
     let settings = input.applied(actor, stored.map(|(target, _)| target))?;
     match stored {
         Some((was, ver)) if was.settings.url == settings.url => {
-            let target = Target { settings, ..was.clone() };
+            let target = ProvisioningTarget { settings, ..was.clone() };
             components::update(tx, &realm.id, &target.to_component(), *ver).await?;
             return Ok(provisioning::request_reconciliation(tx, &target.queue(realm)).await?);
         }
@@ -196,7 +196,7 @@ async fn store(
         }
         None => check_count("url", targets.len() + 1)?,
     }
-    components::insert(tx, &realm.id, &Target::new(client, settings).to_component()).await?;
+    components::insert(tx, &realm.id, &ProvisioningTarget::new(client, settings).to_component()).await?;
     Ok(())
 }
 
@@ -217,7 +217,7 @@ impl Administration<'_> {
         if self.is_management(realm, client).await? {
             return Err(Error::Denied("a client that holds admin roles is read-only"));
         }
-        let audit = audit(actor, realm, Operation::Update, client, "").verbatim(|| recorded(input));
+        let audit = audit(actor, realm, OperationType::Update, client, "").verbatim(|| recorded(input));
         self.write_audited(&audit, async |tx| store(&tx, actor, realm, client, input).await).await
     }
 
@@ -232,7 +232,7 @@ impl Administration<'_> {
         client: &ClientUuid,
     ) -> Result<(), Error> {
         let id = &target(actor, realm, Permission::ManageClients, client)?.to_component().id;
-        let audit = audit(actor, realm, Operation::Delete, client, "");
+        let audit = audit(actor, realm, OperationType::Delete, client, "");
         self.write_audited(&audit, async |tx| components::delete_without_children(&tx, &realm.id, id).await)
             .await
             .map(drop)
@@ -248,10 +248,10 @@ impl Administration<'_> {
         realm: &RealmView,
         client: &ClientUuid,
         input: &ProvisioningInput,
-    ) -> Result<Attempt, Error> {
+    ) -> Result<DeliveryAttempt, Error> {
         require(actor, realm, Permission::ManageClients, client)?;
         let settings = &input.applied(actor, realm.provisioning_of(client))?;
-        Ok(Box::pin(Connection { core: self, realm, settings }.test()).await?.attempt)
+        Ok(Box::pin(ProvisioningConnection { core: self, realm, settings }.test()).await?.attempt)
     }
 
     /// Returns the changes that a reconciliation would make, also for a disabled target.
@@ -263,10 +263,10 @@ impl Administration<'_> {
         actor: &'a Actor,
         realm: &'a RealmView,
         client: &'a ClientUuid,
-    ) -> BoxFuture<'a, Result<Preview, Error>> {
+    ) -> BoxFuture<'a, Result<ReconciliationPreview, Error>> {
         Box::pin(async move {
             let target = target(actor, realm, Permission::ViewClients, client)?;
-            Scope::load(self, realm, target).await?.preview().await
+            ProvisioningScope::load(self, realm, target).await?.preview().await
         })
     }
 
@@ -281,9 +281,9 @@ impl Administration<'_> {
         client: &ClientUuid,
     ) -> Result<ReconciliationStatus, Error> {
         let target = target(actor, realm, Permission::ViewClients, client)?;
-        let scope = Scope::load(self, realm, target).await?;
+        let scope = ProvisioningScope::load(self, realm, target).await?;
         let (state, now) = (&scope.state, self.sessions.view().await?.now());
-        let has_work = state.phase != Phase::Idle || state.due <= now || state.versions != scope.versions();
+        let has_work = state.phase != ReconciliationPhase::Idle || state.due <= now || state.versions != scope.versions();
         Ok(ReconciliationStatus {
             running: target.settings.enabled && has_work,
             held_removals: state.held,
@@ -307,10 +307,10 @@ impl Administration<'_> {
             return Err(invalid("enabled", "Provisioning is disabled"));
         }
         let confirmed = count("confirmedRemovals", input.confirmed_removals)?.unwrap_or(0);
-        let scope = Scope::load(self, realm, target).await?;
+        let scope = ProvisioningScope::load(self, realm, target).await?;
         let (rules, versions) = (&scope.rules().await?, scope.versions());
         let (queue, now) = (&target.queue(realm), self.sessions.view().await?.now());
-        let audit = audit(actor, realm, Operation::Action, client, "/reconciliation").input(input);
+        let audit = audit(actor, realm, OperationType::Action, client, "/reconciliation").input(input);
         self.write_audited(&audit, async |tx| {
             let mut state = provisioning::reconciliation(&tx, queue).await?;
             reconcile::restart(&mut state, rules, confirmed, now);

@@ -6,21 +6,21 @@ mod patch;
 pub mod settings;
 
 use check::{check, check_login_hook, no_reserved};
-use keyraft_cluster::{command::FenceScope, session::Kind};
+use keyraft_cluster::{command::FenceScope, session::SessionKind};
 use keyraft_core::{
     Error, Field, RealmView,
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::Audit,
         memberships::may_join,
     },
-    references::{Names, Rename},
+    references::{EntityNames, Rename},
     storage::{
         images,
-        migration::{self, Migration},
+        migration::{self, RealmMigration},
     },
 };
-use keyraft_model::{Client, Conflict, EntityKind, GroupId, Operation, Realm, ResourceType, UnixMs};
+use keyraft_model::{Client, Conflict, EntityKind, GroupId, OperationType, Realm, ResourceType, UnixMs};
 use keyraft_realm::{
     admin_roles::{MASTER, Permission},
     branding, own_settings,
@@ -41,7 +41,7 @@ const MAX_NAME: usize = 255;
 
 /// A cache that an administrator can clear in Keycloak.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Cache {
+pub enum CacheKind {
     /// Realm settings, clients, roles and groups.
     Realm,
     /// Users.
@@ -52,7 +52,7 @@ pub enum Cache {
     Crl,
 }
 
-impl Cache {
+impl CacheKind {
     fn path(self) -> &'static str {
         match self {
             Self::Realm => "clear-realm-cache",
@@ -82,8 +82,8 @@ impl Administration<'_> {
         view: &RealmView,
         input: &RealmInput,
     ) -> Result<(), Error> {
-        actor.require(view, Permission::ManageRealm, Resource::Realm)?;
-        let audit = actor.audit(view, Operation::Update, ResourceType::Realm, "").input(input);
+        actor.require(view, Permission::ManageRealm, AdminResource::Realm)?;
+        let audit = actor.audit(view, OperationType::Update, ResourceType::Realm, "").input(input);
         self.update_settings_with(actor, &audit, view, input, &|stored| changed(stored, input)).await
     }
 
@@ -186,9 +186,9 @@ impl Administration<'_> {
     ///
     /// # Errors
     /// [`Error::Denied`], [`Error::Unavailable`].
-    pub async fn clear_cache(&self, actor: &Actor, view: &RealmView, cache: Cache) -> Result<(), Error> {
-        actor.require(view, Permission::ManageRealm, Resource::Realm)?;
-        let audit = actor.audit(view, Operation::Action, ResourceType::Realm, cache.path());
+    pub async fn clear_cache(&self, actor: &Actor, view: &RealmView, cache: CacheKind) -> Result<(), Error> {
+        actor.require(view, Permission::ManageRealm, AdminResource::Realm)?;
+        let audit = actor.audit(view, OperationType::Action, ResourceType::Realm, cache.path());
         let id = &view.id;
         self.write_audited(&audit, async |tx| {
             realms::invalidate(&tx, id);
@@ -222,7 +222,7 @@ impl Administration<'_> {
     /// # Errors
     /// [`Error::Denied`]; [`Error::Invalid`] for `master`; [`Error::NotFound`].
     pub async fn delete_realm(&self, actor: &Actor, view: &RealmView) -> Result<(), Error> {
-        actor.require(view, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(view, Permission::ManageRealm, AdminResource::Realm)?;
         if view.name == MASTER {
             return Err(invalid("realm", "Can't remove master realm"));
         }
@@ -240,15 +240,15 @@ impl Administration<'_> {
         if !was_there {
             return Err(Error::NotFound(EntityKind::Realm));
         }
-        self.sessions.end_before(FenceScope::Realm(id.clone()), &[Kind::Online, Kind::Offline]).await
+        self.sessions.end_before(FenceScope::Realm(id.clone()), &[SessionKind::Online, SessionKind::Offline]).await
     }
 
     /// Returns the state of a realm's migration from Keycloak, if one wrote it.
     ///
     /// # Errors
     /// [`Error::Denied`], [`Error::Unavailable`].
-    pub async fn find_migration(&self, actor: &Actor, realm: &RealmView) -> Result<Option<Migration>, Error> {
-        actor.require(realm, Permission::ViewRealm, Resource::Realm)?;
+    pub async fn find_migration(&self, actor: &Actor, realm: &RealmView) -> Result<Option<RealmMigration>, Error> {
+        actor.require(realm, Permission::ViewRealm, AdminResource::Realm)?;
         Ok(migration::find(&self.store, &realm.id).await?)
     }
 }
@@ -294,13 +294,13 @@ async fn rename_clients(tx: &Tx, master: Option<&RealmView>, was: &Realm, is: &R
         && let Some(master) = master
         && let Some(mut found) = clients::find(tx, &master.id, &is.master_admin_client).await?
     {
-        let from = Names::of_client(master, &found.value);
+        let from = EntityNames::of_client(master, &found.value);
         found.value.client_id = format!("{}-realm", is.name);
         clients::update(tx, &master.id, &found.value, found.ver).await?;
         let rename = Rename {
             actor: &Actor::system(),
             from,
-            to: Names::of_client(master, &found.value),
+            to: EntityNames::of_client(master, &found.value),
             may_grant: true,
         };
         Box::pin(rename.follow(tx, master)).await?;

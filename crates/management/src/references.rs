@@ -3,7 +3,7 @@
 use keyraft_core::{Error, RealmView, identity::actor::Actor};
 
 use super::Administration;
-pub use keyraft_core::references::{Names, Owner};
+pub use keyraft_core::references::{EntityNames, ReferenceOwner};
 
 impl Administration<'_> {
     /// Lists the settings that name an entity, as far as the actor may view them.
@@ -14,8 +14,8 @@ impl Administration<'_> {
         &self,
         actor: &Actor,
         realm: &RealmView,
-        names: &Names,
-    ) -> Result<Vec<Owner>, Error> {
+        names: &EntityNames,
+    ) -> Result<Vec<ReferenceOwner>, Error> {
         self.visible_referrers(actor, realm, names).await
     }
 }

@@ -7,16 +7,16 @@
 use keyraft_core::{
     Error, RealmView,
     identity::{
-        actor::{Actor, Resource},
-        audit::stage::{Staged, within_limits},
+        actor::{Actor, AdminResource},
+        audit::stage::{StagedAudit, within_limits},
     },
 };
 use keyraft_model::{AdminEvent, RealmId, UnixMs};
 use keyraft_realm::admin_roles::Permission;
-use keyraft_store::{Error as StoreError, admin_events, events::Cursor, revisions};
+use keyraft_store::{Error as StoreError, admin_events, events::EventCursor, revisions};
 
 use super::Administration;
-pub use keyraft_store::revisions::{Author, FieldChange, Number, Revision};
+pub use keyraft_store::revisions::{RevisionAuthor, FieldChange, RevisionNumber, Revision};
 
 /// The number of admin events in one read, and the number of reads for one page of a history.
 const EVENT_PAGE: i64 = 500;
@@ -48,8 +48,8 @@ impl Administration<'_> {
         realm: &RealmView,
         revision: Revision,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::AnyAdmin, Resource::Realm)?;
-        let Staged { written, events, .. } = std::mem::take(&mut *actor.stage.lock());
+        actor.require(realm, Permission::AnyAdmin, AdminResource::Realm)?;
+        let StagedAudit { written, events, .. } = std::mem::take(&mut *actor.stage.lock());
         let (of, revision) = (&realm.id, &Revision { events, ..within_limits(revision) });
         match written {
             Some(written) if written == *revision => Ok(()),
@@ -78,7 +78,7 @@ impl Administration<'_> {
         realm: &RealmView,
         id: &str,
     ) -> Result<Option<Revision>, Error> {
-        actor.require(realm, Permission::AnyAdmin, Resource::Realm)?;
+        actor.require(realm, Permission::AnyAdmin, AdminResource::Realm)?;
         Ok(revisions::find(&self.store, &realm.id, id).await?)
     }
 
@@ -92,7 +92,7 @@ impl Administration<'_> {
         realm: &RealmView,
         object: &str,
     ) -> Result<Option<Revision>, Error> {
-        actor.require(realm, Permission::AnyAdmin, Resource::Realm)?;
+        actor.require(realm, Permission::AnyAdmin, AdminResource::Realm)?;
         Ok(revisions::last_edit(&self.store, &realm.id, object).await?)
     }
 
@@ -108,7 +108,7 @@ impl Administration<'_> {
         before: UnixMs,
         limit: u8,
     ) -> Result<Vec<Revision>, Error> {
-        actor.require(realm, Permission::AnyAdmin, Resource::Realm)?;
+        actor.require(realm, Permission::AnyAdmin, AdminResource::Realm)?;
         Ok(revisions::list(&self.store, &realm.id, path, before, limit.into()).await?)
     }
 
@@ -124,8 +124,8 @@ impl Administration<'_> {
         before: UnixMs,
         wanted: usize,
     ) -> Result<ResourceEvents, Error> {
-        actor.require(realm, Permission::ViewEvents, Resource::Realm)?;
-        let (mut found, mut after) = (ResourceEvents::default(), Cursor::start(false));
+        actor.require(realm, Permission::ViewEvents, AdminResource::Realm)?;
+        let (mut found, mut after) = (ResourceEvents::default(), EventCursor::start(false));
         let to = before.0.saturating_sub(1);
         for _ in 0..EVENT_PAGES {
             let (page, next) =

@@ -2,13 +2,13 @@
 
 use keyraft_core::{
     Error, RealmView,
-    directory::groups::Edit,
+    directory::groups::MembershipEdit,
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::Audit,
     },
 };
-use keyraft_model::{ClientUuid, EntityKind, Operation, ResourceType, Role, RoleId};
+use keyraft_model::{ClientUuid, EntityKind, OperationType, ResourceType, Role, RoleId};
 use keyraft_realm::{admin_roles::Permission, representation::input::Input};
 use keyraft_store::role_lists;
 
@@ -55,7 +55,7 @@ impl RoleList<'_> {
         found.map(|role| role.id.clone()).ok_or(Error::NotFound(kind))
     }
 
-    fn audit(self, actor: &Actor, realm: &RealmView, operation: Operation) -> Result<Audit, Error> {
+    fn audit(self, actor: &Actor, realm: &RealmView, operation: OperationType) -> Result<Audit, Error> {
         let role_mappings = (ResourceType::RealmRoleMapping, ResourceType::ClientRoleMapping);
         let scope_mappings = (ResourceType::RealmScopeMapping, ResourceType::ClientScopeMapping);
         let (path, (of_realm, of_client)) = match self.holder {
@@ -82,7 +82,7 @@ impl RoleList<'_> {
         self,
         actor: &Actor,
         realm: &RealmView,
-        operation: Operation,
+        operation: OperationType,
         references: &[RoleInput],
     ) -> Result<(Vec<RoleId>, Audit), Error> {
         let roles = references.iter().map(|reference| self.resolve(realm, reference));
@@ -107,9 +107,9 @@ impl Administration<'_> {
         roles: &[RoleInput],
     ) -> Result<(), Error> {
         self.require_manage_holder(actor, realm, list.holder).await?;
-        let (roles, audit) = list.prepare(actor, realm, Operation::Create, roles)?;
+        let (roles, audit) = list.prepare(actor, realm, OperationType::Create, roles)?;
         Box::pin(self.require_control_of_holders(actor, realm, list.holder, &roles)).await?;
-        self.change_directory_roles(actor, realm, list.holder, &roles, Edit::Add).await?;
+        self.change_directory_roles(actor, realm, list.holder, &roles, MembershipEdit::Add).await?;
         let (of, roles) = (&realm.id, &roles);
         self.write_audited(&audit, async |tx| role_lists::add(&tx, of, list.holder, roles).await).await
     }
@@ -126,7 +126,7 @@ impl Administration<'_> {
         roles: &[RoleInput],
     ) -> Result<(), Error> {
         self.require_manage_holder(actor, realm, list.holder).await?;
-        let (roles, audit) = list.prepare(actor, realm, Operation::Delete, roles)?;
+        let (roles, audit) = list.prepare(actor, realm, OperationType::Delete, roles)?;
         Box::pin(self.require_control_of_holders(actor, realm, list.holder, &roles)).await?;
         self.revoke_audited(actor, &audit, realm, list.holder, &roles).await
     }
@@ -148,7 +148,7 @@ impl Administration<'_> {
         let roles: Vec<RoleId> = held.iter().map(|role| role.id.clone()).collect();
         check_grants(realm, list.holder, &roles, actor)?;
         Box::pin(self.require_control_of_holders(actor, realm, list.holder, &roles)).await?;
-        let audit = list.audit(actor, realm, Operation::Delete)?;
+        let audit = list.audit(actor, realm, OperationType::Delete)?;
         let audit = audit.verbatim(|| roles::representation::roles(realm, held, true));
         self.revoke_audited(actor, &audit, realm, list.holder, &roles).await
     }
@@ -168,7 +168,7 @@ impl Administration<'_> {
         if actor.has_grants() && !actor.has(Permission::ManageRealm) {
             self.require_manage_holder(actor, realm, holder).await?;
         } else {
-            actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+            actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
         }
         if matches!(holder, RolesOf::Group(id) if realm.organization_groups.find(id).is_some()) {
             return Err(Error::Denied("the group belongs to an organization"));
@@ -189,7 +189,7 @@ impl Administration<'_> {
             RolesOf::Client(_) | RolesOf::Scope(_) => ResourceType::ClientScopeMapping,
             RolesOf::Role(_) => ResourceType::RealmRole,
         };
-        let audit = actor.audit(realm, Operation::Delete, resource, "ui-ext/role-mapping-delete");
+        let audit = actor.audit(realm, OperationType::Delete, resource, "ui-ext/role-mapping-delete");
         self.revoke_audited(actor, &audit, realm, holder, roles).await
     }
 
@@ -201,7 +201,7 @@ impl Administration<'_> {
         holder: RolesOf<'_>,
         roles: &[RoleId],
     ) -> Result<(), Error> {
-        self.change_directory_roles(actor, realm, holder, roles, Edit::Remove).await?;
+        self.change_directory_roles(actor, realm, holder, roles, MembershipEdit::Remove).await?;
         let of = &realm.id;
         self.write_audited(audit, async |tx| role_lists::remove(&tx, of, holder, roles).await).await
     }
@@ -215,18 +215,18 @@ impl Administration<'_> {
         match holder {
             RolesOf::User(id) => self.require_user(actor, realm, Permission::MapRoles, id).await,
             RolesOf::Group(id) => match Tree::of(realm, Some(id)) {
-                Tree::Realm => actor.require(realm, Permission::MapRoles, Resource::Group(id)),
+                Tree::Realm => actor.require(realm, Permission::MapRoles, AdminResource::Group(id)),
                 Tree::Organization(organization) => actor.require(
                     realm,
                     Permission::ManageMembers,
-                    Resource::Organization(&organization.into()),
+                    AdminResource::Organization(&organization.into()),
                 ),
             },
             RolesOf::Client(id) => self.require_manage_client(actor, realm, id).await,
-            RolesOf::Scope(id) => actor.require(realm, Permission::ManageClients, Resource::ClientScope(id)),
+            RolesOf::Scope(id) => actor.require(realm, Permission::ManageClients, AdminResource::ClientScope(id)),
             RolesOf::Role(id) => {
                 let client = realm.roles.find(id).and_then(|role| role.client.as_ref());
-                self.require_manage_roles(actor, realm, client, Resource::Role(id)).await
+                self.require_manage_roles(actor, realm, client, AdminResource::Role(id)).await
             }
         }
     }

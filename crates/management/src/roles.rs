@@ -7,14 +7,14 @@ use keyraft_core::{
     Error, Field, RealmView,
     directory::groups::maps_roles,
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::{Audit, IdPosition},
-        fine_grained::{Deleted, schema::EntityType},
+        fine_grained::{DeletedEntities, schema::EntityType},
     },
-    references::{Names, Rename},
+    references::{EntityNames, Rename},
 };
 use keyraft_model::{
-    ClientUuid, Conflict, EntityKind, JsonObject, Operation, ResourceType, Role, RoleId, User,
+    ClientUuid, Conflict, EntityKind, JsonObject, OperationType, ResourceType, Role, RoleId, User,
 };
 use keyraft_realm::{
     admin_roles::Permission,
@@ -23,7 +23,7 @@ use keyraft_realm::{
         merge::{fits, invalid},
     },
 };
-use keyraft_store::{Tx, dependents::Owner, roles};
+use keyraft_store::{Tx, dependents::DependentsOwner, roles};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -88,10 +88,10 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         client: Option<&ClientUuid>,
-        resource: Resource<'_>,
+        resource: AdminResource<'_>,
     ) -> Result<(), Error> {
         let Some(client) = client else { return actor.require(realm, Permission::ManageRealm, resource) };
-        actor.require(realm, Permission::ConfigureClients, Resource::Client(client))?;
+        actor.require(realm, Permission::ConfigureClients, AdminResource::Client(client))?;
         self.require_changeable(realm, client).await
     }
 
@@ -107,7 +107,7 @@ impl Administration<'_> {
         client: Option<&ClientUuid>,
         input: &RoleInput,
     ) -> Result<Role, Error> {
-        self.require_manage_roles(actor, realm, client, client.map_or(Resource::Realm, Resource::Client))
+        self.require_manage_roles(actor, realm, client, client.map_or(AdminResource::Realm, AdminResource::Client))
             .await?;
         let name = input.name.as_deref().ok_or_else(|| invalid(Field::Name, "role has no name"))?;
         fits(Field::Name, name, MAX_NAME)?;
@@ -132,7 +132,7 @@ impl Administration<'_> {
         if realm.roles.find_by_name(client, name).is_some() {
             return Err(Error::Conflict { what: Conflict::Role, name: name.to_owned() });
         }
-        let audit = actor.audit(realm, Operation::Create, resource_type(&role), container_path(&role));
+        let audit = actor.audit(realm, OperationType::Create, resource_type(&role), container_path(&role));
         let audit = audit.created(name).input_with_id(input, &role.id, IdPosition::First);
         let (of, stored) = (&realm.id, &role);
         let inserted = self
@@ -179,7 +179,7 @@ impl Administration<'_> {
         role: &Role,
         input: &RoleInput,
     ) -> Result<(), Error> {
-        self.require_manage_roles(actor, realm, role.client.as_ref(), Resource::Role(&role.id)).await?;
+        self.require_manage_roles(actor, realm, role.client.as_ref(), AdminResource::Role(&role.id)).await?;
         let name = input.name.as_deref().filter(|name| !name.is_empty());
         let name = name.ok_or_else(|| invalid(Field::Name, "role has no name"))?;
         fits(Field::Name, name, MAX_NAME)?;
@@ -194,7 +194,7 @@ impl Administration<'_> {
         if name != role.name {
             Box::pin(self.require_role_stays_mapped(actor, realm, role)).await?;
         }
-        let audit = actor.audit(realm, Operation::Update, resource_type(role), path(role)).input(input);
+        let audit = actor.audit(realm, OperationType::Update, resource_type(role), path(role)).input(input);
         let (of, id) = (&realm.id, &role.id);
         self.write_audited(&audit, async |tx| {
             let mut found = roles::find(&tx, of, id).await?.ok_or(Error::NotFound(EntityKind::Role))?;
@@ -217,9 +217,9 @@ impl Administration<'_> {
     /// [`Error::Invalid`] for the realm's default role, [`Error::NotFound`]; [`Error::Denied`], also for a role that
     /// the caller may not grant.
     pub async fn delete_role(&self, actor: &Actor, realm: &RealmView, role: &Role) -> Result<(), Error> {
-        self.require_manage_roles(actor, realm, role.client.as_ref(), Resource::Role(&role.id)).await?;
+        self.require_manage_roles(actor, realm, role.client.as_ref(), AdminResource::Role(&role.id)).await?;
         let recorded = || json!({"id": role.id, "name": role.name, "description": role.description});
-        let audit = actor.audit(realm, Operation::Delete, resource_type(role), path(role));
+        let audit = actor.audit(realm, OperationType::Delete, resource_type(role), path(role));
         self.delete_role_audited(actor, realm, role, &audit.representation(RoleInput::CLASS, recorded)).await
     }
 
@@ -233,9 +233,9 @@ impl Administration<'_> {
         realm: &RealmView,
         role: &Role,
     ) -> Result<(), Error> {
-        self.require_manage_roles(actor, realm, role.client.as_ref(), Resource::Role(&role.id)).await?;
+        self.require_manage_roles(actor, realm, role.client.as_ref(), AdminResource::Role(&role.id)).await?;
         let audit =
-            actor.audit(realm, Operation::Delete, resource_type(role), format!("roles-by-id/{}", role.id));
+            actor.audit(realm, OperationType::Delete, resource_type(role), format!("roles-by-id/{}", role.id));
         self.delete_role_audited(actor, realm, role, &audit).await
     }
 
@@ -255,12 +255,12 @@ impl Administration<'_> {
             return Err(Error::Denied("the role grants permissions that the caller lacks"));
         }
         Box::pin(self.require_control_of_roles(actor, realm, std::slice::from_ref(&role.id))).await?;
-        self.require_deletable(actor, realm, &Names::of_role(&self.store, realm, role).await?, &[]).await?;
+        self.require_deletable(actor, realm, &EntityNames::of_role(&self.store, realm, role).await?, &[]).await?;
         let (of, id) = (&realm.id, &role.id);
         let was_there = self
-            .delete_in_batches(audit, of, Owner::Role(id), async |tx| roles::delete(&tx, of, id).await)
+            .delete_in_batches(audit, of, DependentsOwner::Role(id), async |tx| roles::delete(&tx, of, id).await)
             .await?;
-        self.remove_admin_permissions(realm, &Deleted::of(EntityType::Roles, [id])).await?;
+        self.remove_admin_permissions(realm, &DeletedEntities::of(EntityType::Roles, [id])).await?;
         if was_there { Ok(()) } else { Err(Error::NotFound(EntityKind::Role)) }
     }
 
@@ -281,10 +281,10 @@ impl Administration<'_> {
         } else {
             Permission::ViewRoleMembers
         };
-        actor.require(realm, permission, Resource::Role(&role.id))?;
-        self.import_members(realm, keyraft_core::directory::groups::Mapped::Role(&role.id), first).await?;
+        actor.require(realm, permission, AdminResource::Role(&role.id))?;
+        self.import_members(realm, keyraft_core::directory::groups::MappedEntity::Role(&role.id), first).await?;
         if !actor.has(Permission::ViewUsers) {
-            let among = keyraft_store::users::search::Among::Role(role.id.clone());
+            let among = keyraft_store::users::search::SearchBase::Role(role.id.clone());
             return self.list_visible(actor, realm, among, first, max).await;
         }
         let found = roles::users_with(&self.store, &realm.id, &role.id, first, max.unwrap_or(i64::MAX));
@@ -323,10 +323,10 @@ async fn follow(
     role: &Role,
 ) -> Result<(), Error> {
     let from = match before {
-        Some(before) => Names::of_role(tx, realm, before).await?,
-        None => Names::default(),
+        Some(before) => EntityNames::of_role(tx, realm, before).await?,
+        None => EntityNames::default(),
     };
     let may_grant = actor.may_grant(realm, &role.id);
-    Box::pin(Rename { actor, from, to: Names::of_role(tx, realm, role).await?, may_grant }.follow(tx, realm))
+    Box::pin(Rename { actor, from, to: EntityNames::of_role(tx, realm, role).await?, may_grant }.follow(tx, realm))
         .await
 }

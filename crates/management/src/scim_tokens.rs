@@ -5,13 +5,13 @@ use std::cmp::Reverse;
 use keyraft_core::{
     Error, Field, RealmView,
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::Audit,
     },
     references,
 };
 use keyraft_crypto::{Secret, digest::sha256_base64url, random};
-use keyraft_model::{DurationMs, EntityKind, Operation, OrganizationId, ResourceType, ScimToken, UnixMs};
+use keyraft_model::{DurationMs, EntityKind, OperationType, OrganizationId, ResourceType, ScimToken, UnixMs};
 use keyraft_realm::{
     admin_roles::Permission,
     representation::{
@@ -80,7 +80,7 @@ pub fn check_name(name: &str) -> Result<(), Error> {
 }
 
 /// Starts an admin event that names the token even if the realm records no representations.
-fn audit(actor: &Actor, realm: &RealmView, operation: Operation, path: &str, token: &ScimToken) -> Audit {
+fn audit(actor: &Actor, realm: &RealmView, operation: OperationType, path: &str, token: &ScimToken) -> Audit {
     actor
         .audit(realm, operation, ResourceType::Custom, path)
         .detail("name", &token.name)
@@ -99,9 +99,9 @@ impl Administration<'_> {
         realm: &RealmView,
         input: &ScimTokenInput,
     ) -> Result<(ScimToken, Secret), Error> {
-        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
         // Prevents privilege escalation. A fine-grained permission is not enough: its exceptions would not bind the token.
-        actor.require(realm, Permission::ManageUsers, Resource::Realm)?;
+        actor.require(realm, Permission::ManageUsers, AdminResource::Realm)?;
         let may_deactivate_administrators = input.may_deactivate_administrators == Some(true);
         if may_deactivate_administrators && !actor.has_every_permission() {
             return Err(Error::Denied(
@@ -129,7 +129,7 @@ impl Administration<'_> {
         if is_suspended(realm, &token) {
             return Err(invalid("organizationId", "The organization does not exist or is disabled"));
         }
-        let audit = audit(actor, realm, Operation::Create, "scim-tokens", &token).created(&token.id);
+        let audit = audit(actor, realm, OperationType::Create, "scim-tokens", &token).created(&token.id);
         let (of, new) = (&realm.id, &token);
         self.write_audited(&audit, async |tx| {
             if scim_tokens::count(&tx, of).await? >= i64::from(MAX_TOKENS) {
@@ -149,7 +149,7 @@ impl Administration<'_> {
     /// # Errors
     /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn list_scim_tokens(&self, actor: &Actor, realm: &RealmView) -> Result<Vec<ScimToken>, Error> {
-        actor.require(realm, Permission::ViewRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ViewRealm, AdminResource::Realm)?;
         let mut tokens = scim_tokens::list(&self.store, &realm.id).await?;
         tokens.sort_by_key(|token| Reverse(token.created_at));
         Ok(tokens)
@@ -160,7 +160,7 @@ impl Administration<'_> {
     /// # Errors
     /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn scim_token(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<ScimToken, Error> {
-        actor.require(realm, Permission::ViewRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ViewRealm, AdminResource::Realm)?;
         scim_tokens::find(&self.store, &realm.id, id).await?.ok_or(Error::NotFound(EntityKind::ScimToken))
     }
 
@@ -169,9 +169,9 @@ impl Administration<'_> {
     /// # Errors
     /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn revoke_scim_token(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
         let (of, token) = (&realm.id, self.scim_token(actor, realm, id).await?);
-        let audit = audit(actor, realm, Operation::Delete, &format!("scim-tokens/{id}"), &token);
+        let audit = audit(actor, realm, OperationType::Delete, &format!("scim-tokens/{id}"), &token);
         self.write_audited(&audit, async |tx| {
             if scim_tokens::delete(&tx, of, id).await? {
                 Ok(())

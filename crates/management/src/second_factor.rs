@@ -2,8 +2,8 @@
 
 use keyraft_core::{
     Error, RealmView,
-    auth::second_factor::{CREDENTIALS, Requirement},
-    identity::actor::{Actor, Resource},
+    auth::second_factor::{CREDENTIALS, SecondFactorRequirement},
+    identity::actor::{Actor, AdminResource},
 };
 use keyraft_model::{Client, User};
 use keyraft_realm::admin_roles::Permission;
@@ -32,12 +32,12 @@ impl Administration<'_> {
         &self,
         actor: &Actor,
         realm: &RealmView,
-        requirement: &Requirement<'_>,
+        requirement: &SecondFactorRequirement<'_>,
     ) -> Result<(Vec<AffectedUser>, bool), Error> {
-        actor.require(realm, Permission::ViewUsers, Resource::Realm)?;
+        actor.require(realm, Permission::ViewUsers, AdminResource::Realm)?;
         let users = match requirement {
-            Requirement::Nobody => Vec::new(),
-            Requirement::Listed(lists) if self.unknown_name_in(realm, requirement).await?.is_none() => {
+            SecondFactorRequirement::Nobody => Vec::new(),
+            SecondFactorRequirement::Listed(lists) if self.unknown_name_in(realm, requirement).await?.is_none() => {
                 let mut covered = Vec::new();
                 for stand_in in stand_ins(realm) {
                     if self.is_listed(realm, lists, &stand_in).await? {
@@ -46,7 +46,7 @@ impl Administration<'_> {
                 }
                 self.users_like(realm, &covered, MAX_AFFECTED).await?
             }
-            Requirement::Listed(_) | Requirement::Everybody => {
+            SecondFactorRequirement::Listed(_) | SecondFactorRequirement::Everybody => {
                 let found = users::search::search(
                     &self.store,
                     &realm.id,
@@ -81,7 +81,7 @@ impl Administration<'_> {
         realm: &RealmView,
     ) -> Result<Vec<Client>, Error> {
         let mut clients = self.clients_with_second_factor(realm).await?;
-        clients.retain(|client| actor.may(realm, Permission::ViewClients, Resource::Client(&client.id)));
+        clients.retain(|client| actor.may(realm, Permission::ViewClients, AdminResource::Client(&client.id)));
         Ok(clients)
     }
 }

@@ -14,7 +14,7 @@ use keyraft_realm::{
     features::Features,
     flows::{
         catalog as steps,
-        providers::{self, Provider},
+        providers::{self, FlowProvider},
     },
     policies::password,
     settings::{
@@ -149,7 +149,7 @@ pub fn providers() -> Vec<Spi> {
 }
 
 /// Lists the providers by SPI, with the deployed scripts.
-pub fn providers_with(scripts: script::Catalog) -> Vec<Spi> {
+pub fn providers_with(scripts: script::ScriptCatalog) -> Vec<Spi> {
     let mut all = providers();
     for script in scripts.all() {
         let name = script.kind.spi();
@@ -162,7 +162,7 @@ pub fn providers_with(scripts: script::Catalog) -> Vec<Spi> {
 }
 
 /// Lists the social identity providers, or the others. As in a stock Keycloak, the preview type `spiffe` is left out.
-pub fn identity_providers(is_social: bool) -> impl Iterator<Item = &'static identity_providers::Provider> {
+pub fn identity_providers(is_social: bool) -> impl Iterator<Item = &'static identity_providers::IdentityProviderType> {
     identity_providers::providers()
         .iter()
         .filter(|provider| provider.id != "spiffe")
@@ -170,7 +170,7 @@ pub fn identity_providers(is_social: bool) -> impl Iterator<Item = &'static iden
 }
 
 /// Leaves out the steps of flows that would refuse a login.
-pub fn running_steps(all: &'static [Provider]) -> impl Iterator<Item = &'static Provider> {
+pub fn running_steps(all: &'static [FlowProvider]) -> impl Iterator<Item = &'static FlowProvider> {
     all.iter().filter(|provider| provider.runs())
 }
 

@@ -7,11 +7,11 @@ use std::{
 
 use keyraft_cluster::{
     backing::SessionOwner,
-    session::{Kind, UserSession},
+    session::{SessionKind, UserSession},
 };
 use keyraft_core::{
     Error, RealmView,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
 use keyraft_model::{ClientUuid, UnixMs, UserId};
 use keyraft_realm::admin_roles::Permission;
@@ -44,7 +44,7 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         user: &UserId,
-        kinds: &[Kind],
+        kinds: &[SessionKind],
     ) -> Result<Vec<Arc<UserSession>>, Error> {
         self.require_user_or_self(actor, realm, Permission::ViewUsers, user).await?;
         self.sessions.of_user(&realm.id, user, kinds).await
@@ -59,11 +59,11 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         client: &ClientUuid,
-        kind: Kind,
+        kind: SessionKind,
         first: usize,
         max: usize,
     ) -> Result<Vec<Arc<UserSession>>, Error> {
-        actor.require(realm, Permission::ViewClients, Resource::Client(client))?;
+        actor.require(realm, Permission::ViewClients, AdminResource::Client(client))?;
         self.visible_page(
             actor,
             realm,
@@ -84,11 +84,11 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         client: Option<&ClientUuid>,
-        kind: Kind,
+        kind: SessionKind,
         first: usize,
         max: usize,
     ) -> Result<Vec<Arc<UserSession>>, Error> {
-        actor.require(realm, Permission::ViewRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ViewRealm, AdminResource::Realm)?;
         let id = realm.id.clone();
         let whose = match client {
             Some(client) => SessionOwner::Client(id, client.clone()),
@@ -105,9 +105,9 @@ impl Administration<'_> {
         &self,
         actor: &Actor,
         realm: &RealmView,
-        kind: Kind,
+        kind: SessionKind,
     ) -> Result<SessionCount, Error> {
-        actor.require(realm, Permission::ViewRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ViewRealm, AdminResource::Realm)?;
         let view = self.sessions.view().await?;
         let (count, is_exact) =
             (view.count_of_realm(&realm.id, kind), !view.may_be_stored_of_realm(&realm.id));
@@ -128,11 +128,11 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         sid: &str,
-        kind: Kind,
+        kind: SessionKind,
     ) -> Result<Option<Arc<UserSession>>, Error> {
         actor
-            .require(realm, Permission::ViewRealm, Resource::Realm)
-            .or_else(|_| actor.require(realm, Permission::ViewUsers, Resource::AllUsers))?;
+            .require(realm, Permission::ViewRealm, AdminResource::Realm)
+            .or_else(|_| actor.require(realm, Permission::ViewUsers, AdminResource::AllUsers))?;
         let found = self.sessions.find(realm, sid, kind).await?;
         if let Some(session) =
             found.as_ref().filter(|_| !actor.has(Permission::ViewRealm) || actor.has_filtered_sessions())
@@ -153,10 +153,10 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         client: Option<&ClientUuid>,
-        kind: Kind,
+        kind: SessionKind,
         text: &str,
     ) -> Result<Vec<Arc<UserSession>>, Error> {
-        actor.require(realm, Permission::ViewRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ViewRealm, AdminResource::Realm)?;
         let mut found = Vec::from_iter(self.sessions.find(realm, text, kind).await?);
         // A match by email address would reveal that address to a caller who may not view users.
         let named = self.find_stored_user(realm, text).await?.filter(|named| {
@@ -185,7 +185,7 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         whose: &SessionOwner,
-        kind: Kind,
+        kind: SessionKind,
         first: usize,
         max: usize,
     ) -> Result<Vec<Arc<UserSession>>, Error> {
@@ -231,9 +231,9 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         client: &ClientUuid,
-        kind: Kind,
+        kind: SessionKind,
     ) -> Result<u64, Error> {
-        actor.require(realm, Permission::ViewClients, Resource::Client(client))?;
+        actor.require(realm, Permission::ViewClients, AdminResource::Client(client))?;
         self.sessions.count_of_client(&realm.id, client, kind).await
     }
 
@@ -246,7 +246,7 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
     ) -> Result<Vec<(ClientUuid, u64, u64)>, Error> {
-        actor.require(realm, Permission::ViewRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ViewRealm, AdminResource::Realm)?;
         let mut stats = self.sessions.client_session_stats(&realm.id).await?;
         stats.retain(|(client, ..)| actor.sees_sessions_at(realm, client));
         Ok(stats)

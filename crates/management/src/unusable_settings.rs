@@ -3,7 +3,7 @@
 use keyraft_core::{Error, RealmView, auth::admission::login_hook, authorization::resource_servers};
 use keyraft_model::{Client, ClientUuid, HookKind, RealmId, secrets::is_placeholder};
 use keyraft_realm::pattern_settings::UnsupportedPattern;
-use keyraft_store::{Db, Source, clients};
+use keyraft_store::{Db, ReadSource, clients};
 
 /// One such value.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -39,7 +39,7 @@ impl UnusableSetting {
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn of_realm(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmView,
     max_clients: Option<i64>,
 ) -> Result<Vec<UnusableSetting>, Error> {

@@ -22,13 +22,13 @@ use std::time::Duration;
 use keyraft_core::{
     Error, RealmView,
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::Audit,
     },
 };
-use keyraft_model::{DurationMs, EntityKind, Operation, ResourceType};
+use keyraft_model::{DurationMs, EntityKind, OperationType, ResourceType};
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
-use keyraft_store::user_jobs::{self, Key, Record};
+use keyraft_store::user_jobs::{self, UserJobKey, UserJobRecord};
 use tokio::time::Instant;
 
 use super::Administration;
@@ -36,9 +36,9 @@ use super::Administration;
 pub use keyraft_store::user_jobs::JobState;
 
 pub use self::{
-    input::{Existing, ImportRow, Invitation, JobAction, JobInput, Subjects, Submitter},
+    input::{ExistingUserPolicy, ImportRow, Invitation, JobAction, JobInput, JobSubjects, Submitter},
     passwords::PasswordCounts,
-    status::{Counts, Outcome, Problem, RowResult, UserJob},
+    status::{Counts, RowOutcome, Problem, RowResult, UserJob},
     uploads::{MAX_UPLOAD, Upload},
 };
 
@@ -109,12 +109,12 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         id: &str,
-        outcome: Option<Outcome>,
+        outcome: Option<RowOutcome>,
         first: i64,
         max: i64,
     ) -> Result<Vec<RowResult>, Error> {
         let processed = self.user_job(actor, realm, id).await?.counts.processed();
-        let (key, outcome) = (key(realm, id), outcome.map(Outcome::as_str));
+        let (key, outcome) = (key(realm, id), outcome.map(RowOutcome::as_str));
         let (first, max) = checked_page(first, max)?;
         let found = user_jobs::rows::results(&self.store, &key, processed, outcome, first, max).await?;
         found.iter().map(|doc| stored::decode(doc)).collect()
@@ -127,12 +127,12 @@ impl Administration<'_> {
     /// [`Error::Invalid`] if the job has ended.
     pub async fn cancel_user_job(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<(), Error> {
         let caller = author::require_manager(actor, realm)?;
-        let Record { key, author, .. } = &self.visible_job(actor, realm, id).await?;
+        let UserJobRecord { key, author, .. } = &self.visible_job(actor, realm, id).await?;
         if *author != caller {
-            actor.require(realm, Permission::ManageUsers, Resource::Realm)?;
+            actor.require(realm, Permission::ManageUsers, AdminResource::Realm)?;
         }
         let expires = self.sessions.view().await?.now().plus(RETENTION);
-        self.write_audited(&audit(actor, realm, Operation::Action, &format!("/{id}/cancel")), async |tx| {
+        self.write_audited(&audit(actor, realm, OperationType::Action, &format!("/{id}/cancel")), async |tx| {
             let was_running = user_jobs::cancel(&tx, key, expires).await?;
             if was_running { Ok(()) } else { Err(invalid("", "This job has already ended.")) }
         })
@@ -140,7 +140,7 @@ impl Administration<'_> {
         Ok(user_jobs::rows::delete_input(&self.store, key).await?)
     }
 
-    async fn visible_job(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<Record, Error> {
+    async fn visible_job(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<UserJobRecord, Error> {
         let author = visible_author(actor, realm)?;
         let now = self.sessions.view().await?.now();
         let found = user_jobs::find(&self.store, &key(realm, id), now).await?;
@@ -154,10 +154,10 @@ impl Administration<'_> {
 ///
 /// Results name users, so they would otherwise show a delegated administrator the users beyond their grants.
 fn visible_author(actor: &Actor, realm: &RealmView) -> Result<Option<String>, Error> {
-    if actor.may(realm, Permission::ViewUsers, Resource::Realm) {
+    if actor.may(realm, Permission::ViewUsers, AdminResource::Realm) {
         return Ok(None);
     }
-    actor.require(realm, Permission::QueryUsers, Resource::AllUsers)?;
+    actor.require(realm, Permission::QueryUsers, AdminResource::AllUsers)?;
     author::id_of(actor).map(Some)
 }
 
@@ -168,11 +168,11 @@ fn checked_page(first: i64, max: i64) -> Result<(i64, i64), Error> {
     Ok((first.max(0), max.max(0)))
 }
 
-fn key(realm: &RealmView, id: &str) -> Key {
-    Key { realm: realm.id.clone(), id: id.to_owned() }
+fn key(realm: &RealmView, id: &str) -> UserJobKey {
+    UserJobKey { realm: realm.id.clone(), id: id.to_owned() }
 }
 
 /// Starts the event about a job itself. `subpath` is empty or starts with a slash.
-fn audit(actor: &Actor, realm: &RealmView, operation: Operation, subpath: &str) -> Audit {
+fn audit(actor: &Actor, realm: &RealmView, operation: OperationType, subpath: &str) -> Audit {
     actor.audit(realm, operation, ResourceType::Custom, format!("user-jobs{subpath}"))
 }

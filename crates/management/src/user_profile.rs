@@ -2,9 +2,9 @@
 
 use keyraft_core::{
     Error, RealmView,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
-use keyraft_model::{Component, ComponentId, Operation, ResourceType, component::USER_PROFILE_PROVIDER};
+use keyraft_model::{Component, ComponentId, OperationType, ResourceType, component::USER_PROFILE_PROVIDER};
 use keyraft_realm::{
     admin_roles::Permission,
     representation::{input::Input, merge::invalid},
@@ -25,7 +25,7 @@ impl Administration<'_> {
         realm: &RealmView,
         input: &UserProfileInput,
     ) -> Result<UserProfile, Error> {
-        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
         let scopes: Vec<&str> = realm.scopes.values().map(|scope| scope.name.as_str()).collect();
         let profile = UserProfile::parse(&input.to_object(), &scopes, realm.profile())
             .map_err(|sentence| invalid("profile", sentence))?;
@@ -33,7 +33,7 @@ impl Administration<'_> {
             .map_err(|error| Error::Internal(format!("failed to serialize the user profile: {error}")))?;
         let (of, text) = (&realm.id, &text);
         let audit =
-            actor.audit(realm, Operation::Update, ResourceType::UserProfile, "users/profile").input(input);
+            actor.audit(realm, OperationType::Update, ResourceType::UserProfile, "users/profile").input(input);
         self.write_audited(&audit, async |tx| {
             let listed = components::list(&tx, of).await?;
             let stored =

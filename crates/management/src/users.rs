@@ -18,11 +18,11 @@ use keyraft_core::{
     Error, Field, RealmView, UserRecord,
     auth::{
         attempts, eligibility,
-        new_user::Origin,
+        new_user::UserOrigin,
         passwords::{self, NewPassword, check_new},
     },
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::Audit,
         memberships::may_join,
         names::{self, SERVICE_ACCOUNT},
@@ -30,7 +30,7 @@ use keyraft_core::{
 };
 use keyraft_crypto::Secret;
 use keyraft_model::{
-    ClientUuid, Conflict, Credential, EntityKind, Group, GroupId, Membership, MultiAttributes, Operation,
+    ClientUuid, Conflict, Credential, EntityKind, Group, GroupId, Membership, MultiAttributes, OperationType,
     ResourceType, UnixMs, User, UserId, action_id::UPDATE_PASSWORD, credential_type::PASSWORD, text as fold,
     user_attribute,
 };
@@ -39,10 +39,10 @@ use keyraft_realm::{
     federation,
     policies::password::PasswordPolicy,
     representation::{input::MultiAttributesInput, merge::invalid},
-    required_actions::Action,
-    user_profile::{self, Change, Editor},
+    required_actions::BuiltInAction,
+    user_profile::{self, ProfileChange, ProfileEditor},
 };
-use keyraft_store::{Source, credentials, users};
+use keyraft_store::{ReadSource, credentials, users};
 
 use super::{
     Administration, account_control::changes_sign_in, federated_identities::FederatedIdentityInput,
@@ -92,7 +92,7 @@ impl Administration<'_> {
             check_new(&policy, &user, &Secret::new(password)).await.map_err(Error::Password)?;
         }
         let mut record = UserRecord { user, groups, ..UserRecord::default() };
-        Origin::apply_defaults(realm, &mut record);
+        UserOrigin::apply_defaults(realm, &mut record);
         actor.require_no_gain(realm, None, &record)?;
         Ok(record)
     }
@@ -143,11 +143,11 @@ impl Administration<'_> {
         let password = federated::plain_password(input).map(|new| new.password);
         let credentials = new.into_iter().map(|new| new.credential).collect();
         let audit =
-            actor.audit(realm, Operation::Create, ResourceType::User, "users").created(&user.id).input(input);
+            actor.audit(realm, OperationType::Create, ResourceType::User, "users").created(&user.id).input(input);
         let record = UserRecord { user, groups, ..UserRecord::default() };
         Box::pin(self.add_user(
             realm,
-            Origin::Administrator(actor, &audit),
+            UserOrigin::Administrator(actor, &audit),
             record,
             credentials,
             password.as_ref(),
@@ -279,7 +279,7 @@ impl Administration<'_> {
         new: NewPassword,
     ) -> Result<(), Error> {
         let (user, ip) = (&record.user, &actor.request().ip);
-        actor.require(realm, Permission::ResetPassword, Resource::UserRecord(record))?;
+        actor.require(realm, Permission::ResetPassword, AdminResource::UserRecord(record))?;
         if new.password.expose().trim().is_empty() {
             return Err(invalid(Field::Password, "Empty password not allowed"));
         }
@@ -290,7 +290,7 @@ impl Administration<'_> {
         }
         self.meets_policy(realm, user, &new.password, ip).await?.map_err(Error::Password)?;
         self.ask_store_before_move(realm, record).await?;
-        let audit = actor.audit_user(realm, Operation::Action, &user.id, "/reset-password");
+        let audit = actor.audit_user(realm, OperationType::Action, &user.id, "/reset-password");
         self.set_password_audited(&audit, realm, &user.id, new, ip).await
     }
 
@@ -359,17 +359,17 @@ fn may_have_credentials(user: &User) -> Result<(), Error> {
 /// Checks that the actor may manage all users, or else the members of every group of the new user, who needs one.
 fn require_creator(actor: &Actor, realm: &RealmView, input: &UserInput) -> Result<(), Error> {
     if actor.is_provisioner() {
-        return actor.require(realm, Permission::CreateUsers, Resource::AllUsers);
+        return actor.require(realm, Permission::CreateUsers, AdminResource::AllUsers);
     }
     let paths = input.groups.as_deref().unwrap_or_default();
     let takes_members = |path: &String| {
         let group = realm.groups.find_by_path(path);
-        group.is_some_and(|group| actor.may(realm, Permission::CreateUsers, Resource::Group(&group.id)))
+        group.is_some_and(|group| actor.may(realm, Permission::CreateUsers, AdminResource::Group(&group.id)))
     };
     if !paths.is_empty() && paths.iter().all(takes_members) {
         return Ok(());
     }
-    actor.require(realm, Permission::ManageUsers, Resource::AllUsers)
+    actor.require(realm, Permission::ManageUsers, AdminResource::AllUsers)
 }
 
 /// Returns the group with a path that a representation names.
@@ -387,7 +387,7 @@ fn initial_groups(
     let mut groups = Vec::new();
     for path in representation.groups.as_deref().unwrap_or_default() {
         let group = group_at(realm, path)?;
-        actor.require(realm, Permission::ManageGroupMembership, Resource::Group(&group.id))?;
+        actor.require(realm, Permission::ManageGroupMembership, AdminResource::Group(&group.id))?;
         if !may_join(realm, &group.id, actor) {
             return Err(Error::Denied("the group grants permissions that the caller lacks"));
         }
@@ -400,7 +400,7 @@ fn initial_groups(
 
 /// Validates an update and returns the user's new attributes.
 async fn validate_update(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmView,
     record: &UserRecord,
     representation: &UserInput,
@@ -424,7 +424,7 @@ async fn validate_update(
         disabling::require_report_kept(actor, &record.user, &after.user)?;
     }
     let enrolments = |user: &User| {
-        Action::ALL.map(|action| {
+        BuiltInAction::ALL.map(|action| {
             action.enrols().is_some() && user.required_actions.iter().any(|due| due == action.alias())
         })
     };
@@ -435,7 +435,7 @@ async fn validate_update(
         || representation.enabled.is_some_and(|enabled| enabled != record.user.enabled)
         || (unlinks(representation) && federation::link(&record.user).is_some());
     if !representation.credentials().is_empty() && actor.has_grants() {
-        actor.require(realm, Permission::ResetPassword, Resource::UserRecord(record))?;
+        actor.require(realm, Permission::ResetPassword, AdminResource::UserRecord(record))?;
     }
     if changes_access {
         actor.require_permissions_of_user(realm, record)?;
@@ -502,8 +502,8 @@ fn check(
 ) -> Result<MultiAttributes, Error> {
     let is_person = stored.is_none_or(|(user, _)| user.service_account_client.is_none());
     let email_as_username = realm.registration_email_as_username && is_person;
-    let change = Change {
-        editor: Editor::Admin,
+    let change = ProfileChange {
+        editor: ProfileEditor::Admin,
         stored: stored.map(|(_, values)| values),
         submitted: representation,
         // The username follows the email address, or the old address would remain a valid login.

@@ -7,18 +7,18 @@ mod messages;
 use keyraft_core::{
     Error, RealmView,
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::Audit,
     },
 };
-use keyraft_model::{Operation, ResourceType};
+use keyraft_model::{OperationType, ResourceType};
 use keyraft_realm::{
     admin_roles::Permission,
     endpoints::{self, SigningSecrets},
     representation::input::{Input, List},
     webhooks::Webhook,
 };
-use keyraft_store::webhook_messages::{self, Queue};
+use keyraft_store::webhook_messages::{self, WebhookQueue};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -26,7 +26,7 @@ use super::{
     endpoints::{RotationInput, recorded},
 };
 
-pub use self::messages::{Attempt, Message, MessageState, Outbox, represent_message};
+pub use self::messages::{DeliveryAttempt, WebhookMessage, MessageState, Outbox, represent_message};
 
 /// The input for creating or changing an endpoint. `None` keeps a setting.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -80,13 +80,13 @@ fn find<'a>(realm: &'a RealmView, id: &str) -> Result<&'a Webhook, Error> {
     endpoints::find(&realm.webhooks, id)
 }
 
-fn queue(realm: &RealmView, webhook: &Webhook) -> Queue {
-    Queue { realm: realm.id.clone(), endpoint: webhook.id.clone() }
+fn queue(realm: &RealmView, webhook: &Webhook) -> WebhookQueue {
+    WebhookQueue { realm: realm.id.clone(), endpoint: webhook.id.clone() }
 }
 
 /// Starts an admin event at a path below `webhooks`. Its resource type is `CUSTOM`, which Keycloak's client libraries
 /// know.
-fn audit(actor: &Actor, realm: &RealmView, operation: Operation, path: &str) -> Audit {
+fn audit(actor: &Actor, realm: &RealmView, operation: OperationType, path: &str) -> Audit {
     actor.audit(realm, operation, ResourceType::Custom, format!("webhooks/{path}"))
 }
 
@@ -101,12 +101,12 @@ impl Administration<'_> {
         realm: &RealmView,
         input: &WebhookInput,
     ) -> Result<Webhook, Error> {
-        actor.require(realm, Permission::ManageEvents, Resource::Realm)?;
+        actor.require(realm, Permission::ManageEvents, AdminResource::Realm)?;
         let id = input.id.clone().unwrap_or_else(keyraft_crypto::random::uuid);
         let mut webhook =
             Webhook { id, enabled: true, secrets: SigningSecrets::generate(), ..Webhook::default() };
         input.apply(&mut webhook);
-        let audit = actor.audit(realm, Operation::Create, ResourceType::Custom, "webhooks");
+        let audit = actor.audit(realm, OperationType::Create, ResourceType::Custom, "webhooks");
         let audit = audit.created(&webhook.id).verbatim(|| recorded(input));
         self.insert_endpoint(&audit, realm, &webhook).await?;
         Ok(webhook)
@@ -123,8 +123,8 @@ impl Administration<'_> {
         id: &str,
         input: &WebhookInput,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageEvents, Resource::Realm)?;
-        let audit = audit(actor, realm, Operation::Update, id).verbatim(|| recorded(input));
+        actor.require(realm, Permission::ManageEvents, AdminResource::Realm)?;
+        let audit = audit(actor, realm, OperationType::Update, id).verbatim(|| recorded(input));
         self.change_endpoint(&audit, realm, find(realm, id)?, &|webhook: &mut Webhook| input.apply(webhook))
             .await
     }
@@ -140,8 +140,8 @@ impl Administration<'_> {
         id: &str,
         input: &RotationInput,
     ) -> Result<String, Error> {
-        actor.require(realm, Permission::ManageEvents, Resource::Realm)?;
-        let audit = audit(actor, realm, Operation::Action, &format!("{id}/secret"));
+        actor.require(realm, Permission::ManageEvents, AdminResource::Realm)?;
+        let audit = audit(actor, realm, OperationType::Action, &format!("{id}/secret"));
         self.rotate_endpoint_secret(&audit, realm, find(realm, id)?, input).await
     }
 
@@ -150,9 +150,9 @@ impl Administration<'_> {
     /// # Errors
     /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn delete_webhook(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageEvents, Resource::Realm)?;
+        actor.require(realm, Permission::ManageEvents, AdminResource::Realm)?;
         let webhook = find(realm, id)?;
-        let audit = audit(actor, realm, Operation::Delete, id);
+        let audit = audit(actor, realm, OperationType::Delete, id);
         self.delete_endpoint(&audit, realm, webhook).await?;
         if let Err(error) = webhook_messages::delete_all(&self.store, &queue(realm, webhook)).await {
             tracing::debug!(%error, "failed to delete a webhook's messages; the retention job will");

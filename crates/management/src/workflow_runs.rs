@@ -18,26 +18,26 @@ mod triggers;
 use keyraft_core::{
     Error, RealmView,
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::Audit,
-        workflows::Resolved,
+        workflows::ResolvedWorkflow,
     },
 };
 use keyraft_model::{
-    ComponentId, DurationMs, Operation, ResourceType, UnixMs,
-    workflow::{Reaction, ResourceKind, Step, Trigger, Workflow, parse_duration},
+    ComponentId, DurationMs, OperationType, ResourceType, UnixMs,
+    workflow::{Reaction, ResourceKind, WorkflowStep, Trigger, Workflow, parse_duration},
 };
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
 use keyraft_store::workflows::{NEVER, runs};
 
 use super::Administration;
-pub use keyraft_store::workflows::runs::{Run, StepCount};
+pub use keyraft_store::workflows::runs::{WorkflowRun, StepCount};
 
 pub use self::approval::approve_imported;
 pub(crate) use self::approval::asks_for_author;
 pub use self::{
     health::WorkflowHealth,
-    search::{Affected, Preview},
+    search::{Affected, WorkflowPreview},
 };
 
 /// The most runs on one page.
@@ -48,7 +48,7 @@ const MAX_PAGE: i64 = 1_000;
 /// # Errors
 /// [`Error::Denied`].
 pub fn require_workflow_admin(actor: &Actor, realm: &RealmView) -> Result<(), Error> {
-    actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+    actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
     // Prevents privilege escalation: whoever starts a run borrows the permissions of the workflow's author.
     if actor.has_every_permission() {
         Ok(())
@@ -58,21 +58,21 @@ pub fn require_workflow_admin(actor: &Actor, realm: &RealmView) -> Result<(), Er
 }
 
 /// Returns a run that reaches a step at `now`, and waits for the step's delay.
-fn run_at(workflow: &Workflow, step: &Step, resource: &str, now: UnixMs) -> Run {
+fn run_at(workflow: &Workflow, step: &WorkflowStep, resource: &str, now: UnixMs) -> WorkflowRun {
     let run =
-        Run::waiting(workflow.id.clone(), resource.to_owned(), step.id.clone(), now.plus(step.after), now);
-    Run { is_delayed: step.after > DurationMs::ZERO, ..run }
+        WorkflowRun::waiting(workflow.id.clone(), resource.to_owned(), step.id.clone(), now.plus(step.after), now);
+    WorkflowRun { is_delayed: step.after > DurationMs::ZERO, ..run }
 }
 
-fn first_run(workflow: &Workflow, resource: &str, now: UnixMs) -> Run {
+fn first_run(workflow: &Workflow, resource: &str, now: UnixMs) -> WorkflowRun {
     run_at(workflow, &workflow.steps[0], resource, now)
 }
 
 fn audit(actor: &Actor, realm: &RealmView, path: &str) -> Audit {
-    actor.audit(realm, Operation::Action, ResourceType::Workflow, format_args!("workflows/{path}"))
+    actor.audit(realm, OperationType::Action, ResourceType::Workflow, format_args!("workflows/{path}"))
 }
 
-fn find_step<'a>(realm: &'a RealmView, id: &ComponentId) -> Result<(&'a Workflow, &'a Step), Error> {
+fn find_step<'a>(realm: &'a RealmView, id: &ComponentId) -> Result<(&'a Workflow, &'a WorkflowStep), Error> {
     let found = realm.workflows.iter().find_map(|workflow| Some((workflow, workflow.step(id)?)));
     found.ok_or_else(|| invalid("id", format!("Not a valid workflow resource: {id}")))
 }
@@ -103,7 +103,7 @@ impl Administration<'_> {
         }
         let delay = parse_duration(not_before.filter(|text| !text.trim().is_empty()).unwrap_or("0"))
             .ok_or_else(|| invalid("notBefore", "'notBefore' must be a duration, such as 90, 5m or 30d."))?;
-        let is_met = Resolved::of(self, realm, workflow).await?.admits_stored(&self.store, resource).await?;
+        let is_met = ResolvedWorkflow::of(self, realm, workflow).await?.admits_stored(&self.store, resource).await?;
         let current = runs::of_resource(&self.store, &realm.id, resource).await?;
         let is_in_progress = current.iter().any(|run| run.workflow == *id);
         let Some(reaction) = workflow.react(Trigger::Activation, is_in_progress, is_met) else {
@@ -197,10 +197,10 @@ impl Administration<'_> {
                 "Cannot migrate scheduled resources between workflows that support different resource types.";
             return Err(invalid("to", rule));
         }
-        let resolved = Resolved::of(self, realm, target).await?;
+        let resolved = ResolvedWorkflow::of(self, realm, target).await?;
         let mut next = target.condition.is_some().then(String::new);
         while let Some(after) = next.take() {
-            for Run { resource, .. } in
+            for WorkflowRun { resource, .. } in
                 runs::at_step(&self.store, &realm.id, &source.id, step, &after).await?
             {
                 if !resolved.admits_stored(&self.store, &resource).await? {
@@ -226,7 +226,7 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         resource: &str,
-    ) -> Result<Vec<Run>, Error> {
+    ) -> Result<Vec<WorkflowRun>, Error> {
         require_workflow_admin(actor, realm)?;
         let mut found = runs::of_resource(&self.store, &realm.id, resource).await?;
         found.retain(|run| realm.workflow(&run.workflow).is_some());
@@ -244,7 +244,7 @@ impl Administration<'_> {
         workflow: &Workflow,
         first: i64,
         max: i64,
-    ) -> Result<Vec<(Run, String)>, Error> {
+    ) -> Result<Vec<(WorkflowRun, String)>, Error> {
         require_workflow_admin(actor, realm)?;
         let max = max.clamp(0, MAX_PAGE);
         let mut named = Vec::new();

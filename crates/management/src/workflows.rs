@@ -8,12 +8,12 @@ mod text;
 use futures::future::BoxFuture;
 use keyraft_core::{
     Error, RealmView,
-    identity::{actor::Actor, workflows::Resolved},
+    identity::{actor::Actor, workflows::ResolvedWorkflow},
 };
 use keyraft_model::{
-    Component, ComponentId, Conflict, EntityKind, Operation, RealmId, ResourceType,
+    Component, ComponentId, Conflict, EntityKind, OperationType, RealmId, ResourceType,
     workflow::{
-        Flaw, Impact, LENDS_ADMIN_ACCESS, MAX_WORKFLOWS, STEP_PROVIDER, WORKFLOW_PROVIDER, Workflow, key,
+        WorkflowFlaw, FlawImpact, LENDS_ADMIN_ACCESS, MAX_WORKFLOWS, STEP_PROVIDER, WORKFLOW_PROVIDER, Workflow, key,
         steps_of,
     },
 };
@@ -24,7 +24,7 @@ use super::{Administration, user_jobs::Submitter, workflow_runs::require_workflo
 
 pub use self::{
     definition::{Concurrency, Definition, Schedule, State, Status, Step},
-    text::Unreadable,
+    text::UnreadableWorkflow,
 };
 
 /// The `providerId` of every workflow.
@@ -58,14 +58,14 @@ pub fn name_of(workflow: &Component) -> &str {
 
 /// A valid definition with the components that would store it.
 #[derive(Debug)]
-pub struct Draft {
+pub struct WorkflowDraft {
     /// The workflow as it would run.
     pub workflow: Workflow,
     component: Component,
     steps: Vec<Component>,
 }
 
-impl Draft {
+impl WorkflowDraft {
     /// Validates a definition for the workflow with this id, which need not exist.
     ///
     /// # Errors
@@ -91,7 +91,7 @@ impl Draft {
         let mut workflow = parse(&component)?;
         // Once it is stored, a misspelled field of `set-user-attribute` looks like an attribute.
         for (written, step) in definition.steps.iter().zip(&workflow.steps) {
-            let flaws = written.extra.keys().filter_map(|name| Flaw::of_step_field(step.kind, name));
+            let flaws = written.extra.keys().filter_map(|name| WorkflowFlaw::of_step_field(step.kind, name));
             workflow.unknown_fields.extend(flaws.filter(|flaw| flaw.is_mistake));
         }
         component.config.insert(key::SUPPORTS.to_owned(), vec![workflow.supports.to_string()]);
@@ -99,11 +99,11 @@ impl Draft {
     }
 
     /// Inserts or replaces the components, after the checks that concurrent changes could invalidate.
-    async fn store(&self, tx: &Tx, realm: &RealmId, operation: Operation) -> Result<(), Error> {
+    async fn store(&self, tx: &Tx, realm: &RealmId, operation: OperationType) -> Result<(), Error> {
         let all: Vec<_> = components::list(tx, realm).await?.into_iter().map(|found| found.value).collect();
         require_unique_name(&self.component, &all)?;
         let id = &self.component.id;
-        if operation == Operation::Update {
+        if operation == OperationType::Update {
             let stored = find(&all, id)?;
             if workflows::runs::exist(tx, realm, id).await? {
                 self.require_same_course(stored, &all)?;
@@ -205,8 +205,8 @@ impl Administration<'_> {
         definition: &Definition,
     ) -> Result<ComponentId, Error> {
         require_workflow_admin(actor, realm)?;
-        let draft = Draft::new(realm, &new_id(definition)?, definition)?;
-        self.save_workflow(actor, realm, author, &draft, Operation::Create).await?;
+        let draft = WorkflowDraft::new(realm, &new_id(definition)?, definition)?;
+        self.save_workflow(actor, realm, author, &draft, OperationType::Create).await?;
         Ok(draft.component.id)
     }
 
@@ -223,7 +223,7 @@ impl Administration<'_> {
         definition: &Definition,
     ) -> Result<(), Error> {
         require_workflow_admin(actor, realm)?;
-        self.save_workflow(actor, realm, author, &Draft::new(realm, id, definition)?, Operation::Update).await
+        self.save_workflow(actor, realm, author, &WorkflowDraft::new(realm, id, definition)?, OperationType::Update).await
     }
 
     /// Deletes a workflow, and cancels its scheduled steps.
@@ -238,7 +238,7 @@ impl Administration<'_> {
     ) -> Result<(), Error> {
         require_workflow_admin(actor, realm)?;
         let stored = Definition::of(find(&realm.components, id)?, &realm.components);
-        let audit = actor.audit(realm, Operation::Delete, ResourceType::Workflow, format!("workflows/{id}"));
+        let audit = actor.audit(realm, OperationType::Delete, ResourceType::Workflow, format!("workflows/{id}"));
         let (audit, of) = (audit.verbatim(|| stored.to_json()), &realm.id);
         self.write_audited(&audit, async |tx| {
             if !components::delete(&tx, of, id).await? {
@@ -257,10 +257,10 @@ impl Administration<'_> {
         workflow: &Workflow,
     ) -> Result<(), Error> {
         let known = match realm.workflow(&workflow.id) {
-            Some(stored) => Resolved::of(self, realm, stored).await?.flaws(),
+            Some(stored) => ResolvedWorkflow::of(self, realm, stored).await?.flaws(),
             None => Vec::new(),
         };
-        let flaws = Resolved::of(self, realm, workflow).await?.flaws();
+        let flaws = ResolvedWorkflow::of(self, realm, workflow).await?.flaws();
         let new = flaws.into_iter().find(|flaw| flaw.is_mistake && !known.contains(flaw));
         new.map_or(Ok(()), |flaw| Err(invalid(DEFINITION, flaw.message)))
     }
@@ -270,13 +270,13 @@ impl Administration<'_> {
         actor: &'a Actor,
         realm: &'a RealmView,
         author: Submitter<'a>,
-        draft: &'a Draft,
-        operation: Operation,
+        draft: &'a WorkflowDraft,
+        operation: OperationType,
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
             self.require_no_new_mistake(realm, &draft.workflow).await?;
             let Workflow { name, unknown_fields, .. } = &draft.workflow;
-            if let Some(flaw) = unknown_fields.iter().find(|flaw| flaw.impact == Impact::Ignored) {
+            if let Some(flaw) = unknown_fields.iter().find(|flaw| flaw.impact == FlawImpact::Ignored) {
                 tracing::warn!(
                     realm = realm.name,
                     workflow = name,
@@ -287,7 +287,7 @@ impl Administration<'_> {
             let now = self.sessions.view().await?.now();
             let approval = &self.approve_workflow(actor, realm, author, &draft.workflow).await?;
             let (id, of) = (&draft.component.id, &realm.id);
-            let audit = if operation == Operation::Create {
+            let audit = if operation == OperationType::Create {
                 actor.audit(realm, operation, ResourceType::Workflow, "workflows").created(id)
             } else {
                 actor.audit(realm, operation, ResourceType::Workflow, format!("workflows/{id}"))

@@ -4,7 +4,7 @@ use crate::names::named_enum;
 
 named_enum! {
     /// The `operationType` of an admin event.
-    Operation {
+    OperationType {
         Create = "CREATE",
         Update = "UPDATE",
         Delete = "DELETE",

@@ -114,14 +114,14 @@ pub struct Ticket {
 /// An entity of a resource server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "each variant is named after its type")]
-pub enum Entity {
+pub enum AuthorizationEntity {
     Scope(Scope),
     Resource(Resource),
     Policy(Box<Policy>),
     Ticket(Ticket),
 }
 
-/// The id of an [`Entity`].
+/// The id of an [`AuthorizationEntity`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 #[expect(missing_docs, reason = "each variant is named after its entity")]
@@ -132,7 +132,7 @@ pub enum EntityId {
     Ticket(TicketId),
 }
 
-impl Entity {
+impl AuthorizationEntity {
     /// Returns its id.
     pub fn id(&self) -> EntityId {
         match self {

@@ -1,6 +1,6 @@
 //! The client attributes that Keyraft reads or writes.
 
-use crate::setting::{Kind, Number, Setting, declare};
+use crate::setting::{SettingKind, Number, Setting, declare};
 
 // Attributes that the server maintains, or that have a control of their own in the console.
 crate::names::attribute_keys! {
@@ -29,7 +29,7 @@ declare!(
     pub const ACCESS_TOKEN_SIGNED_RESPONSE_ALG: Setting =
         Setting::choice("access.token.signed.response.alg", "Access token signature");
     pub const ACR_LOA_MAP: Setting = Setting::text("acr.loa.map", "Levels of ACR values")
-        .kind(Kind::Json)
+        .kind(SettingKind::Json)
         .help(r#"Such as {"silver": 1, "gold": 2}. If empty, the realm's map applies."#);
     pub const ALLOW_USERINFO_WITH_LIGHTWEIGHT_ACCESS_TOKEN: Setting<bool> = Setting::flag(
         "allow.userinfo.with.lightweight.access.token",
@@ -65,7 +65,7 @@ declare!(
     pub const CONSENT_SCREEN_TEXT: Setting =
         Setting::text("consent.screen.text", "Text of that line").depends_on(DISPLAY_ON_CONSENT_SCREEN);
     pub const DEFAULT_ACR_VALUES: Setting = Setting::text("default.acr.values", "Default ACR values")
-        .kind(Kind::MultivaluedString)
+        .kind(SettingKind::MultivaluedString)
         .help("They apply if a request names none. One on each line.");
     pub const DEFAULT_MAX_AGE: Number =
         Setting::seconds("default.max.age", "Default maximum authentication age")
@@ -123,7 +123,7 @@ declare!(
     )
     .help("Otherwise the client must be in a token's audience.");
     pub const JWKS_STRING: Setting = Setting::text("jwks.string", "JWK Set")
-        .kind(Kind::Json)
+        .kind(SettingKind::Json)
         .help("Public keys only.")
         .depends_on(USE_JWKS_STRING);
     pub const JWKS_URL: Setting = Setting::text("jwks.url", "JWKS URL").depends_on(USE_JWKS_URL);
@@ -151,7 +151,7 @@ declare!(
         "oauth2.jwt.authorization.grant.audience",
         "Audiences of assertions",
     )
-    .kind(Kind::Json)
+    .kind(SettingKind::Json)
     .help(r#"For the JWT authorization grant, such as [{"key": "provider's alias", "value": "audience"}]."#);
     pub const OAUTH2_JWT_AUTHORIZATION_GRANT_ENABLED: Setting<bool> =
         Setting::flag("oauth2.jwt.authorization.grant.enabled", "JWT authorization grant")
@@ -173,7 +173,7 @@ declare!(
     pub const POLICY_URI: Setting = Setting::text("policyUri", "Privacy policy URL");
     pub const POST_LOGOUT_REDIRECT_URIS: Setting =
         Setting::text("post.logout.redirect.uris", "Post-logout redirect URIs")
-            .kind(Kind::MultivaluedString)
+            .kind(SettingKind::MultivaluedString)
             .help("One on each line. Empty or + stands for the redirect URIs, and - for none.");
     pub const REALM_CLIENT: Setting<bool> = Setting::flag("realm_client", "Management client of a realm");
     pub const REQUEST_OBJECT_ENCRYPTION_ALG: Setting =
@@ -186,7 +186,7 @@ declare!(
     pub const REQUEST_OBJECT_SIGNATURE_ALG: Setting =
         Setting::choice("request.object.signature.alg", "Request object signature");
     pub const REQUEST_URIS: Setting = Setting::text("request.uris", "Request URIs")
-        .kind(Kind::MultivaluedString)
+        .kind(SettingKind::MultivaluedString)
         .help("The URLs from which Keyraft may fetch request objects, one on each line.");
     pub const REQUIRE_PUSHED_AUTHORIZATION_REQUESTS: Setting<bool> =
         Setting::flag("require.pushed.authorization.requests", "Require pushed authorization requests")

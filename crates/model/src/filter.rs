@@ -87,9 +87,9 @@ pub enum UserCondition {
     Group(TextTest),
     /// Whether the user is enabled.
     Enabled(bool),
-    /// [`Times::created`].
+    /// [`EntityTimes::created`].
     Created(TimeTest),
-    /// [`Times::modified`].
+    /// [`EntityTimes::modified`].
     Modified(TimeTest),
 }
 
@@ -104,15 +104,15 @@ pub enum GroupCondition {
     Attribute(String, TextTest),
     /// The id of a direct member.
     Member(TextTest),
-    /// [`Times::created`].
+    /// [`EntityTimes::created`].
     Created(TimeTest),
-    /// [`Times::modified`].
+    /// [`EntityTimes::modified`].
     Modified(TimeTest),
 }
 
 /// The known times of a user or group, in Unix milliseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Times {
+pub struct EntityTimes {
     /// The creation.
     pub created: Option<i64>,
     /// The last change by a provisioning client, or else the creation.
@@ -121,14 +121,14 @@ pub struct Times {
 
 /// Some consecutive matches of a filter.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Page<T> {
+pub struct FilterPage<T> {
     /// The matches on this page.
     pub items: Vec<T>,
     /// The number of matches on all pages.
     pub total: usize,
 }
 
-impl<T> Page<T> {
+impl<T> FilterPage<T> {
     /// Returns up to `max` of all matches, after skipping `first`.
     pub fn of(all: Vec<T>, first: usize, max: usize) -> Self {
         Self { total: all.len(), items: all.into_iter().skip(first).take(max).collect() }
@@ -289,7 +289,7 @@ impl TimeTest {
 
 impl UserCondition {
     /// Whether the condition holds for a stored user with these direct groups.
-    pub fn matches(&self, user: &User, groups: &[GroupId], times: Times) -> bool {
+    pub fn matches(&self, user: &User, groups: &[GroupId], times: EntityTimes) -> bool {
         match self {
             Self::Id(test) => test.matches(user.id.as_str()),
             Self::Username(test) => test.lowercase().matches(&user.username),
@@ -358,7 +358,7 @@ mod tests {
             (UserCondition::FirstName(TextTest::equals("ann")), false),
             (UserCondition::Email(TextTest::Compare(Comparison::Ne, "a".into())), false),
         ] {
-            assert_eq!(condition.matches(&user, &[], Times::default()), expected, "{condition:?}");
+            assert_eq!(condition.matches(&user, &[], EntityTimes::default()), expected, "{condition:?}");
         }
     }
 }

@@ -61,7 +61,7 @@ pub mod user_attribute;
 mod webauthn_policy;
 pub mod workflow;
 
-pub use admin_event::{Operation, ResourceType};
+pub use admin_event::{OperationType, ResourceType};
 pub use client::{Client, ProtocolMapper};
 pub use client_policy::{ClientPolicy, ClientProfile};
 pub use client_scope::ClientScope;

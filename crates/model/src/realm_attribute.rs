@@ -2,7 +2,7 @@
 
 use crate::{
     HookKind,
-    setting::{Effect, Kind, Number, Setting, Target, declare},
+    setting::{ReferenceEffect, SettingKind, Number, Setting, ReferenceTarget, declare},
 };
 
 /// Whether an import with its own client scopes also gets the built-in ones.
@@ -50,10 +50,10 @@ declare!(
         "Account linking email lifespan",
     );
     pub const ACR_LOA_MAP: Setting = Setting::text("acr.loa.map", "ACR to level of authentication")
-        .kind(Kind::Json)
+        .kind(SettingKind::Json)
         .help(r#"Names the levels of step-up authentication, such as {"silver": 1, "gold": 2}."#);
     pub const ACR_URI_MAP: Setting = Setting::text("acr.uri.map", "ACR to authentication context class")
-        .kind(Kind::Json)
+        .kind(SettingKind::Json)
         .help(r#"Gives ACR values their URIs in SAML, such as {"gold": "https://refeds.org/profile/mfa"}."#);
     pub const ADMIN_EVENTS_EXPIRATION: Number =
         Setting::seconds("adminEventsExpiration", "Keep admin events for").at_least(1);
@@ -74,7 +74,7 @@ declare!(
          Changing it makes issued tokens fail, and a wrong one stops every sign-in.",
     );
     pub const LOGIN_HOOK: Setting = Setting::text("keyraft.login.hook", "Ask this hook at every login")
-        .refers_to(Target::Hook(HookKind::Login), Effect::Restricts)
+        .refers_to(ReferenceTarget::Hook(HookKind::Login), ReferenceEffect::Restricts)
         .help(
             "It is asked in every flow, under single sign-on and in the password grant. While it does not \
              answer, nobody can sign in to this realm.",

@@ -1,6 +1,6 @@
 //! The attributes of SAML clients.
 
-use crate::setting::{Kind, Number, Setting, declare};
+use crate::setting::{SettingKind, Number, Setting, declare};
 
 // Attributes that the server maintains, or that have a control of their own in the console.
 crate::names::attribute_keys! {
@@ -32,7 +32,7 @@ declare!(
             .help("The client's certificate is under Keys.");
     pub const CONSUMER_SERVICES: Setting =
         Setting::text("keyraft.saml.consumer-services", "Indexed assertion consumer services")
-            .kind(Kind::MultivaluedString)
+            .kind(SettingKind::MultivaluedString)
             .help(
                 "One on each line, the default first: an index, then post, redirect or artifact, then one \
                  of the redirect URIs.",
@@ -102,7 +102,7 @@ declare!(
         Setting::flag("saml.onetimeuse.condition", "Include OneTimeUse condition");
     pub const ROLLOVER_CERTIFICATES: Setting =
         Setting::text("keyraft.saml.rollover-certificates", "Signing certificates of a key rollover")
-            .kind(Kind::MultivaluedString)
+            .kind(SettingKind::MultivaluedString)
             .help(
                 "Up to 8 in base64, one on each line. They all verify requests while the last one is the \
                  client's signing certificate.",

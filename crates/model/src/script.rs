@@ -10,9 +10,9 @@ use serde_json::Value;
 
 pub use self::{
     call::{
-        Authentication, Call, Effect, Evaluation, Identity, Output, Permission, Resource, Scope, Verdict,
+        ScriptAuthentication, ScriptInput, ScriptEffect, ScriptEvaluation, ScriptIdentity, Output, ScriptPermission, ScriptResource, ScriptScope, ScriptVerdict,
     },
-    snapshot::{Query, Request, Snapshot},
+    snapshot::{ScriptQuery, ScriptHttpRequest, ScriptSnapshot},
 };
 use crate::ProviderDescriptor;
 
@@ -21,7 +21,7 @@ pub const ID_PREFIX: &str = "script-";
 
 /// The kind of provider that a script is deployed as.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum ScriptKind {
     /// A step of an authentication flow.
     Authenticator,
     /// An OpenID Connect protocol mapper.
@@ -32,7 +32,7 @@ pub enum Kind {
     Policy,
 }
 
-impl Kind {
+impl ScriptKind {
     /// The name of Keycloak's SPI, under which `serverinfo` lists such a script.
     pub fn spi(self) -> &'static str {
         match self {
@@ -47,7 +47,7 @@ impl Kind {
 #[derive(Clone, PartialEq, Eq)]
 pub struct Script {
     /// The kind of provider.
-    pub kind: Kind,
+    pub kind: ScriptKind,
     /// The provider id, unique within the kind.
     pub id: String,
     /// The name that consoles show.
@@ -72,9 +72,9 @@ impl Script {
 
 /// The scripts of a server. Like the built-in providers, they are fixed for the life of the process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Catalog(&'static [Script]);
+pub struct ScriptCatalog(&'static [Script]);
 
-impl Catalog {
+impl ScriptCatalog {
     /// Keeps the scripts until the process ends.
     pub fn leak(scripts: Vec<Script>) -> Self {
         Self(scripts.leak())
@@ -86,12 +86,12 @@ impl Catalog {
     }
 
     /// The scripts of one kind.
-    pub fn of(self, kind: Kind) -> impl Iterator<Item = &'static Script> {
+    pub fn of(self, kind: ScriptKind) -> impl Iterator<Item = &'static Script> {
         self.0.iter().filter(move |script| script.kind == kind)
     }
 
     /// Looks a script up by its provider id.
-    pub fn find(self, kind: Kind, id: &str) -> Option<&'static Script> {
+    pub fn find(self, kind: ScriptKind, id: &str) -> Option<&'static Script> {
         self.of(kind).find(|script| script.id == id)
     }
 }
@@ -104,7 +104,7 @@ pub fn deployment_advice(id: &str) -> Option<String> {
 
 /// The reason why a call has no result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Cause {
+pub enum ScriptFailureCause {
     /// The script threw an exception, or used something that is not provided.
     Exception,
     /// It did not end in time.
@@ -121,7 +121,7 @@ pub enum Cause {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failure {
     /// The reason.
-    pub cause: Cause,
+    pub cause: ScriptFailureCause,
     /// The script's file.
     pub file: String,
     /// The line, counted from 1, if it is known.
@@ -135,7 +135,7 @@ impl Failure {
     pub const DETAIL: &str = "script_error";
 
     /// A failure without a line.
-    pub fn new(script: &Script, cause: Cause, message: impl Into<String>) -> Self {
+    pub fn new(script: &Script, cause: ScriptFailureCause, message: impl Into<String>) -> Self {
         Self { cause, file: script.file.clone(), line: None, message: message.into() }
     }
 }
@@ -152,22 +152,22 @@ impl fmt::Display for Failure {
 impl std::error::Error for Failure {}
 
 /// A boxed future.
-pub type Pending<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+pub type ScriptFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// Answers a running script's queries about its realm.
-pub trait Lookup: Send + Sync {
+pub trait ScriptLookup: Send + Sync {
     /// The answer, which is `null` for something that does not exist, or the reason why it cannot be read.
-    fn answer(&self, query: Query) -> Pending<'_, Result<Value, String>>;
+    fn answer(&self, query: ScriptQuery) -> ScriptFuture<'_, Result<Value, String>>;
 }
 
 /// Runs deployed scripts.
-pub trait Runner: Send + Sync {
+pub trait ScriptRunner: Send + Sync {
     /// Runs one script once, in a fresh state.
     fn run<'a>(
         &'a self,
         script: &'a Script,
-        snapshot: &'a Snapshot,
-        call: &'a Call,
-        lookup: &'a dyn Lookup,
-    ) -> Pending<'a, Result<Output, Failure>>;
+        snapshot: &'a ScriptSnapshot,
+        call: &'a ScriptInput,
+        lookup: &'a dyn ScriptLookup,
+    ) -> ScriptFuture<'a, Result<Output, Failure>>;
 }

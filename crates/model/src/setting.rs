@@ -52,7 +52,7 @@ pub const DECLARED: &[&[Setting]] = &[
 
 named_enum! {
     /// The `type` of Keycloak's `ConfigPropertyRepresentation`, which selects the control in a form.
-    Kind {
+    SettingKind {
         Boolean = "boolean",
         ClientList = "ClientList",
         Duration = "Duration",
@@ -98,7 +98,7 @@ impl Literal {
 
 /// The kind of entity that a setting names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Target {
+pub enum ReferenceTarget {
     /// A role, as `role` or `clientId.role`.
     Role,
     /// A group, by its path.
@@ -123,7 +123,7 @@ pub enum Target {
 
 /// The thing that a reference does with its target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Effect {
+pub enum ReferenceEffect {
     /// It lets the target's users in. Without its target it admits nobody.
     Admits,
     /// It gives the target to users.
@@ -155,7 +155,7 @@ pub struct Setting<T = ()> {
     /// The help text.
     pub help: &'static str,
     /// The kind of field.
-    pub kind: Kind,
+    pub kind: SettingKind,
     /// The value that the form of a new entity proposes. It does not apply to a stored entity that lacks the key.
     pub initial: Option<Literal>,
     /// The values to choose from.
@@ -169,7 +169,7 @@ pub struct Setting<T = ()> {
     /// The condition without which it has no effect, and a form hides it.
     pub dependency: Option<Dependency>,
     /// The entity that it names. Renames, deletions and the guard against privilege escalation follow it.
-    pub reference: Option<(Target, Effect)>,
+    pub reference: Option<(ReferenceTarget, ReferenceEffect)>,
     syntax: Syntax,
     value: PhantomData<T>,
 }
@@ -203,7 +203,7 @@ impl Setting {
             label,
             message_key: None,
             help: "",
-            kind: Kind::String,
+            kind: SettingKind::String,
             initial: None,
             options: &[],
             is_secret: false,
@@ -218,27 +218,27 @@ impl Setting {
 
     /// One of several options.
     pub const fn choice(key: &'static str, label: &'static str) -> Self {
-        Self::text(key, label).kind(Kind::List)
+        Self::text(key, label).kind(SettingKind::List)
     }
 
     /// The name of a hook, which cannot be deleted while the setting names it.
     pub const fn hook(key: &'static str, label: &'static str, kind: HookKind) -> Self {
-        Self::text(key, label).required().refers_to(Target::Hook(kind), Effect::Restricts)
+        Self::text(key, label).required().refers_to(ReferenceTarget::Hook(kind), ReferenceEffect::Restricts)
     }
 
     /// A boolean that is off by default.
     pub const fn flag(key: &'static str, label: &'static str) -> Setting<bool> {
-        Self::text(key, label).kind(Kind::Boolean).cast()
+        Self::text(key, label).kind(SettingKind::Boolean).cast()
     }
 
     /// A whole number.
     pub const fn number(key: &'static str, label: &'static str) -> Number {
-        Number::at_least(Self::text(key, label).kind(Kind::Integer).cast(), i64::MIN)
+        Number::at_least(Self::text(key, label).kind(SettingKind::Integer).cast(), i64::MIN)
     }
 
     /// A number of seconds.
     pub const fn seconds(key: &'static str, label: &'static str) -> Number {
-        Self::number(key, label).kind(Kind::Duration)
+        Self::number(key, label).kind(SettingKind::Duration)
     }
 
     /// A number that may have a fraction.
@@ -285,7 +285,7 @@ impl<T: Copy> Setting<T> {
         Self { help, ..self }
     }
 
-    pub const fn kind(self, kind: Kind) -> Self {
+    pub const fn kind(self, kind: SettingKind) -> Self {
         Self { kind, ..self }
     }
 
@@ -317,7 +317,7 @@ impl<T: Copy> Setting<T> {
         Self { is_advanced: true, ..self }
     }
 
-    pub const fn refers_to(self, target: Target, effect: Effect) -> Self {
+    pub const fn refers_to(self, target: ReferenceTarget, effect: ReferenceEffect) -> Self {
         Self { reference: Some((target, effect)), ..self }
     }
 

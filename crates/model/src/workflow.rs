@@ -11,8 +11,8 @@ mod tests;
 
 pub use self::{
     duration::parse_duration,
-    expression::{Call, Expression, escape},
-    flaws::{Flaw, Impact},
+    expression::{ExpressionCall, Expression, escape},
+    flaws::{WorkflowFlaw, FlawImpact},
     names::{NameKind, names_action, rewrite_names},
     notification::{MessagePart, Notification},
     parse::{MAX_BATCH, steps_of},
@@ -193,7 +193,7 @@ pub struct Workflow {
     /// The schedule on which it starts runs without an event.
     pub schedule: Option<Schedule>,
     /// Its steps in order; at least one.
-    pub steps: Vec<Step>,
+    pub steps: Vec<WorkflowStep>,
     /// The roles, groups and clients that it names, in a fixed order.
     pub names: Vec<(NameKind, String)>,
     /// Its definition without [`Self::names`]. Stored approvals hold a digest of it, so its format must not change.
@@ -201,7 +201,7 @@ pub struct Workflow {
     /// The value of [`LENDS_ADMIN_ACCESS`].
     pub lends_admin_access: bool,
     /// The fields of the workflow and its steps that have no meaning.
-    pub unknown_fields: Vec<Flaw>,
+    pub unknown_fields: Vec<WorkflowFlaw>,
     /// The events that start it.
     pub on: Option<Expression<EventKind>>,
     restart: Concurrency,
@@ -219,7 +219,7 @@ pub struct Schedule {
 
 /// A step of a workflow.
 #[derive(Clone, Debug)]
-pub struct Step {
+pub struct WorkflowStep {
     /// The id of its component.
     pub id: ComponentId,
     /// Its action.
@@ -230,7 +230,7 @@ pub struct Step {
     pub config: MultiAttributes,
 }
 
-impl Step {
+impl WorkflowStep {
     /// The values of a configuration key.
     pub fn values(&self, key: &str) -> &[String] {
         self.config.get(key).map(Vec::as_slice).unwrap_or_default()
@@ -302,7 +302,7 @@ impl Workflow {
         is_in_progress: bool,
         meets_condition: bool,
     ) -> Option<Reaction> {
-        let is_met = |call: &Call<EventKind>| match trigger {
+        let is_met = |call: &ExpressionCall<EventKind>| match trigger {
             Trigger::Activation => false,
             Trigger::Event(kind, is_named) => {
                 call.kind == kind && call.parameter.as_deref().is_none_or(is_named)
@@ -352,8 +352,8 @@ impl Workflow {
     }
 
     /// Whether a later step takes away other access than `step` gives, so that waiting at `step` would preserve that access.
-    pub fn precedes_removal(&self, step: &Step) -> bool {
-        let undoes = |later: &Step| !later.objects().is_empty() && later.objects() == step.objects();
+    pub fn precedes_removal(&self, step: &WorkflowStep) -> bool {
+        let undoes = |later: &WorkflowStep| !later.objects().is_empty() && later.objects() == step.objects();
         let mut rest = self.steps.iter().skip_while(|other| other.id != step.id).skip(1);
         rest.any(|later| later.kind.removes_access() && !undoes(later))
     }
@@ -364,12 +364,12 @@ impl Workflow {
     }
 
     /// The step with that id.
-    pub fn step(&self, id: &ComponentId) -> Option<&Step> {
+    pub fn step(&self, id: &ComponentId) -> Option<&WorkflowStep> {
         self.steps.iter().find(|step| step.id == *id)
     }
 
     /// The step that runs after `step`.
-    pub fn step_after(&self, step: &Step) -> Option<&Step> {
+    pub fn step_after(&self, step: &WorkflowStep) -> Option<&WorkflowStep> {
         match step.kind {
             StepKind::Restart => self.steps.get(step.position()?),
             _ => self.steps.iter().skip_while(|other| other.id != step.id).nth(1),

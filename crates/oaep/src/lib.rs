@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 
 /// A hash function for OAEP's digest or for MGF1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Hash {
+pub enum OaepHash {
     /// SHA-1.
     Sha1,
     /// SHA-224.
@@ -23,7 +23,7 @@ pub enum Hash {
     Sha512,
 }
 
-impl Hash {
+impl OaepHash {
     fn as_ptr(self) -> *const sys::EVP_MD {
         // SAFETY: these functions have no preconditions and return pointers to static data.
         unsafe {
@@ -41,8 +41,8 @@ impl Hash {
 /// Decrypts with an RSA private key in PKCS #8. Every failure is `None`.
 pub fn decrypt(
     pkcs8: &[u8],
-    digest: Hash,
-    mask: Hash,
+    digest: OaepHash,
+    mask: OaepHash,
     label: &[u8],
     ciphertext: &[u8],
 ) -> Option<Zeroizing<Vec<u8>>> {
@@ -77,7 +77,7 @@ impl Context {
         }
     }
 
-    fn start(&mut self, digest: Hash, mask: Hash) -> Option<()> {
+    fn start(&mut self, digest: OaepHash, mask: OaepHash) -> Option<()> {
         let context = self.0.as_ptr();
         // SAFETY: the context is valid, and the hashes are static. The calls fail for a key of another type.
         unsafe {

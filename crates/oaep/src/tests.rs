@@ -1,7 +1,7 @@
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 
 use super::{
-    Hash::{Sha1, Sha224, Sha256, Sha384, Sha512},
+    OaepHash::{Sha1, Sha224, Sha256, Sha384, Sha512},
     decrypt,
 };
 

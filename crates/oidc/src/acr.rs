@@ -5,7 +5,7 @@
 
 use keyraft_cluster::session::UserSession;
 use keyraft_core::auth::forward_auth;
-use keyraft_login::protocol::Finished;
+use keyraft_login::protocol::FinishedLogin;
 use keyraft_model::{Client, Realm, client_attribute, levels};
 use keyraft_realm::level_names::LevelNames;
 use keyraft_wire::oauth::AuthorizationRequest;
@@ -131,7 +131,7 @@ fn enforced_defaults(client: &Client) -> impl Iterator<Item = &str> {
 
 /// Returns the `acr` for a finished login. If the flow has no levels, authentication is level 1 and single sign-on is
 /// level 0.
-pub(crate) fn reached(realm: &Realm, client: &Client, requested: &[String], finished: &Finished) -> String {
+pub(crate) fn reached(realm: &Realm, client: &Client, requested: &[String], finished: &FinishedLogin) -> String {
     LevelNames::of(realm, client).name_of(level_of(finished), requested)
 }
 
@@ -141,12 +141,12 @@ pub(crate) fn satisfied(
     realm: &Realm,
     client: &Client,
     essential: &[String],
-    finished: &Finished,
+    finished: &FinishedLogin,
 ) -> Option<String> {
     LevelNames::of(realm, client).best(essential.iter(), level_of(finished)).cloned()
 }
 
-fn level_of(finished: &Finished) -> i64 {
+fn level_of(finished: &FinishedLogin) -> i64 {
     finished.level.unwrap_or_else(|| i64::from(finished.is_fresh))
 }
 

@@ -1,6 +1,6 @@
 //! Checks the audience of a bearer token (RFC 9068 section 4).
 
-use keyraft_cluster::session::Notes;
+use keyraft_cluster::session::SessionNotes;
 use keyraft_core::Error;
 use keyraft_web::RequestOrigin;
 use keyraft_wire::oidc::claims::Claims;
@@ -29,7 +29,7 @@ impl Bearer {
         let scopes = GrantedScopes::of(realm, client, token.text("scope")).permitted(realm, user);
         let limits = AccessLimits { second_factor: self.second_factor, roles: None };
         let subject = Subject::gather_within(oidc.sources(), realm, client, user, scopes, limits).await?;
-        let (issuer, none) = (origin.issuer(&realm.settings), Notes::new());
+        let (issuer, none) = (origin.issuer(&realm.settings), SessionNotes::new());
         let context = subject.context(RequestValues {
             issuer: &issuer,
             base_url: origin.realm_base(&realm.settings),

@@ -22,14 +22,14 @@ use std::sync::Arc;
 use axum::{extract::State, response::Response};
 use checks::AuthorizeError;
 use continuation::Continuation;
-use keyraft_cluster::session::Kind;
+use keyraft_cluster::session::SessionKind;
 use keyraft_core::{ClientView, auth::forward_auth};
 use keyraft_login::{
     FlowBinding,
-    protocol::{Browser, LoginRequest},
+    protocol::{BrowserContext, LoginRequest},
 };
 use keyraft_model::{Client, HasSettings as _, Realm, client_attribute};
-use keyraft_realm::{mappers::pairwise, token_protection::Protected};
+use keyraft_realm::{mappers::pairwise, token_protection::ProtectedContent};
 use keyraft_web::{Fields, Form, Query};
 use keyraft_wire::oauth::{AuthorizationRequest, Params, redirect_uri};
 use request_object::Transport;
@@ -43,7 +43,7 @@ use crate::{
     protection::{self, Unprotected},
     realm_request::RealmRequest,
     test_redirect,
-    tokens::{GrantedScopes, verify::Kind as TokenKind},
+    tokens::{GrantedScopes, verify::TokenKind},
 };
 
 pub use protocol::OpenIdConnect;
@@ -145,13 +145,13 @@ async fn begin(
     }
 }
 
-/// Builds the login's [`Browser`] for a request and client.
+/// Builds the login's [`BrowserContext`] for a request and client.
 pub(crate) fn browser(
     req: RealmRequest,
     query: &Fields,
     client: Arc<ClientView>,
     ui_locales: Option<&str>,
-) -> Browser {
+) -> BrowserContext {
     let mut browser = req.into_browser(query, client);
     browser.locales.client = browser.locales.client.or_else(|| ui_locales.map(str::to_owned));
     browser
@@ -273,7 +273,7 @@ async fn check_protection(
 ) -> Result<(), Unprotected> {
     protection::check(&req.realm, client, scope)?;
     let is_openid = keyraft_wire::oauth::scope::is_openid(scope);
-    for (output, is_sent) in [(Protected::IdToken, is_openid), (Protected::AuthorizationResponse, is_signed)]
+    for (output, is_sent) in [(ProtectedContent::IdToken, is_openid), (ProtectedContent::AuthorizationResponse, is_signed)]
     {
         if is_sent {
             oidc.encryption_keys.recipient(&oidc.core, &req.realm.id, &client.client, output).await?;
@@ -305,7 +305,7 @@ async fn subject(
     let named = token.text("sub").map(str::to_owned);
     // A pairwise subject cannot be reversed, so the user comes from the session.
     if let (Some(sid), true) = (token.text("sid"), named.as_deref().is_some_and(pairwise::is_subject)) {
-        let session = oidc.core.sessions.find(&req.realm, sid, Kind::Online).await?;
+        let session = oidc.core.sessions.find(&req.realm, sid, SessionKind::Online).await?;
         return Ok(session.map(|session| session.user.to_string()).or(named));
     }
     Ok(named)

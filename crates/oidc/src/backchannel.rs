@@ -8,7 +8,7 @@ use keyraft_core::{
 };
 use keyraft_crypto::random;
 use keyraft_model::{DurationMs, HasSettings as _, UnixMs, client_attribute};
-use keyraft_wire::oidc::claims::{Claim, Claims, Object};
+use keyraft_wire::oidc::claims::{Claim, Claims, ClaimObject};
 
 use crate::{
     mappers::subject,
@@ -43,8 +43,8 @@ fn logout_token(
     now: UnixMs,
 ) -> Result<String, Error> {
     let settings = &client.client;
-    let mut events = Object::default();
-    events.put(EVENT, Claim::Object(Object::default()));
+    let mut events = ClaimObject::default();
+    events.put(EVENT, Claim::Object(ClaimObject::default()));
     if settings.setting(client_attribute::BACKCHANNEL_LOGOUT_REVOKE_OFFLINE_TOKENS) {
         events.put("revoke_offline_access", Claim::Bool(true));
     }

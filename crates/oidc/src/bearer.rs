@@ -1,7 +1,7 @@
 //! Authenticates access tokens of any realm at the server's own resources, such as the admin API.
 //!
 //! The token's issuer, which must be one of this server's, selects the realm's keys. The token is then verified as
-//! everywhere else ([`Kind::Access`]), and its user, client and session are loaded in their current state.
+//! everywhere else ([`TokenKind::Access`]), and its user, client and session are loaded in their current state.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ use crate::{
     tokens::{
         Restrictions,
         restrictions::may_have_foreign_roles,
-        verify::{Kind, Token},
+        verify::{TokenKind, Token},
         web_origins,
     },
 };
@@ -140,7 +140,7 @@ pub enum BearerError {
 /// See [`BearerError`].
 pub async fn bearer(oidc: &Oidc, origin: &RequestOrigin, headers: &HeaderMap) -> Result<Bearer, BearerError> {
     let presented = token_in(headers, "bearer").ok_or(BearerError::Unauthorized)?;
-    authenticate(oidc, origin, headers, Kind::Access, presented).await
+    authenticate(oidc, origin, headers, TokenKind::Access, presented).await
 }
 
 /// Like [`bearer`], but also accepts a bound token with a `DPoP` proof for this method and path (RFC 9449 section 7.1).
@@ -155,7 +155,7 @@ pub async fn bearer_or_holder(
     path: &str,
 ) -> Result<Bearer, BearerError> {
     let Some(presented) = token_in(headers, "dpop") else { return bearer(oidc, origin, headers).await };
-    let holder = authenticate(oidc, origin, headers, Kind::BoundAccess, presented).await?;
+    let holder = authenticate(oidc, origin, headers, TokenKind::BoundAccess, presented).await?;
     let realm = &holder.realm.settings;
     let req = RealmRequest {
         realm: Arc::clone(&holder.realm),
@@ -180,7 +180,7 @@ async fn authenticate(
     oidc: &Oidc,
     origin: &RequestOrigin,
     headers: &HeaderMap,
-    kind: Kind,
+    kind: TokenKind,
     presented: &str,
 ) -> Result<Bearer, BearerError> {
     let realm = issuer_of(oidc, origin, presented).await?.ok_or(BearerError::Unauthorized)?;

@@ -16,7 +16,7 @@ use http::{StatusCode, header};
 use keyraft_core::ClientView;
 use keyraft_crypto::jose;
 use keyraft_model::{EventError, EventType, RefusalReason};
-use keyraft_realm::client_secrets::Generation;
+use keyraft_realm::client_secrets::SecretGeneration;
 use keyraft_wire::oauth::{ErrorCode, Params};
 
 use crate::{Oidc, error_response::ErrorResponse, events::ErrorEvent, realm_request::RealmRequest};
@@ -169,7 +169,7 @@ pub async fn by_header(oidc: &Oidc, req: &RealmRequest) -> Result<Arc<ClientView
     let params = &Params::default();
     let client = without_assertion(oidc, req, params).await.and_then(|(client, secret)| match secret {
         // The settings contain the current secret, with which the holder of a leaked one would outlast the grace period.
-        Some(Generation::Rotated) => {
+        Some(SecretGeneration::Rotated) => {
             Err(ClientAuthError::Unusable("a rotated secret cannot read the current one"))
         }
         _ => Ok(client),
@@ -206,7 +206,7 @@ async fn without_assertion(
     oidc: &Oidc,
     req: &RealmRequest,
     params: &Params,
-) -> Result<(Arc<ClientView>, Option<Generation>), ClientAuthError> {
+) -> Result<(Arc<ClientView>, Option<SecretGeneration>), ClientAuthError> {
     let basic = match req.header(header::AUTHORIZATION) {
         Ok(value) => value.and_then(secret::Basic::parse),
         Err(_) => return Err(ClientAuthError::Unidentified("the Authorization header cannot be read")),
@@ -260,7 +260,7 @@ fn verify(
     req: &RealmRequest,
     client: &ClientView,
     presented: &Presented<'_>,
-) -> Result<Option<Generation>, ClientAuthError> {
+) -> Result<Option<SecretGeneration>, ClientAuthError> {
     let client = &client.client;
     match client.client_authenticator_type.as_str() {
         _ if client.public_client => Ok(None),

@@ -11,7 +11,7 @@ use keyraft_crypto::{
     keys::{Algorithm, VerifyingKey},
 };
 use keyraft_model::{Client, HasSettings as _, JsonObject, RealmId, client_attribute};
-use keyraft_realm::client_secrets::{self, Generation, SecretError};
+use keyraft_realm::client_secrets::{self, SecretGeneration, SecretError};
 use quick_cache::sync::Cache;
 
 use crate::{Oidc, realm_request::RealmRequest};
@@ -55,7 +55,7 @@ pub(crate) fn check_secret<T>(
     req: &RealmRequest,
     client: &Client,
     verify: impl FnMut(&Secret) -> Option<T>,
-) -> Result<(T, Generation), SecretError> {
+) -> Result<(T, SecretGeneration), SecretError> {
     let read = |stored: &str| {
         // Prevents impersonation of a client that an earlier release has created from a masked export.
         if keyraft_model::secrets::is_placeholder(stored) && !oidc.core.is_kept_mask(stored) {

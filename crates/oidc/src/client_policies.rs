@@ -3,7 +3,7 @@
 use http::{HeaderName, StatusCode};
 use keyraft_crypto::jose;
 use keyraft_model::{Client, EventError, EventType};
-use keyraft_realm::client_policies::{Context, Effects, Event, Parameters, Violation};
+use keyraft_realm::client_policies::{PolicyContext, PolicyEffects, PolicyEvent, PolicyParameters, PolicyViolation};
 use keyraft_wire::oauth::{ErrorCode, Params};
 
 use crate::{Oidc, error_response::ErrorResponse, events, mtls, realm_request::RealmRequest};
@@ -18,12 +18,12 @@ pub(crate) struct PolicyCheck<'a> {
     /// The access token of a request that has it in a header.
     token: Option<&'a str>,
     /// The effects of the executors that have run so far.
-    pub(crate) effects: Effects,
+    pub(crate) effects: PolicyEffects,
 }
 
 impl<'a> PolicyCheck<'a> {
     pub(crate) fn new(req: &'a RealmRequest, client: &'a Client, params: &'a Params) -> Self {
-        Self { req, client, params, token: None, effects: Effects::default() }
+        Self { req, client, params, token: None, effects: PolicyEffects::default() }
     }
 
     /// Sets the access token that the request is about.
@@ -39,8 +39,8 @@ impl<'a> PolicyCheck<'a> {
     /// Runs the policies on an event; `scope` is that of the request or of its client session.
     ///
     /// # Errors
-    /// The first [`Violation`].
-    pub(crate) fn run(&mut self, event: Event<'_>, scope: Option<&str>) -> Result<(), Violation> {
+    /// The first [`PolicyViolation`].
+    pub(crate) fn run(&mut self, event: PolicyEvent<'_>, scope: Option<&str>) -> Result<(), PolicyViolation> {
         if !self.is_needed() {
             return Ok(());
         }
@@ -50,20 +50,20 @@ impl<'a> PolicyCheck<'a> {
             self.req.headers.get(DPOP).and_then(|proof| jose::decode_unverified(proof.to_str().ok()?).ok());
         // The endpoint verifies the token, before or after the policies.
         let token = match event {
-            Event::Refresh | Event::Logout => self.params.get("refresh_token"),
-            Event::Revocation => self.params.get("token"),
+            PolicyEvent::Refresh | PolicyEvent::Logout => self.params.get("refresh_token"),
+            PolicyEvent::Revocation => self.params.get("token"),
             _ => self.token,
         };
         let token = token.and_then(|token| jose::decode_unverified(token).ok());
-        let cx = Context {
+        let cx = PolicyContext {
             certificate: mtls::presented(&self.req.origin),
             token_certificate: token.as_ref().map(|token| mtls::bound(&token.claims).unwrap_or_default()),
             proof_algorithm: proof.as_ref().map(|proof| proof.header.alg()),
             scope,
             issuer: &self.req.issuer,
-            parameters: Parameters(&parameters),
+            parameters: PolicyParameters(&parameters),
             has_dpop_proof: self.req.headers.get(DPOP).is_some_and(|proof| !proof.is_empty()),
-            ..Context::new(realm, event, Some(self.client))
+            ..PolicyContext::new(realm, event, Some(self.client))
         };
         realm.client_policies().run(&cx, &mut self.effects)
     }
@@ -75,7 +75,7 @@ pub(crate) fn effective(params: &Params) -> Vec<(&str, &str)> {
 }
 
 /// The violation's error code in a protocol response.
-pub(crate) fn error_code(violation: &Violation) -> ErrorCode {
+pub(crate) fn error_code(violation: &PolicyViolation) -> ErrorCode {
     match violation.error {
         EventError::InvalidClient => ErrorCode::InvalidClient,
         EventError::InvalidDpopProof => ErrorCode::InvalidDpopProof,
@@ -92,12 +92,12 @@ pub(crate) fn error_code(violation: &Violation) -> ErrorCode {
 }
 
 /// The HTTP status of a violation. Only a token without its certificate is `not_allowed`.
-pub(crate) fn status(violation: &Violation) -> StatusCode {
+pub(crate) fn status(violation: &PolicyViolation) -> StatusCode {
     if violation.error == EventError::NotAllowed { StatusCode::UNAUTHORIZED } else { StatusCode::BAD_REQUEST }
 }
 
 /// The JSON error response.
-pub(crate) fn error_response(violation: &Violation) -> ErrorResponse {
+pub(crate) fn error_response(violation: &PolicyViolation) -> ErrorResponse {
     ErrorResponse::new(status(violation), error_code(violation), violation.description.clone())
 }
 
@@ -107,7 +107,7 @@ pub(crate) fn emit(
     req: &RealmRequest,
     kind: EventType,
     client_id: Option<&str>,
-    violation: &Violation,
+    violation: &PolicyViolation,
 ) {
     let mut event = events::event(req, kind, client_id);
     event.error = Some(violation.error.to_string());

@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use keyraft_cluster::command::Hash;
+use keyraft_cluster::command::HandleHash;
 use keyraft_crypto::{digest, random};
 use keyraft_model::ClientUuid;
 
@@ -29,7 +29,7 @@ impl<'a> Code<'a> {
     }
 
     /// Returns the hash under which the cluster stores the code.
-    pub(crate) fn hash(&self) -> Hash {
+    pub(crate) fn hash(&self) -> HandleHash {
         digest::sha256(self.text.as_bytes())
     }
 }
@@ -41,7 +41,7 @@ impl fmt::Debug for Code<'_> {
 }
 
 /// Generates a code and its hash.
-pub(crate) fn new(sid: &str, client: &ClientUuid) -> (String, Hash) {
+pub(crate) fn new(sid: &str, client: &ClientUuid) -> (String, HandleHash) {
     let code = format!("{}.{sid}.{client}", random::uuid());
     let hash = digest::sha256(code.as_bytes());
     (code, hash)

@@ -9,9 +9,9 @@ mod codes;
 pub(crate) mod page;
 
 pub(crate) use codes::DeviceCode;
-use keyraft_cluster::command::{DeviceDecision, Hash};
+use keyraft_cluster::command::{DeviceDecision, HandleHash};
 use keyraft_core::{Core, Error};
-use keyraft_login::protocol::{AbortReason, Browser};
+use keyraft_login::protocol::{AbortReason, BrowserContext};
 use keyraft_model::{Client, HasSettings as _, client_attribute};
 
 /// Whether the client may use the device grant.
@@ -20,7 +20,7 @@ pub(crate) fn is_allowed(client: &Client) -> bool {
 }
 
 /// Returns the URL of the status page after the user approved.
-pub(crate) fn approved(browser: &Browser, waited: bool) -> String {
+pub(crate) fn approved(browser: &BrowserContext, waited: bool) -> String {
     page::status_url(&browser.origin.issuer(&browser.realm.settings), (!waited).then_some("expired_token"))
 }
 
@@ -28,8 +28,8 @@ pub(crate) fn approved(browser: &Browser, waited: bool) -> String {
 /// user may try again.
 pub(crate) async fn refuse(
     core: &Core,
-    browser: &Browser,
-    user_code: Hash,
+    browser: &BrowserContext,
+    user_code: HandleHash,
     why: AbortReason,
 ) -> Result<String, Error> {
     let realm = &browser.realm.settings;

@@ -6,12 +6,12 @@ pub(crate) mod x509;
 
 use std::sync::Arc;
 
-use keyraft_cluster::session::{Notes, UserSession};
+use keyraft_cluster::session::{SessionNotes, UserSession};
 use keyraft_core::{
     Error, RealmView, UserRecord,
     auth::{
         account_setup::FlowLogin,
-        admission::{Admitted, Evidence, Path, login_hook},
+        admission::{Admitted, AdmissionEvidence, AdmissionPath, login_hook},
         attempts::SuccessfulAttempt,
         conditions::NamedRoles,
         credential_check::{CredentialCheck, OtpInput},
@@ -22,13 +22,13 @@ use keyraft_crypto::Secret;
 use keyraft_login::{
     authenticators::session_limits::{LimitedLogin, SessionLimits},
     custom_steps::script::ScriptState,
-    flow::{self, Completion, Facts, FlowFailure, Flows, Progress, Prompt, Step},
+    flow::{self, FlowCompletion, FlowFacts, FlowFailure, Flows, FlowProgress, Prompt, NextStep},
     second_factor,
 };
 use keyraft_model::{Client, Credential, UnixMs, credential_type};
 use keyraft_realm::{
     flows::providers::{CERTIFICATE, DirectStep, REDIRECTOR},
-    required_actions::Action,
+    required_actions::BuiltInAction,
 };
 
 use crate::{
@@ -43,7 +43,7 @@ pub(crate) struct Authenticated {
     /// The level of authentication; 1 if the flow has no levels.
     pub(crate) level: i64,
     /// The notes for the session.
-    pub(crate) notes: Notes,
+    pub(crate) notes: SessionNotes,
     /// Whether an OTP was verified.
     pub(crate) has_otp: bool,
     session_limits: Vec<SessionLimits>,
@@ -102,7 +102,7 @@ pub(crate) async fn authenticate(
         level,
         attempt,
         identified: UserState::default(),
-        progress: Progress::default(),
+        progress: FlowProgress::default(),
         scripts: ScriptState::default(),
     };
     let alias = flow_alias(realm, &cx.client.client);
@@ -120,9 +120,9 @@ pub(crate) async fn authenticate(
             cx.oidc.core.reject_otp_of_unknown_user(realm, otp(&cx), &cx.req.ip()).await?;
         }
         match step? {
-            Step::Done(completion) => break completion,
-            Step::Redirect(_) => return Err(GrantError::StepNotBuilt(REDIRECTOR.to_owned())),
-            Step::Ask(prompt) => {
+            NextStep::Done(completion) => break completion,
+            NextStep::Redirect(_) => return Err(GrantError::StepNotBuilt(REDIRECTOR.to_owned())),
+            NextStep::Ask(prompt) => {
                 let kind = run.answer_step(&prompt).await?;
                 run.progress.passed.insert(prompt.execution, kind.to_owned());
             }
@@ -156,7 +156,7 @@ pub(crate) async fn authenticate(
     hooks.retain(|hook| Some(hook.as_str()) != realm_hook);
     if !hooks.is_empty() {
         let credentials = &run.verified();
-        let login = cx.login_details(Path::PasswordGrant, GrantLogin { credentials, scope: None });
+        let login = cx.login_details(AdmissionPath::PasswordGrant, GrantLogin { credentials, scope: None });
         Box::pin(cx.ask_login_hooks(&passed.user, &hooks, login)).await?;
     }
     Ok(passed)
@@ -217,12 +217,12 @@ struct FlowRun<'a> {
     level: Option<i64>,
     attempt: &'a mut SuccessfulAttempt,
     identified: UserState,
-    progress: Progress,
+    progress: FlowProgress,
     scripts: ScriptState,
 }
 
 impl FlowRun<'_> {
-    fn step(&self, alias: &str) -> Result<Step, FlowFailure> {
+    fn step(&self, alias: &str) -> Result<NextStep, FlowFailure> {
         // A scope that the client may not request was rejected earlier.
         let requested = self.cx.requested_scopes();
         let scopes: Vec<&str> =
@@ -231,7 +231,7 @@ impl FlowRun<'_> {
             self.identified.credentials.iter().map(|held| held.kind.as_str()).collect();
         let realm = &**self.identified.realm.as_ref().unwrap_or(&self.cx.req.realm);
         let user = self.identified.user.as_deref();
-        let facts = Facts {
+        let facts = FlowFacts {
             client: Some(&self.cx.client.client.id),
             user,
             credentials: &credentials,
@@ -240,7 +240,7 @@ impl FlowRun<'_> {
             level: self.level,
             is_interactive: false,
             scripts: Some(&self.scripts),
-            ..Facts::anonymous(realm)
+            ..FlowFacts::anonymous(realm)
         };
         flow::next(alias, &self.progress, &facts)
     }
@@ -384,7 +384,7 @@ impl FlowRun<'_> {
         Ok(())
     }
 
-    async fn finish(&self, completion: &Completion) -> Result<Admitted, GrantError> {
+    async fn finish(&self, completion: &FlowCompletion) -> Result<Admitted, GrantError> {
         let user = self.identified.user.clone().ok_or(GrantError::Credentials)?;
         if !self.cx.is_eligible(&user) {
             return Err(GrantError::AccountDisabled);
@@ -392,7 +392,7 @@ impl FlowRun<'_> {
         if completion.is_below(self.level) {
             return Err(GrantError::Credentials);
         }
-        if let Some(alias) = user.user.required_actions.iter().find(|alias| Action::parse(alias).is_none()) {
+        if let Some(alias) = user.user.required_actions.iter().find(|alias| BuiltInAction::parse(alias).is_none()) {
             return Err(GrantError::ActionNotBuilt(alias.clone()));
         }
 
@@ -407,13 +407,13 @@ impl FlowRun<'_> {
         let password = self.identified.credentials.iter().find(|held| held.kind == credential_type::PASSWORD);
         let password_created = password.map(|password| UnixMs(password.created_date));
         let credentials = &self.verified();
-        let evidence = Evidence {
+        let evidence = AdmissionEvidence {
             required_memberships: completion.requires_membership.then_some(&[][..]),
             login: Some(FlowLogin { scopes: &scopes, password_created, now: self.cx.req.origin.at }),
             second_factor: are_two(&self.cx.req.realm, credentials).into(),
-            ..Evidence::default()
+            ..AdmissionEvidence::default()
         };
         let login = GrantLogin { credentials, scope: None };
-        self.cx.admit_login(Path::PasswordGrant, &user.user.id, evidence, login).await
+        self.cx.admit_login(AdmissionPath::PasswordGrant, &user.user.id, evidence, login).await
     }
 }

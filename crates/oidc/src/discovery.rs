@@ -11,7 +11,7 @@ use keyraft_model::{ClientScope, HasSettings as _, scope_attribute};
 use keyraft_realm::flows::levels::browser_levels;
 use keyraft_wire::{
     oauth::token_request::GrantType,
-    oidc::discovery::{Discovery, RealmMetadata},
+    oidc::discovery::{DiscoveryDocument, RealmMetadata},
 };
 use serde::Deserialize;
 
@@ -39,7 +39,7 @@ pub(crate) async fn document(State(oidc): State<Oidc>, req: RealmRequest) -> Res
 }
 
 /// Renders the document with support for client ID metadata documents, most of whose clients are public.
-fn with_metadata_documents(document: &Discovery<'_>) -> serde_json::Result<Vec<u8>> {
+fn with_metadata_documents(document: &DiscoveryDocument<'_>) -> serde_json::Result<Vec<u8>> {
     let mut document = serde_json::to_value(document)?;
     if let Some(methods) = document["token_endpoint_auth_methods_supported"].as_array_mut() {
         methods.push("none".into());
@@ -52,7 +52,7 @@ fn with_metadata_documents(document: &Discovery<'_>) -> serde_json::Result<Vec<u
 pub(crate) fn serve(
     oidc: &Oidc,
     req: &RealmRequest,
-    render: impl FnOnce(&Discovery<'_>) -> serde_json::Result<Vec<u8>>,
+    render: impl FnOnce(&DiscoveryDocument<'_>) -> serde_json::Result<Vec<u8>>,
 ) -> Response {
     let algorithms: Vec<&str> = Algorithm::ALL.iter().map(|algorithm| algorithm.as_str()).collect();
     let proofs = dpop::ALGORITHMS.map(Algorithm::as_str);
@@ -61,7 +61,7 @@ pub(crate) fn serve(
     let scopes: Vec<&str> =
         req.realm.scopes.values().filter(|scope| is_listed(scope)).map(|scope| scope.name.as_str()).collect();
     let backend = req.origin.backchannel_issuer(&req.realm.settings);
-    let mut document = Discovery::new(&RealmMetadata {
+    let mut document = DiscoveryDocument::new(&RealmMetadata {
         issuer: &req.issuer,
         frontend: &req.issuer,
         backend: &backend,

@@ -5,9 +5,9 @@ use http::HeaderMap;
 use keyraft_core::{
     RealmView,
     services::{
-        events::notices::Notice,
+        events::notices::EventNotice,
         mail::{
-            Message,
+            MailMessage,
             content::{EmailContent, EmailContext, EmailLink},
         },
     },
@@ -38,7 +38,7 @@ pub fn without_request(
     to: &str,
     recipient: &User,
     content: EmailContent<'_>,
-) -> Message {
+) -> MailMessage {
     render(realm, base_url, Locales::default(), to, recipient, content)
 }
 
@@ -51,7 +51,7 @@ impl EmailContext for EmailRequest<'_> {
         checks::is_redirect_uri(client, self.origin.client_base(&self.realm.settings, client), uri)
     }
 
-    fn render(&self, to: &str, recipient: &User, content: EmailContent<'_>) -> Message {
+    fn render(&self, to: &str, recipient: &User, content: EmailContent<'_>) -> MailMessage {
         let mut locales = Locales::read(self.headers, &Fields::default());
         locales.cookie = None;
         render(self.realm, self.base_url(), locales, to, recipient, content)
@@ -65,7 +65,7 @@ fn render(
     to: &str,
     recipient: &User,
     content: EmailContent<'_>,
-) -> Message {
+) -> MailMessage {
     locales.user = recipient.attribute(user_attribute::LOCALE).map(str::to_owned);
     let (t, title) = (Messages::for_email(&realm.settings, &locales), realm.title());
     let head = Letterhead::new(t, base_url, recipient, to);
@@ -82,7 +82,7 @@ fn render(
         EmailContent::Workflow(notification) => RenderedEmail::workflow(&head, notification),
         EmailContent::Test => RenderedEmail::test(&head),
     };
-    Message { to: to.to_owned(), subject: rendered.subject, text: rendered.text, html: rendered.html }
+    MailMessage { to: to.to_owned(), subject: rendered.subject, text: rendered.text, html: rendered.html }
 }
 
 /// Renders the email about an event. The request's languages do not apply, because it may be a third party's.
@@ -90,14 +90,14 @@ pub fn about_event(
     realm: &RealmView,
     base_url: &str,
     recipient: &User,
-    notice: &Notice,
+    notice: &EventNotice,
     at: UnixMs,
-) -> Option<Message> {
+) -> Option<MailMessage> {
     let user = recipient.attribute(user_attribute::LOCALE).map(str::to_owned);
     let t = Messages::for_email(&realm.settings, &Locales { user, ..Locales::default() });
     let to = recipient.email.clone()?;
     let head = Letterhead::new(t, base_url, recipient, &to);
     let RenderedEmail { subject, text, html } =
         RenderedEmail::event(&head, notice.kind, &notice.credential, at, &notice.ip)?;
-    Some(Message { to, subject, text, html })
+    Some(MailMessage { to, subject, text, html })
 }

@@ -5,9 +5,9 @@
 use std::time::Instant;
 
 use keyraft_core::{Core, Error, services::outbound::UrlSource};
-use keyraft_crypto::jose::jwe::{self, EncryptionKey, Recipient};
+use keyraft_crypto::jose::jwe::{self, EncryptionKey, JweRecipient};
 use keyraft_model::{Client, HasSettings as _, RealmId, client_attribute};
-use keyraft_realm::token_protection::{self, Protected};
+use keyraft_realm::token_protection::{self, ProtectedContent};
 use quick_cache::sync::Cache;
 
 use crate::{
@@ -35,12 +35,12 @@ impl EncryptionKeys {
         core: &Core,
         realm: &RealmId,
         client: &Client,
-        output: Protected,
-    ) -> Result<Option<Recipient>, Unprotected> {
+        output: ProtectedContent,
+    ) -> Result<Option<JweRecipient>, Unprotected> {
         let Some((algorithm, encryption)) = token_protection::encryption(client, output)? else {
             return Ok(None);
         };
-        let select = |keys: &[EncryptionKey]| Recipient::select(keys, algorithm, encryption);
+        let select = |keys: &[EncryptionKey]| JweRecipient::select(keys, algorithm, encryption);
         let missing = Unprotected::Key(output, algorithm.as_str());
         if !client.setting(client_attribute::USE_JWKS_URL) {
             let set = client.attribute(client_attribute::JWKS_STRING);
@@ -80,7 +80,7 @@ async fn fetch(core: &Core, url: &str, source: UrlSource) -> Vec<EncryptionKey> 
 ///
 /// # Errors
 /// As [`encrypt`].
-pub(crate) fn nest(recipient: Option<&Recipient>, signed: String) -> Result<String, Error> {
+pub(crate) fn nest(recipient: Option<&JweRecipient>, signed: String) -> Result<String, Error> {
     match recipient {
         Some(recipient) => encrypt(recipient, Some("JWT"), signed.as_bytes()),
         None => Ok(signed),
@@ -92,7 +92,7 @@ pub(crate) fn nest(recipient: Option<&Recipient>, signed: String) -> Result<Stri
 /// # Errors
 /// [`Error::Internal`] if the library rejects the key.
 pub(crate) fn encrypt(
-    recipient: &Recipient,
+    recipient: &JweRecipient,
     content_type: Option<&str>,
     content: &[u8],
 ) -> Result<String, Error> {

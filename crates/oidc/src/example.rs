@@ -5,8 +5,8 @@ pub mod explain;
 
 use std::sync::Arc;
 
-use keyraft_cluster::{handle, session::Notes};
-use keyraft_core::{ClientView, Error, RealmView, UserRecord, services::external_mappers::Purpose};
+use keyraft_cluster::{handle, session::SessionNotes};
+use keyraft_core::{ClientView, Error, RealmView, UserRecord, services::external_mappers::ClaimsPurpose};
 use keyraft_crypto::random;
 use keyraft_model::UnixMs;
 use keyraft_realm::limits;
@@ -24,7 +24,7 @@ use crate::{
 
 /// The kind of example.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Example {
+pub enum ExampleKind {
     /// The access token.
     AccessToken,
     /// The ID token.
@@ -55,7 +55,7 @@ pub struct ExampleRequest<'a> {
 /// # Errors
 ///
 /// [`Error::Unavailable`], also if a script or hook fails.
-pub async fn example(oidc: &Oidc, case: ExampleRequest<'_>, kind: Example) -> Result<Value, Error> {
+pub async fn example(oidc: &Oidc, case: ExampleRequest<'_>, kind: ExampleKind) -> Result<Value, Error> {
     with_builder(oidc, case, kind, |_, _, token| token).await
 }
 
@@ -69,14 +69,14 @@ pub async fn access_token(
 ) -> Result<Value, Error> {
     let issuer = &origin.issuer(&realm.settings);
     let base_url = origin.realm_base(&realm.settings);
-    example(oidc, ExampleRequest { realm, issuer, base_url, client, user, scope: None }, Example::AccessToken)
+    example(oidc, ExampleRequest { realm, issuer, base_url, client, user, scope: None }, ExampleKind::AccessToken)
         .await
 }
 
 /// Builds the claims of one example with any mappers. Ids and times are the same in every call.
 struct Recipe<'a> {
     context: TokenContext<'a>,
-    kind: Example,
+    kind: ExampleKind,
     kind_of_token: AccessTokenType,
     id: &'a str,
     scope: &'a str,
@@ -87,9 +87,9 @@ impl Recipe<'_> {
     fn build<'m>(&'m self, mappers: &'m [Mapper]) -> Mapped<'m> {
         let builder = TokenBuilder::new(TokenContext { mappers, ..self.context });
         match self.kind {
-            Example::AccessToken => builder.access_token(self.kind_of_token, self.id, self.scope, self.end),
-            Example::IdToken => builder.id_token(self.id.to_owned(), Hashes::default(), self.end),
-            Example::UserInfo => builder.userinfo(),
+            ExampleKind::AccessToken => builder.access_token(self.kind_of_token, self.id, self.scope, self.end),
+            ExampleKind::IdToken => builder.id_token(self.id.to_owned(), Hashes::default(), self.end),
+            ExampleKind::UserInfo => builder.userinfo(),
         }
     }
 }
@@ -98,7 +98,7 @@ impl Recipe<'_> {
 async fn with_builder<T>(
     oidc: &Oidc,
     case: ExampleRequest<'_>,
-    kind: Example,
+    kind: ExampleKind,
     run: impl FnOnce(&Recipe<'_>, &External<'_>, Result<Value, Error>) -> Result<T, Error>,
 ) -> Result<T, Error> {
     let ExampleRequest { realm, client, user, .. } = case;
@@ -109,7 +109,7 @@ async fn with_builder<T>(
     let limits = AccessLimits { second_factor, roles: None };
     let subject = Subject::gather_within(oidc.sources(), realm, client, user, scopes, limits).await?;
     let now = oidc.core.sessions.view().await?.now();
-    let (sid, notes) = (handle::new_sid(&realm.id, &user.user.id), Notes::new());
+    let (sid, notes) = (handle::new_sid(&realm.id, &user.user.id), SessionNotes::new());
     let moment = RequestValues {
         issuer: case.issuer,
         base_url: case.base_url,
@@ -126,11 +126,11 @@ async fn with_builder<T>(
     let kind_of_token = AccessTokenType { session: if is_offline { "of" } else { "on" }, grant: "na" };
     let id = random::uuid();
     let recipe = Recipe { context, kind, kind_of_token, id: &id, scope: &visible, end };
-    let occasion = Occasion { purpose: Purpose::Example, session: None, req: None, form: None };
+    let occasion = Occasion { purpose: ClaimsPurpose::Example, session: None, req: None, form: None };
     let mut external = External::new(&oidc.core, &context, occasion);
     let token = external.complete(recipe.build(context.mappers)).await.map(|claims| match kind {
-        Example::UserInfo => to_object(&userinfo_fields(claims)),
-        Example::AccessToken | Example::IdToken => to_object(&claims),
+        ExampleKind::UserInfo => to_object(&userinfo_fields(claims)),
+        ExampleKind::AccessToken | ExampleKind::IdToken => to_object(&claims),
     });
     run(&recipe, &external, token.map(Value::Object))
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use keyraft_core::{ClientView, RealmView, UserRecord};
 use keyraft_model::{Client, ClientScope, Group, ProtocolMapper, Realm, Role, RoleId, User};
-use keyraft_realm::{group_index::Groups, keys::KeyRing, role_index::Roles};
+use keyraft_realm::{group_index::GroupIndex, keys::KeyRing, role_index::RoleIndex};
 use serde_json::{Value, json};
 
 /// Returns a mapper that applies to every token except lightweight ones.
@@ -158,13 +158,13 @@ pub(crate) fn realm() -> Arc<RealmView> {
         scopes: scopes().into_iter().map(|scope| (scope.id.clone(), scope)).collect(),
         default_scopes: Vec::new(),
         optional_scopes: Vec::new(),
-        roles: Roles::new(roles()),
-        groups: Groups::new(vec![staff]),
-        organization_groups: keyraft_realm::group_index::Groups::default(),
-        organizations: keyraft_realm::organization_index::Organizations::default(),
+        roles: RoleIndex::new(roles()),
+        groups: GroupIndex::new(vec![staff]),
+        organization_groups: keyraft_realm::group_index::GroupIndex::default(),
+        organizations: keyraft_realm::organization_index::OrganizationIndex::default(),
         organization_scopes: Vec::new(),
         scope_parameters: std::collections::HashMap::new(),
-        scripts: keyraft_model::script::Catalog::default(),
+        scripts: keyraft_model::script::ScriptCatalog::default(),
         keys: KeyRing::default(),
         profile: std::sync::OnceLock::new(),
         client_policies: std::sync::OnceLock::new(),

@@ -20,7 +20,7 @@ use http::{HeaderMap, StatusCode, header};
 use keyraft_core::{
     ClientView, Error,
     auth::{
-        admission::{self, Path},
+        admission::{self, AdmissionPath},
         eligibility, forward_auth,
     },
 };
@@ -154,7 +154,7 @@ impl<'a> Visit<'a> {
         let client_id = &self.client.client.client_id;
         let found = local_client::find(
             self.oidc,
-            Path::ForwardAuth,
+            AdmissionPath::ForwardAuth,
             &self.req.realm,
             client_id,
             &ticket.sid,
@@ -162,7 +162,7 @@ impl<'a> Visit<'a> {
         )
         .await?;
         Ok(found.map_err(|refusal| match refusal {
-            Some(admission::Refusal::ClientAccess(_)) => Refusal::NotAdmitted,
+            Some(admission::AdmissionRefusal::ClientAccess(_)) => Refusal::NotAdmitted,
             _ => Refusal::SignedOut,
         }))
     }

@@ -19,7 +19,7 @@ use http::StatusCode;
 use keyraft_core::{
     ClientView, UserRecord,
     auth::{
-        admission::{Admitted, Evidence, Path, Refusal},
+        admission::{Admitted, AdmissionEvidence, AdmissionPath, AdmissionRefusal},
         client_access::NotAdmitted,
         eligibility, x509,
     },
@@ -130,13 +130,13 @@ pub enum GrantError {
     #[error("Invalid user credentials")]
     StepNotBuilt(String),
     #[error("A hook or a script refused the login")]
-    Rejected(Box<keyraft_login::custom_steps::Rejection>),
+    Rejected(Box<keyraft_login::custom_steps::StepRejection>),
     /// The user has a required action that this release does not run; the event names it.
     #[error("Account is not fully set up")]
     ActionNotBuilt(String),
     /// The client certificate is refused. The event has the identity in it, if one was extracted.
     #[error("{0}")]
-    UserCertificate(x509::Refusal, Option<String>),
+    UserCertificate(x509::X509Refusal, Option<String>),
     #[error("Account disabled")]
     AccountDisabled,
     #[error("Account is not fully set up")]
@@ -294,9 +294,9 @@ impl<'a> GrantContext<'a> {
     /// Admits a user to the requesting client.
     pub(crate) async fn admit(
         &self,
-        path: Path,
+        path: AdmissionPath,
         user: &UserId,
-        evidence: Evidence<'_>,
+        evidence: AdmissionEvidence<'_>,
     ) -> Result<Admitted, GrantError> {
         self.admit_login(path, user, evidence, GrantLogin::default()).await
     }
@@ -304,13 +304,13 @@ impl<'a> GrantContext<'a> {
     /// Like [`Self::admit`], with more facts for the realm's login hook.
     pub(crate) async fn admit_login(
         &self,
-        path: Path,
+        path: AdmissionPath,
         user: &UserId,
-        evidence: Evidence<'_>,
+        evidence: AdmissionEvidence<'_>,
         login: GrantLogin<'_>,
     ) -> Result<Admitted, GrantError> {
         let admitted = self.oidc.core.admit(path, &self.req.realm, Some(self.client), user, evidence).await?;
-        if matches!(admitted, Err(Refusal::LoginHook)) {
+        if matches!(admitted, Err(AdmissionRefusal::LoginHook)) {
             return Box::pin(self.admit_by_hook(path, user, evidence, login)).await;
         }
         admitted.map_err(|refusal| self.refused(path, self.client, user, refusal))
@@ -319,7 +319,7 @@ impl<'a> GrantContext<'a> {
     /// Admits a user to another client that the tokens are for.
     async fn admit_audience(&self, audience: &ClientView, user: &Admitted) -> Result<Admitted, GrantError> {
         let admitted = Box::pin(self.oidc.core.admit_audience(&self.req.realm, audience, user)).await?;
-        admitted.map_err(|refusal| self.refused(Path::Audience, audience, &user.user.id, refusal))
+        admitted.map_err(|refusal| self.refused(AdmissionPath::Audience, audience, &user.user.id, refusal))
     }
 
     /// Admits a user to each client that the restrictions name.
@@ -334,27 +334,27 @@ impl<'a> GrantContext<'a> {
     }
 
     /// Returns the error that Keycloak's grant has for a refusal.
-    fn refused(&self, path: Path, client: &ClientView, user: &UserId, refusal: Refusal) -> GrantError {
-        if matches!(refusal, Refusal::ClientAccess(_) | Refusal::SecondFactor) {
+    fn refused(&self, path: AdmissionPath, client: &ClientView, user: &UserId, refusal: AdmissionRefusal) -> GrantError {
+        if matches!(refusal, AdmissionRefusal::ClientAccess(_) | AdmissionRefusal::SecondFactor) {
             self.about.get_or_init(|| user.clone());
         }
         let client_id = client.client.client_id.clone();
         match refusal {
-            Refusal::ClientAccess(cause) => GrantError::NotAdmitted(client_id, cause),
-            Refusal::SecondFactor => GrantError::SecondFactor(client_id),
-            Refusal::NotMember | Refusal::LoginHook => GrantError::Credentials,
-            Refusal::Level => CibaGrantError::Level.into(),
-            Refusal::Provider => JwtGrantError::UnknownIssuer.into(),
-            Refusal::RequiredAction if path == Path::JwtGrant => JwtGrantError::AccountIncomplete.into(),
-            Refusal::RequiredAction => GrantError::AccountIncomplete,
-            Refusal::NotBefore => match path {
-                Path::CodeGrant => GrantError::CodeNotValid,
-                Path::Refresh => GrantError::RefreshTokenStale,
+            AdmissionRefusal::ClientAccess(cause) => GrantError::NotAdmitted(client_id, cause),
+            AdmissionRefusal::SecondFactor => GrantError::SecondFactor(client_id),
+            AdmissionRefusal::NotMember | AdmissionRefusal::LoginHook => GrantError::Credentials,
+            AdmissionRefusal::Level => CibaGrantError::Level.into(),
+            AdmissionRefusal::Provider => JwtGrantError::UnknownIssuer.into(),
+            AdmissionRefusal::RequiredAction if path == AdmissionPath::JwtGrant => JwtGrantError::AccountIncomplete.into(),
+            AdmissionRefusal::RequiredAction => GrantError::AccountIncomplete,
+            AdmissionRefusal::NotBefore => match path {
+                AdmissionPath::CodeGrant => GrantError::CodeNotValid,
+                AdmissionPath::Refresh => GrantError::RefreshTokenStale,
                 _ => GrantError::NoSession,
             },
-            Refusal::NoUser | Refusal::Ineligible(_) | Refusal::LockedOut => match path {
-                Path::PasswordGrant => GrantError::AccountDisabled,
-                Path::JwtGrant => JwtGrantError::UserDisabled.into(),
+            AdmissionRefusal::NoUser | AdmissionRefusal::Ineligible(_) | AdmissionRefusal::LockedOut => match path {
+                AdmissionPath::PasswordGrant => GrantError::AccountDisabled,
+                AdmissionPath::JwtGrant => JwtGrantError::UserDisabled.into(),
                 _ => GrantError::UserDisabled,
             },
         }

@@ -5,15 +5,15 @@
 
 use std::sync::Arc;
 
-use keyraft_cluster::View;
+use keyraft_cluster::ClusterView;
 use keyraft_core::{
     ClientView, Error, RealmView, UserRecord,
     auth::{
         admission,
-        cut_off::Void,
+        cut_off::CutOffReason,
         eligibility::{self, Ineligible},
     },
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
 use keyraft_crypto::{Error as CryptoError, encoding, jose};
 use keyraft_model::UnixMs;
@@ -25,23 +25,23 @@ use crate::{
     live::{self, ActiveToken, Inactive, Revocation},
     tokens::{
         GrantedScopes,
-        verify::{Invalid, Kind, Signatures, Token},
+        verify::{Invalid, TokenKind, Signatures, Token},
     },
 };
 
 /// The result of inspecting a token.
 #[derive(Debug)]
-pub struct Inspection {
+pub struct TokenInspection {
     /// The header.
     pub header: Value,
     /// The claims, which are unverified unless [`Self::is_signed`].
     pub token: Token,
     /// The kind that its `typ` claim names.
-    pub kind: Option<Kind>,
+    pub kind: Option<TokenKind>,
     /// Whether a key of the realm signed it.
     pub is_signed: bool,
     /// The reasons why it would be refused.
-    pub refusals: Vec<Refusal>,
+    pub refusals: Vec<TokenRefusal>,
     /// Its client, if the realm signed it.
     pub client: Option<Arc<ClientView>>,
     /// Its user, if they were looked up and found.
@@ -53,7 +53,7 @@ pub struct Inspection {
 /// A reason why a token would be refused. The messages are for administrators.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages document the variants")]
-pub enum Refusal {
+pub enum TokenRefusal {
     #[error("its algorithm or a critical header parameter is not allowed for this kind of token")]
     Algorithm,
     #[error("no enabled key of this realm matches its kid and algorithm")]
@@ -83,7 +83,7 @@ pub enum Refusal {
     #[error(transparent)]
     Ineligible(#[from] Ineligible),
     #[error(transparent)]
-    NotAdmitted(admission::Refusal),
+    NotAdmitted(admission::AdmissionRefusal),
     #[error("its user is disabled or does not exist")]
     NoUser,
     #[error("its session has ended, or the client is no longer part of it")]
@@ -106,28 +106,28 @@ pub async fn inspect(
     realm: &Arc<RealmView>,
     issuer: &str,
     presented: &str,
-) -> Result<Inspection, Error> {
-    actor.require(realm, Permission::ViewClients, Resource::Realm)?;
+) -> Result<TokenInspection, Error> {
+    actor.require(realm, Permission::ViewClients, AdminResource::Realm)?;
     let decoded = jose::decode_unverified(presented).map_err(|error| Error::Invalid {
         field: "token".into(),
         rule: format!("This is not a signed JWT ({error}). Paste all three parts."),
     })?;
     let token = Token::from(decoded.claims);
     let view = oidc.core.sessions.view().await?;
-    let kind = Kind::named_by(&token);
+    let kind = TokenKind::named_by(&token);
     // A cache of its own keeps the token out of the server's.
     let verified =
-        Signatures::default().verify(kind.unwrap_or(Kind::Access), realm, issuer, presented, view.now());
+        Signatures::default().verify(kind.unwrap_or(TokenKind::Access), realm, issuer, presented, view.now());
     let is_signed = !matches!(verified, Err(Invalid::Signature(_)));
     let is_own = matches!(verified, Ok(_) | Err(Invalid::NotActive));
     let token = verified.as_deref().map_or(token, Token::clone);
     let mut refusals = Vec::from_iter(verified.err().map(|invalid| refusal(&invalid, &token, view.now())));
     if !is_signed && token.text("iss") != Some(issuer) {
-        refusals.insert(0, Refusal::Issuer);
+        refusals.insert(0, TokenRefusal::Issuer);
     }
     let header = presented.split('.').next().and_then(encoding::from_base64url);
     let header = header.and_then(|header| serde_json::from_slice(&header).ok()).unwrap_or_default();
-    let mut found = Inspection {
+    let mut found = TokenInspection {
         header,
         token,
         kind,
@@ -142,28 +142,28 @@ pub async fn inspect(
     }
     found.client = oidc.core.client(realm, found.token.text("azp").unwrap_or_default()).await?;
     match found.client.clone() {
-        None => found.refusals.push(Refusal::NoClient),
+        None => found.refusals.push(TokenRefusal::NoClient),
         Some(client) if actor.has(Permission::ViewUsers) => {
             check_state(oidc, realm, &view, &client, &mut found).await?;
         }
         Some(client) => {
-            found.refusals.extend(eligibility::check_client(realm, &client).err().map(Refusal::from));
+            found.refusals.extend(eligibility::check_client(realm, &client).err().map(TokenRefusal::from));
         }
     }
     Ok(found)
 }
 
-fn refusal(invalid: &Invalid, token: &Token, now: UnixMs) -> Refusal {
+fn refusal(invalid: &Invalid, token: &Token, now: UnixMs) -> TokenRefusal {
     match invalid {
-        Invalid::Signature(CryptoError::NoKeyFits) => Refusal::UnknownKey,
+        Invalid::Signature(CryptoError::NoKeyFits) => TokenRefusal::UnknownKey,
         Invalid::Signature(CryptoError::AlgorithmNotAllowed(_) | CryptoError::CriticalExtension) => {
-            Refusal::Algorithm
+            TokenRefusal::Algorithm
         }
-        Invalid::Signature(_) => Refusal::Signature,
-        Invalid::Type => Refusal::Type,
-        Invalid::Issuer => Refusal::Issuer,
-        Invalid::NotActive if token.number("nbf").is_some_and(|nbf| nbf > now.secs()) => Refusal::NotYetValid,
-        Invalid::NotActive => Refusal::Expired,
+        Invalid::Signature(_) => TokenRefusal::Signature,
+        Invalid::Type => TokenRefusal::Type,
+        Invalid::Issuer => TokenRefusal::Issuer,
+        Invalid::NotActive if token.number("nbf").is_some_and(|nbf| nbf > now.secs()) => TokenRefusal::NotYetValid,
+        Invalid::NotActive => TokenRefusal::Expired,
     }
 }
 
@@ -171,9 +171,9 @@ fn refusal(invalid: &Invalid, token: &Token, now: UnixMs) -> Refusal {
 async fn check_state(
     oidc: &Oidc,
     realm: &Arc<RealmView>,
-    view: &View,
+    view: &ClusterView,
     client: &ClientView,
-    found: &mut Inspection,
+    found: &mut TokenInspection,
 ) -> Result<(), Error> {
     let token = &found.token;
     if let Some(named) = token.session() {
@@ -189,42 +189,42 @@ async fn check_state(
     let refusal = match live::check(oidc, realm, view, token).await {
         Ok(active) => {
             found.user = Some(Arc::clone(&active.user));
-            if found.kind == Some(Kind::Refresh) {
+            if found.kind == Some(TokenKind::Refresh) {
                 refresh_refusal(realm, view, token, &active)
             } else {
                 None
             }
         }
         Err(Inactive::Failure(error)) => return Err(error),
-        Err(Inactive::Revoked(Revocation::NoClient)) => Some(Refusal::NoClient),
-        Err(Inactive::Revoked(Revocation::TokenId | Revocation::Void(Void::Revoked))) => {
-            Some(Refusal::Revoked)
+        Err(Inactive::Revoked(Revocation::NoClient)) => Some(TokenRefusal::NoClient),
+        Err(Inactive::Revoked(Revocation::TokenId | Revocation::Void(CutOffReason::Revoked))) => {
+            Some(TokenRefusal::Revoked)
         }
-        Err(Inactive::Revoked(Revocation::Void(Void::LostEpoch))) => Some(Refusal::LostEpoch),
-        Err(Inactive::Revoked(Revocation::Void(Void::Imported))) => Some(Refusal::Imported),
-        Err(Inactive::Revoked(Revocation::NotBefore)) => Some(Refusal::NotBefore),
-        Err(Inactive::Revoked(Revocation::Consent)) => Some(Refusal::Consent),
+        Err(Inactive::Revoked(Revocation::Void(CutOffReason::LostEpoch))) => Some(TokenRefusal::LostEpoch),
+        Err(Inactive::Revoked(Revocation::Void(CutOffReason::Imported))) => Some(TokenRefusal::Imported),
+        Err(Inactive::Revoked(Revocation::NotBefore)) => Some(TokenRefusal::NotBefore),
+        Err(Inactive::Revoked(Revocation::Consent)) => Some(TokenRefusal::Consent),
         Err(Inactive::RealmDisabled) => Some(Ineligible::RealmDisabled.into()),
         Err(Inactive::ClientDisabled) => Some(Ineligible::ClientDisabled.into()),
         Err(Inactive::UserDisabled) => {
             let cause = found.user.as_ref().and_then(|user| eligibility::check_user(realm, user).err());
-            Some(cause.map_or(Refusal::NoUser, Refusal::from))
+            Some(cause.map_or(TokenRefusal::NoUser, TokenRefusal::from))
         }
-        Err(Inactive::NotAdmitted(cause)) => Some(Refusal::NotAdmitted(cause)),
-        Err(Inactive::NoSession) => Some(Refusal::NoSession),
+        Err(Inactive::NotAdmitted(cause)) => Some(TokenRefusal::NotAdmitted(cause)),
+        Err(Inactive::NoSession) => Some(TokenRefusal::NoSession),
     };
     found.refusals.extend(refusal);
     Ok(())
 }
 
 /// The further reasons for which the token endpoint refuses a refresh token.
-fn refresh_refusal(realm: &RealmView, view: &View, token: &Token, active: &ActiveToken) -> Option<Refusal> {
+fn refresh_refusal(realm: &RealmView, view: &ClusterView, token: &Token, active: &ActiveToken) -> Option<TokenRefusal> {
     let granted = GrantedScopes::of(realm, &active.client, token.text("scope"));
     if !granted.organizations_hold(realm, &active.user) {
-        Some(Refusal::NotInOrganization)
+        Some(TokenRefusal::NotInOrganization)
     } else if token.is_offline() && !granted.permitted(realm, &active.user).is_offline() {
-        Some(Refusal::OfflineNotGranted)
+        Some(TokenRefusal::OfflineNotGranted)
     } else {
-        active.is_spent(realm, view, token).then_some(Refusal::Spent)
+        active.is_spent(realm, view, token).then_some(TokenRefusal::Spent)
     }
 }

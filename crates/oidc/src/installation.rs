@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 
 /// A file format for an adapter's settings.
 #[derive(Debug)]
-pub struct Format {
+pub struct InstallationFormat {
     /// Keycloak's provider id.
     pub id: &'static str,
     /// The usual name of the file.
@@ -21,20 +21,20 @@ pub struct Format {
 }
 
 /// The implemented formats.
-pub const FORMATS: [Format; 3] = [
-    Format {
+pub const FORMATS: [InstallationFormat; 3] = [
+    InstallationFormat {
         id: "keycloak-oidc-keycloak-json",
         filename: "keycloak.json",
         media_type: "application/json",
         write: pretty,
     },
-    Format {
+    InstallationFormat {
         id: "keycloak-oidc-jboss-subsystem",
         filename: "keycloak-oidc-subsystem.xml",
         media_type: "application/xml",
         write: subsystem,
     },
-    Format {
+    InstallationFormat {
         id: "keycloak-oidc-jboss-subsystem-cli",
         filename: "keycloak-oidc-subsystem.cli",
         media_type: "text/plain",

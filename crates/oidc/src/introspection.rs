@@ -10,14 +10,14 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use http::{HeaderValue, StatusCode, header};
-use keyraft_cluster::{View, session::Notes};
+use keyraft_cluster::{ClusterView, session::SessionNotes};
 use keyraft_core::{
     ClientView,
     auth::eligibility,
-    services::external_mappers::{MapperFailure, Purpose},
+    services::external_mappers::{MapperFailure, ClaimsPurpose},
 };
 use keyraft_model::{Event, EventError, EventType, HasSettings as _, RefusalReason, client_attribute};
-use keyraft_realm::client_policies::{self, Violation};
+use keyraft_realm::client_policies::{self, PolicyViolation};
 use keyraft_web::Form;
 use keyraft_wire::{
     oauth::{ErrorCode, Params},
@@ -38,7 +38,7 @@ use crate::{
         GrantedScopes, RequestValues, Subject, Use,
         restrictions::has_requested_audience,
         sign,
-        verify::{Kind, Token},
+        verify::{TokenKind, Token},
     },
     uma::permissions,
 };
@@ -61,7 +61,7 @@ enum IntrospectionError {
     #[error("Unsupported token type.")]
     TokenType,
     #[error(transparent)]
-    Policy(#[from] Violation),
+    Policy(#[from] PolicyViolation),
     #[error("{}", RefusalReason::InternalError)]
     Failure(#[from] keyraft_core::Error),
 }
@@ -182,14 +182,14 @@ async fn answer(
         return Err(IntrospectionError::Duplicated);
     }
     let presented = params.get("token").ok_or(IntrospectionError::NoToken)?;
-    let kinds: &[Kind] = match params.get("token_type_hint") {
-        None | Some("access_token") => &[Kind::Access, Kind::BoundAccess, Kind::Id, Kind::Refresh],
-        Some("refresh_token") => &[Kind::Refresh],
-        Some(RPT) if oidc.core.features().authorization => &[Kind::Access, Kind::BoundAccess],
+    let kinds: &[TokenKind] = match params.get("token_type_hint") {
+        None | Some("access_token") => &[TokenKind::Access, TokenKind::BoundAccess, TokenKind::Id, TokenKind::Refresh],
+        Some("refresh_token") => &[TokenKind::Refresh],
+        Some(RPT) if oidc.core.features().authorization => &[TokenKind::Access, TokenKind::BoundAccess],
         Some(RPT) => &[],
         Some(_) => return Err(IntrospectionError::TokenType),
     };
-    PolicyCheck::new(req, &client.client, params).run(client_policies::Event::Introspection, None)?;
+    PolicyCheck::new(req, &client.client, params).run(client_policies::PolicyEvent::Introspection, None)?;
     let is_hinted = kinds.len() == 1;
     let view = oidc.core.sessions.view().await?;
     let mut found = kinds.iter().filter_map(|kind| {
@@ -226,7 +226,7 @@ struct Introspection<'a> {
     client: &'a Arc<ClientView>,
     token: &'a Token,
     live: &'a ActiveToken,
-    view: &'a View,
+    view: &'a ClusterView,
 }
 
 impl Introspection<'_> {
@@ -254,7 +254,7 @@ impl Introspection<'_> {
         let realm = &self.req.realm;
         let subject =
             Subject::gather(self.oidc.sources(), realm, &self.live.client, &self.live.user, scopes).await?;
-        let none = Notes::new();
+        let none = SessionNotes::new();
         let session = self.live.session.as_deref();
         let held = session.and_then(|session| session.clients.get(&self.live.client.client.id));
         let context = subject.context(RequestValues {
@@ -277,7 +277,7 @@ impl Introspection<'_> {
         if !is_addressed {
             return Ok(None);
         }
-        let occasion = Occasion { purpose: Purpose::Introspection, session, req: Some(self.req), form: None };
+        let occasion = Occasion { purpose: ClaimsPurpose::Introspection, session, req: Some(self.req), form: None };
         let mut claims = External::new(&self.oidc.core, &context, occasion).complete(mapped).await?;
         let jwt = self.wants_jwt().then(|| sign(Use::AccessToken, realm, &self.live.client.client, &claims));
         self.add_tail(&mut claims, jwt.transpose()?);

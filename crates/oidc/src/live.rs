@@ -7,16 +7,16 @@
 use std::sync::Arc;
 
 use keyraft_cluster::{
-    View,
-    command::Used,
+    ClusterView,
+    command::SessionUse,
     session::{ClientSession, UserSession},
 };
 use keyraft_core::{
     ClientView, Error, RealmView, UserRecord,
     auth::{
-        admission::{Admitted, Evidence, Path, Refusal, SecondFactor},
+        admission::{Admitted, AdmissionEvidence, AdmissionPath, AdmissionRefusal, SecondFactor},
         consent_screen,
-        cut_off::{Signed, Void},
+        cut_off::{SignedItem, CutOffReason},
         eligibility::{self, Ineligible},
         migrated::{self, NamedSession},
         sessions::{self, ChainedToken},
@@ -58,7 +58,7 @@ pub(crate) enum Inactive {
     UserDisabled,
     /// The client does not admit the user any more.
     #[error("User is not allowed to use this client")]
-    NotAdmitted(Refusal),
+    NotAdmitted(AdmissionRefusal),
     /// The session or the client session has ended.
     #[error("user_session_not_found")]
     NoSession,
@@ -75,7 +75,7 @@ pub(crate) enum Revocation {
     /// Its `jti` is revoked, or it has none.
     TokenId,
     /// It predates the cluster's current epoch or the realm's cut-off.
-    Void(Void),
+    Void(CutOffReason),
     /// It predates a `notBefore`.
     NotBefore,
     /// The user's consent no longer covers it.
@@ -84,7 +84,7 @@ pub(crate) enum Revocation {
 
 impl ActiveToken {
     /// Whether a refresh token has reached the realm's reuse limit.
-    pub(crate) fn is_spent(&self, realm: &RealmView, view: &View, token: &Token) -> bool {
+    pub(crate) fn is_spent(&self, realm: &RealmView, view: &ClusterView, token: &Token) -> bool {
         let held = self.session.as_ref().and_then(|session| session.clients.get(&self.client.client.id));
         let token = held.and_then(|held| chained(token, held, view.epoch_began()));
         let max_reuse = u32::try_from(realm.refresh_token_max_reuse).unwrap_or(0);
@@ -105,12 +105,12 @@ pub(crate) fn chained<'a>(
     Some(ChainedToken { reuse_id, jti, issued: UnixMs::from_secs(token.issued()), held, epoch_began })
 }
 
-impl From<Refusal> for Inactive {
-    fn from(refusal: Refusal) -> Self {
+impl From<AdmissionRefusal> for Inactive {
+    fn from(refusal: AdmissionRefusal) -> Self {
         match refusal {
-            Refusal::NoUser => Self::UserDisabled,
-            Refusal::Ineligible(cause) => cause.into(),
-            Refusal::NotBefore => Self::Revoked(Revocation::NotBefore),
+            AdmissionRefusal::NoUser => Self::UserDisabled,
+            AdmissionRefusal::Ineligible(cause) => cause.into(),
+            AdmissionRefusal::NotBefore => Self::Revoked(Revocation::NotBefore),
             other => Self::NotAdmitted(other),
         }
     }
@@ -140,7 +140,7 @@ impl From<Ineligible> for Inactive {
 pub(crate) async fn check(
     oidc: &Oidc,
     realm: &Arc<RealmView>,
-    view: &View,
+    view: &ClusterView,
     token: &Token,
 ) -> Result<ActiveToken, Inactive> {
     let azp = token.text("azp").ok_or(Inactive::Revoked(Revocation::NoClient))?;
@@ -150,7 +150,7 @@ pub(crate) async fn check(
     // Prevents the revival of a revoked token. The client can get a new one with its refresh token.
     if matches!(token.text("typ"), Some("Bearer" | "bearer" | "DPoP")) {
         let signed =
-            Signed::AccessToken { jti, iat: token.issued(), has_session: token.text("sid").is_some() };
+            SignedItem::AccessToken { jti, iat: token.issued(), has_session: token.text("sid").is_some() };
         if let Some(void) = oidc.core.void_reason(realm, view, signed).await? {
             return Err(Inactive::Revoked(Revocation::Void(void)));
         }
@@ -172,12 +172,12 @@ pub(crate) async fn check(
     };
     let issued = UnixMs::from_secs(token.issued());
     let evidence = match &session {
-        Some(session) => Evidence::of_session(&session.notes, issued),
+        Some(session) => AdmissionEvidence::of_session(&session.notes, issued),
         None => {
-            Evidence { issued: Some(issued), second_factor: SecondFactor::AsRequired, ..Evidence::default() }
+            AdmissionEvidence { issued: Some(issued), second_factor: SecondFactor::AsRequired, ..AdmissionEvidence::default() }
         }
     };
-    let user = oidc.core.admit(Path::AccessToken, realm, Some(&client), &user, evidence).await??;
+    let user = oidc.core.admit(AdmissionPath::AccessToken, realm, Some(&client), &user, evidence).await??;
     // An exchanged token of a service account must not outlive the account's own client.
     if let Some(owner) = user.user.service_account_client.as_ref().filter(|id| **id != client.client.id) {
         let owner =
@@ -215,7 +215,7 @@ fn has_consent(realm: &RealmView, client: &ClientView, user: &UserRecord, token:
 pub(crate) async fn find(
     oidc: &Oidc,
     realm: &RealmView,
-    view: &View,
+    view: &ClusterView,
     client: &ClientView,
     token: &Token,
     named: NamedSession<'_>,
@@ -225,7 +225,7 @@ pub(crate) async fn find(
         // Most sessions are in memory and visible in the current view.
         session = match sessions::find_in(view, realm, named, *kind) {
             None if matches!(token.text("typ"), Some("Refresh" | "Offline")) => {
-                let used = Used { client: client.client.id.clone(), at: UnixMs::from_secs(token.issued()) };
+                let used = SessionUse { client: client.client.id.clone(), at: UnixMs::from_secs(token.issued()) };
                 Box::pin(oidc.core.sessions.find_used(realm, named, *kind, used)).await?
             }
             None => oidc.core.sessions.find_named(realm, named, *kind).await?,

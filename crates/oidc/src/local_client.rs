@@ -4,11 +4,11 @@
 
 use std::sync::{Arc, OnceLock};
 
-use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_core::{
     ClientView, Error, RealmView,
     auth::{
-        admission::{self, Admitted, Evidence, Path},
+        admission::{self, Admitted, AdmissionEvidence, AdmissionPath},
         eligibility, sessions,
     },
 };
@@ -26,7 +26,7 @@ use crate::{
 
 /// The parameters of an authorization code grant with PKCE.
 #[derive(Clone, Copy)]
-pub struct Redemption<'a> {
+pub struct CodeRedemption<'a> {
     /// The client that asked for the code.
     pub client_id: &'a str,
     /// The authorization code.
@@ -44,7 +44,7 @@ pub struct Redemption<'a> {
 pub async fn redeem(
     oidc: &Oidc,
     req: &RealmRequest,
-    redemption: Redemption<'_>,
+    redemption: CodeRedemption<'_>,
 ) -> Result<Result<TokenSet, String>, Error> {
     redeem_as(oidc, req, redemption, |client| client).await
 }
@@ -58,7 +58,7 @@ pub async fn redeem(
 pub async fn redeem_for_session(
     oidc: &Oidc,
     req: &RealmRequest,
-    redemption: Redemption<'_>,
+    redemption: CodeRedemption<'_>,
 ) -> Result<Result<String, String>, Error> {
     let without_refresh_tokens = |view: Arc<ClientView>| {
         let mut client = view.client.clone();
@@ -74,10 +74,10 @@ pub async fn redeem_for_session(
 async fn redeem_as(
     oidc: &Oidc,
     req: &RealmRequest,
-    redemption: Redemption<'_>,
+    redemption: CodeRedemption<'_>,
     adjust: fn(Arc<ClientView>) -> Arc<ClientView>,
 ) -> Result<Result<TokenSet, String>, Error> {
-    let Redemption { client_id, code, redirect_uri, verifier } = redemption;
+    let CodeRedemption { client_id, code, redirect_uri, verifier } = redemption;
     let pairs = [
         ("grant_type", "authorization_code"),
         ("client_id", client_id),
@@ -134,14 +134,14 @@ pub fn authenticated(session: &UserSession) -> Option<UnixMs> {
 /// [`Error::Unavailable`]. The inner error is `None` if the session has ended.
 pub async fn find(
     oidc: &Oidc,
-    path: Path,
+    path: AdmissionPath,
     realm: &RealmView,
     client_id: &str,
     sid: &str,
     issued: UnixMs,
-) -> Result<Result<ActiveSession, Option<admission::Refusal>>, Error> {
-    let view = oidc.core.sessions.view_of(sid, Kind::Online).await?;
-    let Some(session) = sessions::find_in(&view, realm, sid.into(), Kind::Online) else {
+) -> Result<Result<ActiveSession, Option<admission::AdmissionRefusal>>, Error> {
+    let view = oidc.core.sessions.view_of(sid, SessionKind::Online).await?;
+    let Some(session) = sessions::find_in(&view, realm, sid.into(), SessionKind::Online) else {
         return Ok(Err(None));
     };
     let Some(client) = oidc.core.client(realm, client_id).await? else { return Ok(Err(None)) };
@@ -154,7 +154,7 @@ pub async fn find(
     if !is_alive {
         return Ok(Err(None));
     }
-    let evidence = Evidence::of_session(&session.notes, issued);
+    let evidence = AdmissionEvidence::of_session(&session.notes, issued);
     let admitted = oidc.core.admit(path, realm, Some(&client), &session.user, evidence).await?;
     Ok(admitted.map(|user| ActiveSession { session, user, client, now }).map_err(Some))
 }

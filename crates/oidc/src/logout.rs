@@ -25,7 +25,7 @@ use crate::{
     events::{details, event},
     pages::{self, ErrorMessage},
     realm_request::RealmRequest,
-    tokens::verify::{Kind, Token},
+    tokens::verify::{TokenKind, Token},
 };
 
 pub(crate) use confirm::{confirm, confirm_directly};
@@ -185,7 +185,7 @@ impl LogoutRequest {
             return Err(LogoutError::HintMissing);
         }
         let now = oidc.core.sessions.view().await?.now();
-        let hint = hint.map(|hint| oidc.signatures.verify(Kind::IdHint, &req.realm, &req.issuer, hint, now));
+        let hint = hint.map(|hint| oidc.signatures.verify(TokenKind::IdHint, &req.realm, &req.issuer, hint, now));
         let hint = hint.transpose().map_err(|_| LogoutError::HintInvalid)?;
         let azp = hint.as_ref().and_then(|hint| hint.text("azp"));
         if client_id.is_some() && azp.is_some() && client_id != azp {

@@ -25,7 +25,7 @@ mod user;
 use std::any::Any;
 
 use keyraft_model::{JsonObject, ProtocolMapper};
-use keyraft_wire::oidc::claims::{Claim, Claims, Object, Text};
+use keyraft_wire::oidc::claims::{Claim, Claims, ClaimObject, ClaimText};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -178,7 +178,7 @@ pub struct Mapped<'a> {
 
 impl<'a> Mapped<'a> {
     /// The audiences, which are final: scripts and hooks cannot change them.
-    pub(crate) fn audiences(&self) -> &[Text<'a>] {
+    pub(crate) fn audiences(&self) -> &[ClaimText<'a>] {
         &self.claims.aud
     }
 
@@ -208,8 +208,8 @@ pub(crate) fn to_object(claims: &impl Serialize) -> JsonObject {
 
 /// Returns the fields that built-in mappers add to the token response. Keycloak does not expand `${client_id}` there, and
 /// mappers cannot overwrite standard fields.
-fn response_fields<'a>(context: &TokenContext<'a>) -> Object<'a> {
-    let mut beside = Object::default();
+fn response_fields<'a>(context: &TokenContext<'a>) -> ClaimObject<'a> {
+    let mut beside = ClaimObject::default();
     for mapper in context.mappers.iter().filter(|mapper| mapper.targets.response) {
         let is_own =
             mapper.claim.segments().first().is_some_and(|name| STANDARD_FIELDS.contains(&name.as_str()));

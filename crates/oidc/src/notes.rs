@@ -1,6 +1,6 @@
 //! The names of the notes that this crate stores in sessions and codes.
 
-use keyraft_cluster::session::Notes;
+use keyraft_cluster::session::SessionNotes;
 pub(crate) use keyraft_core::auth::notes::{ACR, REQUESTED_CLAIMS};
 use keyraft_model::UnixMs;
 
@@ -23,6 +23,6 @@ pub(crate) const CLIENT_ADDRESS: &str = "clientAddress";
 pub(crate) const ISSUED: &str = "iat";
 
 /// Reads [`ISSUED`]. What a node of the previous release issued has no time, and counts as new for its short life.
-pub(crate) fn issued(notes: &Notes, now: UnixMs) -> UnixMs {
+pub(crate) fn issued(notes: &SessionNotes, now: UnixMs) -> UnixMs {
     notes.get(ISSUED).and_then(|time| time.parse().ok()).map_or(now, UnixMs)
 }

@@ -18,7 +18,7 @@ use keyraft_crypto::{encoding, random};
 use keyraft_model::{
     DurationMs, EventError, EventType, HasSettings as _, Realm, RefusalReason, realm_attribute,
 };
-use keyraft_realm::client_policies::{Event, Parameters, Violation};
+use keyraft_realm::client_policies::{PolicyEvent, PolicyParameters, PolicyViolation};
 use keyraft_web::Form;
 use keyraft_wire::oauth::{AuthorizationRequest, ErrorCode, Params};
 use serde::Serialize;
@@ -72,10 +72,10 @@ enum PushError {
     #[error(transparent)]
     Request(#[from] AuthorizeError),
     #[error(transparent)]
-    Policy(Violation),
+    Policy(PolicyViolation),
     /// A policy refuses the client assertion.
     #[error(transparent)]
-    Assertion(Violation),
+    Assertion(PolicyViolation),
     #[error("{}", RefusalReason::InternalError)]
     Failure(#[from] keyraft_core::Error),
 }
@@ -241,7 +241,7 @@ fn check_policies(
         return Ok(());
     }
     let effective = client_policies::effective(request);
-    check.run(Event::PushedAuthorization(Parameters(&effective)), request.standard("scope")).map_err(
+    check.run(PolicyEvent::PushedAuthorization(PolicyParameters(&effective)), request.standard("scope")).map_err(
         |violation| {
             let kind = EventType::PushedAuthorizationRequestError;
             client_policies::emit(oidc, req, kind, Some(&client.client.client_id), &violation);

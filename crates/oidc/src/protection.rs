@@ -3,7 +3,7 @@
 use keyraft_core::{ClientView, RealmView};
 use keyraft_realm::{
     mappers::blocks_tokens,
-    token_protection::{self, Protected, UnsupportedAlgorithm},
+    token_protection::{self, ProtectedContent, UnsupportedAlgorithm},
 };
 use keyraft_wire::oauth::scope;
 
@@ -17,7 +17,7 @@ pub(crate) enum Unprotected {
     Algorithm(#[from] UnsupportedAlgorithm),
     /// The client has no key for this encryption algorithm.
     #[error("The client's JWK Set is unavailable or has no encryption key for {1}, so it gets no {0}")]
-    Key(Protected, &'static str),
+    Key(ProtectedContent, &'static str),
     /// A protocol mapper of the client or of a requested scope, and its type.
     #[error("The protocol mapper '{0}' ({1}) cannot run in this release, so the client gets no tokens")]
     Mapper(String, String),
@@ -29,7 +29,7 @@ pub(crate) enum Unprotected {
 /// [`Unprotected`], with the first thing that is missing.
 pub(crate) fn check(realm: &RealmView, client: &ClientView, scope: Option<&str>) -> Result<(), Unprotected> {
     if scope::is_openid(scope) {
-        token_protection::encryption(&client.client, Protected::IdToken)?;
+        token_protection::encryption(&client.client, ProtectedContent::IdToken)?;
     }
     check_mappers(realm, client, scope)
 }

@@ -13,11 +13,11 @@ use axum::{
 use http::{Method, StatusCode};
 use keyraft_cluster::{
     command::{RevokeGrant, RevokedToken},
-    session::{Kind as SessionKind, UserSession},
+    session::{SessionKind, UserSession},
 };
 use keyraft_core::{ClientView, auth::migrated::public_sid};
 use keyraft_model::{Client, DurationMs, EventError, EventType, RefusalReason, UnixMs};
-use keyraft_realm::client_policies::{Event, Violation};
+use keyraft_realm::client_policies::{PolicyEvent, PolicyViolation};
 use keyraft_web::Form;
 use keyraft_wire::oauth::{ErrorCode, Params};
 
@@ -30,7 +30,7 @@ use crate::{
     error_response::ErrorResponse,
     events::{ErrorEvent, client_auth_method, details, event},
     realm_request::RealmRequest,
-    tokens::verify::{Kind, Token},
+    tokens::verify::{TokenKind, Token},
 };
 
 /// An error of the revocation endpoint.
@@ -57,7 +57,7 @@ enum RevocationError {
     #[error("Unmatching clients")]
     OtherClient,
     #[error(transparent)]
-    Policy(#[from] Violation),
+    Policy(#[from] PolicyViolation),
     #[error("{}", RefusalReason::InternalError)]
     Failure(#[from] keyraft_core::Error),
 }
@@ -185,15 +185,15 @@ async fn revoke_token(
     let presented = params.get("token").ok_or(RevocationError::NoToken)?;
     let view = oidc.core.sessions.view().await?;
     let verify = |kind| oidc.signatures.verify(kind, &req.realm, &req.issuer, presented, view.now()).ok();
-    if verify(Kind::Id).is_some() {
+    if verify(TokenKind::Id).is_some() {
         return Err(RevocationError::TokenType);
     }
-    let (token, is_access) = match verify(Kind::Access).or_else(|| verify(Kind::BoundAccess)) {
+    let (token, is_access) = match verify(TokenKind::Access).or_else(|| verify(TokenKind::BoundAccess)) {
         Some(token) => (token, true),
-        None => (verify(Kind::Refresh).ok_or(RevocationError::Invalid)?, false),
+        None => (verify(TokenKind::Refresh).ok_or(RevocationError::Invalid)?, false),
     };
     if required_key.is_some_and(|key| token.key() != Some(&key)) {
-        return Err(Violation::new(EventError::InvalidToken, ProofError::OtherKey.to_string()).into());
+        return Err(PolicyViolation::new(EventError::InvalidToken, ProofError::OtherKey.to_string()).into());
     }
     if token.text("azp") != Some(&client.client.client_id) {
         return Err(RevocationError::OtherClient);
@@ -248,7 +248,7 @@ async fn check_policies(
     params: &Params,
 ) -> Result<Option<String>, RevocationError> {
     let mut check = PolicyCheck::new(req, client, params);
-    check.run(Event::Revocation, None)?;
+    check.run(PolicyEvent::Revocation, None)?;
     if !check.effects.revocation_needs_dpop {
         return Ok(None);
     }
@@ -256,7 +256,7 @@ async fn check_policies(
     match proof.and_then(|key| key.ok_or(ProofError::Missing)) {
         Ok(key) => Ok(Some(key)),
         Err(ProofError::Failure(error)) => Err(error.into()),
-        Err(error) => Err(Violation::new(EventError::InvalidDpopProof, error.to_string()).into()),
+        Err(error) => Err(PolicyViolation::new(EventError::InvalidDpopProof, error.to_string()).into()),
     }
 }
 

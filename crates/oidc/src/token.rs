@@ -14,7 +14,7 @@ use axum::{
 };
 use http::{Method, StatusCode};
 use keyraft_model::{HasSettings as _, RefusalReason, client_attribute};
-use keyraft_realm::{client_policies::Violation, token_protection::Protected};
+use keyraft_realm::{client_policies::PolicyViolation, token_protection::ProtectedContent};
 use keyraft_web::Form;
 use keyraft_wire::oauth::{
     ErrorCode, Params,
@@ -62,7 +62,7 @@ pub(crate) enum TokenError {
     Proof(#[from] ProofError),
     /// A client policy refuses the request, and the response has this error code.
     #[error("{1}")]
-    Policy(ErrorCode, Violation),
+    Policy(ErrorCode, PolicyViolation),
     /// The grant was not redeemed.
     #[error(transparent)]
     Grant(#[from] GrantError),
@@ -197,7 +197,7 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
     if encrypts && grants::of(grant).is_openid(&cx) {
         recipient = oidc
             .encryption_keys
-            .recipient(&oidc.core, &req.realm.id, &client.client, Protected::IdToken)
+            .recipient(&oidc.core, &req.realm.id, &client.client, ProtectedContent::IdToken)
             .await?;
     }
 
@@ -225,7 +225,7 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
             if let Some(id_token) = tokens.id_token_mut() {
                 if recipient.is_none() {
                     let (keys, realm) = (&oidc.encryption_keys, &req.realm.id);
-                    recipient = keys.recipient(&oidc.core, realm, &target.client, Protected::IdToken).await?;
+                    recipient = keys.recipient(&oidc.core, realm, &target.client, ProtectedContent::IdToken).await?;
                 }
                 *id_token = encryption::nest(recipient.as_ref(), std::mem::take(id_token))?;
             }

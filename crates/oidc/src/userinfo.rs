@@ -9,22 +9,22 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use http::{HeaderValue, Method, StatusCode, header};
-use keyraft_cluster::session::Notes;
+use keyraft_cluster::session::SessionNotes;
 use keyraft_core::{
     ClientView,
     auth::migrated::public_sid,
-    services::external_mappers::{MapperFailure, Purpose},
+    services::external_mappers::{MapperFailure, ClaimsPurpose},
 };
-use keyraft_crypto::{jose::jwe::Recipient, keys::Algorithm};
+use keyraft_crypto::{jose::jwe::JweRecipient, keys::Algorithm};
 use keyraft_model::{Event, EventError, EventType, HasSettings as _, RefusalReason, client_attribute};
 use keyraft_realm::{
-    client_policies::{self, Violation},
-    token_protection::Protected,
+    client_policies::{self, PolicyViolation},
+    token_protection::ProtectedContent,
 };
 use keyraft_web::Form;
 use keyraft_wire::{
     oauth::{ErrorCode, Params, scope},
-    oidc::claims::{Claim, Object},
+    oidc::claims::{Claim, ClaimObject},
 };
 
 use crate::{
@@ -41,7 +41,7 @@ use crate::{
     mtls,
     protection::Unprotected,
     realm_request::RealmRequest,
-    tokens::{GrantedScopes, RequestValues, Subject, TokenBuilder, Use, sign, userinfo_fields, verify::Kind},
+    tokens::{GrantedScopes, RequestValues, Subject, TokenBuilder, Use, sign, userinfo_fields, verify::TokenKind},
 };
 
 /// An error of the userinfo endpoint.
@@ -73,7 +73,7 @@ enum UserinfoError {
     Origin(#[from] ForeignOrigin),
     /// A client policy refuses the client of this `client_id`.
     #[error("{0}")]
-    Policy(Violation, String),
+    Policy(PolicyViolation, String),
     #[error("{}", RefusalReason::InternalError)]
     Failure(#[from] keyraft_core::Error),
 }
@@ -133,7 +133,7 @@ impl UserinfoError {
         };
         let realm = req.realm.name.replace(['"', '\\'], "");
         let mut text = match in_header(req) {
-            Ok(Some((Kind::BoundAccess, _))) => {
+            Ok(Some((TokenKind::BoundAccess, _))) => {
                 let algorithms = dpop::ALGORITHMS.map(Algorithm::as_str).join(" ");
                 format!("DPoP algs=\"{algorithms}\", realm=\"{realm}\"")
             }
@@ -219,13 +219,13 @@ async fn answer(
     let (kind, presented) = match (in_header, in_form?) {
         (Some(_), Some(_)) => return Err(UserinfoError::TwoTokens),
         (Some(found), None) => found,
-        (None, Some(token)) => (Kind::Access, token),
+        (None, Some(token)) => (TokenKind::Access, token),
         (None, None) => return Err(UserinfoError::NoToken),
     };
     let view = oidc.core.sessions.view().await?;
     let token = oidc.signatures.verify(kind, &req.realm, &req.issuer, presented, view.now());
     let token = token.map_err(|_| UserinfoError::Invalid)?;
-    if kind == Kind::BoundAccess {
+    if kind == TokenKind::BoundAccess {
         match dpop::check_holder(oidc, req, method, "userinfo", &token, presented).await {
             Err(ProofError::Failure(error)) => return Err(error.into()),
             proven => proven.map_err(|_| UserinfoError::Invalid)?,
@@ -252,12 +252,12 @@ async fn answer(
     let held = live.session.as_ref().and_then(|session| session.clients.get(&live.client.client.id));
     PolicyCheck::new(req, &live.client.client, &Params::default())
         .with_token(presented)
-        .run(client_policies::Event::Userinfo, Some(held.map_or(granted, |held| &held.scope)))
+        .run(client_policies::PolicyEvent::Userinfo, Some(held.map_or(granted, |held| &held.scope)))
         .map_err(|violation| UserinfoError::Policy(violation, live.client.client.client_id.clone()))?;
     // A response that must be encrypted is not sent in clear text, even for a token from before that setting.
     let recipient = oidc
         .encryption_keys
-        .recipient(&oidc.core, &req.realm.id, &live.client.client, Protected::Userinfo)
+        .recipient(&oidc.core, &req.realm.id, &live.client.client, ProtectedContent::Userinfo)
         .await
         .map_err(UserinfoError::Unprotected)?;
     let granted = &*token.scope_in(&req.realm, live.session.as_deref(), &live.client.client.id);
@@ -291,13 +291,13 @@ const BY_TOKEN: (&str, &str) = ("auth_method", "validate_access_token");
 
 /// Returns the token of an `Authorization` header, with the kind that its scheme names: `Bearer` or `DPoP` (RFC 9449
 /// section 7.1). Exactly one space must precede it.
-fn in_header(req: &RealmRequest) -> Result<Option<(Kind, &str)>, UserinfoError> {
+fn in_header(req: &RealmRequest) -> Result<Option<(TokenKind, &str)>, UserinfoError> {
     let header = req.header(header::AUTHORIZATION).map_err(|_| UserinfoError::Ambiguous)?;
     let Some((scheme, token)) = header.and_then(|header| header.split_once(' ')) else { return Ok(None) };
     let is_token = !token.is_empty() && !token.contains(' ');
     let kind = match scheme.to_ascii_lowercase().as_str() {
-        "bearer" => Kind::Access,
-        "dpop" => Kind::BoundAccess,
+        "bearer" => TokenKind::Access,
+        "dpop" => TokenKind::BoundAccess,
         _ => return Ok(None),
     };
     Ok(is_token.then_some((kind, token)))
@@ -308,13 +308,13 @@ async fn claims_response(
     req: &RealmRequest,
     live: &ActiveToken,
     scopes: GrantedScopes<'_>,
-    recipient: Option<&Recipient>,
+    recipient: Option<&JweRecipient>,
     now: keyraft_model::UnixMs,
 ) -> Result<Response, keyraft_core::Error> {
     let (realm, client) = (&req.realm, &live.client);
     let scopes = scopes.permitted(realm, &live.user);
     let subject = Subject::gather(oidc.sources(), realm, client, &live.user, scopes).await?;
-    let none = Notes::new();
+    let none = SessionNotes::new();
     let session = live.session.as_deref();
     let held = session.and_then(|session| session.clients.get(&client.client.id));
     let context = subject.context(RequestValues {
@@ -329,7 +329,7 @@ async fn claims_response(
             .map(String::as_str),
         now,
     });
-    let occasion = Occasion { purpose: Purpose::UserInfo, session, req: Some(req), form: None };
+    let occasion = Occasion { purpose: ClaimsPurpose::UserInfo, session, req: Some(req), form: None };
     let mapped = TokenBuilder::new(context).userinfo();
     let mut claims = userinfo_fields(External::new(&oidc.core, &context, occasion).complete(mapped).await?);
     let response = match client.client.attribute(client_attribute::USER_INFO_RESPONSE_SIGNATURE_ALG) {
@@ -359,7 +359,7 @@ fn jwt_response(jwt: String) -> Response {
 }
 
 /// Adds `iss` and `aud` to a signed response (OpenID Connect Core 5.3.2).
-fn add_issuer_and_audience<'a>(claims: &mut Object<'a>, issuer: &'a str, client_id: &'a str) {
+fn add_issuer_and_audience<'a>(claims: &mut ClaimObject<'a>, issuer: &'a str, client_id: &'a str) {
     claims.put("iss", Claim::Text(issuer.into()));
     claims.put("aud", Claim::Text(client_id.into()));
 }

@@ -10,10 +10,10 @@ use std::{
 };
 
 use keyraft_model::{ClientUuid, Hashing, RealmId, Role, RoleId};
-use keyraft_store::realm_journal::Delta;
+use keyraft_store::realm_journal::JournalDelta;
 
-use self::privileges::{Privilege, Recent};
-use super::role_index::Roles;
+use self::privileges::{Privilege, PrivilegeCache};
+use super::role_index::RoleIndex;
 use crate::RealmView;
 
 pub use self::{
@@ -34,13 +34,13 @@ const CREATE_REALM: &str = "create-realm";
 
 /// The admin roles of one version of a realm. In `master` they cover every realm.
 #[derive(Debug)]
-pub struct Management {
+pub struct AdminRoleIndex {
     /// The management client for each administered realm.
     pub clients: Vec<(RealmId, ClientUuid)>,
     /// The privilege of each admin role.
     pub admin_roles: Arc<RolePrivileges>,
     /// The permissions of the latest callers.
-    pub recent: Recent,
+    pub recent: PrivilegeCache,
 }
 
 /// The management clients of an earlier version of `master`, which spare reading every realm's settings.
@@ -57,7 +57,7 @@ impl EarlierManagement {
     const MAX_ADDED: usize = 8;
 
     /// Returns what the view that follows `before` by `delta` can start from.
-    pub(crate) fn of(before: &RealmView, delta: &Delta) -> Option<Self> {
+    pub(crate) fn of(before: &RealmView, delta: &JournalDelta) -> Option<Self> {
         let mut earlier = match before.management.get().filter(|_| before.name == MASTER) {
             Some(known) => Self { clients: known.clients.clone(), added: BTreeSet::new() },
             None => before.earlier_management.clone()?,
@@ -71,7 +71,7 @@ impl EarlierManagement {
 /// Derives the privilege of a role from its client and name. `master` has too many admin roles to list for each version.
 #[derive(Default)]
 pub struct RolePrivileges {
-    roles: Roles,
+    roles: RoleIndex,
     administered: HashMap<ClientUuid, RealmId, Hashing>,
     is_master: bool,
 }

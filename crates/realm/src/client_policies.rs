@@ -1,7 +1,7 @@
 //! Runs a realm's client policies.
 //!
-//! On each [`Event`], the conditions of a policy vote on whether it applies. If it does, the executors of its profiles
-//! refuse the request with a [`Violation`], change a proposed client, or ask the endpoint for [`Effects`].
+//! On each [`PolicyEvent`], the conditions of a policy vote on whether it applies. If it does, the executors of its profiles
+//! refuse the request with a [`PolicyViolation`], change a proposed client, or ask the endpoint for [`PolicyEffects`].
 //! Whatever cannot be parsed or is not supported refuses the requests that it could have restricted.
 
 pub mod conditions;
@@ -20,7 +20,7 @@ pub mod updater;
 pub mod violation;
 
 pub use context::{
-    Authorization, BackchannelRequest, ClientChange, Context, Effects, Event, Parameters, ResponseType,
+    CheckedAuthorization, BackchannelRequest, ClientChange, PolicyContext, PolicyEffects, PolicyEvent, PolicyParameters, ResponseType,
     SamlAuthnRequest, SignedClaims,
 };
 pub use descriptions::{descriptions, global_profiles};
@@ -30,8 +30,8 @@ pub use engine::unenforced;
 pub use executors::DocumentRules;
 pub use executors::{IntentCheck, enforced_flow, selected_flows};
 use keyraft_model::{Setting, Support};
-pub use updater::Updater;
-pub use violation::Violation;
+pub use updater::ClientUpdater;
+pub use violation::PolicyViolation;
 
 pub use self::updater::check_access;
 

@@ -11,7 +11,7 @@ use keyraft_model::{
 
 /// The periods of the executor `secret-rotation`, in seconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Rotation {
+pub struct RotationPeriods {
     /// The lifespan of a secret.
     pub lifespan: i64,
     /// The time for which a replaced secret stays valid.
@@ -22,7 +22,7 @@ pub struct Rotation {
 
 /// One of a client's two secrets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Generation {
+pub enum SecretGeneration {
     /// The field `secret`.
     Current,
     /// The attribute `client.secret.rotated`.
@@ -37,7 +37,7 @@ pub enum SecretError {
     /// No secret matches.
     Wrong,
     /// A secret matches, but this one has expired. As in Keycloak, the rotated secret ends with the current one.
-    Expired(Generation),
+    Expired(SecretGeneration),
     /// No secret matches, and one could not be read for this reason.
     Unreadable(&'static str),
 }
@@ -47,8 +47,8 @@ impl SecretError {
     pub fn reason(self) -> Option<&'static str> {
         match self {
             Self::Missing | Self::Wrong => None,
-            Self::Expired(Generation::Current) => Some("the client secret has expired"),
-            Self::Expired(Generation::Rotated) => {
+            Self::Expired(SecretGeneration::Current) => Some("the client secret has expired"),
+            Self::Expired(SecretGeneration::Rotated) => {
                 Some("the grace period of the rotated client secret has ended")
             }
             Self::Unreadable(reason) => Some(reason),
@@ -87,21 +87,21 @@ pub fn check<T>(
     now: UnixMs,
     read: impl Fn(&str) -> Result<Secret, &'static str>,
     mut verify: impl FnMut(&Secret) -> Option<T>,
-) -> Result<(T, Generation), SecretError> {
+) -> Result<(T, SecretGeneration), SecretError> {
     let current = client.secret.as_deref().filter(|text| !text.is_empty()).ok_or(SecretError::Missing)?;
     // A client copied from a masked export would keep a guessable secret after its current one is set.
     let previous = rotated(client).filter(|text| !is_placeholder(text));
     let is_in_grace = is_in_grace_period(client, now);
     let mut attempt = |text: &str| read(text).map(|secret| verify(&secret).filter(|_| !secret.is_empty()));
     let found = match (attempt(current), previous.map_or(Ok(None), attempt)) {
-        (Ok(Some(value)), _) => (value, Generation::Current),
-        (_, Ok(Some(value))) if is_in_grace => (value, Generation::Rotated),
-        (_, Ok(Some(_))) => return Err(SecretError::Expired(Generation::Rotated)),
+        (Ok(Some(value)), _) => (value, SecretGeneration::Current),
+        (_, Ok(Some(value))) if is_in_grace => (value, SecretGeneration::Rotated),
+        (_, Ok(Some(_))) => return Err(SecretError::Expired(SecretGeneration::Rotated)),
         (Err(reason), _) => return Err(SecretError::Unreadable(reason)),
         (_, Err(reason)) if is_in_grace => return Err(SecretError::Unreadable(reason)),
         _ => return Err(SecretError::Wrong),
     };
-    if is_expired(client, now) { Err(SecretError::Expired(Generation::Current)) } else { Ok(found) }
+    if is_expired(client, now) { Err(SecretError::Expired(SecretGeneration::Current)) } else { Ok(found) }
 }
 
 #[cfg(test)]
@@ -109,7 +109,7 @@ mod tests {
     use keyraft_model::secrets::MASKED;
 
     use super::{
-        Generation::{Current, Rotated},
+        SecretGeneration::{Current, Rotated},
         SecretError::{Expired, Missing, Unreadable, Wrong},
         *,
     };

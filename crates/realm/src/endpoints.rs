@@ -10,7 +10,7 @@ use keyraft_model::{Attributes, Component, ComponentId, Conflict, EntityKind};
 use serde_json::Value;
 use url::Url;
 
-use super::{hooks::Hook, provisioning::Target, webhooks::Webhook};
+use super::{hooks::Hook, provisioning::ProvisioningTarget, webhooks::Webhook};
 use crate::{
     Error,
     representation::merge::{fits, invalid},
@@ -24,7 +24,7 @@ pub const MAX_ENDPOINTS: usize = 20;
 const MAX_URL: usize = 2_000;
 
 /// A URL of a realm that receives signed requests.
-pub trait Endpoint: Sized + Send + Sync + 'static {
+pub trait SignedEndpoint: Sized + Send + Sync + 'static {
     /// The name of the type in messages.
     const ENTITY: EntityKind;
     /// The conflict of an id that is taken.
@@ -105,13 +105,13 @@ pub trait Endpoint: Sized + Send + Sync + 'static {
 ///
 /// # Errors
 /// [`Error::NotFound`].
-pub fn find<'a, E: Endpoint>(endpoints: &'a [E], id: &str) -> Result<&'a E, Error> {
+pub fn find<'a, E: SignedEndpoint>(endpoints: &'a [E], id: &str) -> Result<&'a E, Error> {
     endpoints.iter().find(|endpoint| endpoint.id() == id).ok_or(Error::NotFound(E::ENTITY))
 }
 
 /// Whether a component is the stored form of a webhook, a hook or a provisioning target.
 pub fn is_endpoint(component: &Component) -> bool {
-    Webhook::is_stored_as(component) || Hook::is_stored_as(component) || Target::is_stored_as(component)
+    Webhook::is_stored_as(component) || Hook::is_stored_as(component) || ProvisioningTarget::is_stored_as(component)
 }
 
 /// Collects the settings that are not empty.

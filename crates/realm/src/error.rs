@@ -4,7 +4,7 @@ use keyraft_authz::EditError;
 use keyraft_federation::{kerberos::KerberosError, ldap::LdapError};
 use keyraft_model::{Conflict, EntityKind, EventError, RefusalReason};
 
-use crate::{policies::password::Violation, user_profile::Fault};
+use crate::{policies::password::PasswordViolation, user_profile::ProfileFault};
 
 /// The reason why an operation failed. Each caller maps it to its own status, body or page.
 #[derive(Debug, thiserror::Error)]
@@ -33,13 +33,13 @@ pub enum Error {
     },
     /// A password violates the realm's password policy.
     #[error("password refused: {}", .0.key)]
-    Password(#[source] Violation),
+    Password(#[source] PasswordViolation),
     /// A user's attributes violate the user profile. The violations are in the order in which they are reported.
     #[error("user profile refused: {}", .0.iter().map(|fault| fault.message.as_str()).collect::<Vec<_>>().join(", "))]
-    Profile(Vec<Fault>),
+    Profile(Vec<ProfileFault>),
     /// A client policy refuses the operation on a client.
     #[error("a client policy refuses: {0}")]
-    ClientPolicy(#[from] crate::client_policies::Violation),
+    ClientPolicy(#[from] crate::client_policies::PolicyViolation),
     /// An OTP was correct, but another request consumed it first.
     #[error("the OTP was consumed by another request")]
     CodeUsed,

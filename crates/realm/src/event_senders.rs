@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::{
     endpoints::check_url,
-    webhooks::{Format, Webhook},
+    webhooks::{WebhookFormat, Webhook},
 };
 
 /// The listener's provider id.
@@ -60,7 +60,7 @@ fn receiver(name: &str, config: &str) -> Result<Webhook, &'static str> {
         enabled: true,
         types: vec!["*".to_owned()],
         include_representation: true,
-        format: Format::Bare(text(SECRET)),
+        format: WebhookFormat::Bare(text(SECRET)),
         ..Webhook::default()
     })
 }

@@ -1,6 +1,6 @@
 //! The features of Keycloak that the operator switches with `--features` and `--features-disabled`.
 
-use keyraft_model::script::Catalog;
+use keyraft_model::script::ScriptCatalog;
 
 /// A version of fine-grained admin permissions. As in Keycloak, a server runs at most one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,7 +56,7 @@ pub struct Features {
     /// `scripts`: script providers.
     pub scripts: bool,
     /// The providers that `scripts` adds; none while it is off.
-    pub deployed_scripts: Catalog,
+    pub deployed_scripts: ScriptCatalog,
 }
 
 impl Default for Features {
@@ -82,7 +82,7 @@ impl Default for Features {
             scim_api: true,
             workflows: true,
             scripts: false,
-            deployed_scripts: Catalog::default(),
+            deployed_scripts: ScriptCatalog::default(),
         }
     }
 }

@@ -47,7 +47,7 @@ pub const MAX_MAPPED: usize = 1_000_000;
 
 /// The type of a provider.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum FederationKind {
     /// An LDAP directory.
     Ldap,
     /// A Kerberos realm without a directory.
@@ -71,9 +71,9 @@ pub enum EditMode {
 
 /// The settings of a provider that apply without its directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Provider {
+pub struct FederationProvider {
     /// The type of the provider.
-    pub kind: Kind,
+    pub kind: FederationKind,
     /// Whether the provider is enabled.
     pub enabled: bool,
     /// Where changes of its users are written.
@@ -82,24 +82,24 @@ pub struct Provider {
     has_passwords: bool,
 }
 
-impl Provider {
+impl FederationProvider {
     /// Applies Keycloak's defaults. An unknown edit mode is read-only.
     pub fn of(component: &Component) -> Self {
         let kind = match component.provider_id.as_str() {
-            "ldap" => Kind::Ldap,
-            "kerberos" => Kind::Kerberos,
-            HOOK_STORE | REST_STORE => Kind::Store,
-            _ => Kind::Other,
+            "ldap" => FederationKind::Ldap,
+            "kerberos" => FederationKind::Kerberos,
+            HOOK_STORE | REST_STORE => FederationKind::Store,
+            _ => FederationKind::Other,
         };
         let edit_mode = match (component.config(directory_config::EDIT_MODE.key), kind) {
-            (_, Kind::Store) | (Some("UNSYNCED"), _) | (None | Some("WRITABLE"), Kind::Kerberos) => {
+            (_, FederationKind::Store) | (Some("UNSYNCED"), _) | (None | Some("WRITABLE"), FederationKind::Kerberos) => {
                 EditMode::Unsynced
             }
             (Some("WRITABLE"), _) => EditMode::Writable,
             _ => EditMode::ReadOnly,
         };
         let has_passwords =
-            kind != Kind::Kerberos || component.setting(directory_config::ALLOW_PASSWORD_AUTHENTICATION);
+            kind != FederationKind::Kerberos || component.setting(directory_config::ALLOW_PASSWORD_AUTHENTICATION);
         Self { kind, enabled: component.setting(directory_config::ENABLED), edit_mode, has_passwords }
     }
 }
@@ -148,7 +148,7 @@ pub fn has_providers(realm: &RealmView) -> bool {
 /// The realm's enabled providers, in the order in which they are asked.
 pub fn enabled_providers(realm: &RealmView) -> Vec<Cow<'_, Component>> {
     let all = components_in(&realm.settings, &realm.components);
-    let mut enabled: Vec<_> = all.filter(|component| Provider::of(component).enabled).collect();
+    let mut enabled: Vec<_> = all.filter(|component| FederationProvider::of(component).enabled).collect();
     enabled.sort_by_key(|component| component.setting(directory_config::PRIORITY));
     enabled
 }
@@ -165,13 +165,13 @@ pub fn mappers<'a>(realm: &'a RealmView, id: &'a str) -> impl Iterator<Item = Co
 }
 
 /// The realm's provider with that id.
-pub fn provider(realm: &RealmView, id: &str) -> Option<Provider> {
+pub fn provider(realm: &RealmView, id: &str) -> Option<FederationProvider> {
     provider_in(&realm.settings, &realm.components, id)
 }
 
 /// As [`provider`], for a realm that is being imported.
-pub fn provider_in(realm: &Realm, components: &[Component], id: &str) -> Option<Provider> {
-    components_in(realm, components).find(|of| of.id.as_str() == id).map(|found| Provider::of(&found))
+pub fn provider_in(realm: &Realm, components: &[Component], id: &str) -> Option<FederationProvider> {
+    components_in(realm, components).find(|of| of.id.as_str() == id).map(|found| FederationProvider::of(&found))
 }
 
 /// The provider that can be asked about a user.
@@ -179,11 +179,11 @@ pub fn provider_in(realm: &Realm, components: &[Component], id: &str) -> Option<
 /// Some linked users have none: their provider does not run here, or they lack an `LDAP_ID`. Nothing shows whether a
 /// directory has disabled such a user, so they sign in only with a password that is already stored. Neither a mailbox nor
 /// a session can create one.
-pub fn owner(realm: &RealmView, user: &User) -> Option<Provider> {
+pub fn owner(realm: &RealmView, user: &User) -> Option<FederationProvider> {
     provider(realm, link(user)?).filter(|provider| match provider.kind {
-        Kind::Ldap => user.attribute(LDAP_ID).or_else(|| user.external_name()).is_some(),
-        Kind::Kerberos | Kind::Store => true,
-        Kind::Other => false,
+        FederationKind::Ldap => user.attribute(LDAP_ID).or_else(|| user.external_name()).is_some(),
+        FederationKind::Kerberos | FederationKind::Store => true,
+        FederationKind::Other => false,
     })
 }
 
@@ -201,7 +201,7 @@ pub fn is_read_only(realm: &RealmView, user: &User) -> bool {
 pub fn is_from_directory(realm: &RealmView, user: &User) -> bool {
     link(user)
         .and_then(|id| provider(realm, id))
-        .is_some_and(|of| matches!(of.kind, Kind::Ldap | Kind::Kerberos))
+        .is_some_and(|of| matches!(of.kind, FederationKind::Ldap | FederationKind::Kerberos))
 }
 
 /// Whether the user's directory would keep their entry if they were deleted, and supply them again at their next login.
@@ -242,7 +242,7 @@ pub fn is_ldap(component: &Component) -> bool {
 
 /// Whether a component is a legacy user store.
 pub fn is_store(component: &Component) -> bool {
-    component.provider_type == USER_STORAGE && Provider::of(component).kind == Kind::Store
+    component.provider_type == USER_STORAGE && FederationProvider::of(component).kind == FederationKind::Store
 }
 
 /// Whether the realm has a legacy user store.
@@ -252,7 +252,7 @@ pub fn has_stores(realm: &RealmView) -> bool {
 
 /// The enabled legacy user store that still answers for a user, given whether a password is stored here.
 pub fn store_of<'a>(realm: &'a RealmView, user: &User, has_password: bool) -> Option<Cow<'a, Component>> {
-    let store = component(realm, link(user)?).filter(|of| is_store(of) && Provider::of(of).enabled)?;
+    let store = component(realm, link(user)?).filter(|of| is_store(of) && FederationProvider::of(of).enabled)?;
     (!has_password || !store.setting(user_store_config::UNLINKS)).then_some(store)
 }
 

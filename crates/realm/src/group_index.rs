@@ -6,13 +6,13 @@ use std::{
 };
 
 use keyraft_model::{Group, GroupId};
-use keyraft_store::realm_journal::Delta;
+use keyraft_store::realm_journal::JournalDelta;
 
 use super::index::{Index, Indexed, Lookup};
 
 /// All groups of one realm.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Groups {
+pub struct GroupIndex {
     all: Index<GroupId, Group>,
     subgroups_by_name: Lookup<GroupId>,
 }
@@ -36,7 +36,7 @@ const MAX_ANCESTORS: usize = 64;
 /// The maximum depth of the group tree.
 pub const MAX_DEPTH: usize = 30;
 
-impl Groups {
+impl GroupIndex {
     /// Indexes the groups of a realm.
     pub fn new(groups: Vec<Group>) -> Self {
         let mut all = Self::default();
@@ -60,7 +60,7 @@ impl Groups {
     }
 
     /// Returns copies of the two trees of [`Self::partition`] with a delta applied.
-    pub(crate) fn updated(own: &Self, others: &Self, delta: &Delta) -> (Self, Self) {
+    pub(crate) fn updated(own: &Self, others: &Self, delta: &JournalDelta) -> (Self, Self) {
         let changed: HashMap<_, _> = delta.groups.iter().map(|group| (group.id.as_str(), group)).collect();
         let before = |id: &str| own.all.find(id).or_else(|| others.all.find(id));
         let after = |id: &str| if delta.ids.contains(id) { changed.get(id).copied() } else { before(id) };
@@ -232,13 +232,13 @@ mod tests {
             (0..3).filter_map(group).collect()
         };
         for from in 0..216 {
-            let (own, others) = Groups::partition(state(from));
+            let (own, others) = GroupIndex::partition(state(from));
             // The third group stays as it is.
             for to in (0..36).map(|low| from / 36 * 36 + low) {
                 let groups = state(to).into_iter().filter(|group| group.id.as_str() != "2").collect();
-                let delta = Delta { ids: ["0".into(), "1".into()].into(), groups, ..Delta::default() };
+                let delta = JournalDelta { ids: ["0".into(), "1".into()].into(), groups, ..JournalDelta::default() };
 
-                assert_eq!(Groups::updated(&own, &others, &delta), Groups::partition(state(to)));
+                assert_eq!(GroupIndex::updated(&own, &others, &delta), GroupIndex::partition(state(to)));
             }
             assert!(others.subtree(&"0".into()).len() <= 3);
         }
@@ -249,7 +249,7 @@ mod tests {
         let top = Group { id: "1".into(), name: "staff".into(), ..Group::default() };
         let child =
             Group { id: "2".into(), name: "a/b".into(), parent: Some("1".into()), ..Group::default() };
-        let groups = Groups::new(vec![top, child]);
+        let groups = GroupIndex::new(vec![top, child]);
 
         assert_eq!(groups.path(&"2".into()), "/staff/a/b");
         assert_eq!(groups.find_by_path("staff/a/b").map(|group| group.id.as_str()), Some("2"));
@@ -266,7 +266,7 @@ mod tests {
                 all.push(Group { id, name: name.into(), parent: parent.clone(), ..Group::default() });
             }
         }
-        let groups = Groups::new(all);
+        let groups = GroupIndex::new(all);
 
         let paths = groups.iter().map(|group| groups.path(&group.id));
         for path in paths.flat_map(|path| [format!("{path}/"), format!("{path}b"), path]) {
@@ -294,7 +294,7 @@ mod tests {
             group("b", Some("a")),
         ];
 
-        let (own, others) = Groups::partition(all);
+        let (own, others) = GroupIndex::partition(all);
 
         assert!(own.find(&"night".into()).is_some() && own.iter().count() == 2);
         assert_eq!(others.path(&"b".into()), "//");

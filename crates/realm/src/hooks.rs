@@ -3,7 +3,7 @@
 use keyraft_model::{Attributes, Conflict, EntityKind, HookKind};
 use serde_json::{Value, json};
 
-use super::endpoints::{Endpoint, SigningSecrets, check_id, check_url, filled};
+use super::endpoints::{SignedEndpoint, SigningSecrets, check_id, check_url, filled};
 use crate::{Error, RealmView, representation::merge::invalid};
 
 /// The timeout of a hook that sets none, in milliseconds.
@@ -51,7 +51,7 @@ fn invalid_timeout() -> Error {
     invalid("timeoutMs", format!("timeoutMs must be a number from {MIN_TIMEOUT_MS} to {MAX_TIMEOUT_MS}"))
 }
 
-impl Endpoint for Hook {
+impl SignedEndpoint for Hook {
     const ENTITY: EntityKind = EntityKind::Hook;
     const CONFLICT: Conflict = Conflict::Hook;
     const PROVIDER_TYPE: &'static str = "keyraft.hook";

@@ -2,16 +2,16 @@
 //!
 //! These are pure functions: none reads a clock or a session map.
 
-use keyraft_cluster::session::{ClientSession, Kind, Limits, UserSession};
+use keyraft_cluster::session::{ClientSession, SessionKind, SessionTimeouts, UserSession};
 use keyraft_model::{Client, DurationMs, HasSettings as _, Realm, Setting, UnixMs, client_attribute};
 
 /// Returns the limits of a user session under the realm's current settings.
-pub fn of_session(realm: &Realm, kind: Kind, remembered: bool) -> Limits {
+pub fn of_session(realm: &Realm, kind: SessionKind, remembered: bool) -> SessionTimeouts {
     match kind {
-        Kind::Online => {
-            Limits { max: Some(realm.session_max(remembered)), idle: Some(realm.session_idle(remembered)) }
+        SessionKind::Online => {
+            SessionTimeouts { max: Some(realm.session_max(remembered)), idle: Some(realm.session_idle(remembered)) }
         }
-        Kind::Offline => Limits {
+        SessionKind::Offline => SessionTimeouts {
             max: realm
                 .offline_session_max_lifespan_enabled
                 .then(|| DurationMs::from_secs(realm.offline_session_max_lifespan)),
@@ -22,17 +22,17 @@ pub fn of_session(realm: &Realm, kind: Kind, remembered: bool) -> Limits {
 
 /// Returns the limits of a client session, which apply in addition to its user session's: the client's attribute, or
 /// else the realm's setting. 0 means unset.
-pub fn of_client_session(realm: &Realm, client: &Client, kind: Kind) -> Limits {
+pub fn of_client_session(realm: &Realm, client: &Client, kind: SessionKind) -> SessionTimeouts {
     let pick = |attribute: Setting<Option<i64>>, realm_secs: i64| {
         let secs = client.setting(attribute).filter(|secs| *secs > 0).unwrap_or(realm_secs);
         (secs > 0).then(|| DurationMs::from_secs(secs))
     };
     match kind {
-        Kind::Online => Limits {
+        SessionKind::Online => SessionTimeouts {
             max: pick(client_attribute::SESSION_MAX_LIFESPAN, realm.client_session_max_lifespan),
             idle: pick(client_attribute::SESSION_IDLE_TIMEOUT, realm.client_session_idle_timeout),
         },
-        Kind::Offline => Limits {
+        SessionKind::Offline => SessionTimeouts {
             // The realm's boolean applies only to the realm's setting. A client's own maximum applies without it.
             max: pick(
                 client_attribute::OFFLINE_SESSION_MAX_LIFESPAN,
@@ -117,7 +117,7 @@ fn capped(
         hard_end(realm, client, session, held)
     } else {
         // A token without a session lasts no longer than a session that started with it would.
-        let maxima = [of_session(realm, Kind::Online, false), of_client_session(realm, client, Kind::Online)];
+        let maxima = [of_session(realm, SessionKind::Online, false), of_client_session(realm, client, SessionKind::Online)];
         maxima.into_iter().filter_map(|limits| limits.max).min().map(|max| now.plus(max))
     };
     // As in Keycloak, -1 means the maximum lifespan of an SSO session.
@@ -135,7 +135,7 @@ pub fn refresh_token_end(
     now: UnixMs,
 ) -> Option<UnixMs> {
     let hard = hard_end(realm, client, session, held);
-    if session.kind == Kind::Offline && !realm.offline_session_max_lifespan_enabled {
+    if session.kind == SessionKind::Offline && !realm.offline_session_max_lifespan_enabled {
         return None;
     }
     let of_user = of_session(realm, session.kind, session.remember_me).idle;
@@ -161,7 +161,7 @@ mod tests {
         }
     }
 
-    fn session(kind: Kind) -> (UserSession, ClientSession) {
+    fn session(kind: SessionKind) -> (UserSession, ClientSession) {
         let held = ClientSession { started: NOON, last_use: NOON, ..ClientSession::default() };
         let session = UserSession {
             sid: "s".into(),
@@ -171,7 +171,7 @@ mod tests {
             started: NOON,
             last_use: NOON,
             expires: UnixMs(i64::MAX),
-            limits: Limits::default(),
+            limits: SessionTimeouts::default(),
             remember_me: false,
             ip_address: String::new(),
             notes: keyraft_cluster::SmallMap::default(),
@@ -182,7 +182,7 @@ mod tests {
 
     #[test]
     fn an_access_token_never_outlives_its_session() {
-        let (session, held) = session(Kind::Online);
+        let (session, held) = session(SessionKind::Online);
         let late = NOON.plus(DurationMs::from_secs(35_900));
 
         let end = access_token_end(&realm(), &Client::default(), Some((&session, &held)), late);
@@ -192,7 +192,7 @@ mod tests {
 
     #[test]
     fn access_token_lifespan_of_minus_one_is_the_session_maximum() {
-        let (session, held) = session(Kind::Online);
+        let (session, held) = session(SessionKind::Online);
         let mut client = Client::default();
         client.attributes.insert("access.token.lifespan".into(), "-1".into());
 
@@ -203,7 +203,7 @@ mod tests {
 
     #[test]
     fn refresh_token_expires_at_the_shortest_limit() {
-        let (session, held) = session(Kind::Online);
+        let (session, held) = session(SessionKind::Online);
         let mut client = Client::default();
         assert_eq!(
             refresh_token_end(&realm(), &client, &session, &held, NOON).map(|end| end.since(NOON).secs()),
@@ -220,7 +220,7 @@ mod tests {
 
     #[test]
     fn an_offline_token_has_no_end_unless_the_realm_sets_one() {
-        let (session, held) = session(Kind::Offline);
+        let (session, held) = session(SessionKind::Offline);
         let mut realm = realm();
         assert_eq!(refresh_token_end(&realm, &Client::default(), &session, &held, NOON), None);
 

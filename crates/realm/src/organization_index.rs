@@ -4,7 +4,7 @@ use keyraft_model::{
     ClientScope, Group, GroupId, IdentityProvider, ListKey, Organization, OrganizationId, User,
     organization::{is_in_domain, specificity},
 };
-use keyraft_store::realm_journal::Delta;
+use keyraft_store::realm_journal::JournalDelta;
 use rpds::HashTrieMapSync;
 
 use super::index::{Index, Indexed, Lookup};
@@ -15,7 +15,7 @@ const MAX_LABELS: usize = 127;
 
 /// All organizations of one realm, by name.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Organizations {
+pub struct OrganizationIndex {
     all: Index<OrganizationId, Organization>,
     by_alias: HashTrieMapSync<String, OrganizationId>,
     /// In lower case. An import keeps the case of a domain, so two may share a key.
@@ -36,7 +36,7 @@ impl Indexed<OrganizationId> for Organization {
     }
 }
 
-impl Organizations {
+impl OrganizationIndex {
     /// Indexes the organizations of a realm.
     pub fn new(organizations: Vec<Organization>) -> Self {
         let mut all = Self::default();
@@ -47,7 +47,7 @@ impl Organizations {
     }
 
     /// Returns a copy with a delta applied.
-    pub fn updated(&self, delta: &Delta) -> Self {
+    pub fn updated(&self, delta: &JournalDelta) -> Self {
         let mut next = self.clone();
         for id in &delta.ids {
             let Some(old) = next.all.remove(id) else { continue };
@@ -183,7 +183,7 @@ mod tests {
             domains: vec![Domain { name: name.into(), verified: false }],
             ..Organization::default()
         };
-        let all = Organizations::new(
+        let all = OrganizationIndex::new(
             ["*.a.test", "*.eu.a.test", "us.a.test", "off.a.test", "B.test"].map(organization).into(),
         );
 

@@ -13,10 +13,10 @@ use keyraft_model::{
     realm_attribute, saml_attribute, scope_attribute, setting, spelling::nearest, workflow,
 };
 
-use super::{endpoints::Endpoint as _, hooks::Hook, provisioning, webhooks::Webhook};
+use super::{endpoints::SignedEndpoint as _, hooks::Hook, provisioning, webhooks::Webhook};
 use crate::{Error, representation::merge::invalid};
 
-pub use self::unknown::{Contents, UnknownSetting};
+pub use self::unknown::{ConfiguredEntities, UnknownSetting};
 
 const NAMESPACE: &str = "keyraft";
 
@@ -47,9 +47,9 @@ const REQUIREMENT: [&str; 5] = [
 
 /// The declared names of all kinds of entity.
 static KNOWN: LazyLock<BTreeSet<&str>> = LazyLock::new(|| {
-    Holder::WITH_SETTINGS
+    SettingHolder::WITH_SETTINGS
         .into_iter()
-        .flat_map(Holder::keys)
+        .flat_map(SettingHolder::keys)
         .filter(|key| key.starts_with(NAMESPACE))
         .collect()
 });
@@ -57,7 +57,7 @@ static KNOWN: LazyLock<BTreeSet<&str>> = LazyLock::new(|| {
 /// A kind of entity that has attributes or a configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the variants are Keycloak's entities")]
-pub enum Holder {
+pub enum SettingHolder {
     Realm,
     Client,
     ClientMapper,
@@ -73,7 +73,7 @@ pub enum Holder {
     Organization,
 }
 
-impl Holder {
+impl SettingHolder {
     /// Those that have settings. The attributes of the others are data for applications.
     const WITH_SETTINGS: [Self; 10] = [
         Self::Realm,
@@ -187,7 +187,7 @@ pub fn check<V: Default + PartialEq>(
 pub fn check_booleans(stored: Option<&Attributes>, wanted: &Attributes) -> Result<(), Error> {
     let is_boolean = |key: &str| {
         let mut declared = setting::DECLARED.iter().copied().flatten();
-        KNOWN.contains(key) && declared.any(|own| own.key == key && own.kind == setting::Kind::Boolean)
+        KNOWN.contains(key) && declared.any(|own| own.key == key && own.kind == setting::SettingKind::Boolean)
     };
     let wrong = wanted.iter().find(|&(key, value)| {
         is_boolean(key)

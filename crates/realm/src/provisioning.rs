@@ -8,7 +8,7 @@ use keyraft_model::{
     Attributes, Client, ClientUuid, Component,
     secrets::{is_placeholder, mask},
 };
-use keyraft_store::{provisioning::PROVIDER_TYPE, webhook_messages::Queue};
+use keyraft_store::{provisioning::PROVIDER_TYPE, webhook_messages::WebhookQueue};
 use serde::{Deserialize, Serialize};
 
 use super::endpoints::{attributes::path, check_url_in, filled};
@@ -142,7 +142,7 @@ impl Settings {
 
 /// An application that receives the users and groups that its client admits.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Target {
+pub struct ProvisioningTarget {
     /// The id of its component, queue and links.
     pub id: String,
     /// Its client.
@@ -151,15 +151,15 @@ pub struct Target {
     pub settings: Settings,
 }
 
-impl Target {
+impl ProvisioningTarget {
     /// Describes the provisioning of a client.
     pub fn new(client: &ClientUuid, settings: Settings) -> Self {
         Self { id: keyraft_crypto::random::uuid(), client: client.clone(), settings }
     }
 
     /// The queue of the application's pending changes.
-    pub fn queue(&self, realm: &RealmView) -> Queue {
-        Queue { realm: realm.id.clone(), endpoint: self.id.clone() }
+    pub fn queue(&self, realm: &RealmView) -> WebhookQueue {
+        WebhookQueue { realm: realm.id.clone(), endpoint: self.id.clone() }
     }
 
     /// Whether a component holds provisioning settings.
@@ -193,7 +193,7 @@ impl Target {
 
 impl RealmView {
     /// Returns a client's provisioning target.
-    pub fn provisioning_of(&self, client: &ClientUuid) -> Option<&Target> {
+    pub fn provisioning_of(&self, client: &ClientUuid) -> Option<&ProvisioningTarget> {
         self.provisioning.iter().find(|target| target.client == *client)
     }
 }
@@ -222,10 +222,10 @@ pub fn export<'a>(
     clients: impl Iterator<Item = &'a Client>,
     is_masked: bool,
 ) -> Attributes {
-    let targets: Vec<_> = components.iter().filter_map(Target::from_component).collect();
+    let targets: Vec<_> = components.iter().filter_map(ProvisioningTarget::from_component).collect();
     let mut attributes = Attributes::default();
     for client in clients {
-        let Some(Target { settings, .. }) = targets.iter().find(|it| it.client == client.id) else {
+        let Some(ProvisioningTarget { settings, .. }) = targets.iter().find(|it| it.client == client.id) else {
             continue;
         };
         let texts = if is_masked { settings.masked().to_texts() } else { settings.to_texts() };
@@ -268,7 +268,7 @@ pub fn take_components(attributes: &mut Attributes, clients: &[&Client]) -> Resu
         if is_placeholder(&settings.secret) {
             (settings.enabled, settings.secret) = (false, String::new());
         }
-        Ok(Target::new(&client.id, settings).to_component())
+        Ok(ProvisioningTarget::new(&client.id, settings).to_component())
     });
     stored.collect()
 }

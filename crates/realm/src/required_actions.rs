@@ -18,7 +18,7 @@ pub fn unknown_providers(actions: &[RequiredAction]) -> impl Iterator<Item = &st
 }
 
 /// The time that must pass before an action sends its email again.
-pub fn resend_cooldown(actions: &[RequiredAction], of: Action) -> DurationMs {
+pub fn resend_cooldown(actions: &[RequiredAction], of: BuiltInAction) -> DurationMs {
     let action = actions.iter().find(|action| action.alias == of.alias());
     let cooldown = action_config::EMAIL_RESEND_COOLDOWN_SECONDS;
     DurationMs::from_secs(cooldown.parse(action.and_then(|action| action.config.stored(cooldown.key))))
@@ -26,7 +26,7 @@ pub fn resend_cooldown(actions: &[RequiredAction], of: Action) -> DurationMs {
 
 /// An action that is built.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Action {
+pub enum BuiltInAction {
     /// `UPDATE_PASSWORD`.
     UpdatePassword,
     /// `UPDATE_PROFILE`.
@@ -59,7 +59,7 @@ pub enum Action {
     UpdateLocale,
 }
 
-impl Action {
+impl BuiltInAction {
     /// All supported actions.
     pub const ALL: [Self; 15] = [
         Self::UpdatePassword,

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use keyraft_model::{ClientUuid, Role, RoleId};
-use keyraft_store::realm_journal::Delta;
+use keyraft_store::realm_journal::JournalDelta;
 
 use super::index::{Index, Indexed};
 
@@ -12,7 +12,7 @@ const FEW: usize = 24;
 
 /// All roles of one realm, its clients' roles included.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Roles(Index<RoleId, Role>);
+pub struct RoleIndex(Index<RoleId, Role>);
 
 impl Indexed<RoleId> for Role {
     fn id(&self) -> &RoleId {
@@ -28,7 +28,7 @@ impl Indexed<RoleId> for Role {
     }
 }
 
-impl Roles {
+impl RoleIndex {
     /// Indexes the roles of a realm.
     pub fn new(roles: Vec<Role>) -> Self {
         let mut all = Self::default();
@@ -39,7 +39,7 @@ impl Roles {
     }
 
     /// Returns a copy with a delta applied.
-    pub fn updated(&self, delta: &Delta) -> Self {
+    pub fn updated(&self, delta: &JournalDelta) -> Self {
         let mut all = self.clone();
         for id in &delta.ids {
             all.0.remove(id);
@@ -144,7 +144,7 @@ mod tests {
         let all: Vec<&str> = names.iter().map(String::as_str).collect();
         // Each includes its two neighbours and a role that does not exist.
         let around = |at: usize| [all[at.saturating_sub(1)], all[(at + 1).min(all.len() - 1)], "gone"];
-        let roles = Roles::new((0..all.len()).map(|at| role(all[at], &around(at))).collect());
+        let roles = RoleIndex::new((0..all.len()).map(|at| role(all[at], &around(at))).collect());
 
         let first: RoleId = "r0".into();
         let found: Vec<&str> =
@@ -156,7 +156,7 @@ mod tests {
     #[test]
     fn cyclic_composites_are_resolved() {
         let roles =
-            Roles::new(vec![role("a", &["b"]), role("b", &["c", "a"]), role("c", &[]), role("d", &[])]);
+            RoleIndex::new(vec![role("a", &["b"]), role("b", &["c", "a"]), role("c", &[]), role("d", &[])]);
 
         let held: Vec<_> = roles.effective([&"a".into()]).iter().map(|role| role.name.clone()).collect();
 
@@ -169,7 +169,7 @@ mod tests {
     fn a_client_role_is_not_a_realm_role_of_the_same_name() {
         let mut of_client = role("x", &[]);
         of_client.client = Some("shop".into());
-        let roles = Roles::new(vec![of_client]);
+        let roles = RoleIndex::new(vec![of_client]);
 
         assert!(roles.find_by_name(None, "x").is_none());
         assert!(roles.find_by_name(Some(&"shop".into()), "x").is_some());

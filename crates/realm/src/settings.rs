@@ -21,7 +21,7 @@ use keyraft_model::{Support, setting::is_true};
 
 /// Settings of a realm or a client that do not run, for the same reason.
 #[derive(Clone, Copy, Debug)]
-pub struct Settings {
+pub struct UnsupportedSettings {
     /// Keycloak's names.
     pub names: &'static [&'static str],
     /// Keyraft's support for these settings.
@@ -43,7 +43,7 @@ pub enum Reported {
     Unless(&'static [&'static str]),
 }
 
-impl Settings {
+impl UnsupportedSettings {
     const fn harmless(names: &'static [&'static str], reported: Reported, reason: &'static str) -> Self {
         Self { names, support: Support::Harmless(reason), effect: "", reported }
     }

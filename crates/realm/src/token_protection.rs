@@ -10,7 +10,7 @@ use keyraft_model::{Client, client_attribute};
 
 /// The token or response that a setting protects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Protected {
+pub enum ProtectedContent {
     /// Encrypted ID tokens (OpenID Connect Core 10.2).
     IdToken,
     /// Encrypted userinfo responses (OpenID Connect Core 5.3.2).
@@ -19,7 +19,7 @@ pub enum Protected {
     AuthorizationResponse,
 }
 
-impl fmt::Display for Protected {
+impl fmt::Display for ProtectedContent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::IdToken => "ID tokens",
@@ -30,19 +30,19 @@ impl fmt::Display for Protected {
 }
 
 /// The outputs that can be encrypted, with the attributes for `alg` and `enc`.
-const ENCRYPTION: [(Protected, &str, &str); 3] = [
+const ENCRYPTION: [(ProtectedContent, &str, &str); 3] = [
     (
-        Protected::IdToken,
+        ProtectedContent::IdToken,
         client_attribute::ID_TOKEN_ENCRYPTED_RESPONSE_ALG.key,
         client_attribute::ID_TOKEN_ENCRYPTED_RESPONSE_ENC.key,
     ),
     (
-        Protected::Userinfo,
+        ProtectedContent::Userinfo,
         client_attribute::USER_INFO_ENCRYPTED_RESPONSE_ALG.key,
         client_attribute::USER_INFO_ENCRYPTED_RESPONSE_ENC.key,
     ),
     (
-        Protected::AuthorizationResponse,
+        ProtectedContent::AuthorizationResponse,
         client_attribute::AUTHORIZATION_ENCRYPTED_RESPONSE_ALG.key,
         client_attribute::AUTHORIZATION_ENCRYPTED_RESPONSE_ENC.key,
     ),
@@ -54,7 +54,7 @@ const ENCRYPTION: [(Protected, &str, &str); 3] = [
     "The algorithm {algorithm} in the client's setting {setting} is not supported, so it gets no {output}"
 )]
 pub struct UnsupportedAlgorithm {
-    output: Protected,
+    output: ProtectedContent,
     setting: &'static str,
     algorithm: String,
 }
@@ -65,7 +65,7 @@ pub struct UnsupportedAlgorithm {
 /// [`UnsupportedAlgorithm`].
 pub fn encryption(
     client: &Client,
-    output: Protected,
+    output: ProtectedContent,
 ) -> Result<Option<(KeyManagement, ContentEncryption)>, UnsupportedAlgorithm> {
     let Some((_, alg, enc)) = ENCRYPTION.into_iter().find(|(what, ..)| *what == output) else {
         return Ok(None);
@@ -81,7 +81,7 @@ pub fn unsupported_algorithms(client: &Client) -> Vec<UnsupportedAlgorithm> {
 
 fn named<T: FromStr>(
     client: &Client,
-    output: Protected,
+    output: ProtectedContent,
     setting: &'static str,
 ) -> Result<Option<T>, UnsupportedAlgorithm> {
     let Some(name) = client.attribute(setting).filter(|name| *name != "none") else { return Ok(None) };
@@ -107,10 +107,10 @@ mod tests {
         let refused = unsupported_algorithms(&client);
 
         assert_eq!(refused.len(), 1);
-        assert_eq!((refused[0].output, refused[0].algorithm.as_str()), (Protected::Userinfo, "RSA1_5"));
-        assert_eq!(encryption(&client, Protected::IdToken).unwrap(), None);
+        assert_eq!((refused[0].output, refused[0].algorithm.as_str()), (ProtectedContent::Userinfo, "RSA1_5"));
+        assert_eq!(encryption(&client, ProtectedContent::IdToken).unwrap(), None);
         assert_eq!(
-            encryption(&client, Protected::AuthorizationResponse).unwrap(),
+            encryption(&client, ProtectedContent::AuthorizationResponse).unwrap(),
             Some((KeyManagement::RsaOaep, ContentEncryption::A128CbcHs256))
         );
     }

@@ -39,7 +39,7 @@ pub struct UserProfile {
     pub groups: Vec<Group>,
     /// The policy for attributes that the profile does not define. Without one, they are dropped.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub unmanaged_attribute_policy: Option<Unmanaged>,
+    pub unmanaged_attribute_policy: Option<UnmanagedPolicy>,
     /// Whether the realm has internationalization enabled. Users have a [`LOCALE`] only then.
     #[serde(skip)]
     pub internationalized: bool,
@@ -123,7 +123,7 @@ pub struct Group {
 /// The access to attributes that the profile does not define.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
-pub enum Unmanaged {
+pub enum UnmanagedPolicy {
     /// Users and administrators can view and edit them.
     Enabled,
     /// Administrators can view them.
@@ -134,14 +134,14 @@ pub enum Unmanaged {
 
 /// The party that edits a profile.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Editor {
+pub enum ProfileEditor {
     /// An administrator.
     Admin,
     /// The user who owns the profile.
     User,
 }
 
-impl Editor {
+impl ProfileEditor {
     fn role(self) -> &'static str {
         match self {
             Self::Admin => "admin",
@@ -156,9 +156,9 @@ impl Editor {
 
 /// A change to a user's attributes, including username, email address and names.
 #[derive(Clone, Copy, Debug)]
-pub struct Change<'a> {
+pub struct ProfileChange<'a> {
     /// The party that makes the change.
-    pub editor: Editor,
+    pub editor: ProfileEditor,
     /// The stored attributes; `None` for a new user.
     pub stored: Option<&'a MultiAttributes>,
     /// All new attributes. One that is omitted is cleared.
@@ -173,7 +173,7 @@ pub struct Change<'a> {
 
 /// A violation of an attribute's rule.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Fault {
+pub struct ProfileFault {
     /// The attribute; empty for `User name is missing`.
     pub field: String,
     /// Keycloak's message key, or the one that the realm configured.
@@ -182,7 +182,7 @@ pub struct Fault {
     pub params: Vec<Value>,
 }
 
-impl Fault {
+impl ProfileFault {
     /// The message key for a required attribute without a value.
     pub const REQUIRED: &str = "error-user-attribute-required";
     /// The message key for an email address that another user has.
@@ -213,19 +213,19 @@ impl UserProfile {
     }
 
     /// Whether `editor` may view an attribute.
-    pub fn may_view(&self, name: &str, editor: Editor) -> bool {
+    pub fn may_view(&self, name: &str, editor: ProfileEditor) -> bool {
         match self.attribute(name) {
             Some(attribute) => attribute.may_view(editor),
             None if ROOT.contains(&name) => true,
             None if name == LOCALE => self.internationalized,
-            None if name == PENDING_EMAIL && editor == Editor::Admin => true,
+            None if name == PENDING_EMAIL && editor == ProfileEditor::Admin => true,
             // Administrators can view attributes that the server writes, regardless of the policy.
             None if is_read_only(name) || is_provisioned(name) || name == TEMPORARY_ADMIN => {
-                editor == Editor::Admin
+                editor == ProfileEditor::Admin
             }
             None => match self.unmanaged_attribute_policy {
-                Some(Unmanaged::Enabled) => true,
-                Some(Unmanaged::AdminEdit | Unmanaged::AdminView) => editor == Editor::Admin,
+                Some(UnmanagedPolicy::Enabled) => true,
+                Some(UnmanagedPolicy::AdminEdit | UnmanagedPolicy::AdminView) => editor == ProfileEditor::Admin,
                 None => false,
             },
         }
@@ -245,17 +245,17 @@ impl UserProfile {
         }
         match self.attribute(name) {
             Some(attribute) => {
-                !attribute.may_edit(Editor::User)
+                !attribute.may_edit(ProfileEditor::User)
                     && attribute.default_value.as_deref().is_none_or(str::is_empty)
             }
-            None => is_protected(name) || self.unmanaged_attribute_policy != Some(Unmanaged::Enabled),
+            None => is_protected(name) || self.unmanaged_attribute_policy != Some(UnmanagedPolicy::Enabled),
         }
     }
 
-    fn may_edit(&self, name: &str, change: &Change<'_>) -> bool {
+    fn may_edit(&self, name: &str, change: &ProfileChange<'_>) -> bool {
         let is_address = name == EMAIL || (name == USERNAME && change.email_as_username);
         if is_address
-            && change.editor == Editor::User
+            && change.editor == ProfileEditor::User
             && change.stored.is_some_and(|stored| self.is_email_fixed(stored))
         {
             return false;
@@ -268,7 +268,7 @@ impl UserProfile {
                 return false;
             }
         }
-        let is_user = change.editor == Editor::User;
+        let is_user = change.editor == ProfileEditor::User;
         if is_user && !ROOT.contains(&name) && is_reserved(name) {
             return false;
         }
@@ -284,9 +284,9 @@ impl UserProfile {
                 true
             }
             None => match self.unmanaged_attribute_policy {
-                Some(Unmanaged::Enabled) => !(is_user && is_internal(name)),
-                Some(Unmanaged::AdminEdit) => change.editor == Editor::Admin,
-                Some(Unmanaged::AdminView) | None => false,
+                Some(UnmanagedPolicy::Enabled) => !(is_user && is_internal(name)),
+                Some(UnmanagedPolicy::AdminEdit) => change.editor == ProfileEditor::Admin,
+                Some(UnmanagedPolicy::AdminView) | None => false,
             },
         }
     }
@@ -295,12 +295,12 @@ impl UserProfile {
     ///
     /// # Errors
     /// Every violation, in Keycloak's order.
-    pub fn check(&self, change: &Change<'_>) -> Result<MultiAttributes, Vec<Fault>> {
+    pub fn check(&self, change: &ProfileChange<'_>) -> Result<MultiAttributes, Vec<ProfileFault>> {
         self.check_attributes(change, &|_| true)
     }
 
     /// As [`Self::check`], but a stored value that does not change passes even if it violates a rule.
-    pub fn check_changed(&self, change: &Change<'_>) -> Result<MultiAttributes, Vec<Fault>> {
+    pub fn check_changed(&self, change: &ProfileChange<'_>) -> Result<MultiAttributes, Vec<ProfileFault>> {
         let submitted = normalize(change.submitted, change.email_as_username);
         self.check_attributes(change, &|name| {
             change.stored.is_none_or(|stored| stored.get(name) != submitted.get(name))
@@ -309,11 +309,11 @@ impl UserProfile {
 
     fn check_attributes(
         &self,
-        change: &Change<'_>,
+        change: &ProfileChange<'_>,
         is_validated: &dyn Fn(&str) -> bool,
-    ) -> Result<MultiAttributes, Vec<Fault>> {
+    ) -> Result<MultiAttributes, Vec<ProfileFault>> {
         if self.defect.is_some() {
-            return Err(vec![Fault::new(USERNAME, "error-user-profile-unreadable", vec![])]);
+            return Err(vec![ProfileFault::new(USERNAME, "error-user-profile-unreadable", vec![])]);
         }
         let mut faults = Vec::new();
         let submitted = normalize(change.submitted, change.email_as_username);
@@ -321,7 +321,7 @@ impl UserProfile {
         if submitted.get(USERNAME).is_none_or(is_blank)
             && !(change.email_as_username && self.attribute(EMAIL).is_some())
         {
-            return Err(vec![Fault::new("", "User name is missing", vec![])]);
+            return Err(vec![ProfileFault::new("", "User name is missing", vec![])]);
         }
         let mut kept = MultiAttributes::default();
         for name in names(self, &submitted, change.stored) {
@@ -361,22 +361,22 @@ impl UserProfile {
         name: &str,
         stored: Option<&Vec<String>>,
         value: Option<&Vec<String>>,
-        change: &Change<'_>,
-    ) -> Option<Fault> {
+        change: &ProfileChange<'_>,
+    ) -> Option<ProfileFault> {
         let changed = value.is_some_and(|value| !value.is_empty()) && value != stored;
         if self.attribute(name).is_none() && !ROOT.contains(&name) {
-            let is_guarded = if change.editor == Editor::User { is_reserved } else { is_read_only };
+            let is_guarded = if change.editor == ProfileEditor::User { is_reserved } else { is_read_only };
             let guarded = changed && self.unmanaged_attribute_policy.is_some() && is_guarded(name);
-            return guarded.then(|| Fault::new(name, "updateReadOnlyAttributesRejectedMessage", vec![]));
+            return guarded.then(|| ProfileFault::new(name, "updateReadOnlyAttributesRejectedMessage", vec![]));
         }
         // An error for a wrong value and none for the right one would let a user guess a hidden attribute.
-        if change.editor == Editor::User && name != USERNAME && !self.may_view(name, Editor::User) {
+        if change.editor == ProfileEditor::User && name != USERNAME && !self.may_view(name, ProfileEditor::User) {
             return None;
         }
         let by_email =
             change.email_as_username && (name == USERNAME || (name == EMAIL && !change.username_editable));
         (changed && change.stored.is_some() && !by_email)
-            .then(|| Fault::new(name, "error-user-attribute-read-only", vec![]))
+            .then(|| ProfileFault::new(name, "error-user-attribute-read-only", vec![]))
     }
 
     fn faults_of(
@@ -384,32 +384,32 @@ impl UserProfile {
         name: &str,
         stored: Option<&Vec<String>>,
         value: &[String],
-        change: &Change<'_>,
-    ) -> Vec<Fault> {
+        change: &ProfileChange<'_>,
+    ) -> Vec<ProfileFault> {
         if name == EMAIL && change.email_as_username && value.is_empty() {
-            return vec![Fault::new(name, Fault::REQUIRED, vec![])];
+            return vec![ProfileFault::new(name, ProfileFault::REQUIRED, vec![])];
         }
         let Some(attribute) = self.attribute(name) else {
-            let is_for_admin = change.editor == Editor::Admin && is_persistent_name(name);
+            let is_for_admin = change.editor == ProfileEditor::Admin && is_persistent_name(name);
             if is_read_only(name) && !is_for_admin && stored.map(Vec::as_slice) != Some(value) {
-                return vec![Fault::new(name, "updateReadOnlyAttributesRejectedMessage", vec![])];
+                return vec![ProfileFault::new(name, "updateReadOnlyAttributesRejectedMessage", vec![])];
             }
             return too_long(name, value);
         };
         let is_changed = stored.into_iter().flatten().filter(|stored| !stored.is_empty()).ne(value);
         // Prevents account takeover: another `LDAP_ID` would tie the user to another entry and its password.
         if is_changed && is_of_directory(name) && self.may_edit(name, change) {
-            return vec![Fault::new(name, "updateReadOnlyAttributesRejectedMessage", vec![])];
+            return vec![ProfileFault::new(name, "updateReadOnlyAttributesRejectedMessage", vec![])];
         }
         let required = attribute.is_required(change.editor, change.scopes);
         if required && value.is_empty() {
-            return vec![Fault::new(name, Fault::REQUIRED, vec![])];
+            return vec![ProfileFault::new(name, ProfileFault::REQUIRED, vec![])];
         }
         let mut faults = validators::faults(attribute, required, value, change.email_as_username);
         if faults.is_empty() && is_changed {
             let unusable = attribute.unusable_validators();
             faults
-                .extend(unusable.map(|id| Fault::new(name, "error-validator-unavailable", vec![id.into()])));
+                .extend(unusable.map(|id| ProfileFault::new(name, "error-validator-unavailable", vec![id.into()])));
         }
         if !attribute.validations.contains_key("length") {
             faults.extend(too_long(name, value));
@@ -417,19 +417,19 @@ impl UserProfile {
         faults
     }
 
-    fn default_value(&self, name: &str, change: &Change<'_>) -> Option<Vec<String>> {
+    fn default_value(&self, name: &str, change: &ProfileChange<'_>) -> Option<Vec<String>> {
         let default = self.attribute(name)?.default_value.clone()?;
         (change.stored.is_none() && !default.is_empty()).then(|| vec![default])
     }
 
     /// Returns the attributes of a user that `editor` may view, without the four that every user has.
-    pub fn visible(&self, user: &User, editor: Editor) -> MultiAttributes {
+    pub fn visible(&self, user: &User, editor: ProfileEditor) -> MultiAttributes {
         let visible = user.attributes.iter().filter(|(name, _)| self.may_view(name, editor));
         visible.map(|(name, values)| (name.clone(), values.clone())).collect()
     }
 
     /// Returns the unmanaged attributes of a user that `editor` may view.
-    pub fn unmanaged(&self, user: &User, editor: Editor) -> MultiAttributes {
+    pub fn unmanaged(&self, user: &User, editor: ProfileEditor) -> MultiAttributes {
         let mut visible = self.visible(user, editor);
         visible.retain(|name, _| self.attribute(name).is_none() && name != LOCALE);
         visible
@@ -438,13 +438,13 @@ impl UserProfile {
 
 impl Attribute {
     /// Whether `editor` may view it.
-    pub fn may_view(&self, editor: Editor) -> bool {
+    pub fn may_view(&self, editor: ProfileEditor) -> bool {
         self.may_edit(editor)
             || self.permissions.as_ref().is_some_and(|submitted| editor.is_among(&submitted.view))
     }
 
     /// Whether `editor` may edit it.
-    pub fn may_edit(&self, editor: Editor) -> bool {
+    pub fn may_edit(&self, editor: ProfileEditor) -> bool {
         match &self.permissions {
             Some(submitted) if !(submitted.view.is_empty() && submitted.edit.is_empty()) => {
                 editor.is_among(&submitted.edit)
@@ -455,22 +455,22 @@ impl Attribute {
     }
 
     /// Whether it is required when `editor` saves the profile.
-    pub fn is_required(&self, editor: Editor, scopes: &[String]) -> bool {
+    pub fn is_required(&self, editor: ProfileEditor, scopes: &[String]) -> bool {
         self.name == USERNAME
             || self.required.as_ref().is_some_and(|required| {
                 if required.scopes.is_empty() {
                     required.roles.is_empty() || editor.is_among(&required.roles)
                 } else {
-                    editor == Editor::User && required.scopes.iter().any(|scope| scopes.contains(scope))
+                    editor == ProfileEditor::User && required.scopes.iter().any(|scope| scopes.contains(scope))
                 }
             })
     }
 
     /// Whether the attribute is part of the profile for the requested client scopes. If not, it cannot be changed.
-    pub fn is_selected(&self, editor: Editor, scopes: &[String]) -> bool {
+    pub fn is_selected(&self, editor: ProfileEditor, scopes: &[String]) -> bool {
         let wanted = self.selector.as_ref().map(|selector| selector.scopes.as_slice()).unwrap_or_default();
         wanted.is_empty()
-            || editor == Editor::Admin
+            || editor == ProfileEditor::Admin
             || matches!(self.name.as_str(), USERNAME | EMAIL)
             || wanted.iter().any(|scope| scopes.contains(scope))
     }
@@ -549,15 +549,15 @@ fn names<'a>(
     managed.chain(submitted).chain(stored).collect()
 }
 
-fn too_long(name: &str, value: &[String]) -> Vec<Fault> {
+fn too_long(name: &str, value: &[String]) -> Vec<ProfileFault> {
     let long = value.iter().any(|value| value.chars().count() > MAX_VALUE);
-    long.then(|| Fault::new(name, "error-invalid-length", vec![0.into(), MAX_VALUE.into()]))
+    long.then(|| ProfileFault::new(name, "error-invalid-length", vec![0.into(), MAX_VALUE.into()]))
         .into_iter()
         .collect()
 }
 
 /// Sorts faults like Keycloak's hash map by message, whose order scripts see.
-fn ordered(mut faults: Vec<Fault>) -> Vec<Fault> {
+fn ordered(mut faults: Vec<ProfileFault>) -> Vec<ProfileFault> {
     faults.sort_by_key(|fault| crate::representation::java_order::bucket(&fault.message, 16));
     faults
 }

@@ -10,7 +10,7 @@ use crate::{RealmView, UserRecord};
 /// A user field that is not an attribute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the variants are the fields of a user by name")]
-pub enum Property {
+pub enum BuiltInProperty {
     Id,
     Username,
     Email,
@@ -23,7 +23,7 @@ pub enum Property {
     ServiceAccountClient,
 }
 
-/// The value of a [`Property`].
+/// The value of a [`BuiltInProperty`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PropertyValue<'a> {
     /// A string.
@@ -45,7 +45,7 @@ impl<'a> PropertyValue<'a> {
     }
 }
 
-impl Property {
+impl BuiltInProperty {
     /// The property with Keycloak's name for it.
     pub fn parse(name: &str) -> Option<Self> {
         // Keycloak derives a getter name from it, so the case of the first letter is ignored.

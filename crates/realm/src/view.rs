@@ -5,26 +5,26 @@ use std::sync::{Arc, OnceLock};
 use indexmap::IndexMap;
 use keyraft_model::{
     AuthenticatorConfig, Client, ClientScope, Component, ComponentId, Flow, GroupId, Hashing, Realm,
-    RequiredAction, RoleId, ScopeId, action_id, script::Catalog, workflow::Workflow,
+    RequiredAction, RoleId, ScopeId, action_id, script::ScriptCatalog, workflow::Workflow,
 };
 pub use keyraft_store::UserRecord;
 use keyraft_store::{
     RealmParts,
-    realm_journal::{Delta, Position},
-    realm_migrations::Phase,
+    realm_journal::{JournalDelta, JournalPosition},
+    realm_migrations::MigrationPhase,
 };
 use tokio::sync::OnceCell;
 
 use super::{
-    admin_roles::{EarlierManagement, Management},
+    admin_roles::{EarlierManagement, AdminRoleIndex},
     client_policies::ClientPolicies,
-    endpoints::{Endpoint as _, is_endpoint},
-    group_index::Groups,
+    endpoints::{SignedEndpoint as _, is_endpoint},
+    group_index::GroupIndex,
     hooks::Hook,
     keys::KeyRing,
-    organization_index::{Organizations, is_organization_scope},
-    provisioning::Target,
-    role_index::Roles,
+    organization_index::{OrganizationIndex, is_organization_scope},
+    provisioning::ProvisioningTarget,
+    role_index::RoleIndex,
     scope_parameters::{ScopeParameter, ScopeParameters},
     user_profile::UserProfile,
     webhooks::Webhook,
@@ -39,9 +39,9 @@ pub struct RealmView {
     /// The version of its row, for updates.
     pub ver: i64,
     /// Its place in the realm's journal. Without one, the next change reloads the whole realm.
-    pub position: Option<Position>,
+    pub position: Option<JournalPosition>,
     /// The phase of its migration from Keycloak, if one wrote it.
-    pub migration: Option<Phase>,
+    pub migration: Option<MigrationPhase>,
     /// Its flows and sub-flows.
     pub flows: Vec<Flow>,
     /// Configurations of its executions.
@@ -55,7 +55,7 @@ pub struct RealmView {
     /// Its hooks, which are stored in the same way.
     pub hooks: Vec<Hook>,
     /// The applications that it provisions, which are stored in the same way.
-    pub provisioning: Vec<Target>,
+    pub provisioning: Vec<ProvisioningTarget>,
     /// The receivers of its listener `ext-event-http`, which its attributes configure.
     pub event_senders: Vec<Webhook>,
     /// The valid workflows among [`Self::components`].
@@ -67,19 +67,19 @@ pub struct RealmView {
     /// The optional client scopes for new clients, in order.
     pub optional_scopes: Vec<ScopeId>,
     /// Its roles and its clients' roles.
-    pub roles: Roles,
+    pub roles: RoleIndex,
     /// Its groups.
-    pub groups: Groups,
+    pub groups: GroupIndex,
     /// The groups of its organizations. They grant their members nothing outside the organization.
-    pub organization_groups: Groups,
+    pub organization_groups: GroupIndex,
     /// Its organizations.
-    pub organizations: Organizations,
+    pub organizations: OrganizationIndex,
     /// The client scopes that request organizations, precomputed because every request checks for them.
     pub organization_scopes: Vec<ScopeId>,
     /// Its parameterized scopes; see [`RealmView::with_features`].
     pub scope_parameters: ScopeParameters,
     /// The scripts that its flows, mappers and policies can name; see [`RealmView::with_features`].
-    pub scripts: Catalog,
+    pub scripts: ScriptCatalog,
     /// Its keys, parsed.
     pub keys: KeyRing,
     /// Its user profile, parsed on first use; see [`RealmView::profile`].
@@ -87,7 +87,7 @@ pub struct RealmView {
     /// Its client policies, compiled on first use; see [`RealmView::client_policies`].
     pub client_policies: OnceLock<ClientPolicies>,
     /// Its management clients and admin roles, resolved on the first admin request.
-    pub management: OnceCell<Management>,
+    pub management: OnceCell<AdminRoleIndex>,
     /// The starting point for [`Self::management`] in an updated `master`.
     pub earlier_management: Option<EarlierManagement>,
 }
@@ -105,10 +105,10 @@ impl RealmView {
     /// Builds a view from the stored parts: parses the keys and builds the indexes.
     pub fn of(mut parts: RealmParts) -> Self {
         let webhooks = parts.components.iter().filter_map(Webhook::from_component).collect();
-        let provisioning = parts.components.iter().filter_map(Target::from_component).collect();
+        let provisioning = parts.components.iter().filter_map(ProvisioningTarget::from_component).collect();
         let hooks = parts.components.iter().filter_map(Hook::from_component).collect();
         parts.components.retain(|component| !is_endpoint(component));
-        let (groups, organization_groups) = Groups::partition(parts.groups);
+        let (groups, organization_groups) = GroupIndex::partition(parts.groups);
         let of_organizations = parts.client_scopes.iter().filter(|scope| is_organization_scope(scope));
         let organization_scopes = of_organizations.map(|scope| scope.id.clone()).collect();
         Self {
@@ -130,13 +130,13 @@ impl RealmView {
             scopes: parts.client_scopes.into_iter().map(|scope| (scope.id.clone(), scope)).collect(),
             default_scopes: parts.default_scopes,
             optional_scopes: parts.optional_scopes,
-            roles: Roles::new(parts.roles),
+            roles: RoleIndex::new(parts.roles),
             groups,
             organization_groups,
-            organizations: Organizations::new(parts.organizations),
+            organizations: OrganizationIndex::new(parts.organizations),
             organization_scopes,
             scope_parameters: ScopeParameters::new(),
-            scripts: Catalog::default(),
+            scripts: ScriptCatalog::default(),
             profile: OnceLock::new(),
             client_policies: OnceLock::new(),
             management: OnceCell::new(),
@@ -149,8 +149,8 @@ impl RealmView {
     }
 
     /// Returns what [`Self::of`] would build after the changes of a delta. Unchanged entities are shared.
-    pub fn updated(&self, delta: &Delta) -> Self {
-        let (groups, organization_groups) = Groups::updated(&self.groups, &self.organization_groups, delta);
+    pub fn updated(&self, delta: &JournalDelta) -> Self {
+        let (groups, organization_groups) = GroupIndex::updated(&self.groups, &self.organization_groups, delta);
         let mut settings = Arc::clone(&self.settings);
         for entries in &delta.providers {
             Arc::make_mut(&mut settings).replace_provider_entries(entries);
@@ -180,7 +180,7 @@ impl RealmView {
             organization_groups,
             organizations: self.organizations.updated(delta),
             scope_parameters: ScopeParameters::new(),
-            scripts: Catalog::default(),
+            scripts: ScriptCatalog::default(),
             profile: OnceLock::new(),
             client_policies: OnceLock::new(),
             management: OnceCell::new(),
@@ -227,8 +227,8 @@ impl RealmView {
     /// Returns the cluster's epoch in which it opened after its last migration.
     pub fn opened_in_epoch(&self) -> Option<u64> {
         match self.migration? {
-            Phase::Open { epoch } => Some(epoch),
-            Phase::Writing | Phase::Written => None,
+            MigrationPhase::Open { epoch } => Some(epoch),
+            MigrationPhase::Writing | MigrationPhase::Written => None,
         }
     }
 
@@ -238,7 +238,7 @@ impl RealmView {
     }
 
     /// Returns the tree that contains a group: the realm's or the organizations'.
-    pub fn tree_of(&self, group: &GroupId) -> &Groups {
+    pub fn tree_of(&self, group: &GroupId) -> &GroupIndex {
         let is_of_organization = self.organization_groups.find(group).is_some();
         if is_of_organization { &self.organization_groups } else { &self.groups }
     }

@@ -1,9 +1,9 @@
 //! A realm's webhook endpoints: their settings, filters and stored form.
 
-use keyraft_model::{Attributes, Conflict, EntityKind, Event, EventType, Operation, ResourceType};
+use keyraft_model::{Attributes, Conflict, EntityKind, Event, EventType, OperationType, ResourceType};
 use serde_json::{Value, json};
 
-use super::endpoints::{Endpoint, SigningSecrets, check_id, check_url, filled};
+use super::endpoints::{SignedEndpoint, SigningSecrets, check_id, check_url, filled};
 use crate::{
     Error,
     representation::merge::{fits, invalid},
@@ -34,12 +34,12 @@ pub struct Webhook {
     /// The signing secrets.
     pub secrets: SigningSecrets,
     /// The form of its requests.
-    pub format: Format,
+    pub format: WebhookFormat,
 }
 
 /// The form of an endpoint's requests.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub enum Format {
+pub enum WebhookFormat {
     /// Standard Webhooks, as for every stored endpoint.
     #[default]
     Standard,
@@ -63,7 +63,7 @@ pub fn admin_type(resource: &str, operation: &str) -> String {
 pub fn all_types() -> Vec<String> {
     let mut all: Vec<_> = EventType::ALL.iter().map(|kind| user_type(kind.as_str())).collect();
     for resource in ResourceType::ALL {
-        all.extend(Operation::ALL.iter().map(|operation| admin_type(resource.as_str(), operation.as_str())));
+        all.extend(OperationType::ALL.iter().map(|operation| admin_type(resource.as_str(), operation.as_str())));
     }
     all
 }
@@ -133,7 +133,7 @@ impl Webhook {
     }
 }
 
-impl Endpoint for Webhook {
+impl SignedEndpoint for Webhook {
     const ENTITY: EntityKind = EntityKind::Webhook;
     const CONFLICT: Conflict = Conflict::Webhook;
     const PROVIDER_TYPE: &'static str = "keyraft.webhook";
@@ -207,7 +207,7 @@ impl Endpoint for Webhook {
             client_ids: list("clientIds"),
             include_representation: text("includeRepresentation") == "true",
             secrets: SigningSecrets::from_settings(settings),
-            format: Format::Standard,
+            format: WebhookFormat::Standard,
         })
     }
 }

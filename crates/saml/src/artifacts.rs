@@ -10,13 +10,13 @@ use std::io::{Read as _, Write as _};
 
 use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
 use keyraft_cluster::{
-    command::{Hash, OnceKey, OnceKind},
-    session::Kind,
+    command::{HandleHash, OnceKey, OnceKind},
+    session::SessionKind,
 };
 use keyraft_core::{Core, Error, RealmView};
 use keyraft_crypto::{digest, encoding, random, seal::DataKeys};
 use keyraft_model::{Client, DurationMs};
-use keyraft_wire::saml::{Document, artifact::Artifact, xml::Element};
+use keyraft_wire::saml::{SamlDocument, artifact::Artifact, xml::Element};
 use serde::{Deserialize, Serialize};
 
 use crate::delivery::unwritable;
@@ -80,14 +80,14 @@ impl Mailbox<'_> {
         let plain = self.keys().open_bytes(&artifact.handle, &sealed).map_err(internal)?;
         let stored: Stored = postcard::from_bytes(&plain).map_err(internal)?;
         if let Some(sid) = &stored.sid {
-            let session = sessions.find(self.realm, sid, Kind::Online).await?;
+            let session = sessions.find(self.realm, sid, SessionKind::Online).await?;
             if session.is_none_or(|session| session.clients.get(&self.client.id).is_none()) {
                 return Ok(None);
             }
         }
         let mut xml = Vec::new();
         DeflateDecoder::new(stored.deflated.as_slice()).read_to_end(&mut xml).map_err(internal)?;
-        let message = Document::parse(&xml).map_err(unwritable)?.accept_unsigned().element().clone();
+        let message = SamlDocument::parse(&xml).map_err(unwritable)?.accept_unsigned().element().clone();
         // The marker outlives the message, and any request that has already read it.
         let lifespan = DurationMs::from_secs(stored.lifespan_secs.saturating_add(60));
         Ok(sessions.take_once(marker, lifespan).await?.then_some(message))
@@ -99,12 +99,12 @@ impl Mailbox<'_> {
 }
 
 /// Returns the name of an artifact in the Raft log, which never holds the artifact itself.
-fn hash(artifact: &Artifact) -> Hash {
+fn hash(artifact: &Artifact) -> HandleHash {
     digest::sha256(artifact.encode().as_bytes())
 }
 
 /// Returns the handle of the stored message. That of a `request_uri` ends in zeros, so it never names a message.
-fn handle(hash: &Hash) -> String {
+fn handle(hash: &HandleHash) -> String {
     encoding::base64url(&[&hash[..17], &[0xff]].concat())
 }
 

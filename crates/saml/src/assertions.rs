@@ -10,7 +10,7 @@ use keyraft_cluster::session::UserSession;
 use keyraft_core::{
     ClientView, Core, Error, RealmView, UserRecord,
     auth::{admission::SecondFactor, migrated::public_sid},
-    services::external_mappers::Purpose,
+    services::external_mappers::ClaimsPurpose,
 };
 use keyraft_model::{
     Client, ClientUuid, DurationMs, HasSettings as _, ScopeId, UnixMs, saml_attribute as attribute,
@@ -18,8 +18,8 @@ use keyraft_model::{
 use keyraft_realm::saml_encryption;
 use keyraft_wire::saml::{
     self,
-    assertion::{Assertion, AuthnStatement, Conditions, Confirmation, NameId},
-    message::{self, Header, ResponseKind, Status, StatusResponse},
+    assertion::{Assertion, AuthnStatement, Conditions, SubjectConfirmation, NameId},
+    message::{self, MessageHeader, ResponseKind, SamlStatus, StatusResponse},
     uri,
     xml::{self, Element},
 };
@@ -59,7 +59,7 @@ pub(crate) struct Authentication<'a> {
     /// The level of authentication; `None` if the flow has no levels.
     pub(crate) level: Option<i64>,
     /// Whether it is an assertion or an example, for hooks.
-    pub(crate) purpose: Purpose,
+    pub(crate) purpose: ClaimsPurpose,
     pub(crate) now: UnixMs,
 }
 
@@ -71,9 +71,9 @@ impl Authentication<'_> {
     /// Writes a successful `Response` around an assertion.
     pub(crate) fn enclose(&self, assertion: Element, key_hint: Option<String>) -> Element {
         let response = StatusResponse {
-            header: Header { key_hint, ..Header::new(self.issuer, self.recipient(), self.now) },
+            header: MessageHeader { key_hint, ..MessageHeader::new(self.issuer, self.recipient(), self.now) },
             in_response_to: self.in_response_to.map(str::to_owned),
-            status: Status::success(),
+            status: SamlStatus::success(),
         };
         response.to_element(ResponseKind::Authentication).with_child(assertion)
     }
@@ -132,7 +132,7 @@ pub(crate) async fn assertion(core: &Core, authentication: Authentication<'_>) -
         issue_instant: now,
         issuer: authentication.issuer.to_owned(),
         name_id: Some(authentication.name_id.clone()),
-        confirmations: vec![Confirmation {
+        confirmations: vec![SubjectConfirmation {
             method: uri::CONFIRMATION_BEARER.to_owned(),
             in_response_to: authentication.in_response_to.map(str::to_owned),
             not_before: None,

@@ -6,7 +6,7 @@ use axum::{
 };
 use http::{StatusCode, header};
 use keyraft_core::{RealmView, broker::links};
-use keyraft_federation::saml::{Settings, is_saml};
+use keyraft_federation::saml::{SamlProviderSettings, is_saml};
 use keyraft_login::realm_request::RealmRequest;
 use keyraft_model::{IdentityProvider, IdentityProviderMapper, ListKey};
 use keyraft_web::{extract::segment, failure};
@@ -53,7 +53,7 @@ pub(crate) async fn get(Path((_, alias)): Path<(String, String)>, req: RealmRequ
 /// # Errors
 /// The metadata is to be signed, and the provider's algorithm is unsupported or the realm has no RSA key.
 pub fn xml(realm: &RealmView, issuer: &str, provider: &IdentityProvider) -> Result<String, Error> {
-    let settings = Settings(provider);
+    let settings = SamlProviderSettings(provider);
     let endpoint = format!("{issuer}/broker/{}/endpoint", segment(&provider.alias));
     let services = |preferred: Binding| {
         let other = if preferred == Binding::Post { Binding::Redirect } else { Binding::Post };
@@ -122,8 +122,8 @@ fn attribute_service(realm: &RealmView, provider: &IdentityProvider) -> Option<E
         return None;
     }
     let settings = &realm.settings;
-    let index = Settings(provider).attribute_service_index();
-    let name = Settings(provider).attribute_service_name().or(filled(settings.display_name.as_deref()));
+    let index = SamlProviderSettings(provider).attribute_service_index();
+    let name = SamlProviderSettings(provider).attribute_service_name().or(filled(settings.display_name.as_deref()));
     let name = Element::new(MD, "ServiceName")
         .with_qualified(XML, "lang", filled(settings.default_locale.as_deref()).unwrap_or("en"))
         .with_text(name.unwrap_or(&settings.name));

@@ -5,15 +5,15 @@ use axum::{
     response::Response,
 };
 use keyraft_login::{
-    protocol::{Browser, LoginRequest},
+    protocol::{BrowserContext, LoginRequest},
     realm_request::RealmRequest,
 };
 use keyraft_model::{EventError, EventType};
 use keyraft_web::{Fields, Form, Query};
 use keyraft_wire::saml::{
     Error,
-    binding::{Binding, Received},
-    message::Status,
+    binding::{Binding, ReceivedMessage},
+    message::SamlStatus,
     uri,
 };
 use serde::Deserialize;
@@ -21,7 +21,7 @@ use serde::Deserialize;
 use crate::{
     Saml,
     artifacts::fetch,
-    incoming::{Accepted, Endpoint, Failure, Kind, Refusal, Step, unreadable},
+    incoming::{Accepted, Endpoint, SamlFailure, Kind, Refusal, Step, unreadable},
     logout, protocol,
     sign_on::{self, Plan},
     soap,
@@ -32,7 +32,7 @@ struct Arrival<'a> {
     binding: Binding,
     /// The query or the form.
     fields: &'a Fields,
-    decoded: Result<Option<Received>, Error>,
+    decoded: Result<Option<ReceivedMessage>, Error>,
 }
 
 /// Handles the redirect binding.
@@ -42,7 +42,7 @@ pub(crate) async fn get(
     Query(query): Query,
     RawQuery(raw): RawQuery,
 ) -> Response {
-    let decoded = Received::from_query(raw.as_deref().unwrap_or_default());
+    let decoded = ReceivedMessage::from_query(raw.as_deref().unwrap_or_default());
     let arrival = Arrival { binding: Binding::Redirect, fields: &query, decoded };
     Box::pin(receive(&saml, req, &query, arrival)).await
 }
@@ -61,7 +61,7 @@ pub(crate) async fn post(
         Ok(Form(form)) => form,
         Err(rejection) => return rejection,
     };
-    let decoded = Received::from_form(form.iter());
+    let decoded = ReceivedMessage::from_form(form.iter());
     if let Ok(Some(received)) = &decoded
         && let Some(page) = logout::repost(&req, &form, received)
     {
@@ -114,7 +114,7 @@ async fn receive(saml: &Saml, req: RealmRequest, query: &Fields, arrival: Arriva
         Step::SignOn(Plan::NoContext(sign_on, refusal)) => {
             refusal.emit(core, &req, EventType::Login);
             let browser = req.into_browser(query, accepted.client);
-            let status = Status::responder(uri::STATUS_NO_AUTHN_CONTEXT);
+            let status = SamlStatus::responder(uri::STATUS_NO_AUTHN_CONTEXT);
             return protocol::send_status(core, &browser, &sign_on, status, accepted.now);
         }
     };
@@ -124,7 +124,7 @@ async fn receive(saml: &Saml, req: RealmRequest, query: &Fields, arrival: Arriva
 /// Starts the login, with the hints in the query. `redirects` moves it to a URL that the browser can reload.
 async fn begin(
     saml: &Saml,
-    browser: Browser,
+    browser: BrowserContext,
     query: &Fields,
     request: LoginRequest,
     redirects: bool,
@@ -154,7 +154,7 @@ impl Arrival<'_> {
         self.fields.has("SAMLResponse")
     }
 
-    async fn accept(&self, saml: &Saml, req: &RealmRequest) -> Result<(Accepted, Step), Failure> {
+    async fn accept(&self, saml: &Saml, req: &RealmRequest) -> Result<(Accepted, Step), SamlFailure> {
         let endpoint = Endpoint::open(&saml.core, req)?;
         if let Some(artifact) = self.fields.get("SAMLart") {
             let relay_state = self.fields.get("RelayState");

@@ -1,12 +1,12 @@
 //! The SAML settings of a client.
 
-use keyraft_core::{Core, RealmView, saml::Freshness};
+use keyraft_core::{Core, RealmView, saml::MetadataFreshness};
 use keyraft_model::{Client, HasSettings as _, saml_attribute};
 use keyraft_wire::saml::{
-    Error, Trusted,
-    binding::Received,
-    metadata::Entity,
-    signature::{Certificate, KeyName, SignatureMethod, Signer},
+    Error, TrustedElement,
+    binding::ReceivedMessage,
+    metadata::EntityDescriptor,
+    signature::{PeerCertificate, KeyName, SignatureMethod, SamlSigner},
     xml::Element,
 };
 
@@ -31,7 +31,7 @@ const ENCRYPTION: Usage = Usage { name: "encryption", attribute: saml_attribute:
 ///
 /// # Errors
 /// The client names an unsupported algorithm, or the realm has no RSA key.
-pub fn signer(realm: &RealmView, client: &Client) -> Result<Signer, Error> {
+pub fn signer(realm: &RealmView, client: &Client) -> Result<SamlSigner, Error> {
     let method = SignatureMethod::for_signing(client.attribute(saml_attribute::SIGNATURE_ALGORITHM))?;
     let key_name = KeyName::from_setting(client.attribute(saml_attribute::KEY_NAME_TRANSFORMER));
     keyraft_core::saml::signer(realm, method, key_name)?
@@ -39,7 +39,7 @@ pub fn signer(realm: &RealmView, client: &Client) -> Result<Signer, Error> {
 }
 
 /// Returns the signer if the client wants documents signed.
-pub(crate) fn document_signer(realm: &RealmView, client: &Client) -> Result<Option<Signer>, Error> {
+pub(crate) fn document_signer(realm: &RealmView, client: &Client) -> Result<Option<SamlSigner>, Error> {
     client.setting(saml_attribute::SERVER_SIGNATURE).then(|| signer(realm, client)).transpose()
 }
 
@@ -59,8 +59,8 @@ pub async fn encryption_certificate(
     core: &Core,
     realm: &RealmView,
     client: &Client,
-) -> Result<Certificate, Error> {
-    let found = certificates(core, realm, client, ENCRYPTION, Freshness::Cached(None)).await?;
+) -> Result<PeerCertificate, Error> {
+    let found = certificates(core, realm, client, ENCRYPTION, MetadataFreshness::Cached(None)).await?;
     found.into_iter().next().ok_or_else(|| missing(ENCRYPTION))
 }
 
@@ -70,12 +70,12 @@ pub(crate) async fn verify(
     core: &Core,
     realm: &RealmView,
     client: &Client,
-    received: &Received,
-) -> Result<Trusted, Error> {
-    let cached = certificates(core, realm, client, SIGNING, Freshness::Cached(None)).await;
+    received: &ReceivedMessage,
+) -> Result<TrustedElement, Error> {
+    let cached = certificates(core, realm, client, SIGNING, MetadataFreshness::Cached(None)).await;
     match cached.and_then(|cached| received.verify(&cached)) {
         Err(Error::Signature(_) | Error::Key(_)) if metadata_url(client).is_some() => {
-            received.verify(&certificates(core, realm, client, SIGNING, Freshness::AfterFailure).await?)
+            received.verify(&certificates(core, realm, client, SIGNING, MetadataFreshness::AfterFailure).await?)
         }
         verified => verified,
     }
@@ -87,11 +87,11 @@ async fn certificates(
     realm: &RealmView,
     client: &Client,
     usage: Usage,
-    freshness: Freshness,
-) -> Result<Vec<Certificate>, Error> {
+    freshness: MetadataFreshness,
+) -> Result<Vec<PeerCertificate>, Error> {
     let Some(url) = metadata_url(client) else {
         let text = client.attribute(usage.attribute).ok_or_else(|| missing(usage))?;
-        let mut found = vec![Certificate::parse(text)?];
+        let mut found = vec![PeerCertificate::parse(text)?];
         if usage.name == SIGNING.name {
             found.extend(rollover_certificates(client, &found[0]));
         }
@@ -102,7 +102,7 @@ async fn certificates(
         entities.map_err(|error| Error::Key(format!("the client's metadata cannot be read: {error}")))?;
     let role = own_entity(&entities, &client.client_id).and_then(|entity| entity.service_provider.as_ref());
     let texts = role.into_iter().flat_map(|role| role.certificates(usage.name));
-    let found: Vec<Certificate> = texts.filter_map(|text| Certificate::parse(text).ok()).collect();
+    let found: Vec<PeerCertificate> = texts.filter_map(|text| PeerCertificate::parse(text).ok()).collect();
     if found.is_empty() {
         return Err(Error::Key(format!("the client's metadata has no usable {} certificate", usage.name)));
     }
@@ -111,9 +111,9 @@ async fn certificates(
 
 /// Returns the certificates that were announced together with the current one. Replacing that one revokes them, also
 /// with a tool that knows only Keycloak's attributes.
-fn rollover_certificates(client: &Client, current: &Certificate) -> Vec<Certificate> {
+fn rollover_certificates(client: &Client, current: &PeerCertificate) -> Vec<PeerCertificate> {
     let Some(texts) = client.attribute(saml_attribute::ROLLOVER_CERTIFICATES) else { return Vec::new() };
-    let mut all = texts.rsplit(SEPARATOR).take(MAX_ROLLOVER_CERTIFICATES).map(Certificate::parse);
+    let mut all = texts.rsplit(SEPARATOR).take(MAX_ROLLOVER_CERTIFICATES).map(PeerCertificate::parse);
     match all.next() {
         Some(Ok(last)) if last.der() == current.der() => all.flatten().collect(),
         _ => Vec::new(),
@@ -126,7 +126,7 @@ fn metadata_url(client: &Client) -> Option<&str> {
 }
 
 /// Returns the client's entity. In a federation's metadata, the keys of other members must not sign for it.
-fn own_entity<'a>(entities: &'a [Entity], client_id: &str) -> Option<&'a Entity> {
+fn own_entity<'a>(entities: &'a [EntityDescriptor], client_id: &str) -> Option<&'a EntityDescriptor> {
     match entities {
         [only] => Some(only),
         several => several.iter().find(|entity| entity.entity_id == client_id),

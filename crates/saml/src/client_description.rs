@@ -6,8 +6,8 @@ use keyraft_model::{JsonObject, client_attribute, saml_attribute as names};
 use keyraft_wire::saml::{
     Error,
     assertion::Attribute,
-    metadata::{self, Endpoint, Role},
-    signature::Certificate,
+    metadata::{self, ServiceEndpoint, SsoDescriptor},
+    signature::PeerCertificate,
     uri,
 };
 use serde_json::{Value, json};
@@ -82,12 +82,12 @@ pub fn convert(file: &[u8]) -> Result<JsonObject, MetadataError> {
     Ok(fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
 }
 
-fn attributes(role: &Role) -> Result<JsonObject, Error> {
+fn attributes(role: &SsoDescriptor) -> Result<JsonObject, Error> {
     // Keycloak ignores a key without a `use` and generates one, with which no request of the provider verifies.
     let signing = certificate(role, Some("signing")).or_else(|| certificate(role, None));
     let encryption = certificate(role, Some("encryption"));
     for text in signing.into_iter().chain(encryption) {
-        Certificate::parse(text)?;
+        PeerCertificate::parse(text)?;
     }
     let rollover = signing.and_then(|current| rollover_certificates(role, current));
     // An absent `AuthnRequestsSigned` is false (SAML Metadata, section 2.4.4).
@@ -131,20 +131,20 @@ fn attributes(role: &Role) -> Result<JsonObject, Error> {
 }
 
 /// Lists the usable signing certificates with `current` last, if there are several.
-fn rollover_certificates(role: &Role, current: &str) -> Option<String> {
+fn rollover_certificates(role: &SsoDescriptor, current: &str) -> Option<String> {
     let mut seen = BTreeSet::from([current]);
     let others =
-        role.certificates("signing").filter(|text| seen.insert(*text) && Certificate::parse(text).is_ok());
+        role.certificates("signing").filter(|text| seen.insert(*text) && PeerCertificate::parse(text).is_ok());
     let all: Vec<_> = others.take(MAX_ROLLOVER_CERTIFICATES - 1).chain([current]).collect();
     (all.len() > 1).then(|| all.join(SEPARATOR))
 }
 
 /// The last certificate with exactly this `use`.
-fn certificate<'a>(role: &'a Role, usage: Option<&str>) -> Option<&'a str> {
+fn certificate<'a>(role: &'a SsoDescriptor, usage: Option<&str>) -> Option<&'a str> {
     role.keys.iter().rfind(|key| key.usage.as_deref() == usage).map(|key| key.certificate.as_str())
 }
 
-fn location<'a>(services: &'a [Endpoint], binding: &str) -> Option<&'a str> {
+fn location<'a>(services: &'a [ServiceEndpoint], binding: &str) -> Option<&'a str> {
     services.iter().find(|service| service.binding == binding).map(|service| service.location.as_str())
 }
 

@@ -1,7 +1,7 @@
 //! Stores the assertion consumer services of a client's metadata, and selects one for a request.
 
 use keyraft_model::{Client, saml_attribute};
-use keyraft_wire::saml::{message::AuthnRequest, metadata::Endpoint, uri};
+use keyraft_wire::saml::{message::AuthnRequest, metadata::ServiceEndpoint, uri};
 
 use crate::SEPARATOR;
 
@@ -28,11 +28,11 @@ impl<'a> Service<'a> {
 }
 
 /// Returns the attribute for services whose default comes first; `None` if Keycloak's attributes say the same.
-pub(crate) fn to_attribute(services: &[Endpoint]) -> Option<String> {
+pub(crate) fn to_attribute(services: &[ServiceEndpoint]) -> Option<String> {
     if matches!(services, [only] if only.binding == uri::BINDING_POST) {
         return None;
     }
-    let entry = |service: &Endpoint| {
+    let entry = |service: &ServiceEndpoint| {
         let (name, _) = BINDINGS.into_iter().find(|(_, binding)| *binding == service.binding)?;
         Some(format!("{} {name} {}", service.index?, service.location))
     };

@@ -6,7 +6,7 @@ use keyraft_core::{Core, Error, RealmView};
 use keyraft_model::Client;
 use keyraft_web::{Frame, Locales, Messages, Page, RequestOrigin, page::redirect, pages::FormPostPage};
 use keyraft_wire::saml::{
-    binding::{Binding, Outgoing, Parameter},
+    binding::{Binding, OutgoingMessage, MessageParameter},
     xml::Element,
 };
 use url::Url;
@@ -31,13 +31,13 @@ impl Delivery<'_> {
     pub(crate) fn send_directly(
         self,
         locales: &Locales,
-        parameter: Parameter,
+        parameter: MessageParameter,
         message: Element,
     ) -> Result<Response, Error> {
         let url = self.checked_url()?;
         let signer = client::document_signer(self.realm, self.client).map_err(unwritable)?;
         let outgoing =
-            Outgoing { parameter, message, relay_state: self.relay_state, signer: signer.as_ref() };
+            OutgoingMessage { parameter, message, relay_state: self.relay_state, signer: signer.as_ref() };
         if self.binding != Binding::Post {
             // A header holds only ASCII, to which parsing converts the URL.
             let endpoint = if self.url.is_ascii() { self.url } else { url.as_str() };

@@ -5,7 +5,7 @@
 use keyraft_core::{
     ClientView, Core, Error, RealmView, UserRecord,
     auth::admission::SecondFactor,
-    services::external_mappers::{Purpose, transient_session},
+    services::external_mappers::{ClaimsPurpose, transient_session},
 };
 use keyraft_wire::oauth::redirect_uri;
 
@@ -57,7 +57,7 @@ pub async fn response(core: &Core, request: ExampleRequest<'_>) -> Result<Option
         in_response_to: None,
         class_ref: None,
         level: None,
-        purpose: Purpose::Example,
+        purpose: ClaimsPurpose::Example,
         now,
     };
     let assertion = assertions::assertion(core, authentication).await?;

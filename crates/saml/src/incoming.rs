@@ -9,11 +9,11 @@ use keyraft_login::realm_request::RealmRequest;
 use keyraft_model::{
     Client, EventError, EventType, HasSettings as _, PageError, RefusalReason, UnixMs, saml_attribute,
 };
-use keyraft_realm::client_policies::{Context, Effects, Event};
+use keyraft_realm::client_policies::{PolicyContext, PolicyEffects, PolicyEvent};
 use keyraft_wire::saml::{
-    Document, Error, Trusted,
-    binding::{Binding, MAX_RELAY_STATE, Received},
-    message::{ArtifactResolve, AuthnRequest, Header, LogoutRequest, ResponseKind, StatusResponse},
+    SamlDocument, Error, TrustedElement,
+    binding::{Binding, MAX_RELAY_STATE, ReceivedMessage},
+    message::{ArtifactResolve, AuthnRequest, MessageHeader, LogoutRequest, ResponseKind, StatusResponse},
     xml::SAMLP,
 };
 use url::Url;
@@ -24,7 +24,7 @@ use crate::{
 };
 
 pub(crate) use self::refusal::quoted;
-pub use self::refusal::{Failure, Refusal};
+pub use self::refusal::{SamlFailure, Refusal};
 
 /// The maximum distance between a message's `IssueInstant` and now. It covers a clock that is set to any local time.
 pub(crate) const MAX_AGE_HOURS: i64 = 24;
@@ -38,7 +38,7 @@ pub(crate) struct Accepted {
     /// The sender.
     pub(crate) client: Arc<ClientView>,
     /// The message.
-    pub(crate) message: Trusted,
+    pub(crate) message: TrustedElement,
     /// The binding by which it came, or by which the browser brought its artifact.
     pub(crate) binding: Binding,
     /// `RelayState`.
@@ -56,7 +56,7 @@ pub(crate) enum Kind {
 }
 
 impl Kind {
-    pub(crate) fn of(document: &Document) -> Result<Self, Refusal> {
+    pub(crate) fn of(document: &SamlDocument) -> Result<Self, Refusal> {
         let kinds = [
             ("AuthnRequest", Self::AuthnRequest),
             ("LogoutRequest", Self::LogoutRequest),
@@ -131,7 +131,7 @@ impl<'a> Endpoint<'a> {
     }
 
     /// Runs all checks on a message.
-    pub(crate) async fn accept(self, received: &Received) -> Result<(Accepted, Step), Failure> {
+    pub(crate) async fn accept(self, received: &ReceivedMessage) -> Result<(Accepted, Step), SamlFailure> {
         let kind = Kind::of(&received.document)?;
         let client = self.sender(&received.document).await?;
         let message = self.trust(&client.client, received).await?;
@@ -147,7 +147,7 @@ impl<'a> Endpoint<'a> {
     }
 
     /// Returns the client that a message names as its issuer, if it may use this endpoint.
-    pub(crate) async fn sender(self, document: &Document) -> Result<Arc<ClientView>, Failure> {
+    pub(crate) async fn sender(self, document: &SamlDocument) -> Result<Arc<ClientView>, SamlFailure> {
         let is_response = document.is(SAMLP, "LogoutResponse");
         let key = if is_response { PageError::ClientNotFound } else { PageError::InvalidRequest };
         let unknown = |reason: String| Refusal::new(key, EventError::ClientNotFound, reason);
@@ -159,7 +159,7 @@ impl<'a> Endpoint<'a> {
     }
 
     /// Makes a message readable, after verifying its signature if the client's settings ask for that.
-    pub(crate) async fn trust(self, client: &Client, received: &Received) -> Result<Trusted, Refusal> {
+    pub(crate) async fn trust(self, client: &Client, received: &ReceivedMessage) -> Result<TrustedElement, Refusal> {
         // Service providers that sign their requests have a separate setting for this response, which grants nothing.
         let is_exempt = received.document.is(SAMLP, "LogoutResponse") && !has_signature(received);
         // Prevents the theft of an assertion: without a signature, any holder of an artifact could resolve it.
@@ -182,7 +182,7 @@ impl<'a> Endpoint<'a> {
         needs_destination: bool,
     ) -> Result<Step, Refusal> {
         let (client, message) = (&accepted.client.client, &accepted.message);
-        let check_header = |header: &Header| {
+        let check_header = |header: &MessageHeader| {
             check_relay_state(accepted.relay_state.as_deref())?;
             self.check_destination(kind, header, needs_destination)?;
             check_origin(kind, header, accepted)
@@ -207,7 +207,7 @@ impl<'a> Endpoint<'a> {
                 check_header(&request.header)?;
                 logout::check_expiry(&request, accepted.now)?;
                 let by_redirect = accepted.binding == Binding::Redirect;
-                self.run_policies(client, Event::SamlLogoutRequest { by_redirect })?;
+                self.run_policies(client, PolicyEvent::SamlLogoutRequest { by_redirect })?;
                 Ok(Step::LogoutRequest)
             }
             Kind::LogoutResponse => {
@@ -220,9 +220,9 @@ impl<'a> Endpoint<'a> {
     }
 
     /// Runs the realm's client policies.
-    pub(crate) fn run_policies(self, client: &Client, event: Event<'_>) -> Result<(), Refusal> {
-        let cx = Context { issuer: self.issuer, ..Context::new(self.realm, event, Some(client)) };
-        self.realm.client_policies().run(&cx, &mut Effects::default()).map_err(|violation| {
+    pub(crate) fn run_policies(self, client: &Client, event: PolicyEvent<'_>) -> Result<(), Refusal> {
+        let cx = PolicyContext { issuer: self.issuer, ..PolicyContext::new(self.realm, event, Some(client)) };
+        self.realm.client_policies().run(&cx, &mut PolicyEffects::default()).map_err(|violation| {
             Refusal::invalid(
                 violation.error,
                 format!("{}: {}", RefusalReason::ClientPolicy, violation.description),
@@ -230,7 +230,7 @@ impl<'a> Endpoint<'a> {
         })
     }
 
-    fn check_destination(self, kind: Kind, header: &Header, is_needed: bool) -> Result<(), Refusal> {
+    fn check_destination(self, kind: Kind, header: &MessageHeader, is_needed: bool) -> Result<(), Refusal> {
         let own = descriptor::endpoint(self.issuer);
         // Parsing removes a default port and the case of the host.
         let is_own = |url: &str| url == own || Url::parse(url).is_ok_and(|url| Url::parse(&own) == Ok(url));
@@ -260,8 +260,8 @@ pub async fn examine(
     core: &Core,
     realm: &RealmView,
     issuer: &str,
-    received: &Received,
-) -> Result<String, Failure> {
+    received: &ReceivedMessage,
+) -> Result<String, SamlFailure> {
     let endpoint = Endpoint { core, realm, issuer };
     endpoint.check_realm()?;
     if received.document.is(SAMLP, "ArtifactResolve") {
@@ -310,7 +310,7 @@ pub(crate) fn unreadable(error: &Error) -> Refusal {
 }
 
 /// Checks the `Issuer` and `IssueInstant`.
-fn check_origin(kind: Kind, header: &Header, accepted: &Accepted) -> Result<(), Refusal> {
+fn check_origin(kind: Kind, header: &MessageHeader, accepted: &Accepted) -> Result<(), Refusal> {
     // The age of an unsigned `AuthnRequest` proves nothing, and bookmarks of the login page contain one.
     let has_age = kind != Kind::AuthnRequest || accepted.message.is_signed();
     let age_secs = accepted.now.secs().saturating_sub(header.issue_instant.secs());
@@ -325,7 +325,7 @@ fn check_origin(kind: Kind, header: &Header, accepted: &Accepted) -> Result<(), 
     Err(Refusal::invalid(kind.error(), reason))
 }
 
-fn has_signature(received: &Received) -> bool {
+fn has_signature(received: &ReceivedMessage) -> bool {
     match received.binding {
         Binding::Redirect => received.has_query_signature(),
         Binding::Post | Binding::Artifact | Binding::Soap => received.document.has_signature(),

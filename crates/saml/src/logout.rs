@@ -13,14 +13,14 @@ use keyraft_core::{Error, auth::migrated::public_sid, saml::decryption_keys};
 use keyraft_login::{
     error_pages,
     identity::IDENTITY,
-    logout::{Awaited, Initiator, Logout, Sequence, VISITOR, saml_status},
+    logout::{AwaitedParty, LogoutInitiator, Logout, Sequence, VISITOR, saml_status},
     realm_request::RealmRequest,
 };
 use keyraft_model::{DurationMs, Event, EventError, EventType, UnixMs};
 use keyraft_web::{CookieJar, Fields, Frame, Page, pages::FormPostPage};
 use keyraft_wire::saml::{
-    binding::{Binding, Received},
-    message::{Header, LogoutRequest, ResponseKind, Status, StatusResponse},
+    binding::{Binding, ReceivedMessage},
+    message::{MessageHeader, LogoutRequest, ResponseKind, SamlStatus, StatusResponse},
     uri,
     xml::{Element, SAMLP},
 };
@@ -28,7 +28,7 @@ use keyraft_wire::saml::{
 use self::{front_channel::Reply, selection::Selection};
 use crate::{
     Saml, descriptor,
-    incoming::{Accepted, Failure, MAX_AGE_HOURS, Refusal, unreadable},
+    incoming::{Accepted, SamlFailure, MAX_AGE_HOURS, Refusal, unreadable},
 };
 
 pub(crate) use self::{
@@ -46,7 +46,7 @@ pub(crate) async fn request(
     saml: &Saml,
     req: &RealmRequest,
     accepted: Accepted,
-) -> Result<Response, Failure> {
+) -> Result<Response, SamlFailure> {
     let query = Fields::default();
     let logout = Logout { login: &saml.login, req, query: &query };
     let request = consume(saml, req, &accepted).await?;
@@ -81,7 +81,7 @@ pub(crate) async fn soap_request(
     saml: &Saml,
     req: &RealmRequest,
     accepted: &Accepted,
-) -> Result<Element, Failure> {
+) -> Result<Element, SamlFailure> {
     let query = Fields::default();
     let logout = Logout { login: &saml.login, req, query: &query };
     let request = consume(saml, req, accepted).await?;
@@ -90,7 +90,7 @@ pub(crate) async fn soap_request(
     let ending = Ending { saml, logout, accepted, request: &request, reply: None };
     ending.run(&mut sequence, &selection, None).await?;
     let response = StatusResponse {
-        header: Header::new(&req.issuer, None, accepted.now),
+        header: MessageHeader::new(&req.issuer, None, accepted.now),
         in_response_to: Some(request.header.id),
         status: status(selection.is_unknown(), sequence.is_partial()),
     };
@@ -102,7 +102,7 @@ pub(crate) async fn response(
     saml: &Saml,
     req: &RealmRequest,
     accepted: Accepted,
-) -> Result<Response, Failure> {
+) -> Result<Response, SamlFailure> {
     let query = Fields::default();
     let logout = Logout { login: &saml.login, req, query: &query };
     let client = &accepted.client.client;
@@ -113,7 +113,7 @@ pub(crate) async fn response(
     let is_gone = status.is_success() || status.detail.as_deref() == Some(uri::STATUS_UNKNOWN_PRINCIPAL);
     let is_complete = is_gone && status.detail.as_deref() != Some(uri::STATUS_PARTIAL_LOGOUT);
     let key = response.in_response_to.as_deref().unwrap_or_default();
-    let next = Box::pin(logout.resume(key, &Awaited::Client(client.id.clone()), is_complete)).await?;
+    let next = Box::pin(logout.resume(key, &AwaitedParty::Client(client.id.clone()), is_complete)).await?;
     let next = next.ok_or_else(|| {
         Refusal::invalid(
             EventError::InvalidLogoutResponse,
@@ -147,7 +147,7 @@ fn expiry(request: &LogoutRequest) -> UnixMs {
 }
 
 /// Reads a request, and consumes its `ID` if it is signed. An unsigned one could be written anew, and creates no state.
-async fn consume(saml: &Saml, req: &RealmRequest, accepted: &Accepted) -> Result<LogoutRequest, Failure> {
+async fn consume(saml: &Saml, req: &RealmRequest, accepted: &Accepted) -> Result<LogoutRequest, SamlFailure> {
     let client = &accepted.client.client;
     let request = LogoutRequest::read(&accepted.message, &decryption_keys(&req.realm, None))
         .map_err(|error| unreadable(&error).of(client))?;
@@ -167,7 +167,7 @@ async fn consume(saml: &Saml, req: &RealmRequest, accepted: &Accepted) -> Result
 
 /// Returns a page that posts a logout message again from this server's origin, if its browser may have withheld the
 /// cookie for it. Browsers do so for a cross-site POST over plain HTTP, and only they send `Origin`.
-pub(crate) fn repost(req: &RealmRequest, form: &Fields, received: &Received) -> Option<Response> {
+pub(crate) fn repost(req: &RealmRequest, form: &Fields, received: &ReceivedMessage) -> Option<Response> {
     let cookies = CookieJar::read(&req.headers, &req.origin, &req.realm.settings);
     let needs = [("LogoutRequest", IDENTITY), ("LogoutResponse", VISITOR)];
     let (_, cookie) = needs.into_iter().find(|(name, _)| received.document.is(SAMLP, name))?;
@@ -187,16 +187,16 @@ pub(crate) fn repost(req: &RealmRequest, form: &Fields, received: &Received) -> 
 }
 
 fn sequence_for(accepted: &Accepted, state: serde_json::Value) -> Sequence {
-    Sequence::new(Initiator::Client { id: accepted.client.client.id.clone(), state })
+    Sequence::new(LogoutInitiator::Client { id: accepted.client.client.id.clone(), state })
 }
 
 /// Returns the status for a request. `is_unknown` means that it named no session that its client may end.
-fn status(is_unknown: bool, is_partial: bool) -> Status {
+fn status(is_unknown: bool, is_partial: bool) -> SamlStatus {
     if !is_unknown {
         return saml_status(is_partial);
     }
     let detail = Some(uri::STATUS_UNKNOWN_PRINCIPAL.to_owned());
-    Status { code: uri::STATUS_REQUESTER.to_owned(), detail, message: None }
+    SamlStatus { code: uri::STATUS_REQUESTER.to_owned(), detail, message: None }
 }
 
 fn error_event(logout: Logout<'_>, accepted: &Accepted, error: EventError, reason: &str) -> Event {
@@ -224,7 +224,7 @@ impl Ending<'_> {
         sequence: &mut Sequence,
         selection: &Selection,
         own: Option<&UserSession>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), SamlFailure> {
         let events = &self.saml.core.events;
         if let Some(reason) = selection.refusal {
             sequence.mark_partial();

@@ -5,18 +5,18 @@ use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_cluster::{
     command::{LogoutNotification, NewClientSession},
-    session::{ClientSession, Kind, Notes},
+    session::{ClientSession, SessionKind, SessionNotes},
 };
 use keyraft_core::{
-    ClientView, Core, Error, RealmView, auth::migrated::OpenLogin, services::external_mappers::Purpose,
+    ClientView, Core, Error, RealmView, auth::migrated::OpenLogin, services::external_mappers::ClaimsPurpose,
 };
 use keyraft_crypto::keys::Algorithm;
 use keyraft_login::{
     error_pages::{self, ErrorMessage},
     logout::{FrontChannel, LogoutMessage},
     protocol::{
-        AbortReason, AssertionRequest, Browser, EventDetails, Exchanged, Finished, Grant, Granted,
-        LoginRequest, Protocol, Restart, Unsolicited,
+        AbortReason, AssertionRequest, BrowserContext, EventDetails, ExchangeOutcome, FinishedLogin, SessionGrant, GrantedSession,
+        LoginRequest, LoginProtocol, RestartOutcome, UnsolicitedOutcome,
     },
     realm_request::RealmRequest,
 };
@@ -25,8 +25,8 @@ use keyraft_realm::{client_policies, limits};
 use keyraft_web::{RequestOrigin, page::redirect};
 use keyraft_wire::saml::{
     assertion::NameId,
-    binding::Parameter,
-    message::{Header, ResponseKind, Status, StatusResponse},
+    binding::MessageParameter,
+    message::{MessageHeader, ResponseKind, SamlStatus, StatusResponse},
     uri,
 };
 
@@ -34,7 +34,7 @@ use crate::{
     assertions::{self, Authentication},
     continuation::{Continuation, SignOn},
     delivery::Delivery,
-    incoming::{self, Endpoint, Failure, Refusal},
+    incoming::{self, Endpoint, SamlFailure, Refusal},
     levels::Levels,
     sign_on,
 };
@@ -57,14 +57,14 @@ impl SamlProtocol {
     /// Returns the redirect or the form with the assertion.
     async fn send_assertion(
         &self,
-        browser: &Browser,
+        browser: &BrowserContext,
         request: &LoginRequest,
         sign_on: &SignOn,
-        finished: &Finished,
-        granted: Granted<'_>,
+        finished: &FinishedLogin,
+        granted: GrantedSession<'_>,
     ) -> Result<Response, Error> {
         let Ok(name_id) = serde_json::from_str::<NameId>(granted.secret) else {
-            let status = Status::responder(uri::STATUS_INVALID_NAME_ID_POLICY);
+            let status = SamlStatus::responder(uri::STATUS_INVALID_NAME_ID_POLICY);
             return Ok(send_status(&self.core, browser, sign_on, status, granted.now));
         };
         let realm = self.core.with_signing_key(&browser.realm, Algorithm::RS256).await?;
@@ -82,7 +82,7 @@ impl SamlProtocol {
             in_response_to: sign_on.in_response_to(),
             class_ref: sign_on.class_ref.as_deref().filter(|_| finished.level >= request.level),
             level: finished.level,
-            purpose: Purpose::Assertion,
+            purpose: ClaimsPurpose::Assertion,
             now: granted.now,
         };
         let response = assertions::response(&self.core, authentication).await?;
@@ -91,22 +91,22 @@ impl SamlProtocol {
             let sid = Some(granted.session.sid.as_str());
             return delivery.send_artifact(&self.core, &browser.locales, &response, sid).await;
         }
-        delivery.send_directly(&browser.locales, Parameter::Response, response)
+        delivery.send_directly(&browser.locales, MessageParameter::Response, response)
     }
 }
 
-impl Protocol for SamlProtocol {
+impl LoginProtocol for SamlProtocol {
     fn id(&self) -> &'static str {
         "saml"
     }
 
     fn grant(
         &self,
-        browser: &Browser,
+        browser: &BrowserContext,
         request: &LoginRequest,
-        _: &Finished,
+        _: &FinishedLogin,
         _: &str,
-    ) -> Result<Grant, AbortReason> {
+    ) -> Result<SessionGrant, AbortReason> {
         let (realm, client) = (&browser.realm, &browser.client.client);
         let redirect_uri = match Continuation::of(request).ok_or(AbortReason::NotAllowed)? {
             Continuation::Page(_) => None,
@@ -126,22 +126,22 @@ impl Protocol for SamlProtocol {
         let scopes: Vec<&str> = realm.scopes_of(&request.scopes).map(|scope| scope.name.as_str()).collect();
         let client = NewClientSession {
             client: client.id.clone(),
-            limits: limits::of_client_session(&realm.settings, client, Kind::Online),
+            limits: limits::of_client_session(&realm.settings, client, SessionKind::Online),
             scope: scopes.join(" "),
             redirect_uri,
-            notes: Notes::new(),
+            notes: SessionNotes::new(),
         };
-        Ok(Grant { client, code: None, secret: String::new(), notes: Notes::new(), device: None })
+        Ok(SessionGrant { client, code: None, secret: String::new(), notes: SessionNotes::new(), device: None })
     }
 
     /// Adds the user's name for this client. As in Keycloak, a user without one is signed in to the realm all the same.
     fn complete_grant<'a>(
         &'a self,
-        browser: &'a Browser,
+        browser: &'a BrowserContext,
         request: &'a LoginRequest,
-        finished: &'a Finished,
+        finished: &'a FinishedLogin,
         sid: &'a str,
-        grant: &'a mut Grant,
+        grant: &'a mut SessionGrant,
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
             let (core, realm, client) = (&self.core, &browser.realm, &browser.client);
@@ -160,7 +160,7 @@ impl Protocol for SamlProtocol {
                 }
             }
             // The client keeps any name from an earlier login, which its logout needs.
-            let session = core.sessions.find(realm, sid, Kind::Online).await?;
+            let session = core.sessions.find(realm, sid, SessionKind::Online).await?;
             if let Some(earlier) = session.as_ref().and_then(|session| session.clients.get(&client.client.id))
             {
                 grant.client.notes.clone_from(&earlier.notes);
@@ -169,11 +169,11 @@ impl Protocol for SamlProtocol {
         })
     }
 
-    fn browser_flow(&self, browser: &Browser, _: &LoginRequest) -> Option<(String, Option<i64>)> {
+    fn browser_flow(&self, browser: &BrowserContext, _: &LoginRequest) -> Option<(String, Option<i64>)> {
         client_policies::enforced_flow(&browser.realm, &browser.client.client, None)
     }
 
-    fn default_request(&self, browser: &Browser, page: Option<&str>) -> LoginRequest {
+    fn default_request(&self, browser: &BrowserContext, page: Option<&str>) -> LoginRequest {
         let account = || format!("{}/account/", browser.origin.issuer(&browser.realm.settings));
         Continuation::Page(page.map_or_else(account, str::to_owned))
             .to_request(&browser.realm, &browser.client.client)
@@ -184,30 +184,30 @@ impl Protocol for SamlProtocol {
         realm: &'a RealmView,
         origin: &'a RequestOrigin,
         url_name: &'a str,
-    ) -> BoxFuture<'a, Result<Unsolicited, Error>> {
+    ) -> BoxFuture<'a, Result<UnsolicitedOutcome, Error>> {
         Box::pin(async move {
             let endpoint = Endpoint { core: &self.core, realm, issuer: &origin.issuer(&realm.settings) };
             match sign_on::unsolicited(endpoint, url_name, None).await {
-                Ok((client, request)) => Ok(Unsolicited::Request(client, Box::new(request))),
-                Err(Failure::Refused(Refusal { message_key, error, .. })) => {
-                    Ok(Unsolicited::Refused { message_key, error })
+                Ok((client, request)) => Ok(UnsolicitedOutcome::Request(client, Box::new(request))),
+                Err(SamlFailure::Refused(Refusal { message_key, error, .. })) => {
+                    Ok(UnsolicitedOutcome::Refused { message_key, error })
                 }
-                Err(Failure::Server(error)) => Err(error),
+                Err(SamlFailure::Server(error)) => Err(error),
             }
         })
     }
 
-    fn restart(&self, browser: &Browser, open: &OpenLogin) -> Option<Restart> {
+    fn restart(&self, browser: &BrowserContext, open: &OpenLogin) -> Option<RestartOutcome> {
         let realm = &browser.realm;
         let endpoint = Endpoint { core: &self.core, realm, issuer: &browser.origin.issuer(&realm.settings) };
-        sign_on::restarted(endpoint, &browser.client.client, open).map(Box::new).map(Restart::With)
+        sign_on::restarted(endpoint, &browser.client.client, open).map(Box::new).map(RestartOutcome::With)
     }
 
-    fn minimum_level(&self, browser: &Browser) -> Option<i64> {
+    fn minimum_level(&self, browser: &BrowserContext) -> Option<i64> {
         minimum_level(browser)
     }
 
-    fn organizations(&self, _: &Browser, _: &LoginRequest) -> Vec<String> {
+    fn organizations(&self, _: &BrowserContext, _: &LoginRequest) -> Vec<String> {
         Vec::new()
     }
 
@@ -221,10 +221,10 @@ impl Protocol for SamlProtocol {
 
     fn respond<'a>(
         &'a self,
-        browser: &'a Browser,
+        browser: &'a BrowserContext,
         request: &'a LoginRequest,
-        finished: &'a Finished,
-        granted: Granted<'a>,
+        finished: &'a FinishedLogin,
+        granted: GrantedSession<'a>,
     ) -> BoxFuture<'a, (Response, EventDetails)> {
         Box::pin(async move {
             let response = match Continuation::of(request) {
@@ -241,7 +241,7 @@ impl Protocol for SamlProtocol {
 
     fn refuse<'a>(
         &'a self,
-        browser: &'a Browser,
+        browser: &'a BrowserContext,
         request: &'a LoginRequest,
         why: AbortReason,
     ) -> BoxFuture<'a, Response> {
@@ -262,7 +262,7 @@ impl Protocol for SamlProtocol {
     fn exchange_assertion<'a>(
         &'a self,
         request: AssertionRequest<'a>,
-    ) -> BoxFuture<'a, Result<Exchanged, Error>> {
+    ) -> BoxFuture<'a, Result<ExchangeOutcome, Error>> {
         Box::pin(crate::assertions::exchange::assertion(&self.core, request))
     }
 
@@ -299,25 +299,25 @@ impl Protocol for SamlProtocol {
 /// Sends a `Response` without an assertion. It never becomes an artifact, which an unauthenticated caller could store.
 pub(crate) fn send_status(
     core: &Core,
-    browser: &Browser,
+    browser: &BrowserContext,
     sign_on: &SignOn,
-    status: Status,
+    status: SamlStatus,
     now: UnixMs,
 ) -> Response {
     let issuer = browser.origin.issuer(&browser.realm.settings);
-    let header = Header::new(&issuer, Some(&sign_on.consumer.url), now);
+    let header = MessageHeader::new(&issuer, Some(&sign_on.consumer.url), now);
     let response =
         StatusResponse { header, in_response_to: sign_on.in_response_to().map(str::to_owned), status };
     delivery(browser, sign_on)
         .send_directly(
             &browser.locales,
-            Parameter::Response,
+            MessageParameter::Response,
             response.to_element(ResponseKind::Authentication),
         )
         .unwrap_or_else(|error| unsent(core, browser, &error))
 }
 
-fn delivery<'a>(browser: &'a Browser, sign_on: &'a SignOn) -> Delivery<'a> {
+fn delivery<'a>(browser: &'a BrowserContext, sign_on: &'a SignOn) -> Delivery<'a> {
     Delivery {
         realm: &browser.realm,
         origin: &browser.origin,
@@ -329,7 +329,7 @@ fn delivery<'a>(browser: &'a Browser, sign_on: &'a SignOn) -> Delivery<'a> {
 }
 
 /// Whether the consumer URL is still the client's. A removed one may now belong to another party.
-fn is_registered(browser: &Browser, sign_on: &SignOn) -> bool {
+fn is_registered(browser: &BrowserContext, sign_on: &SignOn) -> bool {
     sign_on.consumer.is_registered(&browser.client.client, &browser.origin.issuer(&browser.realm.settings))
 }
 
@@ -337,7 +337,7 @@ fn is_registered(browser: &Browser, sign_on: &SignOn) -> bool {
 /// client scopes, whose mappers and roles apply.
 ///
 /// A sealed request does not expire, so a saved login URL would otherwise evade them.
-fn misses_new_requirements(browser: &Browser, request: &LoginRequest, sign_on: &SignOn) -> bool {
+fn misses_new_requirements(browser: &BrowserContext, request: &LoginRequest, sign_on: &SignOn) -> bool {
     let must_sign = browser.client.client.setting(saml_attribute::CLIENT_SIGNATURE);
     let policies = browser.realm.client_policies().fingerprint();
     let scopes = assertions::requested_scopes(&browser.realm, &browser.client.client, None);
@@ -349,21 +349,21 @@ fn misses_new_requirements(browser: &Browser, request: &LoginRequest, sign_on: &
         })
 }
 
-fn minimum_level(browser: &Browser) -> Option<i64> {
+fn minimum_level(browser: &BrowserContext) -> Option<i64> {
     Levels::of(&browser.realm.settings, &browser.client.client).minimum.level
 }
 
-fn status(why: AbortReason) -> Status {
+fn status(why: AbortReason) -> SamlStatus {
     match why {
         AbortReason::LoginRequired | AbortReason::InteractionRequired => {
-            Status::responder(uri::STATUS_NO_PASSIVE)
+            SamlStatus::responder(uri::STATUS_NO_PASSIVE)
         }
         AbortReason::AccessDenied | AbortReason::TermsDeclined | AbortReason::NotAllowed => {
-            Status::responder(uri::STATUS_REQUEST_DENIED)
+            SamlStatus::responder(uri::STATUS_REQUEST_DENIED)
         }
-        AbortReason::Expired => Status {
+        AbortReason::Expired => SamlStatus {
             message: Some("authentication_expired".to_owned()),
-            ..Status::responder(uri::STATUS_AUTHN_FAILED)
+            ..SamlStatus::responder(uri::STATUS_AUTHN_FAILED)
         },
     }
 }
@@ -379,12 +379,12 @@ const fn message_key(why: AbortReason) -> PageError {
     }
 }
 
-fn error_page(browser: &Browser, key: PageError) -> Response {
+fn error_page(browser: &BrowserContext, key: PageError) -> Response {
     error_pages::error_in_login(browser, ErrorMessage::bad_request(key))
 }
 
 /// Renders the page for a response that cannot be sent: an outage, or a fault in the client's settings.
-fn unsent(core: &Core, browser: &Browser, error: &Error) -> Response {
+fn unsent(core: &Core, browser: &BrowserContext, error: &Error) -> Response {
     let req = RealmRequest::of(browser);
     if matches!(error, Error::Busy | Error::Unavailable(_)) {
         browser.emit_mapper_failure(core, error);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use keyraft_core::{ClientView, auth::migrated::OpenLogin};
 use keyraft_login::protocol::LoginRequest;
 use keyraft_model::{Client, EventError, HasSettings as _, PageError, RefusalReason, saml_attribute};
-use keyraft_realm::client_policies::{Event, SamlAuthnRequest};
+use keyraft_realm::client_policies::{PolicyEvent, SamlAuthnRequest};
 use keyraft_wire::saml::{
     binding::Binding,
     message::{AuthnRequest, RequestedContext},
@@ -16,7 +16,7 @@ use crate::{
     consumer::Consumer,
     consumer_services,
     continuation::{Continuation, SignOn, Solicited},
-    incoming::{self, Accepted, Endpoint, Failure, Refusal, quoted},
+    incoming::{self, Accepted, Endpoint, SamlFailure, Refusal, quoted},
     levels::{Demand, Levels},
     protocol::BINDING_NOTE,
 };
@@ -70,7 +70,7 @@ pub(crate) fn plan(
         protocol_binding: request.protocol_binding.as_deref(),
         consumer_url: request.consumer_url.as_deref(),
     };
-    endpoint.run_policies(client, Event::SamlAuthnRequest(event))?;
+    endpoint.run_policies(client, PolicyEvent::SamlAuthnRequest(event))?;
     let consumer = Consumer::requested(client, endpoint.issuer, request, accepted.binding)?;
     let solicited = Solicited {
         id: request.header.id.clone(),
@@ -102,7 +102,7 @@ pub(crate) async fn unsolicited(
     endpoint: Endpoint<'_>,
     url_name: &str,
     relay_state: Option<&str>,
-) -> Result<(Arc<ClientView>, LoginRequest), Failure> {
+) -> Result<(Arc<ClientView>, LoginRequest), SamlFailure> {
     let Endpoint { core, realm, issuer } = endpoint;
     endpoint.check_realm()?;
     let view = core.saml_client_with(realm, saml_attribute::IDP_INITIATED_URL_NAME.key, url_name).await?;
@@ -164,7 +164,7 @@ pub(crate) fn restarted(endpoint: Endpoint<'_>, client: &Client, open: &OpenLogi
             protocol_binding: None,
             consumer_url: Some(&consumer.url),
         };
-        endpoint.run_policies(client, Event::SamlAuthnRequest(event)).ok()?;
+        endpoint.run_policies(client, PolicyEvent::SamlAuthnRequest(event)).ok()?;
     }
     let class_refs = Vec::from_iter(open.note("saml_authn_context_class_ref").map(str::to_owned));
     let context = RequestedContext { comparison: None, class_refs, decl_refs: Vec::new() };

@@ -10,7 +10,7 @@ use keyraft_login::realm_request::RealmRequest;
 use keyraft_model::{Client, EventError, EventType};
 use keyraft_web::{body, extract::MAX_BODY};
 use keyraft_wire::saml::{
-    binding::{Binding, Received},
+    binding::{Binding, ReceivedMessage},
     soap,
     xml::Element,
 };
@@ -18,7 +18,7 @@ use keyraft_wire::saml::{
 use crate::{
     Saml, client,
     delivery::unwritable,
-    incoming::{Endpoint, Failure, Kind, Refusal, Step, unreadable},
+    incoming::{Endpoint, SamlFailure, Kind, Refusal, Step, unreadable},
     logout,
 };
 
@@ -43,7 +43,7 @@ pub(crate) async fn dispatch(saml: &Saml, req: &RealmRequest, request: Request) 
     answered.unwrap_or_else(|failure| fault(&saml.core, req, event, failure))
 }
 
-async fn answer(saml: &Saml, req: &RealmRequest, received: &Received) -> Result<Response, Failure> {
+async fn answer(saml: &Saml, req: &RealmRequest, received: &ReceivedMessage) -> Result<Response, SamlFailure> {
     let (accepted, step) = Endpoint::open(&saml.core, req)?.accept(received).await?;
     if !matches!(step, Step::LogoutRequest) {
         let refusal = Refusal::invalid(EventError::InvalidToken, "only a LogoutRequest is accepted by SOAP");
@@ -58,9 +58,9 @@ pub(crate) async fn read(
     core: &Core,
     req: &RealmRequest,
     request: Request,
-) -> Result<Received, Box<Response>> {
+) -> Result<ReceivedMessage, Box<Response>> {
     let refusal = match body::read(request, MAX_BODY).await.map(|body| soap::open(&body)) {
-        Ok(Ok(document)) => return Ok(Received::from_document(Binding::Soap, document, None)),
+        Ok(Ok(document)) => return Ok(ReceivedMessage::from_document(Binding::Soap, document, None)),
         Ok(Err(error)) => unreadable(&error),
         Err(_) => Refusal::invalid(
             EventError::InvalidToken,
@@ -72,7 +72,7 @@ pub(crate) async fn read(
 }
 
 /// Responds with a message, which is signed if the client wants documents signed.
-pub(crate) fn signed(realm: &RealmView, client: &Client, message: Element) -> Result<Response, Failure> {
+pub(crate) fn signed(realm: &RealmView, client: &Client, message: Element) -> Result<Response, SamlFailure> {
     Ok(unsigned(client::sign_document(realm, client, message).map_err(unwritable)?))
 }
 
@@ -87,15 +87,15 @@ pub(crate) fn wrong_message() -> Response {
 }
 
 /// Responds with a fault, whose status is 500 (SOAP 1.1, section 6.2), and emits an error event for a refusal.
-pub(crate) fn fault(core: &Core, req: &RealmRequest, event: EventType, failure: Failure) -> Response {
+pub(crate) fn fault(core: &Core, req: &RealmRequest, event: EventType, failure: SamlFailure) -> Response {
     match failure {
-        Failure::Refused(refusal) => {
+        SamlFailure::Refused(refusal) => {
             refusal.emit(core, req, event);
             // Other reasons describe the client's settings, which only administrators may read.
             let detail = refusal.is_reason_public.then_some(refusal.reason.as_str());
             respond(StatusCode::INTERNAL_SERVER_ERROR, soap::fault("error", REFUSED, detail))
         }
-        Failure::Server(error) => {
+        SamlFailure::Server(error) => {
             tracing::error!(
                 error = &error as &dyn std::error::Error,
                 "SAML request failed with an internal error"

@@ -5,13 +5,13 @@ mod response;
 use http::{Method, Request, header};
 use keyraft_core::{
     RealmView,
-    provisioning::{Answer, Call, Document, Protocol, Subject},
+    provisioning::{ProvisioningAnswer, ProvisioningCall, ProvisioningDocument, ProvisioningProtocol, ProvisioningSubject},
 };
 use keyraft_model::{GroupId, User};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 
-use crate::{MEDIA_TYPE, mapping::Mapping, urn};
+use crate::{MEDIA_TYPE, mapping::ScimMapping, urn};
 
 /// Everything but the unreserved characters of RFC 3986.
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
@@ -20,9 +20,9 @@ const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b
 #[derive(Clone, Copy, Debug)]
 pub struct ScimClient;
 
-impl Protocol for ScimClient {
-    fn user(&self, realm: &RealmView, user: &User) -> Document {
-        let mut body = Mapping::of_users(realm).without_custom_schemas().render_user(user);
+impl ProvisioningProtocol for ScimClient {
+    fn user(&self, realm: &RealmView, user: &User) -> ProvisioningDocument {
+        let mut body = ScimMapping::of_users(realm).without_custom_schemas().render_user(user);
         // These have a meaning only in the system that provisioned the realm.
         body.retain(|name, _| !matches!(name.as_str(), "roles" | "entitlements" | "emails"));
         if let Some(Value::Object(enterprise)) = body.get_mut(urn::ENTERPRISE_USER) {
@@ -36,18 +36,18 @@ impl Protocol for ScimClient {
         }
         body.insert("externalId".to_owned(), user.id.as_str().into());
         let name = body.get("userName").and_then(Value::as_str).unwrap_or(&user.username).to_owned();
-        Document { name, body: body.into() }
+        ProvisioningDocument { name, body: body.into() }
     }
 
-    fn group(&self, id: &GroupId, name: &str) -> Document {
-        Document {
+    fn group(&self, id: &GroupId, name: &str) -> ProvisioningDocument {
+        ProvisioningDocument {
             name: name.to_owned(),
             body: json!({"schemas": [urn::GROUP], "displayName": name, "externalId": id}),
         }
     }
 
-    fn request(&self, base_url: &str, subject: &Subject, call: Call<'_>) -> http::Result<Request<Vec<u8>>> {
-        let is_user = matches!(subject, Subject::User(_));
+    fn request(&self, base_url: &str, subject: &ProvisioningSubject, call: ProvisioningCall<'_>) -> http::Result<Request<Vec<u8>>> {
+        let is_user = matches!(subject, ProvisioningSubject::User(_));
         // A response with all members of a large group would exceed the size limit.
         let (endpoint, name, excluded) = if is_user {
             ("Users", "userName", "")
@@ -63,23 +63,23 @@ impl Protocol for ScimClient {
             (Method::PATCH, with_excluded(path(id), "?"), Some(body))
         };
         let (method, rest, body) = match call {
-            Call::Find(value) => {
+            ProvisioningCall::Find(value) => {
                 let query = format!("?filter={}", utf8_percent_encode(&equals(name, value), RESERVED));
                 (Method::GET, with_excluded(query, "&"), None)
             }
-            Call::Create(document) => (Method::POST, String::new(), Some(document.body.clone())),
-            Call::Update(id, document) if is_user => (Method::PUT, path(id), Some(replacement(id, document))),
-            Call::Update(id, document) => {
+            ProvisioningCall::Create(document) => (Method::POST, String::new(), Some(document.body.clone())),
+            ProvisioningCall::Update(id, document) if is_user => (Method::PUT, path(id), Some(replacement(id, document))),
+            ProvisioningCall::Update(id, document) => {
                 patch(id, json!({"op": "replace", "path": name, "value": document.name}))
             }
-            Call::Remove(id) if is_user => {
+            ProvisioningCall::Remove(id) if is_user => {
                 patch(id, json!({"op": "replace", "path": "active", "value": false}))
             }
-            Call::Remove(id) => (Method::DELETE, path(id), None),
-            Call::AddMember(id, user) => {
+            ProvisioningCall::Remove(id) => (Method::DELETE, path(id), None),
+            ProvisioningCall::AddMember(id, user) => {
                 patch(id, json!({"op": "add", "path": "members", "value": [{"value": user}]}))
             }
-            Call::RemoveMember(id, user) => {
+            ProvisioningCall::RemoveMember(id, user) => {
                 patch(id, json!({"op": "remove", "path": format!("members[{}]", equals("value", user))}))
             }
         };
@@ -95,7 +95,7 @@ impl Protocol for ScimClient {
         }
     }
 
-    fn answer(&self, subject: &Subject, call: Call<'_>, status: u16, body: &[u8]) -> Result<Answer, String> {
+    fn answer(&self, subject: &ProvisioningSubject, call: ProvisioningCall<'_>, status: u16, body: &[u8]) -> Result<ProvisioningAnswer, String> {
         response::read(subject, call, status, body)
     }
 }
@@ -107,7 +107,7 @@ fn equals(attribute: &str, value: &str) -> String {
 
 /// Returns the body of a user's `PUT`. A server may keep what is omitted (RFC 7644 section 3.5.1), so a missing name
 /// or email address is cleared explicitly.
-fn replacement(id: &str, document: &Document) -> Value {
+fn replacement(id: &str, document: &ProvisioningDocument) -> Value {
     let mut body = document.body.clone();
     body["id"] = id.into();
     for part in ["givenName", "familyName"] {
@@ -125,11 +125,11 @@ mod tests {
 
     #[test]
     fn client_request_keeps_names_and_ids_inside_their_place() {
-        let (user, group) = (Subject::User("u".into()), Subject::Group("g".into()));
+        let (user, group) = (ProvisioningSubject::User("u".into()), ProvisioningSubject::Group("g".into()));
         for (subject, call, expected) in [
-            (&user, Call::Find("a\" or b&c"), "Users?filter=userName%20eq%20%22a%5C%22%20or%20b%26c%22"),
-            (&group, Call::Remove("../Users/1?x"), "Groups/..%2FUsers%2F1%3Fx"),
-            (&group, Call::AddMember("1", "2"), "Groups/1?excludedAttributes=members"),
+            (&user, ProvisioningCall::Find("a\" or b&c"), "Users?filter=userName%20eq%20%22a%5C%22%20or%20b%26c%22"),
+            (&group, ProvisioningCall::Remove("../Users/1?x"), "Groups/..%2FUsers%2F1%3Fx"),
+            (&group, ProvisioningCall::AddMember("1", "2"), "Groups/1?excludedAttributes=members"),
         ] {
             let request = ScimClient.request("https://app.example/v2/", subject, call).unwrap();
 

@@ -10,7 +10,7 @@ pub(crate) mod user;
 
 use keyraft_core::RealmView;
 use keyraft_model::user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, LOCALE, SCIM_PREFIX, USERNAME};
-use keyraft_realm::user_profile::{self, Attribute, Editor};
+use keyraft_realm::user_profile::{self, Attribute, ProfileEditor};
 
 use self::lists::Slot;
 use crate::{filter::Path, urn};
@@ -141,13 +141,13 @@ fn below<'p>(path: &'p str, parent: &str) -> Option<&'p str> {
 
 /// The attributes of one resource type in one realm.
 #[derive(Debug)]
-pub struct Mapping {
+pub struct ScimMapping {
     /// The core schema.
     pub(crate) schema: &'static str,
     pub(crate) fields: Vec<Field>,
 }
 
-impl Mapping {
+impl ScimMapping {
     fn new(schema: &'static str) -> Self {
         let common =
             [("id", Kind::Id), ("meta.created", Kind::Created), ("meta.lastModified", Kind::Modified)];
@@ -178,11 +178,11 @@ impl Mapping {
         ] {
             mapping.fields.extend(paths.iter().map(|path| Field::new(schema, path, kind)));
         }
-        mapping.fields.retain(|field| field.kind != Kind::Emails || profile.may_view(EMAIL, Editor::Admin));
+        mapping.fields.retain(|field| field.kind != Kind::Emails || profile.may_view(EMAIL, ProfileEditor::Admin));
         mapping.bind("userName", USERNAME);
         for attribute in profile.attributes() {
             if let Some(path) = attribute.annotations.get(ANNOTATION).and_then(|path| path.as_str())
-                && attribute.may_view(Editor::Admin)
+                && attribute.may_view(ProfileEditor::Admin)
                 && !user_profile::is_protected(&attribute.name)
             {
                 mapping.annotate(path.trim(), attribute);
@@ -191,7 +191,7 @@ impl Mapping {
         for (path, attribute) in
             [("name.givenName", FIRST_NAME), ("name.familyName", LAST_NAME), ("locale", LOCALE)]
         {
-            if profile.may_view(attribute, Editor::Admin) {
+            if profile.may_view(attribute, ProfileEditor::Admin) {
                 mapping.bind(path, attribute);
             }
         }
@@ -286,7 +286,7 @@ mod tests {
 
     #[test]
     fn applications_get_only_the_standard_schemas() {
-        let mut mapping = Mapping::new(urn::USER);
+        let mut mapping = ScimMapping::new(urn::USER);
         let extensions = [urn::ENTERPRISE_USER, "urn:example:site:1.0:User"];
         mapping.fields.extend(extensions.map(|schema| Field::new(schema, "division", Kind::Text)));
 

@@ -2,14 +2,14 @@
 
 use std::{io, path::Path};
 
-use keyraft_jar::{Contents, Limits, Source};
-use keyraft_model::script::{ID_PREFIX, Kind, Script};
+use keyraft_jar::{JarContents, JarLimits, JarSource};
+use keyraft_model::script::{ID_PREFIX, ScriptKind, Script};
 use serde::Deserialize;
 
 use crate::syntax;
 
 const DESCRIPTOR: &str = "META-INF/keycloak-scripts.json";
-const LIMITS: Limits = Limits { file_bytes: 1 << 20, total_bytes: 16 << 20, entries: 10_000, depth: 16 };
+const LIMITS: JarLimits = JarLimits { file_bytes: 1 << 20, total_bytes: 16 << 20, entries: 10_000, depth: 16 };
 const MAX_SCRIPTS: usize = 1000;
 
 /// The reason why the scripts cannot be loaded.
@@ -57,12 +57,12 @@ struct Entry {
 }
 
 impl Descriptor {
-    fn entries(self) -> Vec<(Kind, Entry)> {
+    fn entries(self) -> Vec<(ScriptKind, Entry)> {
         let lists = [
-            (Kind::Authenticator, self.authenticators),
-            (Kind::OidcMapper, self.mappers),
-            (Kind::SamlMapper, self.saml_mappers),
-            (Kind::Policy, self.policies),
+            (ScriptKind::Authenticator, self.authenticators),
+            (ScriptKind::OidcMapper, self.mappers),
+            (ScriptKind::SamlMapper, self.saml_mappers),
+            (ScriptKind::Policy, self.policies),
         ];
         lists
             .into_iter()
@@ -86,7 +86,7 @@ pub fn load(folder: &Path) -> Result<Vec<Script>, LoadError> {
     Ok(scripts)
 }
 
-fn add_scripts(source: &Source, scripts: &mut Vec<Script>) -> Result<(), Fault> {
+fn add_scripts(source: &JarSource, scripts: &mut Vec<Script>) -> Result<(), Fault> {
     let Some(descriptor) = text(&read(source, &[DESCRIPTOR])?, DESCRIPTOR) else { return Ok(()) };
     let entries = serde_json::from_str::<Descriptor>(&descriptor)?.entries();
     if scripts.len() + entries.len() > MAX_SCRIPTS {
@@ -113,7 +113,7 @@ fn add_scripts(source: &Source, scripts: &mut Vec<Script>) -> Result<(), Fault> 
     Ok(())
 }
 
-fn read(source: &Source, files: &[&str]) -> Result<Contents, Fault> {
+fn read(source: &JarSource, files: &[&str]) -> Result<JarContents, Fault> {
     let is_wanted = |path: &str| {
         files.iter().any(|file| *file == path || (path.ends_with('/') && file.starts_with(path)))
     };
@@ -126,6 +126,6 @@ fn read(source: &Source, files: &[&str]) -> Result<Contents, Fault> {
 }
 
 /// Decodes as Java does, which tolerates a comment in another encoding.
-fn text(contents: &Contents, path: &str) -> Option<String> {
+fn text(contents: &JarContents, path: &str) -> Option<String> {
     Some(String::from_utf8_lossy(contents.files.get(path)?).trim_start_matches('\u{feff}').to_owned())
 }

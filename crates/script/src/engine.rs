@@ -2,14 +2,14 @@
 
 use std::{cell::Cell, io, rc::Rc, time::Duration};
 
-use keyraft_model::script::{Cause, Output};
+use keyraft_model::script::{ScriptFailureCause, Output};
 use rquickjs::{
     CaughtError, Coerced, Context, Ctx, Exception, Function, Object, Runtime, Value,
     context::{EvalOptions, intrinsic},
 };
 use rustix::time::{ClockId, clock_gettime};
 
-use crate::protocol::{Fault, Limits, Message};
+use crate::protocol::{Fault, CallLimits, Message};
 
 macro_rules! modules {
     ($($name:literal),+) => { &[$((concat!("./", $name), include_str!(concat!("../bindings/", $name)))),+] };
@@ -83,29 +83,29 @@ impl Engine {
     pub(crate) fn new(host: Rc<dyn Host>) -> Result<Self, Fault> {
         let context = Runtime::new()
             .and_then(|runtime| Context::custom::<Builtins>(&runtime))
-            .map_err(|error| Fault::new(Cause::Unavailable, error.to_string()))?;
+            .map_err(|error| Fault::new(ScriptFailureCause::Unavailable, error.to_string()))?;
         context.runtime().set_max_stack_size(STACK_BYTES);
         context.with(|ctx| install(&ctx, host).map_err(|error| fault(&ctx, error)))?;
         Ok(Self(context))
     }
 
-    pub(crate) fn run(&self, source: &str, input: &str, limits: Limits) -> Result<Output, Fault> {
+    pub(crate) fn run(&self, source: &str, input: &str, limits: CallLimits) -> Result<Output, Fault> {
         let is_late = self.limit(limits);
         let result = self.0.with(|ctx| call(&ctx, source, input).map_err(|error| fault(&ctx, error)));
         if is_late.get() {
             let message = format!("used more than {} ms of processor time", limits.time.as_millis());
             return Err(Fault {
-                cause: Cause::Timeout,
+                cause: ScriptFailureCause::Timeout,
                 line: result.err().and_then(|fault| fault.line),
                 message,
             });
         }
         serde_json::from_str(&result?)
-            .map_err(|error| Fault::new(Cause::Exception, format!("the result is not valid: {error}")))
+            .map_err(|error| Fault::new(ScriptFailureCause::Exception, format!("the result is not valid: {error}")))
     }
 
     /// Applies the limits, and returns a flag that is set when the time is up.
-    fn limit(&self, limits: Limits) -> Rc<Cell<bool>> {
+    fn limit(&self, limits: CallLimits) -> Rc<Cell<bool>> {
         let (is_late, end) = (Rc::new(Cell::new(false)), processor_time() + limits.time);
         let flag = Rc::clone(&is_late);
         self.0.runtime().set_memory_limit(limits.memory_bytes);
@@ -172,8 +172,8 @@ fn fault(ctx: &Ctx<'_>, error: rquickjs::Error) -> Fault {
         CaughtError::Error(error) => (Some(error.to_string()), None),
     };
     match message.filter(|message| message != "InternalError: out of memory") {
-        Some(message) => Fault { cause: Cause::Exception, line, message },
-        None => Fault { cause: Cause::Memory, line, message: "out of memory".to_owned() },
+        Some(message) => Fault { cause: ScriptFailureCause::Exception, line, message },
+        None => Fault { cause: ScriptFailureCause::Memory, line, message: "out of memory".to_owned() },
     }
 }
 

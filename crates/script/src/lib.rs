@@ -1,6 +1,6 @@
 //! Runs Keycloak's script providers with QuickJS, in child processes.
 //!
-//! [`load`] reads the scripts at startup. A [`Pool`] hands each call to a worker process, which runs [`serve`]. The
+//! [`load`] reads the scripts at startup. A [`WorkerPool`] hands each call to a worker process, which runs [`serve`]. The
 //! objects that scripts see are JavaScript, in the folder `bindings`.
 
 mod deployment;
@@ -13,7 +13,7 @@ mod worker;
 
 pub use self::{
     deployment::{LoadError, load},
-    pool::{Pool, Settings},
-    protocol::Limits,
+    pool::{WorkerPool, PoolSettings},
+    protocol::CallLimits,
     worker::{WORKER_COMMAND, serve},
 };

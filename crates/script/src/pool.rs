@@ -8,7 +8,7 @@ use std::{
 };
 
 use keyraft_model::script::{
-    Call, Catalog, Cause, Failure, Lookup, Output, Pending, Runner, Script, Snapshot,
+    ScriptInput, ScriptCatalog, ScriptFailureCause, Failure, ScriptLookup, Output, ScriptFuture, ScriptRunner, Script, ScriptSnapshot,
 };
 use serde::Serialize;
 use tokio::{
@@ -18,7 +18,7 @@ use tokio::{
 
 use crate::{
     process::Process,
-    protocol::{Fault, Job, Limits, one_line},
+    protocol::{Fault, Job, CallLimits, one_line},
 };
 
 /// One script gets at most this fraction of the workers, so that an endless one leaves the rest to the others.
@@ -27,20 +27,20 @@ const SHARES: usize = 4;
 const GRACE: Duration = Duration::from_secs(4);
 const MAX_FAILURE_CHARS: usize = 200;
 
-/// The settings of a [`Pool`].
+/// The settings of a [`WorkerPool`].
 #[derive(Clone, Debug)]
-pub struct Settings {
+pub struct PoolSettings {
     /// The binary that understands [`crate::WORKER_COMMAND`].
     pub program: PathBuf,
     /// The most workers.
     pub workers: usize,
     /// The resources of one call.
-    pub limits: Limits,
+    pub limits: CallLimits,
 }
 
 /// The workers of a server. One is started when a call finds none idle.
-pub struct Pool {
-    settings: Settings,
+pub struct WorkerPool {
+    settings: PoolSettings,
     workers: Semaphore,
     /// Each script's share of the workers, by provider id.
     shares: HashMap<&'static str, Semaphore>,
@@ -53,13 +53,13 @@ struct Input<'a> {
     name: &'a str,
     description: &'a str,
     #[serde(flatten)]
-    snapshot: &'a Snapshot,
-    call: &'a Call,
+    snapshot: &'a ScriptSnapshot,
+    call: &'a ScriptInput,
 }
 
-impl Pool {
+impl WorkerPool {
     /// Creates a pool for the scripts of a catalog, without starting a process.
-    pub fn new(catalog: Catalog, settings: Settings) -> Self {
+    pub fn new(catalog: ScriptCatalog, settings: PoolSettings) -> Self {
         let share = (settings.workers / SHARES).max(1);
         Self {
             workers: Semaphore::new(settings.workers),
@@ -69,18 +69,18 @@ impl Pool {
         }
     }
 
-    async fn call(&self, script: &Script, input: Input<'_>, lookup: &dyn Lookup) -> Result<Output, Fault> {
+    async fn call(&self, script: &Script, input: Input<'_>, lookup: &dyn ScriptLookup) -> Result<Output, Fault> {
         let limits = self.settings.limits;
         let deadline = limits.time + GRACE;
         let admitted = timeout(deadline, self.admit(script)).await.ok().flatten();
-        let _permits = admitted.ok_or_else(|| Fault::new(Cause::Busy, "no worker became free in time"))?;
+        let _permits = admitted.ok_or_else(|| Fault::new(ScriptFailureCause::Busy, "no worker became free in time"))?;
         let mut process = self.take_idle().map_or_else(|| Process::start(&self.settings.program), Ok)?;
         let job = Job { source: script.source.as_str().into(), limits, input };
         let result = timeout(deadline, process.call(&script.file, &job, lookup))
             .await
-            .map_err(|_| Fault::new(Cause::Timeout, format!("killed after {} ms", deadline.as_millis())))??;
+            .map_err(|_| Fault::new(ScriptFailureCause::Timeout, format!("killed after {} ms", deadline.as_millis())))??;
         // An engine that was stopped at a limit is not trusted with another call.
-        if matches!(result, Ok(_) | Err(Fault { cause: Cause::Exception, .. })) {
+        if matches!(result, Ok(_) | Err(Fault { cause: ScriptFailureCause::Exception, .. })) {
             self.idle().push(process);
         }
         result
@@ -102,14 +102,14 @@ impl Pool {
     }
 }
 
-impl Runner for Pool {
+impl ScriptRunner for WorkerPool {
     fn run<'a>(
         &'a self,
         script: &'a Script,
-        snapshot: &'a Snapshot,
-        call: &'a Call,
-        lookup: &'a dyn Lookup,
-    ) -> Pending<'a, Result<Output, Failure>> {
+        snapshot: &'a ScriptSnapshot,
+        call: &'a ScriptInput,
+        lookup: &'a dyn ScriptLookup,
+    ) -> ScriptFuture<'a, Result<Output, Failure>> {
         Box::pin(async move {
             let input = Input { name: &script.name, description: &script.description, snapshot, call };
             let result = self.call(script, input, lookup).await;
@@ -124,12 +124,12 @@ impl Runner for Pool {
     }
 }
 
-fn label(cause: Cause) -> &'static str {
+fn label(cause: ScriptFailureCause) -> &'static str {
     match cause {
-        Cause::Exception => "exception",
-        Cause::Timeout => "timeout",
-        Cause::Memory => "memory",
-        Cause::Busy => "busy",
-        Cause::Unavailable => "unavailable",
+        ScriptFailureCause::Exception => "exception",
+        ScriptFailureCause::Timeout => "timeout",
+        ScriptFailureCause::Memory => "memory",
+        ScriptFailureCause::Busy => "busy",
+        ScriptFailureCause::Unavailable => "unavailable",
     }
 }

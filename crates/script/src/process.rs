@@ -2,7 +2,7 @@
 
 use std::{io, path::Path, process::Stdio};
 
-use keyraft_model::script::{Cause, Lookup, Output};
+use keyraft_model::script::{ScriptFailureCause, ScriptLookup, Output};
 use serde::Serialize;
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},
@@ -29,7 +29,7 @@ pub(crate) struct Process {
 
 impl From<io::Error> for Fault {
     fn from(error: io::Error) -> Self {
-        Self::new(Cause::Unavailable, format!("the worker process failed: {error}"))
+        Self::new(ScriptFailureCause::Unavailable, format!("the worker process failed: {error}"))
     }
 }
 
@@ -60,7 +60,7 @@ impl Process {
         &mut self,
         file: &str,
         job: &(impl Serialize + Sync),
-        lookup: &dyn Lookup,
+        lookup: &dyn ScriptLookup,
     ) -> Result<Result<Output, Fault>, Fault> {
         self.send(job).await?;
         for _ in 0..=MAX_MESSAGES {
@@ -70,19 +70,19 @@ impl Process {
                 Message::Query(query) => {
                     // The script never sees this failure, so it cannot take an outage for "not found".
                     let answer =
-                        lookup.answer(query).await.map_err(|why| Fault::new(Cause::Unavailable, why))?;
+                        lookup.answer(query).await.map_err(|why| Fault::new(ScriptFailureCause::Unavailable, why))?;
                     self.send(&answer).await?;
                 }
             }
         }
-        Err(Fault::new(Cause::Exception, format!("made more than {MAX_MESSAGES} lookups and log lines")))
+        Err(Fault::new(ScriptFailureCause::Exception, format!("made more than {MAX_MESSAGES} lookups and log lines")))
     }
 
     async fn send(&mut self, message: &(impl Serialize + Sync)) -> Result<(), Fault> {
         let line = encode(message).map_err(io::Error::from)?;
         if line.len() > MAX_INPUT_BYTES {
             return Err(Fault::new(
-                Cause::Memory,
+                ScriptFailureCause::Memory,
                 format!("its input is larger than {MAX_INPUT_BYTES} bytes"),
             ));
         }
@@ -95,7 +95,7 @@ impl Process {
             0 => Err(io::Error::other(self.child.wait().await?.to_string()).into()),
             1..=MAX_OUTPUT_BYTES => Ok(serde_json::from_slice(&line).map_err(io::Error::from)?),
             _ => {
-                Err(Fault::new(Cause::Memory, format!("its result is larger than {MAX_OUTPUT_BYTES} bytes")))
+                Err(Fault::new(ScriptFailureCause::Memory, format!("its result is larger than {MAX_OUTPUT_BYTES} bytes")))
             }
         }
     }

@@ -5,12 +5,12 @@
 
 use std::{borrow::Cow, time::Duration};
 
-use keyraft_model::script::{Cause, Output, Query};
+use keyraft_model::script::{ScriptFailureCause, Output, ScriptQuery};
 use serde::{Deserialize, Serialize};
 
 /// The resources of one call.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct Limits {
+pub struct CallLimits {
     /// The processor time.
     pub time: Duration,
     /// The size of the JavaScript heap.
@@ -21,7 +21,7 @@ pub struct Limits {
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Job<'a, Input> {
     pub(crate) source: Cow<'a, str>,
-    pub(crate) limits: Limits,
+    pub(crate) limits: CallLimits,
     pub(crate) input: Input,
 }
 
@@ -29,7 +29,7 @@ pub(crate) struct Job<'a, Input> {
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum Message {
-    Query(Query),
+    Query(ScriptQuery),
     Log(Level, String),
     Done(Result<Output, Fault>),
 }
@@ -46,13 +46,13 @@ pub(crate) enum Level {
 /// A failure, before it is attributed to a script.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Fault {
-    pub(crate) cause: Cause,
+    pub(crate) cause: ScriptFailureCause,
     pub(crate) line: Option<u32>,
     pub(crate) message: String,
 }
 
 impl Fault {
-    pub(crate) fn new(cause: Cause, message: impl Into<String>) -> Self {
+    pub(crate) fn new(cause: ScriptFailureCause, message: impl Into<String>) -> Self {
         Self { cause, line: None, message: message.into() }
     }
 }

@@ -16,7 +16,7 @@ use std::time::Duration;
 use sqlx::{ConnectOptions as _, postgres::PgConnectOptions};
 
 pub use self::{
-    keystore::{ClientKey, Decoded, KeystoreDecoder},
+    keystore::{ClientKey, DecodedKeystore, KeystoreDecoder},
     url::PostgresUrl,
 };
 use self::{
@@ -24,7 +24,7 @@ use self::{
     tls::Tls,
     url::{Host, encode_query},
 };
-use crate::{Error, Settings};
+use crate::{Error, DbSettings};
 
 /// The parsed connection settings. It has no `Debug`, because the options print their password.
 pub(crate) struct Address {
@@ -50,7 +50,7 @@ impl Address {
     ///
     /// # Errors
     /// [`Error::Refused`] with a message that contains no secret.
-    pub(crate) fn parse(settings: &Settings) -> Result<Self, Error> {
+    pub(crate) fn parse(settings: &DbSettings) -> Result<Self, Error> {
         let url = PostgresUrl::parse(&settings.url)
             .map_err(|reason| Error::Refused(format!("the database URL {reason}")))?;
         let parameters = &url.parameters;

@@ -3,8 +3,8 @@
 use keyraft_model::{AdminEvent, RealmId, UnixMs};
 
 use crate::{
-    Db, Error, Source, Tx, bulk, doc,
-    events::{self, Cursor},
+    Db, Error, ReadSource, Tx, bulk, doc,
+    events::{self, EventCursor},
     source::{Arg, args},
     sql::statements,
 };
@@ -48,19 +48,19 @@ fn columns(event: &AdminEvent) -> Result<Vec<Arg>, Error> {
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn list(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     from: i64,
     to: i64,
     ascending: bool,
-    after: &Cursor,
+    after: &EventCursor,
     limit: i64,
-) -> Result<(Vec<AdminEvent>, Option<Cursor>), Error> {
+) -> Result<(Vec<AdminEvent>, Option<EventCursor>), Error> {
     let sql = if ascending { OLDEST } else { NEWEST };
     let (at, pos, id) = after.parts();
     let rows = on.rows(sql, args![realm.as_str(), from, to, at, pos, id, limit]).await?;
     let is_full = i64::try_from(rows.len()).is_ok_and(|count| count == limit);
-    let end = rows.last().filter(|_| is_full).map(|row| Cursor::of(sql, row)).transpose()?;
+    let end = rows.last().filter(|_| is_full).map(|row| EventCursor::of(sql, row)).transpose()?;
     let found = rows.iter().map(|row| doc::read(sql, row, 3)).collect::<Result<_, Error>>()?;
     Ok((found, end))
 }
@@ -69,7 +69,7 @@ pub async fn list(
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn find(on: &impl Source, realm: &RealmId, id: &str) -> Result<Option<AdminEvent>, Error> {
+pub async fn find(on: &impl ReadSource, realm: &RealmId, id: &str) -> Result<Option<AdminEvent>, Error> {
     let row = on.row(FIND, args![realm.as_str(), id]).await?;
     row.map(|row| doc::read(FIND, &row, 0)).transpose()
 }

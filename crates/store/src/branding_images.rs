@@ -2,7 +2,7 @@
 
 use keyraft_model::{RealmId, UnixMs};
 
-use crate::{Error, Source, Tx, source::args, sql::statements};
+use crate::{Error, ReadSource, Tx, source::args, sql::statements};
 
 statements! {
     PUT = "INSERT INTO branding_image (realm_id, id, name, size_bytes, used_ms, encoded) \
@@ -41,7 +41,7 @@ pub async fn put(tx: &Tx, realm: &RealmId, image: &ImageInfo, encoded: &str) -> 
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn find(on: &impl Source, realm: &RealmId, id: &str) -> Result<Option<String>, Error> {
+pub async fn find(on: &impl ReadSource, realm: &RealmId, id: &str) -> Result<Option<String>, Error> {
     on.row(FIND, args![realm.as_str(), id]).await?.map(|row| row.text(FIND, 0)).transpose()
 }
 
@@ -49,7 +49,7 @@ pub async fn find(on: &impl Source, realm: &RealmId, id: &str) -> Result<Option<
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<ImageInfo>, Error> {
+pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<ImageInfo>, Error> {
     let rows = on.rows(LIST, args![realm.as_str()]).await?;
     let images = rows.iter().map(|row| {
         let (size, used) = (row.int(LIST, 2)?, UnixMs(row.int(LIST, 3)?));
@@ -78,6 +78,6 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &str) -> Result<bool, Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn realms_not_used_since(on: &impl Source, since: UnixMs) -> Result<Vec<RealmId>, Error> {
+pub async fn realms_not_used_since(on: &impl ReadSource, since: UnixMs) -> Result<Vec<RealmId>, Error> {
     on.rows(NOT_USED_SINCE, args![since.0]).await?.iter().map(|row| row.id(NOT_USED_SINCE, 0)).collect()
 }

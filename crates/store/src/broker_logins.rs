@@ -2,7 +2,7 @@
 
 use keyraft_model::{RealmId, UnixMs};
 
-use crate::{Db, Error, Source, source::args, sql::statements};
+use crate::{Db, Error, ReadSource, source::args, sql::statements};
 
 statements! {
     INSERT = "INSERT INTO broker_login (realm_id, id, expires_ms, sealed) VALUES ($1, $2, $3, $4) \

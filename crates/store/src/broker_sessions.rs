@@ -3,7 +3,7 @@
 use keyraft_model::{RealmId, UnixMs, UserId};
 
 use crate::{
-    Error, Source, Sql, Tx,
+    Error, ReadSource, Sql, Tx,
     source::{Arg, args},
     sql::statements,
 };
@@ -41,7 +41,7 @@ pub const PAGE: u16 = 200;
 
 /// The key of a row. The online and the offline session of a `sid` share it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Key {
+pub struct BrokerSessionKey {
     /// The session's realm.
     pub realm: RealmId,
     /// Its user.
@@ -52,7 +52,7 @@ pub struct Key {
     pub alias: String,
 }
 
-impl Key {
+impl BrokerSessionKey {
     fn args(&self) -> Vec<Arg> {
         args![self.realm.as_str(), self.user.as_str(), &self.sid, &self.alias]
     }
@@ -60,7 +60,7 @@ impl Key {
 
 /// The provider's side of a session.
 #[derive(Clone, Copy, Debug)]
-pub struct Upstream<'a> {
+pub struct ProviderSession<'a> {
     /// The user's id at the provider.
     pub subject: &'a str,
     /// The session's id at the provider, or an empty string.
@@ -71,7 +71,7 @@ pub struct Upstream<'a> {
 
 /// A provider's way to name sessions.
 #[derive(Clone, Copy, Debug)]
-pub enum Selector<'a> {
+pub enum BrokerSessionSelector<'a> {
     /// By its own session id.
     Session(&'a str),
     /// By its id of the user.
@@ -82,7 +82,7 @@ pub enum Selector<'a> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn put(tx: &Tx, key: &Key, upstream: Upstream<'_>, check: UnixMs) -> Result<(), Error> {
+pub async fn put(tx: &Tx, key: &BrokerSessionKey, upstream: ProviderSession<'_>, check: UnixMs) -> Result<(), Error> {
     let mut args = key.args();
     args.extend(args![upstream.subject, upstream.sid, upstream.sealed, check.0]);
     tx.exec(PUT, args).await.map(drop)
@@ -92,7 +92,7 @@ pub async fn put(tx: &Tx, key: &Key, upstream: Upstream<'_>, check: UnixMs) -> R
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn id_token(on: &impl Source, key: &Key) -> Result<Option<String>, Error> {
+pub async fn id_token(on: &impl ReadSource, key: &BrokerSessionKey) -> Result<Option<String>, Error> {
     let sealed = on.row(ID_TOKEN, key.args()).await?.map(|row| row.text(ID_TOKEN, 0)).transpose()?;
     Ok(sealed.filter(|sealed| !sealed.is_empty()))
 }
@@ -101,7 +101,7 @@ pub async fn id_token(on: &impl Source, key: &Key) -> Result<Option<String>, Err
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn put_tokens(tx: &Tx, key: &Key, sealed: &str) -> Result<(), Error> {
+pub async fn put_tokens(tx: &Tx, key: &BrokerSessionKey, sealed: &str) -> Result<(), Error> {
     let mut args = key.args();
     args.extend(args![sealed]);
     tx.exec(PUT_TOKENS, args).await.map(drop)
@@ -111,7 +111,7 @@ pub async fn put_tokens(tx: &Tx, key: &Key, sealed: &str) -> Result<(), Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn tokens(on: &impl Source, key: &Key) -> Result<Option<String>, Error> {
+pub async fn tokens(on: &impl ReadSource, key: &BrokerSessionKey) -> Result<Option<String>, Error> {
     on.row(TOKENS, key.args()).await?.map(|row| row.text(TOKENS, 0)).transpose()
 }
 
@@ -119,7 +119,7 @@ pub async fn tokens(on: &impl Source, key: &Key) -> Result<Option<String>, Error
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn replace_tokens(tx: &Tx, key: &Key, old: &str, new: &str) -> Result<(), Error> {
+pub async fn replace_tokens(tx: &Tx, key: &BrokerSessionKey, old: &str, new: &str) -> Result<(), Error> {
     let mut args = key.args();
     args.extend(args![old, new]);
     tx.exec(REPLACE_TOKENS, args).await.map(drop)
@@ -130,15 +130,15 @@ pub async fn replace_tokens(tx: &Tx, key: &Key, old: &str, new: &str) -> Result<
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn named(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     alias: &str,
-    selector: Selector<'_>,
+    selector: BrokerSessionSelector<'_>,
     after: &str,
-) -> Result<Vec<Key>, Error> {
+) -> Result<Vec<BrokerSessionKey>, Error> {
     let (sql, id) = match selector {
-        Selector::Session(sid) => (OF_UPSTREAM, sid),
-        Selector::Subject(subject) => (OF_SUBJECT, subject),
+        BrokerSessionSelector::Session(sid) => (OF_UPSTREAM, sid),
+        BrokerSessionSelector::Subject(subject) => (OF_SUBJECT, subject),
     };
     // An empty id would match every session for which the provider gave none.
     if id.is_empty() {
@@ -151,7 +151,7 @@ pub async fn named(
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn of_provider(on: &impl Source, realm: &RealmId, alias: &str) -> Result<Vec<Key>, Error> {
+pub async fn of_provider(on: &impl ReadSource, realm: &RealmId, alias: &str) -> Result<Vec<BrokerSessionKey>, Error> {
     keys(on, OF_PROVIDER, args![realm.as_str(), alias, i64::from(PAGE)]).await
 }
 
@@ -159,7 +159,7 @@ pub async fn of_provider(on: &impl Source, realm: &RealmId, alias: &str) -> Resu
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn due(on: &impl Source, now: UnixMs) -> Result<Vec<Key>, Error> {
+pub async fn due(on: &impl ReadSource, now: UnixMs) -> Result<Vec<BrokerSessionKey>, Error> {
     keys(on, DUE, args![now.0, i64::from(PAGE)]).await
 }
 
@@ -167,7 +167,7 @@ pub async fn due(on: &impl Source, now: UnixMs) -> Result<Vec<Key>, Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn postpone(tx: &Tx, key: &Key, check: UnixMs) -> Result<(), Error> {
+pub async fn postpone(tx: &Tx, key: &BrokerSessionKey, check: UnixMs) -> Result<(), Error> {
     let mut args = key.args();
     args.push(Arg::Int(check.0));
     tx.exec(POSTPONE, args).await.map(drop)
@@ -177,15 +177,15 @@ pub async fn postpone(tx: &Tx, key: &Key, check: UnixMs) -> Result<(), Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn delete(tx: &Tx, key: &Key) -> Result<(), Error> {
+pub async fn delete(tx: &Tx, key: &BrokerSessionKey) -> Result<(), Error> {
     tx.exec(DELETE, key.args()).await.map(drop)
 }
 
-async fn keys(on: &impl Source, sql: Sql, args: Vec<Arg>) -> Result<Vec<Key>, Error> {
+async fn keys(on: &impl ReadSource, sql: Sql, args: Vec<Arg>) -> Result<Vec<BrokerSessionKey>, Error> {
     let rows = on.rows(sql, args).await?;
     let keys = rows.iter().map(|row| {
         let (realm, user) = (row.id(sql, 0)?, row.id(sql, 1)?);
-        Ok(Key { realm, user, sid: row.text(sql, 2)?, alias: row.text(sql, 3)? })
+        Ok(BrokerSessionKey { realm, user, sid: row.text(sql, 2)?, alias: row.text(sql, 3)? })
     });
     keys.collect()
 }

@@ -3,7 +3,7 @@
 use keyraft_model::{RealmId, UserId};
 
 use crate::{
-    Error, Source, Sql, Tx,
+    Error, ReadSource, Sql, Tx,
     source::{Arg, Row, args},
     sql::statements,
 };
@@ -26,7 +26,7 @@ statements! {
 
 /// A user's federated identity.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Link {
+pub struct BrokerLink {
     /// The user's realm.
     pub realm: RealmId,
     /// The user.
@@ -37,7 +37,7 @@ pub struct Link {
     pub subject: String,
 }
 
-impl Link {
+impl BrokerLink {
     /// Reads a row that begins with the user, alias and subject.
     pub(crate) fn read(realm: &RealmId, sql: Sql, row: &Row) -> Result<Self, Error> {
         Ok(Self {
@@ -59,7 +59,7 @@ impl Link {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn put(tx: &Tx, link: &Link, sealed: &str) -> Result<bool, Error> {
+pub async fn put(tx: &Tx, link: &BrokerLink, sealed: &str) -> Result<bool, Error> {
     Ok(tx.exec(PUT, link.args(&[sealed])).await? > 0)
 }
 
@@ -68,20 +68,20 @@ pub async fn put(tx: &Tx, link: &Link, sealed: &str) -> Result<bool, Error> {
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn page(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
-    after: Option<&Link>,
-) -> Result<Vec<(Link, String)>, Error> {
+    after: Option<&BrokerLink>,
+) -> Result<Vec<(BrokerLink, String)>, Error> {
     let (user, alias) = after.map_or(("", ""), |link| (link.user.as_str(), link.alias.as_str()));
     let rows = on.rows(PAGE, args![realm.as_str(), user, alias]).await?;
-    rows.iter().map(|row| Ok((Link::read(realm, PAGE, row)?, row.text(PAGE, 3)?))).collect()
+    rows.iter().map(|row| Ok((BrokerLink::read(realm, PAGE, row)?, row.text(PAGE, 3)?))).collect()
 }
 
 /// Deletes the tokens of a link.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn delete(tx: &Tx, link: &Link) -> Result<(), Error> {
+pub async fn delete(tx: &Tx, link: &BrokerLink) -> Result<(), Error> {
     tx.exec(DELETE, link.args(&[])).await.map(drop)
 }
 
@@ -89,7 +89,7 @@ pub async fn delete(tx: &Tx, link: &Link) -> Result<(), Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn find(on: &impl Source, link: &Link) -> Result<Option<String>, Error> {
+pub async fn find(on: &impl ReadSource, link: &BrokerLink) -> Result<Option<String>, Error> {
     on.row(FIND, link.args(&[])).await?.map(|row| row.text(FIND, 0)).transpose()
 }
 
@@ -97,7 +97,7 @@ pub async fn find(on: &impl Source, link: &Link) -> Result<Option<String>, Error
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn replace(tx: &Tx, link: &Link, old: &str, new: &str) -> Result<(), Error> {
+pub async fn replace(tx: &Tx, link: &BrokerLink, old: &str, new: &str) -> Result<(), Error> {
     tx.exec(REPLACE, link.args(&[old, new])).await.map(drop)
 }
 

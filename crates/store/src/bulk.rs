@@ -5,7 +5,7 @@ use std::{
     sync::{LazyLock, PoisonError, RwLock},
 };
 
-use crate::{Error, Flavor, Sql, Tx, source::Arg};
+use crate::{Error, DbFlavor, Sql, Tx, source::Arg};
 
 /// The maximum number of rows per statement. SQLite accepts 32,766 arguments and PostgreSQL 65,535; more rows gain
 /// nothing measurable.
@@ -31,7 +31,7 @@ pub(crate) async fn insert(tx: &Tx, sql: Sql, rows: Vec<Vec<Arg>>) -> Result<(),
 /// Like [`insert`], and returns the number of rows that were written.
 pub(crate) async fn insert_counting(tx: &Tx, sql: Sql, rows: Vec<Vec<Arg>>) -> Result<u64, Error> {
     // SQLite finds each `$n` by a linear search, both to prepare and to bind it, which costs more than the insertion.
-    let is_numbered = tx.flavor() != Flavor::Sqlite;
+    let is_numbered = tx.flavor() != DbFlavor::Sqlite;
     let (mut rows, mut written) = (rows.into_iter(), 0);
     while rows.len() > 0 {
         let count = fitting(rows.as_slice());

@@ -4,7 +4,7 @@
 //! the stock `postgres` image, migrations declare every text column with `COLLATE "C"`. Indexes and comparisons inherit
 //! a column's collation, so no other statement differs.
 
-use crate::{Db, Error, Source as _, Sql, source::args};
+use crate::{Db, Error, ReadSource as _, Sql, source::args};
 
 const SORTS_BY_CODE_POINT: Sql =
     Sql::new("catalog::SORTS_BY_CODE_POINT", "SELECT CAST('B' AS TEXT) < CAST('a' AS TEXT)");

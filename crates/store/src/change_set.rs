@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use keyraft_model::{ProviderEntries, RealmId, UserId};
 
-use crate::{Error, Source, Tx, realm_journal::CompositeChange, source::args, sql::statements};
+use crate::{Error, ReadSource, Tx, realm_journal::CompositeChange, source::args, sql::statements};
 
 statements! {
     RAISE_REALM = "UPDATE realm SET ver = ver + 1 WHERE id = $1 AND id = $2 RETURNING ver";
@@ -14,7 +14,7 @@ statements! {
 
 /// The kind of cached entity that changed. Roles, groups, scopes, flows and components are part of their realm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Kind {
+pub enum ChangeKind {
     /// A realm with everything in it, which was created, replaced or deleted.
     Whole,
     /// A realm with all its parts except clients and users.
@@ -25,7 +25,7 @@ pub enum Kind {
     User,
 }
 
-impl Kind {
+impl ChangeKind {
     /// Returns the stored name.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -43,7 +43,7 @@ impl Kind {
 }
 
 /// Kind, realm, entity.
-pub(crate) type Key = (Kind, String, String);
+pub(crate) type Key = (ChangeKind, String, String);
 
 /// The changed entities. They are ordered, so that two transactions lock the same rows in the same order.
 #[derive(Debug, Default)]
@@ -61,8 +61,8 @@ pub(crate) struct ChangeSet {
 }
 
 impl ChangeSet {
-    pub(crate) fn add(&mut self, kind: Kind, realm: &str, entity: &str, ver: Option<i64>) {
-        if matches!(kind, Kind::Whole | Kind::Realm) {
+    pub(crate) fn add(&mut self, kind: ChangeKind, realm: &str, entity: &str, ver: Option<i64>) {
+        if matches!(kind, ChangeKind::Whole | ChangeKind::Realm) {
             self.parts.insert(realm.to_owned(), None);
         }
         self.note(kind, realm, entity, ver);
@@ -72,13 +72,13 @@ impl ChangeSet {
         if let Some(ids) = self.parts.entry(realm.to_owned()).or_insert_with(|| Some(BTreeSet::new())) {
             ids.insert(id.to_owned());
         }
-        self.note(Kind::Realm, realm, realm, None);
+        self.note(ChangeKind::Realm, realm, realm, None);
     }
 
     pub(crate) fn add_provider(&mut self, realm: &str, ver: i64, sealed: ProviderEntries) {
         self.parts.entry(realm.to_owned()).or_insert_with(|| Some(BTreeSet::new()));
         self.providers.entry(realm.to_owned()).or_default().push(sealed);
-        self.note(Kind::Realm, realm, realm, Some(ver));
+        self.note(ChangeKind::Realm, realm, realm, Some(ver));
     }
 
     pub(crate) fn add_composite(&mut self, realm: &str, change: CompositeChange) {
@@ -109,7 +109,7 @@ impl ChangeSet {
         self.parts.remove(realm).flatten()
     }
 
-    fn note(&mut self, kind: Kind, realm: &str, entity: &str, ver: Option<i64>) {
+    fn note(&mut self, kind: ChangeKind, realm: &str, entity: &str, ver: Option<i64>) {
         if self.new_realms.contains(realm) {
             return;
         }
@@ -127,11 +127,11 @@ impl ChangeSet {
 }
 
 /// Increments a row's version and returns it. For a deleted row, returns the version of a new row.
-pub(crate) async fn bump_version(tx: &Tx, kind: Kind, realm: &str, entity: &str) -> Result<i64, Error> {
+pub(crate) async fn bump_version(tx: &Tx, kind: ChangeKind, realm: &str, entity: &str) -> Result<i64, Error> {
     let sql = match kind {
-        Kind::Whole | Kind::Realm => RAISE_REALM,
-        Kind::Client => RAISE_CLIENT,
-        Kind::User => RAISE_USER,
+        ChangeKind::Whole | ChangeKind::Realm => RAISE_REALM,
+        ChangeKind::Client => RAISE_CLIENT,
+        ChangeKind::User => RAISE_USER,
     };
     match tx.row(sql, args![realm, entity]).await? {
         Some(row) => row.int(sql, 0),
@@ -146,9 +146,9 @@ mod tests {
     #[test]
     fn entity_is_recorded_once_with_its_highest_version() {
         let mut change_set = ChangeSet::default();
-        change_set.add(Kind::User, "r", "alice", None);
-        change_set.add(Kind::User, "r", "alice", Some(3));
-        change_set.add(Kind::User, "r", "alice", None);
+        change_set.add(ChangeKind::User, "r", "alice", None);
+        change_set.add(ChangeKind::User, "r", "alice", Some(3));
+        change_set.add(ChangeKind::User, "r", "alice", None);
 
         assert_eq!(change_set.take().into_values().collect::<Vec<_>>(), [Some(3)]);
     }
@@ -156,9 +156,9 @@ mod tests {
     #[test]
     fn changes_in_a_new_realm_are_not_recorded() {
         let mut change_set = ChangeSet::default();
-        change_set.add(Kind::Realm, "r", "r", Some(1));
+        change_set.add(ChangeKind::Realm, "r", "r", Some(1));
         change_set.realm_is_new("r");
-        change_set.add(Kind::User, "r", "alice", Some(1));
+        change_set.add(ChangeKind::User, "r", "alice", Some(1));
 
         assert_eq!(change_set.take().len(), 1);
     }

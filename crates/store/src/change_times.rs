@@ -4,7 +4,7 @@
 
 use std::collections::HashMap;
 
-use keyraft_model::{Group, GroupId, RealmId, UnixMs, User, filter::Times};
+use keyraft_model::{Group, GroupId, RealmId, UnixMs, User, filter::EntityTimes};
 
 use crate::{
     Db, Error, Sql, Tx, bulk, clock,
@@ -32,7 +32,7 @@ statements! {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn of_users(db: &Db, realm: &RealmId, users: &[&User]) -> Result<Vec<Times>, Error> {
+pub async fn of_users(db: &Db, realm: &RealmId, users: &[&User]) -> Result<Vec<EntityTimes>, Error> {
     let ids: Vec<_> = users.iter().map(|user| user.id.to_string()).collect();
     let mut modified = HashMap::new();
     for row in with_keys(db, FIND_OF_USERS, realm, &ids).await? {
@@ -45,7 +45,7 @@ pub async fn of_users(db: &Db, realm: &RealmId, users: &[&User]) -> Result<Vec<T
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn of_groups(db: &Db, realm: &RealmId, groups: &[&Group]) -> Result<Vec<Times>, Error> {
+pub async fn of_groups(db: &Db, realm: &RealmId, groups: &[&Group]) -> Result<Vec<EntityTimes>, Error> {
     let ids: Vec<_> = groups.iter().map(|group| group.id.to_string()).collect();
     let mut times = HashMap::new();
     for row in with_keys(db, FIND_OF_GROUPS, realm, &ids).await? {
@@ -58,7 +58,7 @@ pub async fn of_groups(db: &Db, realm: &RealmId, groups: &[&Group]) -> Result<Ve
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn mark_user(db: &Db, realm: &RealmId, user: &User, now: UnixMs) -> Result<Times, Error> {
+pub async fn mark_user(db: &Db, realm: &RealmId, user: &User, now: UnixMs) -> Result<EntityTimes, Error> {
     db.exec_autocommit(MARK_USER, args![realm.as_str(), user.id.as_str(), now.0]).await?;
     Ok(of_user(user, Some(now.0)))
 }
@@ -74,17 +74,17 @@ pub(crate) async fn insert_groups(tx: &Tx, realm: &RealmId, groups: &[Group]) ->
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn mark_group(db: &Db, realm: &RealmId, id: &GroupId, now: UnixMs) -> Result<Times, Error> {
+pub async fn mark_group(db: &Db, realm: &RealmId, id: &GroupId, now: UnixMs) -> Result<EntityTimes, Error> {
     let rows = db.rows_autocommit(MARK_GROUP, args![realm.as_str(), id.as_str(), now.0]).await?;
-    rows.first().map_or(Ok(Times::default()), |row| of_group(MARK_GROUP, row))
+    rows.first().map_or(Ok(EntityTimes::default()), |row| of_group(MARK_GROUP, row))
 }
 
-fn of_user(user: &User, modified: Option<i64>) -> Times {
+fn of_user(user: &User, modified: Option<i64>) -> EntityTimes {
     let created = Some(user.created_timestamp);
-    Times { created, modified: modified.or(created) }
+    EntityTimes { created, modified: modified.or(created) }
 }
 
-fn of_group(sql: Sql, row: &Row) -> Result<Times, Error> {
+fn of_group(sql: Sql, row: &Row) -> Result<EntityTimes, Error> {
     let created = row.int(sql, 0)?;
-    Ok(Times { created: (created != 0).then_some(created), modified: Some(row.int(sql, 1)?) })
+    Ok(EntityTimes { created: (created != 0).then_some(created), modified: Some(row.int(sql, 1)?) })
 }

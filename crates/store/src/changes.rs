@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use crate::{
-    Db, Error, Isolation, Source, Tx, clock,
+    Db, Error, Isolation, ReadSource, Tx, clock,
     source::{Row, args},
     sql::statements,
 };
 
-pub use crate::change_set::Kind;
+pub use crate::change_set::ChangeKind;
 
 statements! {
     INSERT = "INSERT INTO change (bucket, id, realm_id, kind, entity, ver, at_ms) VALUES ($1, $2, $3, $4, $5, $6, $7)";
@@ -25,13 +25,13 @@ const BATCH: usize = 500;
 
 /// A change to a cached entity.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Change {
+pub struct EntityChange {
     /// The id of the change row.
     pub id: String,
     /// The entity's realm.
     pub realm: String,
     /// The kind of entity.
-    pub kind: Kind,
+    pub kind: ChangeKind,
     /// The entity's id; for a realm, the realm's id.
     pub entity: String,
     /// The entity's new version. No cache may serve an older one.
@@ -47,14 +47,14 @@ pub(crate) fn new_id() -> Result<String, Error> {
 }
 
 /// Inserts the row of a change.
-pub(crate) async fn insert(tx: &Tx, change: &Change) -> Result<(), Error> {
-    let Change { id, realm, kind, entity, ver } = change;
+pub(crate) async fn insert(tx: &Tx, change: &EntityChange) -> Result<(), Error> {
+    let EntityChange { id, realm, kind, entity, ver } = change;
     let at = clock::now_ms();
     tx.exec(INSERT, args![bucket(id), id, realm, kind.as_str(), entity, *ver, at]).await.map(|_| ())
 }
 
 /// Whether the row of a change exists.
-pub(crate) async fn exists(db: &Db, change: &Change) -> Result<bool, Error> {
+pub(crate) async fn exists(db: &Db, change: &EntityChange) -> Result<bool, Error> {
     Ok(db.row(FIND, args![bucket(&change.id), &change.id]).await?.is_some())
 }
 
@@ -62,14 +62,14 @@ pub(crate) async fn exists(db: &Db, change: &Change) -> Result<bool, Error> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangeRow {
     /// The change.
-    pub change: Change,
+    pub change: EntityChange,
     /// The time since it was written. It spans the clocks of two nodes, which may differ.
     pub age: Duration,
 }
 
 /// A position in the list of change rows. The default precedes all rows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Cursor {
+pub struct ChangeCursor {
     bucket: i64,
     at_ms: i64,
     id: String,
@@ -82,15 +82,15 @@ pub struct Cursor {
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn list(
-    on: &impl Source,
-    after: &Cursor,
+    on: &impl ReadSource,
+    after: &ChangeCursor,
     limit: i64,
-) -> Result<(Vec<ChangeRow>, Option<Cursor>), Error> {
+) -> Result<(Vec<ChangeRow>, Option<ChangeCursor>), Error> {
     let rows = on.rows(LIST, args![after.bucket, after.at_ms, &after.id, limit]).await?;
     let is_full = i64::try_from(rows.len()).is_ok_and(|rows| rows >= limit);
     let end = match rows.last().filter(|_| is_full) {
         Some(row) => {
-            Some(Cursor { id: row.text(LIST, 0)?, bucket: row.int(LIST, 1)?, at_ms: row.int(LIST, 6)? })
+            Some(ChangeCursor { id: row.text(LIST, 0)?, bucket: row.int(LIST, 1)?, at_ms: row.int(LIST, 6)? })
         }
         None => None,
     };
@@ -106,8 +106,8 @@ fn change_rows(rows: &[Row]) -> Result<Vec<ChangeRow>, Error> {
     let now = clock::now_ms();
     let mut change_rows = Vec::with_capacity(rows.len());
     for row in rows {
-        let Some(kind) = Kind::parse(&row.text(LIST, 3)?) else { continue };
-        let change = Change {
+        let Some(kind) = ChangeKind::parse(&row.text(LIST, 3)?) else { continue };
+        let change = EntityChange {
             id: row.text(LIST, 0)?,
             realm: row.text(LIST, 2)?,
             kind,
@@ -124,7 +124,7 @@ fn change_rows(rows: &[Row]) -> Result<Vec<ChangeRow>, Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn delete(db: &Db, changes: &[Change]) -> Result<(), Error> {
+pub async fn delete(db: &Db, changes: &[EntityChange]) -> Result<(), Error> {
     if changes.len() <= FEW {
         for change in changes {
             db.exec_autocommit(DELETE, args![bucket(&change.id), &change.id]).await?;

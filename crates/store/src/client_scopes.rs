@@ -5,10 +5,10 @@ use std::collections::HashSet;
 use keyraft_model::{ClientScope, ClientUuid, RealmId, ScopeId};
 
 use crate::{
-    Error, Source, Tx, Versioned, bulk,
-    changes::Kind,
+    Error, ReadSource, Tx, Versioned, bulk,
+    changes::ChangeKind,
     doc,
-    resource_servers::cleanups::{self, Deleted},
+    resource_servers::cleanups::{self, DeletedEntity},
     role_lists,
     role_lists::RolesOf,
     source::{Row, args},
@@ -36,7 +36,7 @@ statements! {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<Versioned<ClientScope>>, Error> {
+pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<Versioned<ClientScope>>, Error> {
     let rows = on.rows(LIST, args![realm.as_str()]).await?;
     let mut scopes = rows.iter().map(|row| from_row(LIST, row)).collect::<Result<Vec<_>, _>>()?;
     for row in on.rows(ALL_ROLES, args![realm.as_str()]).await? {
@@ -53,7 +53,7 @@ pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<Versioned<Cli
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn find(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     id: &ScopeId,
 ) -> Result<Option<Versioned<ClientScope>>, Error> {
@@ -120,7 +120,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &ScopeId) -> Result<bool, Erro
     for sql in [DELETE_ROLES, REALM_REMOVE] {
         tx.exec(sql, args![realm.as_str(), id.as_str()]).await?;
     }
-    cleanups::record(tx, realm, &Deleted::ClientScope(id.clone())).await?;
+    cleanups::record(tx, realm, &DeletedEntity::ClientScope(id.clone())).await?;
     touch(tx, realm);
     Ok(tx.exec(DELETE, args![realm.as_str(), id.as_str()]).await? > 0)
 }
@@ -129,7 +129,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &ScopeId) -> Result<bool, Erro
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn used_by(on: &impl Source, realm: &RealmId, id: &ScopeId) -> Result<Vec<ClientUuid>, Error> {
+pub async fn used_by(on: &impl ReadSource, realm: &RealmId, id: &ScopeId) -> Result<Vec<ClientUuid>, Error> {
     let rows = on.rows(USED_BY, args![realm.as_str(), id.as_str()]).await?;
     rows.iter().map(|row| row.id(USED_BY, 0)).collect()
 }
@@ -138,7 +138,7 @@ pub async fn used_by(on: &impl Source, realm: &RealmId, id: &ScopeId) -> Result<
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn of_realm(on: &impl Source, realm: &RealmId) -> Result<(Vec<ScopeId>, Vec<ScopeId>), Error> {
+pub async fn of_realm(on: &impl ReadSource, realm: &RealmId) -> Result<(Vec<ScopeId>, Vec<ScopeId>), Error> {
     let (mut defaults, mut optionals) = (Vec::new(), Vec::new());
     for row in on.rows(REALM_LIST, args![realm.as_str()]).await? {
         let list = if row.bool(REALM_LIST, 1)? { &mut defaults } else { &mut optionals };
@@ -170,7 +170,7 @@ pub async fn remove_from_realm(tx: &Tx, realm: &RealmId, id: &ScopeId) -> Result
 }
 
 fn touch(tx: &Tx, realm: &RealmId) {
-    tx.changed(Kind::Realm, realm.as_str(), realm.as_str(), None);
+    tx.changed(ChangeKind::Realm, realm.as_str(), realm.as_str(), None);
 }
 
 fn to_doc(scope: &ClientScope) -> Result<String, Error> {

@@ -3,11 +3,11 @@
 use keyraft_model::{Client, ClientUuid, RealmId, RoleId, text, workflow::EventKind};
 
 use crate::{
-    Error, RolesOf, Source, Tx, Versioned, bulk,
-    changes::Kind,
+    Error, RolesOf, ReadSource, Tx, Versioned, bulk,
+    changes::ChangeKind,
     dependents::Rows,
     doc,
-    resource_servers::cleanups::{self, Deleted},
+    resource_servers::cleanups::{self, DeletedEntity},
     role_lists,
     source::{Arg, Row, args},
     sql::{Sql, statements},
@@ -42,7 +42,7 @@ statements! {
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn find(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     id: &ClientUuid,
 ) -> Result<Option<Versioned<Client>>, Error> {
@@ -55,7 +55,7 @@ pub async fn find(
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn find_by_client_id(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     client_id: &str,
 ) -> Result<Option<Versioned<Client>>, Error> {
@@ -69,7 +69,7 @@ pub async fn find_by_client_id(
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn list(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     search: Option<&str>,
     first: i64,
@@ -90,7 +90,7 @@ pub async fn list(
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
-pub async fn always_shown(on: &impl Source, realm: &RealmId) -> Result<Vec<Client>, Error> {
+pub async fn always_shown(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<Client>, Error> {
     let mut found = mentioning(on, realm, r#"%"alwaysDisplayInConsole":true%"#).await?;
     found.retain(|client| client.always_display_in_console);
     Ok(found)
@@ -100,7 +100,7 @@ pub async fn always_shown(on: &impl Source, realm: &RealmId) -> Result<Vec<Clien
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
-pub async fn flow_overrides(on: &impl Source, realm: &RealmId) -> Result<Vec<String>, Error> {
+pub async fn flow_overrides(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<String>, Error> {
     let found = mentioning(on, realm, r#"%"authenticationFlowBindingOverrides":{"%"#).await?.into_iter();
     Ok(found.flat_map(|client| client.authentication_flow_binding_overrides.into_values()).collect())
 }
@@ -109,13 +109,13 @@ pub async fn flow_overrides(on: &impl Source, realm: &RealmId) -> Result<Vec<Str
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
-pub async fn containing(on: &impl Source, realm: &RealmId, part: &str) -> Result<Vec<Client>, Error> {
+pub async fn containing(on: &impl ReadSource, realm: &RealmId, part: &str) -> Result<Vec<Client>, Error> {
     mentioning(on, realm, &crate::users::search::substring_pattern(part)).await
 }
 
 /// Returns the clients whose document matches a pattern. The others, which may be thousands, are neither transferred
 /// nor unsealed.
-async fn mentioning(on: &impl Source, realm: &RealmId, pattern: &str) -> Result<Vec<Client>, Error> {
+async fn mentioning(on: &impl ReadSource, realm: &RealmId, pattern: &str) -> Result<Vec<Client>, Error> {
     let rows = on.rows(MENTIONING, args![realm.as_str(), pattern]).await?;
     rows.iter().map(|row| Ok(from_row(on, realm, MENTIONING, row)?.value)).collect()
 }
@@ -124,7 +124,7 @@ async fn mentioning(on: &impl Source, realm: &RealmId, pattern: &str) -> Result<
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn count(on: &impl Source, realm: &RealmId) -> Result<i64, Error> {
+pub async fn count(on: &impl ReadSource, realm: &RealmId) -> Result<i64, Error> {
     on.row(COUNT, args![realm.as_str()]).await?.map_or(Ok(0), |row| row.int(COUNT, 0))
 }
 
@@ -150,7 +150,7 @@ pub async fn insert_all(tx: &Tx, realm: &RealmId, clients: &[(&Client, &[RoleId]
         used.extend(uses(realm, client));
         mappings.push((RolesOf::Client(&client.id), scope_mappings));
         workflows::events::record(tx, realm, EventKind::ClientCreated, client.id.as_str(), "").await?;
-        tx.changed(Kind::Client, realm.as_str(), client.id.as_str(), Some(ver));
+        tx.changed(ChangeKind::Client, realm.as_str(), client.id.as_str(), Some(ver));
     }
     bulk::insert(tx, INSERT, rows).await?;
     bulk::insert(tx, INSERT_USE, used).await?;
@@ -169,7 +169,7 @@ pub async fn update(tx: &Tx, realm: &RealmId, client: &Client, ver: i64) -> Resu
     let ver = tx.row(UPDATE, args).await?.ok_or_else(|| Error::stale(UPDATE))?.int(UPDATE, 0)?;
     tx.exec(DELETE_USES, args![realm.as_str(), client.id.as_str()]).await?;
     bulk::insert(tx, INSERT_USE, uses(realm, client)).await?;
-    tx.changed(Kind::Client, realm.as_str(), client.id.as_str(), Some(ver));
+    tx.changed(ChangeKind::Client, realm.as_str(), client.id.as_str(), Some(ver));
     Ok(ver)
 }
 
@@ -181,7 +181,7 @@ pub async fn update(tx: &Tx, realm: &RealmId, client: &Client, ver: i64) -> Resu
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &ClientUuid) -> Result<bool, Error> {
     let was_there = delete_for_replacement(tx, realm, id).await?;
     workflows::runs::delete_of_resource(tx, realm, id.as_str()).await?;
-    cleanups::record(tx, realm, &Deleted::Client(id.clone())).await?;
+    cleanups::record(tx, realm, &DeletedEntity::Client(id.clone())).await?;
     Ok(was_there)
 }
 
@@ -203,7 +203,7 @@ pub async fn delete_for_replacement(tx: &Tx, realm: &RealmId, id: &ClientUuid) -
     }
     let deleted = tx.row(DELETE, args![realm.as_str(), id.as_str()]).await?;
     let ver = deleted.map(|row| row.int(DELETE, 0)).transpose()?;
-    tx.changed(Kind::Client, realm.as_str(), id.as_str(), Some(Tx::deleted_ver(ver.unwrap_or_default())));
+    tx.changed(ChangeKind::Client, realm.as_str(), id.as_str(), Some(Tx::deleted_ver(ver.unwrap_or_default())));
     Ok(ver.is_some())
 }
 
@@ -218,7 +218,7 @@ pub(crate) async fn role_ids(tx: &Tx, realm: &RealmId, id: &ClientUuid) -> Resul
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn all_scope_mappings(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
 ) -> Result<Vec<(ClientUuid, RoleId)>, Error> {
     let rows = on.rows(ALL_SCOPE_MAPPINGS, args![realm.as_str()]).await?;
@@ -231,7 +231,7 @@ fn uses(realm: &RealmId, client: &Client) -> Vec<Vec<Arg>> {
     scopes.map(|scope| args![realm.as_str(), scope.as_str(), client.id.as_str()]).collect()
 }
 
-fn from_row(on: &impl Source, realm: &RealmId, sql: Sql, row: &Row) -> Result<Versioned<Client>, Error> {
+fn from_row(on: &impl ReadSource, realm: &RealmId, sql: Sql, row: &Row) -> Result<Versioned<Client>, Error> {
     let key = key(realm, &row.text(sql, 0)?);
     let value = doc::read_sealed(on.sealer(), "client", &key, sql, row, 1)?;
     Ok(Versioned { value, ver: row.int(sql, 2)? })

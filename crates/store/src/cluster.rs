@@ -3,7 +3,7 @@
 //! The row of an epoch is inserted once; a later writer reads the first writer's row. The strings are the caller's JSON
 //! and are opaque here.
 
-use crate::{Db, Error, Source, clock, source::args, sql::statements};
+use crate::{Db, Error, ReadSource, clock, source::args, sql::statements};
 
 statements! {
     NEWEST = "SELECT epoch, name, founders, members, members_at FROM cluster_epoch ORDER BY epoch DESC LIMIT 1";
@@ -34,7 +34,7 @@ pub struct Epoch {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn newest(on: &impl Source) -> Result<Option<Epoch>, Error> {
+pub async fn newest(on: &impl ReadSource) -> Result<Option<Epoch>, Error> {
     let row = on.row(NEWEST, args![]).await?;
     let epoch = |row: &crate::source::Row| {
         Ok(Epoch {

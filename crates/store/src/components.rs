@@ -3,8 +3,8 @@
 use keyraft_model::{Component, ComponentId, RealmId};
 
 use crate::{
-    Error, Source, Tx, Versioned, bulk,
-    changes::Kind,
+    Error, ReadSource, Tx, Versioned, bulk,
+    changes::ChangeKind,
     doc,
     source::{Row, args},
     sql::{Sql, statements},
@@ -24,7 +24,7 @@ statements! {
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
-pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<Versioned<Component>>, Error> {
+pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<Versioned<Component>>, Error> {
     on.rows(LIST, args![realm.as_str()]).await?.iter().map(|row| from_row(on, realm, LIST, row)).collect()
 }
 
@@ -33,7 +33,7 @@ pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<Versioned<Com
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn find(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     id: &ComponentId,
 ) -> Result<Option<Versioned<Component>>, Error> {
@@ -106,12 +106,12 @@ pub async fn delete_without_children(tx: &Tx, realm: &RealmId, id: &ComponentId)
 }
 
 fn touch(tx: &Tx, realm: &RealmId) {
-    tx.changed(Kind::Realm, realm.as_str(), realm.as_str(), None);
+    tx.changed(ChangeKind::Realm, realm.as_str(), realm.as_str(), None);
 }
 
 /// Reads a component from a row that starts with its id, `doc` and version.
 pub(crate) fn from_row(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     sql: Sql,
     row: &Row,

@@ -2,7 +2,7 @@
 
 use keyraft_model::{ClientUuid, Consent, RealmId, UserId};
 
-use crate::{Error, Source, Tx, doc, source::args, sql::statements, users::touch};
+use crate::{Error, ReadSource, Tx, doc, source::args, sql::statements, users::touch};
 
 statements! {
     LIST = "SELECT doc FROM consent WHERE realm_id = $1 AND usr_id = $2 ORDER BY client_id";
@@ -16,7 +16,7 @@ statements! {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn list(on: &impl Source, realm: &RealmId, user: &UserId) -> Result<Vec<Consent>, Error> {
+pub async fn list(on: &impl ReadSource, realm: &RealmId, user: &UserId) -> Result<Vec<Consent>, Error> {
     let rows = on.rows(LIST, args![realm.as_str(), user.as_str()]).await?;
     rows.iter().map(|row| doc::read(LIST, row, 0)).collect()
 }
@@ -26,7 +26,7 @@ pub async fn list(on: &impl Source, realm: &RealmId, user: &UserId) -> Result<Ve
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn find(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     user: &UserId,
     client: &ClientUuid,

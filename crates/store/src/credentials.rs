@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use keyraft_model::{Credential, CredentialId, RealmId, UserId};
 
 use crate::{
-    Error, Source, Tx, Versioned, bulk, doc,
+    Error, ReadSource, Tx, Versioned, bulk, doc,
     source::{Arg, Row, args},
     sql::{Sql, statements},
     users::touch,
@@ -37,7 +37,7 @@ const STEP: i64 = 10;
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn list(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     user: &UserId,
 ) -> Result<Vec<Versioned<Credential>>, Error> {
@@ -174,7 +174,7 @@ pub async fn reorder(
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn sample(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     kind: &str,
     max: i64,
@@ -193,7 +193,7 @@ pub async fn sample(
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn holders(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     kind: &str,
     users: &[&UserId],
@@ -210,7 +210,7 @@ pub async fn holders(
 }
 
 pub(crate) fn from_row(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     user: &UserId,
     row: &Row,

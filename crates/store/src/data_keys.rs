@@ -1,6 +1,6 @@
 //! Data keys, wrapped by a master key that the database never sees.
 
-use crate::{Db, Error, Source, clock, source::args, sql::statements};
+use crate::{Db, Error, ReadSource, clock, source::args, sql::statements};
 
 statements! {
     LIST = "SELECT id, wrapped FROM data_key ORDER BY created_ms DESC, id";
@@ -23,7 +23,7 @@ pub struct WrappedKey {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn list(on: &impl Source) -> Result<Vec<WrappedKey>, Error> {
+pub async fn list(on: &impl ReadSource) -> Result<Vec<WrappedKey>, Error> {
     let rows = on.rows(LIST, args![]).await?;
     rows.iter().map(|row| Ok(WrappedKey { id: row.text(LIST, 0)?, wrapped: row.text(LIST, 1)? })).collect()
 }

@@ -15,7 +15,7 @@ use sqlx::{
 };
 
 use crate::{
-    Change, Error, Sealer, Source, Sql,
+    EntityChange, Error, Sealer, ReadSource, Sql,
     breaker::{Breaker, LastOutage},
     clock,
     erased::BoxFuture,
@@ -25,12 +25,12 @@ use crate::{
     retry::{MAX_RUNS, WriteGate, backoff},
     source::{self, Arg, Row},
     spans::traced,
-    workflows::events::Watcher,
+    workflows::events::EventWatcher,
 };
 
 /// The database's URL and pool limits.
 #[derive(Clone)]
-pub struct Settings {
+pub struct DbSettings {
     /// `postgres://user:password@host/database?…` (also for CockroachDB) or `sqlite:path`. TLS is `verify-full` unless
     /// the URL sets another `sslmode` explicitly or names a socket.
     pub url: String,
@@ -46,7 +46,7 @@ pub struct Settings {
     pub keystores: Option<Arc<dyn crate::KeystoreDecoder>>,
 }
 
-impl Settings {
+impl DbSettings {
     /// Creates the default settings for a URL.
     pub fn new(url: impl Into<String>) -> Self {
         Self {
@@ -67,16 +67,16 @@ impl Settings {
     }
 }
 
-impl fmt::Debug for Settings {
+impl fmt::Debug for DbSettings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // The URL contains a password.
-        f.debug_struct("Settings").field("max_connections", &self.max_connections).finish_non_exhaustive()
+        f.debug_struct("DbSettings").field("max_connections", &self.max_connections).finish_non_exhaustive()
     }
 }
 
 /// The database product.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Flavor {
+pub enum DbFlavor {
     /// CockroachDB.
     Cockroach,
     /// PostgreSQL.
@@ -94,19 +94,19 @@ pub(crate) enum Pools {
 /// The future that a commit hook returns. The writer awaits it.
 pub type AfterCommit = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-type Hook = Arc<dyn Fn(Db, Vec<Change>) -> AfterCommit + Send + Sync>;
+type Hook = Arc<dyn Fn(Db, Vec<EntityChange>) -> AfterCommit + Send + Sync>;
 
 type RealmTest = Box<dyn Fn(&keyraft_model::RealmId) -> bool + Send + Sync>;
 
 struct Inner {
     pools: Pools,
-    flavor: OnceLock<Flavor>,
+    flavor: OnceLock<DbFlavor>,
     sealer: Arc<dyn Sealer>,
     breaker: Breaker,
     last_outage: LastOutage,
     write_gate: WriteGate,
     on_commit: Mutex<Option<Hook>>,
-    watcher: OnceLock<Weak<dyn Watcher>>,
+    watcher: OnceLock<Weak<dyn EventWatcher>>,
     may_provision: OnceLock<RealmTest>,
 }
 
@@ -120,7 +120,7 @@ impl Db {
     /// # Errors
     /// [`Error::Refused`] with a message for an invalid URL; [`Error::Unavailable`] when the database cannot be
     /// reached.
-    pub async fn open(settings: &Settings, sealer: Arc<dyn Sealer>) -> Result<Self, Error> {
+    pub async fn open(settings: &DbSettings, sealer: Arc<dyn Sealer>) -> Result<Self, Error> {
         let db = Self::open_lazy(settings, sealer).await?;
         db.detect_flavor().await?;
         Ok(db)
@@ -131,11 +131,11 @@ impl Db {
     ///
     /// # Errors
     /// [`Error::Refused`] for an invalid URL, or an SQLite file that cannot be opened.
-    pub async fn open_lazy(settings: &Settings, sealer: Arc<dyn Sealer>) -> Result<Self, Error> {
+    pub async fn open_lazy(settings: &DbSettings, sealer: Arc<dyn Sealer>) -> Result<Self, Error> {
         let flavor = OnceLock::new();
         let pools = match settings.sqlite_path() {
             Some(path) => {
-                let _ = flavor.set(Flavor::Sqlite);
+                let _ = flavor.set(DbFlavor::Sqlite);
                 open_sqlite(settings, &path).await?
             }
             None if settings.url.starts_with("postgres") => Pools::Pg(Pool::open(settings)?),
@@ -160,10 +160,10 @@ impl Db {
     }
 
     /// Detects the server's flavor, once.
-    pub(crate) async fn detect_flavor(&self) -> Result<Flavor, Error> {
+    pub(crate) async fn detect_flavor(&self) -> Result<DbFlavor, Error> {
         match (self.0.flavor.get(), &self.0.pools) {
             (Some(flavor), _) => Ok(*flavor),
-            (None, Pools::Lite { .. }) => Ok(Flavor::Sqlite),
+            (None, Pools::Lite { .. }) => Ok(DbFlavor::Sqlite),
             (None, Pools::Pg(pool)) => {
                 let found = pool.flavor().await.map_err(|error| Error::from_driver("open", error))?;
                 Ok(*self.0.flavor.get_or_init(|| found))
@@ -172,8 +172,8 @@ impl Db {
     }
 
     /// Returns the database's flavor; PostgreSQL until it has been detected.
-    pub fn flavor(&self) -> Flavor {
-        self.0.flavor.get().copied().unwrap_or(Flavor::Postgres)
+    pub fn flavor(&self) -> DbFlavor {
+        self.0.flavor.get().copied().unwrap_or(DbFlavor::Postgres)
     }
 
     /// Whether the circuit breaker is open, so that statements fail immediately.
@@ -188,12 +188,12 @@ impl Db {
 
     /// Registers a hook that receives the changes of each committed transaction. The writer awaits the returned future.
     /// Only the first registration takes effect.
-    pub fn on_commit(&self, hook: impl Fn(Self, Vec<Change>) -> AfterCommit + Send + Sync + 'static) {
+    pub fn on_commit(&self, hook: impl Fn(Self, Vec<EntityChange>) -> AfterCommit + Send + Sync + 'static) {
         self.hook().get_or_insert_with(|| Arc::new(hook));
     }
 
     /// Records events for workflows while `watcher` lives. Only the first registration takes effect.
-    pub fn watch_workflows(&self, watcher: &Arc<dyn Watcher>) {
+    pub fn watch_workflows(&self, watcher: &Arc<dyn EventWatcher>) {
         self.0.watcher.get_or_init(|| Arc::downgrade(watcher));
     }
 
@@ -201,7 +201,7 @@ impl Db {
         &self.0.write_gate
     }
 
-    pub(crate) fn watcher(&self) -> Option<Arc<dyn Watcher>> {
+    pub(crate) fn watcher(&self) -> Option<Arc<dyn EventWatcher>> {
         self.0.watcher.get()?.upgrade()
     }
 
@@ -268,7 +268,7 @@ impl Db {
         self.hook().take();
     }
 
-    pub(crate) async fn committed(&self, changes: Vec<Change>) {
+    pub(crate) async fn committed(&self, changes: Vec<EntityChange>) {
         let hook = self.hook().clone();
         if let Some(hook) = hook
             && !changes.is_empty()
@@ -389,7 +389,7 @@ where
     }
 }
 
-impl Source for Db {
+impl ReadSource for Db {
     fn rows(&self, sql: Sql, args: Vec<Arg>) -> BoxFuture<'_, Result<Vec<Row>, Error>> {
         self.rows_of_text(sql, SqlStr::from_static(sql.text), args)
     }
@@ -413,7 +413,7 @@ const WRITER_CACHE: &str = "-32768";
 /// an unavailable database.
 const WRITER_TIMEOUT: Duration = Duration::from_secs(30);
 
-async fn open_sqlite(settings: &Settings, path: &Path) -> Result<Pools, Error> {
+async fn open_sqlite(settings: &DbSettings, path: &Path) -> Result<Pools, Error> {
     create_private(path)
         .map_err(|error| Error::Refused(format!("the database file {}: {error}", path.display())))?;
     let options = SqliteConnectOptions::new()

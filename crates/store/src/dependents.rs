@@ -1,13 +1,13 @@
 //! Deletes, in batches, the rows that refer to a role, group, client or organization and grow with the users.
 //!
-//! The rows are deleted before their [`Owner`]. An interrupted deletion therefore leaves the owner with fewer rows, and
+//! The rows are deleted before their [`DependentsOwner`]. An interrupted deletion therefore leaves the owner with fewer rows, and
 //! never rows without an owner, which would grant access again once any node imports the same id.
 
 use std::collections::BTreeSet;
 
 use keyraft_model::{ClientUuid, GroupId, OrganizationId, RealmId, RoleId};
 
-use crate::{Error, Sql, Tx, changes::Kind, clients, groups, source::args, sql::statements};
+use crate::{Error, Sql, Tx, changes::ChangeKind, clients, groups, source::args, sql::statements};
 
 /// Deletes up to `$3` rows whose column `$owner` is `$2`. They are not ordered, because no index has that order.
 ///
@@ -39,7 +39,7 @@ const LARGE_BATCH: u32 = 20_000;
 
 /// An entity that is about to be deleted.
 #[derive(Clone, Copy, Debug)]
-pub enum Owner<'a> {
+pub enum DependentsOwner<'a> {
     /// A role, with its mappings to users.
     Role(&'a RoleId),
     /// A group, with the memberships of it and its subgroups.
@@ -93,7 +93,7 @@ impl Rows {
 
 /// The position at which the next batch begins. The default precedes all rows.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Cursor(Rows, String);
+pub struct DependentsCursor(Rows, String);
 
 /// Deletes up to [`BATCH`] of an owner's rows.
 ///
@@ -105,9 +105,9 @@ pub struct Cursor(Rows, String);
 pub async fn delete_batch(
     tx: &Tx,
     realm: &RealmId,
-    owner: Owner<'_>,
-    from: &Cursor,
-) -> Result<Option<Cursor>, Error> {
+    owner: DependentsOwner<'_>,
+    from: &DependentsCursor,
+) -> Result<Option<DependentsCursor>, Error> {
     let mut left = BATCH;
     for next in cursors(tx, realm, owner).await?.split_off(from) {
         left = left.saturating_sub(next.0.delete(tx, realm, &next.1, left).await?);
@@ -122,22 +122,22 @@ pub async fn delete_batch(
 
 /// Drops every cached user of the realm: one change instead of thousands.
 fn invalidate(tx: &Tx, realm: &RealmId) {
-    tx.changed(Kind::Whole, realm.as_str(), realm.as_str(), None);
+    tx.changed(ChangeKind::Whole, realm.as_str(), realm.as_str(), None);
 }
 
 /// Returns every set of rows that an owner has now. It is read in each transaction, because a subgroup may have moved.
-async fn cursors(tx: &Tx, realm: &RealmId, owner: Owner<'_>) -> Result<BTreeSet<Cursor>, Error> {
+async fn cursors(tx: &Tx, realm: &RealmId, owner: DependentsOwner<'_>) -> Result<BTreeSet<DependentsCursor>, Error> {
     let mut all = BTreeSet::new();
     match owner {
-        Owner::Role(id) => all.extend([Cursor(Rows::RoleMappings, id.to_string())]),
-        Owner::Group(id) => all.extend(subtree(tx, realm, id.as_str()).await?),
-        Owner::Client(id) => {
-            all.insert(Cursor(Rows::Consents, id.to_string()));
+        DependentsOwner::Role(id) => all.extend([DependentsCursor(Rows::RoleMappings, id.to_string())]),
+        DependentsOwner::Group(id) => all.extend(subtree(tx, realm, id.as_str()).await?),
+        DependentsOwner::Client(id) => {
+            all.insert(DependentsCursor(Rows::Consents, id.to_string()));
             let roles = clients::role_ids(tx, realm, id).await?;
-            all.extend(roles.iter().map(|role| Cursor(Rows::RoleMappings, role.to_string())));
+            all.extend(roles.iter().map(|role| DependentsCursor(Rows::RoleMappings, role.to_string())));
         }
-        Owner::Organization(id) => {
-            all.insert(Cursor(Rows::Invitations, id.to_string()));
+        DependentsOwner::Organization(id) => {
+            all.insert(DependentsCursor(Rows::Invitations, id.to_string()));
             // An organization's id is the parent of its top-level groups.
             all.extend(subtree(tx, realm, id.as_str()).await?);
         }
@@ -146,10 +146,10 @@ async fn cursors(tx: &Tx, realm: &RealmId, owner: Owner<'_>) -> Result<BTreeSet<
 }
 
 /// Returns the memberships of a group and of all its descendants.
-async fn subtree(tx: &Tx, realm: &RealmId, root: &str) -> Result<BTreeSet<Cursor>, Error> {
+async fn subtree(tx: &Tx, realm: &RealmId, root: &str) -> Result<BTreeSet<DependentsCursor>, Error> {
     let (mut found, mut pending) = (BTreeSet::new(), vec![GroupId::from(root)]);
     while let Some(id) = pending.pop() {
-        if found.insert(Cursor(Rows::GroupMembers, id.to_string())) {
+        if found.insert(DependentsCursor(Rows::GroupMembers, id.to_string())) {
             pending.extend(groups::children(tx, realm, &id).await?);
         }
     }

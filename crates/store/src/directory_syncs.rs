@@ -2,7 +2,7 @@
 
 use keyraft_model::{ComponentId, RealmId, UnixMs};
 
-use crate::{Error, Source, Tx, source::args, sql::statements};
+use crate::{Error, ReadSource, Tx, source::args, sql::statements};
 
 statements! {
     PROVIDERS = "SELECT realm_id, id, ver FROM component WHERE kind = $1 ORDER BY realm_id, id";
@@ -17,7 +17,7 @@ statements! {
 
 /// The right to sync one provider.
 #[derive(Clone, Debug)]
-pub struct Lease {
+pub struct SyncLease {
     /// The provider's realm.
     pub realm: RealmId,
     /// The provider.
@@ -30,7 +30,7 @@ pub struct Lease {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn providers(on: &impl Source, kind: &str) -> Result<Vec<(RealmId, ComponentId, i64)>, Error> {
+pub async fn providers(on: &impl ReadSource, kind: &str) -> Result<Vec<(RealmId, ComponentId, i64)>, Error> {
     let rows = on.rows(PROVIDERS, args![kind]).await?;
     rows.iter()
         .map(|row| Ok((row.id(PROVIDERS, 0)?, row.id(PROVIDERS, 1)?, row.int(PROVIDERS, 2)?)))
@@ -42,7 +42,7 @@ pub async fn providers(on: &impl Source, kind: &str) -> Result<Vec<(RealmId, Com
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn find(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     id: &ComponentId,
 ) -> Result<Option<(UnixMs, String)>, Error> {
@@ -54,7 +54,7 @@ pub async fn find(
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn acquire(tx: &Tx, lease: &Lease, now: UnixMs, until: UnixMs) -> Result<Option<String>, Error> {
+pub async fn acquire(tx: &Tx, lease: &SyncLease, now: UnixMs, until: UnixMs) -> Result<Option<String>, Error> {
     let (realm, id) = (lease.realm.as_str(), lease.provider.as_str());
     tx.exec(CREATE, args![realm, id]).await?;
     let row = tx.row(ACQUIRE, args![realm, id, &lease.holder, until.0, now.0]).await?;
@@ -65,7 +65,7 @@ pub async fn acquire(tx: &Tx, lease: &Lease, now: UnixMs, until: UnixMs) -> Resu
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn update(tx: &Tx, lease: &Lease, until: UnixMs, doc: &str) -> Result<bool, Error> {
+pub async fn update(tx: &Tx, lease: &SyncLease, until: UnixMs, doc: &str) -> Result<bool, Error> {
     let args = args![lease.realm.as_str(), lease.provider.as_str(), &lease.holder, until.0, doc];
     Ok(tx.exec(UPDATE, args).await? > 0)
 }

@@ -19,7 +19,7 @@ use sqlx::{
 };
 
 use crate::{
-    Flavor,
+    DbFlavor,
     address::Address,
     error::{code_of, is_transient},
 };
@@ -49,7 +49,7 @@ const COCKROACH_SETTINGS: &[&str] = &["create_table_with_schema_locked = off"];
 pub(crate) struct Profile {
     /// The index in [`Address::hosts`].
     pub(crate) host: usize,
-    pub(crate) flavor: Flavor,
+    pub(crate) flavor: DbFlavor,
     /// Whether a connection pooler is in between.
     pub(crate) is_pooled: bool,
     /// Accepted settings, each as `name = value`.
@@ -81,7 +81,7 @@ pub(crate) struct Inspection {
 
 /// The response to [`INSPECT`].
 struct Status {
-    flavor: Flavor,
+    flavor: DbFlavor,
     /// A standby is never used: it may lag, and would then admit a user who has been disabled.
     is_standby: bool,
     is_writable: bool,
@@ -107,9 +107,9 @@ pub(crate) async fn inspect(address: &Address, host: usize) -> Result<Inspection
     }
     // The URL may declare a pooler that passes the marker on. CockroachDB needs a direct session to migrate a named
     // schema, so there the marker alone decides.
-    let is_pooled = !is_direct || (address.unprepared && flavor != Flavor::Cockroach);
+    let is_pooled = !is_direct || (address.unprepared && flavor != DbFlavor::Cockroach);
     let round_trip = began.elapsed();
-    let wanted = if flavor == Flavor::Cockroach { COCKROACH_SETTINGS } else { POSTGRES_SETTINGS };
+    let wanted = if flavor == DbFlavor::Cockroach { COCKROACH_SETTINGS } else { POSTGRES_SETTINGS };
     let mut settings = accepted(&mut connection, wanted).await?;
     if !address.schemas.is_empty() {
         let quoted = address.schemas.iter().map(|name| format!("\"{}\"", name.replace('"', "\"\"")));
@@ -134,7 +134,7 @@ async fn status(connection: &mut PgConnection, prefix: &str, is_marked: bool) ->
     let row = rows.first().ok_or(sqlx::Error::RowNotFound)?;
     let is_cockroach = row.try_get::<&str, _>(0)?.contains("CockroachDB");
     Ok(Status {
-        flavor: if is_cockroach { Flavor::Cockroach } else { Flavor::Postgres },
+        flavor: if is_cockroach { DbFlavor::Cockroach } else { DbFlavor::Postgres },
         is_standby: row.try_get(1)?,
         is_writable: row.try_get(2)?,
         is_direct: row.try_get(3)?,

@@ -5,10 +5,10 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use keyraft_model::{Event, RealmId, UnixMs, text::lower};
 
 use crate::{
-    Db, Error, Source, Sql, Tx, bulk, doc,
+    Db, Error, ReadSource, Sql, Tx, bulk, doc,
     source::{Arg, Row, args},
     sql::statements,
-    webhook_messages::{self, Message},
+    webhook_messages::{self, WebhookMessage},
 };
 
 statements! {
@@ -43,7 +43,7 @@ const MAX_ID: &str = "~";
 
 /// An event with its id.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Stored {
+pub struct StoredEvent {
     /// A random UUID.
     pub id: String,
     /// The event.
@@ -52,7 +52,7 @@ pub struct Stored {
 
 /// A filter for events.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Filter {
+pub struct EventFilter {
     /// The event type; empty for any.
     pub kind: String,
     /// The client ID; empty for any.
@@ -73,7 +73,7 @@ pub struct Filter {
     pub ascending: bool,
 }
 
-impl Default for Filter {
+impl Default for EventFilter {
     fn default() -> Self {
         Self {
             kind: String::new(),
@@ -104,13 +104,13 @@ pub struct HourlyCount {
 
 /// A position in a list of events.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Cursor {
+pub struct EventCursor {
     at: i64,
     pos: i64,
     id: String,
 }
 
-impl Cursor {
+impl EventCursor {
     /// Returns the position before the first row.
     pub fn start(ascending: bool) -> Self {
         if ascending {
@@ -139,7 +139,7 @@ pub(crate) fn next_pos() -> i64 {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn insert(db: &Db, events: &[Stored], messages: &[Message]) -> Result<(), Error> {
+pub async fn insert(db: &Db, events: &[StoredEvent], messages: &[WebhookMessage]) -> Result<(), Error> {
     db.write(async |tx: Tx| {
         for stored in events {
             tx.exec(INSERT, columns(stored)?).await?;
@@ -153,12 +153,12 @@ pub async fn insert(db: &Db, events: &[Stored], messages: &[Message]) -> Result<
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn import(tx: &Tx, events: &[Stored]) -> Result<u64, Error> {
+pub async fn import(tx: &Tx, events: &[StoredEvent]) -> Result<u64, Error> {
     let rows = events.iter().map(columns).collect::<Result<_, _>>()?;
     bulk::insert_counting(tx, INSERT, rows).await
 }
 
-fn columns(stored: &Stored) -> Result<Vec<Arg>, Error> {
+fn columns(stored: &StoredEvent) -> Result<Vec<Arg>, Error> {
     let event = &stored.event;
     // Unauthenticated callers control some of these values, and index entries have a size limit. The document
     // has the full values.
@@ -187,12 +187,12 @@ fn columns(stored: &Stored) -> Result<Vec<Arg>, Error> {
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn list(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
-    filter: &Filter,
-    after: &Cursor,
+    filter: &EventFilter,
+    after: &EventCursor,
     limit: i64,
-) -> Result<(Vec<Stored>, Option<Cursor>), Error> {
+) -> Result<(Vec<StoredEvent>, Option<EventCursor>), Error> {
     let sql = if filter.ascending { OLDEST } else { NEWEST };
     let args = args![
         realm.as_str(),
@@ -210,9 +210,9 @@ pub async fn list(
     ];
     let rows = on.rows(sql.uncached(), args).await?;
     let is_full = i64::try_from(rows.len()).is_ok_and(|count| count == limit);
-    let end = rows.last().filter(|_| is_full).map(|row| Cursor::of(sql, row)).transpose()?;
-    let stored = |row| Ok(Stored { id: Row::text(row, sql, 2)?, event: doc::read(sql, row, 3)? });
-    let mut page: Vec<Stored> = rows.iter().map(stored).collect::<Result<_, Error>>()?;
+    let end = rows.last().filter(|_| is_full).map(|row| EventCursor::of(sql, row)).transpose()?;
+    let stored = |row| Ok(StoredEvent { id: Row::text(row, sql, 2)?, event: doc::read(sql, row, 3)? });
+    let mut page: Vec<StoredEvent> = rows.iter().map(stored).collect::<Result<_, Error>>()?;
     if !filter.entered_name.is_empty() {
         let wanted = lower(&filter.entered_name);
         page.retain(|stored| stored.event.entered_names().any(|name| lower(name) == wanted));
@@ -224,9 +224,9 @@ pub async fn list(
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn find(on: &impl Source, realm: &RealmId, id: &str) -> Result<Option<Stored>, Error> {
+pub async fn find(on: &impl ReadSource, realm: &RealmId, id: &str) -> Result<Option<StoredEvent>, Error> {
     let row = on.row(FIND, args![realm.as_str(), id]).await?;
-    row.map(|row| Ok(Stored { id: id.to_owned(), event: doc::read(FIND, &row, 0)? })).transpose()
+    row.map(|row| Ok(StoredEvent { id: id.to_owned(), event: doc::read(FIND, &row, 0)? })).transpose()
 }
 
 /// Counts the newest `limit` events since `from`, in hours that start at `from`.
@@ -234,7 +234,7 @@ pub async fn find(on: &impl Source, realm: &RealmId, id: &str) -> Result<Option<
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn count_hourly(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     from: UnixMs,
     limit: i64,

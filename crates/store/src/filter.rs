@@ -11,7 +11,7 @@ mod selection;
 
 use keyraft_model::{
     GroupId, OrganizationId, RealmId, User,
-    filter::{Filter, Page, TextTest, UserCondition},
+    filter::{Filter, FilterPage, TextTest, UserCondition},
 };
 
 use self::composer::Composer;
@@ -30,7 +30,7 @@ const GROUPS: Sql = Sql::new("keyraft_store::filter::GROUPS", "FROM usr_grp").un
 
 /// The users among whom a filter searches. Service accounts are never among them.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Scope {
+pub enum FilterScope {
     /// All users of the realm.
     Realm,
     /// The managed members of an organization.
@@ -53,26 +53,26 @@ pub enum Scope {
 pub async fn find_users(
     db: &Db,
     realm: &RealmId,
-    scope: &Scope,
+    scope: &FilterScope,
     filter: &Filter<UserCondition>,
     first: usize,
     max: usize,
-) -> Result<Option<Page<User>>, Error> {
+) -> Result<Option<FilterPage<User>>, Error> {
     if lookup::Lookup::of(filter).is_some_and(|lookups| lookups.is_empty()) {
-        return Ok(Some(Page::default()));
+        return Ok(Some(FilterPage::default()));
     }
     if !filter.conditions().into_iter().all(selection::is_decided) {
         let candidates = read(db, selection::page(realm, scope, filter, 0, MAX_CANDIDATES + 1)).await?;
         if candidates.len() > MAX_CANDIDATES {
             return Ok(None);
         }
-        return Ok(Some(Page::of(keep_matches(db, realm, filter, candidates).await?, first, max)));
+        return Ok(Some(FilterPage::of(keep_matches(db, realm, filter, candidates).await?, first, max)));
     }
     let items = read(db, selection::page(realm, scope, filter, first, max)).await?;
     // The last page gives the total, so a lookup takes one statement.
     let is_last = items.len() < max && (first == 0 || !items.is_empty());
     let total = if is_last { first + items.len() } else { count(db, realm, scope, filter).await? };
-    Ok(Some(Page { items, total }))
+    Ok(Some(FilterPage { items, total }))
 }
 
 /// Returns the groups with a direct member whose id passes the test.
@@ -91,10 +91,10 @@ async fn read(db: &Db, statement: Composer) -> Result<Vec<User>, Error> {
 async fn count(
     db: &Db,
     realm: &RealmId,
-    scope: &Scope,
+    scope: &FilterScope,
     filter: &Filter<UserCondition>,
 ) -> Result<usize, Error> {
-    let count = if *scope == Scope::Realm && *filter == Filter::everything() {
+    let count = if *scope == FilterScope::Realm && *filter == Filter::everything() {
         users::count(db, realm, &UserQuery::default()).await?
     } else {
         let rows = selection::count(realm, scope, filter).run(db, USERS).await?;

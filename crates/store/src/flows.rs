@@ -3,8 +3,8 @@
 use keyraft_model::{AuthenticatorConfig, Flow, FlowId, RealmId};
 
 use crate::{
-    Error, Source, Tx, Versioned, bulk,
-    changes::Kind,
+    Error, ReadSource, Tx, Versioned, bulk,
+    changes::ChangeKind,
     doc,
     source::{Row, args},
     sql::{Sql, statements},
@@ -27,7 +27,7 @@ statements! {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<Versioned<Flow>>, Error> {
+pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<Versioned<Flow>>, Error> {
     let rows = on.rows(LIST, args![realm.as_str()]).await?;
     rows.iter().map(|row| Ok(Versioned { value: doc::read(LIST, row, 0)?, ver: row.int(LIST, 1)? })).collect()
 }
@@ -72,7 +72,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &FlowId) -> Result<bool, Error
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn list_configs(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
 ) -> Result<Vec<Versioned<AuthenticatorConfig>>, Error> {
     let rows = on.rows(LIST_CONFIGS, args![realm.as_str()]).await?;
@@ -130,7 +130,7 @@ fn config_doc(tx: &Tx, realm: &RealmId, config: &AuthenticatorConfig) -> Result<
 }
 
 fn config_from_row(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     row: &Row,
 ) -> Result<Versioned<AuthenticatorConfig>, Error> {
@@ -140,7 +140,7 @@ fn config_from_row(
 
 /// Reads a configuration from a row that starts with its id and `doc`.
 pub(crate) fn open_config(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     sql: Sql,
     row: &Row,
@@ -167,5 +167,5 @@ async fn replace(
 }
 
 fn touch(tx: &Tx, realm: &RealmId) {
-    tx.changed(Kind::Realm, realm.as_str(), realm.as_str(), None);
+    tx.changed(ChangeKind::Realm, realm.as_str(), realm.as_str(), None);
 }

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use keyraft_model::{Group, GroupId, RealmId, RoleId, User};
 
 use crate::{
-    Error, Source, Tx, Versioned, bulk, change_times,
+    Error, ReadSource, Tx, Versioned, bulk, change_times,
     dependents::Rows,
     doc, role_lists,
     role_lists::RolesOf,
@@ -33,7 +33,7 @@ statements! {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<Versioned<Group>>, Error> {
+pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<Versioned<Group>>, Error> {
     let rows = on.rows(LIST, args![realm.as_str()]).await?;
     let mut groups = rows.iter().map(|row| from_row(LIST, row)).collect::<Result<Vec<_>, _>>()?;
     let mut held: HashMap<String, Vec<RoleId>> = HashMap::new();
@@ -51,7 +51,7 @@ pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<Versioned<Gro
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn find(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     id: &GroupId,
 ) -> Result<Option<Versioned<Group>>, Error> {
@@ -151,7 +151,7 @@ pub(crate) async fn children(tx: &Tx, realm: &RealmId, id: &GroupId) -> Result<V
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn members(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     id: &GroupId,
     first: i64,
@@ -167,7 +167,7 @@ pub async fn members(
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn count_members(on: &impl Source, realm: &RealmId, id: &GroupId) -> Result<i64, Error> {
+pub async fn count_members(on: &impl ReadSource, realm: &RealmId, id: &GroupId) -> Result<i64, Error> {
     let row = on.row(COUNT_MEMBERS, args![realm.as_str(), id.as_str()]).await?;
     row.map_or(Ok(0), |row| row.int(COUNT_MEMBERS, 0))
 }

@@ -17,7 +17,7 @@ use tokio::{
 };
 
 use crate::{
-    Error, Flavor, Settings,
+    Error, DbFlavor, DbSettings,
     address::Address,
     endpoint::{self, Endpoint, Inspection},
     liveness::Liveness,
@@ -36,7 +36,7 @@ const SWITCH_WAIT: Duration = Duration::from_millis(300);
 #[derive(Debug)]
 pub(crate) struct Hosts {
     /// Parsed again for each search, so that renewed certificates are read.
-    settings: Settings,
+    settings: DbSettings,
     count: usize,
     /// The host that the first search starts with.
     first: usize,
@@ -71,7 +71,7 @@ impl Drop for Search {
 impl Hosts {
     /// # Errors
     /// [`Error::Refused`] for settings that cannot be used.
-    pub(crate) fn new(settings: &Settings, pool: PgPoolOptions) -> Result<Arc<Self>, Error> {
+    pub(crate) fn new(settings: &DbSettings, pool: PgPoolOptions) -> Result<Arc<Self>, Error> {
         let address = Address::parse(settings)?;
         let count = address.hosts.len();
         Ok(Arc::new(Self {
@@ -172,7 +172,7 @@ impl Hosts {
             self.state.borrow().current.as_ref().map(|used| (used.profile.host, used.profile.flavor));
         let (first, head_start) = match current {
             None => (self.first, Duration::ZERO),
-            Some((host, Flavor::Cockroach)) => (host + 1, Duration::ZERO),
+            Some((host, DbFlavor::Cockroach)) => (host + 1, Duration::ZERO),
             Some((host, _)) => (host, self.liveness.allow(PRIMARY_HEAD_START)),
         };
         let (count, first_failed) = (self.count, watch::Sender::new(false));

@@ -9,7 +9,7 @@ use keyraft_model::{
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, value::RawValue};
 
-use crate::{Error, Source, Tx, doc, source::args, sql::statements};
+use crate::{Error, ReadSource, Tx, doc, source::args, sql::statements};
 
 statements! {
     FIND = "SELECT doc, ver FROM realm WHERE id = $1";

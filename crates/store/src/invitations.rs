@@ -3,7 +3,7 @@
 
 use keyraft_model::{Invitation, InvitationId, OrganizationId, RealmId, UnixMs, text};
 
-use crate::{Error, Source, Tx, doc, source::args, sql::statements, users::search};
+use crate::{Error, ReadSource, Tx, doc, source::args, sql::statements, users::search};
 
 statements! {
     FIND = "SELECT doc FROM org_invitation WHERE realm_id = $1 AND id = $2";
@@ -37,7 +37,7 @@ pub struct InvitationQuery {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn find(on: &impl Source, realm: &RealmId, id: &InvitationId) -> Result<Option<Invitation>, Error> {
+pub async fn find(on: &impl ReadSource, realm: &RealmId, id: &InvitationId) -> Result<Option<Invitation>, Error> {
     let row = on.row(FIND, args![realm.as_str(), id.as_str()]).await?;
     row.map(|row| doc::read(FIND, &row, 0)).transpose()
 }
@@ -47,7 +47,7 @@ pub async fn find(on: &impl Source, realm: &RealmId, id: &InvitationId) -> Resul
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn find_by_email(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     organization: &OrganizationId,
     email: &str,
@@ -62,7 +62,7 @@ pub async fn find_by_email(
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn list(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     organization: &OrganizationId,
     query: &InvitationQuery,
@@ -94,7 +94,7 @@ pub async fn list(
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn page(on: &impl Source, realm: &RealmId, after: &InvitationId) -> Result<Vec<Invitation>, Error> {
+pub async fn page(on: &impl ReadSource, realm: &RealmId, after: &InvitationId) -> Result<Vec<Invitation>, Error> {
     let rows = on.rows(PAGE, args![realm.as_str(), after.as_str()]).await?;
     rows.iter().map(|row| doc::read(PAGE, row, 0)).collect()
 }

@@ -10,7 +10,7 @@ use sqlx::{AssertSqlSafe, Connection as _, PgConnection};
 use tokio::{sync::Mutex, time::timeout};
 
 use crate::{
-    Error, Settings, Sql,
+    Error, DbSettings, Sql,
     address::Address,
     endpoint,
     erased::BoxFuture,
@@ -30,7 +30,7 @@ pub mod settings;
 pub mod users;
 pub mod workflows;
 
-pub use server::Version;
+pub use server::KeycloakRelease;
 
 /// The time that one host has to accept the connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
@@ -61,17 +61,17 @@ pub fn statements() -> Vec<Sql> {
 }
 
 /// One read-only transaction on Keycloak's database. It is never retried, because a new one would see other rows.
-pub struct Snapshot {
+pub struct KeycloakSnapshot {
     connection: Mutex<PgConnection>,
-    version: Version,
+    version: KeycloakRelease,
 }
 
-impl Snapshot {
+impl KeycloakSnapshot {
     /// Connects to the first host of a `postgres://` or JDBC URL that is not a standby, and checks the schema version.
     ///
     /// # Errors
     /// [`Error::Refused`] with a message that contains no secret.
-    pub fn open(settings: &Settings) -> BoxFuture<'_, Result<Self, Error>> {
+    pub fn open(settings: &DbSettings) -> BoxFuture<'_, Result<Self, Error>> {
         Box::pin(async move {
             let address = Address::parse(settings).map_err(refused)?;
             let mut connected = connect(&address, 0).await;
@@ -81,14 +81,14 @@ impl Snapshot {
                 }
             }
             let connection = connected.map_err(|error| refused(format!("failed to connect: {error}")))?;
-            let mut snapshot = Self { connection: Mutex::new(connection), version: Version::OLDEST };
+            let mut snapshot = Self { connection: Mutex::new(connection), version: KeycloakRelease::OLDEST };
             snapshot.version = server::version(&snapshot).await?;
             Ok(snapshot)
         })
     }
 
     /// Returns the release of Keycloak that last migrated the schema.
-    pub fn version(&self) -> Version {
+    pub fn version(&self) -> KeycloakRelease {
         self.version
     }
 
@@ -143,9 +143,9 @@ impl Snapshot {
     }
 }
 
-impl fmt::Debug for Snapshot {
+impl fmt::Debug for KeycloakSnapshot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Snapshot").field("version", &self.version).finish_non_exhaustive()
+        f.debug_struct("KeycloakSnapshot").field("version", &self.version).finish_non_exhaustive()
     }
 }
 

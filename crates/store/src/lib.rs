@@ -1,7 +1,7 @@
 //! Stores all durable data. This is the only crate that contains SQL.
 //!
 //! One set of statements runs on CockroachDB, PostgreSQL and SQLite. Each is registered under a name, so that tests can
-//! iterate over all of them. Reads take a [`Source`] (a [`Db`], or a [`Tx`] to read within a transaction). Writes take
+//! iterate over all of them. Reads take a [`ReadSource`] (a [`Db`], or a [`Tx`] to read within a transaction). Writes take
 //! a [`Tx`], which [`Db::write`] passes to a closure that it retries when the database requires it.
 //!
 //! An entity is a few columns and one `doc`, the entity's JSON. Secrets are sealed and opened in this crate, so that no
@@ -76,14 +76,14 @@ pub mod users;
 pub mod webhook_messages;
 pub mod workflows;
 
-pub use address::{ClientKey, Decoded, KeystoreDecoder, PostgresUrl};
-pub use changes::Change;
-pub use db::{AfterCommit, Db, Flavor, Settings};
+pub use address::{ClientKey, DecodedKeystore, KeystoreDecoder, PostgresUrl};
+pub use changes::EntityChange;
+pub use db::{AfterCommit, Db, DbFlavor, DbSettings};
 pub use doc::{SealError, Sealer, Versioned};
 pub use error::Error;
 pub use realm_parts::RealmParts;
 pub use role_lists::RolesOf;
-pub use source::Source;
+pub use source::ReadSource;
 pub use sql::Sql;
 pub use tx::{Isolation, Tx};
 pub use users::{UserQuery, UserRecord};

@@ -10,7 +10,7 @@ use std::{collections::HashSet, sync::LazyLock, time::Duration};
 use tokio::time::{sleep, timeout};
 
 use crate::{
-    Db, Error, Flavor, Source, catalog, clock,
+    Db, Error, DbFlavor, ReadSource, catalog, clock,
     db::Pools,
     estimates,
     leases::{self, LeaseLoss, LeaseRenewal},
@@ -76,7 +76,7 @@ const COLLISIONS: usize = 5;
 
 /// One statement of a migration.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Step {
+pub struct MigrationStep {
     /// The file's number and the statement's position in it, such as `0001/03`.
     pub id: String,
     /// The statement.
@@ -84,14 +84,14 @@ pub struct Step {
 }
 
 /// Returns all steps, in order.
-pub fn steps() -> Vec<Step> {
+pub fn steps() -> Vec<MigrationStep> {
     FILES.iter().flat_map(|(file, text)| steps_of(file, text)).collect()
 }
 
 /// The statements that create the schema: two that keep track of the migration, and the steps.
 struct Schema {
     bookkeeping: [Sql; 2],
-    steps: Vec<Step>,
+    steps: Vec<MigrationStep>,
 }
 
 impl Schema {
@@ -104,10 +104,10 @@ impl Schema {
             let collated = |text: &str| -> &'static str { catalog::with_collation(text).leak() };
             Schema {
                 bookkeeping: PLAIN.bookkeeping.map(|sql| Sql::new(sql.name, collated(sql.text))),
-                steps: steps().into_iter().map(|step| Step { text: collated(step.text), ..step }).collect(),
+                steps: steps().into_iter().map(|step| MigrationStep { text: collated(step.text), ..step }).collect(),
             }
         });
-        let is_postgres = db.detect_flavor().await? == Flavor::Postgres;
+        let is_postgres = db.detect_flavor().await? == DbFlavor::Postgres;
         Ok(if is_postgres && catalog::needs_collation(db).await? { &COLLATED } else { &PLAIN })
     }
 }
@@ -116,7 +116,7 @@ impl Schema {
 ///
 /// # Errors
 /// [`Error::Unavailable`]; [`Error::Refused`] for tables with the wrong collation.
-pub async fn plan(db: &Db) -> Result<Vec<Step>, Error> {
+pub async fn plan(db: &Db) -> Result<Vec<MigrationStep>, Error> {
     let schema = Schema::of(db).await?;
     let applied = match db.rows(APPLIED, args![]).await {
         Ok(rows) => rows.iter().map(|row| row.text(APPLIED, 0)).collect::<Result<HashSet<_>, _>>()?,
@@ -134,9 +134,9 @@ pub async fn plan(db: &Db) -> Result<Vec<Step>, Error> {
 /// or the wrong collation.
 pub async fn run(db: &Db, holder: &str) -> Result<usize, Error> {
     match db.detect_flavor().await? {
-        Flavor::Sqlite => run_at_once(db).await,
-        Flavor::Postgres | Flavor::Cockroach if plan(db).await?.is_empty() => Ok(0),
-        Flavor::Postgres | Flavor::Cockroach => run_leased(db, holder).await,
+        DbFlavor::Sqlite => run_at_once(db).await,
+        DbFlavor::Postgres | DbFlavor::Cockroach if plan(db).await?.is_empty() => Ok(0),
+        DbFlavor::Postgres | DbFlavor::Cockroach => run_leased(db, holder).await,
     }
 }
 
@@ -168,7 +168,7 @@ async fn run_at_once(db: &Db) -> Result<usize, Error> {
 async fn run_leased(db: &Db, name: &str) -> Result<usize, Error> {
     // Nodes that start together may pass the same name, and a lease that all of them hold would exclude none.
     let holder = &format!("{name} {:016x}", rand::random_range(0..u64::MAX));
-    if db.flavor() == Flavor::Postgres {
+    if db.flavor() == DbFlavor::Postgres {
         catalog::refuse_keycloak_schema(db).await?;
     }
     for sql in Schema::of(db).await?.bookkeeping {
@@ -243,12 +243,12 @@ async fn create(db: &Db, step: &str) -> Result<(), Error> {
 }
 
 /// Splits a file into steps. Statements end with `;` at the end of a line.
-fn steps_of(file: &str, text: &'static str) -> Vec<Step> {
+fn steps_of(file: &str, text: &'static str) -> Vec<MigrationStep> {
     text.split(";\n")
         .map(str::trim)
         .filter(|statement| !statement.is_empty())
         .enumerate()
-        .map(|(position, text)| Step { id: format!("{file}/{:02}", position + 1), text })
+        .map(|(position, text)| MigrationStep { id: format!("{file}/{:02}", position + 1), text })
         .collect()
 }
 

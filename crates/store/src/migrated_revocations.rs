@@ -2,7 +2,7 @@
 
 use keyraft_model::UnixMs;
 
-use crate::{Db, Error, Isolation, Source, bulk, source::args, sql::statements};
+use crate::{Db, Error, Isolation, ReadSource, bulk, source::args, sql::statements};
 
 statements! {
     INSERT = "INSERT INTO migrated_revocation (id, expires_ms) VALUES ($1, $2) ON CONFLICT (id) DO NOTHING";

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use keyraft_model::{DurationMs, RealmId, UnixMs};
 
 use self::lists::among;
-use crate::{Db, Error, Source, Tx, bulk, source::args, sql::statements};
+use crate::{Db, Error, ReadSource, Tx, bulk, source::args, sql::statements};
 
 statements! {
     PUT = "INSERT INTO migrated_session (realm_id, sid, keycloak_sid, check_ms, orphaned) VALUES ($1, $2, $3, $4, $5) \
@@ -47,7 +47,7 @@ pub async fn put(tx: &Tx, realm: &RealmId, ids: &[(&str, &str)], check: UnixMs) 
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn find_sid(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     keycloak_sid: &str,
 ) -> Result<Option<String>, Error> {
@@ -62,7 +62,7 @@ pub async fn find_sid(
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn find_keycloak_sid(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     sid: &str,
 ) -> Result<Option<String>, Error> {

@@ -6,7 +6,7 @@ use keyraft_model::{Membership, Organization, OrganizationId, RealmId, User, Use
 
 pub use self::sweep::sweep;
 use crate::{
-    Error, Source, Tx, Versioned,
+    Error, ReadSource, Tx, Versioned,
     dependents::Rows,
     doc,
     source::{Row, args},
@@ -58,7 +58,7 @@ pub struct MemberQuery {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<Versioned<Organization>>, Error> {
+pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<Versioned<Organization>>, Error> {
     let rows = on.rows(LIST, args![realm.as_str()]).await?;
     rows.iter().map(|row| from_row(LIST, row)).collect()
 }
@@ -68,7 +68,7 @@ pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<Versioned<Org
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn find(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     id: &OrganizationId,
 ) -> Result<Option<Versioned<Organization>>, Error> {
@@ -141,7 +141,7 @@ pub async fn leave(tx: &Tx, realm: &RealmId, id: &OrganizationId, user: &UserId)
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn members_after(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     id: &OrganizationId,
     after: &str,
@@ -156,7 +156,7 @@ pub async fn members_after(
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn managed_after(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     id: &OrganizationId,
     after: &str,
@@ -181,7 +181,7 @@ pub async fn managed_after(
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn members(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     id: &OrganizationId,
     query: &MemberQuery,
@@ -199,7 +199,7 @@ pub async fn members(
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn count_members(on: &impl Source, realm: &RealmId, id: &OrganizationId) -> Result<i64, Error> {
+pub async fn count_members(on: &impl ReadSource, realm: &RealmId, id: &OrganizationId) -> Result<i64, Error> {
     let row = on.row(COUNT_MEMBERS, args![realm.as_str(), id.as_str()]).await?;
     row.map_or(Ok(0), |row| row.int(COUNT_MEMBERS, 0))
 }

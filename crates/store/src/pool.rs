@@ -16,7 +16,7 @@ use sqlx::{AssertSqlSafe, Postgres, pool::PoolConnection, postgres::PgPoolOption
 use tokio::time::{sleep, timeout};
 
 use crate::{
-    Error, Flavor, Settings, Sql,
+    Error, DbFlavor, DbSettings, Sql,
     endpoint::{self, Endpoint},
     error::Failure,
     hosts::Hosts,
@@ -60,7 +60,7 @@ impl Pool {
     ///
     /// # Errors
     /// [`Error::Refused`] for settings that cannot be used.
-    pub(crate) fn open(settings: &Settings) -> Result<Self, Error> {
+    pub(crate) fn open(settings: &DbSettings) -> Result<Self, Error> {
         let pool = PgPoolOptions::new()
             .max_connections(settings.max_connections.max(2))
             .min_connections(0)
@@ -77,7 +77,7 @@ impl Pool {
     ///
     /// # Errors
     /// Fails if no host is usable.
-    pub(crate) async fn flavor(&self) -> Result<Flavor, sqlx::Error> {
+    pub(crate) async fn flavor(&self) -> Result<DbFlavor, sqlx::Error> {
         Ok(self.hosts.endpoint().await?.profile.flavor)
     }
 
@@ -190,7 +190,7 @@ impl Pool {
         // A response may be under way at the first miss.
         while misses < 2 && sent.elapsed() < MAX_SCHEMA_CHANGE && !endpoint.was_retired_since(sent) {
             sleep(STEP_CHECK).await;
-            if endpoint.profile.flavor == Flavor::Postgres {
+            if endpoint.profile.flavor == DbFlavor::Postgres {
                 let rows = async { self.acquire().await?.rows(NO_STEP_RUNS, Vec::new()).await }.await;
                 let has_ended = |row: &Row| matches!(row.bool(NO_STEP_RUNS, 0), Ok(true));
                 misses = if rows.is_ok_and(|rows| rows.iter().any(has_ended)) { misses + 1 } else { 0 };
@@ -307,11 +307,11 @@ impl PooledConnection {
     /// its transaction, and does not recognize a prepared one from sqlx as such.
     pub(crate) async fn change_schema(&mut self, step: &str) -> Result<(), sqlx::Error> {
         let query = match self.endpoint.profile.flavor {
-            Flavor::Cockroach if self.endpoint.profile.is_pooled && self.pool.hosts.has_schema => {
+            DbFlavor::Cockroach if self.endpoint.profile.is_pooled && self.pool.hosts.has_schema => {
                 let reason = "migrating a named schema of CockroachDB needs a connection without a pooler";
                 return Err(sqlx::Error::Configuration(reason.into()));
             }
-            Flavor::Cockroach => step.to_owned(),
+            DbFlavor::Cockroach => step.to_owned(),
             _ => format!("{}SET LOCAL statement_timeout = 0; {step}", self.endpoint.preamble),
         };
         let (pool, endpoint) = (self.pool.clone(), Arc::clone(&self.endpoint));

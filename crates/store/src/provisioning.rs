@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::{
-    Db, Error, Source, Tx, clock, doc,
+    Db, Error, ReadSource, Tx, clock, doc,
     source::args,
     sql::statements,
-    webhook_messages::{self, Message, Progress, Queue, State},
+    webhook_messages::{self, WebhookMessage, DeliveryProgress, WebhookQueue, MessageState},
 };
 
 statements! {
@@ -38,14 +38,14 @@ pub const PROVIDER_TYPE: &str = "keyraft.provisioning";
 
 /// A user or group of the realm.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Subject {
+pub enum ProvisioningSubject {
     /// A user.
     User(UserId),
     /// A group.
     Group(GroupId),
 }
 
-impl Subject {
+impl ProvisioningSubject {
     /// `user` or `group`.
     pub const fn kind(&self) -> &'static str {
         match self {
@@ -85,7 +85,7 @@ impl Subject {
 /// An application's copy of a user or group. The default stands for none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub struct Link {
+pub struct ProvisioningLink {
     /// The application's id; empty while the result of the creation is unknown.
     pub remote_id: String,
     /// The name in the application.
@@ -103,7 +103,7 @@ pub struct Link {
 /// The steps of a reconciliation, in order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub enum Phase {
+pub enum ReconciliationPhase {
     /// Counts the removals.
     #[default]
     Count,
@@ -126,7 +126,7 @@ pub struct Reconciliation {
     /// The versions of the realm and the client at which the rules were last compared.
     pub versions: (i64, i64),
     /// The current step.
-    pub phase: Phase,
+    pub phase: ReconciliationPhase,
     /// The last key that the step has read.
     pub after: String,
     /// The removals counted so far.
@@ -149,7 +149,7 @@ pub struct Reconciliation {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn targets(on: &impl Source) -> Result<Vec<Queue>, Error> {
+pub async fn targets(on: &impl ReadSource) -> Result<Vec<WebhookQueue>, Error> {
     let rows = on.rows(TARGETS, args![PROVIDER_TYPE]).await?;
     rows.iter().map(|row| webhook_messages::queue_from_row(TARGETS, row)).collect()
 }
@@ -158,15 +158,15 @@ pub async fn targets(on: &impl Source) -> Result<Vec<Queue>, Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn enqueue(tx: &Tx, target: &Queue, subjects: &[Subject], now: UnixMs) -> Result<(), Error> {
-    let message = |subject: &Subject| Message {
+pub async fn enqueue(tx: &Tx, target: &WebhookQueue, subjects: &[ProvisioningSubject], now: UnixMs) -> Result<(), Error> {
+    let message = |subject: &ProvisioningSubject| WebhookMessage {
         queue: target.clone(),
         id: subject.key(),
         kind: subject.kind().to_owned(),
-        state: State::Pending,
+        state: MessageState::Pending,
         time: now,
         due: Some(now),
-        progress: Progress::default(),
+        progress: DeliveryProgress::default(),
         payload: json!({"type": subject.kind(), "id": subject.id()}).to_string(),
     };
     let messages: Vec<_> = subjects.iter().map(message).collect();
@@ -175,11 +175,11 @@ pub async fn enqueue(tx: &Tx, target: &Queue, subjects: &[Subject], now: UnixMs)
 
 /// Queues the users that a transaction has changed for each enabled target of their realm.
 pub(crate) async fn enqueue_changed(tx: &Tx, realm: &RealmId, users: BTreeSet<UserId>) -> Result<(), Error> {
-    let users: Vec<_> = users.into_iter().map(Subject::User).collect();
+    let users: Vec<_> = users.into_iter().map(ProvisioningSubject::User).collect();
     let sql = TARGETS_OF_REALM;
     for row in tx.rows(sql, args![realm.as_str(), PROVIDER_TYPE]).await? {
         if doc::read::<Component>(sql, &row, 1)?.config("enabled") == Some("true") {
-            let target = Queue { realm: realm.clone(), endpoint: row.text(sql, 0)? };
+            let target = WebhookQueue { realm: realm.clone(), endpoint: row.text(sql, 0)? };
             enqueue(tx, &target, &users, UnixMs(clock::now_ms())).await?;
         }
     }
@@ -190,7 +190,7 @@ pub(crate) async fn enqueue_changed(tx: &Tx, realm: &RealmId, users: BTreeSet<Us
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn link(on: &impl Source, target: &Queue, subject: &Subject) -> Result<Link, Error> {
+pub async fn link(on: &impl ReadSource, target: &WebhookQueue, subject: &ProvisioningSubject) -> Result<ProvisioningLink, Error> {
     let row = on.row(FIND, args![target.realm.as_str(), &target.endpoint, subject.key()]).await?;
     Ok(row.map(|row| doc::read(FIND, &row, 0)).transpose()?.unwrap_or_default())
 }
@@ -199,7 +199,7 @@ pub async fn link(on: &impl Source, target: &Queue, subject: &Subject) -> Result
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn put_link(db: &Db, target: &Queue, subject: &Subject, link: &Link) -> Result<(), Error> {
+pub async fn put_link(db: &Db, target: &WebhookQueue, subject: &ProvisioningSubject, link: &ProvisioningLink) -> Result<(), Error> {
     let mut args = args![target.realm.as_str(), &target.endpoint, subject.key()];
     if link.name.is_empty() {
         return db.exec_autocommit(DELETE, args).await.map(drop);
@@ -212,11 +212,11 @@ pub async fn put_link(db: &Db, target: &Queue, subject: &Subject, link: &Link) -
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn linked_to(on: &impl Source, target: &Queue, remote_id: &str) -> Result<Vec<Subject>, Error> {
+pub async fn linked_to(on: &impl ReadSource, target: &WebhookQueue, remote_id: &str) -> Result<Vec<ProvisioningSubject>, Error> {
     let rows =
         on.rows(LINKED_TO.uncached(), args![target.realm.as_str(), &target.endpoint, remote_id]).await?;
     rows.iter()
-        .filter_map(|row| row.text(LINKED_TO, 0).map(|key| Subject::from_key(&key)).transpose())
+        .filter_map(|row| row.text(LINKED_TO, 0).map(|key| ProvisioningSubject::from_key(&key)).transpose())
         .collect()
 }
 
@@ -225,15 +225,15 @@ pub async fn linked_to(on: &impl Source, target: &Queue, remote_id: &str) -> Res
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn links_after(
-    on: &impl Source,
-    target: &Queue,
+    on: &impl ReadSource,
+    target: &WebhookQueue,
     after: &str,
     limit: i64,
-) -> Result<Vec<(Subject, Link)>, Error> {
+) -> Result<Vec<(ProvisioningSubject, ProvisioningLink)>, Error> {
     let mut links = Vec::new();
     for row in on.rows(AFTER.uncached(), args![target.realm.as_str(), &target.endpoint, after, limit]).await?
     {
-        links.extend(Subject::from_key(&row.text(AFTER, 0)?).zip(Some(doc::read(AFTER, &row, 1)?)));
+        links.extend(ProvisioningSubject::from_key(&row.text(AFTER, 0)?).zip(Some(doc::read(AFTER, &row, 1)?)));
     }
     Ok(links)
 }
@@ -243,8 +243,8 @@ pub async fn links_after(
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn users_after(
-    on: &impl Source,
-    target: &Queue,
+    on: &impl ReadSource,
+    target: &WebhookQueue,
     after: &str,
     limit: i64,
 ) -> Result<Vec<(UserId, bool)>, Error> {
@@ -257,7 +257,7 @@ pub async fn users_after(
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn reconciliation(on: &impl Source, target: &Queue) -> Result<Reconciliation, Error> {
+pub async fn reconciliation(on: &impl ReadSource, target: &WebhookQueue) -> Result<Reconciliation, Error> {
     let row = on.row(FIND, args![target.realm.as_str(), &target.endpoint, ""]).await?;
     Ok(row.map(|row| doc::read(FIND, &row, 0)).transpose()?.unwrap_or_default())
 }
@@ -266,7 +266,7 @@ pub async fn reconciliation(on: &impl Source, target: &Queue) -> Result<Reconcil
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn put_reconciliation(tx: &Tx, target: &Queue, state: &Reconciliation) -> Result<(), Error> {
+pub async fn put_reconciliation(tx: &Tx, target: &WebhookQueue, state: &Reconciliation) -> Result<(), Error> {
     tx.exec(PUT, args![target.realm.as_str(), &target.endpoint, "", "", doc::write(state)?]).await.map(drop)
 }
 
@@ -274,7 +274,7 @@ pub async fn put_reconciliation(tx: &Tx, target: &Queue, state: &Reconciliation)
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn request_reconciliation(tx: &Tx, target: &Queue) -> Result<(), Error> {
+pub async fn request_reconciliation(tx: &Tx, target: &WebhookQueue) -> Result<(), Error> {
     let state = reconciliation(tx, target).await?;
     put_reconciliation(tx, target, &Reconciliation { due: UnixMs(0), ..state }).await
 }
@@ -284,8 +284,8 @@ pub async fn request_reconciliation(tx: &Tx, target: &Queue) -> Result<(), Error
 /// # Errors
 /// [`Error::Unavailable`]; the next call deletes the remaining rows.
 pub async fn sweep(db: &Db) -> Result<(), Error> {
-    let key = |target: &Queue| args![target.realm.as_str(), &target.endpoint];
-    let mut last = Queue::default();
+    let key = |target: &WebhookQueue| args![target.realm.as_str(), &target.endpoint];
+    let mut last = WebhookQueue::default();
     while let Some(row) = db.row(NEXT_TARGET.uncached(), key(&last)).await? {
         last = webhook_messages::queue_from_row(NEXT_TARGET, &row)?;
         if crate::components::find(db, &last.realm, &last.endpoint.as_str().into()).await?.is_none() {

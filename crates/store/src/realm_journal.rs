@@ -10,7 +10,7 @@ use keyraft_model::{Group, Organization, ProviderEntries, RealmId, Role, RoleId}
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Change, Db, Error, RealmParts, Source, Tx, doc, realm_parts::Rows, source::args, sql::statements,
+    EntityChange, Db, Error, RealmParts, ReadSource, Tx, doc, realm_parts::Rows, source::args, sql::statements,
 };
 
 /// Joins selects, each of which ends with a column that must be one of [`BATCH`] arguments.
@@ -80,14 +80,14 @@ pub struct CompositeChange {
 
 /// One state of a realm.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Position {
+pub struct JournalPosition {
     /// The version of the realm's row.
     pub ver: i64,
     /// A random text. A database that was restored, or lost commits in a failover, uses versions again, but no mark.
     mark: String,
 }
 
-impl Position {
+impl JournalPosition {
     /// Reads the position from the row of that version.
     pub(crate) fn of(ver: i64, step: &str) -> Option<Self> {
         serde_json::from_str(step).ok().map(|Step { mark, .. }| Self { ver, mark })
@@ -97,9 +97,9 @@ impl Position {
 /// The difference between two states of a realm. To apply it, remove every entity with one of `ids`, then add the lists.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Delta {
+pub struct JournalDelta {
     /// The later state.
-    pub to: Position,
+    pub to: JournalPosition,
     /// The roles, groups and organizations that may differ.
     pub ids: BTreeSet<String>,
     /// The roles that have such an id in the later state.
@@ -116,7 +116,7 @@ pub struct Delta {
     pub composites: Vec<CompositeChange>,
 }
 
-impl Delta {
+impl JournalDelta {
     /// The number of changed entities.
     pub fn size(&self) -> usize {
         self.ids.len().max(self.composites.len()) + self.providers.len()
@@ -141,7 +141,7 @@ impl Delta {
 /// Writes the row for a change of a realm, whose own row this transaction has locked.
 pub(crate) async fn record(
     tx: &Tx,
-    change: &Change,
+    change: &EntityChange,
     ids: Option<BTreeSet<String>>,
     providers: Vec<ProviderEntries>,
     composites: Vec<CompositeChange>,
@@ -165,7 +165,7 @@ pub(crate) async fn delete(tx: &Tx, realm: &str) -> Result<(), Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn since(db: &Db, realm: &RealmId, from: &Position) -> Result<Option<Delta>, Error> {
+pub async fn since(db: &Db, realm: &RealmId, from: &JournalPosition) -> Result<Option<JournalDelta>, Error> {
     db.read(|tx| async move {
         let Some(mut delta) = changed_ids(&tx, realm, from).await? else { return Ok(None) };
         // A role that is read has its latest composites.
@@ -186,7 +186,7 @@ pub async fn since(db: &Db, realm: &RealmId, from: &Position) -> Result<Option<D
 
 /// Returns a delta without its roles, groups and organizations, if the journal has `from` and describes every version
 /// after it.
-async fn changed_ids(tx: &Tx, realm: &RealmId, from: &Position) -> Result<Option<Delta>, Error> {
+async fn changed_ids(tx: &Tx, realm: &RealmId, from: &JournalPosition) -> Result<Option<JournalDelta>, Error> {
     let (mut ids, mut providers, mut composites) = (BTreeSet::new(), Vec::new(), Vec::new());
     for first in (from.ver..from.ver + VERSIONS).step_by(BATCH.into()) {
         let versions = first..first + i64::from(BATCH);
@@ -218,12 +218,12 @@ async fn changed_ids(tx: &Tx, realm: &RealmId, from: &Position) -> Result<Option
                 _ => return Ok(None),
             }
             if latest == Some(ver) {
-                return Ok(Some(Delta {
-                    to: Position { ver, mark: step.mark },
+                return Ok(Some(JournalDelta {
+                    to: JournalPosition { ver, mark: step.mark },
                     ids,
                     providers,
                     composites,
-                    ..Delta::default()
+                    ..JournalDelta::default()
                 }));
             }
         }

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use keyraft_model::{ClientUuid, Realm, RealmId, Role};
 
-use crate::{Error, RealmParts, Source, Versioned, doc, realms, source::args, sql::statements};
+use crate::{Error, RealmParts, ReadSource, Versioned, doc, realms, source::args, sql::statements};
 
 statements! {
     VERSIONS = "SELECT id, name, ver FROM realm WHERE id > $1 ORDER BY id LIMIT $2";
@@ -57,7 +57,7 @@ impl From<&Realm> for RealmSummary {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn summaries(on: &impl Source) -> Result<Vec<RealmSummary>, Error> {
+pub async fn summaries(on: &impl ReadSource) -> Result<Vec<RealmSummary>, Error> {
     let (mut all, mut after) = (Vec::<RealmSummary>::new(), String::new());
     loop {
         // Paged by id, so that a realm that is renamed meanwhile is listed exactly once.
@@ -78,7 +78,7 @@ pub async fn summaries(on: &impl Source) -> Result<Vec<RealmSummary>, Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn versions(on: &impl Source, after: &RealmId) -> Result<Vec<Versioned<(RealmId, String)>>, Error> {
+pub async fn versions(on: &impl ReadSource, after: &RealmId) -> Result<Vec<Versioned<(RealmId, String)>>, Error> {
     let sql = VERSIONS;
     let rows = on.rows(sql, args![after.as_str(), i64::from(PAGE)]).await?;
     rows.iter()
@@ -92,7 +92,7 @@ pub async fn versions(on: &impl Source, after: &RealmId) -> Result<Vec<Versioned
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn settings(
-    on: &impl Source,
+    on: &impl ReadSource,
     first: &str,
     last: &str,
 ) -> Result<HashMap<RealmId, RealmParts>, Error> {

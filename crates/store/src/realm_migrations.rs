@@ -9,8 +9,8 @@ use keyraft_model::{RealmId, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Db, Error, Isolation, Source, Sql, Tx, realms,
-    sessions::{self, Version},
+    Db, Error, Isolation, ReadSource, Sql, Tx, realms,
+    sessions::{self, RowVersion},
     source::{Row, args},
     sql::statements,
 };
@@ -38,7 +38,7 @@ const CLOSED: i64 = i64::MAX;
 
 /// The progress of a realm's last run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Phase {
+pub enum MigrationPhase {
     /// The run is in progress, or was interrupted.
     Writing,
     /// The run has finished, and the cluster has yet to reload the realm's sessions.
@@ -50,7 +50,7 @@ pub enum Phase {
     },
 }
 
-impl Phase {
+impl MigrationPhase {
     /// Parses a stored phase. One that only a later release knows keeps the realm closed.
     pub(crate) fn parse(text: &str, epoch: i64) -> Self {
         match text {
@@ -63,7 +63,7 @@ impl Phase {
 
 /// One run of a realm's migration.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Run {
+pub struct MigrationRun {
     /// A random id.
     pub id: String,
     /// The realm's id.
@@ -76,28 +76,28 @@ pub struct Run {
 
 /// The state of a realm's migration.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Migration {
+pub struct RealmMigration {
     /// The last run.
-    pub run: Run,
+    pub run: MigrationRun,
     /// Its progress.
-    pub phase: Phase,
+    pub phase: MigrationPhase,
     /// The source of the last finished run.
-    pub origin: Origin,
+    pub origin: MigrationOrigin,
 }
 
 /// The Keycloak that a run read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Origin {
+pub struct MigrationOrigin {
     /// Its version.
     pub version: String,
     /// The start of the run.
     pub read_at: UnixMs,
 }
 
-impl Migration {
+impl RealmMigration {
     /// Whether a final run has finished, so that the realm may have changes that Keycloak lacks.
     pub fn is_complete(&self) -> bool {
-        self.run.is_final && self.phase != Phase::Writing
+        self.run.is_final && self.phase != MigrationPhase::Writing
     }
 }
 
@@ -105,7 +105,7 @@ impl Migration {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn find(on: &impl Source, realm: &RealmId) -> Result<Option<Migration>, Error> {
+pub async fn find(on: &impl ReadSource, realm: &RealmId) -> Result<Option<RealmMigration>, Error> {
     on.row(FIND, args![realm.as_str()]).await?.map(|row| from_row(FIND, &row)).transpose()
 }
 
@@ -113,7 +113,7 @@ pub async fn find(on: &impl Source, realm: &RealmId) -> Result<Option<Migration>
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn list_closed(on: &impl Source) -> Result<Vec<Migration>, Error> {
+pub async fn list_closed(on: &impl ReadSource) -> Result<Vec<RealmMigration>, Error> {
     on.rows(LIST_CLOSED, args![CLOSED]).await?.iter().map(|row| from_row(LIST_CLOSED, row)).collect()
 }
 
@@ -121,7 +121,7 @@ pub async fn list_closed(on: &impl Source) -> Result<Vec<Migration>, Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn is_any_open(on: &impl Source) -> Result<bool, Error> {
+pub async fn is_any_open(on: &impl ReadSource) -> Result<bool, Error> {
     Ok(on.row(ANY_OPEN, args![CLOSED]).await?.is_some())
 }
 
@@ -129,7 +129,7 @@ pub async fn is_any_open(on: &impl Source) -> Result<bool, Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn begin(db: &Db, run: &Run) -> Result<(), Error> {
+pub async fn begin(db: &Db, run: &MigrationRun) -> Result<(), Error> {
     db.write_long(Isolation::ReadCommitted, async |tx| {
         keep_closed(&tx, run).await?;
         sessions::exclude_flushes(&tx).await
@@ -141,7 +141,7 @@ pub async fn begin(db: &Db, run: &Run) -> Result<(), Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn keep_closed(tx: &Tx, run: &Run) -> Result<(), Error> {
+pub async fn keep_closed(tx: &Tx, run: &MigrationRun) -> Result<(), Error> {
     tx.exec(CLOSE, args![run.realm.as_str(), &run.name, &run.id, run.is_final, CLOSED]).await?;
     realms::invalidate(tx, &run.realm);
     Ok(())
@@ -151,7 +151,7 @@ pub async fn keep_closed(tx: &Tx, run: &Run) -> Result<(), Error> {
 ///
 /// # Errors
 /// [`Error::Conflict`] if another run or an import has replaced the realm; [`Error::Unavailable`].
-pub async fn finish(db: &Db, run: &Run) -> Result<(), Error> {
+pub async fn finish(db: &Db, run: &MigrationRun) -> Result<(), Error> {
     db.write(async |tx| finish_in(&tx, run).await).await
 }
 
@@ -159,7 +159,7 @@ pub async fn finish(db: &Db, run: &Run) -> Result<(), Error> {
 ///
 /// # Errors
 /// As [`finish`].
-pub async fn finish_in(tx: &Tx, run: &Run) -> Result<(), Error> {
+pub async fn finish_in(tx: &Tx, run: &MigrationRun) -> Result<(), Error> {
     if tx.exec(FINISH, args![run.realm.as_str(), &run.id]).await? == 0 {
         return Err(Error::stale(FINISH));
     }
@@ -171,7 +171,7 @@ pub async fn finish_in(tx: &Tx, run: &Run) -> Result<(), Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn set_origin(tx: &Tx, realm: &RealmId, origin: &Origin) -> Result<(), Error> {
+pub async fn set_origin(tx: &Tx, realm: &RealmId, origin: &MigrationOrigin) -> Result<(), Error> {
     tx.exec(SET_ORIGIN, args![realm.as_str(), &origin.version, origin.read_at.0]).await.map(drop)
 }
 
@@ -180,7 +180,7 @@ pub async fn set_origin(tx: &Tx, realm: &RealmId, origin: &Origin) -> Result<(),
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn open(db: &Db, realm: &RealmId, run: &str, floor: Version) -> Result<(), Error> {
+pub async fn open(db: &Db, realm: &RealmId, run: &str, floor: RowVersion) -> Result<(), Error> {
     db.write(async |tx| {
         if tx.exec(OPEN, args![realm.as_str(), run, floor.epoch, floor.index]).await? > 0 {
             realms::invalidate(&tx, realm);
@@ -191,10 +191,10 @@ pub async fn open(db: &Db, realm: &RealmId, run: &str, floor: Version) -> Result
 }
 
 /// Returns the floors that are at least `lowest`.
-pub(crate) async fn floors(tx: &Tx, lowest: Version) -> Result<HashMap<RealmId, Version>, Error> {
+pub(crate) async fn floors(tx: &Tx, lowest: RowVersion) -> Result<HashMap<RealmId, RowVersion>, Error> {
     let rows = tx.rows(FLOORS, args![lowest.epoch, lowest.index]).await?;
     let floor = |row: &Row| {
-        Ok((row.id(FLOORS, 0)?, Version { epoch: row.int(FLOORS, 1)?, index: row.int(FLOORS, 2)? }))
+        Ok((row.id(FLOORS, 0)?, RowVersion { epoch: row.int(FLOORS, 1)?, index: row.int(FLOORS, 2)? }))
     };
     rows.iter().map(floor).collect()
 }
@@ -204,13 +204,13 @@ pub(crate) async fn delete(tx: &Tx, realm: &RealmId) -> Result<(), Error> {
     tx.exec(DELETE, args![realm.as_str()]).await.map(drop)
 }
 
-fn from_row(sql: Sql, row: &Row) -> Result<Migration, Error> {
-    let run = Run {
+fn from_row(sql: Sql, row: &Row) -> Result<RealmMigration, Error> {
+    let run = MigrationRun {
         realm: row.id(sql, 0)?,
         name: row.text(sql, 1)?,
         id: row.text(sql, 2)?,
         is_final: row.bool(sql, 4)?,
     };
-    let origin = Origin { version: row.text(sql, 6)?, read_at: UnixMs(row.int(sql, 7)?) };
-    Ok(Migration { run, origin, phase: Phase::parse(&row.text(sql, 3)?, row.int(sql, 5)?) })
+    let origin = MigrationOrigin { version: row.text(sql, 6)?, read_at: UnixMs(row.int(sql, 7)?) };
+    Ok(RealmMigration { run, origin, phase: MigrationPhase::parse(&row.text(sql, 3)?, row.int(sql, 5)?) })
 }

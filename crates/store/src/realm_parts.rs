@@ -10,9 +10,9 @@ use keyraft_model::{
 };
 
 use crate::{
-    Error, Source, Sql, Tx, client_scopes, components, doc, flows, groups, organizations,
-    realm_journal::Position,
-    realm_migrations::Phase,
+    Error, ReadSource, Sql, Tx, client_scopes, components, doc, flows, groups, organizations,
+    realm_journal::JournalPosition,
+    realm_migrations::MigrationPhase,
     realms, required_actions, roles,
     source::{Row, args},
     sql::statements,
@@ -63,10 +63,10 @@ pub struct RealmParts {
     pub ver: i64,
     /// Its place in the [journal](crate::realm_journal), if that has this version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub position: Option<Position>,
+    pub position: Option<JournalPosition>,
     /// The phase of its [migration](crate::realm_migrations), if one wrote it. [`insert`] ignores it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub migration: Option<Phase>,
+    pub migration: Option<MigrationPhase>,
     /// Flows and sub-flows, by alias.
     pub flows: Vec<Flow>,
     /// Configurations of executions.
@@ -94,7 +94,7 @@ pub struct RealmParts {
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
-pub async fn load(on: &impl Source, id: &RealmId) -> Result<Option<RealmParts>, Error> {
+pub async fn load(on: &impl ReadSource, id: &RealmId) -> Result<Option<RealmParts>, Error> {
     assemble(on, FIND, on.rows(FIND, args![id.as_str()]).await?)
 }
 
@@ -102,7 +102,7 @@ pub async fn load(on: &impl Source, id: &RealmId) -> Result<Option<RealmParts>, 
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
-pub async fn load_by_name(on: &impl Source, name: &str) -> Result<Option<RealmParts>, Error> {
+pub async fn load_by_name(on: &impl ReadSource, name: &str) -> Result<Option<RealmParts>, Error> {
     assemble(on, FIND_BY_NAME, on.rows(FIND_BY_NAME, args![name]).await?)
 }
 
@@ -127,7 +127,7 @@ pub async fn insert(tx: &Tx, parts: &RealmParts) -> Result<(), Error> {
     Ok(())
 }
 
-fn assemble(on: &impl Source, sql: Sql, rows: Vec<Row>) -> Result<Option<RealmParts>, Error> {
+fn assemble(on: &impl ReadSource, sql: Sql, rows: Vec<Row>) -> Result<Option<RealmParts>, Error> {
     let mut rows = Rows::by_part(sql, rows)?;
     let read = |row: &Row| Ok((realms::from_row(on, sql, row)?, row.text(sql, 4)?));
     let Some((found, step)) = rows.list("realm", read)?.pop() else {
@@ -143,9 +143,9 @@ fn assemble(on: &impl Source, sql: Sql, rows: Vec<Row>) -> Result<Option<RealmPa
         default_scopes: rows.list("default", |row| row.id(sql, 0))?,
         optional_scopes: rows.list("optional", |row| row.id(sql, 0))?,
         migration: rows
-            .list("migration", |row| Ok(Phase::parse(&row.text(sql, 1)?, row.int(sql, 2)?)))?
+            .list("migration", |row| Ok(MigrationPhase::parse(&row.text(sql, 1)?, row.int(sql, 2)?)))?
             .pop(),
-        position: Position::of(found.ver, &step),
+        position: JournalPosition::of(found.ver, &step),
         realm: found.value,
         ver: found.ver,
         ..rows.entities()?

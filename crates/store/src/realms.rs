@@ -4,8 +4,8 @@
 use keyraft_model::{Realm, RealmId};
 
 use crate::{
-    Db, Error, Isolation, Source, Tx, Versioned,
-    changes::Kind,
+    Db, Error, Isolation, ReadSource, Tx, Versioned,
+    changes::ChangeKind,
     doc, realm_journal, realm_migrations,
     source::{Row, args},
     sql::{Sql, statements},
@@ -160,7 +160,7 @@ const BATCH: u16 = 500;
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
-pub async fn list(on: &impl Source) -> Result<Vec<Versioned<Realm>>, Error> {
+pub async fn list(on: &impl ReadSource) -> Result<Vec<Versioned<Realm>>, Error> {
     on.rows(LIST, args![]).await?.iter().map(|row| from_row(on, LIST, row)).collect()
 }
 
@@ -169,7 +169,7 @@ pub async fn list(on: &impl Source) -> Result<Vec<Versioned<Realm>>, Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
-pub async fn list_mentioning(on: &impl Source, text: &str) -> Result<Vec<Versioned<Realm>>, Error> {
+pub async fn list_mentioning(on: &impl ReadSource, text: &str) -> Result<Vec<Versioned<Realm>>, Error> {
     let rows = on.rows(MENTIONING, args![crate::users::search::substring_pattern(text)]).await?;
     rows.iter().map(|row| from_row(on, MENTIONING, row)).collect()
 }
@@ -178,7 +178,7 @@ pub async fn list_mentioning(on: &impl Source, text: &str) -> Result<Vec<Version
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn names(on: &impl Source) -> Result<Vec<(RealmId, String)>, Error> {
+pub async fn names(on: &impl ReadSource) -> Result<Vec<(RealmId, String)>, Error> {
     on.rows(NAMES, args![]).await?.iter().map(|row| Ok((row.id(NAMES, 0)?, row.text(NAMES, 1)?))).collect()
 }
 
@@ -186,7 +186,7 @@ pub async fn names(on: &impl Source) -> Result<Vec<(RealmId, String)>, Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
-pub async fn find(on: &impl Source, id: &RealmId) -> Result<Option<Versioned<Realm>>, Error> {
+pub async fn find(on: &impl ReadSource, id: &RealmId) -> Result<Option<Versioned<Realm>>, Error> {
     on.row(FIND, args![id.as_str()]).await?.map(|row| from_row(on, FIND, &row)).transpose()
 }
 
@@ -194,7 +194,7 @@ pub async fn find(on: &impl Source, id: &RealmId) -> Result<Option<Versioned<Rea
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
-pub async fn find_by_name(on: &impl Source, name: &str) -> Result<Option<Versioned<Realm>>, Error> {
+pub async fn find_by_name(on: &impl ReadSource, name: &str) -> Result<Option<Versioned<Realm>>, Error> {
     on.row(FIND_BY_NAME, args![name]).await?.map(|row| from_row(on, FIND_BY_NAME, &row)).transpose()
 }
 
@@ -210,7 +210,7 @@ pub async fn insert(tx: &Tx, realm: &Realm) -> Result<i64, Error> {
     let ver = Tx::first_ver();
     let doc = doc::write_sealed(tx.sealer(), "realm", id, realm)?;
     tx.exec(INSERT, args![id, &realm.name, doc, ver]).await?;
-    tx.changed(Kind::Whole, id, id, Some(ver));
+    tx.changed(ChangeKind::Whole, id, id, Some(ver));
     tx.realm_is_new(id);
     Ok(ver)
 }
@@ -224,13 +224,13 @@ pub async fn update(tx: &Tx, realm: &Realm, ver: i64) -> Result<i64, Error> {
     let doc = doc::write_sealed(tx.sealer(), "realm", id, realm)?;
     let row = tx.row(UPDATE, args![id, ver, &realm.name, doc]).await?.ok_or_else(|| Error::stale(UPDATE))?;
     let ver = row.int(UPDATE, 0)?;
-    tx.changed(Kind::Realm, id, id, Some(ver));
+    tx.changed(ChangeKind::Realm, id, id, Some(ver));
     Ok(ver)
 }
 
 /// Invalidates everything that is cached for a realm, without changing it.
 pub fn invalidate(tx: &Tx, id: &RealmId) {
-    tx.changed(Kind::Whole, id.as_str(), id.as_str(), None);
+    tx.changed(ChangeKind::Whole, id.as_str(), id.as_str(), None);
 }
 
 /// Deletes a realm and returns whether it existed. It disappears immediately; [`sweep`] deletes its rows later.
@@ -241,7 +241,7 @@ pub async fn delete(tx: &Tx, id: &RealmId) -> Result<bool, Error> {
     let is_gone = tx.exec(DELETE, args![id.as_str()]).await? > 0;
     realm_migrations::delete(tx, id).await?;
     tx.exec(DOOM, args![id.as_str()]).await?;
-    tx.changed(Kind::Whole, id.as_str(), id.as_str(), Some(Tx::first_ver()));
+    tx.changed(ChangeKind::Whole, id.as_str(), id.as_str(), Some(Tx::first_ver()));
     Ok(is_gone)
 }
 
@@ -259,7 +259,7 @@ pub async fn delete_with_rows(tx: &Tx, id: &RealmId) -> Result<bool, Error> {
     realm_journal::delete(tx, id.as_str()).await?;
     realm_migrations::delete(tx, id).await?;
     tx.exec(UNDOOM, args![id.as_str()]).await?;
-    tx.changed(Kind::Whole, id.as_str(), id.as_str(), Some(Tx::first_ver()));
+    tx.changed(ChangeKind::Whole, id.as_str(), id.as_str(), Some(Tx::first_ver()));
     Ok(is_gone)
 }
 
@@ -300,7 +300,7 @@ async fn delete_all(tx: &Tx, sql: Sql, id: &RealmId) -> Result<(), Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn list_pending_sweep(on: &impl Source) -> Result<Vec<RealmId>, Error> {
+pub async fn list_pending_sweep(on: &impl ReadSource) -> Result<Vec<RealmId>, Error> {
     on.rows(LIST_DOOMED, args![]).await?.iter().map(|row| row.id(LIST_DOOMED, 0)).collect()
 }
 
@@ -339,7 +339,7 @@ pub async fn sweep(db: &Db, id: &RealmId) -> Result<(), Error> {
     .await
 }
 
-async fn is_pending_sweep(on: &impl Source, id: &str) -> Result<bool, Error> {
+async fn is_pending_sweep(on: &impl ReadSource, id: &str) -> Result<bool, Error> {
     Ok(on.row(IS_DOOMED, args![id]).await?.is_some())
 }
 
@@ -357,7 +357,7 @@ pub(crate) async fn delete_batch(tx: &Tx, sql: Sql, id: &str, from: &str) -> Res
 }
 
 /// Reads a realm from a row that starts with its id, `doc` and version.
-pub(crate) fn from_row(on: &impl Source, sql: Sql, row: &Row) -> Result<Versioned<Realm>, Error> {
+pub(crate) fn from_row(on: &impl ReadSource, sql: Sql, row: &Row) -> Result<Versioned<Realm>, Error> {
     let id = row.text(sql, 0)?;
     let value = doc::read_sealed(on.sealer(), "realm", &id, sql, row, 1)?;
     Ok(Versioned { value, ver: row.int(sql, 2)? })

@@ -3,7 +3,7 @@
 use keyraft_model::{RealmId, UnixMs, UserId, user::RemovedUser};
 
 use crate::{
-    Error, Source, Sql, Tx,
+    Error, ReadSource, Sql, Tx,
     source::{Row, args},
     sql::statements,
 };
@@ -35,7 +35,7 @@ fn read(sql: Sql, row: &Row) -> Result<RemovedUser, Error> {
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn matching(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     id: &str,
     username: &str,
@@ -50,7 +50,7 @@ pub async fn matching(
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn list(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     first: i64,
     max: i64,

@@ -2,7 +2,7 @@
 
 use keyraft_model::{RealmId, RequiredAction};
 
-use crate::{Error, Source, Tx, Versioned, bulk, changes::Kind, doc, source::args, sql::statements};
+use crate::{Error, ReadSource, Tx, Versioned, bulk, changes::ChangeKind, doc, source::args, sql::statements};
 
 statements! {
     LIST = "SELECT doc, ver FROM required_action WHERE realm_id = $1 ORDER BY prio, alias";
@@ -16,7 +16,7 @@ statements! {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<Versioned<RequiredAction>>, Error> {
+pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<Versioned<RequiredAction>>, Error> {
     let rows = on.rows(LIST, args![realm.as_str()]).await?;
     rows.iter().map(|row| Ok(Versioned { value: doc::read(LIST, row, 0)?, ver: row.int(LIST, 1)? })).collect()
 }
@@ -62,5 +62,5 @@ pub async fn delete(tx: &Tx, realm: &RealmId, alias: &str) -> Result<bool, Error
 }
 
 fn touch(tx: &Tx, realm: &RealmId) {
-    tx.changed(Kind::Realm, realm.as_str(), realm.as_str(), None);
+    tx.changed(ChangeKind::Realm, realm.as_str(), realm.as_str(), None);
 }

@@ -8,10 +8,10 @@ pub mod entities;
 
 use keyraft_model::{
     ClientUuid, RealmId,
-    authorization::{Entity, EntityId, ResourceServer},
+    authorization::{AuthorizationEntity, EntityId, ResourceServer},
 };
 
-use crate::{Error, Source, Tx, Versioned, changes::Kind, doc, source::args, sql::statements};
+use crate::{Error, ReadSource, Tx, Versioned, changes::ChangeKind, doc, source::args, sql::statements};
 
 statements! {
     FIND = "SELECT s.doc, s.epoch, s.rev, s.converted, c.ver FROM authz_server s \
@@ -33,7 +33,7 @@ const KEPT_REMOVALS: usize = 2_000;
 
 /// The row of a resource server.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Head {
+pub struct ResourceServerHead {
     /// Its settings.
     pub server: ResourceServer,
     /// A random value that tells it from earlier resource servers of its client.
@@ -44,7 +44,7 @@ pub struct Head {
     pub is_converted: bool,
 }
 
-impl Head {
+impl ResourceServerHead {
     /// Whether the changes since `earlier` can be read.
     pub fn follows(&self, earlier: &Self) -> bool {
         self.epoch == earlier.epoch && (0..=KEPT_REVS).contains(&(self.rev - earlier.rev))
@@ -53,11 +53,11 @@ impl Head {
 
 /// What a revision changes.
 #[derive(Clone, Copy, Debug)]
-pub struct Update<'a> {
+pub struct ResourceServerUpdate<'a> {
     /// The new settings.
     pub server: &'a ResourceServer,
     /// The entities that are added or replaced.
-    pub put: &'a [Entity],
+    pub put: &'a [AuthorizationEntity],
     /// The entities that are removed.
     pub removed: &'a [EntityId],
 }
@@ -67,12 +67,12 @@ pub struct Update<'a> {
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn find(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     client: &ClientUuid,
-) -> Result<Option<Versioned<Head>>, Error> {
+) -> Result<Option<Versioned<ResourceServerHead>>, Error> {
     let Some(row) = on.row(FIND, args![realm.as_str(), client.as_str()]).await? else { return Ok(None) };
-    let head = Head {
+    let head = ResourceServerHead {
         server: doc::read(FIND, &row, 0)?,
         epoch: row.text(FIND, 1)?,
         rev: row.int(FIND, 2)?,
@@ -85,7 +85,7 @@ pub async fn find(
 ///
 /// # Errors
 /// [`Error::Conflict`] if the client does not exist, or another transaction did the same.
-pub async fn replace(tx: &Tx, realm: &RealmId, head: &Head, contents: &[Entity]) -> Result<(), Error> {
+pub async fn replace(tx: &Tx, realm: &RealmId, head: &ResourceServerHead, contents: &[AuthorizationEntity]) -> Result<(), Error> {
     let client = &head.server.id;
     tx.exec(DELETE, args![realm.as_str(), client.as_str()]).await?;
     // An earlier release that deleted a client with this id has left its entities.
@@ -100,7 +100,7 @@ pub async fn replace(tx: &Tx, realm: &RealmId, head: &Head, contents: &[Entity])
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<Head>, Error> {
+pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<ResourceServerHead>, Error> {
     let mut heads = Vec::new();
     for row in on.rows(CLIENTS, args![realm.as_str()]).await? {
         heads.extend(find(on, realm, &row.id(CLIENTS, 0)?).await?.map(|found| found.value));
@@ -113,7 +113,7 @@ pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<Head>, Error>
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn reattach(tx: &Tx, realm: &RealmId, head: &Head) -> Result<(), Error> {
+pub async fn reattach(tx: &Tx, realm: &RealmId, head: &ResourceServerHead) -> Result<(), Error> {
     let client = crate::clients::find(tx, realm, &head.server.id).await?;
     if client.is_some_and(|found| found.value.authorization_services_enabled == Some(true)) {
         insert(tx, realm, head).await
@@ -122,7 +122,7 @@ pub async fn reattach(tx: &Tx, realm: &RealmId, head: &Head) -> Result<(), Error
     }
 }
 
-async fn insert(tx: &Tx, realm: &RealmId, head: &Head) -> Result<(), Error> {
+async fn insert(tx: &Tx, realm: &RealmId, head: &ResourceServerHead) -> Result<(), Error> {
     let (client, doc) = (head.server.id.as_str(), doc::write(&head.server)?);
     let args = args![realm.as_str(), client, &head.epoch, head.rev, head.is_converted, doc];
     if tx.exec(INSERT, args).await? == 0 { Err(Error::stale(INSERT)) } else { Ok(()) }
@@ -132,8 +132,8 @@ async fn insert(tx: &Tx, realm: &RealmId, head: &Head) -> Result<(), Error> {
 ///
 /// # Errors
 /// [`Error::Conflict`] if `head` is not the current revision.
-pub async fn update(tx: &Tx, realm: &RealmId, head: &Head, update: Update<'_>) -> Result<Head, Error> {
-    let (client, Update { server, put, removed }) = (&head.server.id, update);
+pub async fn update(tx: &Tx, realm: &RealmId, head: &ResourceServerHead, update: ResourceServerUpdate<'_>) -> Result<ResourceServerHead, Error> {
+    let (client, ResourceServerUpdate { server, put, removed }) = (&head.server.id, update);
     // Skipping revisions makes every other node read everything again.
     let is_logged = removed.len() <= KEPT_REMOVALS;
     let rev = head.rev + if is_logged { 1 } else { KEPT_REVS + 1 };
@@ -147,7 +147,7 @@ pub async fn update(tx: &Tx, realm: &RealmId, head: &Head, update: Update<'_>) -
     }
     entities::put(tx, realm, client, rev, put).await?;
     touch(tx, realm, client);
-    Ok(Head { server: server.clone(), rev, ..head.clone() })
+    Ok(ResourceServerHead { server: server.clone(), rev, ..head.clone() })
 }
 
 /// Deletes a client's resource server with its entities, if it has one.
@@ -163,5 +163,5 @@ pub async fn delete(tx: &Tx, realm: &RealmId, client: &ClientUuid) -> Result<(),
 }
 
 fn touch(tx: &Tx, realm: &RealmId, client: &ClientUuid) {
-    tx.changed(Kind::Client, realm.as_str(), client.as_str(), None);
+    tx.changed(ChangeKind::Client, realm.as_str(), client.as_str(), None);
 }

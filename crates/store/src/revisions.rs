@@ -3,7 +3,7 @@
 use keyraft_model::{RealmId, UnixMs, UserId};
 use serde::{Deserialize, Serialize};
 
-use crate::{Db, Error, Source, Tx, doc, events, source::args, sql::statements};
+use crate::{Db, Error, ReadSource, Tx, doc, events, source::args, sql::statements};
 
 statements! {
     INSERT = "INSERT INTO revision (realm_id, id, path, series, num, usr_id, at_ms, pos, doc) \
@@ -40,11 +40,11 @@ pub struct Revision {
     /// The console path of its form, with the query of an edit.
     pub form: String,
     /// The position of an edit among those of its object.
-    pub number: Option<Number>,
+    pub number: Option<RevisionNumber>,
     /// The user that it is about, and is deleted with.
     pub user: Option<UserId>,
     /// The administrator who submitted the form.
-    pub author: Author,
+    pub author: RevisionAuthor,
     /// The time of the request.
     pub time: UnixMs,
     /// The sentence without its subject, such as "changed Name of editor".
@@ -61,7 +61,7 @@ pub struct Revision {
 
 /// The position of an edit. It is unique, so only one of two simultaneous edits commits.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Number {
+pub struct RevisionNumber {
     /// The console path of the edited object.
     pub object: String,
     /// One more than that of the previous edit.
@@ -71,7 +71,7 @@ pub struct Number {
 /// The author of a revision, with the names at that time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub struct Author {
+pub struct RevisionAuthor {
     /// The user id.
     pub id: UserId,
     /// The username.
@@ -144,7 +144,7 @@ pub async fn update(tx: &Tx, realm: &RealmId, revision: &Revision) -> Result<(),
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn find(on: &impl Source, realm: &RealmId, id: &str) -> Result<Option<Revision>, Error> {
+pub async fn find(on: &impl ReadSource, realm: &RealmId, id: &str) -> Result<Option<Revision>, Error> {
     on.row(FIND, args![realm.as_str(), id]).await?.map(|row| doc::read(FIND, &row, 0)).transpose()
 }
 
@@ -152,7 +152,7 @@ pub async fn find(on: &impl Source, realm: &RealmId, id: &str) -> Result<Option<
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn last_edit(on: &impl Source, realm: &RealmId, object: &str) -> Result<Option<Revision>, Error> {
+pub async fn last_edit(on: &impl ReadSource, realm: &RealmId, object: &str) -> Result<Option<Revision>, Error> {
     let row = on.row(FIND_LAST, args![realm.as_str(), key(object)]).await?;
     row.map(|row| doc::read(FIND_LAST, &row, 0)).transpose()
 }
@@ -162,7 +162,7 @@ pub async fn last_edit(on: &impl Source, realm: &RealmId, object: &str) -> Resul
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn list(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     path: &str,
     before: UnixMs,

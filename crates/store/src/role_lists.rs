@@ -4,8 +4,8 @@
 use keyraft_model::{ClientUuid, GroupId, RealmId, RoleId, ScopeId, UserId, workflow::EventKind};
 
 use crate::{
-    Error, Source, Tx, bulk,
-    changes::Kind,
+    Error, ReadSource, Tx, bulk,
+    changes::ChangeKind,
     source::args,
     sql::{Sql, statements},
     workflows,
@@ -82,12 +82,12 @@ impl RolesOf<'_> {
     fn touch(&self, tx: &Tx, realm: &RealmId) {
         match self {
             Self::User(id) => {
-                tx.changed(Kind::User, realm.as_str(), self.id(), None);
+                tx.changed(ChangeKind::User, realm.as_str(), self.id(), None);
                 tx.provision(realm, id);
             }
-            Self::Client(_) => tx.changed(Kind::Client, realm.as_str(), self.id(), None),
+            Self::Client(_) => tx.changed(ChangeKind::Client, realm.as_str(), self.id(), None),
             Self::Group(_) | Self::Role(_) => tx.changed_part(realm.as_str(), self.id()),
-            Self::Scope(_) => tx.changed(Kind::Realm, realm.as_str(), realm.as_str(), None),
+            Self::Scope(_) => tx.changed(ChangeKind::Realm, realm.as_str(), realm.as_str(), None),
         }
     }
 }
@@ -96,7 +96,7 @@ impl RolesOf<'_> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn list(on: &impl Source, realm: &RealmId, owner: RolesOf<'_>) -> Result<Vec<RoleId>, Error> {
+pub async fn list(on: &impl ReadSource, realm: &RealmId, owner: RolesOf<'_>) -> Result<Vec<RoleId>, Error> {
     let sql = owner.statements().list;
     let rows = on.rows(sql, args![realm.as_str(), owner.id()]).await?;
     rows.iter().map(|row| row.id(sql, 0)).collect()

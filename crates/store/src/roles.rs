@@ -5,8 +5,8 @@ use std::collections::HashMap;
 use keyraft_model::{RealmId, Role, RoleId, User};
 
 use crate::{
-    Error, Source, Tx, Versioned, bulk,
-    changes::Kind,
+    Error, ReadSource, Tx, Versioned, bulk,
+    changes::ChangeKind,
     dependents::Rows,
     doc,
     realm_journal::CompositeChange,
@@ -39,7 +39,7 @@ statements! {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<Versioned<Role>>, Error> {
+pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<Versioned<Role>>, Error> {
     let rows = on.rows(LIST, args![realm.as_str()]).await?;
     let mut roles = rows.iter().map(|row| from_row(LIST, row)).collect::<Result<Vec<_>, _>>()?;
     let mut included: HashMap<String, Vec<RoleId>> = HashMap::new();
@@ -56,7 +56,7 @@ pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<Versioned<Rol
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn find(on: &impl Source, realm: &RealmId, id: &RoleId) -> Result<Option<Versioned<Role>>, Error> {
+pub async fn find(on: &impl ReadSource, realm: &RealmId, id: &RoleId) -> Result<Option<Versioned<Role>>, Error> {
     let Some(row) = on.row(FIND, args![realm.as_str(), id.as_str()]).await? else { return Ok(None) };
     let mut role = from_row(FIND, &row)?;
     role.value.composites = role_lists::list(on, realm, RolesOf::Role(id)).await?;
@@ -67,7 +67,7 @@ pub async fn find(on: &impl Source, realm: &RealmId, id: &RoleId) -> Result<Opti
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn find_id(on: &impl Source, realm: &RealmId, name: &str) -> Result<Option<RoleId>, Error> {
+pub async fn find_id(on: &impl ReadSource, realm: &RealmId, name: &str) -> Result<Option<RoleId>, Error> {
     on.row(FIND_ID, args![realm.as_str(), name]).await?.map(|row| row.id(FIND_ID, 0)).transpose()
 }
 
@@ -138,7 +138,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &RoleId) -> Result<bool, Error
         tx.changed_part(realm.as_str(), &group.text(DELETE_OF_GROUPS, 0)?);
     }
     if tx.exec(DELETE_OF_SCOPES, args![realm.as_str(), id.as_str()]).await? > 0 {
-        tx.changed(Kind::Realm, realm.as_str(), realm.as_str(), None);
+        tx.changed(ChangeKind::Realm, realm.as_str(), realm.as_str(), None);
     }
     tx.exec(DELETE_OF_CLIENTS, args![realm.as_str(), id.as_str()]).await?;
     delete_for_replacement(tx, realm, id).await
@@ -159,7 +159,7 @@ pub async fn delete_for_replacement(tx: &Tx, realm: &RealmId, id: &RoleId) -> Re
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn users_with(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     id: &RoleId,
     first: i64,

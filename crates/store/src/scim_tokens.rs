@@ -3,7 +3,7 @@
 use keyraft_model::{OrganizationId, RealmId, ScimToken, UnixMs};
 
 use crate::{
-    Error, Source, Sql, Tx, doc,
+    Error, ReadSource, Sql, Tx, doc,
     source::{Row, args},
     sql::statements,
 };
@@ -28,7 +28,7 @@ fn read(sql: Sql, row: &Row) -> Result<ScimToken, Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn find(on: &impl Source, realm: &RealmId, id: &str) -> Result<Option<ScimToken>, Error> {
+pub async fn find(on: &impl ReadSource, realm: &RealmId, id: &str) -> Result<Option<ScimToken>, Error> {
     on.row(FIND, args![realm.as_str(), id]).await?.map(|row| read(FIND, &row)).transpose()
 }
 
@@ -37,7 +37,7 @@ pub async fn find(on: &impl Source, realm: &RealmId, id: &str) -> Result<Option<
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn find_by_digest(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     digest: &str,
 ) -> Result<Option<ScimToken>, Error> {
@@ -49,7 +49,7 @@ pub async fn find_by_digest(
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<ScimToken>, Error> {
+pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<ScimToken>, Error> {
     on.rows(LIST, args![realm.as_str()]).await?.iter().map(|row| read(LIST, row)).collect()
 }
 
@@ -57,7 +57,7 @@ pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<ScimToken>, E
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn count(on: &impl Source, realm: &RealmId) -> Result<i64, Error> {
+pub async fn count(on: &impl ReadSource, realm: &RealmId) -> Result<i64, Error> {
     on.row(COUNT, args![realm.as_str()]).await?.map_or(Ok(0), |row| row.int(COUNT, 0))
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Names that begin with `sign-in/` belong to [`crate::sessions::last_sign_ins`].
 
-use crate::{Db, Error, Source, Tx, Versioned, source::args, sql::statements};
+use crate::{Db, Error, ReadSource, Tx, Versioned, source::args, sql::statements};
 
 statements! {
     FIND = "SELECT doc, ver FROM server_state WHERE name = $1";
@@ -14,7 +14,7 @@ statements! {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn find(on: &impl Source, name: &str) -> Result<Option<Versioned<String>>, Error> {
+pub async fn find(on: &impl ReadSource, name: &str) -> Result<Option<Versioned<String>>, Error> {
     let row = on.row(FIND, args![name]).await?;
     row.map(|row| Ok(Versioned { value: row.text(FIND, 0)?, ver: row.int(FIND, 1)? })).transpose()
 }

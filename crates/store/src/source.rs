@@ -1,4 +1,4 @@
-//! The arguments and rows of statements, and the [`Source`] that runs them.
+//! The arguments and rows of statements, and the [`ReadSource`] that runs them.
 
 use sqlx::{
     Row as _, SqlStr,
@@ -99,7 +99,7 @@ mod sealed {
 }
 
 /// A handle for reads: a [`Db`](crate::Db), or a [`Tx`](crate::Tx) to see the transaction's own writes.
-pub trait Source: Send + Sync + sealed::Sealed {
+pub trait ReadSource: Send + Sync + sealed::Sealed {
     /// Runs a statement and returns its rows.
     ///
     /// # Errors

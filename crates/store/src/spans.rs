@@ -4,12 +4,12 @@
 
 use tracing::{Instrument as _, Span, field::Empty};
 
-use crate::{Flavor, erased::BoxFuture};
+use crate::{DbFlavor, erased::BoxFuture};
 
 /// Runs a statement or transaction in a span of this name. Without trace export, `run` is returned unchanged.
 pub(crate) fn traced<'a, T: 'a, E: Fault + 'a>(
     name: &'static str,
-    flavor: Flavor,
+    flavor: DbFlavor,
     run: BoxFuture<'a, Result<T, E>>,
 ) -> BoxFuture<'a, Result<T, E>> {
     let span = span(name, flavor);
@@ -25,16 +25,16 @@ pub(crate) fn traced<'a, T: 'a, E: Fault + 'a>(
     })
 }
 
-fn span(name: &'static str, flavor: Flavor) -> Span {
+fn span(name: &'static str, flavor: DbFlavor) -> Span {
     tracing::info_span!(
         "store",
         otel.kind = "client",
         otel.name = name,
         otel.status_code = Empty,
         db.system.name = match flavor {
-            Flavor::Cockroach => "cockroachdb",
-            Flavor::Postgres => "postgresql",
-            Flavor::Sqlite => "sqlite",
+            DbFlavor::Cockroach => "cockroachdb",
+            DbFlavor::Postgres => "postgresql",
+            DbFlavor::Sqlite => "sqlite",
         },
     )
 }

@@ -14,8 +14,8 @@ use sqlx::{Sqlite, Transaction};
 use tokio::sync::{Mutex, SemaphorePermit};
 
 use crate::{
-    Change, Db, Error, Flavor, Sealer, Source, Sql,
-    change_set::{ChangeSet, Kind},
+    EntityChange, Db, Error, DbFlavor, Sealer, ReadSource, Sql,
+    change_set::{ChangeSet, ChangeKind},
     changes, clock,
     db::Pools,
     erased::{Body, BoxFuture, Failed, Outcome, Value, erase, restore},
@@ -55,7 +55,7 @@ enum Conn {
 }
 
 struct Shared {
-    flavor: Flavor,
+    flavor: DbFlavor,
     conn: Mutex<Option<Conn>>,
     failure: StdMutex<Option<Failure>>,
     change_set: StdMutex<ChangeSet>,
@@ -79,7 +79,7 @@ enum End {
 struct Doubt {
     since_ms: i64,
     value: Value,
-    changes: Vec<Change>,
+    changes: Vec<EntityChange>,
 }
 
 impl Doubt {
@@ -340,7 +340,7 @@ impl Db {
 
 impl Tx {
     /// Returns the database's flavor.
-    pub(crate) fn flavor(&self) -> Flavor {
+    pub(crate) fn flavor(&self) -> DbFlavor {
         self.0.flavor
     }
 
@@ -371,7 +371,7 @@ impl Tx {
 
     /// Records that an entity changed. `ver` is its new version if the statement returned one; otherwise the row's
     /// version is incremented before the commit.
-    pub(crate) fn changed(&self, kind: Kind, realm: &str, entity: &str, ver: Option<i64>) {
+    pub(crate) fn changed(&self, kind: ChangeKind, realm: &str, entity: &str, ver: Option<i64>) {
         self.change_set(|change_set| change_set.add(kind, realm, entity, ver));
     }
 
@@ -417,7 +417,7 @@ impl Tx {
     }
 
     /// Assigns new versions to the changed entities and writes the `change` rows, the first one with the id `mark`.
-    async fn write_changes(&self, mut mark: Option<String>) -> Result<Vec<Change>, Error> {
+    async fn write_changes(&self, mut mark: Option<String>) -> Result<Vec<EntityChange>, Error> {
         let changed = self.change_set(ChangeSet::take);
         let mut changes = Vec::with_capacity(changed.len());
         for ((kind, realm, entity), ver) in changed {
@@ -426,9 +426,9 @@ impl Tx {
                 None => crate::change_set::bump_version(self, kind, &realm, &entity).await?,
             };
             let id = mark.take().map_or_else(changes::new_id, Ok)?;
-            let change = Change { id, realm, kind, entity, ver };
+            let change = EntityChange { id, realm, kind, entity, ver };
             changes::insert(self, &change).await?;
-            if kind == Kind::Realm {
+            if kind == ChangeKind::Realm {
                 let ids = self.change_set(|change_set| change_set.take_parts(&change.realm));
                 let providers = self.change_set(|change_set| change_set.take_providers(&change.realm));
                 let composites = self.change_set(|change_set| change_set.take_composites(&change.realm));
@@ -477,7 +477,7 @@ impl Tx {
     }
 }
 
-impl Source for Tx {
+impl ReadSource for Tx {
     fn rows(&self, sql: Sql, args: Vec<Arg>) -> BoxFuture<'_, Result<Vec<Row>, Error>> {
         let run = Box::pin(async move {
             source::check(&args)?;

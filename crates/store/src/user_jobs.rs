@@ -6,7 +6,7 @@ use keyraft_model::{RealmId, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Db, Error, Source, Sql, Tx,
+    Db, Error, ReadSource, Sql, Tx,
     source::{Row, args},
     sql::statements,
 };
@@ -74,14 +74,14 @@ impl JobState {
 
 /// The key of a job or a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Key {
+pub struct UserJobKey {
     /// Its realm.
     pub realm: RealmId,
     /// Its id.
     pub id: String,
 }
 
-impl std::fmt::Display for Key {
+impl std::fmt::Display for UserJobKey {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}/{}", self.realm, self.id)
     }
@@ -89,9 +89,9 @@ impl std::fmt::Display for Key {
 
 /// A job or a file.
 #[derive(Clone, Debug)]
-pub struct Record {
+pub struct UserJobRecord {
     /// Its key.
-    pub key: Key,
+    pub key: UserJobKey,
     /// The job's state; `None` for a file, and while the input is written.
     pub state: Option<JobState>,
     /// The administrator who owns it.
@@ -108,16 +108,16 @@ pub struct Record {
 
 /// The right to work on a job. Every write of its holder is refused once the job has been claimed again.
 #[derive(Clone, Debug)]
-pub struct Lease {
+pub struct UserJobLease {
     /// The job.
-    pub key: Key,
+    pub key: UserJobKey,
     /// A random id of the claim.
     pub holder: String,
 }
 
-fn from_row(on: &impl Source, realm: &RealmId, sql: Sql, row: &Row) -> Result<Record, Error> {
-    let key = Key { realm: realm.clone(), id: row.text(sql, 0)? };
-    Ok(Record {
+fn from_row(on: &impl ReadSource, realm: &RealmId, sql: Sql, row: &Row) -> Result<UserJobRecord, Error> {
+    let key = UserJobKey { realm: realm.clone(), id: row.text(sql, 0)? };
+    Ok(UserJobRecord {
         state: JobState::from_name(&row.text(sql, 1)?),
         author: row.text(sql, 2)?,
         time: UnixMs(row.int(sql, 3)?),
@@ -128,16 +128,16 @@ fn from_row(on: &impl Source, realm: &RealmId, sql: Sql, row: &Row) -> Result<Re
     })
 }
 
-fn keys(sql: Sql, rows: &[Row]) -> Result<Vec<Key>, Error> {
-    rows.iter().map(|row| Ok(Key { realm: row.id(sql, 0)?, id: row.text(sql, 1)? })).collect()
+fn keys(sql: Sql, rows: &[Row]) -> Result<Vec<UserJobKey>, Error> {
+    rows.iter().map(|row| Ok(UserJobKey { realm: row.id(sql, 0)?, id: row.text(sql, 1)? })).collect()
 }
 
 /// Inserts or replaces a record, without a holder.
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
-pub async fn put(tx: &Tx, record: &Record) -> Result<(), Error> {
-    let Record { key, state, author, time, due, doc, progress } = record;
+pub async fn put(tx: &Tx, record: &UserJobRecord) -> Result<(), Error> {
+    let UserJobRecord { key, state, author, time, due, doc, progress } = record;
     let doc = tx.sealer().seal(TABLE, &key.to_string(), "doc", doc).map_err(Error::Seal)?;
     let state = state.map_or("", JobState::as_str);
     tx.exec(PUT, args![key.realm.as_str(), &key.id, state, author, time.0, due.0, doc, progress])
@@ -149,7 +149,7 @@ pub async fn put(tx: &Tx, record: &Record) -> Result<(), Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
-pub async fn find(on: &impl Source, key: &Key, now: UnixMs) -> Result<Option<Record>, Error> {
+pub async fn find(on: &impl ReadSource, key: &UserJobKey, now: UnixMs) -> Result<Option<UserJobRecord>, Error> {
     let row = on.row(FIND, args![key.realm.as_str(), &key.id, now.0]).await?;
     row.map(|row| from_row(on, &key.realm, FIND, &row)).transpose()
 }
@@ -159,13 +159,13 @@ pub async fn find(on: &impl Source, key: &Key, now: UnixMs) -> Result<Option<Rec
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn newest(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     author: Option<&str>,
     now: UnixMs,
     first: i64,
     max: i64,
-) -> Result<Vec<Record>, Error> {
+) -> Result<Vec<UserJobRecord>, Error> {
     let args = args![realm.as_str(), author.is_none(), author.unwrap_or_default(), now.0, max, first];
     on.rows(NEWEST, args).await?.iter().map(|row| from_row(on, realm, NEWEST, row)).collect()
 }
@@ -175,11 +175,11 @@ pub async fn newest(
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn older_files(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     author: &str,
     keep: i64,
-) -> Result<Vec<Key>, Error> {
+) -> Result<Vec<UserJobKey>, Error> {
     keys(OLDER_FILES, &on.rows(OLDER_FILES, args![realm.as_str(), author, keep]).await?)
 }
 
@@ -187,7 +187,7 @@ pub async fn older_files(
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn running_authors(on: &impl Source, realm: &RealmId) -> Result<Vec<String>, Error> {
+pub async fn running_authors(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<String>, Error> {
     let rows = on.rows(RUNNING_AUTHORS, args![realm.as_str()]).await?;
     rows.iter().map(|row| row.text(RUNNING_AUTHORS, 0)).collect()
 }
@@ -196,7 +196,7 @@ pub async fn running_authors(on: &impl Source, realm: &RealmId) -> Result<Vec<St
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn claimable(on: &impl Source, now: UnixMs) -> Result<Vec<Key>, Error> {
+pub async fn claimable(on: &impl ReadSource, now: UnixMs) -> Result<Vec<UserJobKey>, Error> {
     keys(CLAIMABLE, &on.rows(CLAIMABLE, args![now.0]).await?)
 }
 
@@ -207,11 +207,11 @@ pub async fn claimable(on: &impl Source, now: UnixMs) -> Result<Vec<Key>, Error>
 /// [`Error::Unavailable`].
 pub async fn claim(
     tx: &Tx,
-    lease: &Lease,
+    lease: &UserJobLease,
     now: UnixMs,
     until: UnixMs,
 ) -> Result<Option<(i64, String)>, Error> {
-    let Lease { key, holder } = lease;
+    let UserJobLease { key, holder } = lease;
     let row = tx.row(CLAIM, args![key.realm.as_str(), &key.id, holder, until.0, now.0]).await?;
     row.map(|row| Ok((row.int(CLAIM, 0)?, row.text(CLAIM, 1)?))).transpose()
 }
@@ -220,7 +220,7 @@ pub async fn claim(
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn renew(db: &Db, Lease { key, holder }: &Lease, until: UnixMs) -> Result<bool, Error> {
+pub async fn renew(db: &Db, UserJobLease { key, holder }: &UserJobLease, until: UnixMs) -> Result<bool, Error> {
     Ok(db.exec_autocommit(RENEW, args![key.realm.as_str(), &key.id, holder, until.0]).await? > 0)
 }
 
@@ -230,11 +230,11 @@ pub async fn renew(db: &Db, Lease { key, holder }: &Lease, until: UnixMs) -> Res
 /// [`Error::Unavailable`].
 pub async fn advance(
     tx: &Tx,
-    lease: &Lease,
+    lease: &UserJobLease,
     progress: &str,
     results: &[rows::StoredResult],
 ) -> Result<bool, Error> {
-    let Lease { key, holder } = lease;
+    let UserJobLease { key, holder } = lease;
     let Some(row) = tx.row(ADVANCE, args![key.realm.as_str(), &key.id, holder, progress]).await? else {
         return Ok(false);
     };
@@ -248,7 +248,7 @@ pub async fn advance(
 /// [`Error::Unavailable`].
 pub async fn release(
     tx: &Tx,
-    Lease { key, holder }: &Lease,
+    UserJobLease { key, holder }: &UserJobLease,
     state: JobState,
     due: UnixMs,
 ) -> Result<bool, Error> {
@@ -259,7 +259,7 @@ pub async fn release(
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn cancel(tx: &Tx, key: &Key, expires: UnixMs) -> Result<bool, Error> {
+pub async fn cancel(tx: &Tx, key: &UserJobKey, expires: UnixMs) -> Result<bool, Error> {
     Ok(tx.exec(CANCEL, args![key.realm.as_str(), &key.id, expires.0]).await? > 0)
 }
 
@@ -267,7 +267,7 @@ pub async fn cancel(tx: &Tx, key: &Key, expires: UnixMs) -> Result<bool, Error> 
 ///
 /// # Errors
 /// [`Error::Unavailable`]; the record then remains, and the next call deletes the rest.
-pub async fn delete(db: &Db, key: &Key) -> Result<(), Error> {
+pub async fn delete(db: &Db, key: &UserJobKey) -> Result<(), Error> {
     rows::delete_input(db, key).await?;
     rows::delete_results(db, key).await?;
     db.exec_autocommit(DELETE, args![key.realm.as_str(), &key.id]).await.map(drop)

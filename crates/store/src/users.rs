@@ -8,10 +8,10 @@ use keyraft_model::{
 };
 
 use crate::{
-    Error, Source, Tx, Versioned, bulk,
-    changes::Kind,
+    Error, ReadSource, Tx, Versioned, bulk,
+    changes::ChangeKind,
     doc, organizations,
-    resource_servers::cleanups::{self, Deleted},
+    resource_servers::cleanups::{self, DeletedEntity},
     source::{Arg, Row, args},
     sql::{Sql, statements},
     workflows,
@@ -92,7 +92,7 @@ pub struct UserRecord {
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn load(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     id: &UserId,
 ) -> Result<Option<Versioned<UserRecord>>, Error> {
@@ -115,7 +115,7 @@ pub async fn load(
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn find(on: &impl Source, realm: &RealmId, id: &UserId) -> Result<Option<Versioned<User>>, Error> {
+pub async fn find(on: &impl ReadSource, realm: &RealmId, id: &UserId) -> Result<Option<Versioned<User>>, Error> {
     one(on, FIND, args![realm.as_str(), id.as_str()]).await
 }
 
@@ -124,7 +124,7 @@ pub async fn find(on: &impl Source, realm: &RealmId, id: &UserId) -> Result<Opti
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn find_by_username(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     username: &str,
 ) -> Result<Option<Versioned<User>>, Error> {
@@ -137,7 +137,7 @@ pub async fn find_by_username(
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn find_by_email(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     email: &str,
 ) -> Result<Option<Versioned<User>>, Error> {
@@ -150,7 +150,7 @@ pub async fn find_by_email(
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn list_by_email(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     email: &str,
     max: i64,
@@ -168,7 +168,7 @@ pub async fn list_by_email(
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn find_service_account(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     client: &ClientUuid,
 ) -> Result<Option<Versioned<User>>, Error> {
@@ -181,7 +181,7 @@ pub async fn find_service_account(
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn list_after(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     username: &str,
     limit: i64,
@@ -209,7 +209,7 @@ pub async fn insert(tx: &Tx, realm: &RealmId, user: &User, unique_email: bool) -
         name_changes::record(tx, realm, [names]).await?;
         count_up(tx, realm, 1).await?;
     }
-    tx.changed(Kind::User, realm.as_str(), user.id.as_str(), Some(ver));
+    tx.changed(ChangeKind::User, realm.as_str(), user.id.as_str(), Some(ver));
     tx.provision(realm, &user.id);
     Ok(ver)
 }
@@ -245,7 +245,7 @@ pub async fn update(
     tx.exec(DELETE_ATTRIBUTES, args![realm.as_str(), user.id.as_str()]).await?;
     insert_attributes(tx, realm, &user).await?;
     federated_identities::replace(tx, realm, &user, false).await?;
-    tx.changed(Kind::User, realm.as_str(), user.id.as_str(), Some(ver));
+    tx.changed(ChangeKind::User, realm.as_str(), user.id.as_str(), Some(ver));
     tx.provision(realm, &user.id);
     Ok(ver)
 }
@@ -263,8 +263,8 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &UserId) -> Result<bool, Error
     crate::sessions::sign_ins::delete(tx, realm, id).await?;
     crate::revisions::delete_of_user(tx, realm, id).await?;
     workflows::runs::delete_of_resource(tx, realm, id.as_str()).await?;
-    cleanups::record(tx, realm, &Deleted::User(id.clone())).await?;
-    tx.changed(Kind::User, realm.as_str(), id.as_str(), Some(Tx::deleted_ver(row.int(DELETE, 5)?)));
+    cleanups::record(tx, realm, &DeletedEntity::User(id.clone())).await?;
+    tx.changed(ChangeKind::User, realm.as_str(), id.as_str(), Some(Tx::deleted_ver(row.int(DELETE, 5)?)));
     tx.provision(realm, id);
     Ok(true)
 }
@@ -273,7 +273,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &UserId) -> Result<bool, Error
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn groups(on: &impl Source, realm: &RealmId, id: &UserId) -> Result<Vec<GroupId>, Error> {
+pub async fn groups(on: &impl ReadSource, realm: &RealmId, id: &UserId) -> Result<Vec<GroupId>, Error> {
     let rows = on.rows(GROUPS, args![realm.as_str(), id.as_str()]).await?;
     rows.iter().map(|row| row.id(GROUPS, 0)).collect()
 }
@@ -315,10 +315,10 @@ pub async fn leave_group(tx: &Tx, realm: &RealmId, id: &UserId, group: &GroupId)
 
 /// Marks a user as changed, so that caches drop them.
 pub(crate) fn touch(tx: &Tx, realm: &RealmId, id: &UserId) {
-    tx.changed(Kind::User, realm.as_str(), id.as_str(), None);
+    tx.changed(ChangeKind::User, realm.as_str(), id.as_str(), None);
 }
 
-async fn one(on: &impl Source, sql: Sql, args: Vec<Arg>) -> Result<Option<Versioned<User>>, Error> {
+async fn one(on: &impl ReadSource, sql: Sql, args: Vec<Arg>) -> Result<Option<Versioned<User>>, Error> {
     on.row(sql, args).await?.map(|row| from_row(sql, &row)).transpose()
 }
 

@@ -6,7 +6,7 @@ use keyraft_model::{RealmId, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Db, Error, Source, Sql, Tx, bulk, doc,
+    Db, Error, ReadSource, Sql, Tx, bulk, doc,
     source::{Row, args},
     sql::statements,
 };
@@ -56,7 +56,7 @@ const NEVER: i64 = i64::MAX;
 
 /// The messages of one endpoint.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Queue {
+pub struct WebhookQueue {
     /// The endpoint's realm.
     pub realm: RealmId,
     /// The endpoint's id.
@@ -65,7 +65,7 @@ pub struct Queue {
 
 /// The state of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum State {
+pub enum MessageState {
     /// It waits for its first or next attempt.
     Pending,
     /// The endpoint has accepted it.
@@ -74,7 +74,7 @@ pub enum State {
     Failed,
 }
 
-impl State {
+impl MessageState {
     /// Every state.
     pub const ALL: [Self; 3] = [Self::Pending, Self::Delivered, Self::Failed];
 
@@ -96,7 +96,7 @@ impl State {
 /// One attempt to deliver a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub struct Attempt {
+pub struct DeliveryAttempt {
     /// The start of the request.
     pub time: UnixMs,
     /// Its duration, in milliseconds.
@@ -115,30 +115,30 @@ pub struct Attempt {
 /// The attempts to deliver a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub struct Progress {
+pub struct DeliveryProgress {
     /// The number of failed attempts since the message became pending; 0 if it is not pending.
     pub failures: usize,
     /// The latest attempts, oldest first.
-    pub attempts: Vec<Attempt>,
+    pub attempts: Vec<DeliveryAttempt>,
 }
 
 /// An event on its way to one endpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Message {
+pub struct WebhookMessage {
     /// The endpoint.
-    pub queue: Queue,
+    pub queue: WebhookQueue,
     /// The event's id.
     pub id: String,
     /// The type, such as `user.login`.
     pub kind: String,
     /// The state.
-    pub state: State,
+    pub state: MessageState,
     /// The time of the event.
     pub time: UnixMs,
     /// The time of the next attempt, if it is pending.
     pub due: Option<UnixMs>,
     /// The attempts so far.
-    pub progress: Progress,
+    pub progress: DeliveryProgress,
     /// The request body. It is empty in the result of [`newest`].
     pub payload: String,
 }
@@ -147,12 +147,12 @@ fn due_ms(due: Option<UnixMs>) -> i64 {
     due.map_or(NEVER, |due| due.0)
 }
 
-fn from_row(queue: &Queue, sql: Sql, row: &Row) -> Result<Message, Error> {
-    Ok(Message {
+fn from_row(queue: &WebhookQueue, sql: Sql, row: &Row) -> Result<WebhookMessage, Error> {
+    Ok(WebhookMessage {
         queue: queue.clone(),
         id: row.text(sql, 0)?,
         kind: row.text(sql, 1)?,
-        state: State::from_name(&row.text(sql, 2)?).unwrap_or(State::Failed),
+        state: MessageState::from_name(&row.text(sql, 2)?).unwrap_or(MessageState::Failed),
         time: UnixMs(row.int(sql, 3)?),
         due: Some(UnixMs(row.int(sql, 4)?)).filter(|due| due.0 != NEVER),
         progress: doc::read(sql, row, 5)?,
@@ -160,24 +160,24 @@ fn from_row(queue: &Queue, sql: Sql, row: &Row) -> Result<Message, Error> {
     })
 }
 
-pub(crate) fn queue_from_row(sql: Sql, row: &Row) -> Result<Queue, Error> {
-    Ok(Queue { realm: row.id(sql, 0)?, endpoint: row.text(sql, 1)? })
+pub(crate) fn queue_from_row(sql: Sql, row: &Row) -> Result<WebhookQueue, Error> {
+    Ok(WebhookQueue { realm: row.id(sql, 0)?, endpoint: row.text(sql, 1)? })
 }
 
 /// Inserts messages in the transaction of their events, skipping those that already exist.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn insert(tx: &Tx, messages: &[Message]) -> Result<(), Error> {
+pub async fn insert(tx: &Tx, messages: &[WebhookMessage]) -> Result<(), Error> {
     write_all(tx, INSERT, messages).await
 }
 
 /// Inserts messages. One that exists becomes due and keeps its attempts.
-pub(crate) async fn renew(tx: &Tx, messages: &[Message]) -> Result<(), Error> {
+pub(crate) async fn renew(tx: &Tx, messages: &[WebhookMessage]) -> Result<(), Error> {
     write_all(tx, RENEW, messages).await
 }
 
-async fn write_all(tx: &Tx, sql: Sql, messages: &[Message]) -> Result<(), Error> {
+async fn write_all(tx: &Tx, sql: Sql, messages: &[WebhookMessage]) -> Result<(), Error> {
     let mut rows = Vec::with_capacity(messages.len());
     for message in messages {
         rows.push(args![
@@ -199,7 +199,7 @@ async fn write_all(tx: &Tx, sql: Sql, messages: &[Message]) -> Result<(), Error>
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn find(on: &impl Source, queue: &Queue, id: &str) -> Result<Option<Message>, Error> {
+pub async fn find(on: &impl ReadSource, queue: &WebhookQueue, id: &str) -> Result<Option<WebhookMessage>, Error> {
     let row = on.row(FIND, args![queue.realm.as_str(), &queue.endpoint, id]).await?;
     row.map(|row| from_row(queue, FIND, &row)).transpose()
 }
@@ -209,11 +209,11 @@ pub async fn find(on: &impl Source, queue: &Queue, id: &str) -> Result<Option<Me
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn due(
-    on: &impl Source,
-    queue: &Queue,
+    on: &impl ReadSource,
+    queue: &WebhookQueue,
     (from, to): (UnixMs, UnixMs),
     limit: i64,
-) -> Result<Vec<Message>, Error> {
+) -> Result<Vec<WebhookMessage>, Error> {
     let args = args![queue.realm.as_str(), &queue.endpoint, from.0, to.0, limit];
     let rows = on.rows(DUE.uncached(), args).await?;
     rows.iter().map(|row| from_row(queue, DUE, row)).collect()
@@ -224,11 +224,11 @@ pub async fn due(
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn newest(
-    on: &impl Source,
-    queue: &Queue,
-    state: State,
+    on: &impl ReadSource,
+    queue: &WebhookQueue,
+    state: MessageState,
     limit: i64,
-) -> Result<Vec<Message>, Error> {
+) -> Result<Vec<WebhookMessage>, Error> {
     let args = args![queue.realm.as_str(), &queue.endpoint, state.as_str(), limit];
     let rows = on.rows(NEWEST.uncached(), args).await?;
     rows.iter().map(|row| from_row(queue, NEWEST, row)).collect()
@@ -238,7 +238,7 @@ pub async fn newest(
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn count(on: &impl Source, queue: &Queue, state: State, limit: i64) -> Result<i64, Error> {
+pub async fn count(on: &impl ReadSource, queue: &WebhookQueue, state: MessageState, limit: i64) -> Result<i64, Error> {
     let args = args![queue.realm.as_str(), &queue.endpoint, state.as_str(), limit];
     let row = on.row(COUNT.uncached(), args).await?;
     row.map_or(Ok(0), |row| row.int(COUNT, 0))
@@ -251,7 +251,7 @@ pub async fn count(on: &impl Source, queue: &Queue, state: State, limit: i64) ->
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn update(tx: &Tx, message: &Message, was_due: Option<UnixMs>) -> Result<bool, Error> {
+pub async fn update(tx: &Tx, message: &WebhookMessage, was_due: Option<UnixMs>) -> Result<bool, Error> {
     let args = args![
         message.queue.realm.as_str(),
         &message.queue.endpoint,
@@ -269,7 +269,7 @@ pub async fn update(tx: &Tx, message: &Message, was_due: Option<UnixMs>) -> Resu
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn delete(tx: &Tx, message: &Message) -> Result<(), Error> {
+pub async fn delete(tx: &Tx, message: &WebhookMessage) -> Result<(), Error> {
     let args = args![message.queue.realm.as_str(), &message.queue.endpoint, &message.id, message.time.0];
     tx.exec(DELETE.uncached(), args).await.map(drop)
 }
@@ -278,7 +278,7 @@ pub async fn delete(tx: &Tx, message: &Message) -> Result<(), Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn requeue_failed(tx: &Tx, queue: &Queue, now: UnixMs, limit: i64) -> Result<u64, Error> {
+pub async fn requeue_failed(tx: &Tx, queue: &WebhookQueue, now: UnixMs, limit: i64) -> Result<u64, Error> {
     tx.exec(REQUEUE_FAILED.uncached(), args![queue.realm.as_str(), &queue.endpoint, now.0, limit]).await
 }
 
@@ -289,10 +289,10 @@ pub async fn requeue_failed(tx: &Tx, queue: &Queue, now: UnixMs, limit: i64) -> 
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn queues_due(
-    on: &impl Source,
+    on: &impl ReadSource,
     kinds: [&str; 2],
     (from, to): (UnixMs, UnixMs),
-) -> Result<Vec<(Queue, UnixMs)>, Error> {
+) -> Result<Vec<(WebhookQueue, UnixMs)>, Error> {
     let rows = on.rows(QUEUES_DUE, args![kinds[0], from.0, to.0, kinds[1]]).await?;
     rows.iter().map(|row| Ok((queue_from_row(QUEUES_DUE, row)?, UnixMs(row.int(QUEUES_DUE, 2)?)))).collect()
 }
@@ -301,7 +301,7 @@ pub async fn queues_due(
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn next_queue(on: &impl Source, after: &Queue) -> Result<Option<Queue>, Error> {
+pub async fn next_queue(on: &impl ReadSource, after: &WebhookQueue) -> Result<Option<WebhookQueue>, Error> {
     let row = on.row(NEXT_QUEUE.uncached(), args![after.realm.as_str(), &after.endpoint]).await?;
     row.map(|row| queue_from_row(NEXT_QUEUE, &row)).transpose()
 }
@@ -311,7 +311,7 @@ pub async fn next_queue(on: &impl Source, after: &Queue) -> Result<Option<Queue>
 ///
 /// # Errors
 /// [`Error::Unavailable`]; the next call deletes the remaining rows.
-pub async fn trim(db: &Db, queue: &Queue, state: State, keep: i64, before: UnixMs) -> Result<u64, Error> {
+pub async fn trim(db: &Db, queue: &WebhookQueue, state: MessageState, keep: i64, before: UnixMs) -> Result<u64, Error> {
     let (realm, endpoint, state) = (queue.realm.as_str(), queue.endpoint.as_str(), state.as_str());
     let mut last = (before.0, String::new());
     if let Some(row) = db.row(NTH_NEWEST.uncached(), args![realm, endpoint, state, keep]).await? {
@@ -332,8 +332,8 @@ pub async fn trim(db: &Db, queue: &Queue, state: State, keep: i64, before: UnixM
 ///
 /// # Errors
 /// [`Error::Unavailable`]; the next call deletes the remaining rows.
-pub async fn delete_all(db: &Db, queue: &Queue) -> Result<(), Error> {
-    for state in State::ALL {
+pub async fn delete_all(db: &Db, queue: &WebhookQueue) -> Result<(), Error> {
+    for state in MessageState::ALL {
         trim(db, queue, state, 0, UnixMs(i64::MAX)).await?;
     }
     Ok(())

@@ -6,7 +6,7 @@ pub mod runs;
 
 use keyraft_model::{ComponentId, RealmId, UnixMs};
 
-use crate::{Db, Error, Source, Tx, source::args, sql::statements};
+use crate::{Db, Error, ReadSource, Tx, source::args, sql::statements};
 
 statements! {
     PUT = "INSERT INTO workflow (realm_id, id, approval, resume_ms, search_ms, search_after, search_found) \
@@ -34,7 +34,7 @@ pub const NEVER: UnixMs = UnixMs(i64::MAX);
 
 /// An administrator's consent that a workflow acts in their name.
 #[derive(Clone, Debug)]
-pub struct Approval {
+pub struct WorkflowApproval {
     /// The workflow.
     pub workflow: ComponentId,
     /// The administrator and the definition that they saved. It is sealed in the database.
@@ -45,7 +45,7 @@ pub struct Approval {
 
 /// The progress of a workflow's schedule.
 #[derive(Clone, Debug)]
-pub struct Search {
+pub struct ScheduledSearch {
     /// The time at which it begins or began.
     pub at: UnixMs,
     /// The username or client id after which it continues.
@@ -56,13 +56,13 @@ pub struct Search {
 
 /// The stored state of a workflow. A write that is based on it has no effect once the workflow is saved again.
 #[derive(Clone, Debug)]
-pub struct State {
+pub struct WorkflowState {
     /// The workflow.
     pub id: ComponentId,
-    /// Its [`Approval::doc`]; `None` if it was deleted, or the seal does not open.
+    /// Its [`WorkflowApproval::doc`]; `None` if it was deleted, or the seal does not open.
     pub approval: Option<String>,
     /// The progress of its schedule.
-    pub search: Search,
+    pub search: ScheduledSearch,
     /// The version of its realm when this was read; 0 if the realm is deleted.
     pub realm_ver: i64,
     /// The end of its [`pause`].
@@ -74,8 +74,8 @@ pub struct State {
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
-pub async fn approve(tx: &Tx, realm: &RealmId, approval: &Approval) -> Result<(), Error> {
-    let Approval { workflow, doc, search_at } = approval;
+pub async fn approve(tx: &Tx, realm: &RealmId, approval: &WorkflowApproval) -> Result<(), Error> {
+    let WorkflowApproval { workflow, doc, search_at } = approval;
     let sealed =
         tx.sealer().seal(TABLE, &format!("{realm}/{workflow}"), "approval", doc).map_err(Error::Seal)?;
     tx.exec(PUT, args![realm.as_str(), workflow.as_str(), sealed, search_at.0]).await.map(drop)
@@ -94,7 +94,7 @@ pub async fn retire(tx: &Tx, realm: &RealmId, id: &ComponentId) -> Result<(), Er
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn purge(tx: &Tx, realm: &RealmId, state: &State) -> Result<(), Error> {
+pub async fn purge(tx: &Tx, realm: &RealmId, state: &WorkflowState) -> Result<(), Error> {
     let id = state.id.as_str();
     let is_unchanged = tx.exec(PAUSE, args![realm.as_str(), id, &state.sealed, 0_i64]).await? > 0;
     if is_unchanged && runs::delete_batch(tx, realm, &state.id).await? == 0 {
@@ -108,14 +108,14 @@ pub async fn purge(tx: &Tx, realm: &RealmId, state: &State) -> Result<(), Error>
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<State>, Error> {
+pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<WorkflowState>, Error> {
     let mut states = Vec::new();
     for row in on.rows(LIST, args![realm.as_str()]).await? {
         let (id, sealed) = (row.text(LIST, 0)?, row.text(LIST, 1)?);
-        states.push(State {
+        states.push(WorkflowState {
             approval: on.sealer().open(TABLE, &format!("{realm}/{id}"), "approval", &sealed).ok(),
             id: id.into(),
-            search: Search {
+            search: ScheduledSearch {
                 at: UnixMs(row.int(LIST, 2)?),
                 after: row.text(LIST, 3)?,
                 found: row.int(LIST, 4)?,
@@ -148,7 +148,7 @@ pub async fn busy_realms(db: &Db, now: UnixMs) -> Result<Vec<RealmId>, Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn pause(db: &Db, realm: &RealmId, state: &State, until: UnixMs) -> Result<(), Error> {
+pub async fn pause(db: &Db, realm: &RealmId, state: &WorkflowState, until: UnixMs) -> Result<(), Error> {
     db.exec_autocommit(PAUSE, args![realm.as_str(), state.id.as_str(), &state.sealed, until.0])
         .await
         .map(drop)
@@ -158,8 +158,8 @@ pub async fn pause(db: &Db, realm: &RealmId, state: &State, until: UnixMs) -> Re
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn advance_search(tx: &Tx, realm: &RealmId, state: &State, to: &Search) -> Result<bool, Error> {
-    let State { id, sealed, search: from, .. } = state;
+pub async fn advance_search(tx: &Tx, realm: &RealmId, state: &WorkflowState, to: &ScheduledSearch) -> Result<bool, Error> {
+    let WorkflowState { id, sealed, search: from, .. } = state;
     let args =
         args![realm.as_str(), id.as_str(), sealed, from.at.0, &from.after, to.at.0, &to.after, to.found];
     Ok(tx.exec(SEARCHED, args).await? > 0)

@@ -3,7 +3,7 @@
 //! As in Keycloak, the bootstrap administrator is marked `is_temporary_admin` and should be replaced by a permanent
 //! one.
 
-use keyraft_core::{Core, Error, storage::disk_cache::Key};
+use keyraft_core::{Core, Error, storage::disk_cache::DiskCacheKey};
 use keyraft_crypto::{Secret, password::Hasher, random};
 use keyraft_model::{
     Client, Conflict, EntityKind, RoleId, ScopeId, UnixMs, User, client_attribute, text::lower,
@@ -15,7 +15,7 @@ use keyraft_store::{
 };
 
 use super::{
-    import::{self, Batch, Progress},
+    import::{self, ImportBatch, TransferProgress},
     realm_data::{RealmData, UserData},
     realm_defaults,
 };
@@ -49,7 +49,7 @@ pub async fn run(store: &Db, hasher: &Hasher, first: &BootstrapAdmin, now: UnixM
         return Ok(false);
     }
     let data = fresh_master(hasher, first, now).await?;
-    let result = store.write(async |tx| data.insert(&tx, &Progress::default()).await).await;
+    let result = store.write(async |tx| data.insert(&tx, &TransferProgress::default()).await).await;
     match result {
         Ok(()) => Ok(true),
         // Another node that started at the same time created it first.
@@ -60,7 +60,7 @@ pub async fn run(store: &Db, hasher: &Hasher, first: &BootstrapAdmin, now: UnixM
 
 /// Whether this node's disk cache has `master`. Even a stale copy shows that the first start was completed.
 pub async fn is_master_on_disk(core: &Core) -> bool {
-    core.disk_cache.find_sealed(&Key::Realm(MASTER).bytes()).await.is_some()
+    core.disk_cache.find_sealed(&DiskCacheKey::Realm(MASTER).bytes()).await.is_some()
 }
 
 /// Ensures that `master` exists after an import: the batch brings it, it is stored already, or a new one is added.
@@ -68,7 +68,7 @@ pub async fn is_master_on_disk(core: &Core) -> bool {
 /// # Errors
 /// [`Error::Invalid`] if `first` is invalid; [`Error::Busy`]; [`Error::Unavailable`].
 pub async fn ensure_master(
-    batch: &mut Batch<'_>,
+    batch: &mut ImportBatch<'_>,
     store: &Db,
     hasher: &Hasher,
     first: &BootstrapAdmin,
@@ -87,7 +87,7 @@ pub async fn ensure_master(
 /// Builds a new `master` realm with the bootstrap administrator, without storing it.
 async fn fresh_master(hasher: &Hasher, first: &BootstrapAdmin, now: UnixMs) -> Result<RealmData, Error> {
     let (mut data, _) =
-        import::build_realm(hasher, realm_defaults::master(), now, &Progress::default()).await?;
+        import::build_realm(hasher, realm_defaults::master(), now, &TransferProgress::default()).await?;
     add_bootstrap_admin(&mut data, hasher, first, now).await?;
     set_own_management_client(&mut data);
     Ok(data)

@@ -6,7 +6,7 @@
 use keyraft_core::{
     Error, RealmView,
     authorization::resource_servers::settings::attach,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
 use keyraft_model::{EntityKind, JsonObject, Realm, RealmId, UnixMs};
 use keyraft_realm::{admin_roles::Permission, branding, view::ClientData};
@@ -30,7 +30,7 @@ mod protections;
 pub mod rollback;
 mod users;
 
-pub use pages::Pages;
+pub use pages::ExportPages;
 pub use protections::ignored_by_keycloak;
 
 /// The Keycloak version whose export format is written.
@@ -50,7 +50,7 @@ pub enum Secrets {
 
 /// The contents of an export beyond the realm's own settings.
 #[derive(Clone, Copy, Debug)]
-pub struct Options {
+pub struct ExportOptions {
     /// Users with credentials.
     pub users: bool,
     /// Clients.
@@ -61,7 +61,7 @@ pub struct Options {
     pub secrets: Secrets,
 }
 
-impl Options {
+impl ExportOptions {
     /// Everything, with secrets in clear text.
     pub const BACKUP: Self =
         Self { users: true, clients: true, roles_and_groups: true, secrets: Secrets::Clear };
@@ -87,20 +87,20 @@ impl Transfer<'_> {
         realm: &RealmView,
         parts: PartialExport,
     ) -> Result<Representation, Error> {
-        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
         let PartialExport { clients, roles_and_groups } = parts;
         if clients {
-            actor.require(realm, Permission::ViewClients, Resource::Realm)?;
+            actor.require(realm, Permission::ViewClients, AdminResource::Realm)?;
         }
         let data = read_with(&self.store, &realm.name, UserScope::ServiceAccounts, clients).await?;
         // The name may belong to another realm by now.
         let data = data.filter(|data| data.parts.realm.id == realm.id);
-        let options = Options { users: false, clients, roles_and_groups, secrets: Secrets::Masked };
+        let options = ExportOptions { users: false, clients, roles_and_groups, secrets: Secrets::Masked };
         representation(&data.ok_or(Error::NotFound(EntityKind::Realm))?, options)
     }
 }
 
-/// Reads a whole realm into memory, from one snapshot. [`Pages`] reads users without holding them all.
+/// Reads a whole realm into memory, from one snapshot. [`ExportPages`] reads users without holding them all.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -116,7 +116,7 @@ pub(crate) async fn read_without_users(store: &Db, name: &str) -> Result<Option<
     read_with(store, name, UserScope::ServiceAccounts, false).await
 }
 
-/// Reads a realm with no users but its service accounts and `federatedUsers`, in a transaction from which [`Pages`] then reads the users.
+/// Reads a realm with no users but its service accounts and `federatedUsers`, in a transaction from which [`ExportPages`] then reads the users.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -223,7 +223,7 @@ async fn accounts(tx: &Tx, realm: &RealmId, of: &[ClientData]) -> Result<Vec<Use
 ///
 /// # Errors
 /// [`Error::Internal`] when an entity does not serialise.
-pub fn representation(data: &RealmData, options: Options) -> Result<Representation, Error> {
+pub fn representation(data: &RealmData, options: ExportOptions) -> Result<Representation, Error> {
     let labels = Labels::of(data);
     let mut members = parts::settings(data, options)?;
     if !options.users {
@@ -265,12 +265,12 @@ pub fn representation(data: &RealmData, options: Options) -> Result<Representati
     Ok(ordered(members))
 }
 
-/// The representation of a backup with an empty `users` and without organization members, for [`Pages`] to fill.
+/// The representation of a backup with an empty `users` and without organization members, for [`ExportPages`] to fill.
 ///
 /// # Errors
 /// As [`representation`].
 pub fn outline(data: &RealmData) -> Result<Representation, Error> {
-    let mut realm = representation(data, Options::BACKUP)?;
+    let mut realm = representation(data, ExportOptions::BACKUP)?;
     realm.insert("users".into(), json!([]));
     let organizations = realm.get_mut("organizations").and_then(Value::as_array_mut);
     for organization in organizations.into_iter().flatten().filter_map(Value::as_object_mut) {

@@ -3,9 +3,9 @@
 //!
 //! One transaction writes all realms of an import, so that a broken file changes nothing. A realm is validated and
 //! built before it; only the users of a large realm are read during it. Fields that this release does not read are
-//! stored and exported again. The [`Report`] first lists what is configured but not supported.
+//! stored and exported again. The [`ImportReport`] first lists what is configured but not supported.
 
-use files::Source;
+use files::ImportSource;
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _, future::BoxFuture};
 use keyraft_core::{Error, auth::passwords, authorization::resource_servers::settings::install_imported};
 use keyraft_crypto::{
@@ -50,11 +50,11 @@ mod stream;
 mod users;
 mod vault;
 
-pub use batch::{Batch, Imported};
+pub use batch::{ImportBatch, ImportedBatch};
 pub use masked::MaskedSecrets;
-pub use progress::Progress;
+pub use progress::TransferProgress;
 pub(crate) use report::few;
-pub use report::{Outcome, Report};
+pub use report::{ImportOutcome, ImportReport};
 
 /// The treatment of a realm whose name is taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,18 +78,18 @@ pub async fn create_realm(
     hasher: &Hasher,
     representation: Representation,
     now: UnixMs,
-) -> Result<(RealmId, Report), Error> {
+) -> Result<(RealmId, ImportReport), Error> {
     create_realm_with(store, hasher, representation.into(), now).await
 }
 
-/// As [`create_realm`], with the choices of a [`Source`]. It logs the report.
+/// As [`create_realm`], with the choices of an [`ImportSource`]. It logs the report.
 pub(crate) async fn create_realm_with(
     store: &Db,
     hasher: &Hasher,
-    source: Source,
+    source: ImportSource,
     now: UnixMs,
-) -> Result<(RealmId, Report), Error> {
-    let progress = Progress::default();
+) -> Result<(RealmId, ImportReport), Error> {
+    let progress = TransferProgress::default();
     let prepared = prepare(hasher, source, now, &progress).await?.with_cut_off(now);
     let id = prepared.data.parts.realm.id.clone();
     let name = prepared.data.parts.realm.name.clone();
@@ -123,9 +123,9 @@ pub async fn import(
     representation: Vec<Representation>,
     if_exists: IfRealmExists,
     now: UnixMs,
-    progress: &Progress,
-) -> Result<Vec<Report>, Error> {
-    let batch = Batch::prepare(store, hasher, representation, if_exists, now, progress).await?;
+    progress: &TransferProgress,
+) -> Result<Vec<ImportReport>, Error> {
+    let batch = ImportBatch::prepare(store, hasher, representation, if_exists, now, progress).await?;
     Ok(batch.write(store, progress).await?.reports)
 }
 
@@ -143,9 +143,9 @@ pub async fn build_realm(
     hasher: &Hasher,
     representation: Representation,
     now: UnixMs,
-    progress: &Progress,
-) -> Result<(RealmData, Report), Error> {
-    let source = Source { masked_secrets: MaskedSecrets::Keep, ..representation.into() };
+    progress: &TransferProgress,
+) -> Result<(RealmData, ImportReport), Error> {
+    let source = ImportSource { masked_secrets: MaskedSecrets::Keep, ..representation.into() };
     let Prepared { data, report, .. } = prepare(hasher, source, now, progress).await?;
     Ok((data, report))
 }
@@ -156,7 +156,7 @@ pub(crate) async fn hash_passwords(
     policy: Option<&str>,
     users: &mut [UserData],
     now: UnixMs,
-    progress: &Progress,
+    progress: &TransferProgress,
 ) -> Result<(), Error> {
     let waiting: Vec<_> = users.iter_mut().filter(|user| user.password.is_some()).collect();
     progress.expect_hashes(waiting.len());
@@ -224,15 +224,15 @@ async fn write(
     tx: &Tx,
     prepared: &Prepared,
     if_exists: IfRealmExists,
-    progress: &Progress,
-) -> Result<Outcome, StoreError> {
+    progress: &TransferProgress,
+) -> Result<ImportOutcome, StoreError> {
     let realm = &prepared.data.parts.realm;
-    let mut outcome = Outcome::Created;
+    let mut outcome = ImportOutcome::Created;
     if if_exists == IfRealmExists::Replace
         && let Some(old) = realms::find_by_name(tx, &realm.name).await?
     {
         realms::delete_with_rows(tx, &old.value.id).await?;
-        outcome = Outcome::Replaced;
+        outcome = ImportOutcome::Replaced;
     }
     prepared.data.insert(tx, progress).await?;
     if realm.name == MASTER {

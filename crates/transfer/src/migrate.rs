@@ -30,9 +30,9 @@ use keyraft_crypto::{password::Hasher, seal::DataKeys};
 use keyraft_model::{Realm, UnixMs};
 use keyraft_realm::{admin_roles::MASTER, features::Features};
 use keyraft_store::{
-    Db, Settings,
-    keycloak::{Snapshot, server},
-    realm_migrations::Origin,
+    Db, DbSettings,
+    keycloak::{KeycloakSnapshot, server},
+    realm_migrations::MigrationOrigin,
 };
 
 use self::{plan::Plan, sessions::ListedSession};
@@ -40,15 +40,15 @@ use super::{
     bootstrap::{self, BootstrapAdmin},
     import::{
         self,
-        files::{self, Source},
+        files::{self, ImportSource},
     },
 };
 
 pub use self::{
-    context::{Context, Counts},
+    context::{MigrationContext, Counts},
     finish::EVENT_PATH,
     guards::check_export,
-    progress::Progress,
+    progress::MigrationProgress,
     report::{RealmReport, Report},
 };
 
@@ -56,14 +56,14 @@ pub use self::{
 pub trait AdminApi: Sync {
     /// Returns the realm's issuer on Keycloak, if that is known. It is called before the first write, so it also fails
     /// if the sessions cannot be listed.
-    fn issuer<'a>(&'a self, cx: &'a Context<'_>) -> BoxFuture<'a, Result<Option<String>, Error>>;
+    fn issuer<'a>(&'a self, cx: &'a MigrationContext<'_>) -> BoxFuture<'a, Result<Option<String>, Error>>;
 
     /// Lists the realm's sessions in pages.
-    fn sessions<'a>(&'a self, cx: &'a Context<'_>) -> BoxStream<'a, Result<Vec<ListedSession>, Error>>;
+    fn sessions<'a>(&'a self, cx: &'a MigrationContext<'_>) -> BoxStream<'a, Result<Vec<ListedSession>, Error>>;
 }
 
 /// The options of one run.
-pub struct Migration<'a> {
+pub struct MigrationOptions<'a> {
     /// Keyraft's database.
     pub db: &'a Db,
     /// Its data keys.
@@ -77,7 +77,7 @@ pub struct Migration<'a> {
     /// Returns a realm's issuer on Keyraft; `None` if it depends on the request.
     pub issuer: &'a (dyn Fn(&Realm) -> Option<String> + Sync),
     /// Keycloak's database. Without it, the users come from the export.
-    pub keycloak_db: Option<&'a Settings>,
+    pub keycloak_db: Option<&'a DbSettings>,
     /// Keycloak's admin API.
     pub admin_api: Option<&'a dyn AdminApi>,
     /// The names of the realms to move; empty for all in the export.
@@ -91,15 +91,15 @@ pub struct Migration<'a> {
     /// The current time.
     pub now: UnixMs,
     /// The progress to advance.
-    pub progress: &'a Progress,
+    pub progress: &'a MigrationProgress,
 }
 
 /// Reads an export's file or folder, and substitutes nothing. It blocks.
 ///
 /// # Errors
 /// As [`files::open`].
-pub fn open_export(path: &Path) -> Result<Vec<Source>, Error> {
-    files::open(path, None, &import::Progress::default())
+pub fn open_export(path: &Path) -> Result<Vec<ImportSource>, Error> {
+    files::open(path, None, &import::TransferProgress::default())
 }
 
 /// Runs a migration.
@@ -107,7 +107,7 @@ pub fn open_export(path: &Path) -> Result<Vec<Source>, Error> {
 /// # Errors
 /// [`Error::Invalid`] with the reason and remedy of a refusal; [`Error::Unavailable`] if a database fails or another run
 /// is writing. Realms whose writing has begun stay closed until a run finishes.
-pub fn run<'a>(options: &'a Migration<'_>, export: Vec<Source>) -> BoxFuture<'a, Result<Report, Error>> {
+pub fn run<'a>(options: &'a MigrationOptions<'_>, export: Vec<ImportSource>) -> BoxFuture<'a, Result<Report, Error>> {
     Box::pin(async move {
         let sources = guards::select(export, options.realms, options.keycloak_db.is_none())?;
         let outcome = migration::exclusively(options.db, Box::pin(with_snapshot(options, sources))).await;
@@ -118,19 +118,19 @@ pub fn run<'a>(options: &'a Migration<'_>, export: Vec<Source>) -> BoxFuture<'a,
     })
 }
 
-async fn with_snapshot(options: &Migration<'_>, sources: Vec<Source>) -> Result<Report, Error> {
+async fn with_snapshot(options: &MigrationOptions<'_>, sources: Vec<ImportSource>) -> Result<Report, Error> {
     check_stopped(options).await?;
     let Some(settings) = options.keycloak_db else { return move_realms(options, None, sources).await };
-    let snapshot = Snapshot::open(settings).await?;
+    let snapshot = KeycloakSnapshot::open(settings).await?;
     let report = move_realms(options, Some(&snapshot), sources).await;
     snapshot.close().await;
     report
 }
 
 async fn move_realms(
-    options: &Migration<'_>,
-    snapshot: Option<&Snapshot>,
-    sources: Vec<Source>,
+    options: &MigrationOptions<'_>,
+    snapshot: Option<&KeycloakSnapshot>,
+    sources: Vec<ImportSource>,
 ) -> Result<Report, Error> {
     let mut report = begin_report(options, snapshot, &sources).await?;
     let (mut others, mut master) = (Vec::new(), Vec::new());
@@ -139,7 +139,7 @@ async fn move_realms(
         group.push(Box::pin(Plan::check(options, snapshot, source)).await?);
     }
 
-    let Migration { db, hasher, first_admin, now, .. } = *options;
+    let MigrationOptions { db, hasher, first_admin, now, .. } = *options;
     if master.is_empty()
         && Box::pin(bootstrap::run(db, hasher, first_admin, now)).await?
         && first_admin.is_empty()
@@ -151,7 +151,7 @@ async fn move_realms(
     for group in [others, master] {
         for plan in &group {
             let run = migration::begin(db, &plan.cx.realm.id, &plan.cx.realm.name, options.is_final).await?;
-            runs.push((run, Origin { version: plan.version.clone(), read_at: now }));
+            runs.push((run, MigrationOrigin { version: plan.version.clone(), read_at: now }));
         }
         if group.iter().any(|plan| plan.overwrites) {
             migration::wait_until_closed(db).await?;
@@ -168,19 +168,19 @@ async fn move_realms(
 }
 
 /// Checks that Keycloak has stopped for a final run, unless its admin API is needed.
-async fn check_stopped(options: &Migration<'_>) -> Result<(), Error> {
+async fn check_stopped(options: &MigrationOptions<'_>) -> Result<(), Error> {
     let settings = options.keycloak_db.filter(|_| options.is_final && options.admin_api.is_none());
     let Some(settings) = settings else { return Ok(()) };
-    let snapshot = Snapshot::open(settings).await?;
+    let snapshot = KeycloakSnapshot::open(settings).await?;
     let checked = guards::check_stopped(&snapshot).await;
     snapshot.close().await;
     checked
 }
 
 async fn begin_report(
-    options: &Migration<'_>,
-    snapshot: Option<&Snapshot>,
-    sources: &[Source],
+    options: &MigrationOptions<'_>,
+    snapshot: Option<&KeycloakSnapshot>,
+    sources: &[ImportSource],
 ) -> Result<Report, Error> {
     let mut report = Report { is_final: options.is_final, ..Report::default() };
     if options.is_final && options.admin_api.is_some() {

@@ -19,14 +19,14 @@ use keyraft_store::{RolesOf, realms, role_lists};
 
 use super::{
     Transfer,
-    import::{self, Report, files::Source, preview::Preview},
+    import::{self, ImportReport, files::ImportSource, preview::ImportPreview},
 };
 
 /// Checks the body of a realm update against a previewed realm, except for its flow bindings.
 ///
 /// # Errors
 /// [`Error::Invalid`] with the admin API's message.
-pub fn check_update(preview: &Preview, body: &JsonObject) -> Result<(), Error> {
+pub fn check_update(preview: &ImportPreview, body: &JsonObject) -> Result<(), Error> {
     let mut body = body.clone();
     body.retain(|name, value| !(name.ends_with("Flow") && value.is_string()));
     let input = RealmInput::from_stored(body)?;
@@ -46,7 +46,7 @@ impl Transfer<'_> {
     /// # Errors
     /// [`Error::Denied`]; [`Error::Conflict`] (`new realm`); [`Error::Invalid`] with Keycloak's message or the JSON path
     /// of the invalid value.
-    pub async fn create_realm(&self, actor: &Actor, document: RealmDocument) -> Result<Report, Error> {
+    pub async fn create_realm(&self, actor: &Actor, document: RealmDocument) -> Result<ImportReport, Error> {
         if !actor.may_create_realms() {
             return Err(Error::Denied("the caller may not create realms"));
         }
@@ -75,7 +75,7 @@ impl Transfer<'_> {
             return Err(Error::Conflict { what: Conflict::Client, name: management_client_id });
         }
         let now = self.sessions.view().await?.now();
-        let mut source = Source::from(representation);
+        let mut source = ImportSource::from(representation);
         source.masked_secrets = self.masked_secrets();
         source.scripts = self.features().deployed_scripts;
         source.vault = Some(self.vault.clone());
@@ -89,7 +89,7 @@ impl Transfer<'_> {
         let (_, report) = created?;
         self.grant_roles_to_creator(&name, actor).await?;
         self.prepare_admin_permissions(&name).await?;
-        Ok(Report { realm: name, ..report })
+        Ok(ImportReport { realm: name, ..report })
     }
 
     /// Grants the roles of `<realm>-realm` to the administrator who created the realm.

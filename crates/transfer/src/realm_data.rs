@@ -4,7 +4,7 @@ use keyraft_core::{authorization::resource_servers::settings, storage::images};
 use keyraft_crypto::Secret;
 use keyraft_model::{
     Client, Consent, Credential, GroupId, JsonObject, Realm, RoleId, ScimToken, UnixMs, User,
-    script::Catalog, user::RemovedUser,
+    script::ScriptCatalog, user::RemovedUser,
 };
 use keyraft_realm::{branding::Image, view::ClientData};
 use keyraft_store::{
@@ -12,7 +12,7 @@ use keyraft_store::{
     users::{self, NewUser},
 };
 
-use crate::import::Progress;
+use crate::import::TransferProgress;
 
 /// The number of users per insert batch.
 pub(crate) const USER_BATCH: usize = 1024;
@@ -33,7 +33,7 @@ pub struct RealmData {
     /// The tokens of the SCIM server.
     pub scim_tokens: Vec<ScimToken>,
     /// The scripts of the server that imports it.
-    pub scripts: Catalog,
+    pub scripts: ScriptCatalog,
 }
 
 /// A user with their credentials, roles, groups and consents.
@@ -64,7 +64,7 @@ impl RealmData {
     ///
     /// # Errors
     /// [`Error::Conflict`] when the id or name is taken; [`Error::Unavailable`].
-    pub async fn insert(&self, tx: &Tx, progress: &Progress) -> Result<(), Error> {
+    pub async fn insert(&self, tx: &Tx, progress: &TransferProgress) -> Result<(), Error> {
         let (parts, realm) = (&self.parts, &self.parts.realm.id);
         realm_parts::insert(tx, parts).await?;
         let stored: Vec<_> = self.clients.iter().map(|entry| settings::without_json(&entry.client)).collect();

@@ -1,4 +1,4 @@
-//! Reads request bodies, within a size limit and the node's [`Budget`] of memory.
+//! Reads request bodies, within a size limit and the node's [`BodyBudget`] of memory.
 //!
 //! The limit is applied where a body is read, not around a router: as in Keycloak, an unknown realm or a missing token
 //! is reported before the size, and only a caller who may import gets the large limit of an import.
@@ -14,7 +14,7 @@ use http::{StatusCode, Version, header};
 use http_body_util::BodyExt as _;
 use tokio::time::{Instant, timeout_at};
 
-pub use self::budget::Budget;
+pub use self::budget::BodyBudget;
 use self::budget::Reservation;
 
 /// The time for which a request waits for memory.
@@ -219,7 +219,7 @@ mod tests {
 
     #[tokio::test]
     async fn body_that_stalls_loses_its_memory_once_another_request_waits() {
-        let budget = Budget::new(4 << 20);
+        let budget = BodyBudget::new(4 << 20);
         let stalled = stream::iter([Ok::<_, &str>(vec![0_u8; 1 << 20])]).chain(stream::pending());
         let slow = tokio::spawn(budget.scope(read(Request::new(Body::from_stream(stalled)), 2 << 20)));
 

@@ -6,13 +6,13 @@
 use std::sync::Arc;
 
 use http::HeaderMap;
-use keyraft_crypto::client_certificate::{self, ClientCertificate, MAX_CHAIN, Source, TrustStore};
+use keyraft_crypto::client_certificate::{self, ClientCertificate, MAX_CHAIN, CertificateSource, TrustStore};
 use keyraft_crypto::encoding;
 use percent_encoding::percent_decode_str;
 
 /// The proxies' ways to pass a certificate, by the ids of Keycloak's providers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Provider {
+pub enum CertificateProvider {
     /// PEM, with further certificates in numbered headers.
     Apache,
     /// The `Cert` or `Chain` of `x-forwarded-client-cert`.
@@ -27,7 +27,7 @@ pub enum Provider {
     Traefik,
 }
 
-impl Provider {
+impl CertificateProvider {
     /// Returns the header with the certificate, if the proxy or a standard fixes its name.
     pub fn default_header(self) -> Option<&'static str> {
         match self {
@@ -41,9 +41,9 @@ impl Provider {
 
 /// The settings for reading a certificate from headers.
 #[derive(Clone, Debug)]
-pub struct Lookup {
+pub struct CertificateLookup {
     /// The format.
-    pub provider: Provider,
+    pub provider: CertificateProvider,
     /// The header with the caller's certificate.
     pub header: String,
     /// The headers with the certificates of its CAs.
@@ -54,11 +54,11 @@ pub struct Lookup {
     pub trust: Arc<TrustStore>,
 }
 
-impl Lookup {
+impl CertificateLookup {
     /// Returns the certificate in a trusted proxy's request; `None` if there is none or it is malformed.
     pub(crate) fn read(&self, headers: &HeaderMap) -> Option<ClientCertificate> {
         let value = only(headers, &self.header)?;
-        let mut chain = decode(if self.provider == Provider::Envoy { of_envoy(value)? } else { value });
+        let mut chain = decode(if self.provider == CertificateProvider::Envoy { of_envoy(value)? } else { value });
         if chain.is_empty() {
             return None;
         }
@@ -67,8 +67,8 @@ impl Lookup {
         chain.truncate(MAX_CHAIN);
         // With `optional_no_ca`, nginx also passes on certificates that it could not verify.
         let is_vouched_for = self.trusts_verification
-            && (self.provider != Provider::Nginx || only(headers, "ssl-client-verify") == Some("SUCCESS"));
-        let source = if is_vouched_for { Source::VerifyingProxy } else { Source::Proxy };
+            && (self.provider != CertificateProvider::Nginx || only(headers, "ssl-client-verify") == Some("SUCCESS"));
+        let source = if is_vouched_for { CertificateSource::VerifyingProxy } else { CertificateSource::Proxy };
         ClientCertificate::new(chain, source, Arc::clone(&self.trust)).ok()
     }
 }

@@ -25,13 +25,13 @@ pub trait LoginPage: Template {
     fn page_id(&self) -> &'static str;
 
     /// Adds the page's own fields. They must reveal nothing about a user that the built-in page does not.
-    fn describe(&self, context: &mut Context);
+    fn describe(&self, context: &mut PageContext);
 }
 
 /// The subject of several pages, such as a login in progress. It is read only if a theme needs the context.
 pub trait ContextSource: Sync {
     /// Adds the fields that those pages share.
-    fn describe(&self, t: &Messages, context: &mut Context);
+    fn describe(&self, t: &Messages, context: &mut PageContext);
 }
 
 impl fmt::Debug for dyn ContextSource + '_ {
@@ -41,12 +41,12 @@ impl fmt::Debug for dyn ContextSource + '_ {
 }
 
 /// The context of one page. It is JSON because its readers are scripts and templates.
-pub struct Context {
+pub struct PageContext {
     root: Value,
 }
-keyraft_model::redacted_debug!(Context);
+keyraft_model::redacted_debug!(PageContext);
 
-impl Context {
+impl PageContext {
     /// Builds the context of a page.
     pub fn of(page: &impl LoginPage) -> Self {
         let frame = page.frame();
@@ -159,7 +159,7 @@ mod tests {
 
     #[test]
     fn context_merges_objects_replaces_lists_and_drops_nulls() {
-        let mut context = Context { root: json!({ "url": { "a": 1, "b": 2 }, "list": [1] }) };
+        let mut context = PageContext { root: json!({ "url": { "a": 1, "b": 2 }, "list": [1] }) };
         context.add(json!({ "url": { "b": null, "c": 3 }, "list": [{ "d": null }], "e": null }));
         assert_eq!(context.into_value(), json!({ "url": { "a": 1, "b": 2, "c": 3 }, "list": [{}] }));
     }

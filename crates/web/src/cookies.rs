@@ -37,7 +37,7 @@ pub struct Cookie {
 
 /// The lifetime of a cookie.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Lifetime {
+pub enum CookieLifetime {
     /// Until the browser closes.
     Browser,
     /// This duration, in whole seconds.
@@ -111,16 +111,16 @@ impl CookieJar {
     }
 
     /// Sets a cookie. An invalid value is logged and not sent.
-    pub fn set(&mut self, cookie: Cookie, value: &str, lifetime: Lifetime) {
+    pub fn set(&mut self, cookie: Cookie, value: &str, lifetime: CookieLifetime) {
         self.set_part(cookie, "", value, lifetime);
     }
 
     /// Sets one of a family of cookies. `part` is letters, digits, `-` and `_`.
-    pub fn set_part(&mut self, cookie: Cookie, part: &str, value: &str, lifetime: Lifetime) {
+    pub fn set_part(&mut self, cookie: Cookie, part: &str, value: &str, lifetime: CookieLifetime) {
         let name = self.name(cookie, part);
         let age = match lifetime {
-            Lifetime::Browser => String::new(),
-            Lifetime::For(span) => format!("; Max-Age={}", span.secs()),
+            CookieLifetime::Browser => String::new(),
+            CookieLifetime::For(span) => format!("; Max-Age={}", span.secs()),
         };
         self.change(cookie, &name, value, &age);
     }
@@ -263,8 +263,8 @@ mod tests {
         let mut jar =
             jar(true, "__Host-keyraft-session.shop%20%26%20co=abc; __Host-keyraft-session.other=def");
         assert_eq!(jar.get(SESSION), Some("abc"));
-        jar.set(SESSION, "new", Lifetime::For(DurationMs::from_secs(60)));
-        jar.set(STATUS, "h", Lifetime::Browser);
+        jar.set(SESSION, "new", CookieLifetime::For(DurationMs::from_secs(60)));
+        jar.set(STATUS, "h", CookieLifetime::Browser);
         assert_eq!(
             lines(&jar),
             [
@@ -315,8 +315,8 @@ mod tests {
     #[test]
     fn cookie_value_cannot_inject_attributes_or_headers() {
         let mut jar = jar(false, "");
-        jar.set(SESSION, "a; Domain=evil.example", Lifetime::Browser);
-        jar.set(SESSION, "a\r\nSet-Cookie: b=c", Lifetime::Browser);
+        jar.set(SESSION, "a; Domain=evil.example", CookieLifetime::Browser);
+        jar.set(SESSION, "a\r\nSet-Cookie: b=c", CookieLifetime::Browser);
         assert!(lines(&jar).is_empty());
     }
 

@@ -12,7 +12,7 @@ use crate::{
     extract::{Fields, Locales},
     layout::Frame,
     messages::Messages,
-    pages::{Cause, ErrorPage, json},
+    pages::{ErrorCause, ErrorPage, json},
     time,
 };
 
@@ -50,7 +50,7 @@ pub fn no_page(request_headers: &HeaderMap, id: Option<RequestId>, error: &str) 
         return page(
             request_headers,
             StatusCode::NOT_FOUND,
-            Cause::new(PageError::PageNotFound.as_str(), error),
+            ErrorCause::new(PageError::PageNotFound.as_str(), error),
             id,
         );
     }
@@ -60,7 +60,7 @@ pub fn no_page(request_headers: &HeaderMap, id: Option<RequestId>, error: &str) 
 /// Responds with a generic 500 and the request id. The cause is logged under the same id.
 pub fn internal(request_headers: &HeaderMap, id: Option<RequestId>) -> Response {
     if accept::names_html(request_headers) {
-        return page(request_headers, StatusCode::INTERNAL_SERVER_ERROR, Cause::new(INTERNAL, ""), id);
+        return page(request_headers, StatusCode::INTERNAL_SERVER_ERROR, ErrorCause::new(INTERNAL, ""), id);
     }
     let description = "For more on this error consult the server log.";
     let mut body = json!({ "error": "unknown_error", "error_description": description });
@@ -90,7 +90,7 @@ fn retry_later(request_headers: &HeaderMap, id: RequestId, description: &str) ->
         page(
             request_headers,
             StatusCode::SERVICE_UNAVAILABLE,
-            Cause::new(PageError::TryAgainLater.as_str(), description),
+            ErrorCause::new(PageError::TryAgainLater.as_str(), description),
             Some(id),
         )
     } else {
@@ -107,7 +107,7 @@ pub(crate) fn bad_host() -> Response {
     json(StatusCode::BAD_REQUEST, &json!({ "error": "invalid_request", "error_description": description }))
 }
 
-fn page(request_headers: &HeaderMap, status: StatusCode, cause: Cause, id: Option<RequestId>) -> Response {
+fn page(request_headers: &HeaderMap, status: StatusCode, cause: ErrorCause, id: Option<RequestId>) -> Response {
     let t = Messages::without_realm(&Locales::read(request_headers, &Fields::default()));
     let root = HERE.try_with(|here| Arc::clone(&here.root)).unwrap_or_default();
     let frame = Frame::new(&t, "", &root);

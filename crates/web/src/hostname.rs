@@ -14,7 +14,7 @@ use http::{HeaderMap, Uri, header};
 use keyraft_crypto::client_certificate::ClientCertificate;
 use url::Url;
 
-use crate::client_certificate::Lookup;
+use crate::client_certificate::CertificateLookup;
 use crate::extract::{OriginInfo, RequestOrigin};
 use crate::time;
 
@@ -40,7 +40,7 @@ pub struct Hostname {
     /// The base URL of the endpoints that ask for a client certificate, where it differs.
     pub mutual_tls: Option<Url>,
     /// The header in which trusted proxies pass on client certificates.
-    pub certificate_lookup: Option<Lookup>,
+    pub certificate_lookup: Option<CertificateLookup>,
 }
 
 /// The headers in which a proxy reports the original request.

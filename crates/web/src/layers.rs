@@ -34,14 +34,14 @@ use tracing::Span;
 
 use crate::{
     RequestId, RequestOrigin,
-    body::Budget,
+    body::BodyBudget,
     extract::OriginInfo,
     failure,
     failure::{HERE, Here},
     guard,
     headers::{BodyKind, BrowserHeaders},
     hostname::{Hostname, forward_auth::Endpoint},
-    pages::Cause,
+    pages::ErrorCause,
     request_id::{self, MakeRandomId},
 };
 
@@ -69,7 +69,7 @@ pub trait RealmSource: Clone + Send + Sync + 'static {
     }
 
     /// Receives the cause of every error page and of every other response that shows its request id.
-    fn report_error_page(&self, _realm: Option<&Realm>, _id: RequestId, _ip: Option<IpAddr>, _cause: Cause) {}
+    fn report_error_page(&self, _realm: Option<&Realm>, _id: RequestId, _ip: Option<IpAddr>, _cause: ErrorCause) {}
 
     /// Returns the time by which a test has advanced this node's clock.
     fn clock_advance(&self) -> DurationMs {
@@ -79,7 +79,7 @@ pub trait RealmSource: Clone + Send + Sync + 'static {
 
 /// A request extension that marks a TLS connection.
 #[derive(Clone, Copy, Debug)]
-pub struct Encrypted;
+pub struct TlsConnection;
 
 struct Kit<R> {
     hostname: Arc<Hostname>,
@@ -87,7 +87,7 @@ struct Kit<R> {
     root: Arc<str>,
     realms: R,
     headers: Headers,
-    bodies: Arc<Budget>,
+    bodies: Arc<BodyBudget>,
 }
 
 /// Caches each realm's parsed security headers. An entry is tied to the exact realm object, so a changed realm never
@@ -126,7 +126,7 @@ pub fn layers<R: RealmSource>(
     router: Router,
     hostname: Arc<Hostname>,
     realms: R,
-    bodies: Arc<Budget>,
+    bodies: Arc<BodyBudget>,
 ) -> Router {
     let router = router.fallback(failure::not_found).method_not_allowed_fallback(failure::wrong_method);
     let root = Arc::from(hostname.relative_path.trim_end_matches('/'));
@@ -245,10 +245,10 @@ where
                 // The browser would apply it to the application's host and its subdomains.
                 response.headers_mut().remove(header::STRICT_TRANSPORT_SECURITY);
             }
-            let mut cause = response.extensions_mut().remove::<Cause>();
+            let mut cause = response.extensions_mut().remove::<ErrorCause>();
             if response.status() == StatusCode::INTERNAL_SERVER_ERROR {
                 name(id, &mut response);
-                cause.get_or_insert_with(|| Cause::new(failure::INTERNAL, ""));
+                cause.get_or_insert_with(|| ErrorCause::new(failure::INTERNAL, ""));
             }
             if let Some(cause) = cause {
                 kit.realms.report_error_page(realm.as_deref(), id, ip, cause);
@@ -277,7 +277,7 @@ impl<R: RealmSource> Kit<R> {
         }
         let peer = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|info| info.0);
         let peer = peer.unwrap_or_else(|| SocketAddr::from(([0, 0, 0, 0], 0)));
-        let tls = request.extensions().get::<Encrypted>().is_some();
+        let tls = request.extensions().get::<TlsConnection>().is_some();
         let advanced = |origin: OriginInfo| {
             RequestOrigin::from(OriginInfo { at: origin.at.plus(self.realms.clock_advance()), ..origin })
         };
@@ -439,7 +439,7 @@ mod tests {
             .route("/realms/{realm}/away", get(is_away))
             .route("/realms/{realm}/panic", get(panics));
         let hostname = Hostname { follow_host: true, ..Hostname::default() };
-        let wrapped = layers(routes, Arc::new(hostname), node, Budget::new(64 << 20));
+        let wrapped = layers(routes, Arc::new(hostname), node, BodyBudget::new(64 << 20));
         let mut request =
             Request::get(path).header("host", "id.test").header("accept", accept).body(Body::empty());
         let peer = ConnectInfo(SocketAddr::from(([192, 0, 2, 7], 4711)));
@@ -496,7 +496,7 @@ mod tests {
             .route("/id", get(|id: RequestId| async move { format!("{id} {}", RequestId::current()) }))
             .route("/panic", get(panics));
         let hostname = Arc::new(Hostname { follow_host: true, ..Hostname::default() });
-        let wrapped = layers(routes, hostname, Shop { knows: Knows::Now }, Budget::new(64 << 20));
+        let wrapped = layers(routes, hostname, Shop { knows: Knows::Now }, BodyBudget::new(64 << 20));
         let send = |path| {
             let request = Request::get(path).header("host", "id.test").header("x-request-id", "AAAA-AAAA");
             wrapped.clone().oneshot(request.body(Body::empty()).unwrap())

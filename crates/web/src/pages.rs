@@ -10,7 +10,7 @@ use serde_json::json;
 
 use crate::{
     RequestId, accept,
-    context::{Context, LoginPage},
+    context::{PageContext, LoginPage},
     layout::{Frame, Html, Link, Notice, Tone},
     messages::Messages,
     page::Page,
@@ -33,7 +33,7 @@ pub struct ErrorPage<'a> {
     /// Advice on what to do.
     pub advice: Option<&'a str>,
     /// The cause, which administrators find by the id.
-    pub cause: Cause,
+    pub cause: ErrorCause,
     /// The request's id, in the log too.
     pub id: RequestId,
     /// The time of the error.
@@ -98,7 +98,7 @@ impl LoginPage for ErrorPage<'_> {
         "error.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         context.message(Some(Tone::Error), self.sentence);
         context.add(json!({
             "client": { "baseUrl": self.back },
@@ -109,7 +109,7 @@ impl LoginPage for ErrorPage<'_> {
 
 /// The cause of an error page, for the log and for administrators. The user does not see it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Cause {
+pub struct ErrorCause {
     /// The message key, or the message if it has none.
     pub key: String,
     /// A detail, such as the invalid parameter; may be empty.
@@ -120,7 +120,7 @@ pub struct Cause {
     pub user_id: Option<String>,
 }
 
-impl Cause {
+impl ErrorCause {
     /// Creates a cause without a client or a user.
     pub fn new(key: &str, about: &str) -> Self {
         Self { key: key.to_owned(), about: about.to_owned(), ..Self::default() }
@@ -216,7 +216,7 @@ impl LoginPage for InfoPage<'_> {
         "info.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         match &self.notice {
             Some(notice) => context.message(Some(notice.tone), &notice.text),
             None => context.message(None, self.detail.unwrap_or(self.heading)),

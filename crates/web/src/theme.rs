@@ -33,15 +33,15 @@ use bytes::Bytes;
 use http::{HeaderMap, StatusCode, header};
 use keyraft_model::{
     Client, Realm,
-    branding::{Branding, Palette, Scheme, ThemeKind, is_built_in_theme},
+    branding::{Branding, Palette, ColorScheme, ThemeKind, is_built_in_theme},
     client_attribute,
 };
 use sha2::{Digest as _, Sha256};
 
 use self::catalog::{Catalog, Theme};
 pub use self::{
-    convert::{Converted, Report, convert},
-    folder::Folders,
+    convert::{ConvertedTheme, Report, convert},
+    folder::ThemeFolders,
 };
 
 /// The number of unknown theme names that are logged.
@@ -60,7 +60,7 @@ static CATALOG: OnceLock<RwLock<Catalog>> = OnceLock::new();
 /// # Errors
 ///
 /// Names the file and line of an invalid template. The themes of an earlier call then stay installed.
-pub fn install(folders: &Folders, default: Option<&str>) -> Result<(), String> {
+pub fn install(folders: &ThemeFolders, default: Option<&str>) -> Result<(), String> {
     let catalog = Catalog::new(&folders.read(), default)?;
     *CATALOG.get_or_init(RwLock::default).write().unwrap_or_else(PoisonError::into_inner) = catalog;
     Ok(())
@@ -72,7 +72,7 @@ pub fn install(folders: &Folders, default: Option<&str>) -> Result<(), String> {
 ///
 /// Fails if the first installation does. Later failures are logged.
 #[expect(clippy::disallowed_methods, reason = "the thread that sleeps serves no requests")]
-pub fn watch(folders: Folders, default: Option<String>) -> Result<(), String> {
+pub fn watch(folders: ThemeFolders, default: Option<String>) -> Result<(), String> {
     let mut installed = folders.version();
     install(&folders, default.as_deref())?;
     let thread = std::thread::Builder::new().name("themes".to_owned()).spawn(move || {
@@ -151,7 +151,7 @@ impl Appearance {
 
     /// Returns the inline style that brands the button of an email.
     pub fn button_style(&self) -> String {
-        let fill = Palette::of(&self.branding, Scheme::Light).fill;
+        let fill = Palette::of(&self.branding, ColorScheme::Light).fill;
         let fill = fill.map_or_else(|| "#0a5a6e".to_owned(), |fill| fill.to_string());
         format!("border-radius:{}px;background:{fill}", self.branding.radius.unwrap_or(8))
     }

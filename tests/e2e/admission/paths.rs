@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use http::Method;
-use keyraft_core::auth::admission::Path;
+use keyraft_core::auth::admission::AdmissionPath;
 use keyraft_harness::{
     Agent, CibaChannel, ProxiedBrowser, Realm,
     hooks::MockHook,
@@ -102,7 +102,7 @@ impl<'a> Site<'a> {
     }
 
     /// Uses a path, and returns whether it worked.
-    pub(super) async fn admits(&mut self, path: Path) -> Result<bool> {
+    pub(super) async fn admits(&mut self, path: AdmissionPath) -> Result<bool> {
         let (realm, shop, alice) = (self.broker.realm, &self.broker.shop, &person("alice"));
         let foreign = self.neutral_tokens.text("access_token")?;
         let is_ok = |reply: Reply| {
@@ -110,7 +110,7 @@ impl<'a> Site<'a> {
             reply.status == 200
         };
         Ok(match path {
-            Path::Login => {
+            AdmissionPath::Login => {
                 let mut agent = self.broker.agent();
                 let mut page = agent.open(&shop.authorize(&[])?).await?;
                 if page.form().is_ok_and(|form| form.has("username") && !form.has("password")) {
@@ -122,27 +122,27 @@ impl<'a> Site<'a> {
                             .await?,
                     )
             }
-            Path::BrokeredLogin => has_code(&self.broker.sign_in(&mut self.broker.agent(), &[]).await?),
-            Path::SingleSignOn => has_code(&self.sso.open(&shop.authorize(&[])?).await?),
-            Path::RequiredAction => {
+            AdmissionPath::BrokeredLogin => has_code(&self.broker.sign_in(&mut self.broker.agent(), &[]).await?),
+            AdmissionPath::SingleSignOn => has_code(&self.sso.open(&shop.authorize(&[])?).await?),
+            AdmissionPath::RequiredAction => {
                 self.action.0.open(&self.action.1).await?.form().is_ok_and(|form| form.has("firstName"))
             }
-            Path::Impersonation => {
+            AdmissionPath::Impersonation => {
                 is_ok(admin(realm, Method::POST, "/users/id-alice/impersonation", Value::Null).await?)
             }
-            Path::CodeGrant => is_ok(shop.redeem(&self.code).await?),
-            Path::DeviceGrant => is_ok(device::poll(shop, &self.device_code, &[]).await?),
-            Path::PasswordGrant => is_ok(password_grant(shop, alice, "openid").await?),
-            Path::ClientCredentials => is_ok(shop.token(&[("grant_type", "client_credentials")]).await?),
-            Path::CibaRequest => is_ok(ciba::ask(shop, &[]).await?) && self.channel.take().is_ok(),
-            Path::CibaGrant => is_ok(ciba::poll(shop, &self.auth_req_id).await?),
-            Path::JwtGrant => is_ok(self.partner.redeem(shop, json!({}), "openid").await?),
-            Path::Refresh => is_ok(shop.refresh(self.tokens.text("refresh_token")?).await?),
-            Path::TokenExchange => is_ok(exchange(shop, foreign, &[]).await?),
-            Path::ImpersonationExchange => {
+            AdmissionPath::CodeGrant => is_ok(shop.redeem(&self.code).await?),
+            AdmissionPath::DeviceGrant => is_ok(device::poll(shop, &self.device_code, &[]).await?),
+            AdmissionPath::PasswordGrant => is_ok(password_grant(shop, alice, "openid").await?),
+            AdmissionPath::ClientCredentials => is_ok(shop.token(&[("grant_type", "client_credentials")]).await?),
+            AdmissionPath::CibaRequest => is_ok(ciba::ask(shop, &[]).await?) && self.channel.take().is_ok(),
+            AdmissionPath::CibaGrant => is_ok(ciba::poll(shop, &self.auth_req_id).await?),
+            AdmissionPath::JwtGrant => is_ok(self.partner.redeem(shop, json!({}), "openid").await?),
+            AdmissionPath::Refresh => is_ok(shop.refresh(self.tokens.text("refresh_token")?).await?),
+            AdmissionPath::TokenExchange => is_ok(exchange(shop, foreign, &[]).await?),
+            AdmissionPath::ImpersonationExchange => {
                 is_ok(legacy_exchange::exchange(shop, &[("requested_subject", "alice")]).await?)
             }
-            Path::ExternalExchange => {
+            AdmissionPath::ExternalExchange => {
                 let provider = &self.broker.provider;
                 let token = provider.sign(&json!({ "iss": provider.issuer(), "sub": "alice-upstream", "typ": "ID", "exp": u32::MAX }))?;
                 let kind = ("subject_token_type", "urn:ietf:params:oauth:token-type:id_token");
@@ -154,7 +154,7 @@ impl<'a> Site<'a> {
                     .await?,
                 )
             }
-            Path::UmaGrant => is_ok(
+            AdmissionPath::UmaGrant => is_ok(
                 shop.token(&[
                     ("grant_type", uma_grant::GRANT),
                     ("audience", "resources"),
@@ -162,14 +162,14 @@ impl<'a> Site<'a> {
                 ])
                 .await?,
             ),
-            Path::AccessToken => is_ok(shop.userinfo(self.tokens.text("access_token")?).await?),
-            Path::Audience => is_ok(exchange(&self.neutral, foreign, &[("audience", "shop")]).await?),
-            Path::ForwardAuth => self.proxied.status().await? == 200,
+            AdmissionPath::AccessToken => is_ok(shop.userinfo(self.tokens.text("access_token")?).await?),
+            AdmissionPath::Audience => is_ok(exchange(&self.neutral, foreign, &[("audience", "shop")]).await?),
+            AdmissionPath::ForwardAuth => self.proxied.status().await? == 200,
             // Alice has no admin role, so the page of a signed-in user only offers to sign out.
-            Path::AdminConsole => {
+            AdmissionPath::AdminConsole => {
                 self.console.0.open(&self.console.1).await?.body.contains("openid-connect/logout?")
             }
-            Path::AccountPages => {
+            AdmissionPath::AccountPages => {
                 let page = self.account.open(&format!("{}/account/devices", realm.issuer())).await?;
                 page.status == 200 && page.body.contains("<body class=\"account\"")
             }

@@ -3,7 +3,7 @@
 use anyhow::Result;
 use http::Method;
 use keyraft_console::admin::Phrase;
-use keyraft_model::Operation;
+use keyraft_model::OperationType;
 use serde_json::json;
 
 use super::{Console, MARKUP, administrator};
@@ -115,14 +115,14 @@ fn every_admin_operation_with_an_event_has_a_sentence() {
     let mut unworded = Vec::new();
     for (method, path, _) in keyraft_admin::operations() {
         let (name, path) = (format!("{method} {path}"), path.trim_start_matches('~'));
-        let operations: &[Operation] = match name.split(' ').next() {
+        let operations: &[OperationType] = match name.split(' ').next() {
             Some("GET") => continue,
-            Some("DELETE") => &[Operation::Delete, Operation::Action],
-            _ => &[Operation::Create, Operation::Update, Operation::Delete, Operation::Action],
+            Some("DELETE") => &[OperationType::Delete, OperationType::Action],
+            _ => &[OperationType::Create, OperationType::Update, OperationType::Delete, OperationType::Action],
         };
         let is_worded = operations.iter().any(|operation| Phrase::of_event(*operation, "", path).is_some())
             || name.starts_with("POST")
-                && Phrase::of_event(Operation::Create, "", &format!("{path}/id")).is_some();
+                && Phrase::of_event(OperationType::Create, "", &format!("{path}/id")).is_some();
         if !is_worded && !silent.iter().any(|ending| name.ends_with(ending)) {
             unworded.push(name);
         }

@@ -8,7 +8,7 @@ use keyraft_core::storage::seal;
 use keyraft_crypto::seal::MasterKeys;
 use keyraft_harness::{Realm, Wait, ready_if};
 use keyraft_model::{RealmId, UserId};
-use keyraft_store::{Settings, users};
+use keyraft_store::{DbSettings, users};
 use serde_json::{Value, json};
 
 use super::{OLD_PASSWORD, PASSWORD, Sessions, add_store, admin, read, realm, table::offline_sessions, user};
@@ -16,7 +16,7 @@ use crate::{server::in_process_on, shop::Shop, starting::Folder, webhooks::call}
 
 /// Deletes a user but not their sessions, which no request to this release does.
 async fn delete_row(data: &Path, realm: &Realm<'_>, id: &str) -> Result<()> {
-    let settings = Settings::new(format!("sqlite:{}", data.join("keyraft.db").display()));
+    let settings = DbSettings::new(format!("sqlite:{}", data.join("keyraft.db").display()));
     let key = tokio::fs::read_to_string(data.join("master.key")).await?;
     let (db, _) = seal::open_store(&settings, &MasterKeys::parse([key.trim()])?, "run").await?;
     let of = &RealmId::from(read(realm, "").await?["id"].as_str().context("no id")?);

@@ -3,7 +3,7 @@
 use anyhow::{Context as _, Result};
 use keyraft_core::storage::seal;
 use keyraft_crypto::seal::MasterKeys;
-use keyraft_store::{Settings, admin_events, broker_tokens, events, realms};
+use keyraft_store::{DbSettings, admin_events, broker_tokens, events, realms};
 use keyraft_transfer::migrate::Report;
 use serde_json::json;
 
@@ -170,7 +170,7 @@ async fn each_finished_run_has_an_admin_event_and_the_console_shows_the_last() -
     let keyraft = in_process_on(data.path(), &[]).await?;
     let realm = keyraft.realm("moved", json!({})).await?;
     assert!(!Console::of(&realm).await?.open("settings").await?.text().contains("Migration from Keycloak"));
-    let settings = Settings::new(format!("sqlite:{}", data.path().join("keyraft.db").display()));
+    let settings = DbSettings::new(format!("sqlite:{}", data.path().join("keyraft.db").display()));
     let key = tokio::fs::read_to_string(data.path().join("master.key")).await?;
     (moving.db, moving.keys) = seal::open_store(&settings, &MasterKeys::parse([key.trim()])?, "run").await?;
     (moving.realm, moving.replace) = ("upstream", true);

@@ -5,8 +5,8 @@ use std::fs;
 use anyhow::{Context as _, Result};
 use keyraft_model::User;
 use keyraft_store::{
-    Settings, clients,
-    keycloak::{self, Snapshot},
+    DbSettings, clients,
+    keycloak::{self, KeycloakSnapshot},
     realm_migrations, realms, users,
 };
 use serde_json::json;
@@ -88,7 +88,7 @@ async fn a_masked_partial_or_handwritten_export_is_refused() -> Result<()> {
 async fn a_final_run_needs_a_stopped_keycloak_and_is_not_repeated_without_replace() -> Result<()> {
     let Some(mut it) = Move::from_database().await? else { return Ok(()) };
     let url = format!("{}&application_name=PostgreSQL%20JDBC%20Driver", it.keycloak()?.url());
-    let running = Snapshot::open(&Settings::new(url)).await?;
+    let running = KeycloakSnapshot::open(&DbSettings::new(url)).await?;
 
     it.is_final = true;
     it.refusal("Keycloak is still running").await?;
@@ -143,7 +143,7 @@ async fn a_jdbc_url_names_the_schema_and_the_snapshot_ignores_later_changes() ->
         url.password().unwrap_or_default()
     );
 
-    let snapshot = Snapshot::open(&Settings::new(jdbc)).await?;
+    let snapshot = KeycloakSnapshot::open(&DbSettings::new(jdbc)).await?;
     it.sql("UPDATE sso.realm SET name = 'renamed' WHERE name = 'shop'")?;
 
     assert_eq!(keycloak::server::realms(&snapshot).await?, ["master", "shop", "strict", "upstream"]);

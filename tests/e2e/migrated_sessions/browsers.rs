@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result};
-use keyraft_cluster::session::Kind;
+use keyraft_cluster::session::SessionKind;
 use keyraft_crypto::{cipher, digest, encoding::base64url};
 use keyraft_harness::{
     Agent, Answer, Form, eventually, not_yet,
@@ -71,7 +71,7 @@ async fn keycloaks_cookie_opens_only_a_migrated_session_and_is_replaced() -> Res
     let shop = Shop::open(&moved.realm, "shop").await?;
     let (silent, account) = (shop.authorize(&[("prompt", "none")])?, moved.realm.issuer() + "/account/");
     assert!(!moved.cookies_set(&silent, "KEYCLOAK_IDENTITY=x").await?.contains_key(IDENTITY));
-    moved.migrate(&[moved.session(UUID, Kind::Online, &shop.uuid)]).await?;
+    moved.migrate(&[moved.session(UUID, SessionKind::Online, &shop.uuid)]).await?;
     let valid = moved.identity(UUID);
 
     for (name, value) in [(IDENTITY, hs512(&valid)), ("KEYCLOAK_IDENTITY_LEGACY", hs256(&valid))] {
@@ -121,7 +121,7 @@ async fn later_logins_logouts_events_and_the_console_use_keycloaks_id() -> Resul
         Shop::open_with(realm, "shop", json!({ "frontchannelLogout": true, "attributes": attributes }))
             .await?;
     let mobile = Shop::open(realm, "mobile").await?;
-    moved.migrate(&[moved.session(SID, Kind::Online, &shop.uuid)]).await?;
+    moved.migrate(&[moved.session(SID, SessionKind::Online, &shop.uuid)]).await?;
     let mut agent = moved.browser_with(IDENTITY, &hs512(&moved.identity(SID)))?;
 
     let back = agent.open(&mobile.authorize(&[("scope", "openid offline_access")])?).await?;
@@ -154,7 +154,7 @@ async fn saml_signs_on_and_out_with_keycloaks_session_index() -> Result<()> {
     let server = Server::start().await?;
     let moved = server.realm(json!({})).await?;
     let wiki = ServiceProvider::create(&moved.realm, "wiki", json!({}), json!({})).await?;
-    moved.migrate(&[moved.session(UUID, Kind::Online, &wiki.id)]).await?;
+    moved.migrate(&[moved.session(UUID, SessionKind::Online, &wiki.id)]).await?;
     let mut agent = moved.browser_with(IDENTITY, &hs512(&moved.identity(UUID)))?;
 
     let login = Message::of(&agent.open(&wiki.redirect(&wiki.authn_request("", ""), None)?).await?)?;

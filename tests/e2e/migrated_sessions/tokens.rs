@@ -3,7 +3,7 @@
 use anyhow::Result;
 use futures::future::try_join_all;
 use http::Method;
-use keyraft_cluster::session::Kind;
+use keyraft_cluster::session::SessionKind;
 use keyraft_core::auth::migrated;
 use keyraft_harness::{App, eventually, ready_if};
 use keyraft_model::UnixMs;
@@ -23,7 +23,7 @@ async fn tokens_find_their_session_with_any_subject_and_keep_its_id() -> Result<
         "standard.token.exchange.enabled": "true", "allow.token.introspection.without.audience.check": "true",
     });
     let shop = Shop::open_with(&moved.realm, "shop", json!({ "attributes": attributes })).await?;
-    moved.migrate(&[SID, UUID, "unlisted"].map(|sid| moved.session(sid, Kind::Online, &shop.uuid))).await?;
+    moved.migrate(&[SID, UUID, "unlisted"].map(|sid| moved.session(sid, SessionKind::Online, &shop.uuid))).await?;
     let pairwise = json!({ "sub": "4c35eca0-3a2b-3914-9d46-a75ae136ad52" });
 
     // The session without a row in the lookup table is found by its user, and then in memory.
@@ -67,8 +67,8 @@ async fn older_token_formats_work_only_for_migrated_sessions() -> Result<()> {
     let shop = Shop::open(&moved.realm, "shop").await?;
     moved
         .migrate(&[
-            moved.session(UUID, Kind::Online, "other"),
-            moved.session(UUID, Kind::Offline, &shop.uuid),
+            moved.session(UUID, SessionKind::Online, "other"),
+            moved.session(UUID, SessionKind::Offline, &shop.uuid),
         ])
         .await?;
     let scope = "openid offline_access";
@@ -118,7 +118,7 @@ async fn keycloaks_tokens_keep_their_audience_and_the_chosen_organization() -> R
         let members = realm.path(&format!("/organizations/{id}/members"));
         server.keyraft.admin(Method::POST, &members, Some(json!(moved.alice.id))).await?;
     }
-    let mut session = moved.session(SID, Kind::Online, &shop.uuid);
+    let mut session = moved.session(SID, SessionKind::Online, &shop.uuid);
     for held in session.clients.values_mut() {
         held.scope = "openid organization:zenith".to_owned();
     }
@@ -147,7 +147,7 @@ async fn rotation_continues_keycloaks_chains_and_counts_parallel_uses() -> Resul
     let shop = Shop::open(&moved.realm, "shop").await?;
     let chain = migrated::chain("used", 1, UnixMs::from_secs(moved.then + 10), UnixMs(i64::MAX));
     let mut sessions =
-        ["a", "b", "c", "d", "race0", "race2"].map(|sid| moved.session(sid, Kind::Online, &shop.uuid));
+        ["a", "b", "c", "d", "race0", "race2"].map(|sid| moved.session(sid, SessionKind::Online, &shop.uuid));
     for held in sessions.iter_mut().flat_map(|session| session.clients.values_mut()) {
         held.chains.extend(["tab", ""].map(|id| (id.to_owned(), chain.clone())));
     }
@@ -189,7 +189,7 @@ async fn apis_and_back_channel_logout_use_keycloaks_id() -> Result<()> {
         "backchannel.logout.url": format!("{}/backchannel-logout", ear.url), "backchannel.logout.session.required": "true",
     });
     let shop = Shop::open_with(realm, "shop", json!({ "attributes": attributes })).await?;
-    moved.migrate(&[SID, UUID, "last"].map(|sid| moved.session(sid, Kind::Online, &shop.uuid))).await?;
+    moved.migrate(&[SID, UUID, "last"].map(|sid| moved.session(sid, SessionKind::Online, &shop.uuid))).await?;
     let last = moved.token("Refresh", "last", &json!({}));
     let account = AccountClient::with(&shop, &shop.refresh(&last).await?)?;
 

@@ -5,7 +5,7 @@ use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::{
     Error,
-    sharing::{Grant, Share, SharingError, Unlisted, UserResource},
+    sharing::{ShareGrant, Share, SharingError, UnlistedScopes, UserResource},
 };
 use keyraft_model::{EntityKind, PageError, authorization::Scope};
 use keyraft_web::{Fields, Frame, Messages, Notice, Page, Tone};
@@ -100,15 +100,15 @@ async fn change(signed_in: &SignedInUser<'_>, form: &Fields) -> Result<Response,
     let chosen: Vec<_> = form.all("scope").map(|name| (!name.is_empty()).then(|| name.to_owned())).collect();
     // Approval grants only the scopes that the page showed, not those that were requested since.
     let (scopes, unlisted) = match form.get("do") {
-        Some("approve") => (chosen, Unlisted::Deny),
-        Some("deny") => (Vec::new(), Unlisted::Deny),
-        Some("save") => (chosen, Unlisted::Revoke),
-        Some("revoke") => (Vec::new(), Unlisted::Revoke),
+        Some("approve") => (chosen, UnlistedScopes::Deny),
+        Some("deny") => (Vec::new(), UnlistedScopes::Deny),
+        Some("save") => (chosen, UnlistedScopes::Revoke),
+        Some("revoke") => (Vec::new(), UnlistedScopes::Revoke),
         _ => return invite(signed_in, &owned, form.get("username").unwrap_or_default(), chosen).await,
     };
     let user = account.core.user(&account.realm, &form.get("user").unwrap_or_default().into()).await?;
     let user = user.ok_or(Error::NotFound(EntityKind::User))?.user.id.clone();
-    account.share(&owned, &[Grant { user, scopes }], unlisted).await?;
+    account.share(&owned, &[ShareGrant { user, scopes }], unlisted).await?;
     Ok(done(signed_in, &owned))
 }
 
@@ -125,7 +125,7 @@ async fn invite(
         found => found?,
     };
     if let Some(found) = found.as_ref().filter(|_| !scopes.is_empty()) {
-        account.share(owned, &[Grant { user: found.user.id.clone(), scopes }], Unlisted::Keep).await?;
+        account.share(owned, &[ShareGrant { user: found.user.id.clone(), scopes }], UnlistedScopes::Keep).await?;
         return Ok(done(signed_in, owned));
     }
     let is_chosen = |scope: Option<&Scope>| scopes.contains(&scope.map(|scope| scope.name.clone()));

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use http::StatusCode;
 use keyraft_model::{Group, MultiAttributes, Role, user_attribute};
-use keyraft_realm::user_profile::{Editor, Fault, ROOT, UserProfile};
+use keyraft_realm::user_profile::{ProfileEditor, ProfileFault, ROOT, UserProfile};
 use serde_json::{Map, Value, json};
 
 use super::{ApiContext, ApiError, Reply};
@@ -34,7 +34,7 @@ pub(super) fn read(cx: &ApiContext) -> Result<Reply, ApiError> {
 
 fn metadata(cx: &ApiContext, profile: &UserProfile) -> Value {
     let realm = &cx.bearer.realm.settings;
-    let mut metadata = profile.metadata(Editor::User, realm.edit_username_allowed);
+    let mut metadata = profile.metadata(ProfileEditor::User, realm.edit_username_allowed);
     let Some(attributes) = metadata.get_mut("attributes").and_then(Value::as_array_mut) else {
         return metadata;
     };
@@ -113,11 +113,11 @@ fn merge_attributes(representation: &Map<String, Value>, stored: &MultiAttribute
 }
 
 /// Duplicates the errors that Keycloak reports twice: a missing email address and a read-only username.
-fn with_keycloak_duplicates(faults: Vec<Fault>) -> Vec<Fault> {
+fn with_keycloak_duplicates(faults: Vec<ProfileFault>) -> Vec<ProfileFault> {
     let mut reported = Vec::with_capacity(faults.len());
     for found in faults {
         match (found.field.as_str(), found.message.as_str()) {
-            (user_attribute::EMAIL, Fault::REQUIRED) => {
+            (user_attribute::EMAIL, ProfileFault::REQUIRED) => {
                 reported.extend([fault(user_attribute::EMAIL, "missingEmailMessage"), found]);
             }
             (user_attribute::USERNAME, "error-user-attribute-read-only") => {
@@ -129,8 +129,8 @@ fn with_keycloak_duplicates(faults: Vec<Fault>) -> Vec<Fault> {
     reported
 }
 
-fn errors_body(profile: &UserProfile, faults: &[Fault]) -> Value {
-    let one = |fault: &Fault| {
+fn errors_body(profile: &UserProfile, faults: &[ProfileFault]) -> Value {
+    let one = |fault: &ProfileFault| {
         let attribute = profile.attribute(&fault.field);
         let name = attribute.and_then(|attribute| attribute.display_name.clone());
         let name = Value::from(name.unwrap_or_else(|| fault.field.clone()));

@@ -1,7 +1,7 @@
 //! `/account/resources`: the resources that the user owns, shares or has access to.
 
 use http::StatusCode;
-use keyraft_core::sharing::{Grant, Selection, SharingError, Unlisted, UserResource};
+use keyraft_core::sharing::{ShareGrant, ResourceSelection, SharingError, UnlistedScopes, UserResource};
 use keyraft_model::{User, authorization::Scope};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -45,12 +45,12 @@ pub(super) async fn route(cx: &ApiContext, path: &[&str]) -> Result<Reply, ApiEr
     }
     cx.account.require_sharing()?;
     let (id, below) = match (cx.request.method.as_str(), path) {
-        ("GET" | "HEAD", []) => return list(cx, Selection::Owned, "").await,
+        ("GET" | "HEAD", []) => return list(cx, ResourceSelection::Owned, "").await,
         ("GET" | "HEAD", ["shared-with-me"]) => {
-            return list(cx, Selection::SharedWithMe, "/shared-with-me").await;
+            return list(cx, ResourceSelection::SharedWithMe, "/shared-with-me").await;
         }
         ("GET" | "HEAD", ["shared-with-others"]) => {
-            return list(cx, Selection::SharedWithOthers, "/shared-with-others").await;
+            return list(cx, ResourceSelection::SharedWithOthers, "/shared-with-others").await;
         }
         ("GET" | "HEAD", ["pending-requests"]) => return pending(cx).await,
         (_, []) => return Err(ApiError::status(StatusCode::METHOD_NOT_ALLOWED)),
@@ -73,7 +73,7 @@ pub(super) async fn route(cx: &ApiContext, path: &[&str]) -> Result<Reply, ApiEr
 }
 
 /// Lists resources. As in Keycloak, `first` and `max` apply only together, and the links to other pages keep only them.
-async fn list(cx: &ApiContext, selection: Selection, path: &str) -> Result<Reply, ApiError> {
+async fn list(cx: &ApiContext, selection: ResourceSelection, path: &str) -> Result<Reply, ApiError> {
     let (account, query) = (&cx.account, &cx.request.query);
     let number =
         |name| query.filled(name).map(str::parse::<i32>).transpose().map_err(|_| ApiError::not_found());
@@ -81,21 +81,21 @@ async fn list(cx: &ApiContext, selection: Selection, path: &str) -> Result<Reply
     let page =
         page.and_then(|(first, max)| Some((usize::try_from(first).unwrap_or(0), usize::try_from(max).ok()?)));
     let (first, max) = page.unwrap_or(ALL);
-    let name = query.get("name").filter(|_| selection != Selection::SharedWithOthers);
+    let name = query.get("name").filter(|_| selection != ResourceSelection::SharedWithOthers);
     let found = account.resources(selection, name, first, max.saturating_add(1)).await?;
     let mut body = Vec::new();
     for entry in found.iter().take(max) {
         body.push(match selection {
-            Selection::SharedWithMe => {
+            ResourceSelection::SharedWithMe => {
                 let granted = entry.access(true).remove(account.id()).unwrap_or_default();
                 representation(entry, granted.into_iter().flatten().collect())
             }
-            Selection::SharedWithOthers => {
+            ResourceSelection::SharedWithOthers => {
                 let mut output = representation(entry, Vec::new());
                 output["permissions"] = permissions(cx, entry, true).await?;
                 output
             }
-            Selection::Owned | Selection::Requested => representation(entry, entry.scopes()),
+            ResourceSelection::Owned | ResourceSelection::Requested => representation(entry, entry.scopes()),
         });
     }
     let url = format!("{}/account/resources{path}", account.origin.issuer(&account.realm.settings));
@@ -108,7 +108,7 @@ async fn list(cx: &ApiContext, selection: Selection, path: &str) -> Result<Reply
 /// Lists the user's own requests: a resource once for each requested scope.
 async fn pending(cx: &ApiContext) -> Result<Reply, ApiError> {
     let mut body = Vec::new();
-    for entry in cx.account.resources(Selection::Requested, None, 0, usize::MAX).await? {
+    for entry in cx.account.resources(ResourceSelection::Requested, None, 0, usize::MAX).await? {
         let requested = entry.access(false).remove(cx.account.id()).unwrap_or_default();
         body.extend(requested.into_iter().map(|scope| representation(&entry, scope.into_iter().collect())));
     }
@@ -153,9 +153,9 @@ async fn share(cx: &ApiContext, owned: &UserResource) -> Result<Reply, ApiError>
     for GrantInput { username, scopes } in inputs {
         let found = account.core.find_recipient(&account.realm, &username).await?;
         let found = found.ok_or(ApiError::Plain(StatusCode::NOT_FOUND, username))?;
-        grants.push(Grant { user: found.user.id.clone(), scopes: scopes.into_iter().map(Some).collect() });
+        grants.push(ShareGrant { user: found.user.id.clone(), scopes: scopes.into_iter().map(Some).collect() });
     }
-    account.share(owned, &grants, Unlisted::Delete).await?;
+    account.share(owned, &grants, UnlistedScopes::Delete).await?;
     Ok(Reply::UncachedNothing)
 }
 

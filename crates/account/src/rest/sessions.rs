@@ -1,6 +1,6 @@
 //! Lists and ends the user's sessions.
 
-use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_core::{Error, auth::migrated::public_sid};
 use keyraft_model::{Realm, UnixMs};
 use keyraft_realm::limits;
@@ -13,7 +13,7 @@ use crate::service::ALL_KINDS;
 /// `GET /sessions`.
 pub(super) async fn list(cx: &ApiContext) -> Result<Reply, ApiError> {
     let mut output = Vec::new();
-    for session in cx.account.sessions(&[Kind::Online]).await? {
+    for session in cx.account.sessions(&[SessionKind::Online]).await? {
         output.push(represent_session(cx, &session).await?);
     }
     Ok(Reply::Json(output.into()))

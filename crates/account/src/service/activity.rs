@@ -1,6 +1,6 @@
 //! The stored events that a user may see of their own account.
 
-use keyraft_core::{Error, services::events::Filter};
+use keyraft_core::{Error, services::events::EventFilter};
 use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Event, EventType};
 
@@ -49,7 +49,7 @@ impl Account {
         let deprecated =
             DEPRECATED.iter().filter(|(_, new)| !stored.contains(&new.as_str())).map(|(old, _)| *old);
         let kinds: Vec<_> = SHOWN.iter().map(|(kind, _)| *kind).chain(deprecated).collect();
-        let filter = Filter { user_id: self.id().to_string(), ..Filter::default() };
+        let filter = EventFilter { user_id: self.id().to_string(), ..EventFilter::default() };
         let found =
             self.core.admin().list_events(&self.actor, &self.realm, filter, &kinds, first, max).await?;
         let mut events: Vec<Event> = found.into_iter().map(|stored| stored.event).collect();

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use keyraft_cluster::session::Kind;
+use keyraft_cluster::session::SessionKind;
 use keyraft_core::{ClientView, Error};
 use keyraft_management::AdministrationExt as _;
 use keyraft_model::{
@@ -54,8 +54,8 @@ impl Account {
             applications.push(Application {
                 admits: self.core.check_client_access(&self.realm, &client.client, &self.user).await?.is_ok(),
                 client,
-                in_use: is_in(Kind::Online),
-                offline: is_in(Kind::Offline),
+                in_use: is_in(SessionKind::Online),
+                offline: is_in(SessionKind::Offline),
                 last_use: uses.clone().map(|used| used.last_use).max(),
                 scopes: uses.flat_map(|used| used.scope.split(' ')).map(str::to_owned).collect(),
                 consent: consents.iter().find(|consent| consent.client == id).cloned(),

@@ -12,8 +12,8 @@ use keyraft_model::{
 };
 use keyraft_realm::{
     federation,
-    flows::providers::{self, Authenticator, Provider},
-    required_actions::Action,
+    flows::providers::{self, Authenticator, FlowProvider},
+    required_actions::BuiltInAction,
 };
 use serde::Deserialize;
 
@@ -25,7 +25,7 @@ pub(crate) struct Kind {
     pub(crate) category: &'static str,
     pub(crate) icon: &'static str,
     /// The required action that creates a credential of this type.
-    action: Option<Action>,
+    action: Option<BuiltInAction>,
 }
 
 /// The types in Keycloak's order: by category, then by name.
@@ -34,13 +34,13 @@ static KINDS: [Kind; 7] = [
         name: credential_type::PASSWORD,
         category: "basic-authentication",
         icon: "kcAuthenticatorPasswordClass",
-        action: Some(Action::UpdatePassword),
+        action: Some(BuiltInAction::UpdatePassword),
     },
     Kind {
         name: credential_type::SMS,
         category: "two-factor",
         icon: "kcAuthenticatorDefaultClass",
-        action: Some(Action::ConfigureSms),
+        action: Some(BuiltInAction::ConfigureSms),
     },
     Kind {
         name: credential_type::TRUSTED_DEVICE,
@@ -52,25 +52,25 @@ static KINDS: [Kind; 7] = [
         name: credential_type::OTP,
         category: "two-factor",
         icon: "kcAuthenticatorOTPClass",
-        action: Some(Action::ConfigureTotp),
+        action: Some(BuiltInAction::ConfigureTotp),
     },
     Kind {
         name: credential_type::RECOVERY_CODES,
         category: "two-factor",
         icon: "kcAuthenticatorRecoveryAuthnCodesClass",
-        action: Some(Action::ConfigureRecoveryCodes),
+        action: Some(BuiltInAction::ConfigureRecoveryCodes),
     },
     Kind {
         name: credential_type::WEBAUTHN,
         category: "two-factor",
         icon: "kcAuthenticatorWebAuthnClass",
-        action: Some(Action::WebAuthnRegister),
+        action: Some(BuiltInAction::WebAuthnRegister),
     },
     Kind {
         name: credential_type::WEBAUTHN_PASSWORDLESS,
         category: "passwordless",
         icon: "kcAuthenticatorWebAuthnPasswordlessClass",
-        action: Some(Action::WebAuthnRegisterPasswordless),
+        action: Some(BuiltInAction::WebAuthnRegisterPasswordless),
     },
 ];
 
@@ -78,9 +78,9 @@ static KINDS: [Kind; 7] = [
 pub(crate) struct Container {
     pub(crate) kind: &'static Kind,
     /// The enabled action that adds a credential.
-    pub(crate) create: Option<Action>,
+    pub(crate) create: Option<BuiltInAction>,
     /// The enabled action that replaces the password or phone number.
-    pub(crate) update: Option<Action>,
+    pub(crate) update: Option<BuiltInAction>,
     pub(crate) removable: bool,
     pub(crate) held: Vec<Credential>,
 }
@@ -204,7 +204,7 @@ impl Account {
 
     /// Whether users may remove credentials of a type. As in Keycloak, disabling `delete_credential` forbids it.
     fn is_removable(&self, kind: &str) -> bool {
-        is_removable_by_owner(kind) && self.is_enabled(Action::DeleteCredential)
+        is_removable_by_owner(kind) && self.is_enabled(BuiltInAction::DeleteCredential)
     }
 
     /// Whether the session's level of authentication allows removing the credential, according to the realm's and
@@ -242,8 +242,8 @@ fn offered_types(realm: &RealmView) -> Vec<&'static str> {
 }
 
 /// Returns the type that a step refers to, and passkeys if its form offers them.
-fn types_of(provider: &Provider, has_passkeys: bool) -> [Option<&'static str>; 2] {
-    let providers::Kind::Authenticator(authenticator) = provider.kind else { return [None, None] };
+fn types_of(provider: &FlowProvider, has_passkeys: bool) -> [Option<&'static str>; 2] {
+    let providers::FlowProviderKind::Authenticator(authenticator) = provider.kind else { return [None, None] };
     let passkeys = has_passkeys.then_some(credential_type::WEBAUTHN_PASSWORDLESS);
     match authenticator {
         Authenticator::UsernameForm | Authenticator::UsernamePasswordForm => {

@@ -7,7 +7,7 @@ use keyraft_model::{Conflict, EventType, Group, MultiAttributes, user_attribute}
 use keyraft_realm::{
     federation,
     flows::providers::EMAIL_FACTOR,
-    user_profile::{self, Change, Editor, Fault},
+    user_profile::{self, ProfileChange, ProfileEditor, ProfileFault},
 };
 use serde_json::{Map, Value, json};
 
@@ -15,7 +15,7 @@ use super::{Account, MANAGES, READS_GROUPS, READS_PROFILE};
 
 /// The reasons why a profile was not saved.
 pub(crate) struct Rejection {
-    pub(crate) faults: Vec<Fault>,
+    pub(crate) faults: Vec<ProfileFault>,
     /// Whether another user has the username or email address.
     pub(crate) is_conflict: bool,
 }
@@ -35,7 +35,7 @@ impl Account {
             output.extend(value.map(|value| (name.to_owned(), Value::from(value))));
         }
         output.insert("emailVerified".into(), user.email_verified.into());
-        let attributes = self.realm.profile_of(user).visible(user, Editor::User);
+        let attributes = self.realm.profile_of(user).visible(user, ProfileEditor::User);
         if !attributes.is_empty() {
             output.insert("attributes".into(), json!(attributes));
         }
@@ -44,7 +44,7 @@ impl Account {
 
     /// Whether the realm's user profile lets users see this attribute of their own.
     pub(crate) fn may_view(&self, attribute: &str) -> bool {
-        self.realm.profile().may_view(attribute, Editor::User)
+        self.realm.profile().may_view(attribute, ProfileEditor::User)
     }
 
     /// Returns the email address, if there is one and the user may see it.
@@ -79,8 +79,8 @@ impl Account {
         let (realm, profile) = (&self.realm, self.realm.profile_of(&self.user.user));
         let stored = user_profile::values_of(&self.user.user);
         let wanted = merge(&stored);
-        let checked = profile.check(&Change {
-            editor: Editor::User,
+        let checked = profile.check(&ProfileChange {
+            editor: ProfileEditor::User,
             stored: Some(&stored),
             submitted: &wanted,
             username_editable: realm.edit_username_allowed,
@@ -155,11 +155,11 @@ impl Account {
 }
 
 /// Creates a fault without parameters.
-pub(crate) fn fault(field: &str, message: &str) -> Fault {
-    Fault { field: field.to_owned(), message: message.to_owned(), params: Vec::new() }
+pub(crate) fn fault(field: &str, message: &str) -> ProfileFault {
+    ProfileFault { field: field.to_owned(), message: message.to_owned(), params: Vec::new() }
 }
 
-fn taken(what: Conflict) -> Fault {
+fn taken(what: Conflict) -> ProfileFault {
     if what == Conflict::Username {
         fault(user_attribute::USERNAME, "usernameExistsMessage")
     } else {

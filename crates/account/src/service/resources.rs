@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     Error,
-    sharing::{Grant, Selection, Share, SharingError, Unlisted, UserResource},
+    sharing::{ShareGrant, ResourceSelection, Share, SharingError, UnlistedScopes, UserResource},
 };
 
 use super::{Account, MANAGES, READS_PROFILE};
@@ -24,7 +24,7 @@ impl Account {
     /// Lists a page of resources, given as its offset and size.
     pub(crate) async fn resources(
         &self,
-        selection: Selection,
+        selection: ResourceSelection,
         name: Option<&str>,
         first: usize,
         max: usize,
@@ -52,8 +52,8 @@ impl Account {
     pub(crate) async fn share(
         &self,
         owned: &UserResource,
-        grants: &[Grant],
-        unlisted: Unlisted,
+        grants: &[ShareGrant],
+        unlisted: UnlistedScopes,
     ) -> Result<(), SharingError> {
         self.require(MANAGES)?;
         Box::pin(self.core.share_resource(&self.realm, owned, grants, unlisted)).await

@@ -2,13 +2,13 @@
 
 use keyraft_management::{
     AdministrationExt as _,
-    flows::{Direction, ExecutionUpdate, ProviderExecutionInput, SubFlowInput},
+    flows::{MoveDirection, ExecutionUpdate, ProviderExecutionInput, SubFlowInput},
 };
 use keyraft_model::{Flow, FlowId};
 use serde_json::Value;
 
 use super::{FlowErrorMessages, representations, resource_url, string};
-use crate::{context::Context, error::Error, json::Object, reply::Reply};
+use crate::{context::Context, error::Error, json::ClassObject, reply::Reply};
 
 const NO_PARENT: &str = "Parent flow doesn't exist";
 const BUILT_IN_PARENT: &str = "It is illegal to add execution to a built in flow";
@@ -29,7 +29,7 @@ fn built_in(text: &'static str) -> FlowErrorMessages {
 ///
 /// # Errors
 /// 400 if it is not an integer.
-fn priority(body: &Object) -> Result<Option<i64>, Error> {
+fn priority(body: &ClassObject) -> Result<Option<i64>, Error> {
     let integer =
         |value: &Value| value.as_i64().ok_or_else(|| Error::message("priority is not a whole number"));
     body.get("priority").map(integer).transpose()
@@ -109,12 +109,12 @@ pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
 
 /// `POST executions/{executionId}/raise-priority`.
 pub(crate) async fn raise(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().move_execution(&cx.actor, &cx.realm, &path_id(&cx), Direction::Raise).await?;
+    cx.core.admin().move_execution(&cx.actor, &cx.realm, &path_id(&cx), MoveDirection::Raise).await?;
     Ok(Reply::NoContent)
 }
 
 /// `POST executions/{executionId}/lower-priority`.
 pub(crate) async fn lower(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().move_execution(&cx.actor, &cx.realm, &path_id(&cx), Direction::Lower).await?;
+    cx.core.admin().move_execution(&cx.actor, &cx.realm, &path_id(&cx), MoveDirection::Lower).await?;
     Ok(Reply::NoContent)
 }

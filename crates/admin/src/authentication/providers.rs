@@ -3,14 +3,14 @@
 use keyraft_model::{Setting, setting::flow_config};
 use keyraft_realm::flows::{
     catalog::{self, by_kind},
-    providers::{FORMS, Provider},
+    providers::{FORMS, FlowProvider},
 };
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, reply::Reply};
 
-fn list_reply(providers: &[Provider]) -> Reply {
+fn list_reply(providers: &[FlowProvider]) -> Reply {
     #[derive(Serialize)]
     #[serde(rename_all = "camelCase")]
     struct ProviderRepresentation<'a> {

@@ -2,7 +2,7 @@
 
 use keyraft_core::RealmView;
 use keyraft_model::{Execution, Flow};
-use keyraft_realm::flows::{catalog, walk::Step};
+use keyraft_realm::flows::{catalog, walk::FlowStep};
 use serde_json::{Map, Value, json};
 
 use crate::error::Error;
@@ -67,7 +67,7 @@ fn basic(step: &Execution, output: &mut Map<String, Value>) {
 ///
 /// # Errors
 /// 404 for an execution with an unknown provider.
-pub(super) fn info(realm: &RealmView, step: &Step<'_>) -> Result<Value, Error> {
+pub(super) fn info(realm: &RealmView, step: &FlowStep<'_>) -> Result<Value, Error> {
     let execution = step.execution;
     let mut output = json!({"id": execution.id, "requirement": execution.requirement});
     if let Some(flow) = step.flow {

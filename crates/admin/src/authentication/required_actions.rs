@@ -4,7 +4,7 @@ use http::StatusCode;
 use keyraft_core::Error as CoreError;
 use keyraft_management::{
     AdministrationExt as _,
-    flows::{ActionConfigInput, ActionRegistration, Direction, FlowError, required_action_properties},
+    flows::{ActionConfigInput, ActionRegistration, MoveDirection, FlowError, required_action_properties},
 };
 use keyraft_model::{ProviderDescriptor, RequiredAction, Setting};
 use keyraft_realm::{flows::catalog, settings::required_actions::ACTIONS};
@@ -125,7 +125,7 @@ async fn configure(cx: &Context, input: Option<&ActionConfigInput>) -> Result<Re
     Ok(Reply::NoContent)
 }
 
-async fn shift(cx: Context, direction: Direction) -> Result<Reply, Error> {
+async fn shift(cx: Context, direction: MoveDirection) -> Result<Reply, Error> {
     let alias = find_action(&cx).map_err(|_| not_found_with_period())?.alias.as_str();
     cx.core
         .admin()
@@ -137,10 +137,10 @@ async fn shift(cx: Context, direction: Direction) -> Result<Reply, Error> {
 
 /// `POST required-actions/{alias}/raise-priority`.
 pub(crate) async fn raise(cx: Context) -> Result<Reply, Error> {
-    shift(cx, Direction::Raise).await
+    shift(cx, MoveDirection::Raise).await
 }
 
 /// `POST required-actions/{alias}/lower-priority`.
 pub(crate) async fn lower(cx: Context) -> Result<Reply, Error> {
-    shift(cx, Direction::Lower).await
+    shift(cx, MoveDirection::Lower).await
 }

@@ -6,7 +6,7 @@ use keyraft_authz::PolicySet;
 use keyraft_core::{authorization::representation::show_scope, identity::fine_grained::schema::EntityType};
 use keyraft_management::{
     AdministrationExt as _,
-    authorization::{Evaluation, EvaluationInput, PolicyVerdict, TrialToken, Verdict},
+    authorization::{TrialEvaluation, EvaluationInput, PolicyVerdict, TrialToken, AccessVerdict},
 };
 use keyraft_model::authorization::{Rule, Scope};
 use keyraft_oidc::example;
@@ -41,7 +41,7 @@ fn status(is_granted: bool) -> &'static str {
 }
 
 /// Returns the scopes that a result shows: the granted ones or, if it denies, those that were asked for.
-fn shown_scopes(verdict: &Verdict) -> &[Scope] {
+fn shown_scopes(verdict: &AccessVerdict) -> &[Scope] {
     if verdict.is_granted { &verdict.granted_scopes } else { &verdict.scopes }
 }
 
@@ -84,7 +84,7 @@ fn policy_result(verdict: &PolicyVerdict, is_permission: bool) -> Value {
     })
 }
 
-fn resource_result(verdict: &Verdict, set: &PolicySet) -> Value {
+fn resource_result(verdict: &AccessVerdict, set: &PolicySet) -> Value {
     let scopes = shown_scopes(verdict);
     let listed = names(scopes).join(", ");
     let resource = match &verdict.resource {
@@ -113,7 +113,7 @@ fn resource_result(verdict: &Verdict, set: &PolicySet) -> Value {
 }
 
 /// Returns an entry of an RPT's `permissions`.
-fn granted(verdict: &Verdict, input: &EvaluationInput) -> Value {
+fn granted(verdict: &AccessVerdict, input: &EvaluationInput) -> Value {
     let (id, name) = verdict.resource.clone().unzip();
     let mut claims = input.attributes();
     claims.extend(verdict.claims.clone());
@@ -126,12 +126,12 @@ fn granted(verdict: &Verdict, input: &EvaluationInput) -> Value {
 }
 
 fn of_resource_server(
-    evaluation: Evaluation,
+    evaluation: TrialEvaluation,
     set: &PolicySet,
     audience: &str,
     input: &EvaluationInput,
 ) -> Value {
-    let Evaluation { mut results, claims: mut rpt } = evaluation;
+    let TrialEvaluation { mut results, claims: mut rpt } = evaluation;
     // Keycloak has no result for a resource that is denied because no permission covers it.
     results.retain(|verdict| verdict.is_granted || !verdict.permissions.is_empty());
     let permissions =
@@ -156,7 +156,7 @@ fn of_resource_server(
     })
 }
 
-fn of_admin_permissions(evaluation: &Evaluation, input: &EvaluationInput) -> Value {
+fn of_admin_permissions(evaluation: &TrialEvaluation, input: &EvaluationInput) -> Value {
     let verdict = evaluation.results.first().filter(|verdict| !verdict.permissions.is_empty());
     let Some(verdict) = verdict else {
         return json!({"results": [], "entitlements": false, "status": "DENY"});

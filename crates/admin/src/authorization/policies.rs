@@ -44,7 +44,7 @@ const CLASSES: [(&str, &str); 12] = [
 ];
 
 fn class_of(cx: &Context, kind: &str) -> Option<&'static str> {
-    let kind = if cx.realm.scripts.find(script::Kind::Policy, kind).is_some() { "js" } else { kind };
+    let kind = if cx.realm.scripts.find(script::ScriptKind::Policy, kind).is_some() { "js" } else { kind };
     CLASSES.iter().find(|(known, _)| *known == kind).map(|(_, class)| *class)
 }
 

@@ -9,7 +9,7 @@ use keyraft_model::{Conflict, IdentityProviderMapper};
 use serde_json::{Map, Value, json};
 
 use super::find_provider;
-use crate::{components, context::Context, error::Error, json::Fault, reply::Reply};
+use crate::{components, context::Context, error::Error, json::JsonFault, reply::Reply};
 
 /// `GET …/mapper-types`: the mappers that the provider can have.
 pub(crate) async fn types(cx: Context) -> Result<Reply, Error> {
@@ -54,7 +54,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 
 fn read_body(cx: &Context) -> Result<IdentityProviderMapperInput, Error> {
     match cx.input() {
-        Err(Error::Body(Fault::Empty)) => Err(Error::malformed()),
+        Err(Error::Body(JsonFault::Empty)) => Err(Error::malformed()),
         read => read,
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use keyraft_core::{Error as CoreError, UserRecord, identity::actor::Resource};
+use keyraft_core::{Error as CoreError, UserRecord, identity::actor::AdminResource};
 use keyraft_management::{AdministrationExt as _, organizations::Members};
 use keyraft_model::{EntityKind, Organization, User, UserId};
 use keyraft_realm::{admin_roles::Permission, representation::organization::MembershipType};
@@ -15,7 +15,7 @@ use crate::{context::Context, error::Error, reply::Reply, representation};
 pub(super) async fn member(cx: &Context) -> Result<Arc<UserRecord>, Error> {
     let organization = find_organization(cx)?;
     let record = user(cx).await?;
-    cx.actor.require(&cx.realm, Permission::ViewUsers, Resource::UserRecord(&record))?;
+    cx.actor.require(&cx.realm, Permission::ViewUsers, AdminResource::UserRecord(&record))?;
     let is_member = record.user.membership(&organization.id).is_some();
     if is_member { Ok(record) } else { Err(Error::no_path()) }
 }

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use crate::{
     error::Error,
-    json::{self as body, Fault},
+    json::{self as body, JsonFault},
 };
 
 /// The client authentication methods and Keycloak's authenticator for each.
@@ -48,7 +48,7 @@ pub(super) fn check(metadata: &JsonObject) -> Result<(), Error> {
     let subjects = body::text(metadata, "subject_type");
     let are_subjects_known = subjects.is_none_or(|subjects| ["public", "pairwise"].contains(&subjects));
     if metadata.get("jwks").is_some_and(|jwks| !jwks.is_null() && !jwks.is_object()) {
-        return Err(Fault::Mismatch.into());
+        return Err(JsonFault::Mismatch.into());
     }
     if body::text(metadata, "initiate_login_uri").is_some_and(|uri| !uri.is_empty() && !is_https_url(uri)) {
         let message = format!("initiate_login_uri must be an https URL of at most {MAX_URL} bytes");

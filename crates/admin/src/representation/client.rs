@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     RealmView,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
 use keyraft_management::clients::VisibleClient;
 use keyraft_model::{ClientScope, ProtocolMapper};
@@ -17,8 +17,8 @@ use super::{JsonFields, plain, put, put_some};
 /// A client as Keycloak's `ClientRepresentation`, with the caller's `access`.
 pub(crate) fn client(realm: &RealmView, visible: &VisibleClient, permissions: &Actor) -> JsonFields {
     let mut shown = ClientRepresentation::for_admin(realm, &visible.client);
-    let may = |permission| permissions.may(realm, permission, Resource::Client(&visible.client.id));
-    if !permissions.may(realm, Permission::ViewClients, Resource::AllClients) {
+    let may = |permission| permissions.may(realm, permission, AdminResource::Client(&visible.client.id));
+    if !permissions.may(realm, Permission::ViewClients, AdminResource::AllClients) {
         shown.scopes = None;
     }
     let is_changeable = !visible.is_management;

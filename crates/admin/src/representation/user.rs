@@ -3,14 +3,14 @@
 use keyraft_core::{
     RealmView, UserRecord,
     auth::eligibility,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
 use keyraft_model::{Credential, User};
 use keyraft_realm::{
     admin_roles::Permission,
     federation,
     representation::user::{AdminUserRepresentation, UserAccess},
-    user_profile::Editor,
+    user_profile::ProfileEditor,
 };
 
 use super::{JsonFields, put, put_some};
@@ -24,13 +24,13 @@ const BRIEF_ATTRIBUTES: [&str; 3] = ["LDAP_ID", "LDAP_ENTRY_DN", "KERBEROS_PRINC
 /// user's organization or federation provider is disabled.
 pub(crate) fn user<'a>(realm: &RealmView, user: &'a User, totp: Option<bool>) -> AdminUserRepresentation<'a> {
     let profile = realm.profile_of(user);
-    let visible = |name: &str| profile.may_view(name, Editor::Admin);
+    let visible = |name: &str| profile.may_view(name, ProfileEditor::Admin);
     let mut shown = AdminUserRepresentation::for_admin(user, totp);
     shown.first_name = shown.first_name.filter(|_| visible("firstName"));
     shown.last_name = shown.last_name.filter(|_| visible("lastName"));
     shown.email = shown.email.filter(|_| visible("email"));
     if totp.is_some() || user.federation_link.is_some() {
-        shown.attributes = profile.visible(user, Editor::Admin);
+        shown.attributes = profile.visible(user, ProfileEditor::Admin);
         shown.attributes.retain(|name, _| totp.is_some() || BRIEF_ATTRIBUTES.contains(&name.as_str()));
     }
     shown.enabled = eligibility::check_account(realm, user).is_ok();
@@ -39,7 +39,7 @@ pub(crate) fn user<'a>(realm: &RealmView, user: &'a User, totp: Option<bool>) ->
 
 /// Returns the `access` field: the caller's permissions on a user.
 pub(crate) fn access(realm: &RealmView, record: &UserRecord, actor: &Actor) -> UserAccess {
-    let may = |permission| actor.may(realm, permission, Resource::UserRecord(record));
+    let may = |permission| actor.may(realm, permission, AdminResource::UserRecord(record));
     UserAccess::Full {
         manage_group_membership: may(Permission::ManageGroupMembership),
         reset_password: may(Permission::ResetPassword),

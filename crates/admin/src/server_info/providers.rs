@@ -9,7 +9,7 @@ use keyraft_model::{Setting, workflow};
 use keyraft_oidc::installation;
 use keyraft_realm::{
     features::Features,
-    flows::{catalog as steps, providers::Provider},
+    flows::{catalog as steps, providers::FlowProvider},
 };
 use serde_json::{Map, Value, json};
 
@@ -88,6 +88,6 @@ fn spi<'a>(ids: impl IntoIterator<Item = &'a str>) -> Value {
 }
 
 /// A step as a `ComponentTypeRepresentation`.
-fn component_type(step: &Provider) -> Value {
+fn component_type(step: &FlowProvider) -> Value {
     json!({"id": step.id, "helpText": step.help, "properties": step.properties(), "metadata": {}})
 }

@@ -1,14 +1,14 @@
 //! The parts of `serverinfo` that describe SAML clients.
 
 use keyraft_model::Setting;
-use keyraft_realm::settings::mappers::{MapperType, Protocol};
+use keyraft_realm::settings::mappers::{MapperType, MapperProtocol};
 use keyraft_saml::installation::FORMATS;
 use serde_json::{Value, json};
 
 /// The entry of `protocolMapperTypes`.
 pub(super) fn mapper_types(kinds: &[MapperType]) -> Value {
     let describe = |kind: &MapperType| {
-        let Protocol::Saml { title, category, .. } = kind.detail else { return None };
+        let MapperProtocol::Saml { title, category, .. } = kind.detail else { return None };
         let properties: Value = kind.settings.iter().map(property).collect();
         Some(
             json!({"id": kind.id, "name": title, "category": category, "helpText": "", "priority": 0, "properties": properties}),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_core::auth::migrated::public_sid;
 use keyraft_management::AdministrationExt as _;
 use keyraft_model::ClientUuid;
@@ -24,10 +24,10 @@ pub(crate) async fn of_client(cx: Context) -> Result<Reply, Error> {
 
 async fn represent(cx: &Context, client: Option<&ClientUuid>) -> Result<Reply, Error> {
     let page = cx.query.page(Some(DEFAULT_MAX))?;
-    let kinds: &[Kind] = match cx.query.filled("type") {
-        None | Some("ALL") => &[Kind::Online, Kind::Offline],
-        Some("REGULAR") => &[Kind::Online],
-        Some("OFFLINE") => &[Kind::Offline],
+    let kinds: &[SessionKind] = match cx.query.filled("type") {
+        None | Some("ALL") => &[SessionKind::Online, SessionKind::Offline],
+        Some("REGULAR") => &[SessionKind::Online],
+        Some("OFFLINE") => &[SessionKind::Offline],
         Some(_) => return Err(Error::no_path()),
     };
     let search = cx.query.filled("search").map(str::to_lowercase).unwrap_or_default();
@@ -81,7 +81,7 @@ async fn row(
         "start": session.started.secs() * 1_000,
         "lastAccess": session.last_use.secs() * 1_000,
         "transientUser": false,
-        "type": if session.kind == Kind::Online { "REGULAR" } else { "OFFLINE" },
+        "type": if session.kind == SessionKind::Online { "REGULAR" } else { "OFFLINE" },
         "clients": clients,
     })))
 }

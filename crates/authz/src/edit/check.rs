@@ -7,7 +7,7 @@ use keyraft_model::{
     authorization::{Policy, Resource, Rule, Scope, Ticket},
 };
 
-use super::{Edit, EditError};
+use super::{PolicySetEdit, EditError};
 use crate::{PolicySet, evaluation};
 
 /// The most characters of an id, a name, a type or a claim, as in Keycloak's columns.
@@ -175,8 +175,8 @@ fn depth<'a>(set: &'a PolicySet, id: &PolicyId, known: &mut HashMap<&'a PolicyId
 }
 
 fn capacity(set: &PolicySet, added: usize) -> Result<(), EditError> {
-    if added > 0 && set.size() + added > Edit::MAX_ENTITIES {
-        let most = Edit::MAX_ENTITIES;
+    if added > 0 && set.size() + added > PolicySetEdit::MAX_ENTITIES {
+        let most = PolicySetEdit::MAX_ENTITIES;
         let rule =
             format!("A resource server may have at most {most} scopes, resources, policies and tickets");
         return Err(invalid("resourceServer", rule));

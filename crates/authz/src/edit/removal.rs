@@ -4,19 +4,19 @@
 
 use keyraft_model::{
     AuthzScopeId, ClientUuid, PolicyId, ResourceId, ScopeId, UserId,
-    authorization::{Entity, EntityId, Policy, Rule},
+    authorization::{AuthorizationEntity, EntityId, Policy, Rule},
 };
 
-use super::Edit;
+use super::PolicySetEdit;
 
-impl Edit {
+impl PolicySetEdit {
     /// Removes a scope and its tickets. Resources and permissions lose it.
     pub fn remove_scope(&mut self, id: &AuthzScopeId) {
         let tickets = self.tickets().filter(|ticket| ticket.scope.as_ref() == Some(id));
         self.remove_tickets(tickets.map(|ticket| ticket.id.clone()).collect());
         for mut resource in self.resources_with_scope(id).cloned().collect::<Vec<_>>() {
             resource.scopes.retain(|scope| scope != id);
-            self.put(Entity::Resource(resource));
+            self.put(AuthorizationEntity::Resource(resource));
         }
         let emptied = self.take_from(ids(self.permissions_on_scope(id)), id, |policy| &mut policy.scopes);
         self.remove_policies(emptied);
@@ -75,7 +75,7 @@ impl Edit {
             .policies()
             .filter_map(|policy| Some(Policy { rule: change(&policy.rule)?, ..policy.clone() }));
         for policy in changed.collect::<Vec<_>>() {
-            self.put(Entity::Policy(Box::new(policy)));
+            self.put(AuthorizationEntity::Policy(Box::new(policy)));
         }
     }
 
@@ -113,7 +113,7 @@ impl Edit {
             if list(&mut policy).is_empty() {
                 emptied.push(id);
             } else {
-                self.put(Entity::Policy(Box::new(policy)));
+                self.put(AuthorizationEntity::Policy(Box::new(policy)));
             }
         }
         emptied

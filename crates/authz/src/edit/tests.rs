@@ -40,15 +40,15 @@ fn scope(name: &str) -> Scope {
 }
 
 /// Alice's resources `r0` and `r1`, each with the scopes `s0` and `s1`.
-fn sample() -> Edit {
-    let mut edit = Edit::of(&PolicySet::default());
+fn sample() -> PolicySetEdit {
+    let mut edit = PolicySetEdit::of(&PolicySet::default());
     for name in ["s0", "s1"] {
         edit.put_scope(scope(name)).unwrap();
     }
     for name in ["r0", "r1"] {
         edit.put_resource(resource(name, &["s0", "s1"])).unwrap();
     }
-    Edit::of(&edit.finish().0)
+    PolicySetEdit::of(&edit.finish().0)
 }
 
 fn fault(result: Result<(), EditError>) -> &'static str {
@@ -129,7 +129,7 @@ fn permission_is_removed_with_its_last_resource_scope_or_policy() {
 #[test]
 fn granted_tickets_share_a_permission_that_ends_with_the_last_grant() {
     let mut edit = sample();
-    let granted = |edit: &Edit| -> Vec<_> {
+    let granted = |edit: &PolicySetEdit| -> Vec<_> {
         edit.permissions_on_resource(&"r0".into()).map(|permission| permission.scopes.clone()).collect()
     };
     edit.put_ticket(ticket("r0", "s0", true)).unwrap();
@@ -175,7 +175,7 @@ fn deleted_client_scope_empties_a_policy_that_required_it() {
 }
 
 /// Runs one operation on a few entities, so that operations often meet. It may be refused.
-fn run(edit: &mut Edit, (operation, first, second): (u8, u8, u8)) {
+fn run(edit: &mut PolicySetEdit, (operation, first, second): (u8, u8, u8)) {
     let (r, s) = (format!("r{}", first % 3), format!("s{}", second % 3));
     let (p, q) = (format!("p{first}"), format!("p{second}"));
     match operation {

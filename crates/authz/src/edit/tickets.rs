@@ -2,12 +2,12 @@
 
 use keyraft_model::{
     PolicyId, TicketId, UserId,
-    authorization::{Entity, EntityId, Policy, Rule, Ticket},
+    authorization::{AuthorizationEntity, EntityId, Policy, Rule, Ticket},
 };
 
-use super::{Edit, EditError, check};
+use super::{PolicySetEdit, EditError, check};
 
-impl Edit {
+impl PolicySetEdit {
     /// Adds or replaces a ticket, and keeps the user-managed permission of granted tickets in step.
     ///
     /// The ticket's `policy` is set here, whatever the caller gives.
@@ -22,7 +22,7 @@ impl Edit {
                 self.tickets_on(&ticket.resource, &ticket.requester).find_map(|other| other.policy.clone());
             existing.unwrap_or_else(|| self.add_permission(&ticket))
         });
-        self.put(Entity::Ticket(ticket.clone()));
+        self.put(AuthorizationEntity::Ticket(ticket.clone()));
         for version in before.iter().chain([&ticket]) {
             self.sync_permission(version);
         }
@@ -61,8 +61,8 @@ impl Edit {
             ..owned(Rule::Uma)
         };
         let id = permission.id.clone();
-        self.put(Entity::Policy(Box::new(requester)));
-        self.put(Entity::Policy(Box::new(permission)));
+        self.put(AuthorizationEntity::Policy(Box::new(requester)));
+        self.put(AuthorizationEntity::Policy(Box::new(permission)));
         id
     }
 
@@ -79,7 +79,7 @@ impl Edit {
             self.remove_policy(&permission.id);
         } else {
             permission.scopes = granted.into_iter().flatten().collect();
-            self.put(Entity::Policy(Box::new(permission)));
+            self.put(AuthorizationEntity::Policy(Box::new(permission)));
         }
     }
 }

@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 
 use keyraft_model::{
     AuthzScopeId, MultiAttributes, ResourceId,
-    script::{Catalog, Failure, Kind, Script},
+    script::{ScriptCatalog, Failure, ScriptKind, Script},
 };
 
 use super::{
-    Access, Error,
+    ResourceAccess, Error,
     policies::{Evaluator, Verdict},
 };
 
@@ -44,14 +44,14 @@ pub struct ScriptDecision {
 
 /// The scripts that may run for a request, and their results. By default none may, so their policies deny.
 #[derive(Clone, Debug, Default)]
-pub struct Scripts {
-    catalog: Catalog,
+pub struct PolicyScripts {
+    catalog: ScriptCatalog,
     results: BTreeMap<Key, Result<ScriptDecision, Failure>>,
 }
 
-impl Scripts {
+impl PolicyScripts {
     /// Allows the policies of a catalog.
-    pub fn new(catalog: Catalog) -> Self {
+    pub fn new(catalog: ScriptCatalog) -> Self {
         Self { catalog, results: BTreeMap::new() }
     }
 
@@ -71,7 +71,7 @@ impl Scripts {
 #[derive(Default)]
 pub(super) struct ScriptState<'a> {
     /// The request that is being decided. It stays `None` if no script may run.
-    current: Option<Access<'a>>,
+    current: Option<ResourceAccess<'a>>,
     /// The decisions that were read for it.
     used: Vec<&'a ScriptDecision>,
     missing: BTreeMap<Key, ScriptCall>,
@@ -86,8 +86,8 @@ impl ScriptState<'_> {
 
 impl<'a> Evaluator<'a> {
     /// Turns to another request, for which scripts decide anew.
-    pub(super) fn focus(&mut self, asked: &Access<'a>) {
-        if self.context.requester.scripts.catalog.of(Kind::Policy).next().is_some() {
+    pub(super) fn focus(&mut self, asked: &ResourceAccess<'a>) {
+        if self.context.requester.scripts.catalog.of(ScriptKind::Policy).next().is_some() {
             self.scripts.current = Some(asked.clone());
             self.scripts.used.clear();
             self.forget_scripted();
@@ -127,7 +127,7 @@ impl<'a> Evaluator<'a> {
     }
 
     /// Returns the claims of the request that was just decided, with the values that its scripts added and removed.
-    pub(super) fn decided_claims(&mut self, asked: &Access<'a>) -> Result<MultiAttributes, Error> {
+    pub(super) fn decided_claims(&mut self, asked: &ResourceAccess<'a>) -> Result<MultiAttributes, Error> {
         let mut claims = self.budget.copy(&asked.claims)?;
         for (name, values) in self.scripts.used.iter().flat_map(|decision| &decision.claims) {
             let before = asked.claims.get(name).map(Vec::as_slice).unwrap_or_default();
@@ -148,7 +148,7 @@ impl<'a> Evaluator<'a> {
 
     fn script_key(&self, provider: &str) -> Option<(&'static Script, Key)> {
         let asked = self.scripts.current.as_ref()?;
-        let script = self.context.requester.scripts.catalog.find(Kind::Policy, provider)?;
+        let script = self.context.requester.scripts.catalog.find(ScriptKind::Policy, provider)?;
         let scopes = asked.scopes.iter().map(|scope| scope.id.clone()).collect();
         Some((
             script,

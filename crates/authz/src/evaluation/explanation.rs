@@ -3,7 +3,7 @@
 use keyraft_model::{PolicyId, authorization::Policy};
 
 use super::{
-    Access, Error, Explanation, PolicyResult,
+    ResourceAccess, Error, AccessExplanation, PolicyResult,
     budget::MAX_DEPTH,
     policies::{Evaluator, is_inverted},
 };
@@ -13,7 +13,7 @@ use super::{
 const STEPS_PER_RESULT: usize = 50;
 
 impl<'a> Evaluator<'a> {
-    pub(super) fn explain(&mut self, asked: &Access<'a>) -> Result<Explanation<'a>, Error> {
+    pub(super) fn explain(&mut self, asked: &ResourceAccess<'a>) -> Result<AccessExplanation<'a>, Error> {
         let outcome = self.decide(asked)?;
         let permissions = outcome.permissions.iter().map(|covering| {
             let (policy, is_granted) = (covering.permission, covering.is_granted);
@@ -26,8 +26,8 @@ impl<'a> Evaluator<'a> {
         });
         let permissions = permissions.collect::<Result<_, _>>()?;
         let claims = self.decided_claims(asked)?;
-        Ok(Explanation {
-            asked: Access { scopes: asked.scopes.clone(), claims, ..*asked },
+        Ok(AccessExplanation {
+            asked: ResourceAccess { scopes: asked.scopes.clone(), claims, ..*asked },
             is_granted: outcome.scopes.is_some(),
             granted_scopes: outcome.scopes.unwrap_or_default(),
             reason: outcome.reason.to_owned(),

@@ -10,7 +10,7 @@ use keyraft_model::{
     authorization::{Policy, Resource, Scope},
 };
 
-use super::{Access, budget::Budget};
+use super::{ResourceAccess, budget::Budget};
 use crate::PolicySet;
 
 /// The most resources of a type that are read one by one. With more, the scopes and permissions are read instead.
@@ -46,7 +46,7 @@ impl<'a> Inheritance<'a> {
         resource: &'a Resource,
         wanted: &[&'a Scope],
         budget: &mut Budget,
-    ) -> Access<'a> {
+    ) -> ResourceAccess<'a> {
         let inherited = self.of(resource, budget);
         let inherited = inherited.as_ref().map_or(&[][..], |inherited| &inherited.scopes);
         budget.count(resource.scopes.len() + inherited.len() + wanted.len());
@@ -56,7 +56,7 @@ impl<'a> Inheritance<'a> {
             .chain(inherited.iter().copied())
             .filter(|&scope| (wanted.is_empty() || wanted.contains(&scope.id)) && seen.insert(&scope.id))
             .collect();
-        Access { resource: Some(resource), scopes, ..Access::default() }
+        ResourceAccess { resource: Some(resource), scopes, ..ResourceAccess::default() }
     }
 }
 

@@ -7,7 +7,7 @@ use keyraft_model::{
     authorization::{DecisionStrategy, EnforcementMode, Policy, Resource, Rule, Scope},
 };
 
-use super::{Access, Error, policies::Evaluator};
+use super::{ResourceAccess, Error, policies::Evaluator};
 use crate::PolicySet;
 
 /// The way in which a permission covers a request. Permissions are counted in this order.
@@ -32,7 +32,7 @@ pub(super) struct Covering<'a> {
     pub(super) is_owners: bool,
 }
 
-/// The decision on one [`Access`].
+/// The decision on one [`ResourceAccess`].
 pub(super) struct Outcome<'a> {
     /// The granted scopes; `None` if the request is denied.
     pub(super) scopes: Option<Vec<&'a Scope>>,
@@ -42,18 +42,18 @@ pub(super) struct Outcome<'a> {
 
 impl<'a> Evaluator<'a> {
     /// Returns the part of `asked` that is granted.
-    pub(super) fn granted(&mut self, asked: &[Access<'a>]) -> Result<Vec<Access<'a>>, Error> {
+    pub(super) fn granted(&mut self, asked: &[ResourceAccess<'a>]) -> Result<Vec<ResourceAccess<'a>>, Error> {
         let mut granted = Vec::new();
         for access in asked {
             if let Some(scopes) = self.decide(access)?.scopes {
                 let claims = self.decided_claims(access)?;
-                granted.push(Access { resource: access.resource, scopes, claims, is_granted: true });
+                granted.push(ResourceAccess { resource: access.resource, scopes, claims, is_granted: true });
             }
         }
         Ok(granted)
     }
 
-    pub(super) fn decide(&mut self, asked: &Access<'a>) -> Result<Outcome<'a>, Error> {
+    pub(super) fn decide(&mut self, asked: &ResourceAccess<'a>) -> Result<Outcome<'a>, Error> {
         self.budget.spend(1 + asked.scopes.len())?;
         self.focus(asked);
         let server = &self.context.set.server;
@@ -121,7 +121,7 @@ impl<'a> Evaluator<'a> {
     }
 
     /// Returns each permission that covers a request once, with its first link.
-    fn find(&mut self, asked: &Access<'a>) -> Result<Vec<(&'a Policy, Link)>, Error> {
+    fn find(&mut self, asked: &ResourceAccess<'a>) -> Result<Vec<(&'a Policy, Link)>, Error> {
         let set = self.context.set;
         let mut found = Vec::new();
         if let Some(resource) = asked.resource {
@@ -150,7 +150,7 @@ fn denied<'a>(reason: &'static str) -> Outcome<'a> {
 }
 
 /// Grants a request without evaluating a permission.
-fn unchecked<'a>(asked: &Access<'a>, reason: &'static str) -> Outcome<'a> {
+fn unchecked<'a>(asked: &ResourceAccess<'a>, reason: &'static str) -> Outcome<'a> {
     if asked.scopes.is_empty() && asked.resource.is_none_or(|resource| !resource.scopes.is_empty()) {
         return denied("None of the resource's scopes is requested.");
     }
@@ -172,7 +172,7 @@ struct Tally<'a> {
 }
 
 impl<'a> Tally<'a> {
-    fn grant(&mut self, asked: &Access<'a>, requested: &ScopeIds<'a>, covering: &Covering<'a>) {
+    fn grant(&mut self, asked: &ResourceAccess<'a>, requested: &ScopeIds<'a>, covering: &Covering<'a>) {
         let permission = covering.permission;
         match permission.rule {
             Rule::Resource => self.granted.extend(requested),
@@ -209,7 +209,7 @@ impl<'a> Tally<'a> {
 /// Returns the granted scopes; `None` if the request is denied.
 fn granted_scopes<'a>(
     set: &'a PolicySet,
-    asked: &Access<'a>,
+    asked: &ResourceAccess<'a>,
     permissions: &[Covering<'a>],
 ) -> Option<Vec<&'a Scope>> {
     let requested: ScopeIds<'a> = asked.scopes.iter().map(|scope| &scope.id).collect();

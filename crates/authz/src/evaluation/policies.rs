@@ -8,7 +8,7 @@ use keyraft_model::{
 };
 
 use super::{
-    Context, Error,
+    EvaluationContext, Error,
     budget::{Budget, MAX_DEPTH},
     deployed::ScriptState,
     inheritance::Inheritance,
@@ -45,7 +45,7 @@ impl Verdict {
 
 /// The state of one evaluation.
 pub(super) struct Evaluator<'a> {
-    pub(super) context: Context<'a>,
+    pub(super) context: EvaluationContext<'a>,
     pub(super) budget: Budget,
     pub(super) inheritance: Inheritance<'a>,
     pub(super) scripts: ScriptState<'a>,
@@ -56,7 +56,7 @@ pub(super) struct Evaluator<'a> {
 }
 
 impl<'a> Evaluator<'a> {
-    pub(super) fn new(context: Context<'a>) -> Self {
+    pub(super) fn new(context: EvaluationContext<'a>) -> Self {
         let inheritance = Inheritance::new(context.set);
         Self {
             context,

@@ -10,10 +10,10 @@ use keyraft_model::{
 };
 
 use self::resolver::{Entry, Resolver};
-use super::{Access, Decision, Error, Request, inheritance::scopes_of, policies::Evaluator};
+use super::{ResourceAccess, Decision, Error, UmaRequest, inheritance::scopes_of, policies::Evaluator};
 use crate::Requester;
 
-pub(super) fn authorize<'a>(mut evaluator: Evaluator<'a>, request: &Request) -> Result<Decision<'a>, Error> {
+pub(super) fn authorize<'a>(mut evaluator: Evaluator<'a>, request: &UmaRequest) -> Result<Decision<'a>, Error> {
     let mut claims: MultiAttributes = request.claims.clone();
     claims.retain(|name, _| !name.starts_with(Requester::RESERVED_PREFIX));
     let (asked, entries) =
@@ -45,7 +45,7 @@ pub(super) fn authorize<'a>(mut evaluator: Evaluator<'a>, request: &Request) -> 
 }
 
 /// Returns the resource server's resources, the requester's, and those that are shared with the requester.
-pub(super) fn everything<'a>(evaluator: &mut Evaluator<'a>, limit: usize) -> Result<Vec<Access<'a>>, Error> {
+pub(super) fn everything<'a>(evaluator: &mut Evaluator<'a>, limit: usize) -> Result<Vec<ResourceAccess<'a>>, Error> {
     let (set, requester) = (evaluator.context.set, evaluator.context.requester);
     let own = requester.as_user().into_iter().flat_map(|user| set.resources_of(Some(user)));
     let mut asked = Vec::new();
@@ -55,17 +55,17 @@ pub(super) fn everything<'a>(evaluator: &mut Evaluator<'a>, limit: usize) -> Res
         asked.push(if resource.scopes.is_empty() {
             evaluator.inheritance.access(resource, &[], &mut evaluator.budget)
         } else {
-            Access {
+            ResourceAccess {
                 resource: Some(resource),
                 scopes: scopes_of(set, resource).collect(),
-                ..Access::default()
+                ..ResourceAccess::default()
             }
         });
     }
     let tickets = requester.user.iter().flat_map(|user| set.tickets_of(user));
     for (resource, mut scopes) in shared(evaluator, tickets)?.into_iter().take(limit - asked.len()) {
         scopes.retain(|scope| resource.scopes.contains(&scope.id));
-        asked.push(Access { resource: Some(resource), scopes, is_granted: true, ..Access::default() });
+        asked.push(ResourceAccess { resource: Some(resource), scopes, is_granted: true, ..ResourceAccess::default() });
     }
     Ok(asked)
 }
@@ -90,9 +90,9 @@ fn shared<'a>(
 }
 
 /// Joins the entries of one resource, which has two if some of its scopes are shared and others were evaluated.
-fn merged(granted: Vec<Access<'_>>) -> Vec<Access<'_>> {
+fn merged(granted: Vec<ResourceAccess<'_>>) -> Vec<ResourceAccess<'_>> {
     let mut positions = HashMap::<_, _, Hashing>::default();
-    let mut merged: Vec<Access<'_>> = Vec::with_capacity(granted.len());
+    let mut merged: Vec<ResourceAccess<'_>> = Vec::with_capacity(granted.len());
     for access in granted {
         let at = access.resource.map(|resource| *positions.entry(&resource.id).or_insert(merged.len()));
         match at.and_then(|at| merged.get_mut(at)) {
@@ -107,7 +107,7 @@ fn has_scope(scopes: &[&Scope], scope: &Scope) -> bool {
     scopes.iter().any(|held| held.id == scope.id)
 }
 
-fn add_scope<'a>(access: &mut Access<'a>, scope: &'a Scope) {
+fn add_scope<'a>(access: &mut ResourceAccess<'a>, scope: &'a Scope) {
     if !has_scope(&access.scopes, scope) {
         access.scopes.push(scope);
     }
@@ -121,7 +121,7 @@ struct Granted<'a> {
 }
 
 impl<'a> Granted<'a> {
-    fn of(granted: &[Access<'a>]) -> Self {
+    fn of(granted: &[ResourceAccess<'a>]) -> Self {
         let mut index = Self::default();
         for access in granted {
             let names = access.scopes.iter().map(|scope| scope.name.as_str());

@@ -8,7 +8,7 @@ use keyraft_model::{
 };
 
 use super::{
-    Context, claims,
+    EvaluationContext, claims,
     policies::{Evaluator, Verdict},
     script, time,
 };
@@ -30,7 +30,7 @@ const CLIENT_SCOPE_REASONS: [&str; 3] = [
 impl Evaluator<'_> {
     /// Returns the result of a policy's rule; `None` if the policy combines others instead.
     pub(super) fn rule(&mut self, policy: &Policy) -> Option<Verdict> {
-        let Context { realm, requester, .. } = self.context;
+        let EvaluationContext { realm, requester, .. } = self.context;
         Some(match &policy.rule {
             Rule::Role { roles, fetch_roles } => {
                 self.budget.count(roles.len());
@@ -93,7 +93,7 @@ impl Evaluator<'_> {
     }
 
     fn groups(&mut self, groups: &[GroupRef], claim: Option<&str>) -> Verdict {
-        let Context { realm, requester, .. } = self.context;
+        let EvaluationContext { realm, requester, .. } = self.context;
         let claimed = claim.and_then(|claim| requester.claims.get(claim)).filter(|values| !values.is_empty());
         let memberships = claimed.unwrap_or(&requester.group_paths);
         self.budget.count(groups.len() * memberships.len().max(1));

@@ -2,7 +2,7 @@
 
 use keyraft_authz::{
     PolicySet,
-    evaluation::{self, Error, MAX_DEPTH, MAX_STEPS, Request},
+    evaluation::{self, Error, MAX_DEPTH, MAX_STEPS, UmaRequest},
 };
 use keyraft_model::authorization::{Policy, Resource, Rule};
 
@@ -32,7 +32,7 @@ fn one_resource_among_100_000_costs_what_it_does_among_ten() {
         assert_eq!(small.steps, large.steps, "{asked}");
         assert!(large.steps < 100, "{asked}: {}", large.steps);
     }
-    let everything = authorize(&many, &alice, &Request::default()).expect("within the budget");
+    let everything = authorize(&many, &alice, &UmaRequest::default()).expect("within the budget");
     assert_eq!(everything.granted.len(), 100_001);
     assert!((100_000..MAX_STEPS / 4).contains(&everything.steps), "{}", everything.steps);
 }
@@ -42,7 +42,7 @@ fn claims_that_would_be_copied_too_often_exceed_the_budget() {
     let claims = [("large".to_owned(), vec!["x".repeat(100_000)])].into_iter().collect();
     let (set, alice) = (documents(1000), alice());
 
-    let decision = authorize(&set, &alice, &Request { claims, ..Request::default() });
+    let decision = authorize(&set, &alice, &UmaRequest { claims, ..UmaRequest::default() });
 
     assert_eq!(decision.err(), Some(Error::OverBudget));
 }

@@ -2,11 +2,11 @@
 
 use keyraft_authz::{
     PolicySet, RealmNames, Requester,
-    evaluation::{self, Access, Context, Decision, Error, Request, Requested},
+    evaluation::{self, ResourceAccess, EvaluationContext, Decision, Error, UmaRequest, RequestedAccess},
 };
 use keyraft_model::{
     GroupId, RoleId, ScopeId, UnixMs,
-    authorization::{Entity, Logic, Policy, Resource, ResourceServer, Rule, Scope},
+    authorization::{AuthorizationEntity, Logic, Policy, Resource, ResourceServer, Rule, Scope},
 };
 
 /// A realm in which everything exists unless it is called `deleted`. A group's id is its path.
@@ -30,8 +30,8 @@ impl RealmNames for Realm {
     }
 }
 
-pub(crate) fn context<'a>(set: &'a PolicySet, requester: &'a Requester) -> Context<'a> {
-    Context { set, realm: &Realm, requester }
+pub(crate) fn context<'a>(set: &'a PolicySet, requester: &'a Requester) -> EvaluationContext<'a> {
+    EvaluationContext { set, realm: &Realm, requester }
 }
 
 /// Returns Alice on 2024-02-29 at 13:30:15 UTC.
@@ -68,43 +68,43 @@ pub(crate) fn set_of(
 ) -> PolicySet {
     let mut set = PolicySet::new(ResourceServer { id: "server".into(), ..ResourceServer::default() });
     for name in ["read", "write", "share", "print"] {
-        set.put(Entity::Scope(Scope { id: name.into(), name: name.to_owned(), ..Scope::default() }));
+        set.put(AuthorizationEntity::Scope(Scope { id: name.into(), name: name.to_owned(), ..Scope::default() }));
     }
     for resource in resources {
-        set.put(Entity::Resource(resource));
+        set.put(AuthorizationEntity::Resource(resource));
     }
     let user = |name, user| policy(name, Rule::User { users: ids(&[user]) }, &[]);
     for policy in policies.into_iter().chain([user("yes", "alice"), user("no", "bob")]) {
-        set.put(Entity::Policy(Box::new(policy)));
+        set.put(AuthorizationEntity::Policy(Box::new(policy)));
     }
     set
 }
 
 /// Parses `resource#scope,scope`.
-pub(crate) fn requested(text: &str) -> Requested {
+pub(crate) fn requested(text: &str) -> RequestedAccess {
     let (resource, scopes) = text.split_once('#').unwrap_or((text, ""));
-    Requested {
+    RequestedAccess {
         resource: Some(resource.to_owned()).filter(|resource| !resource.is_empty()),
         scopes: scopes.split_terminator(',').map(str::to_owned).collect(),
-        ..Requested::default()
+        ..RequestedAccess::default()
     }
 }
 
-pub(crate) fn request(permissions: &[&str]) -> Request {
-    Request { permissions: permissions.iter().map(|text| requested(text)).collect(), ..Request::default() }
+pub(crate) fn request(permissions: &[&str]) -> UmaRequest {
+    UmaRequest { permissions: permissions.iter().map(|text| requested(text)).collect(), ..UmaRequest::default() }
 }
 
 pub(crate) fn authorize<'a>(
     set: &'a PolicySet,
     requester: &'a Requester,
-    request: &Request,
+    request: &UmaRequest,
 ) -> Result<Decision<'a>, Error> {
     evaluation::authorize(context(set, requester), request)
 }
 
 /// Returns sorted `resource#scope,scope`, with a `+` after an entry that has claims.
-pub(crate) fn summary(granted: &[Access<'_>]) -> Vec<String> {
-    let line = |access: &Access<'_>| {
+pub(crate) fn summary(granted: &[ResourceAccess<'_>]) -> Vec<String> {
+    let line = |access: &ResourceAccess<'_>| {
         let mut scopes: Vec<_> = access.scopes.iter().map(|scope| scope.name.as_str()).collect();
         scopes.sort_unstable();
         let id = access.resource.map_or("", |resource| resource.id.as_str());

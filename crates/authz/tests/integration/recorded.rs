@@ -5,11 +5,11 @@ use std::io::{BufRead, BufReader};
 use flate2::read::GzDecoder;
 use keyraft_authz::{
     PolicySet, Requester,
-    evaluation::{self, Access, Error, Request, Requested},
+    evaluation::{self, ResourceAccess, Error, UmaRequest, RequestedAccess},
 };
 use keyraft_model::{
     MultiAttributes, TicketId, UnixMs,
-    authorization::{Entity, GroupRef, Policy, Requirement, Resource, Rule, Ticket},
+    authorization::{AuthorizationEntity, GroupRef, Policy, Requirement, Resource, Rule, Ticket},
 };
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -110,7 +110,7 @@ fn policy_set(case: &Value) -> PolicySet {
             policy: None,
         };
         shared.extend(ticket.granted.map(|_| ticket.clone()));
-        set.put(Entity::Ticket(ticket));
+        set.put(AuthorizationEntity::Ticket(ticket));
     }
     // A set shares at most one resource, with one user. Its granted tickets have one user-managed permission.
     if let Some(first) = shared.first() {
@@ -121,8 +121,8 @@ fn policy_set(case: &Value) -> PolicySet {
             scopes,
             ..fixture::policy("shared", Rule::Uma, &["requester"])
         };
-        set.put(Entity::Policy(Box::new(user)));
-        set.put(Entity::Policy(Box::new(permission)));
+        set.put(AuthorizationEntity::Policy(Box::new(user)));
+        set.put(AuthorizationEntity::Policy(Box::new(permission)));
     }
     set
 }
@@ -149,14 +149,14 @@ fn requester(recorded: &Value, request: &Value) -> Requester {
     }
 }
 
-fn request(recorded: &Value) -> Request {
+fn request(recorded: &Value) -> UmaRequest {
     let entries = |key: &str| list(&recorded[key]).map(|entry| requested(text(entry)));
-    let of_ticket = list(&recorded["ticket"]).map(|entry| Requested {
+    let of_ticket = list(&recorded["ticket"]).map(|entry| RequestedAccess {
         resource: typed(&entry["resource_id"]),
         scopes: typed(&entry["resource_scopes"]),
-        ..Requested::default()
+        ..RequestedAccess::default()
     });
-    Request {
+    UmaRequest {
         permissions: entries("permission").chain(of_ticket).collect(),
         scopes: recorded["scope"].as_str().map(str::to_owned).into_iter().collect(),
         previous: recorded.get("previous").map(|_| entries("previous").collect()),
@@ -166,7 +166,7 @@ fn request(recorded: &Value) -> Request {
     }
 }
 
-fn answer(set: &PolicySet, requester: &Requester, request: &Request) -> Vec<String> {
+fn answer(set: &PolicySet, requester: &Requester, request: &UmaRequest) -> Vec<String> {
     let error = match authorize(set, requester, request) {
         Ok(decision) if decision.is_granted => return summary(&decision.granted),
         Ok(_) => "access_denied",
@@ -182,7 +182,7 @@ fn assert_explanation_agrees(set: &PolicySet, requester: &Requester) {
     let asked = evaluation::everything(context).expect("within the budget");
     let explained = evaluation::explain(context, &asked).expect("within the budget").into_iter();
     let granted =
-        explained.filter(|one| one.is_granted).map(|one| Access { scopes: one.granted_scopes, ..one.asked });
+        explained.filter(|one| one.is_granted).map(|one| ResourceAccess { scopes: one.granted_scopes, ..one.asked });
     let evaluated = evaluation::evaluate(context, &asked).expect("within the budget");
     assert_eq!(summary(&granted.collect::<Vec<_>>()), summary(&evaluated));
 }

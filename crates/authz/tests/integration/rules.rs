@@ -3,7 +3,7 @@
 use keyraft_authz::{Requester, evaluation};
 use keyraft_model::{
     UnixMs,
-    authorization::{Entity, Policy, Rule},
+    authorization::{AuthorizationEntity, Policy, Rule},
 };
 use serde_json::{Value, json};
 
@@ -78,7 +78,7 @@ fn changed_pattern_replaces_the_compiled_one() {
     let mut set = set_of([], [regex("old")]);
     assert_eq!(evaluation::grants(context(&set, &requester), &parent), Ok(true));
 
-    set.put(Entity::Policy(Box::new(regex("new"))));
+    set.put(AuthorizationEntity::Policy(Box::new(regex("new"))));
 
     assert_eq!(evaluation::grants(context(&set, &requester), &parent), Ok(false));
 }

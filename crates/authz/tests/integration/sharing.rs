@@ -1,9 +1,9 @@
 //! The requests for which Keycloak grants more than an owner or a policy has allowed.
 
-use keyraft_authz::{PolicySet, evaluation::Request};
+use keyraft_authz::{PolicySet, evaluation::UmaRequest};
 use keyraft_model::{
     UnixMs,
-    authorization::{Entity, Policy, Resource, Rule, Ticket},
+    authorization::{AuthorizationEntity, Policy, Resource, Rule, Ticket},
 };
 
 use crate::fixture::{alice, authorize, ids, policy, request, requested, resource, set_of, summary};
@@ -18,7 +18,7 @@ fn shared(shares: &[(&str, &str)], policies: Vec<Policy>) -> PolicySet {
     };
     let mut set = set_of(shares.iter().map(album), policies);
     for &(owner, scope) in shares {
-        set.put(Entity::Ticket(Ticket {
+        set.put(AuthorizationEntity::Ticket(Ticket {
             id: owner.into(),
             resource: format!("of-{owner}").into(),
             scope: Some(scope.into()),
@@ -33,7 +33,7 @@ fn shared(shares: &[(&str, &str)], policies: Vec<Policy>) -> PolicySet {
 
 #[test]
 fn scope_added_to_a_shared_resource_is_evaluated() {
-    let upgrade = Request { previous: Some(vec![requested("of-bob#write")]), ..request(&["album"]) };
+    let upgrade = UmaRequest { previous: Some(vec![requested("of-bob#write")]), ..request(&["album"]) };
     let alice = alice();
 
     for (applied, expected) in [("no", "of-bob#read"), ("yes", "of-bob#read,write")] {

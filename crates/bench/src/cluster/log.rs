@@ -12,10 +12,10 @@ use std::{
 use anyhow::{Context as _, Result, bail};
 use clap::Args;
 use keyraft_cluster::{
-    CaSeed, Cluster, Formation, Group, Member, NetworkSettings, Settings, Tls,
-    command::{AttachClient, Command, NewClientSession, Outcome, StartSession},
+    CaSeed, Cluster, Formation, RaftGroup, Member, NetworkSettings, ClusterSettings, PeerTls,
+    command::{AttachClient, Command, NewClientSession, CommandOutcome, StartSession},
     handle,
-    session::{Kind, Limits, Notes},
+    session::{SessionKind, SessionTimeouts, SessionNotes},
 };
 use keyraft_model::{DurationMs, RealmId, UserId};
 use tokio::{runtime::Handle, sync::OnceCell, task::JoinSet};
@@ -47,13 +47,13 @@ pub(crate) async fn serve(node: NodeOptions, runtime: Handle) -> Result<()> {
         .map(|(id, ports)| (id, Member::new(format!("node-{id}"), format!("127.0.0.1:{}", ports[0]))))
         .collect();
     let Member { name, addr } = members.get(&node.id).context("no ports were given for this node")?.clone();
-    let mut settings = Settings::new(node.folder);
-    settings.group = Group::Network(Box::new(NetworkSettings {
+    let mut settings = ClusterSettings::new(node.folder);
+    settings.group = RaftGroup::Network(Box::new(NetworkSettings {
         cluster: "bench".to_owned(),
         name,
         listen: addr.parse()?,
         advertise: addr,
-        tls: Tls::Derived(vec![CaSeed::new([1; 32])]),
+        tls: PeerTls::Derived(vec![CaSeed::new([1; 32])]),
         formation: Formation::Fixed { id: node.id, members },
     }));
     settings.runtime = Some(runtime);
@@ -86,8 +86,8 @@ impl Replica for Log {
     async fn write(&self, writer: usize) -> Result<()> {
         let notes = vec![("note".to_owned(), Some("v".repeat(VALUE)))];
         let sid = self.sid(writer).await?.to_owned();
-        match self.cluster.write(Command::SetNotes { sid, kind: Kind::Online, notes }).await? {
-            Outcome::Done { .. } => Ok(()),
+        match self.cluster.write(Command::SetNotes { sid, kind: SessionKind::Online, notes }).await? {
+            CommandOutcome::Done { .. } => Ok(()),
             other => bail!("{other:?}"),
         }
     }
@@ -117,7 +117,7 @@ async fn sign_in(cluster: &Cluster, number: usize) -> Result<String> {
         sid: handle::new_sid(&realm, &user),
         realm,
         user,
-        limits: Limits { max: Some(DurationMs(36_000_000)), idle: Some(DurationMs(1_800_000)) },
+        limits: SessionTimeouts { max: Some(DurationMs(36_000_000)), idle: Some(DurationMs(1_800_000)) },
         remember_me: false,
         ip_address: "192.0.2.1".to_owned(),
         notes: notes(&[("AUTH_TIME", "1764000000"), ("acr", "1")]),
@@ -126,7 +126,7 @@ async fn sign_in(cluster: &Cluster, number: usize) -> Result<String> {
         login: None,
     };
     match cluster.write(Command::StartSession(start)).await? {
-        Outcome::Started { session, .. } => Ok(session.sid),
+        CommandOutcome::Started { session, .. } => Ok(session.sid),
         other => bail!("{other:?}"),
     }
 }
@@ -139,10 +139,10 @@ async fn attach(cluster: &Cluster, number: usize, sid: String) -> Result<()> {
         client: client("3f1c0a52-7a0d-4a6e-9c41-0d6b4d5f0a02"),
         code: None,
         login: None,
-        notes: Notes::new(),
+        notes: SessionNotes::new(),
     };
     match cluster.write(Command::AttachClient(attach)).await? {
-        Outcome::Started { .. } => Ok(()),
+        CommandOutcome::Started { .. } => Ok(()),
         other => bail!("{other:?}"),
     }
 }
@@ -150,15 +150,15 @@ async fn attach(cluster: &Cluster, number: usize, sid: String) -> Result<()> {
 fn client(id: &str) -> NewClientSession {
     NewClientSession {
         client: id.into(),
-        limits: Limits::default(),
+        limits: SessionTimeouts::default(),
         scope: "openid profile email".to_owned(),
         redirect_uri: Some("https://shop.example.com/callback".to_owned()),
         notes: notes(&[("acr", "1"), ("nonce", "Zm9vYmFyYmF6")]),
     }
 }
 
-fn notes<const N: usize>(notes: &[(&str, &str); N]) -> Notes {
-    Notes::from(notes.map(|(name, value)| (name.to_owned(), value.to_owned())))
+fn notes<const N: usize>(notes: &[(&str, &str); N]) -> SessionNotes {
+    SessionNotes::from(notes.map(|(name, value)| (name.to_owned(), value.to_owned())))
 }
 
 fn realm() -> RealmId {

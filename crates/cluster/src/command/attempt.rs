@@ -54,7 +54,7 @@ pub enum AttemptOutcome {
 
 /// The result of reserving an attempt, which decides whether a credential may be checked.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Attempt {
+pub enum AttemptReservation {
     /// Reserved: verify, then settle.
     Reserved,
     /// Locked out.

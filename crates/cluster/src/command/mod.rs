@@ -16,29 +16,29 @@ use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 use serde::{Deserialize, Serialize};
 
 pub use self::{
-    attempt::{Attempt, AttemptOutcome, AttemptPolicy, Lockout, LoginFailures},
+    attempt::{AttemptReservation, AttemptOutcome, AttemptPolicy, Lockout, LoginFailures},
     notification::{
-        EndAndNotify, EndUser, LogoutNotification, NewNotification, NotificationTargets, Settled,
+        EndAndNotify, EndUser, LogoutNotification, NewNotification, NotificationTargets, NotificationOutcome,
     },
     once::{AfterStep, OnceKey, OnceKind, TakeStep},
-    outcome::{Outcome, Redemption, Rotation},
+    outcome::{CommandOutcome, RedemptionOutcome, RotationOutcome},
     pending::{
-        ChangeRecord, ChangedEntity, DeviceDecision, DeviceRequest, LeaseState, PendingKind, Polled,
+        ChangeRecord, ChangedEntity, DeviceDecision, DeviceRequest, LeaseState, PendingKind, PollOutcome,
         PushRequest, PutPending, StartDevice,
     },
-    rows::{Durability, Load, Loading, MarkPersisted, MoveForward, Reload, Reloading, Used},
+    rows::{Durability, Load, Loading, MarkPersisted, MoveForward, Reload, Reloading, SessionUse},
     session::{
-        AttachClient, Challenge, FenceScope, LoginTaken, NewClientSession, NewCode, OfflineGrant, RedeemCode,
+        AttachClient, PkceChallenge, FenceScope, LoginTaken, NewClientSession, NewCode, OfflineGrant, RedeemCode,
         RevokeGrant, RevokedToken, RotateRefresh, SessionStep, SignIn, StartSession, Touch,
     },
 };
 use crate::{
-    row::{RowKey, Version},
-    session::{Kind, Limits},
+    row::{RowKey, LogVersion},
+    session::{SessionKind, SessionTimeouts},
 };
 
 /// SHA-256 of a handle that must not be readable in the log.
-pub type Hash = [u8; 32];
+pub type HandleHash = [u8; 32];
 
 /// One step of a protocol.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,7 +58,7 @@ pub enum Command {
         /// The session ID.
         sid: String,
         /// Online or offline session.
-        kind: Kind,
+        kind: SessionKind,
         /// The client to remove.
         client: ClientUuid,
         /// Whether the session ends when that was its last client.
@@ -69,14 +69,14 @@ pub enum Command {
         /// The session ID.
         sid: String,
         /// Online or offline session.
-        kind: Kind,
+        kind: SessionKind,
     },
     /// Ends everything in a scope that started before now, by setting a fence that every read and command checks.
     EndBefore {
         /// The sessions to end.
         scope: FenceScope,
         /// The session kinds to end.
-        kinds: Vec<Kind>,
+        kinds: Vec<SessionKind>,
     },
     /// Reserves one attempt before a user's credential is checked.
     ReserveAttempt {
@@ -134,9 +134,9 @@ pub enum Command {
         /// The client that was granted `offline_access`. It has a client session in the online session.
         client: ClientUuid,
         /// Limits of the offline session.
-        session_limits: Limits,
+        session_limits: SessionTimeouts,
         /// The client's own limits in it.
-        client_limits: Limits,
+        client_limits: SessionTimeouts,
         /// Granted scope, space-separated.
         scope: String,
     },
@@ -145,7 +145,7 @@ pub enum Command {
         /// The session ID.
         sid: String,
         /// Online or offline session.
-        kind: Kind,
+        kind: SessionKind,
         /// Names and values; `None` removes one.
         notes: Vec<(String, Option<String>)>,
     },
@@ -164,7 +164,7 @@ pub enum Command {
     /// sessions first.
     Restored {
         /// The value of the database's position row.
-        position: Version,
+        position: LogVersion,
     },
     /// Starts a new epoch after all or some disks were lost. Single-use values issued earlier are rejected from then
     /// on.
@@ -204,7 +204,7 @@ pub enum Command {
         /// The realm.
         realm: RealmId,
         /// The hash of the user code, as used for lookups.
-        user_code: Hash,
+        user_code: HandleHash,
         /// The decision.
         decision: DeviceDecision,
     },
@@ -213,7 +213,7 @@ pub enum Command {
         /// The slot encoded in the device code; see [`crate::handle::slot_of_device_code`].
         slot: u16,
         /// SHA-256 of the device code.
-        device_code: Hash,
+        device_code: HandleHash,
         /// The authenticated client.
         client: ClientUuid,
     },
@@ -245,7 +245,7 @@ pub enum Command {
     /// Records the delivery results of logout notifications.
     SettleNotifications {
         /// Notification IDs with their results.
-        settled: Vec<(u64, Settled)>,
+        settled: Vec<(u64, NotificationOutcome)>,
     },
     /// Acquires or renews the lease on a job.
     TakeLease {
@@ -292,7 +292,7 @@ pub enum Command {
         /// The slot encoded in the device code.
         slot: u16,
         /// SHA-256 of the device code.
-        device_code: Hash,
+        device_code: HandleHash,
         /// The authenticated client.
         client: ClientUuid,
         /// The offline grant.
@@ -308,13 +308,13 @@ pub enum Command {
     /// want one.
     EndSessions {
         /// Session IDs and kinds, without duplicates; at most 256.
-        sessions: Vec<(String, Kind)>,
+        sessions: Vec<(String, SessionKind)>,
         /// The clients to notify.
         notify: NotificationTargets,
     },
     /// Atomically runs [`Command::SignIn`] and approves the device with this user code in that session. Returns
     /// `Decided(false)` if no such request is pending.
-    ApproveDevice(Box<SignIn>, Hash),
+    ApproveDevice(Box<SignIn>, HandleHash),
     /// Forgets a realm's sessions, tombstones, fences, login failures and logout notifications, and makes the rows that a
     /// migration wrote loadable, without a new epoch. Needs cluster version 2.
     Reload(Reload),

@@ -3,7 +3,7 @@
 use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 use serde::{Deserialize, Serialize};
 
-use crate::session::Kind;
+use crate::session::SessionKind;
 
 /// The clients to notify when a session ends.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,7 +21,7 @@ pub struct EndAndNotify {
     /// The session ID.
     pub sid: String,
     /// Online or offline session.
-    pub kind: Kind,
+    pub kind: SessionKind,
     /// The client to remove; `None` ends the whole session.
     pub client: Option<ClientUuid>,
     /// Whether the session ends when that was its last client.
@@ -53,7 +53,7 @@ pub struct NewNotification {
     /// The session ID.
     pub sid: String,
     /// Online or offline session.
-    pub kind: Kind,
+    pub kind: SessionKind,
     /// The clients to notify.
     pub clients: Vec<ClientUuid>,
 }
@@ -72,7 +72,7 @@ pub struct LogoutNotification {
     /// The session ID.
     pub sid: String,
     /// Online or offline session.
-    pub kind: Kind,
+    pub kind: SessionKind,
     /// The clients that have not been notified yet.
     pub clients: Vec<ClientUuid>,
     /// The time at which the session ended.
@@ -87,7 +87,7 @@ pub struct LogoutNotification {
 
 /// The result of an attempt to deliver a notification.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Settled {
+pub enum NotificationOutcome {
     /// All clients were notified.
     Delivered,
     /// Some clients were not notified and are retried.

@@ -3,7 +3,7 @@
 use keyraft_model::{DurationMs, RealmId, UserId};
 use serde::{Deserialize, Serialize};
 
-use super::{AttemptPolicy, Hash, SignIn};
+use super::{AttemptPolicy, HandleHash, SignIn};
 
 /// The key of a single-use value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -15,7 +15,7 @@ pub struct OnceKey {
     /// The owner, such as a user ID or client UUID. It also determines the slot.
     pub owner: String,
     /// SHA-256 of its id.
-    pub id: Hash,
+    pub id: HandleHash,
 }
 
 /// Kinds of single-use values, each with its own key space.

@@ -3,15 +3,15 @@
 use keyraft_model::UnixMs;
 use serde::{Deserialize, Serialize};
 
-use super::{Attempt, LeaseState, Loading, Lockout, LogoutNotification, Polled, Reloading};
+use super::{AttemptReservation, LeaseState, Loading, Lockout, LogoutNotification, PollOutcome, Reloading};
 use crate::{
     row::RowKey,
-    session::{Notes, UserSession},
+    session::{SessionNotes, UserSession},
 };
 
 /// The outcome of a command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Outcome {
+pub enum CommandOutcome {
     /// `StartSession`, `AttachClient`, `StartOffline`: done.
     Started {
         /// The resulting session.
@@ -26,9 +26,9 @@ pub enum Outcome {
     /// The session belongs to another user.
     OtherUser,
     /// `RedeemCode`.
-    Redeemed(Box<Redemption>),
+    Redeemed(Box<RedemptionOutcome>),
     /// `RotateRefresh`.
-    Rotated(Rotation),
+    Rotated(RotationOutcome),
     /// `Touch`, `SetNotes`, `Revoke`, `ClearFailures`, `EndBefore`: done.
     Done {
         /// The log's clock.
@@ -42,7 +42,7 @@ pub enum Outcome {
         now: UnixMs,
     },
     /// `ReserveAttempt`.
-    Attempt(Attempt),
+    Attempt(AttemptReservation),
     /// `SettleAttempt`: the consequence of the failure.
     Settled(Lockout),
     /// `TakeOnce`: whether this was the first time.
@@ -70,7 +70,7 @@ pub enum Outcome {
     /// `DecideDevice`: whether there was a request to decide.
     Decided(bool),
     /// `PollDevice`.
-    Polled(Polled),
+    Polled(PollOutcome),
     /// `TakeNotifications`: the notifications to deliver.
     Notifications(Vec<LogoutNotification>),
     /// `TakeLease`: the current lease on the job.
@@ -81,13 +81,13 @@ pub enum Outcome {
 
 /// The result of redeeming an authorization code.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Redemption {
+pub enum RedemptionOutcome {
     /// The code was valid and is now redeemed.
     Redeemed {
         /// The code's user session, which contains its client session.
         session: UserSession,
         /// The stored parameters of the authorization request.
-        notes: Notes,
+        notes: SessionNotes,
         /// The redirect URI of the authorization request.
         redirect_uri: Option<String>,
         /// The log's clock.
@@ -116,7 +116,7 @@ pub enum Redemption {
 
 /// The result of rotating a refresh token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Rotation {
+pub enum RotationOutcome {
     /// The next token may be issued, in this chain.
     Rotated {
         /// The resulting session.

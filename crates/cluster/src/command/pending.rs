@@ -3,8 +3,8 @@
 use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 use serde::{Deserialize, Serialize};
 
-use super::Hash;
-use crate::session::Notes;
+use super::HandleHash;
+use crate::session::SessionNotes;
 
 /// The kinds of data that a login in progress stores outside its cookie, at most one of each per login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -40,15 +40,15 @@ pub struct StartDevice {
     /// The realm.
     pub realm: RealmId,
     /// The hash of the user code, as used for lookups. It determines the slot.
-    pub user_code: Hash,
+    pub user_code: HandleHash,
     /// SHA-256 of the device code, which [`crate::handle::new_device_code`] made.
-    pub device_code: Hash,
+    pub device_code: HandleHash,
     /// The client.
     pub client: ClientUuid,
     /// Requested scope.
     pub scope: String,
     /// Other request parameters that the token endpoint needs.
-    pub notes: Notes,
+    pub notes: SessionNotes,
     /// The lifespan of both codes.
     pub lifespan: DurationMs,
     /// The minimum time between two polls.
@@ -67,7 +67,7 @@ pub enum DeviceDecision {
         /// Granted scope.
         scope: String,
         /// Notes for the token endpoint, added to those of the request.
-        notes: Notes,
+        notes: SessionNotes,
     },
     /// The request is denied.
     Deny,
@@ -81,14 +81,14 @@ pub struct DeviceRequest {
     /// Requested scope.
     pub scope: String,
     /// Other request parameters.
-    pub notes: Notes,
+    pub notes: SessionNotes,
     /// The expiry time.
     pub expires: UnixMs,
 }
 
 /// The response to a device's poll (RFC 8628 section 3.5).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Polled {
+pub enum PollOutcome {
     /// No such code, expired, or redeemed before.
     Unknown,
     /// The code belongs to another client.
@@ -108,7 +108,7 @@ pub enum Polled {
         /// Granted scope.
         scope: String,
         /// Notes of request and approval.
-        notes: Notes,
+        notes: SessionNotes,
         /// The log's clock.
         now: UnixMs,
     },

@@ -4,8 +4,8 @@ use keyraft_model::{ClientUuid, RealmId, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    row::{LoadRow, RowKey, Version},
-    session::Kind,
+    row::{LoadRow, RowKey, LogVersion},
+    session::SessionKind,
 };
 
 /// The maps that are persisted to the database.
@@ -21,10 +21,10 @@ pub struct Durability {
 
 impl Durability {
     /// Whether sessions of that kind have rows.
-    pub fn of(self, kind: Kind) -> bool {
+    pub fn of(self, kind: SessionKind) -> bool {
         match kind {
-            Kind::Online => self.online,
-            Kind::Offline => self.offline,
+            SessionKind::Online => self.online,
+            SessionKind::Offline => self.offline,
         }
     }
 
@@ -40,9 +40,9 @@ impl Durability {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MarkPersisted {
     /// The rows that the database now holds, at these versions or later ones.
-    pub rows: Vec<(RowKey, Version)>,
+    pub rows: Vec<(RowKey, LogVersion)>,
     /// The new value of the database's position row.
-    pub position: Version,
+    pub position: LogVersion,
 }
 
 /// See [`super::Command::Load`].
@@ -51,16 +51,16 @@ pub struct Load {
     /// Rows of sessions and of logout notifications, as they were read.
     pub rows: Vec<LoadRow>,
     /// Sessions that the database has no row of.
-    pub absent: Vec<(String, Kind)>,
+    pub absent: Vec<(String, SessionKind)>,
     /// The last entry applied before the database was read.
     pub read_at: u64,
     /// A use of the sessions in `rows` that may be later than the rows reflect.
-    pub used: Option<Used>,
+    pub used: Option<SessionUse>,
 }
 
 /// A use of a session, proven by a verified refresh token that was issued at that time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Used {
+pub struct SessionUse {
     /// The client that it was issued to.
     pub client: ClientUuid,
     /// Its `iat`.
@@ -92,9 +92,9 @@ pub struct MoveForward {
     /// The session ID.
     pub sid: String,
     /// Online or offline session.
-    pub kind: Kind,
+    pub kind: SessionKind,
     /// The use that a verified refresh token proves.
-    pub used: Used,
+    pub used: SessionUse,
     /// The token's chain and `jti`, where the realm revokes refresh tokens.
     pub chain: Option<(String, String)>,
 }
@@ -109,14 +109,14 @@ pub struct Reload {
     /// An upper bound on the expiry of those rows.
     pub stored_until: UnixMs,
     /// The last entry applied before the database was read.
-    pub read_at: Version,
+    pub read_at: LogVersion,
 }
 
 /// The result of a [`Reload`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reloading {
     /// The realm was reloaded for that run at this version. Its earlier changes must never be written.
-    Done(Version),
+    Done(LogVersion),
     /// More is left to forget than one entry may: propose it again.
     Partial,
     /// The realm was reloaded for another run after the database was read. Nothing changed.

@@ -3,8 +3,8 @@
 use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 use serde::{Deserialize, Serialize};
 
-use super::Hash;
-use crate::session::{Kind, Limits, Notes};
+use super::HandleHash;
+use crate::session::{SessionKind, SessionTimeouts, SessionNotes};
 
 /// See [`super::Command::StartSession`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -16,13 +16,13 @@ pub struct StartSession {
     /// The user who signed in.
     pub user: UserId,
     /// The realm's limits for such a session.
-    pub limits: Limits,
+    pub limits: SessionTimeouts,
     /// Whether the user asked to stay signed in.
     pub remember_me: bool,
     /// The IP address that the user signed in from.
     pub ip_address: String,
     /// Notes of the user session.
-    pub notes: Notes,
+    pub notes: SessionNotes,
     /// The first client session; without one the user is only signed in.
     pub client: Option<NewClientSession>,
     /// The authorization code to issue, if the flow has one.
@@ -47,7 +47,7 @@ pub struct AttachClient {
     /// The login in progress that this completes, which is consumed once.
     pub login: Option<LoginTaken>,
     /// Notes of the user session to set (a new `AUTH_TIME` after a re-authentication).
-    pub notes: Notes,
+    pub notes: SessionNotes,
 }
 
 /// A client session to start or renew.
@@ -56,20 +56,20 @@ pub struct NewClientSession {
     /// The client.
     pub client: ClientUuid,
     /// Its own limits, in addition to those of the user session.
-    pub limits: Limits,
+    pub limits: SessionTimeouts,
     /// Granted scope, space-separated (RFC 6749 section 3.3).
     pub scope: String,
     /// The redirect URI that the code is sent to.
     pub redirect_uri: Option<String>,
     /// Notes of the client session.
-    pub notes: Notes,
+    pub notes: SessionNotes,
 }
 
 /// An authorization code about to be issued.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewCode {
     /// SHA-256 of the code.
-    pub hash: Hash,
+    pub hash: HandleHash,
     /// The lifespan of the code.
     pub lifespan: DurationMs,
     /// The client that may redeem it.
@@ -77,16 +77,16 @@ pub struct NewCode {
     /// The redirect URI of the authorization request, if it had one.
     pub redirect_uri: Option<String>,
     /// The PKCE challenge, if the authorization request had one.
-    pub challenge: Option<Challenge>,
+    pub challenge: Option<PkceChallenge>,
     /// The parameters of the authorization request that the token endpoint needs (`scope`, `nonce`, `acr`, …).
-    pub notes: Notes,
+    pub notes: SessionNotes,
 }
 
 /// A PKCE challenge (RFC 7636), stored as the expected SHA-256 of the verifier.
 ///
 /// A `plain` challenge is hashed and an `S256` challenge is decoded. One that cannot be decoded matches no verifier.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Challenge(pub Option<Hash>);
+pub struct PkceChallenge(pub Option<HandleHash>);
 
 /// The login in progress that starting a session consumes, so that a copied cookie cannot be replayed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -114,7 +114,7 @@ pub struct SignIn {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SessionStep {
     /// A new session of this kind. An offline session is started without an online one.
-    Start(StartSession, Kind),
+    Start(StartSession, SessionKind),
     /// A client session in the browser's existing user session.
     Attach(AttachClient),
 }
@@ -123,9 +123,9 @@ pub enum SessionStep {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OfflineGrant {
     /// Limits of the offline session.
-    pub session_limits: Limits,
+    pub session_limits: SessionTimeouts,
     /// The client's own limits in it.
-    pub client_limits: Limits,
+    pub client_limits: SessionTimeouts,
     /// Granted scope, space-separated.
     pub scope: String,
 }
@@ -134,7 +134,7 @@ pub struct OfflineGrant {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RedeemCode {
     /// SHA-256 of the code.
-    pub hash: Hash,
+    pub hash: HandleHash,
     /// The session ID from the code's middle part, which determines the slot.
     pub sid: String,
     /// The authenticated client.
@@ -142,7 +142,7 @@ pub struct RedeemCode {
     /// The redirect URI of the token request.
     pub redirect_uri: Option<String>,
     /// SHA-256 of the verifier, when one was sent.
-    pub verifier: Option<Hash>,
+    pub verifier: Option<HandleHash>,
 }
 
 /// See [`super::Command::RotateRefresh`].
@@ -151,7 +151,7 @@ pub struct RotateRefresh {
     /// The session ID.
     pub sid: String,
     /// Online or offline session.
-    pub kind: Kind,
+    pub kind: SessionKind,
     /// The authenticated client that owns the token.
     pub client: ClientUuid,
     /// The chain of the presented token; a token without one starts a chain.
@@ -174,13 +174,13 @@ pub struct Touch {
     /// The session ID.
     pub sid: String,
     /// Online or offline session.
-    pub kind: Kind,
+    pub kind: SessionKind,
     /// The client that used it, if one did.
     pub client: Option<ClientUuid>,
     /// The realm's current limits.
-    pub limits: Limits,
+    pub limits: SessionTimeouts,
     /// The client's current limits.
-    pub client_limits: Limits,
+    pub client_limits: SessionTimeouts,
 }
 
 /// The sessions that a fence ends.
@@ -213,5 +213,5 @@ pub enum RevokedToken {
     /// An access token of the online session: its realm, `jti` and remaining lifetime.
     Access(RealmId, String, DurationMs),
     /// A refresh token: the client leaves the session of that kind, and the online one.
-    Refresh(Kind),
+    Refresh(SessionKind),
 }

@@ -22,7 +22,7 @@ const MAX_ADDRESSES: usize = 64;
 
 /// The method for finding other nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Discovery {
+pub enum PeerDiscovery {
     /// A list of `host:port` addresses.
     Static(Vec<String>),
     /// DNS lookups.
@@ -44,20 +44,20 @@ pub struct DnsNames {
 /// Finds peer addresses. Each node has one.
 #[derive(Debug)]
 pub(crate) struct Finder {
-    discovery: Discovery,
+    discovery: PeerDiscovery,
     found: Mutex<BTreeMap<String, Instant>>,
 }
 
 impl Finder {
-    pub(crate) fn new(discovery: Discovery) -> Self {
+    pub(crate) fn new(discovery: PeerDiscovery) -> Self {
         Self { discovery, found: Mutex::default() }
     }
 
     /// Returns the addresses to try now, repeating the lookup if they come from DNS.
     pub(crate) async fn find(&self) -> Vec<String> {
         match &self.discovery {
-            Discovery::Static(addresses) => self.merge(&addresses.iter().cloned().collect(), Instant::now()),
-            Discovery::Dns(names) => {
+            PeerDiscovery::Static(addresses) => self.merge(&addresses.iter().cloned().collect(), Instant::now()),
+            PeerDiscovery::Dns(names) => {
                 let answer = dns::look_up(names).await;
                 self.merge(&answer, Instant::now())
             }

@@ -86,7 +86,7 @@ impl Server {
 
     fn finder(&self, name: &str) -> Finder {
         let names = vec![name.to_owned()];
-        Finder::new(Discovery::Dns(DnsNames { names, port: 7900, resolver: Some(self.address) }))
+        Finder::new(PeerDiscovery::Dns(DnsNames { names, port: 7900, resolver: Some(self.address) }))
     }
 }
 
@@ -122,7 +122,7 @@ async fn failed_lookup_keeps_addresses_and_later_lookups_recover() {
 
 #[tokio::test]
 async fn addresses_expire_when_dns_stops_returning_them() {
-    let finder = Finder::new(Discovery::Dns(DnsNames { names: vec![], port: 1, resolver: None }));
+    let finder = Finder::new(PeerDiscovery::Dns(DnsNames { names: vec![], port: 1, resolver: None }));
     let (old, new) = ("10.0.0.1:1".to_owned(), "10.0.0.2:1".to_owned());
     let now = Instant::now();
 

@@ -11,7 +11,7 @@ use openraft::{
 use tokio::sync::watch;
 
 use crate::{
-    command::Outcome,
+    command::CommandOutcome,
     engine::{
         frame::damaged,
         growth::LogGrowth,
@@ -60,7 +60,7 @@ impl Applier {
         self.progress.send_replace(entries(self.applied.as_ref()));
     }
 
-    fn apply_payload(&mut self, at: &LogId, payload: Payload) -> io::Result<Arc<Outcome>> {
+    fn apply_payload(&mut self, at: &LogId, payload: Payload) -> io::Result<Arc<CommandOutcome>> {
         match payload {
             Payload::Normal(proposal) => self.shared.apply(at.index, &proposal.entry()?),
             Payload::Blank => Ok(self.done()),
@@ -71,8 +71,8 @@ impl Applier {
         }
     }
 
-    fn done(&self) -> Arc<Outcome> {
-        Arc::new(Outcome::Done { now: self.shared.read().clock })
+    fn done(&self) -> Arc<CommandOutcome> {
+        Arc::new(CommandOutcome::Done { now: self.shared.read().clock })
     }
 
     fn meta(&self) -> SnapshotMeta {

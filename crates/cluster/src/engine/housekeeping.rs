@@ -8,7 +8,7 @@ use openraft::async_runtime::WatchReceiver;
 use tokio::{task::AbortHandle, time::timeout};
 
 use crate::{
-    Error, Settings,
+    Error, ClusterSettings,
     engine::{log_store::LogStore, proposer::Proposer, snapshot::Snapshots},
     machine::Body,
     shared::as_f64,
@@ -26,7 +26,7 @@ pub(crate) fn start(
     proposer: &Arc<Proposer>,
     log: &LogStore,
     snapshots: Snapshots,
-    settings: &Settings,
+    settings: &ClusterSettings,
 ) -> Vec<AbortHandle> {
     let least = settings.snapshot_after_bytes;
     vec![

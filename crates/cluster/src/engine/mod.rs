@@ -50,8 +50,8 @@ use openraft::{Config, ServerState, SnapshotPolicy, async_runtime::WatchReceiver
 use tokio::{sync::watch, task::AbortHandle};
 
 use crate::{
-    Error, Group, Metrics, NetworkSettings, Settings, Timing,
-    command::{Command, Outcome},
+    Error, RaftGroup, Metrics, NetworkSettings, ClusterSettings, RaftTiming,
+    command::{Command, CommandOutcome},
     engine::{
         applier::{Applier, blocking},
         files::DataFolder,
@@ -110,19 +110,19 @@ impl Drop for Engine {
 impl Engine {
     /// Opens a data folder. A standalone node serves when this returns; a member of a group serves once a leader is
     /// elected.
-    pub(crate) async fn open(settings: Settings) -> Result<(Self, Arc<Shared>), Error> {
+    pub(crate) async fn open(settings: ClusterSettings) -> Result<(Self, Arc<Shared>), Error> {
         let opened = files::open(settings.dir.clone()).await?;
         let (has, supports) = (opened.state.cluster_version, versions::supported());
         if has > supports {
             return Err(Error::Fenced(UnknownCommand::Version { has, supports }.to_string()));
         }
         match settings.group.clone() {
-            Group::Alone => Self::open_alone(settings, opened).await,
-            Group::Network(network) => Self::open_network(settings, opened, &network).await,
+            RaftGroup::Alone => Self::open_alone(settings, opened).await,
+            RaftGroup::Network(network) => Self::open_network(settings, opened, &network).await,
         }
     }
 
-    async fn open_alone(settings: Settings, opened: DataFolder) -> Result<(Self, Arc<Shared>), Error> {
+    async fn open_alone(settings: ClusterSettings, opened: DataFolder) -> Result<(Self, Arc<Shared>), Error> {
         let DataFolder { identity, snapshots, log, meta, state, skips } = opened;
         let shared = Arc::new(Shared::new(state, skips));
         let applier = Applier::new(Arc::clone(&shared), snapshots.clone(), log.growth(), meta);
@@ -155,7 +155,7 @@ impl Engine {
     }
 
     async fn open_network(
-        settings: Settings,
+        settings: ClusterSettings,
         opened: DataFolder,
         network: &NetworkSettings,
     ) -> Result<(Self, Arc<Shared>), Error> {
@@ -228,7 +228,7 @@ impl Engine {
     }
 
     /// Writes a command.
-    pub(crate) fn write(&self, command: Command) -> BoxFuture<'_, Result<Outcome, Error>> {
+    pub(crate) fn write(&self, command: Command) -> BoxFuture<'_, Result<CommandOutcome, Error>> {
         // Boxed: otherwise every caller's future would be as large as openraft's, and its crate would compile that
         // code.
         crate::spans::traced(
@@ -328,7 +328,7 @@ impl Engine {
 }
 
 /// Starts the listener, so that peers can reach this node before Raft is running.
-async fn listen(network: &NetworkSettings, timing: &Timing, server: &Arc<Server>) -> Result<Net, Error> {
+async fn listen(network: &NetworkSettings, timing: &RaftTiming, server: &Arc<Server>) -> Result<Net, Error> {
     let settings = network.clone();
     let identity = tokio::task::spawn_blocking(move || net::TlsIdentity::new(&settings)).await;
     let identity = identity.map_err(failed)?.map_err(|what| Error::Network(io::Error::other(what)))?;
@@ -342,7 +342,7 @@ pub(crate) struct NodeParts {
     pub(crate) member_identity: MemberIdentity,
     pub(crate) boot: u64,
     pub(crate) net: Net,
-    pub(crate) timing: Timing,
+    pub(crate) timing: RaftTiming,
     /// The number of entries retained before a snapshot.
     pub(crate) kept_entries: u64,
     /// Boot time in microseconds.
@@ -401,7 +401,7 @@ pub(crate) async fn form(raft: &Raft, members: &BTreeMap<u64, Member>) -> Result
 
 /// Records on disk that this node participates in the group.
 async fn save_member_identity(
-    settings: &Settings,
+    settings: &ClusterSettings,
     identity: &DiskIdentity,
     member_identity: &MemberIdentity,
 ) -> Result<(), Error> {
@@ -445,7 +445,7 @@ async fn lead(raft: &Raft, id: u64) -> Result<(), Error> {
     Ok(())
 }
 
-fn config(timing: &Timing, kept_entries: u64) -> Result<Arc<Config>, Error> {
+fn config(timing: &RaftTiming, kept_entries: u64) -> Result<Arc<Config>, Error> {
     let millis = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
     let (heartbeat, election_max) = (millis(timing.heartbeat), millis(timing.election_max));
     let config = Config {

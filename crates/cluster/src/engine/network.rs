@@ -23,7 +23,7 @@ use openraft::{
 };
 
 use crate::{
-    Timing,
+    RaftTiming,
     engine::{
         convert,
         layout::{Entry, LogId},
@@ -49,7 +49,7 @@ const PIECE: usize = 512 << 10;
 pub(crate) struct Routes {
     pub(crate) net: Net,
     pub(crate) leader_contact: Arc<LeaderContact>,
-    pub(crate) timing: Timing,
+    pub(crate) timing: RaftTiming,
     pub(crate) kept: Arc<AckedIndexes>,
 }
 

@@ -16,7 +16,7 @@ use tokio::{
 
 use crate::{
     Error,
-    command::{Command, Outcome},
+    command::{Command, CommandOutcome},
     engine::{
         forward::Forwarder,
         frame,
@@ -88,7 +88,7 @@ pub(crate) struct Proposer {
 
 /// The result of one attempt.
 enum Attempt {
-    Answered(Outcome),
+    Answered(CommandOutcome),
     Retry,
     Failed(Error),
 }
@@ -99,7 +99,7 @@ impl Proposer {
     /// # Errors
     /// [`Error::TooEarly`] if not every member supports the command yet. After any other error it may or may not have
     /// been applied.
-    pub(crate) async fn propose(&self, body: Body) -> Result<Outcome, Error> {
+    pub(crate) async fn propose(&self, body: Body) -> Result<CommandOutcome, Error> {
         let needed = versions::since(&body);
         if self.shared.read().cluster_version < needed {
             return Err(Error::TooEarly(needed));
@@ -131,7 +131,7 @@ impl Proposer {
         timeout(WRITE_TIMEOUT, answered).await.unwrap_or(Err(Error::Timeout))
     }
 
-    async fn propose_with_retries(&self, peers: &Peers, mut entry: Entry) -> Result<Outcome, Error> {
+    async fn propose_with_retries(&self, peers: &Peers, mut entry: Entry) -> Result<CommandOutcome, Error> {
         let mut lead = self.lead.clone();
         loop {
             let now = lead.borrow_and_update().clone();

@@ -20,7 +20,7 @@ use super::{
 use crate::{
     command::Command,
     machine::{self, Body},
-    session::Kind,
+    session::SessionKind,
     shared::Shared,
 };
 
@@ -72,7 +72,7 @@ fn end_of_alice() -> machine::Entry {
         boot: 2,
         sequence: 300,
         oldest: 299,
-        body: Body::Command(Box::new(Command::EndSession { sid: "s".into(), kind: Kind::Offline })),
+        body: Body::Command(Box::new(Command::EndSession { sid: "s".into(), kind: SessionKind::Offline })),
     }
 }
 

@@ -5,7 +5,7 @@ use std::{fmt, io, sync::Arc};
 use openraft::EntryPayload;
 use serde::{Deserialize, Serialize};
 
-use crate::{command::Outcome, engine::layout::RawBody, machine};
+use crate::{command::CommandOutcome, engine::layout::RawBody, machine};
 
 /// A proposed entry, as the bytes that go to disk and to peers. It is encoded once, and each node decodes it when
 /// applying it.
@@ -64,7 +64,7 @@ impl fmt::Display for Member {
 
 /// The response of the state machine to an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Reply(pub(crate) Arc<Outcome>);
+pub(crate) struct Reply(pub(crate) Arc<CommandOutcome>);
 
 openraft::declare_raft_types!(
     /// The type configuration for openraft.

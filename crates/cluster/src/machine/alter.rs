@@ -17,7 +17,7 @@ use crate::{
         slot::SessionKey,
         usage::{self, Map},
     },
-    session::{Kind, UserSession},
+    session::{SessionKind, UserSession},
 };
 
 /// The minimum lifetime of a tombstone if sessions are persisted, and its maximum if not. After that, no command or
@@ -104,7 +104,7 @@ impl State {
         let key = (sid, session.kind);
         let old = self.slot(sid.slot()).sessions.get(&key).map(|old| old.row);
         if old.is_none() {
-            let signed_in = || super::journal::Applied::SignedIn(session.realm.clone(), session.user.clone());
+            let signed_in = || super::journal::AppliedEvent::SignedIn(session.realm.clone(), session.user.clone());
             self.changes.journal.record(signed_in);
         }
         let most = old.map_or(session.expires, |old| old.most.max(session.expires));
@@ -254,7 +254,7 @@ impl State {
         }
     }
 
-    fn fence(&mut self, scope: FenceScope, kind: Kind) {
+    fn fence(&mut self, scope: FenceScope, kind: SessionKind) {
         let first = scope.user().map_or(0, |user| handle::slot_of_user(scope.realm(), user));
         let fence = Fence { at: self.clock, version: self.version(), is_dirty: self.durable.of(kind) };
         let key = (scope, kind);
@@ -271,7 +271,7 @@ impl State {
         self.clock = UnixMs(self.clock.0.saturating_add(1));
     }
 
-    pub(super) fn forget_dirty_fence(&mut self, key: &(FenceScope, Kind), version: crate::row::Version) {
+    pub(super) fn forget_dirty_fence(&mut self, key: &(FenceScope, SessionKind), version: crate::row::LogVersion) {
         self.dirty.remove(Rank::End, version, DirtyKey::Fence(Box::new(key.clone())));
     }
 

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use keyraft_model::{RealmId, UnixMs, UserId};
 
 use crate::{
-    command::{ChangedEntity, Durability, FenceScope, Hash, Outcome, PendingKind, Reload},
+    command::{ChangedEntity, Durability, FenceScope, HandleHash, CommandOutcome, PendingKind, Reload},
     handle::Sid,
     machine::record::{Code, Device, Failures, Lease, OutboxEntry, Pending, Pushed, TakenKey},
-    row::{RowKey, Version},
-    session::{Kind, UserSession},
+    row::{RowKey, LogVersion},
+    session::{SessionKind, UserSession},
 };
 
 /// One change. Applying it cannot fail.
@@ -23,9 +23,9 @@ pub(crate) enum Change {
         row: RowFollows,
     },
     /// Ends a session; a tombstone stays.
-    End { sid: Sid, kind: Kind },
+    End { sid: Sid, kind: SessionKind },
     /// Stores a code or its marker.
-    Code { slot: u16, hash: Hash, code: Arc<Code> },
+    Code { slot: u16, hash: HandleHash, code: Arc<Code> },
     /// Records that a single-use value was consumed.
     Take { slot: u16, key: TakenKey, realm: RealmId, expires: UnixMs },
     /// Stores or clears a user's login failures.
@@ -33,40 +33,40 @@ pub(crate) enum Change {
     /// Clears the login failures of a realm.
     ForgetFailures(RealmId),
     /// Revokes a token until the given time.
-    Revoke { key: Hash, until: UnixMs },
+    Revoke { key: HandleHash, until: UnixMs },
     /// Sets a fence at the current millisecond.
-    Fence(FenceScope, Kind),
+    Fence(FenceScope, SessionKind),
     /// Sets which maps are persisted.
     Durable(Durability),
     /// Records the row versions that the database holds.
-    Persisted { rows: Vec<(RowKey, Version)>, position: Version },
+    Persisted { rows: Vec<(RowKey, LogVersion)>, position: LogVersion },
     /// Excludes a dirty row from those that a resync waits for.
     Postpone(RowKey),
     /// Evicts a session from memory, leaving only its row.
-    Evict { sid: Sid, kind: Kind },
+    Evict { sid: Sid, kind: SessionKind },
     /// Loads a session back into memory.
     Load {
         sid: Sid,
         session: Box<UserSession>,
         /// The version of its row; `None` if the session has changed since.
-        version: Option<Version>,
+        version: Option<LogVersion>,
     },
     /// Records temporarily that a session has no row.
-    Absent { sid: Sid, kind: Kind },
+    Absent { sid: Sid, kind: SessionKind },
     /// The database is back at this version, so everything must be written again.
-    Restored(Version),
+    Restored(LogVersion),
     /// Removes a session or its tombstone without writing its row.
-    Forget { sid: Sid, kind: Kind },
+    Forget { sid: Sid, kind: SessionKind },
     /// Removes a realm's fences and makes its rows loadable.
     Reload(Box<Reload>),
     /// A new epoch begins.
     Epoch { number: u64, over_rows: bool },
     /// Stores or removes data of a login in progress.
-    Pending { slot: u16, key: (Hash, PendingKind), pending: Option<Arc<Pending>> },
+    Pending { slot: u16, key: (HandleHash, PendingKind), pending: Option<Arc<Pending>> },
     /// Stores a device authorization request.
-    Device { slot: u16, key: Hash, device: Arc<Device> },
+    Device { slot: u16, key: HandleHash, device: Arc<Device> },
     /// Stores a pushed request.
-    Pushed { slot: u16, key: Hash, pushed: Arc<Pushed> },
+    Pushed { slot: u16, key: HandleHash, pushed: Arc<Pushed> },
     /// Stores or removes a logout notification.
     LogoutNotification { id: u64, entry: Option<Arc<OutboxEntry>> },
     /// Sets the lease on a job.
@@ -87,7 +87,7 @@ pub(crate) enum RowFollows {
 /// The decision on a command: its outcome and its changes.
 #[derive(Debug)]
 pub(crate) struct Decision {
-    pub(crate) outcome: Outcome,
+    pub(crate) outcome: CommandOutcome,
     pub(crate) changes: Vec<Change>,
 }
 
@@ -100,12 +100,12 @@ impl Change {
 
 impl Decision {
     /// Creates a decision without changes.
-    pub(crate) fn only(outcome: Outcome) -> Self {
+    pub(crate) fn only(outcome: CommandOutcome) -> Self {
         Self { outcome, changes: Vec::new() }
     }
 
     /// Creates a decision with one change.
-    pub(crate) fn with(outcome: Outcome, change: Change) -> Self {
+    pub(crate) fn with(outcome: CommandOutcome, change: Change) -> Self {
         Self { outcome, changes: vec![change] }
     }
 }

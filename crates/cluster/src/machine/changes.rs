@@ -15,7 +15,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use crate::{
     command::{ChangeRecord, ChangedEntity},
     handle::digest,
-    machine::journal::{Applied, Journal},
+    machine::journal::{AppliedEvent, Journal},
 };
 
 /// The maximum number of entities that are tracked.
@@ -58,7 +58,7 @@ impl Changes {
     pub(crate) fn note(&mut self, entries: &[ChangedEntity]) {
         self.seq += 1;
         for entry in entries {
-            self.journal.record(|| Applied::Changed(entry.clone()));
+            self.journal.record(|| AppliedEvent::Changed(entry.clone()));
             self.last_by_kind.insert(entry.kind.clone(), self.seq);
             let key = key_of(&entry.kind, &entry.realm, &entry.entity);
             let known = self.parts[usize::from(key[0])].get(&key).copied();

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::{machine::packed::Packed, session::Kind};
+use crate::{machine::packed::Packed, session::SessionKind};
 
 /// Sessions by kind, online first.
 pub(crate) type Pair = [u64; 2];
@@ -29,7 +29,7 @@ struct RealmCount {
 
 impl Counters {
     /// Adds a session to the counts.
-    pub(crate) fn add(&mut self, session: &Packed, kind: Kind, bytes: u64) {
+    pub(crate) fn add(&mut self, session: &Packed, kind: SessionKind, bytes: u64) {
         self.charge(session.realm, bytes);
         let realm = self.realms.entry(session.realm).or_default();
         realm.sessions[kind as usize] += 1;
@@ -39,7 +39,7 @@ impl Counters {
     }
 
     /// Subtracts a session from the counts.
-    pub(crate) fn remove(&mut self, session: &Packed, kind: Kind, bytes: u64) {
+    pub(crate) fn remove(&mut self, session: &Packed, kind: SessionKind, bytes: u64) {
         if let Some(realm) = self.realms.get_mut(&session.realm) {
             realm.sessions[kind as usize] -= 1;
             for client in session.clients() {
@@ -89,7 +89,7 @@ impl Counters {
     }
 
     /// Returns the number of sessions in a realm.
-    pub(crate) fn of_realm(&self, realm: u32, kind: Kind) -> u64 {
+    pub(crate) fn of_realm(&self, realm: u32, kind: SessionKind) -> u64 {
         self.realms.get(&realm).map_or(0, |realm| realm.sessions[kind as usize])
     }
 
@@ -104,7 +104,7 @@ impl Counters {
     }
 
     /// Returns the number of sessions of a client.
-    pub(crate) fn of_client(&self, realm: u32, client: u32, kind: Kind) -> u64 {
+    pub(crate) fn of_client(&self, realm: u32, client: u32, kind: SessionKind) -> u64 {
         self.realms
             .get(&realm)
             .and_then(|realm| realm.clients.get(&client))

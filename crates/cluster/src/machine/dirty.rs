@@ -6,15 +6,15 @@
 
 use std::collections::BTreeSet;
 
-use crate::{command::FenceScope, handle::Sid, row::Version, session::Kind};
+use crate::{command::FenceScope, handle::Sid, row::LogVersion, session::SessionKind};
 
 /// The key of a dirty object.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum DirtyKey {
-    Session(Sid, Kind),
+    Session(Sid, SessionKind),
     LogoutNotification(u64),
     /// Boxed, because fences are rare and would enlarge the keys of sessions.
-    Fence(Box<(FenceScope, Kind)>),
+    Fence(Box<(FenceScope, SessionKind)>),
 }
 
 /// The write priority: ends come before everything else.
@@ -25,7 +25,7 @@ pub(crate) enum Rank {
 }
 
 /// One change that is to be written.
-pub(crate) type DirtyChange = (Rank, Version, DirtyKey);
+pub(crate) type DirtyChange = (Rank, LogVersion, DirtyKey);
 
 /// The set of dirty changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -33,17 +33,17 @@ pub(crate) struct Dirty(BTreeSet<DirtyChange>);
 
 impl Dirty {
     /// Adds a change and returns whether it is new.
-    pub(crate) fn add(&mut self, rank: Rank, version: Version, key: DirtyKey) -> bool {
+    pub(crate) fn add(&mut self, rank: Rank, version: LogVersion, key: DirtyKey) -> bool {
         self.0.insert((rank, version, key))
     }
 
     /// Removes a change and returns whether it was present.
-    pub(crate) fn remove(&mut self, rank: Rank, version: Version, key: DirtyKey) -> bool {
+    pub(crate) fn remove(&mut self, rank: Rank, version: LogVersion, key: DirtyKey) -> bool {
         self.0.remove(&(rank, version, key))
     }
 
     /// Iterates over the changes, most urgent first.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (Rank, Version, &DirtyKey)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (Rank, LogVersion, &DirtyKey)> {
         self.0.iter().map(|(rank, version, key)| (*rank, *version, key))
     }
 
@@ -58,8 +58,8 @@ impl Dirty {
     }
 
     /// Whether a change of this rank up to this version is dirty.
-    pub(crate) fn waits(&self, rank: Rank, up_to: Version) -> bool {
-        let from = (rank, Version::default(), DirtyKey::Session(Sid::MIN, Kind::Online));
+    pub(crate) fn waits(&self, rank: Rank, up_to: LogVersion) -> bool {
+        let from = (rank, LogVersion::default(), DirtyKey::Session(Sid::MIN, SessionKind::Online));
         let first = self.0.range(from..).next();
         first.is_some_and(|(of, version, _)| *of == rank && *version <= up_to)
     }

@@ -13,17 +13,17 @@ use serde::{Deserialize, Serialize};
 use crate::{
     command::FenceScope,
     handle::Sid,
-    row::Version,
-    session::{ClientSession, Kind, UserSession},
+    row::LogVersion,
+    session::{ClientSession, SessionKind, UserSession},
 };
 
 /// All fences and their sweeps.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Fences {
-    by_scope: BTreeMap<(FenceScope, Kind), Fence>,
+    by_scope: BTreeMap<(FenceScope, SessionKind), Fence>,
     /// The same by time; no two have the same millisecond.
-    by_time: BTreeMap<UnixMs, (FenceScope, Kind)>,
-    sweeps: BTreeMap<(FenceScope, Kind), Cursor>,
+    by_time: BTreeMap<UnixMs, (FenceScope, SessionKind)>,
+    sweeps: BTreeMap<(FenceScope, SessionKind), Cursor>,
 }
 
 /// One fence.
@@ -32,7 +32,7 @@ pub(crate) struct Fence {
     /// Everything that started up to this time is ended.
     pub(crate) at: UnixMs,
     /// The entry that set it.
-    pub(crate) version: Version,
+    pub(crate) version: LogVersion,
     /// Whether its row may not be written yet.
     pub(crate) is_dirty: bool,
 }
@@ -43,7 +43,7 @@ pub(crate) struct Cursor {
     /// The slot it works on.
     pub(crate) slot: u16,
     /// The last visited position in that slot's index, within the scope's realm.
-    pub(crate) after: Option<([u8; 4], Kind, Sid)>,
+    pub(crate) after: Option<([u8; 4], SessionKind, Sid)>,
 }
 
 impl Fences {
@@ -56,7 +56,7 @@ impl Fences {
     }
 
     /// Sets a fence and starts its sweep at `slot`; returns the one it replaces.
-    pub(crate) fn set(&mut self, key: (FenceScope, Kind), fence: Fence, slot: u16) -> Option<Fence> {
+    pub(crate) fn set(&mut self, key: (FenceScope, SessionKind), fence: Fence, slot: u16) -> Option<Fence> {
         self.sweeps.insert(key.clone(), Cursor { slot, after: None });
         self.by_time.insert(fence.at, key.clone());
         let old = self.by_scope.insert(key, fence);
@@ -67,12 +67,12 @@ impl Fences {
     }
 
     /// Returns the sweep to work on next.
-    pub(crate) fn next_sweep(&self) -> Option<((FenceScope, Kind), Cursor)> {
+    pub(crate) fn next_sweep(&self) -> Option<((FenceScope, SessionKind), Cursor)> {
         self.sweeps.first_key_value().map(|(key, cursor)| (key.clone(), cursor.clone()))
     }
 
     /// Records the progress of a sweep; `None` if it is done.
-    pub(crate) fn swept(&mut self, key: &(FenceScope, Kind), cursor: Option<Cursor>) {
+    pub(crate) fn swept(&mut self, key: &(FenceScope, SessionKind), cursor: Option<Cursor>) {
         match cursor {
             Some(cursor) => drop(self.sweeps.insert(key.clone(), cursor)),
             None => drop(self.sweeps.remove(key)),
@@ -94,7 +94,7 @@ impl Fences {
     }
 
     /// Removes the fences of a realm with their sweeps, and returns them.
-    pub(crate) fn remove_of_realm(&mut self, realm: &RealmId) -> Vec<((FenceScope, Kind), Fence)> {
+    pub(crate) fn remove_of_realm(&mut self, realm: &RealmId) -> Vec<((FenceScope, SessionKind), Fence)> {
         let of_realm = self.iter().filter(|((scope, _), _)| scope.realm() == realm);
         let removed: Vec<_> = of_realm.map(|(key, fence)| (key.clone(), *fence)).collect();
         for (key, fence) in &removed {
@@ -121,7 +121,7 @@ impl Fences {
     }
 
     /// Whether a fence on the user or their realm ends something that started at `began`.
-    pub(crate) fn ends_user(&self, realm: &RealmId, user: &UserId, kind: Kind, began: UnixMs) -> bool {
+    pub(crate) fn ends_user(&self, realm: &RealmId, user: &UserId, kind: SessionKind, began: UnixMs) -> bool {
         !self.is_empty()
             && (self.ends(FenceScope::Realm(realm.clone()), kind, began)
                 || self.ends(FenceScope::User(realm.clone(), user.clone()), kind, began))
@@ -144,22 +144,22 @@ impl Fences {
                 ))
     }
 
-    fn ends(&self, scope: FenceScope, kind: Kind, began: UnixMs) -> bool {
+    fn ends(&self, scope: FenceScope, kind: SessionKind, began: UnixMs) -> bool {
         self.by_scope.get(&(scope, kind)).is_some_and(|fence| began <= fence.at)
     }
 
     /// Returns a fence.
-    pub(crate) fn get(&self, key: &(FenceScope, Kind)) -> Option<&Fence> {
+    pub(crate) fn get(&self, key: &(FenceScope, SessionKind)) -> Option<&Fence> {
         self.by_scope.get(key)
     }
 
     /// Returns a fence for updating its row status.
-    pub(crate) fn get_mut(&mut self, key: &(FenceScope, Kind)) -> Option<&mut Fence> {
+    pub(crate) fn get_mut(&mut self, key: &(FenceScope, SessionKind)) -> Option<&mut Fence> {
         self.by_scope.get_mut(key)
     }
 
     /// Iterates over all fences.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&(FenceScope, Kind), &Fence)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&(FenceScope, SessionKind), &Fence)> {
         self.by_scope.iter()
     }
 }

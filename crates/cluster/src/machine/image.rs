@@ -12,7 +12,7 @@ use serde::{
 };
 
 use crate::{
-    command::{Durability, Hash, PendingKind},
+    command::{Durability, HandleHash, PendingKind},
     handle::{SLOTS, Sid},
     machine::{
         State,
@@ -31,7 +31,7 @@ use crate::{
         usage::{self, Map},
     },
     maps::single_use::half,
-    row::Version,
+    row::LogVersion,
     session::UserSession,
     versions,
 };
@@ -52,7 +52,7 @@ pub(crate) struct Globals {
     epoch: Epoch,
     bound: u64,
     durable: Durability,
-    persisted: Version,
+    persisted: LogVersion,
     resync: Option<Resync>,
     stored_realms: BTreeMap<RealmId, UnixMs>,
     leases: BTreeMap<String, Lease>,
@@ -116,13 +116,13 @@ pub(crate) struct SlotImage {
     stored_until: UnixMs,
     sessions: Vec<(UserSession, RowMark)>,
     tombstones: Vec<(SessionKey, StoredTombstone)>,
-    codes: Vec<(Hash, Arc<Code>)>,
-    taken: Vec<(Hash, RealmId, UnixMs)>,
+    codes: Vec<(HandleHash, Arc<Code>)>,
+    taken: Vec<(HandleHash, RealmId, UnixMs)>,
     failures: Vec<(RealmId, UserId, Arc<Failures>)>,
-    revocations: Vec<(Hash, UnixMs)>,
-    pending: Vec<((Hash, PendingKind), Arc<Pending>)>,
-    devices: Vec<(Hash, Arc<Device>)>,
-    pushed: Vec<(Hash, Arc<Pushed>)>,
+    revocations: Vec<(HandleHash, UnixMs)>,
+    pending: Vec<((HandleHash, PendingKind), Arc<Pending>)>,
+    devices: Vec<(HandleHash, Arc<Device>)>,
+    pushed: Vec<(HandleHash, Arc<Pushed>)>,
     outbox: Vec<Arc<OutboxEntry>>,
 }
 
@@ -134,7 +134,7 @@ struct StoredTombstone {
     started: UnixMs,
     until: UnixMs,
     due: UnixMs,
-    version: Version,
+    version: LogVersion,
     is_dirty: bool,
 }
 
@@ -190,8 +190,8 @@ impl SlotImage {
 }
 
 /// Pads the stored half of a hash to the full size that snapshots use.
-fn pad_hash(key: TakenKey) -> Hash {
-    let mut hash = Hash::default();
+fn pad_hash(key: TakenKey) -> HandleHash {
+    let mut hash = HandleHash::default();
     hash[..key.len()].copy_from_slice(&key);
     hash
 }

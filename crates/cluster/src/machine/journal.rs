@@ -9,7 +9,7 @@ const MAX_EVENTS: usize = 4_096;
 
 /// An applied event that concerns cached entities.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Applied {
+pub enum AppliedEvent {
     /// A realm, client or user changed in the database.
     Changed(ChangedEntity),
     /// A session of that user began.
@@ -18,11 +18,11 @@ pub enum Applied {
 
 /// The events since the last [`Journal::take`]. Nothing is recorded before the first one, or after an overflow.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Journal(Option<Vec<Applied>>);
+pub(crate) struct Journal(Option<Vec<AppliedEvent>>);
 
 impl Journal {
     /// Appends an event.
-    pub(crate) fn record(&mut self, event: impl FnOnce() -> Applied) {
+    pub(crate) fn record(&mut self, event: impl FnOnce() -> AppliedEvent) {
         match &mut self.0 {
             Some(events) if events.len() < MAX_EVENTS => events.push(event()),
             _ => self.0 = None,
@@ -30,7 +30,7 @@ impl Journal {
     }
 
     /// Empties the journal and returns its events; `None` if any may be missing.
-    pub(crate) fn take(&mut self) -> Option<Vec<Applied>> {
+    pub(crate) fn take(&mut self) -> Option<Vec<AppliedEvent>> {
         self.0.replace(Vec::new())
     }
 }
@@ -41,7 +41,7 @@ mod tests {
 
     #[test]
     fn a_journal_reports_that_it_is_new_or_has_overflowed() {
-        let event = || Applied::SignedIn("lab".into(), "alice".into());
+        let event = || AppliedEvent::SignedIn("lab".into(), "alice".into());
         let mut journal = Journal::default();
         journal.record(event);
         assert_eq!(journal.take(), None);

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    command::Outcome,
+    command::CommandOutcome,
     machine::Entry,
     test_hooks::{self, InjectedBug},
 };
@@ -19,25 +19,25 @@ struct Origin {
     boot: u64,
     /// All lower sequence numbers have been acknowledged and dropped.
     oldest: u64,
-    answers: BTreeMap<u64, Arc<Outcome>>,
+    answers: BTreeMap<u64, Arc<CommandOutcome>>,
 }
 
 impl Origins {
     /// Returns the response if this entry is a duplicate. A stale duplicate, whose response was already dropped or
     /// which comes from an earlier boot, fails and changes nothing.
-    pub(crate) fn answered(&self, entry: &Entry) -> Option<Arc<Outcome>> {
+    pub(crate) fn answered(&self, entry: &Entry) -> Option<Arc<CommandOutcome>> {
         let origin = self.0.get(&entry.origin)?;
         if entry.boot > origin.boot || test_hooks::is_injected(InjectedBug::NoWindow) {
             return None;
         }
         if entry.boot < origin.boot || entry.sequence < origin.oldest {
-            return Some(Arc::new(Outcome::Failed));
+            return Some(Arc::new(CommandOutcome::Failed));
         }
         origin.answers.get(&entry.sequence).cloned()
     }
 
     /// Retains a response until its node acknowledges it.
-    pub(crate) fn keep(&mut self, entry: &Entry, outcome: Arc<Outcome>) {
+    pub(crate) fn keep(&mut self, entry: &Entry, outcome: Arc<CommandOutcome>) {
         let origin = self.0.entry(entry.origin).or_default();
         if entry.boot > origin.boot {
             *origin = Origin { boot: entry.boot, ..Origin::default() };
@@ -66,8 +66,8 @@ mod tests {
         Entry { time: UnixMs(1), origin: 7, boot: 1, sequence, oldest, body: Body::Tick }
     }
 
-    fn number(number: u64) -> Arc<Outcome> {
-        Arc::new(Outcome::Evicted(number))
+    fn number(number: u64) -> Arc<CommandOutcome> {
+        Arc::new(CommandOutcome::Evicted(number))
     }
 
     #[test]
@@ -81,7 +81,7 @@ mod tests {
 
         origins.keep(&entry(1_000, 500), number(1_000));
         assert_eq!(origins.answered(&entry(500, 500)), Some(number(500)));
-        assert_eq!(origins.answered(&entry(499, 0)), Some(Arc::new(Outcome::Failed)), "a ghost");
+        assert_eq!(origins.answered(&entry(499, 0)), Some(Arc::new(CommandOutcome::Failed)), "a ghost");
         assert_eq!(origins.answered(&entry(1_001, 500)), None);
     }
 }

@@ -13,7 +13,7 @@ use crate::{
         record::OutboxEntry,
         slot::SessionKey,
     },
-    row::{RowKey, Version},
+    row::{RowKey, LogVersion},
 };
 
 impl State {
@@ -46,7 +46,7 @@ impl State {
         }
     }
 
-    fn postpone_session(&mut self, key: SessionKey, up_to: Version) {
+    fn postpone_session(&mut self, key: SessionKey, up_to: LogVersion) {
         let (slot, version) = (key.0.slot(), self.version());
         if self.slot(slot).sessions.get(&key).is_some_and(|old| old.row.is_dirty && old.row.version <= up_to)
         {
@@ -61,7 +61,7 @@ impl State {
         }
     }
 
-    fn move_end(&mut self, key: DirtyKey, was: Version) {
+    fn move_end(&mut self, key: DirtyKey, was: LogVersion) {
         self.dirty.remove(Rank::End, was, key.clone());
         self.dirty.add(Rank::End, self.version(), key);
     }

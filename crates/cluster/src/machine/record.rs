@@ -4,11 +4,11 @@ use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    command::{AttemptPolicy, Challenge, DeviceDecision, Hash, LoginFailures, LogoutNotification, NewCode},
+    command::{AttemptPolicy, PkceChallenge, DeviceDecision, HandleHash, LoginFailures, LogoutNotification, NewCode},
     handle::Sid,
     machine::packed::Compact,
-    row::Version,
-    session::Notes,
+    row::LogVersion,
+    session::SessionNotes,
 };
 
 /// An authorization code, or the marker it leaves.
@@ -25,7 +25,7 @@ pub(crate) struct Code {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum CodeState {
     /// Not yet presented.
-    Fresh { redirect_uri: Option<String>, challenge: Option<Challenge>, notes: Notes },
+    Fresh { redirect_uri: Option<String>, challenge: Option<PkceChallenge>, notes: SessionNotes },
     /// Redeemed at this time. Presenting it again ends the client session that it created.
     Redeemed { at: UnixMs },
     /// Invalidated by a failed attempt; no tokens were issued.
@@ -94,14 +94,14 @@ pub(crate) struct Tombstone {
     pub(crate) until: UnixMs,
     /// The time of the next check for whether it can be dropped.
     pub(crate) due: UnixMs,
-    pub(crate) version: Version,
+    pub(crate) version: LogVersion,
     pub(crate) is_dirty: bool,
 }
 
 impl Tombstone {
     /// Whether it only records, temporarily, that the database has no live row for the session.
     pub(crate) fn is_absence_marker(&self) -> bool {
-        self.version == Version::default()
+        self.version == LogVersion::default()
     }
 }
 
@@ -153,10 +153,10 @@ keyraft_model::redacted_debug!(Pending);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Device {
     pub(crate) realm: RealmId,
-    pub(crate) device_code: Hash,
+    pub(crate) device_code: HandleHash,
     pub(crate) client: ClientUuid,
     pub(crate) scope: String,
-    pub(crate) notes: Notes,
+    pub(crate) notes: SessionNotes,
     pub(crate) issued: UnixMs,
     pub(crate) expires: UnixMs,
     pub(crate) interval: DurationMs,
@@ -193,7 +193,7 @@ pub(crate) struct OutboxEntry {
     pub(crate) notification: LogoutNotification,
     /// Whether it is settled. It stays until its row is updated too.
     pub(crate) is_settled: bool,
-    pub(crate) version: Version,
+    pub(crate) version: LogVersion,
     pub(crate) is_dirty: bool,
 }
 

@@ -12,7 +12,7 @@ use crate::{
         State,
         usage::{self, Map},
     },
-    row::Version,
+    row::LogVersion,
 };
 
 /// The last reload of each realm that ever had one.
@@ -24,7 +24,7 @@ pub(crate) struct LastReload {
     /// The run that wrote the rows.
     pub(crate) run: String,
     /// The entry that completed it.
-    pub(crate) version: Version,
+    pub(crate) version: LogVersion,
 }
 
 impl State {

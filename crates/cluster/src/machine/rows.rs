@@ -21,15 +21,15 @@ use crate::{
         state::Epoch,
     },
     maps::capacity,
-    row::{Row, RowKey, Version, capped},
-    session::{Kind, UserSession},
+    row::{BackingRow, RowKey, LogVersion, capped},
+    session::{SessionKind, UserSession},
 };
 
 /// A resync in progress, which marks everything dirty again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Resync {
     /// Objects changed after this version are dirty anyway.
-    pub(crate) up_to: Version,
+    pub(crate) up_to: LogVersion,
     /// Whether the ends are written and the rest is in progress.
     pub(crate) ends_done: bool,
     /// The current position; `None` if this phase is fully marked and waits to be written.
@@ -45,7 +45,7 @@ const ABSENCE: DurationMs = DurationMs(60_000);
 
 impl State {
     /// Whether a session that is not in memory may have a row.
-    pub(crate) fn may_be_stored(&self, sid: Sid, kind: Kind, now: UnixMs) -> bool {
+    pub(crate) fn may_be_stored(&self, sid: Sid, kind: SessionKind, now: UnixMs) -> bool {
         let (key, slot) = ((sid, kind), self.slot(sid.slot()));
         self.durable.of(kind)
             && (self.epoch.over_rows || slot.stored_until > now)
@@ -75,7 +75,7 @@ impl State {
     }
 
     /// Records the row versions that the database holds.
-    pub(crate) fn note_persisted(&mut self, rows: &[(RowKey, Version)], position: Version) {
+    pub(crate) fn note_persisted(&mut self, rows: &[(RowKey, LogVersion)], position: LogVersion) {
         self.persisted = self.persisted.max(position);
         // Written before the database was restored, so possibly lost.
         if self.resync.as_ref().is_some_and(|resync| position < resync.up_to) {
@@ -107,7 +107,7 @@ impl State {
         self.stored_realms.retain(|_, until| *until > now);
     }
 
-    fn session_persisted(&mut self, key: SessionKey, version: Version) {
+    fn session_persisted(&mut self, key: SessionKey, version: LogVersion) {
         let slot = self.slot(key.0.slot());
         let session = slot.sessions.get(&key).map(|session| session.row);
         let tombstone = slot.tombstones.get(&key).map(|tombstone| (tombstone.version, tombstone.is_dirty));
@@ -129,7 +129,7 @@ impl State {
         }
     }
 
-    fn notification_persisted(&mut self, id: u64, version: Version) {
+    fn notification_persisted(&mut self, id: u64, version: LogVersion) {
         let standing = self.slot(0).outbox.get(&id).cloned();
         let Some(entry) = standing.filter(|entry| entry.is_dirty && entry.version <= version) else { return };
         let entry = (!entry.is_settled)
@@ -157,7 +157,7 @@ impl State {
     }
 
     /// Loads a session back into memory.
-    pub(crate) fn load(&mut self, sid: Sid, session: &UserSession, version: Option<Version>) {
+    pub(crate) fn load(&mut self, sid: Sid, session: &UserSession, version: Option<LogVersion>) {
         let is_dirty = version.is_none() && self.durable.of(session.kind);
         let version = version.unwrap_or_else(|| self.version());
         let row =
@@ -176,14 +176,14 @@ impl State {
             started: self.clock,
             until,
             due: until,
-            version: Version::default(),
+            version: LogVersion::default(),
             is_dirty: false,
         };
         self.put_tombstone(key, tombstone);
     }
 
     /// Marks an existing session dirty as of this version.
-    pub(super) fn make_dirty(&mut self, key: SessionKey, version: Version) {
+    pub(super) fn make_dirty(&mut self, key: SessionKey, version: LogVersion) {
         let Some(row) = self.slot(key.0.slot()).sessions.get(&key).map(|session| session.row) else { return };
         if row.is_dirty {
             self.dirty.remove(Rank::Other, row.version, DirtyKey::Session(key.0, key.1));
@@ -287,7 +287,7 @@ impl State {
             }
         } else if let Some(tombstone) = slot.tombstones.get(&key)
             && !tombstone.is_dirty
-            && tombstone.version > Version::default()
+            && tombstone.version > LogVersion::default()
         {
             let version = tombstone.version;
             self.in_slot(key.0.slot(), |slot| {
@@ -327,7 +327,7 @@ impl State {
     }
 
     /// Returns the next rows to write, most urgent first.
-    pub(crate) fn dirty_rows(&self, max: usize) -> Vec<Row> {
+    pub(crate) fn dirty_rows(&self, max: usize) -> Vec<BackingRow> {
         self.dirty
             .iter()
             .take(max)
@@ -336,12 +336,12 @@ impl State {
     }
 
     /// Builds the row for a change.
-    pub(crate) fn row_of(&self, rank: Rank, version: Version, key: &DirtyKey) -> Option<Row> {
+    pub(crate) fn row_of(&self, rank: Rank, version: LogVersion, key: &DirtyKey) -> Option<BackingRow> {
         let now = self.clock;
         match key {
             DirtyKey::Session(sid, kind) if rank == Rank::End => {
                 let tombstone = self.slot(sid.slot()).tombstones.get(&(*sid, *kind))?;
-                Some(Row {
+                Some(BackingRow {
                     key: RowKey::Session { sid: sid.text(), kind: *kind },
                     realm: self.names.text(tombstone.realm).into(),
                     user: Some(tombstone.user.text().into()),
@@ -355,20 +355,20 @@ impl State {
             }
             DirtyKey::Session(sid, kind) => {
                 let packed = self.slot(sid.slot()).sessions.get(&(*sid, *kind))?;
-                Some(Row::of_session(&packed.session(*sid, *kind, &self.names), version, now))
+                Some(BackingRow::of_session(&packed.session(*sid, *kind, &self.names), version, now))
             }
             DirtyKey::LogoutNotification(id) => {
                 let entry = self.slot(0).outbox.get(id)?;
-                let row = Row::of_notification(&entry.notification, version, now);
+                let row = BackingRow::of_notification(&entry.notification, version, now);
                 Some(if entry.is_settled {
-                    Row { ended: true, payload: Vec::new(), clients: Vec::new(), ..row }
+                    BackingRow { ended: true, payload: Vec::new(), clients: Vec::new(), ..row }
                 } else {
                     row
                 })
             }
             DirtyKey::Fence(key) => {
                 let (scope, kind) = &**key;
-                Some(Row {
+                Some(BackingRow {
                     key: RowKey::Fence { scope: scope.clone(), kind: *kind },
                     realm: scope.realm().clone(),
                     user: scope.user().cloned(),

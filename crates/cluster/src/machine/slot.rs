@@ -9,18 +9,18 @@ use std::{collections::BTreeMap, sync::Arc};
 use keyraft_model::{RealmId, UnixMs, UserId};
 
 use crate::{
-    command::{Hash, PendingKind},
+    command::{HandleHash, PendingKind},
     handle::Sid,
     machine::{
         packed::Packed,
         record::{Code, Device, Failures, OutboxEntry, Pending, Pushed, Taken, TakenKey, Tombstone},
         sorted::Sorted,
     },
-    session::Kind,
+    session::SessionKind,
 };
 
 /// The key of a session: its ID and kind.
-pub(crate) type SessionKey = (Sid, Kind);
+pub(crate) type SessionKey = (Sid, SessionKind);
 
 /// A key in the index of sessions by user.
 ///
@@ -63,15 +63,15 @@ impl ShortDue {
 /// An object that falls due.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Due {
-    Session(Sid, Kind),
-    Tombstone(Sid, Kind),
-    Code(Hash),
+    Session(Sid, SessionKind),
+    Tombstone(Sid, SessionKind),
+    Code(HandleHash),
     Taken(TakenKey),
     Failures(RealmId, UserId),
-    Revocation(Hash),
-    Pending(Hash, PendingKind),
-    Device(Hash),
-    Pushed(Hash),
+    Revocation(HandleHash),
+    Pending(HandleHash, PendingKind),
+    Device(HandleHash),
+    Pushed(HandleHash),
     LogoutNotification(u64),
 }
 
@@ -80,16 +80,16 @@ pub(crate) enum Due {
 pub(crate) struct Slot {
     pub(crate) sessions: Sorted<SessionKey, Packed>,
     pub(crate) tombstones: Sorted<SessionKey, Tombstone>,
-    pub(crate) codes: Sorted<Hash, Arc<Code>>,
+    pub(crate) codes: Sorted<HandleHash, Arc<Code>>,
     pub(crate) taken: Sorted<TakenKey, Taken>,
     pub(crate) failures: BTreeMap<(RealmId, UserId), Arc<Failures>>,
-    pub(crate) revocations: BTreeMap<Hash, UnixMs>,
-    pub(crate) pending: BTreeMap<(Hash, PendingKind), Arc<Pending>>,
+    pub(crate) revocations: BTreeMap<HandleHash, UnixMs>,
+    pub(crate) pending: BTreeMap<(HandleHash, PendingKind), Arc<Pending>>,
     /// Keyed by the hash of realm and user code.
-    pub(crate) devices: BTreeMap<Hash, Arc<Device>>,
+    pub(crate) devices: BTreeMap<HandleHash, Arc<Device>>,
     /// From a device code to its request.
-    pub(crate) by_device_code: BTreeMap<Hash, Hash>,
-    pub(crate) pushed: BTreeMap<Hash, Arc<Pushed>>,
+    pub(crate) by_device_code: BTreeMap<HandleHash, HandleHash>,
+    pub(crate) pushed: BTreeMap<HandleHash, Arc<Pushed>>,
     /// Used only in slot 0.
     pub(crate) outbox: BTreeMap<u64, Arc<OutboxEntry>>,
     pub(crate) by_user: Sorted<ByUser>,
@@ -126,7 +126,7 @@ impl Slot {
 
     fn sessions_like(&self, prefix: [u8; 8]) -> impl Iterator<Item = (&SessionKey, &Packed)> {
         let (low, high) = Sid::with_prefix(prefix);
-        self.sessions.range((low, Kind::Online)..=(high, Kind::Offline))
+        self.sessions.range((low, SessionKind::Online)..=(high, SessionKind::Offline))
     }
 
     /// Returns the sessions under a key of the index by user, in order.
@@ -239,7 +239,7 @@ impl Slot {
     }
 
     /// Stores a code or its marker and returns the one it replaces.
-    pub(crate) fn put_code(&mut self, hash: Hash, code: Arc<Code>) -> Option<Arc<Code>> {
+    pub(crate) fn put_code(&mut self, hash: HandleHash, code: Arc<Code>) -> Option<Arc<Code>> {
         let old = self.remove_code(hash);
         self.due.insert((code.expires, Due::Code(hash)), ());
         self.codes.insert(hash, code);
@@ -247,7 +247,7 @@ impl Slot {
     }
 
     /// Removes a code.
-    pub(crate) fn remove_code(&mut self, hash: Hash) -> Option<Arc<Code>> {
+    pub(crate) fn remove_code(&mut self, hash: HandleHash) -> Option<Arc<Code>> {
         let old = self.codes.remove(&hash)?;
         self.due.remove(&(old.expires, Due::Code(hash)));
         Some(old)
@@ -291,7 +291,7 @@ impl Slot {
     }
 
     /// Revokes a token and returns the expiry of an earlier revocation.
-    pub(crate) fn put_revocation(&mut self, key: Hash, until: UnixMs) -> Option<UnixMs> {
+    pub(crate) fn put_revocation(&mut self, key: HandleHash, until: UnixMs) -> Option<UnixMs> {
         let old = self.remove_revocation(key);
         self.due.insert((until, Due::Revocation(key)), ());
         self.revocations.insert(key, until);
@@ -299,7 +299,7 @@ impl Slot {
     }
 
     /// Removes a revocation.
-    pub(crate) fn remove_revocation(&mut self, key: Hash) -> Option<UnixMs> {
+    pub(crate) fn remove_revocation(&mut self, key: HandleHash) -> Option<UnixMs> {
         let old = self.revocations.remove(&key)?;
         self.due.remove(&(old, Due::Revocation(key)));
         Some(old)
@@ -308,7 +308,7 @@ impl Slot {
     /// Stores data for a login in progress and returns the previous data.
     pub(crate) fn put_pending(
         &mut self,
-        key: (Hash, PendingKind),
+        key: (HandleHash, PendingKind),
         pending: Arc<Pending>,
     ) -> Option<Arc<Pending>> {
         let old = self.remove_pending(key);
@@ -318,14 +318,14 @@ impl Slot {
     }
 
     /// Removes the data of a login in progress.
-    pub(crate) fn remove_pending(&mut self, key: (Hash, PendingKind)) -> Option<Arc<Pending>> {
+    pub(crate) fn remove_pending(&mut self, key: (HandleHash, PendingKind)) -> Option<Arc<Pending>> {
         let old = self.pending.remove(&key)?;
         self.due.remove(&(old.expires, Due::Pending(key.0, key.1)));
         Some(old)
     }
 
     /// Stores a device request and returns the one it replaces.
-    pub(crate) fn put_device(&mut self, key: Hash, device: Arc<Device>) -> Option<Arc<Device>> {
+    pub(crate) fn put_device(&mut self, key: HandleHash, device: Arc<Device>) -> Option<Arc<Device>> {
         let old = self.remove_device(key);
         self.due.insert((device.expires, Due::Device(key)), ());
         self.by_device_code.insert(device.device_code, key);
@@ -334,7 +334,7 @@ impl Slot {
     }
 
     /// Removes a device request.
-    pub(crate) fn remove_device(&mut self, key: Hash) -> Option<Arc<Device>> {
+    pub(crate) fn remove_device(&mut self, key: HandleHash) -> Option<Arc<Device>> {
         let old = self.devices.remove(&key)?;
         self.due.remove(&(old.expires, Due::Device(key)));
         self.by_device_code.remove(&old.device_code);
@@ -342,7 +342,7 @@ impl Slot {
     }
 
     /// Stores a pushed request and returns the one it replaces.
-    pub(crate) fn put_pushed(&mut self, key: Hash, pushed: Arc<Pushed>) -> Option<Arc<Pushed>> {
+    pub(crate) fn put_pushed(&mut self, key: HandleHash, pushed: Arc<Pushed>) -> Option<Arc<Pushed>> {
         let old = self.remove_pushed(key);
         self.due.insert((pushed.expires, Due::Pushed(key)), ());
         self.pushed.insert(key, pushed);
@@ -350,7 +350,7 @@ impl Slot {
     }
 
     /// Removes a pushed request.
-    pub(crate) fn remove_pushed(&mut self, key: Hash) -> Option<Arc<Pushed>> {
+    pub(crate) fn remove_pushed(&mut self, key: HandleHash) -> Option<Arc<Pushed>> {
         let old = self.pushed.remove(&key)?;
         self.due.remove(&(old.expires, Due::Pushed(key)));
         Some(old)

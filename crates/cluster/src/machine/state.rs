@@ -10,7 +10,7 @@ use keyraft_model::{RealmId, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    command::{Command, Durability, Outcome},
+    command::{Command, Durability, CommandOutcome},
     handle::SLOTS,
     machine::{
         Body, Entry,
@@ -30,7 +30,7 @@ use crate::{
         usage::{self, Map, Tally, Usage},
     },
     maps,
-    row::Version,
+    row::LogVersion,
     test_hooks, versions,
 };
 
@@ -49,7 +49,7 @@ pub(crate) struct State {
     /// The maps that are persisted.
     pub(crate) durable: Durability,
     /// The database's position at the last `MarkPersisted`.
-    pub(crate) persisted: Version,
+    pub(crate) persisted: LogVersion,
     /// The resync in progress, if any.
     pub(crate) resync: Option<Resync>,
     /// Realms of which sessions were evicted or migrated, with the latest expiry of their rows.
@@ -100,7 +100,7 @@ impl Default for State {
             cluster_version: versions::FIRST,
             bound: 0,
             durable: Durability::default(),
-            persisted: Version::default(),
+            persisted: LogVersion::default(),
             resync: None,
             stored_realms: BTreeMap::new(),
             reloads: Reloads::new(),
@@ -125,7 +125,7 @@ impl State {
     /// # Errors
     /// [`UnknownCommand`] if this build cannot decode the body. Nothing is changed, and the node must stop: continuing
     /// would make its state diverge from that of nodes that can decode it.
-    pub(crate) fn apply(&mut self, index: u64, entry: &Entry) -> Result<Arc<Outcome>, UnknownCommand> {
+    pub(crate) fn apply(&mut self, index: u64, entry: &Entry) -> Result<Arc<CommandOutcome>, UnknownCommand> {
         if let Body::Unknown(bytes) = &entry.body
             && !test_hooks::is_next_release_command(bytes)
         {
@@ -144,14 +144,14 @@ impl State {
         let outcome = Arc::new(match &entry.body {
             Body::Command(command) => self.command(command),
             // Undecodable bodies were rejected above; the rest only advance the clock.
-            Body::Tick | Body::Unknown(_) => Outcome::Done { now: self.clock },
+            Body::Tick | Body::Unknown(_) => CommandOutcome::Done { now: self.clock },
             Body::Bound(bound) => {
                 self.bound = *bound;
-                Outcome::Done { now: self.clock }
+                CommandOutcome::Done { now: self.clock }
             }
             Body::Version(version) => {
                 self.cluster_version = self.cluster_version.max(*version);
-                Outcome::Done { now: self.clock }
+                CommandOutcome::Done { now: self.clock }
             }
         });
         self.origins.keep(entry, Arc::clone(&outcome));
@@ -160,10 +160,10 @@ impl State {
     }
 
     /// Skips an entry that an operator named. Its outcome is a failure on every node.
-    pub(crate) fn skip(&mut self, index: u64, entry: &Entry) -> Arc<Outcome> {
+    pub(crate) fn skip(&mut self, index: u64, entry: &Entry) -> Arc<CommandOutcome> {
         self.applied = index;
         self.clock = self.clock.max(entry.time);
-        let outcome = Arc::new(Outcome::Failed);
+        let outcome = Arc::new(CommandOutcome::Failed);
         if self.origins.answered(entry).is_none() {
             self.origins.keep(entry, Arc::clone(&outcome));
         }
@@ -171,7 +171,7 @@ impl State {
         outcome
     }
 
-    fn command(&mut self, command: &Command) -> Outcome {
+    fn command(&mut self, command: &Command) -> CommandOutcome {
         let decision = guarded(|| maps::decide(self, command));
         for change in decision.changes {
             self.change(change);
@@ -180,8 +180,8 @@ impl State {
     }
 
     /// Returns the version for changes made now.
-    pub(crate) fn version(&self) -> Version {
-        Version { epoch: self.epoch.number, index: self.applied }
+    pub(crate) fn version(&self) -> LogVersion {
+        LogVersion { epoch: self.epoch.number, index: self.applied }
     }
 
     /// Returns the entries and bytes of one kind of object.
@@ -243,6 +243,6 @@ pub(crate) fn guarded(decide: impl FnOnce() -> Decision) -> Decision {
     catch_unwind(AssertUnwindSafe(decide)).unwrap_or_else(|_| {
         tracing::error!("a command panicked while it was decided; the state is unchanged");
         metrics::counter!("keyraft_cluster_command_panics_total").increment(1);
-        Decision::only(Outcome::Failed)
+        Decision::only(CommandOutcome::Failed)
     })
 }

@@ -10,7 +10,7 @@ use keyraft_model::UnixMs;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    command::{Hash, LoginFailures, LogoutNotification},
+    command::{HandleHash, LoginFailures, LogoutNotification},
     machine::{
         packed::Packed,
         record::{
@@ -19,7 +19,7 @@ use crate::{
         },
         slot::{ByClient, ByUser, Due, SessionKey, ShortDue},
     },
-    session::Notes,
+    session::SessionNotes,
 };
 
 /// The kinds of objects that are counted.
@@ -147,7 +147,7 @@ pub(crate) fn of_code(code: &Code) -> u64 {
         }
         CodeState::Redeemed { .. } | CodeState::Burnt => 0,
     };
-    let own = in_chunks::<Hash, Arc<Code>>() + allocated(COUNTS + size_of::<Code>() as u64) + DUE;
+    let own = in_chunks::<HandleHash, Arc<Code>>() + allocated(COUNTS + size_of::<Code>() as u64) + DUE;
     own + id(code.client.as_str()) + held
 }
 
@@ -245,7 +245,7 @@ fn boxed(key: usize, value: usize) -> u64 {
     in_tree(key + 8) + allocated(COUNTS + value as u64) + DUE
 }
 
-fn notes(notes: &Notes) -> u64 {
+fn notes(notes: &SessionNotes) -> u64 {
     let texts: u64 = notes.iter().map(|(name, value)| text(name) + text(value)).sum();
     48 * notes.len() as u64 + texts
 }

@@ -7,13 +7,13 @@
 use keyraft_model::UnixMs;
 
 use crate::{
-    command::{Outcome, RotateRefresh, Rotation},
+    command::{CommandOutcome, RotateRefresh, RotationOutcome},
     machine::{
         State,
         change::{Change, Decision},
     },
     maps::{clients, user_sessions},
-    session::{Chain, ClientSession},
+    session::{RefreshChain, ClientSession},
 };
 
 /// The maximum number of chains per client session. Further ones are rejected, because dropping a chain would make its
@@ -28,23 +28,23 @@ pub(crate) fn rotate(state: &State, rotate: &RotateRefresh) -> Decision {
     let now = state.clock;
     let (sid, mut session) = match user_sessions::to_change(state, &rotate.sid, rotate.kind) {
         Ok(found) => found,
-        Err(missing) => return missing.or(Outcome::Rotated(Rotation::NoSession)),
+        Err(missing) => return missing.or(CommandOutcome::Rotated(RotationOutcome::NoSession)),
     };
-    let Some(held) = session.clients.get_mut(&rotate.client) else { return answer(Rotation::NoClient) };
+    let Some(held) = session.clients.get_mut(&rotate.client) else { return answer(RotationOutcome::NoClient) };
     let reuse_id = rotate.reuse_id.clone().unwrap_or_else(|| rotate.new_reuse_id.clone());
     match advance(held, &reuse_id, rotate, now) {
         Step::Next => {}
         Step::Reused => {
             let change = clients::without(sid, &session, &rotate.client, false);
-            return Decision::with(Outcome::Rotated(Rotation::Reused { session }), change);
+            return Decision::with(CommandOutcome::Rotated(RotationOutcome::Reused { session }), change);
         }
-        Step::Full => return Decision::only(Outcome::Full),
+        Step::Full => return Decision::only(CommandOutcome::Full),
     }
     held.last_use = now;
     session.last_use = now;
     user_sessions::update_expiry(&mut session, now);
     let change = Change::session(sid, session.clone());
-    Decision::with(Outcome::Rotated(Rotation::Rotated { session, reuse_id, now }), change)
+    Decision::with(CommandOutcome::Rotated(RotationOutcome::Rotated { session, reuse_id, now }), change)
 }
 
 enum Step {
@@ -61,7 +61,7 @@ fn advance(held: &mut ClientSession, reuse_id: &str, rotate: &RotateRefresh, now
             return Step::Full;
         }
         let issued = vec![rotate.next.clone()];
-        let chain = Chain { jti: rotate.presented.clone(), uses: 1, issued, expires };
+        let chain = RefreshChain { jti: rotate.presented.clone(), uses: 1, issued, expires };
         held.chains.insert(reuse_id.to_owned(), chain);
         return Step::Next;
     };
@@ -84,6 +84,6 @@ fn advance(held: &mut ClientSession, reuse_id: &str, rotate: &RotateRefresh, now
     Step::Next
 }
 
-fn answer(rotation: Rotation) -> Decision {
-    Decision::only(Outcome::Rotated(rotation))
+fn answer(rotation: RotationOutcome) -> Decision {
+    Decision::only(CommandOutcome::Rotated(rotation))
 }

@@ -4,7 +4,7 @@ use keyraft_model::{ClientUuid, UnixMs};
 
 use crate::{
     SmallMap,
-    command::{AttachClient, NewClientSession, OfflineGrant, Outcome},
+    command::{AttachClient, NewClientSession, OfflineGrant, CommandOutcome},
     handle::Sid,
     machine::{
         State,
@@ -14,7 +14,7 @@ use crate::{
         capacity, codes,
         user_sessions::{self, AlreadyTaken, Missing},
     },
-    session::{ClientSession, Kind, UserSession},
+    session::{ClientSession, SessionKind, UserSession},
 };
 
 /// Starts or renews a client session.
@@ -42,19 +42,19 @@ pub(crate) fn grant(session: &mut UserSession, new: &NewClientSession, now: Unix
 /// Decides `AttachClient`, or `AttachExchangeClient` if there is a `subject_client`.
 pub(crate) fn attach(state: &State, attach: &AttachClient, subject_client: Option<&ClientUuid>) -> Decision {
     let now = state.clock;
-    let (sid, mut session) = match user_sessions::to_change(state, &attach.sid, Kind::Online) {
+    let (sid, mut session) = match user_sessions::to_change(state, &attach.sid, SessionKind::Online) {
         Ok(found) => found,
-        Err(missing) => return missing.or(Outcome::NoSession),
+        Err(missing) => return missing.or(CommandOutcome::NoSession),
     };
     if session.realm != attach.realm {
-        return Decision::only(Outcome::NoSession);
+        return Decision::only(CommandOutcome::NoSession);
     }
     if session.user != attach.user {
-        return Decision::only(Outcome::OtherUser);
+        return Decision::only(CommandOutcome::OtherUser);
     }
     let login = match user_sessions::take_login(state, sid, &session, attach.login.as_ref()) {
         Ok(login) => login,
-        Err(AlreadyTaken) => return Decision::only(Outcome::LoginTaken),
+        Err(AlreadyTaken) => return Decision::only(CommandOutcome::LoginTaken),
     };
     grant(&mut session, &attach.client, now);
     let tie = subject_client
@@ -66,13 +66,13 @@ pub(crate) fn attach(state: &State, attach: &AttachClient, subject_client: Optio
     let mut changes = login;
     changes.extend(attach.code.as_ref().and_then(|code| codes::issue(state, sid, code)));
     changes.push(Change::session(sid, session.clone()));
-    Decision { outcome: Outcome::Started { session, now }, changes }
+    Decision { outcome: CommandOutcome::Started { session, now }, changes }
 }
 
 /// Decides `EndClientSession`.
-pub(crate) fn end(state: &State, sid: &str, kind: Kind, client: &ClientUuid, or_session: bool) -> Decision {
+pub(crate) fn end(state: &State, sid: &str, kind: SessionKind, client: &ClientUuid, or_session: bool) -> Decision {
     let now = state.clock;
-    let nothing = Outcome::Ended { sessions: Vec::new(), now };
+    let nothing = CommandOutcome::Ended { sessions: Vec::new(), now };
     let (sid, session) = match user_sessions::to_change(state, sid, kind) {
         Ok(found) => found,
         Err(missing) => return missing.or(nothing),
@@ -81,7 +81,7 @@ pub(crate) fn end(state: &State, sid: &str, kind: Kind, client: &ClientUuid, or_
         return Decision::only(nothing);
     }
     let change = without(sid, &session, client, or_session);
-    Decision::with(Outcome::Ended { sessions: vec![session], now }, change)
+    Decision::with(CommandOutcome::Ended { sessions: vec![session], now }, change)
 }
 
 /// Returns the change that removes a client from a session, or ends the session if it was the only client and
@@ -98,16 +98,16 @@ pub(crate) fn without(sid: Sid, session: &UserSession, client: &ClientUuid, or_s
 /// Decides `StartOffline`.
 pub(crate) fn start_offline(state: &State, sid: &str, client: &ClientUuid, part: &OfflineGrant) -> Decision {
     let now = state.clock;
-    let (sid, mut online) = match user_sessions::to_change(state, sid, Kind::Online) {
+    let (sid, mut online) = match user_sessions::to_change(state, sid, SessionKind::Online) {
         Ok(found) => found,
-        Err(missing) => return missing.or(Outcome::NoSession),
+        Err(missing) => return missing.or(CommandOutcome::NoSession),
     };
-    let Some(held) = online.clients.remove(client) else { return Decision::only(Outcome::NoSession) };
-    let mut offline = match user_sessions::find(state, sid, Kind::Offline, now) {
+    let Some(held) = online.clients.remove(client) else { return Decision::only(CommandOutcome::NoSession) };
+    let mut offline = match user_sessions::find(state, sid, SessionKind::Offline, now) {
         Ok(standing) => standing,
         Err(Missing::Gone) if capacity::for_session(state, &online.realm) => copy_of(online, now),
-        Err(Missing::Gone) => return Decision::only(Outcome::Full),
-        Err(Missing::NotLoaded(key)) => return Decision::only(Outcome::NotLoaded { key }),
+        Err(Missing::Gone) => return Decision::only(CommandOutcome::Full),
+        Err(Missing::NotLoaded(key)) => return Decision::only(CommandOutcome::NotLoaded { key }),
     };
     offline.limits = part.session_limits;
     offline.last_use = now;
@@ -115,12 +115,12 @@ pub(crate) fn start_offline(state: &State, sid: &str, client: &ClientUuid, part:
     offline.clients.insert(client.clone(), copy_of_client(held, before, part, now));
     user_sessions::update_expiry(&mut offline, now);
     let change = Change::session(sid, offline.clone());
-    Decision::with(Outcome::Started { session: offline, now }, change)
+    Decision::with(CommandOutcome::Started { session: offline, now }, change)
 }
 
 /// Creates the offline session, which starts when it is granted rather than when the online session did.
 fn copy_of(online: UserSession, now: UnixMs) -> UserSession {
-    UserSession { kind: Kind::Offline, started: now, clients: SmallMap::new(), ..online }
+    UserSession { kind: SessionKind::Offline, started: now, clients: SmallMap::new(), ..online }
 }
 
 /// Creates the offline client session. An existing one keeps its start time and chains, so that earlier offline tokens

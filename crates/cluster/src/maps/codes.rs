@@ -8,7 +8,7 @@ use std::sync::Arc;
 use keyraft_model::UnixMs;
 
 use crate::{
-    command::{Challenge, Hash, NewCode, OfflineGrant, Outcome, RedeemCode, Redemption},
+    command::{PkceChallenge, HandleHash, NewCode, OfflineGrant, CommandOutcome, RedeemCode, RedemptionOutcome},
     handle::Sid,
     machine::{
         State,
@@ -19,7 +19,7 @@ use crate::{
         clients,
         user_sessions::{self, Missing},
     },
-    session::{Kind, Notes, UserSession},
+    session::{SessionKind, SessionNotes, UserSession},
 };
 
 /// Returns the change that issues a code; `None` if the code exists, so that a marker is never overwritten.
@@ -30,7 +30,7 @@ pub(crate) fn issue(state: &State, sid: Sid, new: &NewCode) -> Option<Change> {
 }
 
 /// Finds an unexpired code of this session, whether used or not.
-pub(crate) fn find<'a>(state: &'a State, sid: &str, hash: &Hash) -> Option<&'a Code> {
+pub(crate) fn find<'a>(state: &'a State, sid: &str, hash: &HandleHash) -> Option<&'a Code> {
     let sid = Sid::parse(sid)?;
     let code = state.slot(sid.slot()).codes.get(hash)?;
     let is_good = code.expires > state.clock && !state.epoch.refuses(code.issued);
@@ -39,9 +39,9 @@ pub(crate) fn find<'a>(state: &'a State, sid: &str, hash: &Hash) -> Option<&'a C
 
 /// Decides `RedeemCode`.
 pub(crate) fn redeem(state: &State, redeem: &RedeemCode) -> Decision {
-    let Some(code) = find(state, &redeem.sid, &redeem.hash) else { return answer(Redemption::Unknown) };
+    let Some(code) = find(state, &redeem.sid, &redeem.hash) else { return answer(RedemptionOutcome::Unknown) };
     match &code.state {
-        CodeState::Burnt => answer(Redemption::Unknown),
+        CodeState::Burnt => answer(RedemptionOutcome::Unknown),
         CodeState::Redeemed { at } => reused(state, code, *at),
         CodeState::Fresh { redirect_uri, challenge, notes } => {
             let request = AuthorizationRequest { redirect_uri, challenge, notes };
@@ -58,18 +58,18 @@ pub(crate) fn redeem(state: &State, redeem: &RedeemCode) -> Decision {
 /// Decides `RedeemOffline`.
 pub(crate) fn redeem_offline(state: &State, code: &RedeemCode, grant: &OfflineGrant) -> Decision {
     let mut decision = redeem(state, code);
-    if let Outcome::Redeemed(redemption) = &mut decision.outcome
-        && let Redemption::Redeemed { session, .. } = redemption.as_mut()
+    if let CommandOutcome::Redeemed(redemption) = &mut decision.outcome
+        && let RedemptionOutcome::Redeemed { session, .. } = redemption.as_mut()
     {
         let offline = clients::start_offline(state, &code.sid, &code.client, grant);
         // At capacity, or a row must be loaded first: the code stays valid for the retry.
-        let Outcome::Started { session: started, .. } = offline.outcome else { return offline };
+        let CommandOutcome::Started { session: started, .. } = offline.outcome else { return offline };
         let online = std::mem::replace(session, started);
         decision.changes.extend(offline.changes);
         // A user who signed in only for offline access keeps no browser session, as in Keycloak since 26.1.
         let first = find(state, &code.sid, &code.hash)
             .filter(|code| code.issued == online.started && online.last_use == online.started);
-        decision.changes.extend(first.map(|code| Change::End { sid: code.sid, kind: Kind::Online }));
+        decision.changes.extend(first.map(|code| Change::End { sid: code.sid, kind: SessionKind::Online }));
     }
     decision
 }
@@ -77,43 +77,43 @@ pub(crate) fn redeem_offline(state: &State, code: &RedeemCode, grant: &OfflineGr
 /// The parameters of the authorization request.
 struct AuthorizationRequest<'a> {
     redirect_uri: &'a Option<String>,
-    challenge: &'a Option<Challenge>,
-    notes: &'a Notes,
+    challenge: &'a Option<PkceChallenge>,
+    notes: &'a SessionNotes,
 }
 
 /// Returns the reason to reject a redemption, if any.
-fn rejection(code: &Code, request: &AuthorizationRequest<'_>, redeem: &RedeemCode) -> Option<Redemption> {
+fn rejection(code: &Code, request: &AuthorizationRequest<'_>, redeem: &RedeemCode) -> Option<RedemptionOutcome> {
     if code.client != redeem.client {
-        return Some(Redemption::OtherClient);
+        return Some(RedemptionOutcome::OtherClient);
     }
     // RFC 6749 section 4.1.3: identical if the authorization request had one.
     if request.redirect_uri.is_some() && *request.redirect_uri != redeem.redirect_uri {
-        return Some(Redemption::RedirectMismatch);
+        return Some(RedemptionOutcome::RedirectMismatch);
     }
     match (request.challenge, redeem.verifier) {
         (None, None) => None,
-        (Some(_), None) => Some(Redemption::VerifierMissing),
+        (Some(_), None) => Some(RedemptionOutcome::VerifierMissing),
         // Accepting it would let an attacker strip the challenge from the request (RFC 9700 section 2.1.1).
-        (None, Some(_)) => Some(Redemption::VerifierUnexpected),
-        (Some(Challenge(hash)), Some(verifier)) => {
-            (*hash != Some(verifier)).then_some(Redemption::VerifierMismatch)
+        (None, Some(_)) => Some(RedemptionOutcome::VerifierUnexpected),
+        (Some(PkceChallenge(hash)), Some(verifier)) => {
+            (*hash != Some(verifier)).then_some(RedemptionOutcome::VerifierMismatch)
         }
     }
 }
 
-fn first(state: &State, code: &Code, request: &AuthorizationRequest<'_>, hash: Hash) -> Decision {
+fn first(state: &State, code: &Code, request: &AuthorizationRequest<'_>, hash: HandleHash) -> Decision {
     let now = state.clock;
-    let session = match user_sessions::find(state, code.sid, Kind::Online, now) {
+    let session = match user_sessions::find(state, code.sid, SessionKind::Online, now) {
         Ok(session) => session,
-        Err(Missing::NotLoaded(key)) => return Decision::only(Outcome::NotLoaded { key }),
+        Err(Missing::NotLoaded(key)) => return Decision::only(CommandOutcome::NotLoaded { key }),
         Err(Missing::Gone) => {
-            return Decision::with(redeemed(Redemption::SessionEnded), mark(code, hash, CodeState::Burnt));
+            return Decision::with(redeemed(RedemptionOutcome::SessionEnded), mark(code, hash, CodeState::Burnt));
         }
     };
     if !session.clients.contains_key(&code.client) {
-        return Decision::with(redeemed(Redemption::Unknown), mark(code, hash, CodeState::Burnt));
+        return Decision::with(redeemed(RedemptionOutcome::Unknown), mark(code, hash, CodeState::Burnt));
     }
-    let redemption = Redemption::Redeemed {
+    let redemption = RedemptionOutcome::Redeemed {
         session,
         notes: request.notes.clone(),
         redirect_uri: request.redirect_uri.clone(),
@@ -125,11 +125,11 @@ fn first(state: &State, code: &Code, request: &AuthorizationRequest<'_>, hash: H
 /// Ends what the first redemption created: the client session, and an offline one started since.
 fn reused(state: &State, code: &Code, at: UnixMs) -> Decision {
     let [online, offline] =
-        [Kind::Online, Kind::Offline].map(|kind| user_sessions::find(state, code.sid, kind, state.clock));
+        [SessionKind::Online, SessionKind::Offline].map(|kind| user_sessions::find(state, code.sid, kind, state.clock));
     for found in [&online, &offline] {
         // Sessions that are not in memory must be ended too.
         if let Err(Missing::NotLoaded(key)) = found {
-            return Decision::only(Outcome::NotLoaded { key: key.clone() });
+            return Decision::only(CommandOutcome::NotLoaded { key: key.clone() });
         }
     }
     let (online, offline) = (online.ok(), offline.ok());
@@ -138,25 +138,25 @@ fn reused(state: &State, code: &Code, at: UnixMs) -> Decision {
         offline.as_ref().and_then(|session| without_client(code, session, at)),
     ];
     Decision {
-        outcome: redeemed(Redemption::Reused { session: online }),
+        outcome: redeemed(RedemptionOutcome::Reused { session: online }),
         changes: changes.into_iter().flatten().collect(),
     }
 }
 
 fn without_client(code: &Code, session: &UserSession, since: UnixMs) -> Option<Change> {
     let held = session.clients.get(&code.client)?;
-    let is_only_offline = session.kind == Kind::Offline;
+    let is_only_offline = session.kind == SessionKind::Offline;
     (held.started >= since).then(|| clients::without(code.sid, session, &code.client, is_only_offline))
 }
 
-fn mark(code: &Code, hash: Hash, state: CodeState) -> Change {
+fn mark(code: &Code, hash: HandleHash, state: CodeState) -> Change {
     Change::Code { slot: code.sid.slot(), hash, code: Arc::new(code.marked(state)) }
 }
 
-fn redeemed(redemption: Redemption) -> Outcome {
-    Outcome::Redeemed(Box::new(redemption))
+fn redeemed(redemption: RedemptionOutcome) -> CommandOutcome {
+    CommandOutcome::Redeemed(Box::new(redemption))
 }
 
-fn answer(redemption: Redemption) -> Decision {
+fn answer(redemption: RedemptionOutcome) -> Decision {
     Decision::only(redeemed(redemption))
 }

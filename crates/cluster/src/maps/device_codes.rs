@@ -8,7 +8,7 @@ use std::sync::Arc;
 use keyraft_model::{ClientUuid, RealmId, UnixMs};
 
 use crate::{
-    command::{DeviceDecision, DeviceRequest, Hash, OfflineGrant, Outcome, Polled, SignIn, StartDevice},
+    command::{DeviceDecision, DeviceRequest, HandleHash, OfflineGrant, CommandOutcome, PollOutcome, SignIn, StartDevice},
     handle::{SLOTS, digest, slot_of_user_code},
     machine::{
         State,
@@ -16,7 +16,7 @@ use crate::{
         record::{Device, DeviceState},
     },
     maps::{capacity, clients, user_sessions},
-    session::Notes,
+    session::SessionNotes,
 };
 
 /// Decides `StartDevice`. A user code that is already in use is rejected, and the caller generates another.
@@ -26,7 +26,7 @@ pub(crate) fn start(state: &State, start: &StartDevice) -> Decision {
     let of = state.slot(slot);
     let is_used = of.devices.contains_key(&key) || of.by_device_code.contains_key(&start.device_code);
     if is_used || !capacity::for_request(state, &start.realm) {
-        return Decision::only(if is_used { Outcome::Taken(false) } else { Outcome::Full });
+        return Decision::only(if is_used { CommandOutcome::Taken(false) } else { CommandOutcome::Full });
     }
     let device = Device {
         realm: start.realm.clone(),
@@ -40,66 +40,66 @@ pub(crate) fn start(state: &State, start: &StartDevice) -> Decision {
         polled: None,
         state: DeviceState::Waiting,
     };
-    Decision::with(Outcome::Done { now }, Change::Device { slot, key, device: Arc::new(device) })
+    Decision::with(CommandOutcome::Done { now }, Change::Device { slot, key, device: Arc::new(device) })
 }
 
 /// Decides `DecideDevice`, which succeeds once, while the request is pending.
 pub(crate) fn decide(
     state: &State,
     realm: &RealmId,
-    user_code: &Hash,
+    user_code: &HandleHash,
     decision: &DeviceDecision,
 ) -> Decision {
     let (slot, key) = slot_and_key(realm, user_code);
     let Some(device) = waiting(state, slot, &key, state.clock) else {
-        return Decision::only(Outcome::Decided(false));
+        return Decision::only(CommandOutcome::Decided(false));
     };
     let decided = Device { state: DeviceState::Decided(decision.clone()), ..device.clone() };
-    Decision::with(Outcome::Decided(true), Change::Device { slot, key, device: Arc::new(decided) })
+    Decision::with(CommandOutcome::Decided(true), Change::Device { slot, key, device: Arc::new(decided) })
 }
 
 /// Decides `ApproveDevice`: the device gets the scope that its client has in the session.
-pub(crate) fn approve(state: &State, sign_in: &SignIn, user_code: &Hash) -> Decision {
+pub(crate) fn approve(state: &State, sign_in: &SignIn, user_code: &HandleHash) -> Decision {
     let mut decision = user_sessions::sign_in(state, sign_in);
-    let Outcome::Started { session, .. } = &decision.outcome else { return decision };
+    let CommandOutcome::Started { session, .. } = &decision.outcome else { return decision };
     let device_request = request(state, &session.realm, user_code, state.clock);
     let Some(held) = device_request.and_then(|device_request| session.clients.get(&device_request.client))
     else {
-        return Decision::only(Outcome::Decided(false));
+        return Decision::only(CommandOutcome::Decided(false));
     };
     let (sid, user, scope) = (session.sid.clone(), session.user.clone(), held.scope.clone());
-    let yes = DeviceDecision::Approve { sid, user, scope, notes: Notes::new() };
+    let yes = DeviceDecision::Approve { sid, user, scope, notes: SessionNotes::new() };
     decision.changes.extend(decide(state, &session.realm, user_code, &yes).changes);
     decision
 }
 
 /// Decides `PollDevice`.
-pub(crate) fn poll(state: &State, slot: u16, device_code: &Hash, client: &ClientUuid) -> Decision {
+pub(crate) fn poll(state: &State, slot: u16, device_code: &HandleHash, client: &ClientUuid) -> Decision {
     let now = state.clock;
     let key = (slot < SLOTS).then(|| state.slot(slot).by_device_code.get(device_code)).flatten();
     let found = key.and_then(|key| Some((key, good(state, slot, key, now)?)));
-    let Some((&key, device)) = found else { return answer(Polled::Unknown) };
+    let Some((&key, device)) = found else { return answer(PollOutcome::Unknown) };
     if device.client != *client {
-        return answer(Polled::OtherClient);
+        return answer(PollOutcome::OtherClient);
     }
     let put = |device: Device| Change::Device { slot, key, device: Arc::new(device) };
     match &device.state {
-        DeviceState::Spent => answer(Polled::Unknown),
+        DeviceState::Spent => answer(PollOutcome::Unknown),
         DeviceState::Waiting => {
             let is_soon = device.polled.is_some_and(|last| now.since(last) < device.interval);
-            let polled = if is_soon { Polled::SlowDown } else { Polled::Pending };
-            Decision::with(Outcome::Polled(polled), put(Device { polled: Some(now), ..device.clone() }))
+            let polled = if is_soon { PollOutcome::SlowDown } else { PollOutcome::Pending };
+            Decision::with(CommandOutcome::Polled(polled), put(Device { polled: Some(now), ..device.clone() }))
         }
         DeviceState::Decided(decision) => {
             let polled = match decision.clone() {
-                DeviceDecision::Deny => Polled::Denied,
+                DeviceDecision::Deny => PollOutcome::Denied,
                 DeviceDecision::Approve { sid, user, scope, notes } => {
                     let mut all = device.notes.clone();
                     all.extend(notes);
-                    Polled::Approved { sid, user, scope, notes: all, now }
+                    PollOutcome::Approved { sid, user, scope, notes: all, now }
                 }
             };
-            Decision::with(Outcome::Polled(polled), put(device.spent()))
+            Decision::with(CommandOutcome::Polled(polled), put(device.spent()))
         }
     }
 }
@@ -108,15 +108,15 @@ pub(crate) fn poll(state: &State, slot: u16, device_code: &Hash, client: &Client
 pub(crate) fn poll_offline(
     state: &State,
     slot: u16,
-    device_code: &Hash,
+    device_code: &HandleHash,
     client: &ClientUuid,
     grant: &OfflineGrant,
 ) -> Decision {
     let polled = poll(state, slot, device_code, client);
-    let Outcome::Polled(Polled::Approved { sid, .. }) = &polled.outcome else { return polled };
+    let CommandOutcome::Polled(PollOutcome::Approved { sid, .. }) = &polled.outcome else { return polled };
     let mut decision = clients::start_offline(state, sid, client, grant);
     // At capacity, or if a row must be loaded first, the approval is kept for the retry.
-    if matches!(decision.outcome, Outcome::Started { .. } | Outcome::NoSession) {
+    if matches!(decision.outcome, CommandOutcome::Started { .. } | CommandOutcome::NoSession) {
         decision.changes.extend(polled.changes);
     }
     decision
@@ -126,7 +126,7 @@ pub(crate) fn poll_offline(
 pub(crate) fn request(
     state: &State,
     realm: &RealmId,
-    user_code: &Hash,
+    user_code: &HandleHash,
     now: UnixMs,
 ) -> Option<DeviceRequest> {
     let (slot, key) = slot_and_key(realm, user_code);
@@ -137,23 +137,23 @@ pub(crate) fn request(
 impl Device {
     /// Returns the marker that stays until the codes would have expired.
     fn spent(&self) -> Self {
-        Self { scope: String::new(), notes: Notes::new(), state: DeviceState::Spent, ..self.clone() }
+        Self { scope: String::new(), notes: SessionNotes::new(), state: DeviceState::Spent, ..self.clone() }
     }
 }
 
-fn good<'a>(state: &'a State, slot: u16, key: &Hash, now: UnixMs) -> Option<&'a Device> {
+fn good<'a>(state: &'a State, slot: u16, key: &HandleHash, now: UnixMs) -> Option<&'a Device> {
     let device = state.slot(slot).devices.get(key)?;
     (device.expires > now && !state.epoch.refuses(device.issued)).then_some(device)
 }
 
-fn waiting<'a>(state: &'a State, slot: u16, key: &Hash, now: UnixMs) -> Option<&'a Device> {
+fn waiting<'a>(state: &'a State, slot: u16, key: &HandleHash, now: UnixMs) -> Option<&'a Device> {
     good(state, slot, key, now).filter(|device| device.state == DeviceState::Waiting)
 }
 
-fn slot_and_key(realm: &RealmId, user_code: &Hash) -> (u16, Hash) {
+fn slot_and_key(realm: &RealmId, user_code: &HandleHash) -> (u16, HandleHash) {
     (slot_of_user_code(realm, user_code), digest([realm.as_str().as_bytes(), user_code]))
 }
 
-fn answer(polled: Polled) -> Decision {
-    Decision::only(Outcome::Polled(polled))
+fn answer(polled: PollOutcome) -> Decision {
+    Decision::only(CommandOutcome::Polled(polled))
 }

@@ -4,7 +4,7 @@
 use keyraft_model::{DurationMs, UnixMs};
 
 use crate::{
-    command::{LeaseState, Outcome},
+    command::{LeaseState, CommandOutcome},
     machine::{
         State,
         change::{Change, Decision},
@@ -21,22 +21,22 @@ pub(crate) fn take(state: &State, job: &str, holder: &str, lifespan: DurationMs)
     let standing = state.leases.get(job);
     let fencing = match standing {
         Some(lease) if lease.expires > now && lease.holder != holder => {
-            return Decision::only(Outcome::Lease(shown(lease)));
+            return Decision::only(CommandOutcome::Lease(shown(lease)));
         }
         // An expired lease may have had another holder in between.
         Some(lease) if lease.expires > now => lease.fencing,
         Some(lease) => lease.fencing + 1,
-        None if state.leases.len() >= JOBS_MAX => return Decision::only(Outcome::Full),
+        None if state.leases.len() >= JOBS_MAX => return Decision::only(CommandOutcome::Full),
         None => 1,
     };
     let lease = Lease { holder: holder.to_owned(), fencing, expires: now.plus(lifespan) };
-    Decision::with(Outcome::Lease(shown(&lease)), Change::Lease { job: job.to_owned(), lease })
+    Decision::with(CommandOutcome::Lease(shown(&lease)), Change::Lease { job: job.to_owned(), lease })
 }
 
 /// Decides `ReleaseLease`. The fencing token is kept, so that the next holder's is higher.
 pub(crate) fn release(state: &State, job: &str, holder: &str) -> Decision {
     let now = state.clock;
-    let done = Outcome::Done { now };
+    let done = CommandOutcome::Done { now };
     match state.leases.get(job).filter(|lease| lease.holder == holder && lease.expires > now) {
         Some(lease) => {
             let lease = Lease { expires: now, ..lease.clone() };

@@ -7,21 +7,21 @@
 use keyraft_model::UnixMs;
 
 use crate::{
-    command::{Command, FenceScope, Load, Loading, MoveForward, Outcome, Used},
+    command::{Command, FenceScope, Load, Loading, MoveForward, CommandOutcome, SessionUse},
     handle::Sid,
     machine::{
         State,
         change::{Change, Decision},
     },
     maps::{capacity, outbox, user_sessions},
-    row::{LoadRow, Row, RowKey, Version},
-    session::{Kind, UserSession},
+    row::{LoadRow, BackingRow, RowKey, LogVersion},
+    session::{SessionKind, UserSession},
     versions,
 };
 
 /// Decides the commands that `machine::rows` carries out.
 pub(crate) fn decide(state: &State, command: &Command) -> Decision {
-    let done = Outcome::Done { now: state.clock };
+    let done = CommandOutcome::Done { now: state.clock };
     match command {
         Command::Durable(durable) if *durable != state.durable => {
             Decision::with(done, Change::Durable(*durable))
@@ -52,7 +52,7 @@ fn evict(state: &State, keys: &[RowKey]) -> Decision {
             changes.push(Change::Evict { sid, kind: *kind });
         }
     }
-    Decision { outcome: Outcome::Evicted(changes.len() as u64), changes }
+    Decision { outcome: CommandOutcome::Evicted(changes.len() as u64), changes }
 }
 
 fn load(state: &State, load: &Load) -> Decision {
@@ -87,7 +87,7 @@ fn load(state: &State, load: &Load) -> Decision {
         Err(reason) => reason,
     });
     let absent = absent.collect();
-    Decision { outcome: Outcome::Loaded { rows, absent }, changes }
+    Decision { outcome: CommandOutcome::Loaded { rows, absent }, changes }
 }
 
 /// Caches for a while that a row holds no live session, so that the request that loaded it gets a result.
@@ -101,7 +101,7 @@ fn note_gone(state: &State, key: &RowKey) -> Option<Change> {
 
 /// Checks whether a session with this key may be loaded at all. An absence marker does not block a load with a proven
 /// later use.
-fn check_loadable(state: &State, sid: Sid, kind: Kind, read_at: u64, is_proven: bool) -> Result<(), Loading> {
+fn check_loadable(state: &State, sid: Sid, kind: SessionKind, read_at: u64, is_proven: bool) -> Result<(), Loading> {
     let (key, slot) = ((sid, kind), state.slot(sid.slot()));
     if slot.sessions.contains_key(&key) {
         return Err(Loading::AlreadyLoaded);
@@ -151,7 +151,7 @@ fn load_one(state: &State, load: &LoadRow, of: &Load) -> Result<Change, Loading>
 /// Validates a row and decodes its session.
 fn readable(state: &State, load: &LoadRow) -> Result<UserSession, &'static str> {
     // A release that supports only the first version refuses such a row, and all members must decide alike.
-    if load.row.created < Row::EARLIEST && state.cluster_version < versions::MIGRATION {
+    if load.row.created < BackingRow::EARLIEST && state.cluster_version < versions::MIGRATION {
         return Err("times");
     }
     if load.row.version > state.version() {
@@ -184,7 +184,7 @@ fn apply_fences(session: &mut UserSession, state: &State, fences: &[(FenceScope,
 }
 
 /// Advances a session to a use that a token proves, and returns whether that use was later than the recorded one.
-fn note_use(session: &mut UserSession, used: &Used, now: UnixMs) -> bool {
+fn note_use(session: &mut UserSession, used: &SessionUse, now: UnixMs) -> bool {
     let at = used.at.min(now);
     let Some(held) = session.clients.get_mut(&used.client).filter(|held| held.started <= at) else {
         return false;
@@ -202,7 +202,7 @@ fn note_use(session: &mut UserSession, used: &Used, now: UnixMs) -> bool {
     true
 }
 
-fn absence(state: &State, sid: &str, kind: Kind, read_at: u64) -> Result<Change, Loading> {
+fn absence(state: &State, sid: &str, kind: SessionKind, read_at: u64) -> Result<Change, Loading> {
     let sid = Sid::parse(sid).ok_or(Loading::Invalid)?;
     check_loadable(state, sid, kind, read_at, false)?;
     Ok(Change::Absent { sid, kind })
@@ -214,11 +214,11 @@ fn move_forward(state: &State, forward: &MoveForward) -> Decision {
     let now = state.clock;
     let (sid, mut session) = match user_sessions::to_change(state, &forward.sid, forward.kind) {
         Ok(found) => found,
-        Err(missing) => return missing.or(Outcome::NoSession),
+        Err(missing) => return missing.or(CommandOutcome::NoSession),
     };
-    let done = Outcome::Done { now };
+    let done = CommandOutcome::Done { now };
     let row = state.slot(sid.slot()).sessions.get(&(sid, forward.kind)).map(|packed| packed.row.version);
-    let is_of_before = row.is_some_and(|row: Version| row.epoch < state.epoch.number);
+    let is_of_before = row.is_some_and(|row: LogVersion| row.epoch < state.epoch.number);
     if !is_of_before || !note_use(&mut session, &forward.used, now) {
         return Decision::only(done);
     }

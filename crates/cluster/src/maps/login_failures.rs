@@ -9,7 +9,7 @@ use std::sync::Arc;
 use keyraft_model::{DurationMs, RealmId, UnixMs, UserId};
 
 use crate::{
-    command::{Attempt, AttemptOutcome, AttemptPolicy, Lockout, LoginFailures, Outcome},
+    command::{AttemptReservation, AttemptOutcome, AttemptPolicy, Lockout, LoginFailures, CommandOutcome},
     handle::slot_of_user,
     machine::{
         State,
@@ -37,20 +37,20 @@ pub(crate) fn reserve(
     failures.policy = *policy;
     let value = &mut failures.value;
     if value.reserved.iter().any(|(known, _)| *known == attempt) {
-        return answer(Attempt::Reserved);
+        return answer(AttemptReservation::Reserved);
     }
     if value.not_before > now {
         let until = (value.not_before < FOR_EVER).then_some(value.not_before);
-        return answer(Attempt::Locked { until });
+        return answer(AttemptReservation::Locked { until });
     }
     if value.reserved.len() >= attempts_left(value, policy) {
-        return answer(Attempt::Wait);
+        return answer(AttemptReservation::Wait);
     }
     if !capacity::for_attempt(state, realm) {
-        return Decision::only(Outcome::Full);
+        return Decision::only(CommandOutcome::Full);
     }
     value.reserved.push((attempt, now));
-    Decision::with(Outcome::Attempt(Attempt::Reserved), put(realm, user, failures))
+    Decision::with(CommandOutcome::Attempt(AttemptReservation::Reserved), put(realm, user, failures))
 }
 
 /// Returns the number of failures left before the next lockout. After the first lockout, every failure causes another.
@@ -77,7 +77,7 @@ pub(crate) fn settle(state: &State, realm: &RealmId, user: &UserId, settle: &Set
     let mut failures = current(state, realm, user, now).unwrap_or_default();
     let value = &mut failures.value;
     let Some(position) = value.reserved.iter().position(|(known, _)| *known == settle.attempt) else {
-        return Decision::only(Outcome::Settled(Lockout::Unknown));
+        return Decision::only(CommandOutcome::Settled(Lockout::Unknown));
     };
     value.reserved.remove(position);
     failures.policy = *settle.policy;
@@ -93,12 +93,12 @@ pub(crate) fn settle(state: &State, realm: &RealmId, user: &UserId, settle: &Set
             fail(value, settle.policy, secondary, now)
         }
     };
-    Decision::with(Outcome::Settled(lockout), put(realm, user, failures))
+    Decision::with(CommandOutcome::Settled(lockout), put(realm, user, failures))
 }
 
 /// Decides `ClearFailures`.
 pub(crate) fn clear(state: &State, realm: &RealmId, user: Option<&UserId>) -> Decision {
-    let done = Outcome::Done { now: state.clock };
+    let done = CommandOutcome::Done { now: state.clock };
     let Some(user) = user else { return Decision::with(done, Change::ForgetFailures(realm.clone())) };
     Decision { outcome: done, changes: forget(state, realm, user, None).into_iter().collect() }
 }
@@ -199,6 +199,6 @@ fn put(realm: &RealmId, user: &UserId, failures: Failures) -> Change {
     Change::Failures { realm: realm.clone(), user: user.clone(), failures }
 }
 
-fn answer(attempt: Attempt) -> Decision {
-    Decision::only(Outcome::Attempt(attempt))
+fn answer(attempt: AttemptReservation) -> Decision {
+    Decision::only(CommandOutcome::Attempt(attempt))
 }

@@ -21,12 +21,12 @@ pub(crate) mod token_exchange;
 pub(crate) mod user_sessions;
 
 use crate::{
-    command::{Command, OfflineGrant, Outcome},
+    command::{Command, OfflineGrant, CommandOutcome},
     machine::{
         State,
         change::{Change, Decision},
     },
-    session::Kind,
+    session::SessionKind,
     test_hooks::{self, InjectedBug},
 };
 
@@ -36,7 +36,7 @@ pub(crate) fn decide(state: &State, command: &Command) -> Decision {
         && matches!(command, Command::EndSession { .. });
     assert!(!is_injected, "put in on purpose");
     match command {
-        Command::StartSession(start) => user_sessions::start(state, start, Kind::Online),
+        Command::StartSession(start) => user_sessions::start(state, start, SessionKind::Online),
         Command::SignIn(sign_in) => user_sessions::sign_in(state, sign_in),
         Command::AttachClient(attach) => clients::attach(state, attach, None),
         Command::RedeemCode(redeem) => codes::redeem(state, redeem),
@@ -49,7 +49,7 @@ pub(crate) fn decide(state: &State, command: &Command) -> Decision {
         Command::EndSession { sid, kind } => user_sessions::end(state, sid, *kind),
         Command::EndBefore { scope, kinds } => {
             let changes = kinds.iter().map(|kind| Change::Fence(scope.clone(), *kind)).collect();
-            Decision { outcome: Outcome::Done { now: state.clock }, changes }
+            Decision { outcome: CommandOutcome::Done { now: state.clock }, changes }
         }
         Command::ReserveAttempt { realm, user, attempt, policy } => {
             login_failures::reserve(state, realm, user, *attempt, policy)
@@ -90,7 +90,7 @@ pub(crate) fn decide(state: &State, command: &Command) -> Decision {
         Command::ReleaseLease { job, holder } => leases::release(state, job, holder),
         Command::Postpone { keys } => {
             let changes = keys.iter().cloned().map(Change::Postpone).collect();
-            Decision { outcome: Outcome::Done { now: state.clock }, changes }
+            Decision { outcome: CommandOutcome::Done { now: state.clock }, changes }
         }
         Command::PollOffline { slot, device_code, client, grant } => {
             device_codes::poll_offline(state, *slot, device_code, client, grant)
@@ -104,7 +104,7 @@ pub(crate) fn decide(state: &State, command: &Command) -> Decision {
         Command::Reload(reload) => reloads::decide(state, reload),
         Command::Changed { entries } => {
             let change = Change::Changed(entries.clone());
-            Decision::with(Outcome::Done { now: state.clock }, change)
+            Decision::with(CommandOutcome::Done { now: state.clock }, change)
         }
         Command::Durable(_)
         | Command::MarkPersisted(_)

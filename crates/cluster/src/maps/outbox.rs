@@ -8,7 +8,7 @@ use keyraft_model::{ClientUuid, DurationMs, UnixMs};
 use crate::{
     command::{
         EndAndNotify, EndUser, FenceScope, Loading, LogoutNotification, NewNotification, NotificationTargets,
-        Outcome, Settled,
+        CommandOutcome, NotificationOutcome,
     },
     machine::{
         State,
@@ -16,8 +16,8 @@ use crate::{
         record::OutboxEntry,
     },
     maps::{capacity, clients, user_sessions},
-    row::Row,
-    session::{Kind, UserSession},
+    row::BackingRow,
+    session::{SessionKind, UserSession},
 };
 
 /// The time for which delivery is retried.
@@ -31,34 +31,34 @@ pub(crate) fn end(state: &State, end: &EndAndNotify) -> Decision {
         Some(client) => clients::end(state, &end.sid, end.kind, client, end.or_session),
         None => user_sessions::end(state, &end.sid, end.kind),
     };
-    let Outcome::Ended { sessions, .. } = &decision.outcome else { return decision };
+    let CommandOutcome::Ended { sessions, .. } = &decision.outcome else { return decision };
     let notifications = of(sessions.iter(), end.client.as_ref(), &end.notify);
     decision.changes.extend(entries(state, &notifications));
     decision
 }
 
 /// Decides `EndSessions`.
-pub(crate) fn end_several(state: &State, which: &[(String, Kind)], notify: &NotificationTargets) -> Decision {
+pub(crate) fn end_several(state: &State, which: &[(String, SessionKind)], notify: &NotificationTargets) -> Decision {
     let (mut stood, mut changes) = (Vec::new(), Vec::new());
     for (sid, kind) in which {
         let one = user_sessions::end(state, sid, *kind);
-        let Outcome::Ended { sessions, .. } = one.outcome else { return one };
+        let CommandOutcome::Ended { sessions, .. } = one.outcome else { return one };
         stood.extend(sessions);
         changes.extend(one.changes);
     }
     changes.extend(entries(state, &of(stood.iter(), None, notify)));
-    Decision { outcome: Outcome::Ended { sessions: stood, now: state.clock }, changes }
+    Decision { outcome: CommandOutcome::Ended { sessions: stood, now: state.clock }, changes }
 }
 
 /// Decides `EndUser`.
 pub(crate) fn end_user(state: &State, end: &EndUser) -> Decision {
     let EndUser { realm, user, notify } = end;
     let now = state.clock;
-    let stood: Vec<_> = user_sessions::of_user(state, realm, user, Kind::Online, now).collect();
+    let stood: Vec<_> = user_sessions::of_user(state, realm, user, SessionKind::Online, now).collect();
     let notifications = of(stood.iter(), None, notify);
     let mut changes: Vec<_> = entries(state, &notifications).collect();
-    changes.push(Change::Fence(FenceScope::User(realm.clone(), user.clone()), Kind::Online));
-    Decision { outcome: Outcome::Done { now }, changes }
+    changes.push(Change::Fence(FenceScope::User(realm.clone(), user.clone()), SessionKind::Online));
+    Decision { outcome: CommandOutcome::Done { now }, changes }
 }
 
 /// Builds the notifications for sessions that end, or that lose `only` one client, for the clients that want them.
@@ -88,7 +88,7 @@ fn of<'a>(
 /// Decides `Notify`.
 pub(crate) fn notify(state: &State, notifications: &[NewNotification]) -> Decision {
     let changes = entries(state, notifications).collect();
-    Decision { outcome: Outcome::Done { now: state.clock }, changes }
+    Decision { outcome: CommandOutcome::Done { now: state.clock }, changes }
 }
 
 /// Returns the changes that queue notifications. IDs are derived from the entry's index, so they are unique within an
@@ -132,37 +132,37 @@ pub(crate) fn take(state: &State, max: u32, lifespan: DurationMs) -> Decision {
         })
         .collect();
     let notifications = taken.iter().map(|entry| entry.notification.clone()).collect();
-    Decision { outcome: Outcome::Notifications(notifications), changes: taken.into_iter().map(put).collect() }
+    Decision { outcome: CommandOutcome::Notifications(notifications), changes: taken.into_iter().map(put).collect() }
 }
 
 /// Decides `SettleNotifications`.
-pub(crate) fn settle(state: &State, settled: &[(u64, Settled)]) -> Decision {
+pub(crate) fn settle(state: &State, settled: &[(u64, NotificationOutcome)]) -> Decision {
     let changes = settled.iter().filter_map(|(id, how)| settle_one(state, *id, how)).collect();
-    Decision { outcome: Outcome::Done { now: state.clock }, changes }
+    Decision { outcome: CommandOutcome::Done { now: state.clock }, changes }
 }
 
-fn settle_one(state: &State, id: u64, how: &Settled) -> Option<Change> {
+fn settle_one(state: &State, id: u64, how: &NotificationOutcome) -> Option<Change> {
     let entry = state.slot(0).outbox.get(&id).filter(|entry| !entry.is_settled)?;
     let (version, is_dirty) = (state.version(), state.durable.outbox);
     match how {
-        Settled::Retry { clients, after } => {
+        NotificationOutcome::Retry { clients, after } => {
             let next_at = state.clock.plus(*after);
             let notification =
                 LogoutNotification { clients: clients.clone(), next_at, ..entry.notification.clone() };
             Some(put(OutboxEntry { notification, is_settled: false, version, is_dirty }))
         }
         // If it has a row, that must be updated first, or it would be delivered again from the database.
-        Settled::Delivered | Settled::GivenUp if is_dirty => {
+        NotificationOutcome::Delivered | NotificationOutcome::GivenUp if is_dirty => {
             let notification = LogoutNotification { clients: Vec::new(), ..entry.notification.clone() };
             Some(put(OutboxEntry { notification, is_settled: true, version, is_dirty }))
         }
-        Settled::Delivered | Settled::GivenUp => Some(Change::LogoutNotification { id, entry: None }),
+        NotificationOutcome::Delivered | NotificationOutcome::GivenUp => Some(Change::LogoutNotification { id, entry: None }),
     }
 }
 
 /// Decides whether to load a notification that a lost log left in the database. `read_at` is the last entry applied
 /// before it was read.
-pub(crate) fn load(state: &State, row: &Row, read_at: u64) -> Result<Change, Loading> {
+pub(crate) fn load(state: &State, row: &BackingRow, read_at: u64) -> Result<Change, Loading> {
     if row.ended {
         return Err(Loading::Ended);
     }

@@ -6,7 +6,7 @@ use keyraft_model::RealmId;
 use std::sync::Arc;
 
 use crate::{
-    command::{Hash, Outcome, PendingKind, PutPending},
+    command::{HandleHash, CommandOutcome, PendingKind, PutPending},
     handle::{digest, first_ten_bits},
     machine::{
         State,
@@ -24,7 +24,7 @@ const KINDS: [PendingKind; 3] = [PendingKind::Brokered, PendingKind::Passkey, Pe
 /// Decides `PutPending`, which replaces any value of the same kind.
 pub(crate) fn put(state: &State, put: &PutPending) -> Decision {
     if put.value.len() > VALUE_MAX || !capacity::for_request(state, &put.realm) {
-        return Decision::only(Outcome::Full);
+        return Decision::only(CommandOutcome::Full);
     }
     let now = state.clock;
     let pending = Pending {
@@ -35,18 +35,18 @@ pub(crate) fn put(state: &State, put: &PutPending) -> Decision {
     };
     let (slot, id) = slot_and_key(&put.realm, &put.id);
     let change = Change::Pending { slot, key: (id, put.kind), pending: Some(Arc::new(pending)) };
-    Decision::with(Outcome::Done { now }, change)
+    Decision::with(CommandOutcome::Done { now }, change)
 }
 
 /// Decides `TakePending`.
 pub(crate) fn take(state: &State, realm: &RealmId, id: &str, kind: PendingKind) -> Decision {
     let (slot, id) = slot_and_key(realm, id);
     let Some(pending) = state.slot(slot).pending.get(&(id, kind)) else {
-        return Decision::only(Outcome::Kept(None));
+        return Decision::only(CommandOutcome::Kept(None));
     };
     let is_good = pending.expires > state.clock && !state.epoch.refuses(pending.issued);
     let kept = is_good.then(|| pending.value.clone());
-    Decision::with(Outcome::Kept(kept), Change::Pending { slot, key: (id, kind), pending: None })
+    Decision::with(CommandOutcome::Kept(kept), Change::Pending { slot, key: (id, kind), pending: None })
 }
 
 /// Returns a stored value without consuming it.
@@ -73,7 +73,7 @@ pub(crate) fn forget<'a>(
     KINDS.into_iter().filter(stands).map(move |kind| Change::Pending { slot, key: (id, kind), pending: None })
 }
 
-fn slot_and_key(realm: &RealmId, id: &str) -> (u16, Hash) {
+fn slot_and_key(realm: &RealmId, id: &str) -> (u16, HandleHash) {
     let hash = digest([realm.as_str().as_bytes(), id.as_bytes()]);
     (first_ten_bits(&hash), hash)
 }

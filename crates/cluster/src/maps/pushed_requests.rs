@@ -6,7 +6,7 @@ use std::sync::Arc;
 use keyraft_model::{ClientUuid, RealmId};
 
 use crate::{
-    command::{Hash, Outcome, PushRequest},
+    command::{HandleHash, CommandOutcome, PushRequest},
     handle::{digest, slot_of_sid},
     machine::{
         State,
@@ -23,13 +23,13 @@ pub(crate) const VALUE_MAX: usize = 32 << 10;
 pub(crate) fn push(state: &State, push: &PushRequest) -> Decision {
     let now = state.clock;
     let Some((slot, key)) = slot_and_key(&push.realm, &push.handle) else {
-        return Decision::only(Outcome::Taken(false));
+        return Decision::only(CommandOutcome::Taken(false));
     };
     if state.slot(slot).pushed.contains_key(&key) {
-        return Decision::only(Outcome::Taken(false));
+        return Decision::only(CommandOutcome::Taken(false));
     }
     if push.value.len() > VALUE_MAX || !capacity::for_request(state, &push.realm) {
-        return Decision::only(Outcome::Full);
+        return Decision::only(CommandOutcome::Full);
     }
     let pushed = Pushed {
         realm: push.realm.clone(),
@@ -38,7 +38,7 @@ pub(crate) fn push(state: &State, push: &PushRequest) -> Decision {
         expires: now.plus(push.lifespan),
         value: push.value.clone(),
     };
-    Decision::with(Outcome::Done { now }, Change::Pushed { slot, key, pushed: Arc::new(pushed) })
+    Decision::with(CommandOutcome::Done { now }, Change::Pushed { slot, key, pushed: Arc::new(pushed) })
 }
 
 /// Decides `TakePushed`. An attempt by another client does not consume the request.
@@ -48,13 +48,13 @@ pub(crate) fn take(state: &State, realm: &RealmId, handle: &str, client: &Client
         let is_good = pushed.expires > state.clock && !state.epoch.refuses(pushed.issued);
         (is_good && pushed.client == *client && !pushed.value.is_empty()).then_some((slot, key, pushed))
     });
-    let Some((slot, key, pushed)) = found else { return Decision::only(Outcome::Kept(None)) };
+    let Some((slot, key, pushed)) = found else { return Decision::only(CommandOutcome::Kept(None)) };
     let spent = Pushed { value: Vec::new(), ..Pushed::clone(pushed) };
     let change = Change::Pushed { slot, key, pushed: Arc::new(spent) };
-    Decision::with(Outcome::Kept(Some(pushed.value.clone())), change)
+    Decision::with(CommandOutcome::Kept(Some(pushed.value.clone())), change)
 }
 
-fn slot_and_key(realm: &RealmId, handle: &str) -> Option<(u16, Hash)> {
+fn slot_and_key(realm: &RealmId, handle: &str) -> Option<(u16, HandleHash)> {
     let slot = slot_of_sid(handle)?;
     Some((slot, digest([realm.as_str().as_bytes(), handle.as_bytes()])))
 }

@@ -6,7 +6,7 @@
 use keyraft_model::RealmId;
 
 use crate::{
-    command::{Outcome, Reload, Reloading, Settled},
+    command::{CommandOutcome, Reload, Reloading, NotificationOutcome},
     machine::{
         State,
         change::{Change, Decision},
@@ -19,7 +19,7 @@ pub(crate) const FORGOTTEN_PER_ENTRY: usize = 4_096;
 
 /// Decides `Reload`.
 pub(crate) fn decide(state: &State, reload: &Reload) -> Decision {
-    let unchanged = |reloading| Decision::only(Outcome::Reloaded(reloading));
+    let unchanged = |reloading| Decision::only(CommandOutcome::Reloaded(reloading));
     match state.reloads.get(&reload.realm) {
         Some(last) if last.run == reload.run => return unchanged(Reloading::Done(last.version)),
         Some(last) if last.version > reload.read_at => return unchanged(Reloading::Refused),
@@ -27,7 +27,7 @@ pub(crate) fn decide(state: &State, reload: &Reload) -> Decision {
     }
     let mut changes = forget_sessions(state, &reload.realm);
     if changes.len() == FORGOTTEN_PER_ENTRY {
-        return Decision { outcome: Outcome::Reloaded(Reloading::Partial), changes };
+        return Decision { outcome: CommandOutcome::Reloaded(Reloading::Partial), changes };
     }
     // An absence marker names no realm, and may hide a new row.
     let tombstones = state.slots.iter().flat_map(|slot| slot.tombstones.iter());
@@ -35,10 +35,10 @@ pub(crate) fn decide(state: &State, reload: &Reload) -> Decision {
     changes.extend(markers.map(|(&(sid, kind), _)| Change::Forget { sid, kind }));
     // A logout during a rehearsal must not reach applications once its session is live again.
     let pending = state.slot(0).outbox.iter().filter(|(_, entry)| entry.notification.realm == reload.realm);
-    let given_up: Vec<_> = pending.map(|(id, _)| (*id, Settled::GivenUp)).collect();
+    let given_up: Vec<_> = pending.map(|(id, _)| (*id, NotificationOutcome::GivenUp)).collect();
     changes.extend(outbox::settle(state, &given_up).changes);
     changes.extend([Change::ForgetFailures(reload.realm.clone()), Change::Reload(Box::new(reload.clone()))]);
-    Decision { outcome: Outcome::Reloaded(Reloading::Done(state.version())), changes }
+    Decision { outcome: CommandOutcome::Reloaded(Reloading::Done(state.version())), changes }
 }
 
 fn forget_sessions(state: &State, realm: &RealmId) -> Vec<Change> {

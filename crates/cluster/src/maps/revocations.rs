@@ -3,7 +3,7 @@
 use keyraft_model::{DurationMs, RealmId, UnixMs};
 
 use crate::{
-    command::{Hash, Outcome},
+    command::{HandleHash, CommandOutcome},
     handle::{digest, first_ten_bits},
     machine::{
         State,
@@ -17,7 +17,7 @@ pub(crate) fn revoke(state: &State, realm: &RealmId, jti: &str, lifespan: Durati
     let key = key_of(realm, jti);
     let standing = state.slot(first_ten_bits(&key)).revocations.get(&key).copied();
     let until = now.plus(lifespan).max(standing.unwrap_or(now));
-    Decision::with(Outcome::Done { now }, Change::Revoke { key, until })
+    Decision::with(CommandOutcome::Done { now }, Change::Revoke { key, until })
 }
 
 /// Whether a token is revoked.
@@ -26,6 +26,6 @@ pub(crate) fn is_revoked(state: &State, realm: &RealmId, jti: &str, now: UnixMs)
     state.slot(first_ten_bits(&key)).revocations.get(&key).is_some_and(|until| *until > now)
 }
 
-fn key_of(realm: &RealmId, jti: &str) -> Hash {
+fn key_of(realm: &RealmId, jti: &str) -> HandleHash {
     digest([realm.as_str().as_bytes(), jti.as_bytes()])
 }

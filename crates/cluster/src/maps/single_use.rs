@@ -3,7 +3,7 @@
 use keyraft_model::{DurationMs, RealmId, UnixMs, UserId};
 
 use crate::{
-    command::{AfterStep, AttemptOutcome, Hash, OnceKey, OnceKind, Outcome, TakeStep},
+    command::{AfterStep, AttemptOutcome, HandleHash, OnceKey, OnceKind, CommandOutcome, TakeStep},
     handle::{digest, slot_of_owner, slot_of_user},
     machine::{
         State,
@@ -19,21 +19,21 @@ pub(crate) fn take(state: &State, key: &OnceKey, lifespan: DurationMs) -> Decisi
     let hash = key_of(key);
     // An existing marker decides the outcome, even at capacity.
     if is_taken(state, slot, hash) {
-        return Decision::only(Outcome::Taken(false));
+        return Decision::only(CommandOutcome::Taken(false));
     }
     if !capacity::for_jti(state, &key.realm) {
-        return Decision::only(Outcome::Full);
+        return Decision::only(CommandOutcome::Full);
     }
     match take_in(state, slot, hash, &key.realm, lifespan) {
-        Some(change) => Decision::with(Outcome::Taken(true), change),
-        None => Decision::only(Outcome::Taken(false)),
+        Some(change) => Decision::with(CommandOutcome::Taken(true), change),
+        None => Decision::only(CommandOutcome::Taken(false)),
     }
 }
 
 /// Decides `TakeStep`.
 pub(crate) fn take_step(state: &State, step: &TakeStep) -> Decision {
     let taken = take(state, &step.key, step.lifespan);
-    if taken.outcome != Outcome::Taken(true) {
+    if taken.outcome != CommandOutcome::Taken(true) {
         return taken;
     }
     let mut decision = match &step.then {
@@ -44,7 +44,7 @@ pub(crate) fn take_step(state: &State, step: &TakeStep) -> Decision {
             login_failures::settle(state, &step.key.realm, user, &settle)
         }
     };
-    if matches!(decision.outcome, Outcome::Started { .. } | Outcome::Settled(_)) {
+    if matches!(decision.outcome, CommandOutcome::Started { .. } | CommandOutcome::Settled(_)) {
         decision.changes.extend(taken.changes);
     }
     decision
@@ -53,7 +53,7 @@ pub(crate) fn take_step(state: &State, step: &TakeStep) -> Decision {
 /// Decides `TakeIssued`. A value issued before this epoch is rejected, because its marker may be lost.
 pub(crate) fn take_issued(state: &State, key: &OnceKey, issued: UnixMs, lifespan: DurationMs) -> Decision {
     if state.epoch.refuses(issued) {
-        return Decision::only(Outcome::Taken(false));
+        return Decision::only(CommandOutcome::Taken(false));
     }
     take(state, key, lifespan)
 }
@@ -90,7 +90,7 @@ fn key_of(key: &OnceKey) -> TakenKey {
 }
 
 /// Truncates a hash to the half that identifies a single-use value.
-pub(crate) fn half(hash: Hash) -> TakenKey {
+pub(crate) fn half(hash: HandleHash) -> TakenKey {
     hash.first_chunk().copied().unwrap_or_default()
 }
 

@@ -8,7 +8,7 @@
 use keyraft_model::ClientUuid;
 
 use crate::{
-    command::{Outcome, RevokeGrant, RevokedToken},
+    command::{CommandOutcome, RevokeGrant, RevokedToken},
     handle::Sid,
     machine::{
         State,
@@ -18,7 +18,7 @@ use crate::{
         clients, revocations,
         user_sessions::{self, Missing},
     },
-    session::{Kind, UserSession},
+    session::{SessionKind, UserSession},
 };
 
 fn name(subject_client: &ClientUuid, exchange_client: &ClientUuid) -> String {
@@ -44,7 +44,7 @@ impl UserSession {
         exchange_client: &ClientUuid,
     ) -> Option<(String, String)> {
         let held = self.clients.get(exchange_client)?;
-        let is_news = self.kind == Kind::Online && !is_exchange_client(self, subject_client, exchange_client);
+        let is_news = self.kind == SessionKind::Online && !is_exchange_client(self, subject_client, exchange_client);
         is_news.then(|| (name(subject_client, exchange_client), held.started.0.to_string()))
     }
 }
@@ -65,7 +65,7 @@ fn all<'a>(session: &'a UserSession, subject_client: &'a ClientUuid) -> Vec<&'a 
 
 /// Decides `RevokeGrant`. Token-exchange clients are determined here, so that one that has just joined is included.
 pub(crate) fn revoke(state: &State, revoke: &RevokeGrant) -> Decision {
-    revoke_loaded(state, revoke).unwrap_or_else(|missing| missing.or(Outcome::NoSession))
+    revoke_loaded(state, revoke).unwrap_or_else(|missing| missing.or(CommandOutcome::NoSession))
 }
 
 fn revoke_loaded(state: &State, revoke: &RevokeGrant) -> Result<Decision, Missing> {
@@ -74,20 +74,20 @@ fn revoke_loaded(state: &State, revoke: &RevokeGrant) -> Result<Decision, Missin
         Err(Missing::Gone) => Ok(None),
         found => found.map(Some),
     };
-    let done = Outcome::Done { now: state.clock };
+    let done = CommandOutcome::Done { now: state.clock };
     let mut decision = match token {
         RevokedToken::Access(realm, jti, lifespan) => revocations::revoke(state, realm, jti, *lifespan),
         RevokedToken::Refresh(kind) => match find(*kind)?.filter(|(_, its)| its.clients.contains_key(client))
         {
-            None => Decision::only(Outcome::NoSession),
-            Some(_) if *kind == Kind::Online => Decision::only(done),
+            None => Decision::only(CommandOutcome::NoSession),
+            Some(_) if *kind == SessionKind::Online => Decision::only(done),
             Some((sid, offline)) => Decision::with(done, clients::without(sid, &offline, client, true)),
         },
     };
-    if let Some((sid, online)) = find(Kind::Online)? {
+    if let Some((sid, online)) = find(SessionKind::Online)? {
         let is_refresh = matches!(token, RevokedToken::Refresh(_));
         let mut leaving = all(&online, client);
-        leaving.extend((is_refresh && decision.outcome != Outcome::NoSession).then_some(client));
+        leaving.extend((is_refresh && decision.outcome != CommandOutcome::NoSession).then_some(client));
         decision.changes.extend(without(sid, &online, &leaving, is_refresh));
     }
     Ok(decision)

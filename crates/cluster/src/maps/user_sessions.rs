@@ -7,7 +7,7 @@ use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 
 use crate::{
     SmallMap,
-    command::{LoginTaken, Outcome, SessionStep, SignIn, StartSession, Touch},
+    command::{LoginTaken, CommandOutcome, SessionStep, SignIn, StartSession, Touch},
     handle::{self, Sid, slot_and_tag_of_user},
     machine::{
         State,
@@ -15,11 +15,11 @@ use crate::{
     },
     maps::{capacity, clients, codes, login_failures, pending, single_use},
     row::RowKey,
-    session::{ClientSession, Kind, Limits, Notes, UserSession},
+    session::{ClientSession, SessionKind, SessionTimeouts, SessionNotes, UserSession},
 };
 
 /// Returns the session with this ID if it is live at `now`, with only its live parts.
-pub(crate) fn live(state: &State, sid: Sid, kind: Kind, now: UnixMs) -> Option<UserSession> {
+pub(crate) fn live(state: &State, sid: Sid, kind: SessionKind, now: UnixMs) -> Option<UserSession> {
     let packed = state.slot(sid.slot()).sessions.get(&(sid, kind))?;
     if packed.expires <= now {
         return None;
@@ -54,16 +54,16 @@ pub(crate) enum Missing {
 
 impl Missing {
     /// Returns a decision with the outcome `gone` if the absence is certain, and `NotLoaded` otherwise.
-    pub(crate) fn or(self, gone: Outcome) -> Decision {
+    pub(crate) fn or(self, gone: CommandOutcome) -> Decision {
         Decision::only(match self {
             Self::Gone => gone,
-            Self::NotLoaded(key) => Outcome::NotLoaded { key },
+            Self::NotLoaded(key) => CommandOutcome::NotLoaded { key },
         })
     }
 }
 
 /// Returns the session with this ID, or the reason it is not available.
-pub(crate) fn find(state: &State, sid: Sid, kind: Kind, now: UnixMs) -> Result<UserSession, Missing> {
+pub(crate) fn find(state: &State, sid: Sid, kind: SessionKind, now: UnixMs) -> Result<UserSession, Missing> {
     live(state, sid, kind, now).ok_or_else(|| {
         if state.may_be_stored(sid, kind, now) {
             Missing::NotLoaded(RowKey::Session { sid: sid.text(), kind })
@@ -74,7 +74,7 @@ pub(crate) fn find(state: &State, sid: Sid, kind: Kind, now: UnixMs) -> Result<U
 }
 
 /// Like [`find`], for a command that changes the session and has its ID as a string.
-pub(crate) fn to_change(state: &State, sid: &str, kind: Kind) -> Result<(Sid, UserSession), Missing> {
+pub(crate) fn to_change(state: &State, sid: &str, kind: SessionKind) -> Result<(Sid, UserSession), Missing> {
     let sid = Sid::parse(sid).ok_or(Missing::Gone)?;
     Ok((sid, find(state, sid, kind, state.clock)?))
 }
@@ -96,7 +96,7 @@ pub(crate) struct AlreadyTaken;
 /// determined.
 pub(crate) fn is_authentication_void(state: &State, realm: &RealmId, user: &UserId, proven: UnixMs) -> bool {
     let is_forgotten = proven.plus(crate::machine::fences::Fences::MEMORY) <= state.clock;
-    is_forgotten || state.fences.ends_user(realm, user, Kind::Online, proven) || state.epoch.refuses(proven)
+    is_forgotten || state.fences.ends_user(realm, user, SessionKind::Online, proven) || state.epoch.refuses(proven)
 }
 
 /// Returns the changes that consume the login in progress which a session start refers to.
@@ -124,7 +124,7 @@ pub(crate) fn sign_in(state: &State, sign_in: &SignIn) -> Decision {
         SessionStep::Attach(attach) => clients::attach(state, attach, None),
     };
     if sign_in.is_counted
-        && let Outcome::Started { session, .. } = &decision.outcome
+        && let CommandOutcome::Started { session, .. } = &decision.outcome
     {
         decision.changes.extend(login_failures::forget(
             state,
@@ -137,22 +137,22 @@ pub(crate) fn sign_in(state: &State, sign_in: &SignIn) -> Decision {
 }
 
 /// Decides the start of a session of that kind.
-pub(crate) fn start(state: &State, start: &StartSession, kind: Kind) -> Decision {
+pub(crate) fn start(state: &State, start: &StartSession, kind: SessionKind) -> Decision {
     let now = state.clock;
     let sid =
         Sid::parse(&start.sid).filter(|sid| sid.slot() == handle::slot_of_user(&start.realm, &start.user));
-    let Some(sid) = sid else { return Decision::only(Outcome::NoSession) };
+    let Some(sid) = sid else { return Decision::only(CommandOutcome::NoSession) };
     let (key, slot) = ((sid, kind), state.slot(sid.slot()));
     if slot.sessions.contains_key(&key) || slot.tombstones.contains_key(&key) {
-        return Decision::only(Outcome::NoSession);
+        return Decision::only(CommandOutcome::NoSession);
     }
     if !capacity::for_session(state, &start.realm) {
-        return Decision::only(Outcome::Full);
+        return Decision::only(CommandOutcome::Full);
     }
     let mut session = begin(start, kind, now);
     let login = match take_login(state, sid, &session, start.login.as_ref()) {
         Ok(login) => login,
-        Err(AlreadyTaken) => return Decision::only(Outcome::LoginTaken),
+        Err(AlreadyTaken) => return Decision::only(CommandOutcome::LoginTaken),
     };
     if let Some(new) = &start.client {
         clients::grant(&mut session, new, now);
@@ -161,10 +161,10 @@ pub(crate) fn start(state: &State, start: &StartSession, kind: Kind) -> Decision
     let mut changes = login;
     changes.extend(start.code.as_ref().and_then(|code| codes::issue(state, sid, code)));
     changes.push(Change::session(sid, session.clone()));
-    Decision { outcome: Outcome::Started { session, now }, changes }
+    Decision { outcome: CommandOutcome::Started { session, now }, changes }
 }
 
-fn begin(start: &StartSession, kind: Kind, now: UnixMs) -> UserSession {
+fn begin(start: &StartSession, kind: SessionKind, now: UnixMs) -> UserSession {
     UserSession {
         sid: start.sid.clone(),
         kind,
@@ -186,7 +186,7 @@ pub(crate) fn touch(state: &State, touch: &Touch) -> Decision {
     let now = state.clock;
     let (sid, mut session) = match to_change(state, &touch.sid, touch.kind) {
         Ok(found) => found,
-        Err(missing) => return missing.or(Outcome::NoSession),
+        Err(missing) => return missing.or(CommandOutcome::NoSession),
     };
     let held = touch.client.as_ref().and_then(|client| session.clients.get(client));
     let is_known = !session.needs_touch(now) && held.is_none_or(|held| !held.needs_touch(now));
@@ -195,7 +195,7 @@ pub(crate) fn touch(state: &State, touch: &Touch) -> Decision {
         && held.is_none_or(|held| held.limits == touch.client_limits)
     {
         // Another request already recorded this use.
-        return Decision::only(Outcome::Done { now });
+        return Decision::only(CommandOutcome::Done { now });
     }
     let row = row_follows(state, sid, &session, touch);
     session.limits = touch.limits;
@@ -205,7 +205,7 @@ pub(crate) fn touch(state: &State, touch: &Touch) -> Decision {
     }
     update_expiry(&mut session, now);
     let change = Change::Session { sid, session: Box::new(session), row };
-    Decision::with(Outcome::Done { now }, change)
+    Decision::with(CommandOutcome::Done { now }, change)
 }
 
 /// Decides whether a touch is written to the database.
@@ -223,19 +223,19 @@ fn row_follows(state: &State, sid: Sid, session: &UserSession, touch: &Touch) ->
     if is_same && is_enough { RowFollows::NotYet } else { RowFollows::Yes }
 }
 
-fn note_use(held: &mut ClientSession, limits: Limits, now: UnixMs) {
+fn note_use(held: &mut ClientSession, limits: SessionTimeouts, now: UnixMs) {
     held.limits = limits;
     held.last_use = now;
 }
 
 /// Decides `EndSession`.
-pub(crate) fn end(state: &State, sid: &str, kind: Kind) -> Decision {
+pub(crate) fn end(state: &State, sid: &str, kind: SessionKind) -> Decision {
     let now = state.clock;
     let (sid, session) = match to_change(state, sid, kind) {
         Ok(found) => found,
-        Err(missing) => return missing.or(Outcome::Ended { sessions: Vec::new(), now }),
+        Err(missing) => return missing.or(CommandOutcome::Ended { sessions: Vec::new(), now }),
     };
-    Decision::with(Outcome::Ended { sessions: vec![session], now }, Change::End { sid, kind })
+    Decision::with(CommandOutcome::Ended { sessions: vec![session], now }, Change::End { sid, kind })
 }
 
 /// Returns the live sessions of a user that are in memory.
@@ -243,7 +243,7 @@ pub(crate) fn of_user<'a>(
     state: &'a State,
     realm: &RealmId,
     user: &'a UserId,
-    kind: Kind,
+    kind: SessionKind,
     now: UnixMs,
 ) -> impl Iterator<Item = UserSession> + use<'a> {
     let (slot, tag) = slot_and_tag_of_user(realm, user);
@@ -258,12 +258,12 @@ pub(crate) fn of_user<'a>(
 pub(crate) fn set_notes(
     state: &State,
     sid: &str,
-    kind: Kind,
+    kind: SessionKind,
     notes: &[(String, Option<String>)],
 ) -> Decision {
     let (sid, mut session) = match to_change(state, sid, kind) {
         Ok(found) => found,
-        Err(missing) => return missing.or(Outcome::NoSession),
+        Err(missing) => return missing.or(CommandOutcome::NoSession),
     };
     for (name, value) in notes {
         match value {
@@ -271,10 +271,10 @@ pub(crate) fn set_notes(
             None => drop(session.notes.remove(name)),
         }
     }
-    Decision::with(Outcome::Done { now: state.clock }, Change::session(sid, session))
+    Decision::with(CommandOutcome::Done { now: state.clock }, Change::session(sid, session))
 }
 
 /// Adds notes to those of a session.
-pub(crate) fn add_notes(session: &mut UserSession, notes: &Notes) {
+pub(crate) fn add_notes(session: &mut UserSession, notes: &SessionNotes) {
     session.notes.extend(notes.iter().map(|(name, value)| (name.clone(), value.clone())));
 }

@@ -42,12 +42,12 @@ pub(crate) use self::{
 };
 pub use self::{
     plan::MemberTimeouts,
-    registry::{ClusterRow, Founder, Registry, RegistryError},
-    settings::Founding,
-    status::{Node, Role, Status},
+    registry::{ClusterRow, Founder, MemberRegistry, RegistryError},
+    settings::FoundingSettings,
+    status::{Node, RaftRole, Status},
 };
 use crate::{
-    Error, Member, Timing,
+    Error, Member, RaftTiming,
     discovery::Finder,
     engine::{
         identity::{DiskIdentity, MemberIdentity},
@@ -68,8 +68,8 @@ pub(crate) struct Members {
     dir: PathBuf,
     cluster: String,
     me: Member,
-    founding: Founding,
-    timing: Timing,
+    founding: FoundingSettings,
+    timing: RaftTiming,
     /// A random value generated at this boot.
     start: u32,
     identity: Mutex<DiskIdentity>,
@@ -107,8 +107,8 @@ impl Members {
     pub(crate) fn new(
         dir: PathBuf,
         settings: &NetworkSettings,
-        founding: Founding,
-        timing: Timing,
+        founding: FoundingSettings,
+        timing: RaftTiming,
         identity: DiskIdentity,
     ) -> Arc<Self> {
         let operators = founding.operators.clone();

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{
     Members, lock,
     message::{Envelope, MembershipRequest, MembershipResponse},
-    status::{Node, Role, Status},
+    status::{Node, RaftRole, Status},
 };
 use crate::{Error, engine::housekeeping::make_snapshot, versions};
 
@@ -251,9 +251,9 @@ impl Members {
             let answers = silent < self.timing.lost.max(Duration::from_secs(3));
             let problem = if answers { unready } else { Some("does not answer".to_owned()) };
             let role = match (seen.is_voter, metrics.current_leader == Some(seen.id)) {
-                (_, true) => Role::Leader,
-                (true, false) => Role::Voter,
-                (false, false) => Role::Learner,
+                (_, true) => RaftRole::Leader,
+                (true, false) => RaftRole::Voter,
+                (false, false) => RaftRole::Learner,
             };
             let address = config.get_node(&seen.id).map(|member| member.addr.clone()).unwrap_or_default();
             let heartbeat = received.map(|received| &received.heartbeat);

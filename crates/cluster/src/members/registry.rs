@@ -9,7 +9,7 @@ use crate::Member;
 
 /// The database interface for membership. It is needed to form a cluster and to detect a rolled-back disk; a node can
 /// restart or join while the database is unavailable.
-pub trait Registry: fmt::Debug + Send + Sync + 'static {
+pub trait MemberRegistry: fmt::Debug + Send + Sync + 'static {
     /// Reads the newest epoch's row; `None` if no cluster was ever formed on this database.
     fn read(&self) -> BoxFuture<'_, Result<Option<ClusterRow>, RegistryError>>;
 

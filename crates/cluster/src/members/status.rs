@@ -37,7 +37,7 @@ pub struct Node {
     /// Its advertised address.
     pub address: String,
     /// Its role.
-    pub role: Role,
+    pub role: RaftRole,
     /// Whether it responds and is ready.
     pub healthy: bool,
     /// Its problem, if one is known.
@@ -55,7 +55,7 @@ pub struct Node {
 /// The Raft role of a member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Role {
+pub enum RaftRole {
     /// Orders and replicates all entries.
     Leader,
     /// Replicates the log and votes in elections.
@@ -68,7 +68,7 @@ pub enum Role {
 impl Status {
     /// Computes the fields that are derived from the nodes.
     pub(crate) fn with_summary(mut self) -> Self {
-        let voters = self.nodes.iter().filter(|node| node.role != Role::Learner);
+        let voters = self.nodes.iter().filter(|node| node.role != RaftRole::Learner);
         let (total, healthy) = voters
             .fold((0_u32, 0_u32), |(total, healthy), node| (total + 1, healthy + u32::from(node.healthy)));
         let majority = total / 2 + 1;
@@ -85,7 +85,7 @@ impl Status {
             format!("You can lose {}.", self.can_lose)
         };
         let noun = if all == 1 { "node" } else { "nodes" };
-        let silent = self.nodes.iter().filter(|node| !node.healthy && node.role != Role::Learner);
+        let silent = self.nodes.iter().filter(|node| !node.healthy && node.role != RaftRole::Learner);
         let missing: Vec<&str> = silent.map(|node| node.name.as_str()).collect();
         let who = match missing.as_slice() {
             [] => String::new(),
@@ -100,8 +100,8 @@ impl Status {
 mod tests {
     use super::*;
 
-    fn summary(nodes: &[(Role, bool)]) -> (String, u32) {
-        let node = |(place, (role, healthy)): (usize, &(Role, bool))| Node {
+    fn summary(nodes: &[(RaftRole, bool)]) -> (String, u32) {
+        let node = |(place, (role, healthy)): (usize, &(RaftRole, bool))| Node {
             name: format!("k-{place}"),
             role: *role,
             healthy: *healthy,
@@ -114,8 +114,8 @@ mod tests {
 
     #[test]
     fn status_summary_reports_how_many_nodes_can_fail() {
-        use Role::{Leader, Learner, Voter};
-        type Row = (&'static [(Role, bool)], &'static str, u32);
+        use RaftRole::{Leader, Learner, Voter};
+        type Row = (&'static [(RaftRole, bool)], &'static str, u32);
         let table: [Row; 7] = [
             (&[(Leader, true), (Voter, true), (Voter, true)], "3 of 3 nodes healthy. You can lose 1.", 1),
             (

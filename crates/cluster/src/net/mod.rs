@@ -32,7 +32,7 @@ use futures::future::BoxFuture;
 
 pub use self::bind::bind;
 pub(crate) use self::call::{CallError, Lane, Target};
-pub use self::settings::{CaSeed, Formation, NetworkSettings, Tls};
+pub use self::settings::{CaSeed, Formation, NetworkSettings, PeerTls};
 use self::wire::{Hello, Rejection, Request, Response};
 pub(crate) use self::{tcp::Tcp, tls::TlsIdentity};
 use crate::Member;

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fmt, net::SocketAddr, path::PathBuf};
 
 use zeroize::{Zeroize, ZeroizeOnDrop};
 
-use crate::{Founding, Member};
+use crate::{FoundingSettings, Member};
 
 /// The network settings of a node in a multi-node group.
 #[derive(Clone, Debug)]
@@ -18,7 +18,7 @@ pub struct NetworkSettings {
     /// The address at which peers reach this node, `host:port`.
     pub advertise: String,
     /// The source of the certificates that authenticate nodes.
-    pub tls: Tls,
+    pub tls: PeerTls,
     /// The method by which the group is formed.
     pub formation: Formation,
 }
@@ -35,12 +35,12 @@ pub enum Formation {
         members: BTreeMap<u64, Member>,
     },
     /// The nodes discover each other, and the cluster's database row determines the founders.
-    Founded(Founding),
+    Founded(FoundingSettings),
 }
 
 /// The source of the certificates that authenticate nodes.
 #[derive(Clone, Debug)]
-pub enum Tls {
+pub enum PeerTls {
     /// Each node issues its own certificate with a CA key that only the cluster's nodes can derive. The first seed
     /// signs and all are trusted, so the master key can be rotated without downtime.
     Derived(Vec<CaSeed>),

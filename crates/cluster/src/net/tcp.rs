@@ -18,7 +18,7 @@ use super::{
     tls::TlsIdentity,
     wire::Hello,
 };
-use crate::{Member, Timing};
+use crate::{Member, RaftTiming};
 
 /// The timeout of an incoming handshake as a multiple of the connect timeout. A legitimate peer has no reason to be
 /// slower than this node.
@@ -48,7 +48,7 @@ impl Tcp {
         listener: TcpListener,
         identity: Arc<TlsIdentity>,
         serve: Arc<dyn Serve>,
-        timing: &Timing,
+        timing: &RaftTiming,
     ) -> Self {
         let keepalive = Keepalive::new(timing.lost);
         let dialler =

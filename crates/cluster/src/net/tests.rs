@@ -14,7 +14,7 @@ use tokio::{
 };
 
 use super::{
-    CaSeed, CallError, Formation, Lane, Net, NetworkSettings, Serve, Target, Tcp, Tls, Transport,
+    CaSeed, CallError, Formation, Lane, Net, NetworkSettings, Serve, Target, Tcp, PeerTls, Transport,
     authority::Authority,
     connection::{Connection, Keepalive},
     frames, handshake,
@@ -22,7 +22,7 @@ use super::{
     tls::TlsIdentity,
     wire::{self, ClusterVersion, Hello, Rejection, Request, Response},
 };
-use crate::{Discovery, Founding, Member, PeerInfo, Timing, probe_peers, versions};
+use crate::{PeerDiscovery, FoundingSettings, Member, PeerInfo, RaftTiming, probe_peers, versions};
 
 /// Responds to `ReadIndex` with 42, echoes `Members`, and never responds to `PeerQuery`.
 #[derive(Debug)]
@@ -56,7 +56,7 @@ impl Serve for Echo {
     }
 }
 
-fn settings(cluster: &str, name: &str, tls: Tls) -> NetworkSettings {
+fn settings(cluster: &str, name: &str, tls: PeerTls) -> NetworkSettings {
     NetworkSettings {
         cluster: cluster.to_owned(),
         name: name.to_owned(),
@@ -67,12 +67,12 @@ fn settings(cluster: &str, name: &str, tls: Tls) -> NetworkSettings {
     }
 }
 
-fn derived(seeds: &[u8]) -> Tls {
-    Tls::Derived(seeds.iter().map(|seed| CaSeed::new([*seed; 32])).collect())
+fn derived(seeds: &[u8]) -> PeerTls {
+    PeerTls::Derived(seeds.iter().map(|seed| CaSeed::new([*seed; 32])).collect())
 }
 
-fn timing() -> Timing {
-    Timing { lost: Duration::from_millis(800), ..Timing::default() }
+fn timing() -> RaftTiming {
+    RaftTiming { lost: Duration::from_millis(800), ..RaftTiming::default() }
 }
 
 struct End {
@@ -111,8 +111,8 @@ impl End {
 
 /// Probes an address as an operator on the node `name` would.
 async fn look(name: &str, seed: u8, address: &str) -> Result<PeerInfo, String> {
-    let discovery = Discovery::Static(vec![address.to_owned()]);
-    let founding = Founding {
+    let discovery = PeerDiscovery::Static(vec![address.to_owned()]);
+    let founding = FoundingSettings {
         expect: 3,
         discovery,
         registry: None,
@@ -200,7 +200,7 @@ async fn another_ca_another_cluster_and_another_name_are_refused() {
 const SECOND: Duration = Duration::from_secs(2);
 
 /// Writes a certificate, key and CA as files, issued at `now`.
-fn files(dir: &Path, seed: u8, name: &str, now: u64) -> Tls {
+fn files(dir: &Path, seed: u8, name: &str, now: u64) -> PeerTls {
     let authority = Authority::new("blue", &CaSeed::new([seed; 32])).unwrap();
     let uri = NodeUri::new("blue", name).unwrap();
     let made = authority.issue(&uri, now, Duration::from_hours(24)).unwrap();
@@ -213,7 +213,7 @@ fn files(dir: &Path, seed: u8, name: &str, now: u64) -> Tls {
         std::fs::write(&path, text).unwrap();
         path
     };
-    Tls::Files {
+    PeerTls::Files {
         ca: write("ca.pem", pem("CERTIFICATE", authority.certificate())),
         cert: write("cert.pem", pem("CERTIFICATE", &made.chain[0])),
         key: write("key.pem", pem("PRIVATE KEY", made.key.secret_der())),

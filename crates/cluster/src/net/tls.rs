@@ -27,7 +27,7 @@ use rustls::{
 };
 
 use super::{
-    NetworkSettings, Tls,
+    NetworkSettings, PeerTls,
     authority::{Authority, Credentials, LIFE},
     identity::NodeUri,
 };
@@ -72,13 +72,13 @@ impl TlsIdentity {
         let uri = NodeUri::new(&settings.cluster, &settings.name)
             .ok_or("the cluster's and the node's name may hold letters, digits, '.', '_' and '-' only")?;
         let source = match &settings.tls {
-            Tls::Derived(seeds) if seeds.is_empty() => return Err("no master key to derive from".to_owned()),
-            Tls::Derived(seeds) => {
+            PeerTls::Derived(seeds) if seeds.is_empty() => return Err("no master key to derive from".to_owned()),
+            PeerTls::Derived(seeds) => {
                 let authorities = seeds.iter().map(|seed| Authority::new(&uri.cluster, seed));
                 let authorities = authorities.collect::<Result<_, _>>().map_err(|error| error.to_string())?;
                 Source::Derived { authorities }
             }
-            Tls::Files { ca, cert, key } => {
+            PeerTls::Files { ca, cert, key } => {
                 Source::Files { ca: ca.clone(), cert: cert.clone(), key: key.clone() }
             }
         };

@@ -93,7 +93,7 @@ mod tests {
     use super::*;
     use crate::{
         machine::dirty::{DirtyKey, Rank},
-        row::Version,
+        row::LogVersion,
     };
 
     /// Writes until nothing is picked.
@@ -119,7 +119,7 @@ mod tests {
         let (mut bisector, mut dirty, now) = (Bisector::new(), Dirty::default(), Instant::now());
         for (rows, is_all) in [(0..5, false), (5..40, true), (40..41, false)] {
             for index in rows {
-                dirty.add(Rank::Other, Version { epoch: 1, index }, DirtyKey::LogoutNotification(index));
+                dirty.add(Rank::Other, LogVersion { epoch: 1, index }, DirtyKey::LogoutNotification(index));
             }
 
             drain(&mut bisector, &mut dirty, now, |index| index < 40);
@@ -132,7 +132,7 @@ mod tests {
     fn many_rejected_rows_block_no_others_and_are_written_once_accepted() {
         let (mut bisector, mut dirty, now) = (Bisector::new(), Dirty::default(), Instant::now());
         for index in 0..2_000 {
-            dirty.add(Rank::Other, Version { epoch: 1, index }, DirtyKey::LogoutNotification(index));
+            dirty.add(Rank::Other, LogVersion { epoch: 1, index }, DirtyKey::LogoutNotification(index));
         }
 
         drain(&mut bisector, &mut dirty, now, |index| index < 600 || index == 1_234);

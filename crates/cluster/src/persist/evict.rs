@@ -3,7 +3,7 @@
 use super::{MARKED, flush::Writer};
 use crate::{
     Error,
-    command::{Command, Outcome},
+    command::{Command, CommandOutcome},
 };
 
 impl Writer {
@@ -17,7 +17,7 @@ impl Writer {
                 break;
             }
             match self.propose(Command::Evict { keys }).await? {
-                Outcome::Evicted(count) if count > 0 => {
+                CommandOutcome::Evicted(count) if count > 0 => {
                     metrics::counter!("keyraft_cluster_evicted_total").increment(count);
                 }
                 // All of them were used just now.

@@ -12,12 +12,12 @@ use tokio::{
 
 use super::{ALONE, CHECK, GATHER, MARKED, PAUSE, bisector::Bisector, hand_over::HandOver};
 use crate::{
-    Error, View,
-    backing::{Backing, BackingError, Batch, Flushed},
-    command::{Command, Durability, MarkPersisted, Outcome},
+    Error, ClusterView,
+    backing::{Backing, BackingError, RowBatch, BatchOutcome},
+    command::{Command, Durability, MarkPersisted, CommandOutcome},
     engine::proposer::Proposer,
     machine::{Body, dirty::DirtyChange},
-    row::{Row, RowKey, Version},
+    row::{BackingRow, RowKey, LogVersion},
     shared::{Shared, as_f64},
 };
 
@@ -49,10 +49,10 @@ pub(super) enum RoundError {
 /// The input of a round, taken from the state.
 struct RoundInput {
     changes: Vec<DirtyChange>,
-    rows: Vec<Row>,
+    rows: Vec<BackingRow>,
     is_more: bool,
-    version: Version,
-    flushed: Version,
+    version: LogVersion,
+    flushed: LogVersion,
     is_resyncing: bool,
 }
 
@@ -77,7 +77,7 @@ impl Writer {
     /// # Errors
     /// [`Error::Unavailable`] if the database cannot be read.
     pub(super) async fn prepare(&self) -> Result<(), Error> {
-        if self.view().persisted() > Version::default() {
+        if self.view().persisted() > LogVersion::default() {
             return Ok(());
         }
         self.enable_persistence().await?;
@@ -141,7 +141,7 @@ impl Writer {
     /// Writes one batch if anything is dirty, and returns whether the next should follow immediately.
     async fn round(&mut self) -> Result<bool, RoundError> {
         self.enable_persistence().await?;
-        if self.view().persisted() == Version::default() {
+        if self.view().persisted() == LogVersion::default() {
             self.begin().await?;
         }
         self.evict().await?;
@@ -197,17 +197,17 @@ impl Writer {
 
     /// Writes the due rows, or only checks the position if there are none. Returns the database's position if it is
     /// behind.
-    async fn write(&self, due: &mut RoundInput) -> Result<Option<Version>, RoundError> {
+    async fn write(&self, due: &mut RoundInput) -> Result<Option<LogVersion>, RoundError> {
         // During a resync, the position is known to be behind.
-        let flushed = if due.is_resyncing { Version::default() } else { due.flushed };
+        let flushed = if due.is_resyncing { LogVersion::default() } else { due.flushed };
         if due.rows.is_empty() {
             let found = self.backing.position().await?.unwrap_or_default();
             return Ok((found < flushed).then_some(found));
         }
-        let batch = Batch { rows: std::mem::take(&mut due.rows), position: due.version, flushed };
+        let batch = RowBatch { rows: std::mem::take(&mut due.rows), position: due.version, flushed };
         Ok(match self.backing.flush(batch).await? {
-            Flushed::Done => None,
-            Flushed::Behind(found) => Some(found),
+            BatchOutcome::Done => None,
+            BatchOutcome::Behind(found) => Some(found),
         })
     }
 
@@ -243,7 +243,7 @@ impl Writer {
         let found = self.backing.position().await?;
         // Another node may have become the leader and written that position while the read was under way.
         self.proposer.read().await?;
-        if self.view().persisted() > Version::default() {
+        if self.view().persisted() > LogVersion::default() {
             return Ok(());
         }
         if let Some(found) = found.filter(|found| found.epoch >= epoch) {
@@ -252,13 +252,13 @@ impl Writer {
             return Box::pin(self.begin()).await;
         }
         self.mark(&[], version).await?;
-        let batch = Batch { position: version, ..Batch::default() };
+        let batch = RowBatch { position: version, ..RowBatch::default() };
         self.backing.flush(batch).await?;
         Ok(())
     }
 
     /// Starts a resync after the database was restored from an older backup.
-    async fn restored(&self, found: Version, flushed: Version) -> Result<(), RoundError> {
+    async fn restored(&self, found: LogVersion, flushed: LogVersion) -> Result<(), RoundError> {
         tracing::error!(
             ?found,
             ?flushed,
@@ -267,12 +267,12 @@ impl Writer {
         metrics::counter!("keyraft_cluster_database_restored_total").increment(1);
         self.propose(Command::Restored { position: found }).await?;
         let position = self.view().position();
-        self.backing.flush(Batch { position, ..Batch::default() }).await?;
+        self.backing.flush(RowBatch { position, ..RowBatch::default() }).await?;
         Ok(())
     }
 
-    async fn mark(&self, keys: &[(RowKey, Version)], position: Version) -> Result<(), Error> {
-        if keys.is_empty() && self.view().persisted() > Version::default() {
+    async fn mark(&self, keys: &[(RowKey, LogVersion)], position: LogVersion) -> Result<(), Error> {
+        if keys.is_empty() && self.view().persisted() > LogVersion::default() {
             return Ok(());
         }
         let mut wait_for_changes = keys;
@@ -287,11 +287,11 @@ impl Writer {
         }
     }
 
-    pub(super) fn view(&self) -> View {
-        View::new(Arc::clone(&self.shared))
+    pub(super) fn view(&self) -> ClusterView {
+        ClusterView::new(Arc::clone(&self.shared))
     }
 
-    pub(super) async fn propose(&self, command: Command) -> Result<Outcome, Error> {
+    pub(super) async fn propose(&self, command: Command) -> Result<CommandOutcome, Error> {
         self.proposer.propose(Body::Command(Box::new(command))).await
     }
 }

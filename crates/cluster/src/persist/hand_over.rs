@@ -11,10 +11,10 @@ use super::{
 };
 use crate::{
     Error,
-    backing::Migrations,
-    command::{Command, Outcome, Reload, Reloading},
+    backing::MigratedRealms,
+    command::{Command, CommandOutcome, Reload, Reloading},
     machine::Body,
-    row::Version,
+    row::LogVersion,
     versions,
 };
 
@@ -41,7 +41,7 @@ impl Writer {
             return Ok(());
         }
         let read_at = self.view().position();
-        let Migrations { written, stored_until, is_any_open } = self.backing.migrations().await?;
+        let MigratedRealms { written, stored_until, is_any_open } = self.backing.migrations().await?;
         let needed = if written.is_empty() && !is_any_open { versions::FIRST } else { versions::MIGRATION };
         if !self.reach_version(needed).await? && !written.is_empty() {
             if !matches!(self.hand_over, HandOver::Blocked) {
@@ -79,11 +79,11 @@ impl Writer {
     }
 
     /// Returns the version at which a realm was reloaded; `None` if the database must be read again.
-    async fn reload(&self, reload: &Reload) -> Result<Option<Version>, Error> {
+    async fn reload(&self, reload: &Reload) -> Result<Option<LogVersion>, Error> {
         loop {
             match self.propose(Command::Reload(reload.clone())).await? {
-                Outcome::Reloaded(Reloading::Done(version)) => return Ok(Some(version)),
-                Outcome::Reloaded(Reloading::Partial) => {}
+                CommandOutcome::Reloaded(Reloading::Done(version)) => return Ok(Some(version)),
+                CommandOutcome::Reloaded(Reloading::Partial) => {}
                 _ => return Ok(None),
             }
         }

@@ -8,13 +8,13 @@ use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
 use tokio::time::{sleep, timeout};
 
 use crate::{
-    Error, View,
+    Error, ClusterView,
     backing::{Backing, BackingError, FoundRows, SessionOwner},
-    command::{Command, FenceScope, Load, Loading, Outcome, Used},
+    command::{Command, FenceScope, Load, Loading, CommandOutcome, SessionUse},
     engine::proposer::Proposer,
     machine::Body,
     row::{LoadRow, RowKey},
-    session::{Kind, UserSession},
+    session::{SessionKind, UserSession},
     shared::Shared,
     view::Found,
 };
@@ -50,8 +50,8 @@ impl Loader {
     /// state is at capacity. Otherwise as [`crate::Cluster::write`].
     pub(crate) fn load<'a>(
         &'a self,
-        sessions: &'a [(String, Kind)],
-        used: Option<&'a Used>,
+        sessions: &'a [(String, SessionKind)],
+        used: Option<&'a SessionUse>,
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
             for sessions in sessions.chunks(MAX_PER_LOAD) {
@@ -61,9 +61,9 @@ impl Loader {
         })
     }
 
-    async fn load_few(&self, sessions: &[(String, Kind)], used: Option<&Used>) -> Result<(), Error> {
+    async fn load_few(&self, sessions: &[(String, SessionKind)], used: Option<&SessionUse>) -> Result<(), Error> {
         for _ in 0..TRIES {
-            let view = View::new(Arc::clone(&self.shared));
+            let view = ClusterView::new(Arc::clone(&self.shared));
             let (read_at, flushed, is_held) = (view.applied(), view.persisted(), view.loads_held());
             // The database was restored from a backup, and may be stale until the resync is done.
             let answer = if is_held { None } else { Some(self.read_rows(sessions).await?) };
@@ -72,10 +72,10 @@ impl Loader {
                 continue;
             };
             let is_row =
-                |(sid, kind): &&(String, Kind)| rows.iter().any(|found| is_of(&found.row.key, sid, *kind));
+                |(sid, kind): &&(String, SessionKind)| rows.iter().any(|found| is_of(&found.row.key, sid, *kind));
             let absent = sessions.iter().filter(|session| !is_row(session)).cloned().collect();
             let load = Load { rows, absent, read_at, used: used.cloned() };
-            let Outcome::Loaded { rows, absent } =
+            let CommandOutcome::Loaded { rows, absent } =
                 self.proposer.propose(Body::Command(Box::new(Command::Load(load)))).await?
             else {
                 return Err(Error::Invalid("unexpected outcome of a load"));
@@ -98,7 +98,7 @@ impl Loader {
         &self,
         realm: &RealmId,
         user: &UserId,
-        kind: Kind,
+        kind: SessionKind,
         is_unknown: impl Fn(&str) -> bool,
     ) -> Result<(), Error> {
         let owner = SessionOwner::User(realm.clone(), user.clone());
@@ -125,8 +125,8 @@ impl Loader {
     pub(crate) async fn visit(
         &self,
         owner: &SessionOwner,
-        kind: Kind,
-        view: &View,
+        kind: SessionKind,
+        view: &ClusterView,
         mut visit: impl FnMut(UserSession) -> ControlFlow<()>,
     ) -> Result<(), Error> {
         let mut after = None;
@@ -151,12 +151,12 @@ impl Loader {
     fn page<'a>(
         &'a self,
         owner: &'a SessionOwner,
-        kind: Kind,
+        kind: SessionKind,
         now: UnixMs,
         after: Option<(UserId, String)>,
     ) -> BoxFuture<'a, Result<Vec<LoadRow>, Error>> {
         Box::pin(async move {
-            let flushed = View::new(Arc::clone(&self.shared)).persisted();
+            let flushed = ClusterView::new(Arc::clone(&self.shared)).persisted();
             let answer =
                 self.backing.list(owner.clone(), kind, now, after, PAGE).await.map_err(Error::Unavailable)?;
             if answer.position < flushed {
@@ -166,7 +166,7 @@ impl Loader {
         })
     }
 
-    async fn read_rows(&self, sessions: &[(String, Kind)]) -> Result<FoundRows, Error> {
+    async fn read_rows(&self, sessions: &[(String, SessionKind)]) -> Result<FoundRows, Error> {
         match timeout(DEADLINE, self.backing.find(sessions.to_vec())).await {
             Ok(answer) => answer.map_err(Error::Unavailable),
             Err(_) => Err(unavailable("the database query timed out")),
@@ -174,7 +174,7 @@ impl Loader {
     }
 }
 
-fn is_of(key: &RowKey, of: &str, kind: Kind) -> bool {
+fn is_of(key: &RowKey, of: &str, kind: SessionKind) -> bool {
     matches!(key, RowKey::Session { sid, kind: found } if sid == of && *found == kind)
 }
 

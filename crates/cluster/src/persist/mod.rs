@@ -22,7 +22,7 @@ use std::{
 use tokio::task::AbortHandle;
 
 pub(crate) use self::load::Loader;
-use crate::{Error, backing::Backing, engine::proposer::Proposer, row::Version, shared::Shared};
+use crate::{Error, backing::Backing, engine::proposer::Proposer, row::LogVersion, shared::Shared};
 
 /// The maximum number of rows in a batch.
 const BATCH: usize = 500;
@@ -71,7 +71,7 @@ impl Persist {
     /// found.
     pub(crate) fn has_begun(&self) -> bool {
         self.begun.load(Ordering::Relaxed) || {
-            let has_begun = self.shared.read().persisted > Version::default();
+            let has_begun = self.shared.read().persisted > LogVersion::default();
             self.begun.store(has_begun, Ordering::Relaxed);
             has_begun
         }

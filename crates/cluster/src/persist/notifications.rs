@@ -2,7 +2,7 @@
 
 use super::flush::{RoundError, Writer};
 use crate::{
-    command::{Command, Load, Loading, Outcome},
+    command::{Command, Load, Loading, CommandOutcome},
     row::{LoadRow, RowKey},
 };
 
@@ -24,7 +24,7 @@ impl Writer {
             after = Some(id);
             let rows = rows.into_iter().map(|row| LoadRow { row, fences: Vec::new() }).collect();
             let load = Load { rows, absent: Vec::new(), read_at, used: None };
-            if let Outcome::Loaded { rows, .. } = self.propose(Command::Load(load)).await?
+            if let CommandOutcome::Loaded { rows, .. } = self.propose(Command::Load(load)).await?
                 && rows.iter().any(|loading| matches!(loading, Loading::Refused | Loading::Full))
             {
                 // The next round retries.

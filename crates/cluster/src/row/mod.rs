@@ -11,12 +11,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     command::{FenceScope, LogoutNotification},
-    session::{Kind, UserSession},
+    session::{SessionKind, UserSession},
 };
 
 /// The version of an object: the cluster's epoch and the index of the log entry that changed it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Version {
+pub struct LogVersion {
     /// The cluster's epoch; see `Command::NewEpoch`.
     pub epoch: u64,
     /// The index in that epoch's log.
@@ -31,7 +31,7 @@ pub enum RowKey {
         /// The session ID.
         sid: String,
         /// Online or offline session.
-        kind: Kind,
+        kind: SessionKind,
     },
     /// A logout notification that awaits delivery.
     Outbox {
@@ -43,13 +43,13 @@ pub enum RowKey {
         /// The sessions that it ends.
         scope: FenceScope,
         /// The session kind that it ends.
-        kind: Kind,
+        kind: SessionKind,
     },
 }
 
 /// A row of the database. It may only replace one of a lower version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Row {
+pub struct BackingRow {
     /// The object that it belongs to.
     pub key: RowKey,
     /// The realm.
@@ -60,11 +60,11 @@ pub struct Row {
     pub clients: Vec<ClientUuid>,
     /// The object's start time. For a fence, everything that started up to this time is ended.
     pub created: UnixMs,
-    /// The expiry if it is not used again, after which the reaper removes it. At most [`Row::MAX_LIFETIME`] after the
+    /// The expiry if it is not used again, after which the reaper removes it. At most [`BackingRow::MAX_LIFETIME`] after the
     /// row was created.
     pub expires: UnixMs,
     /// The version of the object.
-    pub version: Version,
+    pub version: LogVersion,
     /// Whether the object has ended.
     pub ended: bool,
     /// The encoded object; empty for ended objects and fences.
@@ -75,7 +75,7 @@ pub struct Row {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LoadRow {
     /// The row as it was read.
-    pub row: Row,
+    pub row: BackingRow,
     /// The fences of its realm and kind, each with its time. Unrelated ones are harmless.
     pub fences: Vec<(FenceScope, UnixMs)>,
 }
@@ -97,7 +97,7 @@ pub enum RowError {
     Mismatch,
 }
 
-impl Row {
+impl BackingRow {
     /// The maximum time from now until a row's expiry.
     pub const MAX_LIFETIME: DurationMs = DurationMs(10 * 366 * 86_400_000);
     /// Only the row of an offline session is older than this: 2020-01-01.
@@ -106,7 +106,7 @@ impl Row {
     const EARLIEST_OFFLINE: UnixMs = UnixMs(1_262_304_000_000);
 
     /// Builds the row of a live session.
-    pub fn of_session(session: &UserSession, version: Version, now: UnixMs) -> Self {
+    pub fn of_session(session: &UserSession, version: LogVersion, now: UnixMs) -> Self {
         Self {
             key: RowKey::Session { sid: session.sid.clone(), kind: session.kind },
             realm: session.realm.clone(),
@@ -121,7 +121,7 @@ impl Row {
     }
 
     /// Builds the row of a logout notification that awaits delivery.
-    pub(crate) fn of_notification(notification: &LogoutNotification, version: Version, now: UnixMs) -> Self {
+    pub(crate) fn of_notification(notification: &LogoutNotification, version: LogVersion, now: UnixMs) -> Self {
         Self {
             key: RowKey::Outbox { id: notification.id },
             realm: notification.realm.clone(),
@@ -136,8 +136,8 @@ impl Row {
     }
 
     /// Rebuilds the row of a pending notification from its stored columns and payload. If the payload is unreadable,
-    /// [`Row::notification`] reports that.
-    pub fn of_stored_notification(id: u64, expires: UnixMs, version: Version, payload: Vec<u8>) -> Self {
+    /// [`BackingRow::notification`] reports that.
+    pub fn of_stored_notification(id: u64, expires: UnixMs, version: LogVersion, payload: Vec<u8>) -> Self {
         let notification = payload::notification(&payload).ok();
         Self {
             key: RowKey::Outbox { id },
@@ -198,7 +198,7 @@ impl Row {
         }
         // An earlier leader's clock may have been ahead of the current one's by the allowed skew.
         let latest = now.plus(DurationMs(5_000));
-        let is_offline = matches!(self.key, RowKey::Session { kind: Kind::Offline, .. });
+        let is_offline = matches!(self.key, RowKey::Session { kind: SessionKind::Offline, .. });
         let earliest = if is_offline { Self::EARLIEST_OFFLINE } else { Self::EARLIEST };
         if self.created < earliest || self.created > self.expires || self.created > latest {
             return Err(RowError::Creation);
@@ -210,5 +210,5 @@ impl Row {
 /// Caps an expiry time to what a row can hold.
 pub(crate) fn capped(expires: UnixMs, now: UnixMs) -> UnixMs {
     // A day less than the accepted maximum, because the reader's clock may be behind.
-    expires.min(now.plus(Row::MAX_LIFETIME).minus(DurationMs(86_400_000)))
+    expires.min(now.plus(BackingRow::MAX_LIFETIME).minus(DurationMs(86_400_000)))
 }

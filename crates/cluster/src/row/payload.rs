@@ -9,7 +9,7 @@ use super::RowError;
 use crate::{
     SmallMap,
     command::LogoutNotification,
-    session::{Chain, ClientSession, Kind, Limits, UserSession},
+    session::{RefreshChain, ClientSession, SessionKind, SessionTimeouts, UserSession},
 };
 
 const VERSION: u8 = 1;
@@ -17,13 +17,13 @@ const VERSION: u8 = 1;
 #[derive(Serialize, Deserialize)]
 struct SessionV1 {
     sid: String,
-    kind: Kind,
+    kind: SessionKind,
     realm: RealmId,
     user: UserId,
     started: UnixMs,
     last_use: UnixMs,
     expires: UnixMs,
-    limits: Limits,
+    limits: SessionTimeouts,
     remember_me: bool,
     ip_address: String,
     notes: Vec<(String, String)>,
@@ -36,7 +36,7 @@ struct ClientV1 {
     started: UnixMs,
     last_use: UnixMs,
     expires: UnixMs,
-    limits: Limits,
+    limits: SessionTimeouts,
     scope: String,
     redirect_uri: Option<String>,
     notes: Vec<(String, String)>,
@@ -59,7 +59,7 @@ struct NotificationV1 {
     realm: RealmId,
     user: UserId,
     sid: String,
-    kind: Kind,
+    kind: SessionKind,
     clients: Vec<ClientUuid>,
     ended: UnixMs,
     attempts: u32,
@@ -86,7 +86,7 @@ pub(super) fn of_session(session: &UserSession) -> Vec<u8> {
 }
 
 fn of_client(client: &ClientUuid, held: &ClientSession) -> ClientV1 {
-    let chain = |(id, chain): (&String, &Chain)| ChainV1 {
+    let chain = |(id, chain): (&String, &RefreshChain)| ChainV1 {
         id: id.clone(),
         jti: chain.jti.clone(),
         uses: chain.uses,
@@ -127,7 +127,7 @@ pub(super) fn session(payload: &[u8]) -> Result<UserSession, RowError> {
 
 fn client(row: ClientV1) -> (ClientUuid, ClientSession) {
     let chain = |row: ChainV1| {
-        (row.id, Chain { jti: row.jti, uses: row.uses, issued: row.issued, expires: row.expires })
+        (row.id, RefreshChain { jti: row.jti, uses: row.uses, issued: row.issued, expires: row.expires })
     };
     let held = ClientSession {
         started: row.started,

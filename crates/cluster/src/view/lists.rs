@@ -4,27 +4,27 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use keyraft_model::{ClientUuid, RealmId, UserId};
 
-use super::View;
+use super::ClusterView;
 use crate::{
     handle::SLOTS,
     machine::State,
     maps::user_sessions,
-    session::{Kind, UserSession},
+    session::{SessionKind, UserSession},
 };
 
-impl View {
+impl ClusterView {
     /// Returns all live sessions of a user.
-    pub fn sessions_of_user(&self, realm: &RealmId, user: &UserId, kind: Kind) -> Vec<Arc<UserSession>> {
+    pub fn sessions_of_user(&self, realm: &RealmId, user: &UserId, kind: SessionKind) -> Vec<Arc<UserSession>> {
         let state = self.shared.read();
         user_sessions::of_user(&state, realm, user, kind, self.now).map(Arc::new).collect()
     }
 
-    /// Returns all live sessions that include a client. Prefer [`View::page_of_client`] if there may be many.
+    /// Returns all live sessions that include a client. Prefer [`ClusterView::page_of_client`] if there may be many.
     pub fn sessions_of_client(
         &self,
         realm: &RealmId,
         client: &ClientUuid,
-        kind: Kind,
+        kind: SessionKind,
     ) -> Vec<Arc<UserSession>> {
         self.page_of_client(realm, client, kind, 0, usize::MAX)
     }
@@ -34,7 +34,7 @@ impl View {
         &self,
         realm: &RealmId,
         client: &ClientUuid,
-        kind: Kind,
+        kind: SessionKind,
         first: usize,
         max: usize,
     ) -> Vec<Arc<UserSession>> {
@@ -55,7 +55,7 @@ impl View {
     pub fn page_of_realm(
         &self,
         realm: &RealmId,
-        kind: Kind,
+        kind: SessionKind,
         first: usize,
         max: usize,
     ) -> Vec<Arc<UserSession>> {
@@ -63,8 +63,8 @@ impl View {
         self.of_realm(&state, realm, kind).skip(first).take(max).map(Arc::new).collect()
     }
 
-    /// Returns all live sessions of a realm. Prefer [`View::page_of_realm`] if there may be many.
-    pub fn sessions_of_realm(&self, realm: &RealmId, kind: Kind) -> Vec<Arc<UserSession>> {
+    /// Returns all live sessions of a realm. Prefer [`ClusterView::page_of_realm`] if there may be many.
+    pub fn sessions_of_realm(&self, realm: &RealmId, kind: SessionKind) -> Vec<Arc<UserSession>> {
         self.page_of_realm(realm, kind, 0, usize::MAX)
     }
 
@@ -72,7 +72,7 @@ impl View {
         &self,
         state: &'a State,
         realm: &RealmId,
-        kind: Kind,
+        kind: SessionKind,
     ) -> impl Iterator<Item = UserSession> + use<'a> {
         let now = self.now;
         let number = state.names.find(realm.as_str());
@@ -89,7 +89,7 @@ impl View {
             let state = self.shared.read();
             let count = |number, kind| state.counters.of_realm(number, kind);
             let number = state.names.find(realm.as_str());
-            number.is_some_and(|number| count(number, Kind::Online) + count(number, Kind::Offline) > 0)
+            number.is_some_and(|number| count(number, SessionKind::Online) + count(number, SessionKind::Offline) > 0)
         };
         (0..if has_sessions { SLOTS } else { 0 }).flat_map(move |slot| {
             let state = self.shared.read();
@@ -101,7 +101,7 @@ impl View {
     }
 
     /// Counts the live sessions of a user.
-    pub fn count_of_user(&self, realm: &RealmId, user: &UserId, kind: Kind) -> usize {
+    pub fn count_of_user(&self, realm: &RealmId, user: &UserId, kind: SessionKind) -> usize {
         self.sessions_of_user(realm, user, kind).len()
     }
 
@@ -109,7 +109,7 @@ impl View {
     ///
     /// Uses counters, so it is cheap but may include sessions that have just expired. While a fence in the realm is
     /// being swept, the sessions themselves are counted.
-    pub fn count_of_client(&self, realm: &RealmId, client: &ClientUuid, kind: Kind) -> u64 {
+    pub fn count_of_client(&self, realm: &RealmId, client: &ClientUuid, kind: SessionKind) -> u64 {
         let state = self.shared.read();
         if state.fences.is_sweeping(realm) {
             drop(state);
@@ -119,8 +119,8 @@ impl View {
         numbers.map_or(0, |(realm, client)| state.counters.of_client(realm, client, kind))
     }
 
-    /// Counts the sessions of a realm, with the same accuracy as [`View::count_of_client`].
-    pub fn count_of_realm(&self, realm: &RealmId, kind: Kind) -> u64 {
+    /// Counts the sessions of a realm, with the same accuracy as [`ClusterView::count_of_client`].
+    pub fn count_of_realm(&self, realm: &RealmId, kind: SessionKind) -> u64 {
         let state = self.shared.read();
         if state.fences.is_sweeping(realm) {
             return self.of_realm(&state, realm, kind).count() as u64;
@@ -141,7 +141,7 @@ impl View {
         clients
             .into_iter()
             .map(|client| {
-                let (online, offline) = (exact(&client, Kind::Online), exact(&client, Kind::Offline));
+                let (online, offline) = (exact(&client, SessionKind::Online), exact(&client, SessionKind::Offline));
                 (client, online, offline)
             })
             .filter(|(_, online, offline)| online + offline > 0)

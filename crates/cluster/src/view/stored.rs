@@ -2,28 +2,28 @@
 
 use keyraft_model::{RealmId, UnixMs};
 
-use super::View;
+use super::ClusterView;
 use crate::{
     command::{ChangeRecord, Durability},
     handle::Sid,
     maps::capacity,
-    row::{Row, RowKey, Version},
-    session::Kind,
+    row::{BackingRow, RowKey, LogVersion},
+    session::SessionKind,
 };
 
-impl View {
+impl ClusterView {
     /// Returns the log index of the last applied entry.
     pub fn applied(&self) -> u64 {
         self.shared.read().applied
     }
 
-    /// Returns the epoch and [`View::applied`], which is the position to store with rows taken now.
-    pub fn position(&self) -> Version {
+    /// Returns the epoch and [`ClusterView::applied`], which is the position to store with rows taken now.
+    pub fn position(&self) -> LogVersion {
         self.shared.read().version()
     }
 
     /// Returns the last confirmed value of the position row.
-    pub fn persisted(&self) -> Version {
+    pub fn persisted(&self) -> LogVersion {
         self.shared.read().persisted
     }
 
@@ -49,7 +49,7 @@ impl View {
     }
 
     /// Returns at most `max` rows to write next: ends first, then the oldest changes.
-    pub fn dirty(&self, max: usize) -> Vec<Row> {
+    pub fn dirty(&self, max: usize) -> Vec<BackingRow> {
         self.shared.read().dirty_rows(max)
     }
 
@@ -64,7 +64,7 @@ impl View {
     }
 
     /// Whether a session that is not in memory may have a row.
-    pub fn may_be_stored(&self, sid: &str, kind: Kind) -> bool {
+    pub fn may_be_stored(&self, sid: &str, kind: SessionKind) -> bool {
         Sid::parse(sid).is_some_and(|sid| self.shared.read().may_be_stored(sid, kind, self.now))
     }
 

@@ -8,12 +8,12 @@ use std::{
 };
 
 use keyraft_cluster::{
-    Cluster, Settings,
+    Cluster, ClusterSettings,
     command::{
-        AttemptPolicy, Challenge, Command, Hash, NewClientSession, NewCode, Outcome, RedeemCode, StartSession,
+        AttemptPolicy, PkceChallenge, Command, HandleHash, NewClientSession, NewCode, CommandOutcome, RedeemCode, StartSession,
     },
     handle,
-    session::{Limits, Notes, UserSession},
+    session::{SessionTimeouts, SessionNotes, UserSession},
 };
 use keyraft_model::{ClientUuid, DurationMs, RealmId, UserId};
 
@@ -32,7 +32,7 @@ impl Folder {
     }
 
     pub async fn open(&self) -> Cluster {
-        Cluster::open(Settings::new(&self.0)).await.unwrap()
+        Cluster::open(ClusterSettings::new(&self.0)).await.unwrap()
     }
 }
 
@@ -55,15 +55,15 @@ pub fn shop() -> ClientUuid {
 }
 
 pub const HOUR: DurationMs = DurationMs(3_600_000);
-pub const CODE: Hash = [7; 32];
-pub const VERIFIER: Hash = [8; 32];
+pub const CODE: HandleHash = [7; 32];
+pub const VERIFIER: HandleHash = [8; 32];
 
-pub fn hours(max: i64, idle: i64) -> Limits {
-    Limits { max: Some(DurationMs(max * HOUR.0)), idle: Some(DurationMs(idle * HOUR.0)) }
+pub fn hours(max: i64, idle: i64) -> SessionTimeouts {
+    SessionTimeouts { max: Some(DurationMs(max * HOUR.0)), idle: Some(DurationMs(idle * HOUR.0)) }
 }
 
 /// Builds the command that signs a user in at the shop, optionally with a code.
-pub fn start(user: &UserId, code: Option<Hash>) -> StartSession {
+pub fn start(user: &UserId, code: Option<HandleHash>) -> StartSession {
     StartSession {
         sid: handle::new_sid(&lab(), user),
         realm: lab(),
@@ -71,7 +71,7 @@ pub fn start(user: &UserId, code: Option<Hash>) -> StartSession {
         limits: hours(10, 1),
         remember_me: false,
         ip_address: "192.0.2.1".into(),
-        notes: Notes::from([("AUTH_TIME".into(), "1".into())]),
+        notes: SessionNotes::from([("AUTH_TIME".into(), "1".into())]),
         client: Some(at_shop()),
         code: code.map(new_code),
         login: None,
@@ -81,25 +81,25 @@ pub fn start(user: &UserId, code: Option<Hash>) -> StartSession {
 pub fn at_shop() -> NewClientSession {
     NewClientSession {
         client: shop(),
-        limits: Limits::default(),
+        limits: SessionTimeouts::default(),
         scope: "openid profile".into(),
         redirect_uri: Some("https://shop.test/cb".into()),
-        notes: Notes::new(),
+        notes: SessionNotes::new(),
     }
 }
 
-pub fn new_code(hash: Hash) -> NewCode {
+pub fn new_code(hash: HandleHash) -> NewCode {
     NewCode {
         hash,
         lifespan: DurationMs(60_000),
         client: shop(),
         redirect_uri: Some("https://shop.test/cb".into()),
-        challenge: Some(Challenge(Some(VERIFIER))),
-        notes: Notes::from([("nonce".into(), "n".into())]),
+        challenge: Some(PkceChallenge(Some(VERIFIER))),
+        notes: SessionNotes::from([("nonce".into(), "n".into())]),
     }
 }
 
-pub fn redeem(sid: &str, hash: Hash) -> Command {
+pub fn redeem(sid: &str, hash: HandleHash) -> Command {
     Command::RedeemCode(RedeemCode {
         hash,
         sid: sid.to_owned(),
@@ -122,9 +122,9 @@ pub fn five_attempts() -> AttemptPolicy {
     }
 }
 
-pub async fn sign_in(cluster: &Cluster, user: &UserId, code: Option<Hash>) -> UserSession {
+pub async fn sign_in(cluster: &Cluster, user: &UserId, code: Option<HandleHash>) -> UserSession {
     match group::start_session(cluster, user, code).await {
-        Outcome::Started { session, .. } => session,
+        CommandOutcome::Started { session, .. } => session,
         other => panic!("{other:?}"),
     }
 }

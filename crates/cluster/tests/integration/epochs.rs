@@ -10,10 +10,10 @@ use std::{
 
 use futures::future::BoxFuture;
 use keyraft_cluster::{
-    Cluster, Settings,
-    backing::{Backing, BackingError, Batch, Flushed, FoundRows, Migrations, SessionOwner},
-    row::{Row, Version},
-    session::Kind,
+    Cluster, ClusterSettings,
+    backing::{Backing, BackingError, RowBatch, BatchOutcome, FoundRows, MigratedRealms, SessionOwner},
+    row::{BackingRow, LogVersion},
+    session::SessionKind,
 };
 use keyraft_model::{RealmId, UnixMs, UserId};
 use tokio::time::sleep;
@@ -26,28 +26,28 @@ use crate::common::{
 /// A database that stores the position and no rows.
 #[derive(Debug, Default)]
 pub struct Position {
-    stored: Mutex<Option<Version>>,
+    stored: Mutex<Option<LogVersion>>,
     /// Whether the next read waits until a position has been written.
     delays_next_read: AtomicBool,
     /// The realms that await their reload. Opening them has no effect, as if each leader crashed before it.
     pub written: Mutex<Vec<(RealmId, String)>>,
     /// The floor of each attempt to open a realm.
-    pub floors: Mutex<Vec<Version>>,
+    pub floors: Mutex<Vec<LogVersion>>,
 }
 
 impl Position {
-    fn stored(&self) -> Option<Version> {
+    fn stored(&self) -> Option<LogVersion> {
         *self.stored.lock().unwrap()
     }
 }
 
 impl Backing for Position {
-    fn flush(&self, batch: Batch) -> BoxFuture<'_, Result<Flushed, BackingError>> {
+    fn flush(&self, batch: RowBatch) -> BoxFuture<'_, Result<BatchOutcome, BackingError>> {
         *self.stored.lock().unwrap() = Some(batch.position);
-        Box::pin(async { Ok(Flushed::Done) })
+        Box::pin(async { Ok(BatchOutcome::Done) })
     }
 
-    fn position(&self) -> BoxFuture<'_, Result<Option<Version>, BackingError>> {
+    fn position(&self) -> BoxFuture<'_, Result<Option<LogVersion>, BackingError>> {
         let is_delayed = self.delays_next_read.swap(false, Ordering::SeqCst);
         Box::pin(async move {
             while is_delayed && self.stored().is_none() {
@@ -57,14 +57,14 @@ impl Backing for Position {
         })
     }
 
-    fn find(&self, _: Vec<(String, Kind)>) -> BoxFuture<'_, Result<FoundRows, BackingError>> {
+    fn find(&self, _: Vec<(String, SessionKind)>) -> BoxFuture<'_, Result<FoundRows, BackingError>> {
         Box::pin(async { Ok(FoundRows::default()) })
     }
 
     fn list(
         &self,
         _: SessionOwner,
-        _: Kind,
+        _: SessionKind,
         _: UnixMs,
         _: Option<(UserId, String)>,
         _: usize,
@@ -72,16 +72,16 @@ impl Backing for Position {
         Box::pin(async { Ok(FoundRows::default()) })
     }
 
-    fn notifications(&self, _: Option<u64>, _: usize) -> BoxFuture<'_, Result<Vec<Row>, BackingError>> {
+    fn notifications(&self, _: Option<u64>, _: usize) -> BoxFuture<'_, Result<Vec<BackingRow>, BackingError>> {
         Box::pin(async { Ok(Vec::new()) })
     }
 
-    fn migrations(&self) -> BoxFuture<'_, Result<Migrations, BackingError>> {
+    fn migrations(&self) -> BoxFuture<'_, Result<MigratedRealms, BackingError>> {
         let written = self.written.lock().unwrap().clone();
-        Box::pin(async { Ok(Migrations { written, ..Migrations::default() }) })
+        Box::pin(async { Ok(MigratedRealms { written, ..MigratedRealms::default() }) })
     }
 
-    fn open_realm(&self, _: RealmId, _: String, floor: Version) -> BoxFuture<'_, Result<(), BackingError>> {
+    fn open_realm(&self, _: RealmId, _: String, floor: LogVersion) -> BoxFuture<'_, Result<(), BackingError>> {
         self.floors.lock().unwrap().push(floor);
         Box::pin(async { Ok(()) })
     }
@@ -90,10 +90,10 @@ impl Backing for Position {
 #[tokio::test]
 async fn first_view_of_a_new_epoch_is_in_a_later_second_than_its_start() {
     let folder = Folder::new();
-    let stored = Mutex::new(Some(Version { epoch: 1, index: 9 }));
+    let stored = Mutex::new(Some(LogVersion { epoch: 1, index: 9 }));
     let backing = Arc::new(Position { stored, ..Position::default() });
     let cluster =
-        Cluster::open(Settings { backing: Some(backing), ..Settings::new(folder.path()) }).await.unwrap();
+        Cluster::open(ClusterSettings { backing: Some(backing), ..ClusterSettings::new(folder.path()) }).await.unwrap();
 
     let view = view(&cluster).await;
 

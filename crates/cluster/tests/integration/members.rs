@@ -7,10 +7,10 @@ use std::{collections::BTreeSet, time::Duration};
 
 use futures::future::join_all;
 use keyraft_cluster::{
-    Error, Operation, Role,
-    command::{Command, Outcome, Redemption},
+    Error, ClusterOperation, RaftRole,
+    command::{Command, CommandOutcome, RedemptionOutcome},
     offline,
-    session::Kind,
+    session::SessionKind,
 };
 use lab::{Lab, copy, eventually, voters};
 
@@ -67,7 +67,7 @@ async fn every_node_serves_and_a_stopped_node_rejoins() {
 
     for index in 0..3 {
         let view = lab.cluster(index).view().await.unwrap();
-        assert!(sids.iter().all(|sid| view.session(sid, Kind::Online).is_some()), "node {index}");
+        assert!(sids.iter().all(|sid| view.session(sid, SessionKind::Online).is_some()), "node {index}");
     }
 }
 
@@ -84,7 +84,7 @@ async fn all_nodes_come_back_from_a_full_stop_without_the_database() {
 
     for index in 0..3 {
         let view = lab.cluster(index).view().await.unwrap();
-        assert!(view.session(&sid, Kind::Online).is_some());
+        assert!(view.session(&sid, SessionKind::Online).is_some());
     }
 }
 
@@ -107,7 +107,7 @@ async fn node_with_a_new_disk_replaces_itself_under_a_new_id() {
     let status = lab.until(0, "the new disk votes", votes).await;
     assert_eq!(voters(&status), ["k-0", "k-1", "k-2"]);
     lab.ready(2).await;
-    assert!(lab.cluster(2).view().await.unwrap().session(&sid, Kind::Online).is_some());
+    assert!(lab.cluster(2).view().await.unwrap().session(&sid, SessionKind::Online).is_some());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -255,14 +255,14 @@ async fn membership_follows_address_changes_of_one_node_and_of_all() {
 async fn leadership_is_transferred_to_the_named_node() {
     let lab = three().await;
     let status = lab.until(0, "all are healthy", |status| status.can_lose == 1).await;
-    let follower = status.nodes.iter().find(|node| node.role == Role::Voter).unwrap().name.clone();
+    let follower = status.nodes.iter().find(|node| node.role == RaftRole::Voter).unwrap().name.clone();
 
-    lab.nodes[0].operators.operate(Operation::Transfer(Some(follower.clone()))).await.unwrap();
+    lab.nodes[0].operators.operate(ClusterOperation::Transfer(Some(follower.clone()))).await.unwrap();
 
     lab.until(1, "it leads", |status| status.leader.as_ref() == Some(&follower)).await;
-    let refused = lab.nodes[1].operators.operate(Operation::Transfer(Some("nobody".to_owned()))).await;
+    let refused = lab.nodes[1].operators.operate(ClusterOperation::Transfer(Some("nobody".to_owned()))).await;
     assert!(matches!(refused, Err(Error::Refused(_))), "{refused:?}");
-    let refused = lab.nodes[1].operators.operate(Operation::Remove("k-1".to_owned())).await;
+    let refused = lab.nodes[1].operators.operate(ClusterOperation::Remove("k-1".to_owned())).await;
     assert!(matches!(refused, Err(Error::Refused(_))), "{refused:?}");
 }
 
@@ -284,7 +284,7 @@ async fn reform_starts_a_new_epoch_after_all_disks_are_lost() {
     .await;
 
     for operator in &operators {
-        operator.operate(Operation::Reform).await.unwrap();
+        operator.operate(ClusterOperation::Reform).await.unwrap();
     }
 
     for (index, opening) in opening.into_iter().enumerate() {
@@ -300,7 +300,7 @@ async fn one_survivor_begins_a_new_epoch_that_fences_the_others() {
     let mut lab = three().await;
     let sid = sign_in(lab.cluster(0), &"alice".into(), None).await.sid;
     // The other two nodes alone are a quorum for that write. A linearizable read waits until this one has it too.
-    assert!(lab.cluster(0).view().await.unwrap().session(&sid, Kind::Online).is_some());
+    assert!(lab.cluster(0).view().await.unwrap().session(&sid, SessionKind::Online).is_some());
     for index in 0..3 {
         lab.stop(index).await;
     }
@@ -315,7 +315,7 @@ async fn one_survivor_begins_a_new_epoch_that_fences_the_others() {
     assert_eq!(recovered.epoch, 2);
     lab.start(0).await.unwrap();
     lab.ready(0).await;
-    assert!(lab.cluster(0).view().await.unwrap().session(&sid, Kind::Online).is_some());
+    assert!(lab.cluster(0).view().await.unwrap().session(&sid, SessionKind::Online).is_some());
     sign_in(lab.cluster(0), &"bob".into(), None).await;
     let fenced = lab.start(1).await;
     assert!(matches!(&fenced, Err(Error::Fenced(_))), "{fenced:?}");
@@ -340,7 +340,7 @@ async fn one_survivor_begins_a_new_epoch_that_fences_the_others() {
 }
 
 /// Returns a node's first view after a start, which must not show a partially applied log.
-async fn first_view(cluster: &keyraft_cluster::Cluster) -> keyraft_cluster::View {
+async fn first_view(cluster: &keyraft_cluster::Cluster) -> keyraft_cluster::ClusterView {
     loop {
         match cluster.view().await {
             Ok(view) => return view,
@@ -359,7 +359,7 @@ async fn sole_voter_serves_nothing_before_applying_its_log() {
     let users = (0..1_000).map(|number| keyraft_model::UserId::from(format!("user-{number}")));
     let users: Vec<_> = users.collect();
     let sids = join_all(users.iter().map(async |user| sign_in(&cluster, user, None).await.sid)).await;
-    let end = Command::EndSession { sid: ended.clone(), kind: Kind::Online };
+    let end = Command::EndSession { sid: ended.clone(), kind: SessionKind::Online };
     cluster.write(end).await.unwrap();
     drop(cluster);
 
@@ -367,8 +367,8 @@ async fn sole_voter_serves_nothing_before_applying_its_log() {
         lab.stop(0).await;
         lab.start(0).await.unwrap();
         let view = first_view(lab.cluster(0)).await;
-        assert!(view.session(&ended, Kind::Online).is_none(), "an ended session is alive again");
-        let missing = sids.iter().filter(|sid| view.session(sid, Kind::Online).is_none()).count();
+        assert!(view.session(&ended, SessionKind::Online).is_none(), "an ended session is alive again");
+        let missing = sids.iter().filter(|sid| view.session(sid, SessionKind::Online).is_none()).count();
         assert_eq!(missing, 0, "of {} sessions", sids.len());
     }
 }
@@ -398,12 +398,12 @@ async fn first_response_after_a_recovery_belongs_to_the_new_epoch() {
         }
     };
     assert!(
-        matches!(&redeemed, Outcome::Redeemed(what) if matches!(**what, Redemption::Unknown)),
+        matches!(&redeemed, CommandOutcome::Redeemed(what) if matches!(**what, RedemptionOutcome::Unknown)),
         "{redeemed:?}"
     );
     let view = first_view(lab.cluster(0)).await;
     assert_eq!(view.epoch(), 2);
-    assert!(view.session(&session.sid, Kind::Online).is_some(), "she stays signed in");
+    assert!(view.session(&session.sid, SessionKind::Online).is_some(), "she stays signed in");
     sign_in(lab.cluster(0), &bob, None).await;
 }
 
@@ -412,7 +412,7 @@ async fn node_can_leave_only_once_a_replacement_exists() {
     let mut lab = Lab::new(4);
     lab.start_all(&[0, 1, 2]).await;
     lab.until(0, "all are healthy", |status| status.can_lose == 1).await;
-    let refused = lab.nodes[2].operators.operate(Operation::Leave).await;
+    let refused = lab.nodes[2].operators.operate(ClusterOperation::Leave).await;
     assert!(matches!(&refused, Err(Error::Refused(why)) if why.contains("2 voters")), "{refused:?}");
 
     lab.start(3).await.unwrap();
@@ -420,7 +420,7 @@ async fn node_can_leave_only_once_a_replacement_exists() {
         status.nodes.len() == 4 && status.nodes.iter().all(|node| node.healthy)
     })
     .await;
-    lab.nodes[2].operators.operate(Operation::Leave).await.unwrap();
+    lab.nodes[2].operators.operate(ClusterOperation::Leave).await.unwrap();
 
     let status =
         lab.until(0, "the fourth votes", |status| status.nodes.len() == 3 && status.can_lose == 1).await;

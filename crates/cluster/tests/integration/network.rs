@@ -3,9 +3,9 @@
 use std::time::{Duration, Instant};
 
 use keyraft_cluster::{
-    Cluster, Error, Timing,
-    command::{Command, OnceKey, OnceKind, Outcome, Redemption},
-    session::Kind,
+    Cluster, Error, RaftTiming,
+    command::{Command, OnceKey, OnceKind, CommandOutcome, RedemptionOutcome},
+    session::SessionKind,
 };
 use keyraft_model::DurationMs;
 
@@ -24,7 +24,7 @@ async fn write_on_one_node_is_visible_on_all() {
         let session = sign_in(nodes.node(teller), &alice(), None).await;
         for reader in 1..=3 {
             let view = view(nodes.node(reader)).await;
-            assert!(view.session(&session.sid, Kind::Online).is_some(), "told at {teller}, read at {reader}");
+            assert!(view.session(&session.sid, SessionKind::Online).is_some(), "told at {teller}, read at {reader}");
         }
     }
 }
@@ -43,17 +43,17 @@ async fn the_leader_dies_and_a_code_is_still_redeemed_once() {
     let second = write_with_retries(nodes.node(others[1]), redeem(&session.sid, CODE)).await;
 
     assert!(
-        matches!(&first, Outcome::Redeemed(one) if matches!(**one, Redemption::Redeemed { .. })),
+        matches!(&first, CommandOutcome::Redeemed(one) if matches!(**one, RedemptionOutcome::Redeemed { .. })),
         "{first:?}"
     );
     assert!(
-        matches!(&second, Outcome::Redeemed(one) if matches!(**one, Redemption::Reused { .. })),
+        matches!(&second, CommandOutcome::Redeemed(one) if matches!(**one, RedemptionOutcome::Reused { .. })),
         "{second:?}"
     );
 
     nodes.resume(leader).await;
     let view = view(nodes.node(leader)).await;
-    let session = view.session(&session.sid, Kind::Online);
+    let session = view.session(&session.sid, SessionKind::Online);
     assert!(session.is_none_or(|session| session.clients.is_empty()), "reuse ended the client session");
 }
 
@@ -80,18 +80,18 @@ async fn without_a_quorum_requests_fail_and_leader_contact_expires() {
     nodes.resume(2).await;
     nodes.leader().await;
     let outcome = start_session(nodes.node(1), &alice(), None).await;
-    assert!(matches!(outcome, Outcome::Started { .. }));
+    assert!(matches!(outcome, CommandOutcome::Started { .. }));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn graceful_shutdown_transfers_leadership_without_an_election_timeout() {
     let mut nodes = Nodes::start_with(3, |settings| {
         // Timeouts so long that only a transfer can explain the result.
-        settings.timing = Timing {
+        settings.timing = RaftTiming {
             heartbeat: Duration::from_millis(300),
             election_min: Duration::from_secs(4),
             election_max: Duration::from_secs(6),
-            ..Timing::default()
+            ..RaftTiming::default()
         };
     })
     .await;
@@ -108,7 +108,7 @@ async fn graceful_shutdown_transfers_leadership_without_an_election_timeout() {
     let successor = nodes.leader().await;
     let outcome = start_session(nodes.node(successor), &alice(), None).await;
 
-    assert!(matches!(outcome, Outcome::Started { .. }));
+    assert!(matches!(outcome, CommandOutcome::Started { .. }));
     assert!(begun.elapsed() < Duration::from_secs(3), "{:?}", begun.elapsed());
 }
 
@@ -140,7 +140,7 @@ async fn lagging_node_catches_up_from_a_snapshot() {
         }
     };
 
-    assert!(view.session(&last.unwrap().sid, Kind::Online).is_some());
+    assert!(view.session(&last.unwrap().sid, SessionKind::Online).is_some());
     assert!(nodes.node(away).metrics().snapshot > applied + 100, "it came as a snapshot");
 }
 
@@ -163,7 +163,7 @@ async fn rolling_master_key_rotation_keeps_all_sessions() {
     }
 
     let view = view(nodes.node(2)).await;
-    assert!(view.session(&session.sid, Kind::Online).is_some());
+    assert!(view.session(&session.sid, SessionKind::Online).is_some());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
@@ -188,7 +188,7 @@ async fn single_use_value_is_consumed_once_across_nodes() {
             .collect();
         let mut taken = 0;
         for task in tasks {
-            taken += usize::from(matches!(task.await.unwrap(), Outcome::Taken(true)));
+            taken += usize::from(matches!(task.await.unwrap(), CommandOutcome::Taken(true)));
         }
 
         assert!(taken <= 1, "{taken}");

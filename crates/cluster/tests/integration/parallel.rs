@@ -5,10 +5,10 @@ use std::future::Future;
 use keyraft_cluster::{
     Cluster, Error,
     command::{
-        AttachClient, Attempt, AttemptOutcome, Command, FenceScope, Lockout, Outcome, Redemption,
-        RotateRefresh, Rotation,
+        AttachClient, AttemptReservation, AttemptOutcome, Command, FenceScope, Lockout, CommandOutcome, RedemptionOutcome,
+        RotateRefresh, RotationOutcome,
     },
-    session::{Kind, Notes},
+    session::{SessionKind, SessionNotes},
 };
 use keyraft_model::{DurationMs, UserId};
 
@@ -40,14 +40,14 @@ async fn concurrent_redemptions_of_one_code_succeed_once() {
     })
     .await;
 
-    let redeemed = |outcome: &Outcome| match outcome {
-        Outcome::Redeemed(redemption) => matches!(**redemption, Redemption::Redeemed { .. }),
+    let redeemed = |outcome: &CommandOutcome| match outcome {
+        CommandOutcome::Redeemed(redemption) => matches!(**redemption, RedemptionOutcome::Redeemed { .. }),
         other => panic!("{other:?}"),
     };
     assert_eq!(outcomes.iter().filter(|outcome| redeemed(outcome)).count(), 1);
     let view = cluster.view().await.unwrap();
     assert!(
-        view.session(&session.sid, Kind::Online).unwrap().clients.is_empty(),
+        view.session(&session.sid, SessionKind::Online).unwrap().clients.is_empty(),
         "its reuse ended what it made"
     );
 }
@@ -62,7 +62,7 @@ async fn concurrent_uses_of_one_refresh_token_succeed_once() {
         let (cluster, sid) = (cluster.clone(), session.sid.clone());
         let rotate = RotateRefresh {
             sid,
-            kind: Kind::Online,
+            kind: SessionKind::Online,
             client: shop(),
             reuse_id: Some("chain".into()),
             presented: "first".into(),
@@ -75,14 +75,14 @@ async fn concurrent_uses_of_one_refresh_token_succeed_once() {
     })
     .await;
 
-    let rotated = |outcome: &&Outcome| matches!(outcome, Outcome::Rotated(Rotation::Rotated { .. }));
+    let rotated = |outcome: &&CommandOutcome| matches!(outcome, CommandOutcome::Rotated(RotationOutcome::Rotated { .. }));
     assert_eq!(outcomes.iter().filter(rotated).count(), 1);
 }
 
-async fn reserve(cluster: &Cluster, attempt: u64) -> Attempt {
+async fn reserve(cluster: &Cluster, attempt: u64) -> AttemptReservation {
     let command = Command::ReserveAttempt { realm: lab(), user: alice(), attempt, policy: five_attempts() };
     match cluster.write(command).await.unwrap() {
-        Outcome::Attempt(attempt) => attempt,
+        CommandOutcome::Attempt(attempt) => attempt,
         other => panic!("{other:?}"),
     }
 }
@@ -97,7 +97,7 @@ async fn settle(cluster: &Cluster, attempt: u64, outcome: AttemptOutcome) -> Loc
         ip_address: "192.0.2.1".into(),
     };
     match cluster.write(command).await.unwrap() {
-        Outcome::Settled(lockout) => lockout,
+        CommandOutcome::Settled(lockout) => lockout,
         other => panic!("{other:?}"),
     }
 }
@@ -106,12 +106,12 @@ async fn settle(cluster: &Cluster, attempt: u64, outcome: AttemptOutcome) -> Loc
 async fn attempt(cluster: Cluster, number: u64, outcome: AttemptOutcome) -> bool {
     loop {
         match reserve(&cluster, number).await {
-            Attempt::Reserved => {
+            AttemptReservation::Reserved => {
                 settle(&cluster, number, outcome).await;
                 return true;
             }
-            Attempt::Locked { .. } => return false,
-            Attempt::Wait => tokio::task::yield_now().await,
+            AttemptReservation::Locked { .. } => return false,
+            AttemptReservation::Wait => tokio::task::yield_now().await,
         }
     }
 }
@@ -148,7 +148,7 @@ async fn nothing_succeeds_after_a_logout_was_answered() {
     let uses = at_once(8, |_| {
         let (cluster, sid) = (cluster.clone(), session.sid.clone());
         async move {
-            let is_alive = async || cluster.view().await.unwrap().session(&sid, Kind::Online).is_some();
+            let is_alive = async || cluster.view().await.unwrap().session(&sid, SessionKind::Online).is_some();
             while is_alive().await {
                 tokio::task::yield_now().await;
             }
@@ -159,20 +159,20 @@ async fn nothing_succeeds_after_a_logout_was_answered() {
                 client: at_shop(),
                 code: None,
                 login: None,
-                notes: Notes::new(),
+                notes: SessionNotes::new(),
             };
             cluster.write(Command::AttachClient(attach)).await.unwrap()
         }
     });
     let end = async {
-        cluster.write(Command::EndSession { sid: session.sid.clone(), kind: Kind::Online }).await.unwrap();
-        cluster.view().await.unwrap().session(&session.sid, Kind::Online)
+        cluster.write(Command::EndSession { sid: session.sid.clone(), kind: SessionKind::Online }).await.unwrap();
+        cluster.view().await.unwrap().session(&session.sid, SessionKind::Online)
     };
 
     let (late, seen) = tokio::join!(uses, end);
 
     assert_eq!(seen, None);
-    assert!(late.into_iter().all(|outcome| outcome == Outcome::NoSession));
+    assert!(late.into_iter().all(|outcome| outcome == CommandOutcome::NoSession));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -183,7 +183,7 @@ async fn lists_and_counts_agree_and_pages_do_not_overlap() {
         sign_in(&cluster, &UserId::from(format!("user-{}", number % 10)), None).await;
     }
     let view = cluster.view().await.unwrap();
-    let page = |first| view.page_of_client(&lab(), &shop(), Kind::Online, first, 12);
+    let page = |first| view.page_of_client(&lab(), &shop(), SessionKind::Online, first, 12);
 
     let mut paged: Vec<_> =
         [page(0), page(12), page(24)].concat().iter().map(|session| session.sid.clone()).collect();
@@ -191,20 +191,20 @@ async fn lists_and_counts_agree_and_pages_do_not_overlap() {
     paged.dedup();
 
     assert_eq!(paged.len(), 30);
-    assert_eq!(view.count_of_client(&lab(), &shop(), Kind::Online), 30);
-    assert_eq!(view.count_of_realm(&lab(), Kind::Online), 30);
-    assert_eq!(view.count_of_user(&lab(), &"user-3".into(), Kind::Online), 3);
+    assert_eq!(view.count_of_client(&lab(), &shop(), SessionKind::Online), 30);
+    assert_eq!(view.count_of_realm(&lab(), SessionKind::Online), 30);
+    assert_eq!(view.count_of_user(&lab(), &"user-3".into(), SessionKind::Online), 3);
     assert_eq!(view.client_session_stats(&lab()), [(shop(), 30, 0)]);
-    assert_eq!(view.sessions_of_realm(&lab(), Kind::Online).len(), 30);
+    assert_eq!(view.sessions_of_realm(&lab(), SessionKind::Online).len(), 30);
 
     let everyone = FenceScope::Realm(lab());
-    cluster.write(Command::EndBefore { scope: everyone, kinds: vec![Kind::Online] }).await.unwrap();
+    cluster.write(Command::EndBefore { scope: everyone, kinds: vec![SessionKind::Online] }).await.unwrap();
 
     let view = cluster.view().await.unwrap();
-    assert_eq!(view.count_of_client(&lab(), &shop(), Kind::Online), 0);
-    assert_eq!(view.count_of_realm(&lab(), Kind::Online), 0);
+    assert_eq!(view.count_of_client(&lab(), &shop(), SessionKind::Online), 0);
+    assert_eq!(view.count_of_realm(&lab(), SessionKind::Online), 0);
     assert_eq!(view.client_session_stats(&lab()), []);
-    assert!(view.sessions_of_user(&lab(), &"user-3".into(), Kind::Online).is_empty());
+    assert!(view.sessions_of_user(&lab(), &"user-3".into(), SessionKind::Online).is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -238,7 +238,7 @@ async fn reading_writes_nothing() {
         async move {
             for _ in 0..1_000 {
                 assert!(
-                    cluster.view().await.unwrap().session("AAAAAAAAAAAAAAAAAAAAAAAA", Kind::Online).is_none()
+                    cluster.view().await.unwrap().session("AAAAAAAAAAAAAAAAAAAAAAAA", SessionKind::Online).is_none()
                 );
             }
         }

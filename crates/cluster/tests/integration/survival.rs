@@ -8,11 +8,11 @@ use std::{
 };
 
 use keyraft_cluster::{
-    Cluster, Error, Settings,
+    Cluster, Error, ClusterSettings,
     command::{
-        Attempt, AttemptOutcome, Command, FenceScope, Lockout, OnceKey, OnceKind, Outcome, Redemption,
+        AttemptReservation, AttemptOutcome, Command, FenceScope, Lockout, OnceKey, OnceKind, CommandOutcome, RedemptionOutcome,
     },
-    session::Kind,
+    session::SessionKind,
 };
 
 use crate::common::{self, CODE, Folder, HOUR, alice, five_attempts, lab, redeem, sign_in};
@@ -24,10 +24,10 @@ use crate::common::{self, CODE, Folder, HOUR, alice, five_attempts, lab, redeem,
 async fn child() {
     let Ok(dir) = std::env::var("KEYRAFT_TEST_DIR") else { return };
     let cluster =
-        Cluster::open(Settings { snapshot_after_bytes: 200_000, ..Settings::new(dir) }).await.unwrap();
+        Cluster::open(ClusterSettings { snapshot_after_bytes: 200_000, ..ClusterSettings::new(dir) }).await.unwrap();
     let session = sign_in(&cluster, &alice(), Some(CODE)).await;
     let redeemed = cluster.write(redeem(&session.sid, CODE)).await.unwrap();
-    assert!(matches!(redeemed, Outcome::Redeemed(r) if matches!(*r, Redemption::Redeemed { .. })));
+    assert!(matches!(redeemed, CommandOutcome::Redeemed(r) if matches!(*r, RedemptionOutcome::Redeemed { .. })));
     fail(&cluster, 1).await;
     fail(&cluster, 2).await;
     cluster.write(take()).await.unwrap();
@@ -35,7 +35,7 @@ async fn child() {
     cluster.write(revoke).await.unwrap();
     sign_in(&cluster, &"bob".into(), None).await;
     let bobs = FenceScope::User(lab(), "bob".into());
-    cluster.write(Command::EndBefore { scope: bobs, kinds: vec![Kind::Online] }).await.unwrap();
+    cluster.write(Command::EndBefore { scope: bobs, kinds: vec![SessionKind::Online] }).await.unwrap();
     say(&session.sid);
     while cluster.metrics().snapshot == 0 {
         sign_in(&cluster, &"carol".into(), None).await;
@@ -43,7 +43,7 @@ async fn child() {
     for number in 0.. {
         let start = common::start(&format!("user-{number}").as_str().into(), None);
         match cluster.write(Command::StartSession(start)).await {
-            Ok(Outcome::Started { session, .. }) => say(&session.sid),
+            Ok(CommandOutcome::Started { session, .. }) => say(&session.sid),
             Ok(other) => panic!("{other:?}"),
             Err(Error::Stopped) => break,
             Err(_) => {}
@@ -67,7 +67,7 @@ fn say(sid: &str) {
 async fn fail(cluster: &Cluster, attempt: u64) {
     let (realm, user, policy) = (lab(), alice(), five_attempts());
     let reserve = Command::ReserveAttempt { realm: realm.clone(), user: user.clone(), attempt, policy };
-    assert_eq!(cluster.write(reserve).await.unwrap(), Outcome::Attempt(Attempt::Reserved));
+    assert_eq!(cluster.write(reserve).await.unwrap(), CommandOutcome::Attempt(AttemptReservation::Reserved));
     let settle = Command::SettleAttempt {
         realm,
         user,
@@ -76,7 +76,7 @@ async fn fail(cluster: &Cluster, attempt: u64) {
         policy,
         ip_address: "192.0.2.1".into(),
     };
-    assert_eq!(cluster.write(settle).await.unwrap(), Outcome::Settled(Lockout::None));
+    assert_eq!(cluster.write(settle).await.unwrap(), CommandOutcome::Settled(Lockout::None));
 }
 
 fn take() -> Command {
@@ -114,9 +114,9 @@ async fn acknowledged_sessions_survive_a_kill() {
 
     let view = cluster.view().await.unwrap();
     assert_eq!(sids.len(), 40);
-    assert!(sids.iter().all(|sid| view.session(sid, Kind::Online).is_some()));
-    assert!(view.count_of_client(&lab(), &common::shop(), Kind::Online) >= 40);
-    assert_eq!(view.sessions_of_user(&lab(), &"bob".into(), Kind::Online).len(), 0, "a fence stands");
+    assert!(sids.iter().all(|sid| view.session(sid, SessionKind::Online).is_some()));
+    assert!(view.count_of_client(&lab(), &common::shop(), SessionKind::Online) >= 40);
+    assert_eq!(view.sessions_of_user(&lab(), &"bob".into(), SessionKind::Online).len(), 0, "a fence stands");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -138,7 +138,7 @@ async fn full_disk_stops_the_node_and_loses_no_acknowledged_write() {
     let cluster = folder.open().await;
 
     let view = cluster.view().await.unwrap();
-    assert!(sids.iter().all(|sid| view.session(sid, Kind::Online).is_some()));
+    assert!(sids.iter().all(|sid| view.session(sid, SessionKind::Online).is_some()));
     sign_in(&cluster, &alice(), None).await;
 }
 
@@ -151,12 +151,12 @@ async fn codes_counters_and_markers_survive_a_kill_and_a_snapshot() {
 
     assert!(cluster.metrics().snapshot > 0, "{:?}", cluster.metrics());
     let view = cluster.view().await.unwrap();
-    assert!(sids.iter().all(|sid| view.session(sid, Kind::Online).is_some()));
+    assert!(sids.iter().all(|sid| view.session(sid, SessionKind::Online).is_some()));
     assert_eq!(view.failures(&lab(), &alice()).unwrap().failures, 2);
     assert!(view.is_revoked(&lab(), "token"));
-    assert_eq!(cluster.write(take()).await.unwrap(), Outcome::Taken(false));
+    assert_eq!(cluster.write(take()).await.unwrap(), CommandOutcome::Taken(false));
     let again = cluster.write(redeem(&sids[0], CODE)).await.unwrap();
-    assert!(matches!(again, Outcome::Redeemed(r) if matches!(*r, Redemption::Reused { .. })));
+    assert!(matches!(again, CommandOutcome::Redeemed(r) if matches!(*r, RedemptionOutcome::Reused { .. })));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -164,7 +164,7 @@ async fn one_folder_serves_one_process() {
     let folder = Folder::new();
     let first = folder.open().await;
 
-    let second = Cluster::open(Settings::new(folder.path())).await;
+    let second = Cluster::open(ClusterSettings::new(folder.path())).await;
 
     assert!(matches!(second, Err(Error::Storage(_))), "{second:?}");
     first.shutdown().await.unwrap();
@@ -173,7 +173,7 @@ async fn one_folder_serves_one_process() {
 
 /// Writes until there is a snapshot, and stops.
 async fn saved(folder: &Folder) {
-    let settings = Settings { snapshot_after_bytes: 10_000, ..Settings::new(folder.path()) };
+    let settings = ClusterSettings { snapshot_after_bytes: 10_000, ..ClusterSettings::new(folder.path()) };
     let cluster = Cluster::open(settings).await.unwrap();
     while cluster.metrics().snapshot == 0 {
         sign_in(&cluster, &alice(), None).await;
@@ -217,8 +217,8 @@ async fn torn_tail_is_truncated_and_earlier_entries_are_kept() {
         let cluster = folder.open().await;
 
         let view = cluster.view().await.unwrap();
-        assert!(view.session(&kept.sid, Kind::Online).is_some(), "cut at {length}");
-        assert!(view.session(&torn.sid, Kind::Online).is_none(), "cut at {length}");
+        assert!(view.session(&kept.sid, SessionKind::Online).is_some(), "cut at {length}");
+        assert!(view.session(&torn.sid, SessionKind::Online).is_none(), "cut at {length}");
         cluster.shutdown().await.unwrap();
     }
 }
@@ -239,7 +239,7 @@ async fn corrupt_log_is_reported_and_nothing_is_served() {
         flipped[place] ^= 0x10;
         fs::write(&path, flipped).unwrap();
 
-        let opened = Cluster::open(Settings::new(folder.path())).await;
+        let opened = Cluster::open(ClusterSettings::new(folder.path())).await;
 
         assert!(matches!(opened, Err(Error::Damaged { .. })), "byte {place}: {opened:?}");
     }
@@ -258,11 +258,11 @@ async fn corrupt_snapshot_is_reported_and_nothing_is_served() {
         let mut flipped = whole.clone();
         flipped[place] ^= 0x10;
         fs::write(&path, flipped).unwrap();
-        let opened = Cluster::open(Settings::new(folder.path())).await;
+        let opened = Cluster::open(ClusterSettings::new(folder.path())).await;
         assert!(matches!(opened, Err(Error::Damaged { .. })), "byte {place}: {opened:?}");
     }
     fs::remove_file(&path).unwrap();
-    let opened = Cluster::open(Settings::new(folder.path())).await;
+    let opened = Cluster::open(ClusterSettings::new(folder.path())).await;
     assert!(matches!(opened, Err(Error::Damaged { .. })), "{opened:?}");
 }
 
@@ -272,7 +272,7 @@ async fn identity_without_its_log_is_rejected() {
     folder.open().await.shutdown().await.unwrap();
     fs::remove_dir_all(folder.path().join("log")).unwrap();
 
-    let opened = Cluster::open(Settings::new(folder.path())).await;
+    let opened = Cluster::open(ClusterSettings::new(folder.path())).await;
 
     assert!(matches!(opened, Err(Error::Damaged { .. })), "{opened:?}");
 }

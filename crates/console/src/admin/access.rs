@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     RealmView, UserRecord,
-    identity::actor::{Actor, Resource, Target},
+    identity::actor::{Actor, AdminResource, PermissionTarget},
 };
 use keyraft_realm::admin_roles::{Permission, Principal};
 
@@ -28,7 +28,7 @@ impl Access<'_> {
         let target = target(route, parameters);
         // These pages show the realm's client scopes too.
         let has_scopes = route.path.starts_with("clients/{client-uuid}/client-scopes");
-        may(target.resource(self.user)) && (!has_scopes || may(Resource::AllClients))
+        may(target.resource(self.user)) && (!has_scopes || may(AdminResource::AllClients))
     }
 
     pub(super) fn may_open(self, route: &Route, parameters: &Parameters) -> bool {
@@ -41,13 +41,13 @@ impl Access<'_> {
 
     /// Whether to link to a page. Lists show only users who may be viewed, so another user's page is assumed to open.
     pub(super) fn may_link(self, route: &Route, parameters: &Parameters) -> bool {
-        let is_other_user = || matches!(target(route, parameters), Target::User(id) if self.user.is_none_or(|own| own.user.id != id));
+        let is_other_user = || matches!(target(route, parameters), PermissionTarget::User(id) if self.user.is_none_or(|own| own.user.id != id));
         self.may_open(route, parameters)
             || self.actor.has_grants() && route.view == Permission::ViewUsers && is_other_user()
     }
 }
 
 /// The entity that a page concerns.
-pub(super) fn target(route: &Route, parameters: &Parameters) -> Target {
-    Target::of(&route.path, |name| parameters.get(name).map_or("", String::as_str))
+pub(super) fn target(route: &Route, parameters: &Parameters) -> PermissionTarget {
+    PermissionTarget::of(&route.path, |name| parameters.get(name).map_or("", String::as_str))
 }

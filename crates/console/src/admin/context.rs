@@ -5,8 +5,8 @@ use std::{ops::Deref, sync::Arc};
 use http::HeaderMap;
 use keyraft_core::{
     ClientView, Core, Error, RealmView, UserRecord,
-    directory::Purpose,
-    identity::actor::{Actor, RequestInfo, Resource},
+    directory::ReadPurpose,
+    identity::actor::{Actor, RequestInfo, AdminResource},
 };
 use keyraft_model::{ClientUuid, EntityKind, UnixMs, UserId};
 use keyraft_oidc::Oidc;
@@ -121,13 +121,13 @@ impl Context {
     }
 
     /// Whether the administrator has a permission on a resource, by a role or by a grant.
-    pub(super) fn may(&self, permission: Permission, resource: Resource<'_>) -> bool {
+    pub(super) fn may(&self, permission: Permission, resource: AdminResource<'_>) -> bool {
         self.actor.may(&self.realm, permission, resource)
     }
 
     /// Whether the administrator may view a user.
     pub(super) fn may_view(&self, record: &UserRecord) -> bool {
-        self.may(Permission::ViewUsers, Resource::UserRecord(record))
+        self.may(Permission::ViewUsers, AdminResource::UserRecord(record))
     }
 
     /// Whether the administrator's roles give a permission in the whole realm.
@@ -153,7 +153,7 @@ impl Context {
     pub(super) async fn user(&self) -> Result<Arc<UserRecord>, Error> {
         let id = UserId::from(self.parameter("user-id"));
         self.core
-            .current_user(&self.realm, &id, Purpose::Administration)
+            .current_user(&self.realm, &id, ReadPurpose::Administration)
             .await?
             .ok_or(Error::NotFound(EntityKind::User))
     }

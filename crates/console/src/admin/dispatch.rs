@@ -12,7 +12,7 @@ use axum::{
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri};
 use keyraft_core::{
     Error, RealmView,
-    identity::actor::{Actor, Target},
+    identity::actor::{Actor, PermissionTarget},
 };
 use keyraft_management::AdministrationExt as _;
 use keyraft_model::{DurationMs, EntityKind};
@@ -20,7 +20,7 @@ use keyraft_oidc::{Oidc, realm_request::RealmRequest};
 use keyraft_realm::admin_roles::Permission;
 use keyraft_web::{
     CookieJar, Query, RequestId,
-    cookies::{Cookie, Lifetime},
+    cookies::{Cookie, CookieLifetime},
     csrf, page,
 };
 use percent_encoding::percent_decode_str;
@@ -85,7 +85,7 @@ async fn dispatch(
     let route = route::find(&segments).ok_or(Error::NotFound(EntityKind::Page))?;
     let parameters = route.parameters(&segments);
     let subject = match access::target(route, &parameters) {
-        Target::User(id) if actor.has_grants() => oidc.core.user(&realm, &id).await?,
+        PermissionTarget::User(id) if actor.has_grants() => oidc.core.user(&realm, &id).await?,
         _ => None,
     };
     let access =
@@ -201,7 +201,7 @@ fn respond(cx: &Context, reply: Result<Reply, Error>, cookies: &mut CookieJar) -
         Reply::Done { url, message } => {
             if !message.is_empty() {
                 let message: String = message.chars().take(MAX_MESSAGE).collect();
-                sealer.set(cookies, MESSAGE, "", &message, Lifetime::For(MESSAGE_FOR));
+                sealer.set(cookies, MESSAGE, "", &message, CookieLifetime::For(MESSAGE_FOR));
             }
             page::redirect(StatusCode::SEE_OTHER, &url)
         }

@@ -4,7 +4,7 @@ use http::StatusCode;
 use keyraft_core::{Error, services::external_mappers::MapperFailure};
 use keyraft_management::user_jobs;
 use keyraft_model::Conflict;
-use keyraft_realm::user_profile::Fault;
+use keyraft_realm::user_profile::ProfileFault;
 use keyraft_web::{Messages, RequestId, body::BodyError};
 
 /// An error at the form field with that key.
@@ -95,7 +95,7 @@ fn conflict(what: Conflict, name: &str) -> String {
     }
 }
 
-fn profile(fault: &Fault) -> Problem {
+fn profile(fault: &ProfileFault) -> Problem {
     let parameters: Vec<String> = fault
         .params
         .iter()

@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 
 use axum::{Json, response::IntoResponse as _};
 use http::header;
-use keyraft_core::identity::actor::Resource;
+use keyraft_core::identity::actor::AdminResource;
 use keyraft_management::{AdministrationExt as _, clients::ClientSearch, users::UserQuery};
-use keyraft_model::{EntityKind, EventType, HookKind, Role, setting::Target, text};
+use keyraft_model::{EntityKind, EventType, HookKind, Role, setting::ReferenceTarget, text};
 use keyraft_realm::webhooks;
 use keyraft_web::page::NO_STORE;
 
@@ -103,19 +103,19 @@ async fn answer(cx: Context) -> Result<Reply, Error> {
 
 impl Picker {
     /// The picker of a setting that refers to an entity.
-    pub(super) fn of(target: Target) -> Option<Self> {
+    pub(super) fn of(target: ReferenceTarget) -> Option<Self> {
         match target {
-            Target::Role => Some(Self::Role),
-            Target::Group => Some(Self::Group),
-            Target::GroupName => Some(Self::GroupName),
-            Target::Client => Some(Self::Client),
-            Target::ClientScope => Some(Self::ClientScope),
-            Target::Flow => Some(Self::Flow),
-            Target::Hook(HookKind::Claims) => Some(Self::ClaimsHook),
-            Target::Hook(HookKind::Login) => Some(Self::LoginHook),
-            Target::Hook(HookKind::UserStore) => Some(Self::UserStoreHook),
-            Target::Hook(HookKind::Sms) => Some(Self::SmsHook),
-            Target::Attribute | Target::StoreRole | Target::StoreGroup => None,
+            ReferenceTarget::Role => Some(Self::Role),
+            ReferenceTarget::Group => Some(Self::Group),
+            ReferenceTarget::GroupName => Some(Self::GroupName),
+            ReferenceTarget::Client => Some(Self::Client),
+            ReferenceTarget::ClientScope => Some(Self::ClientScope),
+            ReferenceTarget::Flow => Some(Self::Flow),
+            ReferenceTarget::Hook(HookKind::Claims) => Some(Self::ClaimsHook),
+            ReferenceTarget::Hook(HookKind::Login) => Some(Self::LoginHook),
+            ReferenceTarget::Hook(HookKind::UserStore) => Some(Self::UserStoreHook),
+            ReferenceTarget::Hook(HookKind::Sms) => Some(Self::SmsHook),
+            ReferenceTarget::Attribute | ReferenceTarget::StoreRole | ReferenceTarget::StoreGroup => None,
         }
     }
 
@@ -127,7 +127,7 @@ impl Picker {
     pub(super) async fn search(self, cx: &Context, search: &str) -> Result<Matches, Error> {
         let realm = &cx.realm;
         let groups =
-            || realm.groups.iter().filter(|group| cx.may(Permission::ViewGroups, Resource::Group(&group.id)));
+            || realm.groups.iter().filter(|group| cx.may(Permission::ViewGroups, AdminResource::Group(&group.id)));
         let names = match self {
             _ if search.chars().count() > MAX_SEARCH => Vec::new(),
             Self::Role => roles(cx, search, '.', |_| true).await?,
@@ -144,7 +144,7 @@ impl Picker {
             Self::Organization if realm.organizations_enabled() => {
                 let all = realm.organizations.iter();
                 let visible =
-                    all.filter(|one| cx.may(Permission::ViewOrganizations, Resource::Organization(&one.id)));
+                    all.filter(|one| cx.may(Permission::ViewOrganizations, AdminResource::Organization(&one.id)));
                 containing(visible.map(|one| &one.alias), search)
             }
             Self::Flow if cx.has(Permission::ViewRealm) => {
@@ -158,7 +158,7 @@ impl Picker {
                 let hooks = realm
                     .hooks
                     .iter()
-                    .filter(|hook| may_view && Self::of(Target::Hook(hook.kind)) == Some(self));
+                    .filter(|hook| may_view && Self::of(ReferenceTarget::Hook(hook.kind)) == Some(self));
                 containing(hooks.map(|hook| &hook.name), search)
             }
             Self::EventType => containing(EventType::ALL.iter().map(|kind| kind.as_str()), search),
@@ -186,7 +186,7 @@ fn message_types() -> impl Iterator<Item = String> {
 
 /// Finds users by the start of a name or email address.
 async fn users(cx: &Context, search: &str) -> Result<Vec<String>, Error> {
-    if !cx.actor.may_have(Permission::ViewUsers) || !cx.may(Permission::QueryUsers, Resource::AllUsers) {
+    if !cx.actor.may_have(Permission::ViewUsers) || !cx.may(Permission::QueryUsers, AdminResource::AllUsers) {
         return Ok(Vec::new());
     }
     // Several words or a wildcard would scan all users at each keystroke.

@@ -5,13 +5,13 @@
 
 use std::sync::Arc;
 
-use keyraft_core::{Core, Error, RealmView, auth::admission::Path};
+use keyraft_core::{Core, Error, RealmView, auth::admission::AdmissionPath};
 use keyraft_model::{DurationMs, UnixMs};
 use keyraft_oidc::{Oidc, local_client};
 use keyraft_realm::admin_roles::Principal;
 use keyraft_web::{
     CookieJar,
-    cookies::{Cookie, Lifetime, SameSite},
+    cookies::{Cookie, CookieLifetime, SameSite},
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -64,7 +64,7 @@ impl Session {
             return Ok(None);
         };
         let Ok(active) =
-            local_client::find(oidc, Path::AdminConsole, home, CLIENT, &ticket.sid, ticket.issued).await?
+            local_client::find(oidc, AdmissionPath::AdminConsole, home, CLIENT, &ticket.sid, ticket.issued).await?
         else {
             return Ok(None);
         };
@@ -113,7 +113,7 @@ impl Sealer {
         cookie: Cookie,
         part: &str,
         value: &impl Serialize,
-        lifetime: Lifetime,
+        lifetime: CookieLifetime,
     ) {
         let plain = serde_json::json!(value).to_string();
         cookies.set_part(

@@ -14,13 +14,13 @@ use keyraft_crypto::{digest, random};
 use keyraft_model::DurationMs;
 use keyraft_oidc::{
     Oidc,
-    local_client::{self, Redemption},
+    local_client::{self, CodeRedemption},
     realm_request::RealmRequest,
 };
 use keyraft_realm::admin_roles::{MASTER, Permission};
 use keyraft_web::{
     CookieJar, Fields, Query, RequestOrigin,
-    cookies::{Cookie, Lifetime},
+    cookies::{Cookie, CookieLifetime},
     page,
 };
 use serde::{Deserialize, Serialize};
@@ -87,7 +87,7 @@ pub(super) async fn start(State(oidc): State<Oidc>, req: RealmRequest, Query(que
         PENDING,
         &state,
         &pending,
-        Lifetime::For(PENDING_FOR),
+        CookieLifetime::For(PENDING_FOR),
     );
     let parameters = path!(
         "client_id={}&redirect_uri={}&response_type=code&scope=openid&state={}&nonce={}&code_challenge={}\
@@ -142,7 +142,7 @@ async fn finish(
     };
     let redirect_uri = console_url(req);
     let redemption =
-        Redemption { client_id: CLIENT, code, redirect_uri: &redirect_uri, verifier: &pending.verifier };
+        CodeRedemption { client_id: CLIENT, code, redirect_uri: &redirect_uri, verifier: &pending.verifier };
     let sid = match local_client::redeem_for_session(oidc, req, redemption).await? {
         Ok(sid) => sid,
         Err(cause) => {
@@ -155,7 +155,7 @@ async fn finish(
     };
     let issued = oidc.core.sessions.view().await?.now();
     let Ok(active) =
-        local_client::find(oidc, admission::Path::AdminConsole, &req.realm, CLIENT, &sid, issued).await?
+        local_client::find(oidc, admission::AdmissionPath::AdminConsole, &req.realm, CLIENT, &sid, issued).await?
     else {
         return Ok(layout::signed_out(req, StatusCode::FORBIDDEN, "The session has ended."));
     };
@@ -163,6 +163,6 @@ async fn finish(
     let earlier = sealer.get::<Ticket>(cookies, SESSION, "").filter(|earlier| earlier.sid == sid);
     let csrf = earlier.map_or_else(|| random::base64url(32), |earlier| earlier.csrf);
     let ticket = Ticket { sid, issued, authenticated: local_client::authenticated(&active.session), csrf };
-    sealer.set(cookies, SESSION, "", &ticket, Lifetime::Browser);
+    sealer.set(cookies, SESSION, "", &ticket, CookieLifetime::Browser);
     Ok(page::redirect(StatusCode::FOUND, &(redirect_uri + &pending.next)))
 }

@@ -7,7 +7,7 @@ use keyraft_realm::user_profile::is_email;
 use super::{
     MAX_COLUMNS, Unreadable, quoted,
     records::{Record, Records},
-    target::{MAX_NAME, Target},
+    target::{MAX_NAME, ColumnTarget},
 };
 
 /// The separators that spreadsheets write by default.
@@ -133,7 +133,7 @@ fn best_row(text: &str, separator: char, row: Option<u32>) -> Option<Header> {
     let mut records = Records::new(text, separator).map_while(Result::ok);
     let header = |record: Record| {
         let headings = record.filled().take(MAX_COLUMNS).filter(|cell| cell.len() <= MAX_NAME);
-        let known = headings.filter(|cell| Target::of_common_heading(cell).is_some()).count();
+        let known = headings.filter(|cell| ColumnTarget::of_common_heading(cell).is_some()).count();
         Header { separator, record, known }
     };
     if let Some(row) = row {

@@ -3,7 +3,7 @@
 use keyraft_management::user_jobs::ImportRow;
 use keyraft_realm::user_profile::UserProfile;
 
-use super::{Sheet, Target, Unreadable, quoted, row::RowBuilder, target::MAX_NAME};
+use super::{Sheet, ColumnTarget, Unreadable, quoted, row::RowBuilder, target::MAX_NAME};
 
 /// The maximum number of values in an import. It bounds the memory that many short cells or many grants take.
 const MAX_VALUES: usize = 2_000_000;
@@ -22,14 +22,14 @@ pub struct Grants {
 
 /// The meaning of a sheet.
 #[derive(Debug)]
-pub struct Mapping {
+pub struct SheetMapping {
     /// The target of each of the sheet's columns.
-    pub targets: Vec<Target>,
+    pub targets: Vec<ColumnTarget>,
     /// The additions to every row.
     pub grants: Grants,
 }
 
-impl Mapping {
+impl SheetMapping {
     /// Converts every row. Without a column of usernames, the email address is the username.
     ///
     /// # Errors
@@ -74,7 +74,7 @@ impl Mapping {
                 )));
             }
             let mut row = builder.row;
-            if !self.targets.contains(&Target::Username) {
+            if !self.targets.contains(&ColumnTarget::Username) {
                 row.user.username.clone_from(&row.user.email);
             }
             take(row);
@@ -86,7 +86,7 @@ impl Mapping {
         let fields = self
             .targets
             .iter()
-            .map(|target| if *target == Target::Disabled { &Target::Enabled } else { target });
+            .map(|target| if *target == ColumnTarget::Disabled { &ColumnTarget::Enabled } else { target });
         let single: Vec<_> = fields.zip(&sheet.columns).filter(|(field, _)| !field.is_repeatable()).collect();
         for (index, (field, second)) in single.iter().enumerate() {
             if let Some((_, first)) = single[..index].iter().find(|(other, _)| other == field) {
@@ -96,7 +96,7 @@ impl Mapping {
                 )));
             }
         }
-        if !self.targets.iter().any(|target| matches!(target, Target::Username | Target::Email)) {
+        if !self.targets.iter().any(|target| matches!(target, ColumnTarget::Username | ColumnTarget::Email)) {
             return Err(Unreadable("No column is the username or the email address. Choose one.".into()));
         }
         match self.grants.groups.iter().chain(&self.grants.roles).find(|name| name.chars().count() > MAX_NAME)

@@ -1,6 +1,6 @@
 //! Words the results of a user job, for the console and the command line.
 
-use keyraft_management::user_jobs::{JobAction, Outcome, Problem, RowResult, UserJob};
+use keyraft_management::user_jobs::{JobAction, RowOutcome, Problem, RowResult, UserJob};
 use keyraft_realm::representation::passwords::PasswordKind;
 
 use super::csv;
@@ -9,24 +9,24 @@ use super::csv;
 pub const BATCH: u16 = 1_000;
 
 /// Returns the name of an outcome in a job, such as "Created" or "To create".
-pub fn outcome_name(job: &UserJob, outcome: Outcome) -> &'static str {
+pub fn outcome_name(job: &UserJob, outcome: RowOutcome) -> &'static str {
     let (done, planned) = match outcome {
-        Outcome::Created => ("Created", "To create"),
-        Outcome::Done if matches!(job.action, JobAction::Import { .. }) => ("Updated", "To update"),
-        Outcome::Done => ("Done", "Ready"),
-        Outcome::Skipped => ("Skipped", "To skip"),
-        Outcome::Failed => ("Failed", "Invalid"),
+        RowOutcome::Created => ("Created", "To create"),
+        RowOutcome::Done if matches!(job.action, JobAction::Import { .. }) => ("Updated", "To update"),
+        RowOutcome::Done => ("Done", "Ready"),
+        RowOutcome::Skipped => ("Skipped", "To skip"),
+        RowOutcome::Failed => ("Failed", "Invalid"),
     };
     if job.dry_run { planned } else { done }
 }
 
 /// Returns the outcomes that have occurred, each with its number of rows.
-pub fn outcomes(job: &UserJob) -> impl Iterator<Item = (Outcome, u32)> {
+pub fn outcomes(job: &UserJob) -> impl Iterator<Item = (RowOutcome, u32)> {
     let all = [
-        (Outcome::Created, job.counts.created),
-        (Outcome::Done, job.counts.done),
-        (Outcome::Skipped, job.counts.skipped),
-        (Outcome::Failed, job.counts.failed),
+        (RowOutcome::Created, job.counts.created),
+        (RowOutcome::Done, job.counts.done),
+        (RowOutcome::Skipped, job.counts.skipped),
+        (RowOutcome::Failed, job.counts.failed),
     ];
     all.into_iter().filter(|(_, rows)| *rows > 0)
 }

@@ -7,7 +7,7 @@ use keyraft_management::{
 use keyraft_model::{MultiAttributes, credential_type, secrets::is_placeholder};
 use keyraft_realm::{representation::input::List, user_profile::UserProfile};
 
-use super::{Grants, Target, VALUE_SEPARATOR, quoted, target::is_settable_attribute};
+use super::{Grants, ColumnTarget, VALUE_SEPARATOR, quoted, target::is_settable_attribute};
 
 /// Booleans as people type them, and as spreadsheets write them in several languages.
 const TRUE: &str =
@@ -35,8 +35,8 @@ impl<'a> RowBuilder<'a> {
     }
 
     /// Reads a cell, or adds a problem to the row. An empty cell or a null sets nothing.
-    pub(super) fn set(&mut self, target: &Target, cell: &str) {
-        if cell.is_empty() || *target == Target::Skip || is_absent(target, cell) {
+    pub(super) fn set(&mut self, target: &ColumnTarget, cell: &str) {
+        if cell.is_empty() || *target == ColumnTarget::Skip || is_absent(target, cell) {
             return;
         }
         let before = self.values;
@@ -51,37 +51,37 @@ impl<'a> RowBuilder<'a> {
         self.add_roles(grants.roles.iter().map(String::as_str));
     }
 
-    fn read(&mut self, target: &Target, cell: &str) -> Result<(), String> {
+    fn read(&mut self, target: &ColumnTarget, cell: &str) -> Result<(), String> {
         check_intact(cell)?;
         let user = &mut self.row.user;
         match target {
-            Target::Skip => {}
-            Target::Username => user.username = Some(cell.into()),
-            Target::Email => user.email = Some(cell.into()),
-            Target::FirstName => user.first_name = Some(cell.into()),
-            Target::LastName => user.last_name = Some(cell.into()),
-            Target::Enabled => user.enabled = Some(state(cell).map_or_else(|| boolean(cell), Ok)?),
-            Target::Disabled => {
+            ColumnTarget::Skip => {}
+            ColumnTarget::Username => user.username = Some(cell.into()),
+            ColumnTarget::Email => user.email = Some(cell.into()),
+            ColumnTarget::FirstName => user.first_name = Some(cell.into()),
+            ColumnTarget::LastName => user.last_name = Some(cell.into()),
+            ColumnTarget::Enabled => user.enabled = Some(state(cell).map_or_else(|| boolean(cell), Ok)?),
+            ColumnTarget::Disabled => {
                 user.enabled = Some(state(cell).map_or_else(|| boolean(cell).map(|is| !is), Ok)?);
             }
-            Target::EmailVerified => user.email_verified = Some(boolean(cell)?),
-            Target::Password => user.credentials = Some(List(vec![temporary_password(cell)])),
-            Target::Groups => self.add_groups(names(cell)),
-            Target::Roles => self.add_roles(names(cell)),
-            Target::RequiredActions => {
+            ColumnTarget::EmailVerified => user.email_verified = Some(boolean(cell)?),
+            ColumnTarget::Password => user.credentials = Some(List(vec![temporary_password(cell)])),
+            ColumnTarget::Groups => self.add_groups(names(cell)),
+            ColumnTarget::Roles => self.add_roles(names(cell)),
+            ColumnTarget::RequiredActions => {
                 self.values += names(cell).count();
                 user.required_actions.get_or_insert_default().0.extend(names(cell).map(str::to_owned));
             }
-            Target::Attribute(name) if self.profile.attribute(name).is_some_and(|own| !own.multivalued) => {
+            ColumnTarget::Attribute(name) if self.profile.attribute(name).is_some_and(|own| !own.multivalued) => {
                 self.add_attribute(name, vec![cell.into()])?;
             }
-            Target::Attribute(name) => {
+            ColumnTarget::Attribute(name) => {
                 self.add_attribute(
                     name,
                     cell.split(VALUE_SEPARATOR).map(|value| value.trim().into()).collect(),
                 )?;
             }
-            Target::UnmanagedAttributes => {
+            ColumnTarget::UnmanagedAttributes => {
                 let attributes: MultiAttributes =
                     serde_json::from_str(cell).map_err(|_| r#"Write JSON such as {"floor": ["3"]}."#)?;
                 for (name, values) in attributes {
@@ -125,10 +125,10 @@ impl<'a> RowBuilder<'a> {
 }
 
 /// Whether a cell stands for a value that the file does not have. The job decides that for passwords, and counts them.
-fn is_absent(target: &Target, cell: &str) -> bool {
+fn is_absent(target: &ColumnTarget, cell: &str) -> bool {
     match target {
-        Target::Password => false,
-        Target::Username | Target::Email | Target::FirstName | Target::LastName => {
+        ColumnTarget::Password => false,
+        ColumnTarget::Username | ColumnTarget::Email | ColumnTarget::FirstName | ColumnTarget::LastName => {
             cell != "Null" && is_placeholder(cell)
         }
         _ => NULLS.contains(&cell),

@@ -3,7 +3,7 @@
 use encoding_rs::Encoding;
 
 use super::{
-    Format, MAX_BYTES, MAX_CELL, MAX_COLUMNS, MAX_ROWS, Unreadable, column_letters, encoding,
+    SheetFormat, MAX_BYTES, MAX_CELL, MAX_COLUMNS, MAX_ROWS, Unreadable, column_letters, encoding,
     header::{self, Header},
     quoted,
     records::{Record, Records},
@@ -53,7 +53,7 @@ impl Sheet {
     ///
     /// # Errors
     /// Fails if the file is broken, ambiguous, without rows or beyond a limit.
-    pub fn read(bytes: &[u8], format: &Format) -> Result<Self, Unreadable> {
+    pub fn read(bytes: &[u8], format: &SheetFormat) -> Result<Self, Unreadable> {
         if bytes.len() > MAX_BYTES {
             return Err(Unreadable(format!("The file has more than {} MiB. Split it.", MAX_BYTES >> 20)));
         }

@@ -1,7 +1,7 @@
 //! The fields of a user that a column can fill, and the headings by which they are recognized.
 
 use keyraft_model::user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, LOCALE, USERNAME};
-use keyraft_realm::user_profile::{Editor, ROOT, Unmanaged, UserProfile};
+use keyraft_realm::user_profile::{ProfileEditor, ROOT, UnmanagedPolicy, UserProfile};
 
 /// The start of an attribute's key.
 const ATTRIBUTE: &str = "attributes.";
@@ -14,8 +14,8 @@ const SERVER_COLUMNS: [&str; 3] = ["id", "created", "lastsignin"];
 
 /// The meaning of a column.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "`Target::names` has the label of each variant")]
-pub enum Target {
+#[expect(missing_docs, reason = "`ColumnTarget::names` has the label of each variant")]
+pub enum ColumnTarget {
     Skip,
     Username,
     Email,
@@ -32,7 +32,7 @@ pub enum Target {
     Attribute(String),
 }
 
-impl Target {
+impl ColumnTarget {
     const FIELDS: [Self; 12] = [
         Self::Username,
         Self::Email,
@@ -179,13 +179,13 @@ pub(super) fn is_settable_attribute(name: &str, profile: &UserProfile) -> bool {
 
 fn may_set(name: &str, profile: &UserProfile) -> bool {
     match profile.attribute(name) {
-        Some(attribute) => attribute.may_edit(Editor::Admin),
+        Some(attribute) => attribute.may_edit(ProfileEditor::Admin),
         None if name == LOCALE => profile.internationalized,
         None => {
             ROOT.contains(&name)
                 || matches!(
                     profile.unmanaged_attribute_policy,
-                    Some(Unmanaged::Enabled | Unmanaged::AdminEdit)
+                    Some(UnmanagedPolicy::Enabled | UnmanagedPolicy::AdminEdit)
                 )
         }
     }

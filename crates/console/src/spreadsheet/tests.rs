@@ -16,15 +16,15 @@ fn profile() -> UserProfile {
     serde_json::from_value(json!({"attributes": attributes})).unwrap()
 }
 
-fn read_as(file: impl AsRef<[u8]>, format: &Format) -> Result<Vec<Value>, Unreadable> {
+fn read_as(file: impl AsRef<[u8]>, format: &SheetFormat) -> Result<Vec<Value>, Unreadable> {
     let (sheet, profile) = (Sheet::read(file.as_ref(), format)?, profile());
-    let target = |column: &Column| Target::of_heading(&column.heading, &profile).unwrap_or(Target::Skip);
-    let mapping = Mapping { targets: sheet.columns.iter().map(target).collect(), grants: Grants::default() };
+    let target = |column: &Column| ColumnTarget::of_heading(&column.heading, &profile).unwrap_or(ColumnTarget::Skip);
+    let mapping = SheetMapping { targets: sheet.columns.iter().map(target).collect(), grants: Grants::default() };
     Ok(mapping.rows(&sheet, &profile)?.iter().map(|row| json!(row)).collect())
 }
 
 fn read(file: impl AsRef<[u8]>) -> Result<Vec<Value>, Unreadable> {
-    read_as(file, &Format::default())
+    read_as(file, &SheetFormat::default())
 }
 
 fn row_with(heading: &str, cell: &str) -> Value {
@@ -65,7 +65,7 @@ fn every_way_of_saving_a_sheet_gives_the_same_users() {
 #[test]
 fn rows_are_numbered_as_in_a_spreadsheet_and_omissions_are_noted() {
     let file = b"sep=,\nStaff\n\nuser,groups,roles\nann,\"a\nb\",\n\nuser,groups,roles\nbob,a\n";
-    let sheet = Sheet::read(file, &Format::default()).unwrap();
+    let sheet = Sheet::read(file, &SheetFormat::default()).unwrap();
     assert_eq!(sheet.rows().map(|(number, _)| number).collect::<Vec<_>>(), [4, 7]);
     let noted: Vec<_> = sheet.notes.iter().map(|note| note.split_once(": ").unwrap().1).collect();
     assert_eq!(noted, ["row 1.", "row 6.", "row 7."]);
@@ -74,7 +74,7 @@ fn rows_are_numbered_as_in_a_spreadsheet_and_omissions_are_noted() {
 #[test]
 fn values_that_look_like_headings_do_not_move_the_header() {
     for file in ["Who,Team\nann,sales\nbob,mail\n", "username,Kind,State\nann,a,b\nbob,user,active\n"] {
-        assert_eq!(Sheet::read(file.as_bytes(), &Format::default()).unwrap().row_count, 2, "{file}");
+        assert_eq!(Sheet::read(file.as_bytes(), &SheetFormat::default()).unwrap().row_count, 2, "{file}");
     }
 }
 
@@ -108,7 +108,7 @@ fn broken_or_ambiguous_file_is_refused_with_its_cause() {
 
 #[test]
 fn limits_are_exact() {
-    let is_read = |file: String| Sheet::read(file.as_bytes(), &Format::default()).is_ok();
+    let is_read = |file: String| Sheet::read(file.as_bytes(), &SheetFormat::default()).is_ok();
     for (excess, expected) in [(0, true), (1, false)] {
         assert_eq!(is_read(format!("user\n{}", "a\n".repeat(MAX_ROWS + excess))), expected);
         assert_eq!(is_read(format!("user\n{}", "é".repeat(MAX_CELL + excess))), expected);
@@ -119,7 +119,7 @@ fn limits_are_exact() {
 
 #[test]
 fn named_format_replaces_the_detection() {
-    let format = Format { separator: Some("!".into()), encoding: Some("cp1251".into()), header_row: Some(2) };
+    let format = SheetFormat { separator: Some("!".into()), encoding: Some("cp1251".into()), header_row: Some(2) };
     let rows = read_as(b"user!mail!last\nmail!first\na@example.com!\xc8\xe2\xe0\xed", &format).unwrap();
     assert_eq!(
         rows[0]["user"],

@@ -1,13 +1,13 @@
 //! Adds, lists, labels and deletes a user's credentials.
 
-use keyraft_model::{Credential, CredentialId, EntityKind, Operation, UserId, credential_type};
+use keyraft_model::{Credential, CredentialId, EntityKind, OperationType, UserId, credential_type};
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
 use keyraft_store::credentials;
 
 use crate::{
     Core, Error, Field, RealmView,
     auth::trusted_devices,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
 
 /// Whether users may delete their own credentials of this type.
@@ -104,10 +104,10 @@ impl Core {
             let record = self.user(realm, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
             actor.require_permissions_of_user(realm, &record)?;
             if found.as_ref().is_some_and(|held| held.kind == credential_type::PASSWORD) {
-                actor.require(realm, Permission::ResetPassword, Resource::UserRecord(&record))?;
+                actor.require(realm, Permission::ResetPassword, AdminResource::UserRecord(&record))?;
             }
         }
-        let mut audit = actor.audit_user(realm, Operation::Action, user, &format!("/credentials/{id}"));
+        let mut audit = actor.audit_user(realm, OperationType::Action, user, &format!("/credentials/{id}"));
         if let Some(found) = found {
             audit = audit.detail("credential_type", &found.kind).detail("credential_id", id.as_str());
             if let Some(label) = &found.user_label {

@@ -1,11 +1,11 @@
 //! Deletes an account at its owner's request.
 
 use keyraft_model::{EntityKind, UserId};
-use keyraft_realm::{authz, federation, required_actions::Action};
+use keyraft_realm::{authz, federation, required_actions::BuiltInAction};
 
 use crate::{
     Core, Error, RealmView, UserRecord,
-    auth::removal::Removal,
+    auth::removal::RemovalReason,
     identity::{actor::Actor, audit::Audit},
 };
 
@@ -16,7 +16,7 @@ impl Core {
     /// # Errors
     /// [`Error::Unavailable`].
     pub async fn may_delete_own_account(&self, realm: &RealmView, user: &UserRecord) -> Result<bool, Error> {
-        if Action::DeleteAccount.enabled_in(&realm.required_actions).is_none()
+        if BuiltInAction::DeleteAccount.enabled_in(&realm.required_actions).is_none()
             || federation::is_read_only(realm, &user.user)
         {
             return Ok(false);
@@ -43,6 +43,6 @@ impl Core {
             return Err(Error::Denied("the user may not delete their account"));
         }
         Box::pin(self.delete_entry_as(actor, realm, user)).await?;
-        self.remove_user(actor, &Audit::default(), realm, user, Removal::Final).await
+        self.remove_user(actor, &Audit::default(), realm, user, RemovalReason::Final).await
     }
 }

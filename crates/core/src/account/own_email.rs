@@ -8,8 +8,8 @@ use keyraft_model::{
 };
 use keyraft_realm::{
     federation,
-    required_actions::Action,
-    user_profile::{self, Change, Editor},
+    required_actions::BuiltInAction,
+    user_profile::{self, ProfileChange, ProfileEditor},
 };
 use keyraft_store::users;
 
@@ -34,14 +34,14 @@ pub enum EmailChange<'a> {
 
 /// Whether the realm has `UPDATE_EMAIL` enabled and lets this user edit their address.
 pub fn may_change(realm: &RealmView, user: &User) -> bool {
-    Action::UpdateEmail.enabled_in(&realm.required_actions).is_some()
+    BuiltInAction::UpdateEmail.enabled_in(&realm.required_actions).is_some()
         && !federation::is_read_only(realm, user)
-        && realm.profile().attribute(EMAIL).is_none_or(|email| email.may_edit(Editor::User))
+        && realm.profile().attribute(EMAIL).is_none_or(|email| email.may_edit(ProfileEditor::User))
 }
 
 /// Whether `UPDATE_EMAIL` is enabled and confirms addresses, by its own or the realm's `verifyEmail`.
 pub fn confirms_addresses(realm: &RealmView) -> bool {
-    Action::UpdateEmail
+    BuiltInAction::UpdateEmail
         .enabled_in(&realm.required_actions)
         .is_some_and(|action| realm.verify_email || action.config.setting(action_config::VERIFY_EMAIL))
 }
@@ -117,8 +117,8 @@ fn validate(realm: &RealmView, user: &User, scopes: &[String], new: &str) -> Res
     }
     let values = if new.is_empty() { Vec::new() } else { vec![new.to_owned()] };
     let submitted = MultiAttributes::from_iter([(EMAIL.to_owned(), values)]);
-    let faults = realm.profile().email_faults(&Change {
-        editor: Editor::User,
+    let faults = realm.profile().email_faults(&ProfileChange {
+        editor: ProfileEditor::User,
         stored: Some(&user_profile::values_of(user)),
         submitted: &submitted,
         username_editable: realm.edit_username_allowed,

@@ -3,9 +3,9 @@
 use keyraft_model::{EntityKind, MultiAttributes, User, UserId};
 use keyraft_realm::{
     federation,
-    user_profile::{self, Change, Editor, Fault, values_of},
+    user_profile::{self, ProfileChange, ProfileEditor, ProfileFault, values_of},
 };
-use keyraft_store::{Source, users};
+use keyraft_store::{ReadSource, users};
 
 use crate::{
     Core, Error, RealmView,
@@ -63,7 +63,7 @@ impl Core {
 
 /// Validates an update and returns the changed user; `None` for a read-only user whom it does not change.
 async fn updated(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmView,
     user: &User,
     scopes: &[String],
@@ -72,8 +72,8 @@ async fn updated(
     let stored = user_profile::values_of(user);
     let submitted = update(&stored);
     names::are_free(on, realm, &submitted, Some(&user.id)).await?;
-    let values = realm.profile_of(user).check(&Change {
-        editor: Editor::User,
+    let values = realm.profile_of(user).check(&ProfileChange {
+        editor: ProfileEditor::User,
         stored: Some(&stored),
         submitted: &submitted,
         username_editable: realm.edit_username_allowed,
@@ -97,7 +97,7 @@ pub(super) fn unchanged(stored: &MultiAttributes, wanted: &MultiAttributes) -> R
     let added = wanted.keys().filter(|name| !stored.contains_key(*name));
     let faults: Vec<_> = (stored.keys().chain(added))
         .filter(|name| filled(stored, name) != filled(wanted, name))
-        .map(|name| Fault {
+        .map(|name| ProfileFault {
             field: name.clone(),
             message: "error-user-attribute-read-only".into(),
             params: Vec::new(),

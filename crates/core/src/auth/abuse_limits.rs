@@ -19,7 +19,7 @@ use keyraft_model::{Event, EventError, EventType, UserId};
 use self::{counters::Counter, settings::Limit};
 use crate::{
     Core, Error, RealmView,
-    services::events::notices::{self, Notice},
+    services::events::notices::{self, EventNotice},
 };
 
 pub use self::settings::check_settings;
@@ -147,7 +147,7 @@ impl Core {
     pub(crate) async fn may_send_event_mail(
         &self,
         realm: &RealmView,
-        notice: &Notice,
+        notice: &EventNotice,
     ) -> Result<bool, Error> {
         // These limits apply on every network.
         let ip = Ipv4Addr::UNSPECIFIED.into();

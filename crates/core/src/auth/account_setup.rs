@@ -6,8 +6,8 @@ use keyraft_model::{UnixMs, User};
 use keyraft_realm::{
     federation,
     policies::password::PasswordPolicy,
-    required_actions::Action,
-    user_profile::{self, Change, Editor, Fault},
+    required_actions::BuiltInAction,
+    user_profile::{self, ProfileChange, ProfileEditor, ProfileFault},
 };
 
 use crate::RealmView;
@@ -28,33 +28,33 @@ pub struct FlowLogin<'a> {
 /// Only a `login` triggers the actions for the profile and the password. A user of an identity provider's assertion may
 /// never see a page of this server.
 pub fn due<'a>(realm: &RealmView, user: &'a User, login: Option<FlowLogin<'_>>) -> BTreeSet<&'a str> {
-    let is_enabled = |action: Action| action.enabled_in(&realm.required_actions).is_some();
+    let is_enabled = |action: BuiltInAction| action.enabled_in(&realm.required_actions).is_some();
     let mut due: BTreeSet<&str> = user.required_actions.iter().map(String::as_str).collect();
     let expects_address = login.is_some() || user.email.as_deref().is_some_and(|email| !email.is_empty());
-    if realm.verify_email && !user.email_verified && expects_address && is_enabled(Action::VerifyEmail) {
-        due.insert(Action::VerifyEmail.alias());
+    if realm.verify_email && !user.email_verified && expects_address && is_enabled(BuiltInAction::VerifyEmail) {
+        due.insert(BuiltInAction::VerifyEmail.alias());
     }
     let Some(login) = login else { return due };
-    if is_enabled(Action::VerifyProfile)
+    if is_enabled(BuiltInAction::VerifyProfile)
         && !federation::is_read_only(realm, user)
         && !profile_faults(realm, user, login.scopes).is_empty()
     {
-        due.insert(Action::VerifyProfile.alias());
+        due.insert(BuiltInAction::VerifyProfile.alias());
     }
     let policy = PasswordPolicy::of(realm.password_policy.as_deref());
     if login.password_created.is_some_and(|created| policy.is_too_old(created, login.now))
-        && is_enabled(Action::UpdatePassword)
+        && is_enabled(BuiltInAction::UpdatePassword)
     {
-        due.insert(Action::UpdatePassword.alias());
+        due.insert(BuiltInAction::UpdatePassword.alias());
     }
     due
 }
 
 /// Returns the violations of the user profile in the stored attributes.
-pub fn profile_faults(realm: &RealmView, user: &User, scopes: &[String]) -> Vec<Fault> {
+pub fn profile_faults(realm: &RealmView, user: &User, scopes: &[String]) -> Vec<ProfileFault> {
     let values = user_profile::values_of(user);
-    let change = Change {
-        editor: Editor::User,
+    let change = ProfileChange {
+        editor: ProfileEditor::User,
         stored: Some(&values),
         submitted: &values,
         username_editable: realm.edit_username_allowed,

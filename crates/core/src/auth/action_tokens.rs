@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Core, Error, RealmView,
-    auth::cut_off::{Signed, keys::predates_key},
+    auth::cut_off::{SignedItem, keys::predates_key},
 };
 
 /// Time for which the single-use marker outlives its token.
@@ -29,7 +29,7 @@ const MAX_SHARED_NONCES: u32 = 100;
 
 /// The type of an action token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Purpose {
+pub enum ActionTokenPurpose {
     /// A password reset that the user requested.
     ResetCredentials,
     /// Verification of the email address.
@@ -44,7 +44,7 @@ pub enum Purpose {
     LinkIdentityProvider,
 }
 
-impl Purpose {
+impl ActionTokenPurpose {
     const ALL: [Self; 6] = [
         Self::ResetCredentials,
         Self::VerifyEmail,
@@ -99,7 +99,7 @@ pub struct ActionToken {
     /// The user's id; empty if the invitee has no account.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub sub: String,
-    /// [`Purpose::name`].
+    /// [`ActionTokenPurpose::name`].
     pub typ: String,
     /// The `client_id` of the client to return to.
     pub azp: String,
@@ -155,7 +155,7 @@ pub enum ActionTokenError {
 impl ActionToken {
     /// Creates a token for a user of the realm with this `issuer`.
     pub fn new(
-        purpose: Purpose,
+        purpose: ActionTokenPurpose,
         issuer: &str,
         user: &User,
         client_id: &str,
@@ -202,7 +202,7 @@ impl ActionToken {
             eml: Some(invitation.email.clone()),
             reduri: Some(redirect_uri.to_owned()),
             org_id: Some(invitation.organization.clone()),
-            ..Self::new(Purpose::JoinOrganization, issuer, user, client_id, invitation.sent, lifespan)
+            ..Self::new(ActionTokenPurpose::JoinOrganization, issuer, user, client_id, invitation.sent, lifespan)
         }
     }
 
@@ -210,8 +210,8 @@ impl ActionToken {
     ///
     /// # Panics
     /// Never: [`ActionToken::read`] rejects unknown types.
-    pub fn purpose(&self) -> Purpose {
-        Purpose::parse(&self.typ).expect("only known token types are created or read")
+    pub fn purpose(&self) -> ActionTokenPurpose {
+        ActionTokenPurpose::parse(&self.typ).expect("only known token types are created or read")
     }
 
     /// Signs the token for the link's `key` parameter. A token that can set a password is bound to the user's current
@@ -229,7 +229,7 @@ impl ActionToken {
         let version = password_version(&core.credentials_with_federated(&realm.id, &user).await?);
         let mut bound = self.clone();
         // A confirmed link (`oasid`) must keep the nonce of the one that was mailed.
-        if self.purpose() == Purpose::ResetCredentials && self.oasid.is_none() {
+        if self.purpose() == ActionTokenPurpose::ResetCredentials && self.oasid.is_none() {
             let view = core.sessions.view().await?;
             let mut shared = (0..MAX_SHARED_NONCES)
                 .map(|number| Self { nonce: shared_nonce(&user, &version, number), ..self.clone() });
@@ -241,7 +241,7 @@ impl ActionToken {
     }
 
     fn sets_password(&self) -> bool {
-        self.purpose() == Purpose::ResetCredentials
+        self.purpose() == ActionTokenPurpose::ResetCredentials
             || self.rqac.iter().flatten().any(|action| action == UPDATE_PASSWORD)
     }
 
@@ -264,7 +264,7 @@ impl ActionToken {
         let kid = verified.header.kid().map(str::to_owned);
         let token: Self = verified.into_claims().map_err(|_| ActionTokenError::Invalid)?;
         // Check the type first to prevent token confusion: identity cookies are signed with the same key.
-        let is_ours = Purpose::parse(&token.typ).is_some() && token.iss == issuer && token.aud == issuer;
+        let is_ours = ActionTokenPurpose::parse(&token.typ).is_some() && token.iss == issuer && token.aud == issuer;
         if !is_ours {
             return Err(ActionTokenError::Invalid);
         }
@@ -320,12 +320,12 @@ impl Core {
     /// [`Error::Unavailable`].
     pub async fn is_action_token_spent(&self, realm: &RealmView, token: &ActionToken) -> Result<bool, Error> {
         // The use of an invitation is recorded in the database.
-        if token.purpose() == Purpose::JoinOrganization {
+        if token.purpose() == ActionTokenPurpose::JoinOrganization {
             return Ok(false);
         }
         let (view, user) = (self.sessions.view().await?, UserId::from(token.sub.as_str()));
         if view.is_taken(&token.ticket().once_key(realm, &user))
-            || self.void_reason(realm, &view, Signed::Link(token)).await?.is_some()
+            || self.void_reason(realm, &view, SignedItem::Link(token)).await?.is_some()
         {
             return Ok(true);
         }
@@ -374,7 +374,7 @@ mod tests {
     fn reset_link_without_a_password_version_is_superseded_by_a_later_second() {
         let (user, issued) = (User::default(), UnixMs(10_500));
         let link =
-            ActionToken::new(Purpose::ResetCredentials, "iss", &user, "shop", issued, DurationMs(60_000));
+            ActionToken::new(ActionTokenPurpose::ResetCredentials, "iss", &user, "shop", issued, DurationMs(60_000));
         let held = |kind: &str, created_date| {
             [Credential { kind: kind.into(), created_date, ..Credential::default() }]
         };

@@ -1,7 +1,7 @@
 //! Decides whether a user gets a session, a token, an assertion or a protected page.
 //!
 //! [`Core::admit`] is the only source of an [`Admitted`], and everything that starts a session or issues one of these
-//! takes one. [`Path::treatment`] has the exemptions. For a local user, admission reads only caches and the replicated
+//! takes one. [`AdmissionPath::treatment`] has the exemptions. For a local user, admission reads only caches and the replicated
 //! state, so it works while the database is unavailable.
 //!
 //! Logout and revocation need no admission, so that access can always be ended.
@@ -11,26 +11,26 @@ mod table;
 
 use std::{ops::Deref, sync::Arc};
 
-use keyraft_cluster::session::Notes;
+use keyraft_cluster::session::SessionNotes;
 use keyraft_model::{IdentityProvider, Realm, RealmId, UnixMs, UserId, realm_attribute};
 
 use self::decision::Facts;
 pub use self::{
-    decision::{Refusal, missing_membership, not_before},
-    table::{Path, Rule, Treatment},
+    decision::{AdmissionRefusal, missing_membership, not_before},
+    table::{AdmissionPath, Rule, Treatment},
 };
 use super::{account_setup::FlowLogin, second_factor};
-use crate::{ClientView, Core, Error, RealmView, UserRecord, directory::Purpose};
+use crate::{ClientView, Core, Error, RealmView, UserRecord, directory::ReadPurpose};
 
 /// The things that a request has established about its user. A rule that is checked without its evidence refuses.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Evidence<'a> {
+pub struct AdmissionEvidence<'a> {
     /// The identity provider that vouches for the user.
     pub provider: Option<&'a IdentityProvider>,
     /// The time at which the presented code, approval, token or cookie was issued.
     pub issued: Option<UnixMs>,
     /// The level of authentication.
-    pub level: Option<Level>,
+    pub level: Option<AuthenticationLevel>,
     /// The second factor.
     pub second_factor: SecondFactor,
     /// The facts of a login that has run a flow.
@@ -48,7 +48,7 @@ pub fn login_hook(realm: &Realm) -> Option<&str> {
 
 /// The level of authentication that a login has reached, and the one that it needs.
 #[derive(Clone, Copy, Debug)]
-pub struct Level {
+pub struct AuthenticationLevel {
     /// The reached level.
     pub reached: i64,
     /// The required level.
@@ -73,9 +73,9 @@ impl From<bool> for SecondFactor {
     }
 }
 
-impl<'a> Evidence<'a> {
+impl<'a> AdmissionEvidence<'a> {
     /// Returns the evidence of something that was issued at this time in a session with these notes.
-    pub fn of_session(notes: &Notes, issued: UnixMs) -> Self {
+    pub fn of_session(notes: &SessionNotes, issued: UnixMs) -> Self {
         Self { issued: Some(issued), second_factor: second_factor::is_noted(notes).into(), ..Self::default() }
     }
 
@@ -96,12 +96,12 @@ pub struct Admitted {
 
 impl Admitted {
     /// Returns the evidence for admitting the same authentication to another client or path.
-    pub fn evidence(&self) -> Evidence<'static> {
-        Evidence { second_factor: self.has_second_factor.into(), ..Evidence::default() }
+    pub fn evidence(&self) -> AdmissionEvidence<'static> {
+        AdmissionEvidence { second_factor: self.has_second_factor.into(), ..AdmissionEvidence::default() }
     }
 
     /// Checks that a session command is about this user, and records the second factor in its notes.
-    pub(super) fn stamp(&self, realm: &RealmId, user: &UserId, notes: &mut Notes) -> Result<(), Error> {
+    pub(super) fn stamp(&self, realm: &RealmId, user: &UserId, notes: &mut SessionNotes) -> Result<(), Error> {
         if *realm != self.realm || *user != self.record.user.id {
             return Err(Error::Internal("a session was requested for a user who was not admitted".into()));
         }
@@ -127,18 +127,18 @@ impl Core {
     /// [`Error::Unavailable`]. The inner error is the first rule that refuses.
     pub async fn admit(
         &self,
-        path: Path,
+        path: AdmissionPath,
         realm: &RealmView,
         client: Option<&ClientView>,
         user: &UserId,
-        evidence: Evidence<'_>,
-    ) -> Result<Result<Admitted, Refusal>, Error> {
+        evidence: AdmissionEvidence<'_>,
+    ) -> Result<Result<Admitted, AdmissionRefusal>, Error> {
         let purpose = match path {
-            Path::AccessToken | Path::Audience | Path::UmaGrant => Purpose::Token,
-            _ => Purpose::Session,
+            AdmissionPath::AccessToken | AdmissionPath::Audience | AdmissionPath::UmaGrant => ReadPurpose::Token,
+            _ => ReadPurpose::Session,
         };
         let Some(record) = self.current_user(realm, user, purpose).await? else {
-            return Ok(Err(Refusal::NoUser));
+            return Ok(Err(AdmissionRefusal::NoUser));
         };
         let reloaded = self.realm_with_memberships(realm, &record).await?;
         let realm = reloaded.as_deref().unwrap_or(realm);
@@ -150,7 +150,7 @@ impl Core {
             evidence,
             is_locked_out: path.checks(Rule::Lockout) && self.is_locked_out(realm, user).await?,
             // A CIBA approval has no session that a logout would have ended, and not-before times count whole seconds.
-            is_signed_out: match evidence.issued.filter(|_| path == Path::CibaGrant) {
+            is_signed_out: match evidence.issued.filter(|_| path == AdmissionPath::CibaGrant) {
                 Some(approved) => {
                     self.sessions.view().await?.is_authentication_void(&realm.id, user, approved)
                 }
@@ -184,8 +184,8 @@ impl Core {
         realm: &RealmView,
         audience: &ClientView,
         user: &Admitted,
-    ) -> Result<Result<Admitted, Refusal>, Error> {
-        self.admit(Path::Audience, realm, Some(audience), &user.user.id, user.evidence()).await
+    ) -> Result<Result<Admitted, AdmissionRefusal>, Error> {
+        self.admit(AdmissionPath::Audience, realm, Some(audience), &user.user.id, user.evidence()).await
     }
 
     /// Whether brute-force detection refuses a user for now.

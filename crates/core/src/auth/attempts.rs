@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use keyraft_cluster::command::{
-    AfterStep, Attempt, AttemptOutcome, AttemptPolicy, Command, Lockout, OnceKey, Outcome, SessionStep,
+    AfterStep, AttemptReservation, AttemptOutcome, AttemptPolicy, Command, Lockout, OnceKey, CommandOutcome, SessionStep,
     SignIn, TakeStep,
 };
 use keyraft_crypto::random;
@@ -129,7 +129,7 @@ impl SuccessfulAttempt {
         let taken = match self.take_step() {
             None => Ok(()),
             Some(command) => match sessions.write(command).await {
-                Ok(Outcome::Taken(true) | Outcome::Settled(_)) => return Ok(()),
+                Ok(CommandOutcome::Taken(true) | CommandOutcome::Settled(_)) => return Ok(()),
                 Ok(_) => Err(Error::CodeUsed),
                 Err(error) => Err(error),
             },
@@ -227,17 +227,17 @@ pub async fn reserve(sessions: &Sessions, realm: &Realm, user: Option<&UserId>) 
         let outcome = timed(sessions, command).await;
         reservation.count_if_abandoned();
         match outcome? {
-            Outcome::Attempt(Attempt::Reserved) => return Ok(Admission::Allowed(Some(reservation))),
-            Outcome::Attempt(Attempt::Locked { .. }) => {
+            CommandOutcome::Attempt(AttemptReservation::Reserved) => return Ok(Admission::Allowed(Some(reservation))),
+            CommandOutcome::Attempt(AttemptReservation::Locked { .. }) => {
                 // There is nothing to settle, and timing must not reveal that either.
                 simulate_command(sessions).await?;
                 return Ok(Admission::Locked);
             }
-            Outcome::Attempt(Attempt::Wait) if Instant::now() < deadline => {
+            CommandOutcome::Attempt(AttemptReservation::Wait) if Instant::now() < deadline => {
                 tokio::time::sleep(pause).await;
                 pause = (pause * 3 / 2).min(MAX_RETRY_DELAY);
             }
-            Outcome::Attempt(Attempt::Wait) => return Err(Error::Busy),
+            CommandOutcome::Attempt(AttemptReservation::Wait) => return Err(Error::Busy),
             _ => return Err(Error::Internal("unexpected outcome of reserving a login attempt".into())),
         }
     }
@@ -262,7 +262,7 @@ pub async fn settle(
     let command =
         Command::SettleAttempt { realm, user, attempt, outcome, policy, ip_address: ip_address.to_owned() };
     match timed(sessions, command).await? {
-        Outcome::Settled(lockout) => Ok(lockout),
+        CommandOutcome::Settled(lockout) => Ok(lockout),
         _ => Err(Error::Internal("unexpected outcome of settling a login attempt".into())),
     }
 }
@@ -295,7 +295,7 @@ pub async fn clear(sessions: &Sessions, realm: &RealmId, user: Option<&UserId>) 
 }
 
 /// Runs a command and records its duration.
-pub(super) async fn timed(sessions: &Sessions, command: Command) -> Result<Outcome, Error> {
+pub(super) async fn timed(sessions: &Sessions, command: Command) -> Result<CommandOutcome, Error> {
     let begun = Instant::now();
     let outcome = sessions.write(command).await?;
     sessions.timing.note(begun.elapsed());
@@ -310,14 +310,14 @@ pub(super) async fn simulate_command(sessions: &Sessions) -> Result<(), Error> {
 
 #[cfg(test)]
 mod tests {
-    use keyraft_cluster::{Cluster, Settings};
+    use keyraft_cluster::{Cluster, ClusterSettings};
 
     use super::*;
 
     #[tokio::test]
     async fn unknown_username_takes_the_time_of_two_commands_and_counts_nothing() {
         let folder = std::env::temp_dir().join(format!("keyraft-attempts-{}", random::uuid()));
-        let sessions = Sessions::new(Cluster::open(Settings::new(&folder)).await.expect("opens"));
+        let sessions = Sessions::new(Cluster::open(ClusterSettings::new(&folder)).await.expect("opens"));
         let realm = Realm { id: "shop".into(), brute_force_protected: true, ..Realm::default() };
         let command = Duration::from_millis(150);
         (0..100).for_each(|_| sessions.timing.note(command));

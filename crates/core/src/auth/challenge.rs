@@ -1,13 +1,13 @@
 //! Derives and checks the codes and links with which users sign in by email or SMS.
 //!
-//! Neither is stored. Each is a keyed hash of its [`Challenge`], so it is void in another login, for another user and
+//! Neither is stored. Each is a keyed hash of its [`LoginChallenge`], so it is void in another login, for another user and
 //! for another address or number. The browser carries the challenge and can replay it, so guesses and use are
 //! recorded in single-use markers. To prevent account enumeration, a wrong code takes the time of the same number of
 //! commands whether or not there is a recipient.
 
 use std::net::IpAddr;
 
-use keyraft_cluster::command::{AttemptOutcome, Command, OnceKey, OnceKind, Outcome};
+use keyraft_cluster::command::{AttemptOutcome, Command, OnceKey, OnceKind, CommandOutcome};
 use keyraft_crypto::{digest, encoding};
 use keyraft_model::{DurationMs, EventError, UnixMs, UserId};
 use keyraft_realm::flows::code_options::CodeOptions;
@@ -25,7 +25,7 @@ const MARKER_LIFESPAN: DurationMs = DurationMs::from_secs(1_860);
 
 /// The way in which a challenge reaches its recipient.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Channel {
+pub enum ChallengeChannel {
     /// An email.
     Email,
     /// A text message.
@@ -34,14 +34,14 @@ pub enum Channel {
 
 /// The user to whom a code or link is sent.
 #[derive(Clone, Copy, Debug)]
-pub struct Recipient<'a> {
+pub struct ChallengeRecipient<'a> {
     /// The user's id.
     pub user: &'a UserId,
     /// The verified email address, or the phone number.
     pub address: &'a str,
 }
 
-impl<'a> Recipient<'a> {
+impl<'a> ChallengeRecipient<'a> {
     /// Returns the user as the recipient of an email.
     ///
     /// An unverified address does not count. It may be a victim's, entered so that they sign in to the attacker's
@@ -60,13 +60,13 @@ impl<'a> Recipient<'a> {
 
 /// One message of one login.
 #[derive(Clone, Copy, Debug)]
-pub struct Challenge<'a> {
+pub struct LoginChallenge<'a> {
     /// The realm.
     pub realm: &'a RealmView,
     /// The way in which it is sent.
-    pub channel: Channel,
+    pub channel: ChallengeChannel,
     /// The recipient; `None` if nothing was sent, so that every answer is wrong.
-    pub recipient: Option<Recipient<'a>>,
+    pub recipient: Option<ChallengeRecipient<'a>>,
     /// The id of the login, which is derived from the browser and the tab.
     pub login: &'a str,
     /// The id of the execution, or another name for the step of the login.
@@ -77,12 +77,12 @@ pub struct Challenge<'a> {
     pub options: CodeOptions,
 }
 
-impl Challenge<'_> {
+impl LoginChallenge<'_> {
     fn identity(&self, purpose: &str) -> Vec<u8> {
         let recipient = self.recipient.map(|recipient| (recipient.user, recipient.address));
         let purpose = match self.channel {
-            Channel::Email => format!("email-{purpose}"),
-            Channel::Sms => format!("sms-{purpose}"),
+            ChallengeChannel::Email => format!("email-{purpose}"),
+            ChallengeChannel::Sms => format!("sms-{purpose}"),
         };
         json!([purpose, self.login, self.execution, self.sent_at.0, recipient]).to_string().into_bytes()
     }
@@ -103,16 +103,16 @@ impl Challenge<'_> {
 
 impl Core {
     /// Returns the code of a challenge.
-    pub fn code_of(&self, challenge: &Challenge<'_>) -> String {
+    pub fn code_of(&self, challenge: &LoginChallenge<'_>) -> String {
         digits(&self.challenge_secret(challenge, "code"), challenge.options.code_length)
     }
 
     /// Returns the secret in the link of a challenge.
-    pub fn email_link_key(&self, challenge: &Challenge<'_>) -> String {
+    pub fn email_link_key(&self, challenge: &LoginChallenge<'_>) -> String {
         encoding::base64url(&self.challenge_secret(challenge, "link"))
     }
 
-    fn challenge_secret(&self, challenge: &Challenge<'_>, purpose: &str) -> [u8; 32] {
+    fn challenge_secret(&self, challenge: &LoginChallenge<'_>, purpose: &str) -> [u8; 32] {
         let keys = self.keys.derive("email-challenge", challenge.realm.id.as_str());
         keys.current().keyed_hash(&challenge.identity(purpose))
     }
@@ -125,7 +125,7 @@ impl Core {
     /// [`Error::RateLimited`] after too many failures from `ip`; [`Error::Busy`]; [`Error::Unavailable`].
     pub async fn check_sent_code(
         &self,
-        challenge: &Challenge<'_>,
+        challenge: &LoginChallenge<'_>,
         code: &str,
         ip: IpAddr,
         secondary: bool,
@@ -162,7 +162,7 @@ impl Core {
     /// [`Error::Busy`]; [`Error::Unavailable`].
     pub async fn confirm_recipient(
         &self,
-        challenge: &Challenge<'_>,
+        challenge: &LoginChallenge<'_>,
         code: &str,
         ip: IpAddr,
     ) -> Result<bool, Error> {
@@ -175,7 +175,7 @@ impl Core {
     /// [`Error::Busy`]; [`Error::Unavailable`].
     pub async fn check_email_link(
         &self,
-        challenge: &Challenge<'_>,
+        challenge: &LoginChallenge<'_>,
         key: &str,
     ) -> Result<CredentialCheck, Error> {
         let now = self.sessions.view().await?.now();
@@ -193,9 +193,9 @@ impl Core {
         consumed.map(|_| CredentialCheck::Invalid)
     }
 
-    async fn guess(&self, challenge: &Challenge<'_>, code: &str, ip: IpAddr) -> Result<Guess, Error> {
+    async fn guess(&self, challenge: &LoginChallenge<'_>, code: &str, ip: IpAddr) -> Result<Guess, Error> {
         let view = self.sessions.view().await?;
-        let Some(Recipient { user, .. }) = challenge.recipient.filter(|_| !challenge.is_expired(view.now()))
+        let Some(ChallengeRecipient { user, .. }) = challenge.recipient.filter(|_| !challenge.is_expired(view.now()))
         else {
             return self.simulate_guess().await.map(|()| Guess::Wrong);
         };
@@ -215,7 +215,7 @@ impl Core {
     }
 
     /// Takes one of the guesses at a code. Returns `false` if none is left.
-    async fn take_guess(&self, challenge: &Challenge<'_>, user: &UserId) -> Result<bool, Error> {
+    async fn take_guess(&self, challenge: &LoginChallenge<'_>, user: &UserId) -> Result<bool, Error> {
         let view = self.sessions.view().await?;
         for number in 0..challenge.options.guesses {
             let key = challenge.marker(user, &format!("guess-{number}"));
@@ -223,14 +223,14 @@ impl Core {
                 continue;
             }
             let command = Command::TakeOnce { key, lifespan: MARKER_LIFESPAN };
-            if attempts::timed(&self.sessions, command).await? == Outcome::Taken(true) {
+            if attempts::timed(&self.sessions, command).await? == CommandOutcome::Taken(true) {
                 return Ok(true);
             }
         }
         Ok(false)
     }
 
-    async fn consume(&self, challenge: &Challenge<'_>, user: &UserId) -> Result<bool, Error> {
+    async fn consume(&self, challenge: &LoginChallenge<'_>, user: &UserId) -> Result<bool, Error> {
         let key = challenge.marker(user, "used");
         self.sessions.take_issued(key, challenge.sent_at, MARKER_LIFESPAN).await
     }

@@ -7,7 +7,7 @@
 use std::collections::HashSet;
 
 use keyraft_model::{Client, ClientUuid, Group, RefusalReason, Role, client_attribute};
-use keyraft_realm::{authz, group_index::Groups};
+use keyraft_realm::{authz, group_index::GroupIndex};
 
 use crate::{Core, Error, RealmView, UserRecord};
 
@@ -130,7 +130,7 @@ pub(crate) fn group_path(line: &[&Group]) -> Option<String> {
 }
 
 /// Whether a group has this [`group_path`].
-fn has_group_at(groups: &Groups, path: &str) -> bool {
+fn has_group_at(groups: &GroupIndex, path: &str) -> bool {
     let Some(path) = path.strip_prefix('/') else { return false };
     path.split('/')
         .try_fold(None, |parent, name| groups.find_by_name(parent, name).map(|group| Some(&group.id)))
@@ -141,7 +141,7 @@ fn has_group_at(groups: &Groups, path: &str) -> bool {
 pub fn unknown_names<'a>(
     client: &Client,
     roles: impl Iterator<Item = &'a Role>,
-    groups: &Groups,
+    groups: &GroupIndex,
     client_id: impl Fn(&ClientUuid) -> Option<&'a str>,
 ) -> Vec<String> {
     let roles = roles.filter_map(|role| match &role.client {

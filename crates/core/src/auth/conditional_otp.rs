@@ -3,7 +3,7 @@
 use std::fmt;
 
 use keyraft_model::{User, setting::flow_config};
-use keyraft_realm::{flows::providers::Config, pattern_settings::header_pattern};
+use keyraft_realm::{flows::providers::ExecutionConfig, pattern_settings::header_pattern};
 
 use crate::RealmView;
 
@@ -28,7 +28,7 @@ impl HeaderLines {
                 flow_config::FORCE_OTP_FOR_HEADER_PATTERN.key,
             ]
             .iter()
-            .any(|key| Config(Some(config)).filled(key).is_some())
+            .any(|key| ExecutionConfig(Some(config)).filled(key).is_some())
         };
         if !realm.configs.iter().any(has_rule) {
             return Self::default();
@@ -70,7 +70,7 @@ impl Vote {
 
 /// The result of the rules for one login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Decision {
+pub struct OtpDecision {
     /// Whether a user who has an OTP device must enter an OTP. The first rule that applies decides.
     pub asks: bool,
     /// Whether a user who has none must set one up. As in Keycloak, a later rule that forces counts here too.
@@ -82,11 +82,11 @@ pub struct Decision {
 /// Without `headers`, a header rule that forces applies and one that skips does not. Only the headers of a trusted
 /// proxy can skip. Returns `None` if a pattern is invalid or not supported.
 pub fn decide(
-    config: Config<'_>,
+    config: ExecutionConfig<'_>,
     user: Option<&User>,
     roles: &[&str],
     headers: Option<&HeaderLines>,
-) -> Option<Decision> {
+) -> Option<OtpDecision> {
     let value = user
         .zip(config.get(flow_config::OTP_CONTROL_ATTRIBUTE.key))
         .and_then(|(user, name)| user.attribute(name));
@@ -115,7 +115,7 @@ pub fn decide(
         .next()
         .or_else(|| Vote::parse(config.get(flow_config::DEFAULT_OTP_OUTCOME.key)?));
     let asks = first != Some(Vote::Skip);
-    Some(Decision { asks, enrols: asks || votes.contains(&Some(Vote::Force)) })
+    Some(OtpDecision { asks, enrols: asks || votes.contains(&Some(Vote::Force)) })
 }
 
 #[cfg(test)]
@@ -133,7 +133,7 @@ mod tests {
             attributes.into_iter().map(|(name, value)| (name.to_owned(), vec![value.to_owned()]));
         let user = User { attributes: attributes.collect(), ..User::default() };
         let headers = header.map(|line| HeaderLines { lines: vec![line.to_owned()], is_trusted: true });
-        let decision = decide(Config(Some(&config)), Some(&user), &["staff"], headers.as_ref())?;
+        let decision = decide(ExecutionConfig(Some(&config)), Some(&user), &["staff"], headers.as_ref())?;
         Some((decision.asks, decision.enrols))
     }
 

@@ -10,9 +10,9 @@ use keyraft_cluster::command::{AttemptOutcome, Lockout, OnceKey, OnceKind};
 use keyraft_crypto::{
     Secret, digest,
     otp::{Otp, OtpKind},
-    password::{self, Hash, HashParameters},
+    password::{self, PasswordHash, HashParameters},
 };
-use keyraft_federation::ldap::users::Bind;
+use keyraft_federation::ldap::users::BindOutcome;
 use keyraft_model::{
     Credential, DurationMs, Event, EventError, EventType, UnixMs, User, UserId, credential_type, text,
 };
@@ -121,7 +121,7 @@ impl Core {
                 (Some(user), _) if federation::store_of(realm, user, stored.is_some()).is_some() => {
                     match stored {
                         Some(held) if self.compare(realm, user, held, password.clone(), ip).await? => {
-                            return Ok(Bind::Valid);
+                            return Ok(BindOutcome::Valid);
                         }
                         Some(_) => {}
                         None => self.compare_decoy(realm, id, name, password.clone(), ip).await?,
@@ -134,7 +134,7 @@ impl Core {
                 }
                 (Some(user), Some(credential)) => {
                     let is_valid = self.compare(realm, user, credential, password, ip).await?;
-                    Ok(if is_valid { Bind::Valid } else { Bind::Invalid })
+                    Ok(if is_valid { BindOutcome::Valid } else { BindOutcome::Invalid })
                 }
                 (Some(user), None) if federation::password_credential(realm, user).is_some() => {
                     // A bind is much faster than a hash. The decoy comes first, so that a 503 reveals nothing.
@@ -145,17 +145,17 @@ impl Core {
                     }
                     Box::pin(self.check_federated_password(realm, user, &password)).await
                 }
-                _ => self.compare_decoy(realm, id, name, password, ip).await.map(|()| Bind::Invalid),
+                _ => self.compare_decoy(realm, id, name, password, ip).await.map(|()| BindOutcome::Invalid),
             }
         }
         .await;
         let outcome = match &result {
-            Ok(answer @ (Bind::Valid | Bind::MustChange)) => {
-                let must_change_password = *answer == Bind::MustChange;
+            Ok(answer @ (BindOutcome::Valid | BindOutcome::MustChange)) => {
+                let must_change_password = *answer == BindOutcome::MustChange;
                 let attempt = SuccessfulAttempt { reservation, step: None, must_change_password };
                 return Ok(CredentialCheck::Valid(attempt));
             }
-            Ok(Bind::Invalid) => AttemptOutcome::Failure { secondary: false },
+            Ok(BindOutcome::Invalid) => AttemptOutcome::Failure { secondary: false },
             Err(_) => AttemptOutcome::Released,
         };
         let lockout = attempts::settle(&self.sessions, reservation, outcome, ip).await?;
@@ -241,7 +241,7 @@ impl Core {
         password: Secret,
         ip: &str,
     ) -> Result<bool, Error> {
-        let hash = Hash::from_keycloak(&credential.credential_data, &credential.secret_data)
+        let hash = PasswordHash::from_keycloak(&credential.credential_data, &credential.secret_data)
             .map_err(|error| self.unusable(realm, user, credential, &error))?;
         let again = password.clone();
         if !hashing::verify_login(&self.hasher, &realm.settings, &hash, password, ip).await? {
@@ -302,13 +302,13 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::Unavailable`].
-    pub async fn decoy(&self, realm: &RealmView, user: Option<&UserId>, name: &str) -> Result<Hash, Error> {
+    pub async fn decoy(&self, realm: &RealmView, user: Option<&UserId>, name: &str) -> Result<PasswordHash, Error> {
         let held = match user {
             Some(id) => self.credentials(&realm.id, id).await?,
             None => Vec::new(),
         };
         let own = held.iter().find(|credential| credential.kind == credential_type::PASSWORD);
-        let kinds = match own.and_then(|own| Hash::from_keycloak(&own.credential_data, &own.secret_data).ok())
+        let kinds = match own.and_then(|own| PasswordHash::from_keycloak(&own.credential_data, &own.secret_data).ok())
         {
             Some(hash) => vec![*hash.parameters()],
             None => self.hash_kinds(realm).await?,

@@ -11,14 +11,14 @@ mod tests;
 
 use std::ops::RangeInclusive;
 
-use keyraft_cluster::View;
+use keyraft_cluster::ClusterView;
 use keyraft_crypto::{digest, encoding};
 use keyraft_model::{DurationMs, Realm, UnixMs};
 use keyraft_store::migrated_revocations;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::action_tokens::{ActionToken, Purpose};
+use super::action_tokens::{ActionToken, ActionTokenPurpose};
 use crate::{Core, Error, RealmView};
 
 /// The realm's field for the cut-off. The underscore keeps it out of representations, updates and exports.
@@ -35,14 +35,14 @@ pub struct CutOff {
     /// The start of the import or of the migration's run.
     pub at: UnixMs,
     /// The way in which the realm arrived.
-    pub route: Route,
+    pub route: ArrivalRoute,
     /// The records that came with it.
     pub revocations: Revocations,
 }
 
 /// The way in which a realm arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Route {
+pub enum ArrivalRoute {
     /// An import of a hand-written file.
     File,
     /// An import of a server's export.
@@ -78,27 +78,27 @@ impl CutOff {
     }
 
     /// The records that tell whether the other server spent or revoked it; `None` if this one has none.
-    fn records(self, signed: Signed<'_>) -> Option<Records<'_>> {
+    fn records(self, signed: SignedItem<'_>) -> Option<Records<'_>> {
         if self.revocations == Revocations::Missing {
             return None;
         }
-        let Signed::Link(link) = signed else { return Some(Records::LogAndMigrated) };
+        let SignedItem::Link(link) = signed else { return Some(Records::LogAndMigrated) };
         match link.purpose() {
-            Purpose::ResetCredentials | Purpose::ExecuteActions => Some(match self.revocations {
+            ActionTokenPurpose::ResetCredentials | ActionTokenPurpose::ExecuteActions => Some(match self.revocations {
                 Revocations::TokensAndLinks => Records::LogAndMigrated,
                 _ => Records::LogAndPassword(link),
             }),
             // Keycloak keeps no marker for these. The user or the invitation shows their use, and both were migrated.
-            Purpose::VerifyEmail | Purpose::UpdateEmail | Purpose::JoinOrganization => Some(Records::Log),
+            ActionTokenPurpose::VerifyEmail | ActionTokenPurpose::UpdateEmail | ActionTokenPurpose::JoinOrganization => Some(Records::Log),
             // Only the login in progress shows its use.
-            Purpose::LinkIdentityProvider => None,
+            ActionTokenPurpose::LinkIdentityProvider => None,
         }
     }
 }
 
 /// Something that the realm's keys have signed, and that can be spent or revoked.
 #[derive(Clone, Copy, Debug)]
-pub enum Signed<'a> {
+pub enum SignedItem<'a> {
     /// An access token.
     AccessToken {
         /// Its id.
@@ -112,7 +112,7 @@ pub enum Signed<'a> {
     Link(&'a ActionToken),
 }
 
-impl Signed<'_> {
+impl SignedItem<'_> {
     fn iat(self) -> i64 {
         match self {
             Self::AccessToken { iat, .. } => iat,
@@ -133,7 +133,7 @@ impl Signed<'_> {
 
 /// The reason why a token or link from the past is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Void {
+pub enum CutOffReason {
     /// The log that would hold its revocation was lost.
     LostEpoch,
     /// The realm's keys arrived without the revocations.
@@ -158,20 +158,20 @@ struct Log {
     opened_realm: bool,
 }
 
-fn records(cut_off: Option<CutOff>, log: Log, signed: Signed<'_>) -> Result<Records<'_>, Void> {
+fn records(cut_off: Option<CutOff>, log: Log, signed: SignedItem<'_>) -> Result<Records<'_>, CutOffReason> {
     if let Some(cut_off) = cut_off.filter(|cut_off| signed.iat() <= cut_off.at.secs()) {
         if let Some(records) = cut_off.records(signed) {
-            return if log.opened_realm { Ok(records) } else { Err(Void::LostEpoch) };
+            return if log.opened_realm { Ok(records) } else { Err(CutOffReason::LostEpoch) };
         }
         // An import brings no session, so a token whose session exists was issued here.
-        let is_own = matches!(cut_off.route, Route::File | Route::Export)
-            && matches!(signed, Signed::AccessToken { has_session: true, .. });
+        let is_own = matches!(cut_off.route, ArrivalRoute::File | ArrivalRoute::Export)
+            && matches!(signed, SignedItem::AccessToken { has_session: true, .. });
         if !is_own && signed.iat() < cut_off.at.secs() {
-            return Err(Void::Imported);
+            return Err(CutOffReason::Imported);
         }
     }
     let is_lost = log.epoch_began.is_some_and(|began| signed.iat() <= began.secs());
-    if is_lost { Err(Void::LostEpoch) } else { Ok(Records::Log) }
+    if is_lost { Err(CutOffReason::LostEpoch) } else { Ok(Records::Log) }
 }
 
 impl Core {
@@ -184,18 +184,18 @@ impl Core {
     pub async fn void_reason(
         &self,
         realm: &RealmView,
-        view: &View,
-        signed: Signed<'_>,
-    ) -> Result<Option<Void>, Error> {
+        view: &ClusterView,
+        signed: SignedItem<'_>,
+    ) -> Result<Option<CutOffReason>, Error> {
         let opened_realm = realm.opened_in_epoch().is_some_and(|epoch| epoch == view.epoch());
         match records(CutOff::of(realm), Log { epoch_began: view.epoch_began(), opened_realm }, signed) {
             Ok(Records::Log) => Ok(None),
             Ok(Records::LogAndMigrated) => {
                 let id = revocation_id(&signed.keycloak_id());
-                Ok(Box::pin(migrated_revocations::contains(&self.store, &id)).await?.then_some(Void::Revoked))
+                Ok(Box::pin(migrated_revocations::contains(&self.store, &id)).await?.then_some(CutOffReason::Revoked))
             }
             Ok(Records::LogAndPassword(link)) => {
-                Ok((!Box::pin(password_links::is_unused(self, realm, link)).await?).then_some(Void::Imported))
+                Ok((!Box::pin(password_links::is_unused(self, realm, link)).await?).then_some(CutOffReason::Imported))
             }
             Err(void) => Ok(Some(void)),
         }
@@ -208,9 +208,9 @@ impl Core {
 /// because its callers use the realm at once.
 pub fn may_be_replayed(realm: &Realm, made: RangeInclusive<UnixMs>) -> bool {
     CutOff::of(realm).is_some_and(|cut_off| match cut_off.route {
-        Route::File => false,
-        Route::Export | Route::Rehearsal => made.end().secs() < cut_off.at.secs(),
-        Route::FinalRun => *made.start() <= cut_off.at,
+        ArrivalRoute::File => false,
+        ArrivalRoute::Export | ArrivalRoute::Rehearsal => made.end().secs() < cut_off.at.secs(),
+        ArrivalRoute::FinalRun => *made.start() <= cut_off.at,
     })
 }
 

@@ -1,7 +1,7 @@
 //! Stores pending device authorizations in the cluster (RFC 8628).
 
 use keyraft_cluster::command::{
-    Command, DeviceDecision, Hash, OfflineGrant, Outcome, Polled, SessionStep, SignIn, StartDevice,
+    Command, DeviceDecision, HandleHash, OfflineGrant, CommandOutcome, PollOutcome, SessionStep, SignIn, StartDevice,
 };
 use keyraft_model::{ClientUuid, RealmId};
 
@@ -9,7 +9,7 @@ use crate::{
     Error,
     auth::{
         admission::Admitted,
-        sessions::{Sessions, Started, stamp, started, unexpected},
+        sessions::{Sessions, SessionStart, stamp, started, unexpected},
     },
 };
 
@@ -20,8 +20,8 @@ impl Sessions {
     /// [`Error::Busy`] if the replicated state is full; [`Error::Unavailable`].
     pub async fn start_device(&self, start: StartDevice) -> Result<bool, Error> {
         match self.write(Command::StartDevice(start)).await? {
-            Outcome::Done { .. } => Ok(true),
-            Outcome::Taken(false) => Ok(false),
+            CommandOutcome::Done { .. } => Ok(true),
+            CommandOutcome::Taken(false) => Ok(false),
             other => Err(unexpected(&other)),
         }
     }
@@ -33,11 +33,11 @@ impl Sessions {
     pub async fn decide_device(
         &self,
         realm: &RealmId,
-        user_code: Hash,
+        user_code: HandleHash,
         decision: DeviceDecision,
     ) -> Result<bool, Error> {
         match self.write(Command::DecideDevice { realm: realm.clone(), user_code, decision }).await? {
-            Outcome::Decided(decided) => Ok(decided),
+            CommandOutcome::Decided(decided) => Ok(decided),
             other => Err(unexpected(&other)),
         }
     }
@@ -53,13 +53,13 @@ impl Sessions {
         &self,
         user: &Admitted,
         mut session: SessionStep,
-        user_code: Hash,
+        user_code: HandleHash,
         is_counted: bool,
-    ) -> Result<Option<Started>, Error> {
+    ) -> Result<Option<SessionStart>, Error> {
         stamp(user, &mut session)?;
         let sign_in = Box::new(SignIn { session, attempt: None, is_counted });
         match self.write(Command::ApproveDevice(sign_in, user_code)).await? {
-            Outcome::Decided(_) => Ok(None),
+            CommandOutcome::Decided(_) => Ok(None),
             outcome => started(outcome).map(Some),
         }
     }
@@ -71,11 +71,11 @@ impl Sessions {
     pub async fn poll_device(
         &self,
         slot: u16,
-        device_code: Hash,
+        device_code: HandleHash,
         client: &ClientUuid,
-    ) -> Result<Polled, Error> {
+    ) -> Result<PollOutcome, Error> {
         match self.write(Command::PollDevice { slot, device_code, client: client.clone() }).await? {
-            Outcome::Polled(polled) => Ok(polled),
+            CommandOutcome::Polled(polled) => Ok(polled),
             other => Err(unexpected(&other)),
         }
     }
@@ -87,12 +87,12 @@ impl Sessions {
     pub async fn poll_offline(
         &self,
         slot: u16,
-        device_code: Hash,
+        device_code: HandleHash,
         client: &ClientUuid,
         grant: OfflineGrant,
-    ) -> Result<Option<Started>, Error> {
+    ) -> Result<Option<SessionStart>, Error> {
         match self.write(Command::PollOffline { slot, device_code, client: client.clone(), grant }).await? {
-            Outcome::Polled(_) => Ok(None),
+            CommandOutcome::Polled(_) => Ok(None),
             outcome => started(outcome).map(Some),
         }
     }

@@ -11,8 +11,8 @@ use crate::{
     Core, Error, RealmView,
     runtime::supervised_tasks::TaskHeartbeat,
     services::{
-        events::notices::{self, Notice},
-        mail::Message,
+        events::notices::{self, EventNotice},
+        mail::MailMessage,
     },
 };
 
@@ -20,7 +20,7 @@ use crate::{
 const IDLE: Duration = Duration::from_millis(500);
 
 /// Renders the email to a user about an event at that time. The string is the realm's base URL, or empty.
-pub type Render = fn(&RealmView, &str, &User, &Notice, UnixMs) -> Option<Message>;
+pub type Render = fn(&RealmView, &str, &User, &EventNotice, UnixMs) -> Option<MailMessage>;
 
 /// Sends queued notices until the store is closed. `public_url` is the server's configured URL, or empty.
 pub fn run(
@@ -57,7 +57,7 @@ async fn send(
     public_url: &str,
     render: Render,
     realm: &RealmId,
-    notice: &Notice,
+    notice: &EventNotice,
 ) -> Result<(), Error> {
     let Some(realm) = core.realm_unless_closed(realm).await?.filter(|view| notices::is_on(&view.settings))
     else {

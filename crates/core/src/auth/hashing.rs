@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use keyraft_crypto::{
     Secret,
-    password::{Hash, Hasher},
+    password::{PasswordHash, Hasher},
 };
 use keyraft_model::Realm;
 
@@ -30,7 +30,7 @@ impl Core {
 pub(super) async fn verify_login(
     hasher: &Hasher,
     realm: &Realm,
-    hash: &Hash,
+    hash: &PasswordHash,
     password: Secret,
     ip: &str,
 ) -> Result<bool, Error> {

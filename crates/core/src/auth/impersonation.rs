@@ -3,9 +3,9 @@
 use keyraft_cluster::{
     command::StartSession,
     handle,
-    session::{Kind, Notes, UserSession},
+    session::{SessionKind, SessionNotes, UserSession},
 };
-use keyraft_model::{Event, EventType, Operation, UnixMs};
+use keyraft_model::{Event, EventType, OperationType, UnixMs};
 use keyraft_realm::{
     admin_roles::{Permission, Principal},
     representation::merge::invalid,
@@ -14,11 +14,11 @@ use keyraft_realm::{
 use crate::{
     Core, Error, RealmView, UserRecord,
     auth::{
-        admission::{Evidence, Path, Refusal},
+        admission::{AdmissionEvidence, AdmissionPath, AdmissionRefusal},
         eligibility::Ineligible,
-        sessions::{self, Started},
+        sessions::{self, SessionStart},
     },
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
 
 impl Core {
@@ -37,15 +37,15 @@ impl Core {
         principal: &Principal,
         current_sid: Option<&str>,
     ) -> Result<(Box<UserSession>, UnixMs), Error> {
-        actor.require(realm, Permission::Impersonate, Resource::UserRecord(user))?;
+        actor.require(realm, Permission::Impersonate, AdminResource::UserRecord(user))?;
         // The session has a second factor if the administrator cannot have signed in without one.
         let is_strong = self
             .requires_second_factor(&principal.realm, Some(&principal.client.client), &principal.user)
             .await?;
-        let evidence = Evidence { second_factor: is_strong.into(), ..Evidence::default() };
-        let user = &match self.admit(Path::Impersonation, realm, None, &user.user.id, evidence).await? {
+        let evidence = AdmissionEvidence { second_factor: is_strong.into(), ..AdmissionEvidence::default() };
+        let user = &match self.admit(AdmissionPath::Impersonation, realm, None, &user.user.id, evidence).await? {
             Ok(admitted) => admitted,
-            Err(Refusal::Ineligible(Ineligible::RealmDisabled)) => {
+            Err(AdmissionRefusal::Ineligible(Ineligible::RealmDisabled)) => {
                 return Err(invalid("realm", "Realm not enabled"));
             }
             Err(_) => return Err(invalid("user", "User is disabled")),
@@ -58,19 +58,19 @@ impl Core {
             return Err(Error::Denied("the impersonator is not the caller"));
         }
         if let Some(sid) = current_sid
-            && self.sessions.find(realm, sid, Kind::Online).await?.is_some()
+            && self.sessions.find(realm, sid, SessionKind::Online).await?.is_some()
         {
-            self.end_for(actor, realm, sid, Kind::Online).await?;
+            self.end_for(actor, realm, sid, SessionKind::Online).await?;
         }
         let impersonator = &principal.user.user;
-        let mut notes = Notes::new();
+        let mut notes = SessionNotes::new();
         notes.insert("IMPERSONATOR_ID".into(), impersonator.id.to_string());
         notes.insert("IMPERSONATOR_USERNAME".into(), impersonator.username.clone());
         let start = StartSession {
             sid: handle::new_sid(&realm.id, &user.user.id),
             realm: realm.id.clone(),
             user: user.user.id.clone(),
-            limits: sessions::new_limits(realm, Kind::Online, false),
+            limits: sessions::new_limits(realm, SessionKind::Online, false),
             remember_me: false,
             ip_address: actor.request().ip.clone(),
             notes,
@@ -78,7 +78,7 @@ impl Core {
             code: None,
             login: None,
         };
-        let Started::Started { session, now } = self.sessions.start(user, start).await? else {
+        let SessionStart::Started { session, now } = self.sessions.start(user, start).await? else {
             return Err(Error::Internal("failed to start the session".into()));
         };
         let details = [
@@ -95,7 +95,7 @@ impl Core {
             details: details.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
             ..Event::default()
         });
-        self.write_audit(&actor.audit_user(realm, Operation::Action, &user.user.id, "/impersonation"))
+        self.write_audit(&actor.audit_user(realm, OperationType::Action, &user.user.id, "/impersonation"))
             .await?;
         Ok((session, now))
     }

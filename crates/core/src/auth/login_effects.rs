@@ -3,8 +3,8 @@
 //! The crate `management` implements them and the binary connects the two, so that no protocol depends on that crate.
 
 use futures::future::BoxFuture;
-use keyraft_model::{Client, UnixMs, script::Effect};
-use keyraft_realm::client_secrets::Rotation;
+use keyraft_model::{Client, UnixMs, script::ScriptEffect};
+use keyraft_realm::client_secrets::RotationPeriods;
 
 use crate::{Core, Error, RealmView, UserRecord, identity::actor::RequestInfo};
 
@@ -24,7 +24,7 @@ pub trait LoginEffects: Send + Sync {
         core: &'a Core,
         realm: &'a RealmView,
         client: &'a Client,
-        rotation: Rotation,
+        rotation: RotationPeriods,
         now: UnixMs,
     ) -> BoxFuture<'a, ()>;
 
@@ -34,7 +34,7 @@ pub trait LoginEffects: Send + Sync {
         core: &'a Core,
         realm: &'a RealmView,
         user: &'a UserRecord,
-        effect: &'a Effect,
+        effect: &'a ScriptEffect,
     ) -> BoxFuture<'a, Result<(), Error>>;
 }
 

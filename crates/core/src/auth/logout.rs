@@ -16,13 +16,13 @@ use std::{
 use keyraft_cluster::{
     backing::SessionOwner,
     command::{EndUser, FenceScope, NewNotification, NotificationTargets},
-    session::{Kind, UserSession},
+    session::{SessionKind, UserSession},
 };
 use keyraft_model::{Client, ClientUuid, RealmId, UserId};
 
 use self::{channels::listens, names::Names};
 pub use self::{
-    channels::{BackChannel, Informed, back_channel},
+    channels::{BackChannel, InformedClients, back_channel},
     ending::{end, end_except, end_several},
     issuers::Issuers,
 };
@@ -33,7 +33,7 @@ use crate::{Core, Error, RealmView, identity::actor::Actor};
 const MAX_NOTIFIED_SESSIONS: usize = 100_000;
 
 /// Online and offline sessions.
-pub const BOTH_KINDS: [Kind; 2] = [Kind::Online, Kind::Offline];
+pub const BOTH_KINDS: [SessionKind; 2] = [SessionKind::Online, SessionKind::Offline];
 
 fn notification(issuer: &str, session: &UserSession, clients: Vec<ClientUuid>) -> NewNotification {
     NewNotification {
@@ -69,7 +69,7 @@ impl Sessions {
             }
         }
         let (online, offline) =
-            notifications.into_iter().partition(|notification| notification.kind == Kind::Online);
+            notifications.into_iter().partition(|notification| notification.kind == SessionKind::Online);
         // Delivery skips clients without a back-channel logout URL.
         let end = EndUser {
             realm: realm.clone(),
@@ -77,7 +77,7 @@ impl Sessions {
             notify: NotificationTargets { issuer: issuer.to_owned(), clients: None },
         };
         self.end_user_and_notify(end, online).await?;
-        self.end_before(scope, &[Kind::Offline]).await?;
+        self.end_before(scope, &[SessionKind::Offline]).await?;
         self.notify(offline).await
     }
 }
@@ -116,7 +116,7 @@ impl Core {
     ) -> Result<(), Error> {
         let Some(issuer) = self.issuers.resolve(actor, realm) else { return Ok(()) };
         let (mut ending, mut listeners) = (BTreeSet::new(), BTreeSet::new());
-        let sessions = self.sessions.of_user(&realm.id, user, &[Kind::Online]).await?;
+        let sessions = self.sessions.of_user(&realm.id, user, &[SessionKind::Online]).await?;
         for session in &sessions {
             for id in session.clients.keys() {
                 if self.client_by_id(realm, id).await?.is_some_and(|view| listens(&view.client)) {

@@ -1,7 +1,7 @@
 //! Creates a user, whatever their origin.
 //!
 //! A service account is written in its client's transaction, so it shares only [`NewUser`].
-//! A directory writes many users in one statement, so it shares only [`Origin::apply_defaults`]. An import restores users
+//! A directory writes many users in one statement, so it shares only [`UserOrigin::apply_defaults`]. An import restores users
 //! as they were, and adds no defaults.
 
 use keyraft_crypto::Secret;
@@ -22,7 +22,7 @@ use crate::{
 
 /// The source of a new user.
 #[derive(Clone, Copy)]
-pub enum Origin<'a> {
+pub enum UserOrigin<'a> {
     /// The admin API or the console, with the admin event.
     Administrator(&'a Actor, &'a Audit),
     /// The registration form, with the invitation that it accepts.
@@ -33,7 +33,7 @@ pub enum Origin<'a> {
     Directory,
 }
 
-impl Origin<'_> {
+impl UserOrigin<'_> {
     /// Adds the realm's default role, groups and required actions.
     pub fn apply_defaults(realm: &RealmView, record: &mut UserRecord) {
         prepend(&mut record.roles, vec![realm.default_role.clone()]);
@@ -120,19 +120,19 @@ impl Core {
     pub async fn add_user(
         &self,
         realm: &RealmView,
-        origin: Origin<'_>,
+        origin: UserOrigin<'_>,
         mut record: UserRecord,
         mut held: Vec<Credential>,
         password: Option<&Secret>,
     ) -> Result<User, Error> {
-        Origin::apply_defaults(realm, &mut record);
+        UserOrigin::apply_defaults(realm, &mut record);
         let (actor, audit) = match origin {
-            Origin::Administrator(actor, audit) => (actor, audit),
+            UserOrigin::Administrator(actor, audit) => (actor, audit),
             _ => (&Actor::user(&realm.id, &record.user.id), &Audit::default()),
         };
         let mut new = NewUser::checked(actor, realm, record)?;
         let entry = match origin {
-            Origin::Directory => None,
+            UserOrigin::Directory => None,
             _ => Box::pin(self.create_entry(realm, &mut new.0.user, password)).await?,
         };
         held.retain(|credential| credential.kind != PASSWORD || entry.is_none() || password.is_none());
@@ -140,7 +140,7 @@ impl Core {
         let written = self.write_audited(audit, async |tx| {
             origin.claim(&tx, realm, user).await?;
             // As in Keycloak, a user who is copied from a directory is not new.
-            if !matches!(origin, Origin::Directory) {
+            if !matches!(origin, UserOrigin::Directory) {
                 workflows::events::record(&tx, &realm.id, EventKind::UserCreated, user.id.as_str(), "")
                     .await?;
             }
@@ -156,12 +156,12 @@ impl Core {
         };
         Box::pin(self.finish_entry(realm, entry, written)).await?;
         match origin {
-            Origin::Directory => {}
+            UserOrigin::Directory => {}
             // The groups of a provider's mappers stay local.
-            Origin::Broker(..) => {
+            UserOrigin::Broker(..) => {
                 self.write_initial_memberships(actor, realm, user, &realm.default_groups).await?;
             }
-            Origin::Administrator(..) | Origin::Registration(_) => {
+            UserOrigin::Administrator(..) | UserOrigin::Registration(_) => {
                 self.write_initial_memberships(actor, realm, user, &new.0.groups).await?;
             }
         }

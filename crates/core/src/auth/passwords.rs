@@ -2,7 +2,7 @@
 
 use keyraft_crypto::{
     Secret,
-    password::{Hash, HashParameters},
+    password::{PasswordHash, HashParameters},
     random,
 };
 use keyraft_model::{
@@ -12,9 +12,9 @@ use keyraft_model::{
 };
 use keyraft_realm::{
     federation,
-    policies::password::{PasswordPolicy, Subject, Violation},
+    policies::password::{PasswordPolicy, PasswordSubject, PasswordViolation},
     representation::passwords::PasswordKind,
-    user_profile::Editor,
+    user_profile::ProfileEditor,
 };
 use keyraft_store::{Tx, credentials, users};
 
@@ -24,10 +24,10 @@ use crate::{
 };
 
 /// The password belongs to a user federation provider.
-const READ_ONLY: Violation = Violation { key: "readOnlyPasswordMessage", argument: None };
+const READ_ONLY: PasswordViolation = PasswordViolation { key: "readOnlyPasswordMessage", argument: None };
 
 /// The text is a placeholder or a hash, which no realm accepts.
-const NOT_A_PASSWORD: Violation = Violation { key: "invalidPasswordBlacklistedMessage", argument: None };
+const NOT_A_PASSWORD: PasswordViolation = PasswordViolation { key: "invalidPasswordBlacklistedMessage", argument: None };
 
 /// One day in milliseconds.
 const DAY_MS: i64 = 86_400_000;
@@ -46,7 +46,7 @@ impl Core {
         user: &UserRecord,
         password: &Secret,
         ip: &str,
-    ) -> Result<Result<(), Violation>, Error> {
+    ) -> Result<Result<(), PasswordViolation>, Error> {
         if !federation::may_reset_password(realm, &user.user)
             && !self.may_replace_linked(realm, &user.user).await?
         {
@@ -71,7 +71,7 @@ impl Core {
         user: &User,
         password: &Secret,
         ip: &str,
-    ) -> Result<Result<(), Violation>, Error> {
+    ) -> Result<Result<(), PasswordViolation>, Error> {
         let line = realm.password_policy.as_deref().filter(|_| is_policy_applied(realm, user));
         let policy = PasswordPolicy::of(line);
         if let Err(violation) = check_new(&policy, user, password).await {
@@ -87,15 +87,15 @@ impl Core {
         stored: &[Credential],
         password: &Secret,
         ip: &str,
-    ) -> Result<Result<(), Violation>, Error> {
+    ) -> Result<Result<(), PasswordViolation>, Error> {
         let now = self.sessions.view().await?.now();
         let history_to_check = history_to_check(policy, stored, now);
         for credential in history_to_check {
-            let Ok(hash) = Hash::from_keycloak(&credential.credential_data, &credential.secret_data) else {
+            let Ok(hash) = PasswordHash::from_keycloak(&credential.credential_data, &credential.secret_data) else {
                 continue;
             };
             if self.hasher.verify(ip, &hash, password.clone()).await.map_err(hashing::error)? {
-                return Ok(Err(policy.history().map_or_else(Violation::generic, Violation::history)));
+                return Ok(Err(policy.history().map_or_else(PasswordViolation::generic, PasswordViolation::history)));
             }
         }
         Ok(Ok(()))
@@ -110,7 +110,7 @@ impl Core {
         ip: &str,
     ) -> Result<Option<Credential>, Error> {
         let stored = self.credentials(realm, user).await?.into_iter().find(|held| held.kind == PASSWORD);
-        let hash = stored.as_ref().map(|held| Hash::from_keycloak(&held.credential_data, &held.secret_data));
+        let hash = stored.as_ref().map(|held| PasswordHash::from_keycloak(&held.credential_data, &held.secret_data));
         let Some(Ok(hash)) = hash else { return Ok(None) };
         let is_match = self.hasher.verify(ip, &hash, Secret::new(text)).await.map_err(hashing::error)?;
         Ok(stored.filter(|_| is_match))
@@ -159,7 +159,7 @@ impl Core {
         ip: &str,
     ) -> Result<(), Error> {
         let (audit, new) = (Audit::default(), NewPassword { password, temporary });
-        if Box::pin(self.set_directory_password(&audit, realm, user, &new, Editor::User)).await? {
+        if Box::pin(self.set_directory_password(&audit, realm, user, &new, ProfileEditor::User)).await? {
             return Ok(());
         }
         self.set_password_audited(&audit, realm, user, new, ip).await
@@ -174,7 +174,7 @@ impl Core {
         new: NewPassword,
         ip: &str,
     ) -> Result<(), Error> {
-        if Box::pin(self.set_directory_password(audit, realm, user, &new, Editor::Admin)).await? {
+        if Box::pin(self.set_directory_password(audit, realm, user, &new, ProfileEditor::Admin)).await? {
             return Ok(());
         }
         let NewPassword { password, temporary } = new;
@@ -271,14 +271,14 @@ fn successor(previous: &Credential, password: &Credential) -> Credential {
 ///
 /// # Errors
 /// The first violated policy.
-pub async fn check_new(policy: &PasswordPolicy, user: &User, password: &Secret) -> Result<(), Violation> {
+pub async fn check_new(policy: &PasswordPolicy, user: &User, password: &Secret) -> Result<(), PasswordViolation> {
     if password.expose().len() > MAX_PASSWORD {
-        return Err(Violation::generic());
+        return Err(PasswordViolation::generic());
     }
     if PasswordKind::of(password.expose()) != PasswordKind::Plain {
         return Err(NOT_A_PASSWORD);
     }
-    policy.check(password.expose(), Subject { username: &user.username, email: user.email.as_deref() }).await
+    policy.check(password.expose(), PasswordSubject { username: &user.username, email: user.email.as_deref() }).await
 }
 
 /// The stored passwords that a new one must differ from: the last few (`passwordHistory` counts the present

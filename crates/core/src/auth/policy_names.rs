@@ -5,7 +5,7 @@ use keyraft_store::users;
 
 use crate::{
     Core, Error, RealmView,
-    authorization::representation::names::{Mentioned, Names},
+    authorization::representation::names::{MentionedSubjects, SubjectNames},
     storage::read::is_unstorable,
 };
 
@@ -17,9 +17,9 @@ impl Core {
     pub async fn authorization_names(
         &self,
         realm: &RealmView,
-        mentioned: &Mentioned,
-    ) -> Result<Names, Error> {
-        let mut names = Names::default();
+        mentioned: &MentionedSubjects,
+    ) -> Result<SubjectNames, Error> {
+        let mut names = SubjectNames::default();
         for user in mentioned.users.iter().filter(|user| !is_unstorable(user)) {
             if let Some(found) = self.user(realm, &UserId::from(user.as_str())).await? {
                 names.add_user(&found.user.id, &found.user.username);

@@ -49,7 +49,7 @@ impl Unused {
 
 /// The state of a user's set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Remaining {
+pub struct RemainingCodes {
     /// The number of the next code, counted from 1.
     pub next: u32,
     /// The number of unused codes.
@@ -128,11 +128,11 @@ impl Core {
         &self,
         realm: &RealmView,
         user: &UserId,
-    ) -> Result<Option<Remaining>, Error> {
+    ) -> Result<Option<RemainingCodes>, Error> {
         let held = self.credentials(&realm.id, user).await?;
         let unused = held.iter().find(|held| held.kind == RECOVERY_CODES).and_then(Unused::of);
         Ok(unused
-            .and_then(|Unused { codes }| Some(Remaining { next: codes.first()?.number, count: codes.len() })))
+            .and_then(|Unused { codes }| Some(RemainingCodes { next: codes.first()?.number, count: codes.len() })))
     }
 
     /// Checks and consumes the user's next recovery code. The last one removes the set and adds the required action

@@ -7,14 +7,14 @@ use keyraft_model::{
     Conflict, EntityKind, Invitation, Membership, MultiAttributes, User, UserId, text, user_attribute,
 };
 use keyraft_realm::{
-    policies::password::{PasswordPolicy, Violation},
-    required_actions::Action,
-    user_profile::{self, Change, Editor, Fault},
+    policies::password::{PasswordPolicy, PasswordViolation},
+    required_actions::BuiltInAction,
+    user_profile::{self, ProfileChange, ProfileEditor, ProfileFault},
 };
 
 use crate::{
     Core, Error, RealmView, UserRecord,
-    auth::{new_user::Origin, passwords::check_new},
+    auth::{new_user::UserOrigin, passwords::check_new},
 };
 
 /// A placeholder for a missing username, so that the other errors are reported at the same time.
@@ -41,7 +41,7 @@ impl Core {
         realm: &RealmView,
         submitted: &MultiAttributes,
         scopes: &[String],
-    ) -> Result<Result<MultiAttributes, Vec<Fault>>, Error> {
+    ) -> Result<Result<MultiAttributes, Vec<ProfileFault>>, Error> {
         let by_email = realm.registration_email_as_username;
         let is_filled =
             |name: &str| submitted.get(name).is_some_and(|values| values.iter().any(|v| !v.is_empty()));
@@ -50,8 +50,8 @@ impl Core {
         if is_nameless {
             typed.insert(user_attribute::USERNAME.to_owned(), vec![PLACEHOLDER_USERNAME.to_owned()]);
         }
-        let change = Change {
-            editor: Editor::User,
+        let change = ProfileChange {
+            editor: ProfileEditor::User,
             stored: None,
             submitted: &typed,
             username_editable: true,
@@ -61,7 +61,7 @@ impl Core {
         let checked = realm.profile().check(&change);
         let mut faults = checked.as_ref().err().cloned().unwrap_or_default();
         for fault in &mut faults {
-            if fault.field == user_attribute::EMAIL && fault.message == Fault::REQUIRED {
+            if fault.field == user_attribute::EMAIL && fault.message == ProfileFault::REQUIRED {
                 fault.message = "missingEmailMessage".into();
             }
         }
@@ -75,10 +75,10 @@ impl Core {
             match self.is_free(realm, values, None).await {
                 Ok(()) => {}
                 Err(Error::Conflict { what: Conflict::Email, .. }) => {
-                    faults.push(fault(user_attribute::EMAIL, Fault::EMAIL_EXISTS));
+                    faults.push(fault(user_attribute::EMAIL, ProfileFault::EMAIL_EXISTS));
                 }
                 Err(Error::Conflict { .. }) => {
-                    faults.push(fault(user_attribute::USERNAME, Fault::USERNAME_EXISTS));
+                    faults.push(fault(user_attribute::USERNAME, ProfileFault::USERNAME_EXISTS));
                 }
                 Err(error) => return Err(error),
             }
@@ -98,7 +98,7 @@ impl Core {
         realm: &RealmView,
         values: &MultiAttributes,
         password: &Secret,
-    ) -> Result<(), Violation> {
+    ) -> Result<(), PasswordViolation> {
         let mut user = User::default();
         user_profile::set_values(&mut user, values.clone());
         check_new(&PasswordPolicy::of(realm.password_policy.as_deref()), &user, password).await
@@ -151,7 +151,7 @@ impl Core {
                 vec![self.new_password(realm, password, now, &ip.to_string()).await?]
             }
             FirstPassword::Later => {
-                user.required_actions.push(Action::UpdatePassword.alias().to_owned());
+                user.required_actions.push(BuiltInAction::UpdatePassword.alias().to_owned());
                 Vec::new()
             }
             FirstPassword::None => Vec::new(),
@@ -161,10 +161,10 @@ impl Core {
             self.admit_registration(realm, ip).await?;
         }
         let record = UserRecord { user, ..UserRecord::default() };
-        Box::pin(self.add_user(realm, Origin::Registration(invitation), record, held, given.as_ref())).await
+        Box::pin(self.add_user(realm, UserOrigin::Registration(invitation), record, held, given.as_ref())).await
     }
 }
 
-fn fault(field: &str, message: &str) -> Fault {
-    Fault { field: field.to_owned(), message: message.to_owned(), params: Vec::new() }
+fn fault(field: &str, message: &str) -> ProfileFault {
+    ProfileFault { field: field.to_owned(), message: message.to_owned(), params: Vec::new() }
 }

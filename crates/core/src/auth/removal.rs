@@ -1,12 +1,12 @@
 //! Removes a user, whatever the origin.
 //!
-//! [`Removal::delete`] runs in the caller's transaction, which may also delete an organization or change a client.
+//! [`RemovalReason::delete`] runs in the caller's transaction, which may also delete an organization or change a client.
 //! [`Core::finish_removal`] follows its commit. `docs/guides/offboarding.md` has the table of origins and effects.
 
 use futures::future::{BoxFuture, try_join_all};
 use keyraft_model::{EntityKind, RealmId, UnixMs, User, UserId, user::RemovedUser};
 use keyraft_realm::federation;
-use keyraft_store::{Source, Tx, removed_users, users};
+use keyraft_store::{ReadSource, Tx, removed_users, users};
 
 use super::logout::BOTH_KINDS;
 use crate::{
@@ -14,7 +14,7 @@ use crate::{
     identity::{
         actor::Actor,
         audit::Audit,
-        fine_grained::{Deleted, schema::EntityType},
+        fine_grained::{DeletedEntities, schema::EntityType},
     },
     storage::read::is_unstorable,
 };
@@ -24,14 +24,14 @@ const CONCURRENT_LOOKUPS: usize = 8;
 
 /// The reason why a user is deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Removal {
+pub enum RemovalReason {
     /// The account ends, and no legacy user store may create it again.
     Final,
     /// A provider's copies are discarded, and it may supply those again that were not blocked.
     Copy,
 }
 
-impl Removal {
+impl RemovalReason {
     /// Deletes a user's rows.
     pub async fn delete(self, tx: &Tx, realm: &RealmView, id: &UserId, now: UnixMs) -> Result<(), Error> {
         // Local users too: nothing shows that the store also has a user who was imported or has moved.
@@ -54,7 +54,7 @@ impl Removal {
 }
 
 /// Whether the account of a legacy user store has the id, the username or the email address of a deleted user.
-pub(crate) async fn was_removed(on: &impl Source, realm: &RealmId, account: &User) -> Result<bool, Error> {
+pub(crate) async fn was_removed(on: &impl ReadSource, realm: &RealmId, account: &User) -> Result<bool, Error> {
     let email = account.email.as_deref().unwrap_or_default();
     Ok(!removed_users::matching(on, realm, account.id.as_str(), &account.username, email).await?.is_empty())
 }
@@ -90,7 +90,7 @@ impl Core {
         let is_in_directory = id
             .split_external()
             .and_then(|(link, _)| federation::provider(realm, link))
-            .is_some_and(|provider| provider.kind == federation::Kind::Ldap);
+            .is_some_and(|provider| provider.kind == federation::FederationKind::Ldap);
         if is_in_directory
             || is_unstorable(id.as_str())
             || self.sessions.of_user(&realm.id, id, &BOTH_KINDS).await?.is_empty()
@@ -117,7 +117,7 @@ impl Core {
             for user in deleted {
                 self.end_all_sessions(actor, realm, user).await?;
             }
-            self.remove_admin_permissions(realm, &Deleted::of(EntityType::Users, deleted)).await
+            self.remove_admin_permissions(realm, &DeletedEntities::of(EntityType::Users, deleted)).await
         })
     }
 
@@ -139,7 +139,7 @@ impl Core {
         audit: &Audit,
         realm: &RealmView,
         id: &UserId,
-        removal: Removal,
+        removal: RemovalReason,
     ) -> Result<(), Error> {
         let now = self.sessions.view().await?.now();
         self.write_audited(audit, async |tx| {

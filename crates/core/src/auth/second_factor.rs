@@ -4,7 +4,7 @@
 
 mod withheld;
 
-use keyraft_cluster::session::Notes;
+use keyraft_cluster::session::SessionNotes;
 use keyraft_model::{Attributes, Client, Realm, client_attribute, credential_type, realm_attribute};
 use keyraft_realm::flows::providers::{self, CERTIFICATE, EMAIL_FACTOR};
 use keyraft_store::clients;
@@ -25,7 +25,7 @@ pub const CREDENTIALS: [&str; 5] = credential_type::SECOND_FACTORS;
 
 /// The users of whom a realm or client requires a second factor.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Requirement<'a> {
+pub enum SecondFactorRequirement<'a> {
     /// No user.
     Nobody,
     /// The users with one of these realm roles, client roles or groups.
@@ -34,7 +34,7 @@ pub enum Requirement<'a> {
     Everybody,
 }
 
-impl<'a> Requirement<'a> {
+impl<'a> SecondFactorRequirement<'a> {
     /// Reads the attributes of a realm or client.
     ///
     /// # Errors
@@ -76,7 +76,7 @@ impl<'a> Requirement<'a> {
 }
 
 /// Whether a session with these notes has verified two factors.
-pub fn is_noted(notes: &Notes) -> bool {
+pub fn is_noted(notes: &SessionNotes) -> bool {
     notes.get(NOTE).is_some()
 }
 
@@ -123,8 +123,8 @@ impl Core {
         for attributes in
             [Some(&realm.attributes), client.map(|client| &client.attributes)].into_iter().flatten()
         {
-            let requirement = Requirement::of(attributes);
-            if requirement != Requirement::Nobody
+            let requirement = SecondFactorRequirement::of(attributes);
+            if requirement != SecondFactorRequirement::Nobody
                 && Box::pin(self.is_subject_to(realm, &requirement, user)).await?
             {
                 return Ok(true);
@@ -146,7 +146,7 @@ impl Core {
             return Ok(true);
         }
         for client in self.clients_with_second_factor(realm).await? {
-            if self.is_subject_to(realm, &Requirement::of(&client.attributes), user).await? {
+            if self.is_subject_to(realm, &SecondFactorRequirement::of(&client.attributes), user).await? {
                 return Ok(true);
             }
         }
@@ -156,7 +156,7 @@ impl Core {
     /// Returns the clients that have a requirement of their own.
     pub async fn clients_with_second_factor(&self, realm: &RealmView) -> Result<Vec<Client>, Error> {
         let mut found = clients::containing(&self.store, &realm.id, client_attribute::SECOND_FACTOR).await?;
-        found.retain(|client| Requirement::of(&client.attributes) != Requirement::Nobody);
+        found.retain(|client| SecondFactorRequirement::of(&client.attributes) != SecondFactorRequirement::Nobody);
         Ok(found)
     }
 
@@ -165,14 +165,14 @@ impl Core {
     pub(crate) async fn is_subject_to(
         &self,
         realm: &RealmView,
-        requirement: &Requirement<'_>,
+        requirement: &SecondFactorRequirement<'_>,
         user: &UserRecord,
     ) -> Result<bool, Error> {
         Ok(user.user.service_account_client.is_none()
             && match requirement {
-                Requirement::Nobody => false,
-                Requirement::Everybody => true,
-                Requirement::Listed(lists) => {
+                SecondFactorRequirement::Nobody => false,
+                SecondFactorRequirement::Everybody => true,
+                SecondFactorRequirement::Listed(lists) => {
                     self.is_listed(realm, lists, user).await?
                         || self.unknown_name_in(realm, requirement).await?.is_some()
                 }
@@ -186,9 +186,9 @@ impl Core {
     pub async fn unknown_name_in(
         &self,
         realm: &RealmView,
-        requirement: &Requirement<'_>,
+        requirement: &SecondFactorRequirement<'_>,
     ) -> Result<Option<(&'static str, String)>, Error> {
-        let Requirement::Listed(lists) = requirement else { return Ok(None) };
+        let SecondFactorRequirement::Listed(lists) = requirement else { return Ok(None) };
         for ((list, key), names) in LISTS.into_iter().zip(lists) {
             for name in names {
                 if !self.is_known(realm, list, name).await? {

@@ -9,12 +9,12 @@ mod read;
 use std::sync::Arc;
 
 use keyraft_cluster::{
-    Cluster, View,
+    Cluster, ClusterView,
     command::{
-        AttachClient, Command, OfflineGrant, OnceKey, Outcome, PushRequest, RedeemCode, Redemption,
-        RevokeGrant, RotateRefresh, Rotation, SessionStep, SignIn, StartSession, Touch,
+        AttachClient, Command, OfflineGrant, OnceKey, CommandOutcome, PushRequest, RedeemCode, RedemptionOutcome,
+        RevokeGrant, RotateRefresh, RotationOutcome, SessionStep, SignIn, StartSession, Touch,
     },
-    session::{Kind, Limits, UserSession},
+    session::{SessionKind, SessionTimeouts, UserSession},
 };
 use keyraft_model::{Client, ClientUuid, DurationMs, RealmId, UnixMs};
 use keyraft_realm::limits;
@@ -43,7 +43,7 @@ pub struct Sessions {
 
 /// The result of starting a user session or client session.
 #[derive(Clone, Debug)]
-pub enum Started {
+pub enum SessionStart {
     /// The session was started. Tokens take their `iat` from `now`.
     Started {
         /// The session after the step.
@@ -74,7 +74,7 @@ impl Sessions {
     ///
     /// # Errors
     /// [`Error::Busy`] if the replicated state is full; [`Error::Unavailable`].
-    pub async fn start(&self, user: &Admitted, mut start: StartSession) -> Result<Started, Error> {
+    pub async fn start(&self, user: &Admitted, mut start: StartSession) -> Result<SessionStart, Error> {
         user.stamp(&start.realm, &start.user, &mut start.notes)?;
         started(self.write(Command::StartSession(start)).await?)
     }
@@ -87,8 +87,8 @@ impl Sessions {
         &self,
         user: &Admitted,
         mut start: StartSession,
-        kind: Kind,
-    ) -> Result<Started, Error> {
+        kind: SessionKind,
+    ) -> Result<SessionStart, Error> {
         user.stamp(&start.realm, &start.user, &mut start.notes)?;
         let sign_in = SignIn { session: SessionStep::Start(start, kind), attempt: None, is_counted: false };
         started(self.write(Command::SignIn(sign_in)).await?)
@@ -98,7 +98,7 @@ impl Sessions {
     ///
     /// # Errors
     /// As [`Sessions::start`].
-    pub async fn attach(&self, user: &Admitted, mut attach: AttachClient) -> Result<Started, Error> {
+    pub async fn attach(&self, user: &Admitted, mut attach: AttachClient) -> Result<SessionStart, Error> {
         user.stamp(&attach.realm, &attach.user, &mut attach.notes)?;
         started(self.write(Command::AttachClient(attach)).await?)
     }
@@ -113,7 +113,7 @@ impl Sessions {
         user: &Admitted,
         mut attach: AttachClient,
         source_client: &ClientUuid,
-    ) -> Result<Started, Error> {
+    ) -> Result<SessionStart, Error> {
         user.stamp(&attach.realm, &attach.user, &mut attach.notes)?;
         started(self.write(Command::AttachExchangeClient(attach, source_client.clone())).await?)
     }
@@ -129,13 +129,13 @@ impl Sessions {
         user: &Admitted,
         mut session: SessionStep,
         right: &mut SuccessfulAttempt,
-    ) -> Result<Started, Error> {
+    ) -> Result<SessionStart, Error> {
         stamp(user, &mut session)?;
         let started = match self.write(right.sign_in(&realm.settings, session)).await? {
-            Outcome::Taken(_) => return Err(Error::CodeUsed),
+            CommandOutcome::Taken(_) => return Err(Error::CodeUsed),
             outcome => started(outcome)?,
         };
-        if matches!(started, Started::Started { .. }) {
+        if matches!(started, SessionStart::Started { .. }) {
             right.mark_settled();
         }
         Ok(started)
@@ -150,13 +150,13 @@ impl Sessions {
         &self,
         redeem: RedeemCode,
         offline: Option<OfflineGrant>,
-    ) -> Result<Redemption, Error> {
+    ) -> Result<RedemptionOutcome, Error> {
         let command = match offline {
             Some(grant) => Command::RedeemOffline(redeem, grant),
             None => Command::RedeemCode(redeem),
         };
         match self.write(command).await? {
-            Outcome::Redeemed(redemption) => Ok(*redemption),
+            CommandOutcome::Redeemed(redemption) => Ok(*redemption),
             other => Err(unexpected(&other)),
         }
     }
@@ -169,9 +169,9 @@ impl Sessions {
     ///
     /// # Errors
     /// As [`Sessions::start`].
-    pub async fn rotate(&self, rotate: RotateRefresh) -> Result<Rotation, Error> {
+    pub async fn rotate(&self, rotate: RotateRefresh) -> Result<RotationOutcome, Error> {
         match self.write(Command::RotateRefresh(rotate)).await? {
-            Outcome::Rotated(rotation) => Ok(rotation),
+            CommandOutcome::Rotated(rotation) => Ok(rotation),
             other => Err(unexpected(&other)),
         }
     }
@@ -244,7 +244,7 @@ impl Sessions {
     /// [`Error::Busy`] if the replicated state is full; [`Error::Unavailable`].
     pub async fn take_once(&self, key: OnceKey, lifespan: DurationMs) -> Result<bool, Error> {
         match self.write(Command::TakeOnce { key, lifespan }).await? {
-            Outcome::Taken(first) => Ok(first),
+            CommandOutcome::Taken(first) => Ok(first),
             other => Err(unexpected(&other)),
         }
     }
@@ -263,8 +263,8 @@ impl Sessions {
     ) -> Result<bool, Error> {
         let kind = key.kind;
         match self.write(Command::TakeIssued { key, issued: usable_from, lifespan }).await? {
-            Outcome::Taken(true) => Ok(true),
-            Outcome::Taken(false) => {
+            CommandOutcome::Taken(true) => Ok(true),
+            CommandOutcome::Taken(false) => {
                 // The caller reports a replay, which would mislead an operator who has just recovered the cluster.
                 if predates_epoch(&self.view().await?, usable_from) {
                     tracing::warn!(
@@ -293,7 +293,7 @@ impl Sessions {
         let (realm, client) = (realm.clone(), client.clone());
         let push = PushRequest { realm, handle, client, value, lifespan };
         match self.write(Command::PushRequest(push)).await? {
-            Outcome::Done { .. } => Ok(()),
+            CommandOutcome::Done { .. } => Ok(()),
             other => Err(unexpected(&other)),
         }
     }
@@ -313,7 +313,7 @@ impl Sessions {
     /// # Errors
     /// [`Error::Unavailable`].
     pub async fn revoke_grant(&self, revoke: RevokeGrant) -> Result<bool, Error> {
-        Ok(self.write(Command::RevokeGrant(revoke)).await? != Outcome::NoSession)
+        Ok(self.write(Command::RevokeGrant(revoke)).await? != CommandOutcome::NoSession)
     }
 
     /// Copies a client session from an online session into the offline session with the same `sid`.
@@ -325,7 +325,7 @@ impl Sessions {
         sid: &str,
         client: &ClientUuid,
         grant: OfflineGrant,
-    ) -> Result<Started, Error> {
+    ) -> Result<SessionStart, Error> {
         let OfflineGrant { session_limits, client_limits, scope } = grant;
         let (sid, client) = (sid.to_owned(), client.clone());
         started(
@@ -334,37 +334,37 @@ impl Sessions {
     }
 
     /// Proposes any command, for the modules of this crate that have their own.
-    pub(crate) async fn write(&self, command: Command) -> Result<Outcome, Error> {
+    pub(crate) async fn write(&self, command: Command) -> Result<CommandOutcome, Error> {
         metrics::counter!("keyraft_session_commands_total").increment(1);
         match self.cluster.write(command).await? {
-            Outcome::Full => Err(Error::Busy),
-            Outcome::Failed => Err(Error::Internal("a command failed to apply".into())),
+            CommandOutcome::Full => Err(Error::Busy),
+            CommandOutcome::Failed => Err(Error::Internal("a command failed to apply".into())),
             outcome => Ok(outcome),
         }
     }
 }
 
 /// Whether the single-use markers of that time were lost with the Raft log. Never true in a cluster's first epoch.
-pub(crate) fn predates_epoch(view: &View, time: UnixMs) -> bool {
+pub(crate) fn predates_epoch(view: &ClusterView, time: UnixMs) -> bool {
     view.epoch_began().is_some_and(|began| time <= began)
 }
 
 /// Returns the limits for a new session.
-pub fn new_limits(realm: &RealmView, kind: Kind, remembered: bool) -> Limits {
+pub fn new_limits(realm: &RealmView, kind: SessionKind, remembered: bool) -> SessionTimeouts {
     limits::of_session(&realm.settings, kind, remembered)
 }
 
-pub(crate) fn started(outcome: Outcome) -> Result<Started, Error> {
+pub(crate) fn started(outcome: CommandOutcome) -> Result<SessionStart, Error> {
     match outcome {
-        Outcome::Started { session, now } => Ok(Started::Started { session: Box::new(session), now }),
-        Outcome::NoSession => Ok(Started::NoSession),
-        Outcome::LoginTaken => Ok(Started::LoginTaken),
-        Outcome::OtherUser => Ok(Started::OtherUser),
+        CommandOutcome::Started { session, now } => Ok(SessionStart::Started { session: Box::new(session), now }),
+        CommandOutcome::NoSession => Ok(SessionStart::NoSession),
+        CommandOutcome::LoginTaken => Ok(SessionStart::LoginTaken),
+        CommandOutcome::OtherUser => Ok(SessionStart::OtherUser),
         other => Err(unexpected(&other)),
     }
 }
 
-pub(crate) fn unexpected(outcome: &Outcome) -> Error {
+pub(crate) fn unexpected(outcome: &CommandOutcome) -> Error {
     Error::Internal(format!("unexpected command outcome: {outcome:?}").chars().take(200).collect())
 }
 

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use keyraft_crypto::{client_certificate::ClientCertificate, pkix::certificate::Certificate};
 use keyraft_model::{EventError, HasSettings as _, setting::x509_config};
-use keyraft_realm::flows::providers::Config;
+use keyraft_realm::flows::providers::ExecutionConfig;
 
 use self::revocation::Revocation;
 use super::eligibility;
@@ -43,7 +43,7 @@ pub fn event_details(presented: &ClientCertificate) -> Vec<(&'static str, String
 
 /// The reason why a certificate signs no user in. A direct grant's response has these texts.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Refusal {
+pub enum X509Refusal {
     /// The request has no certificate.
     #[error("X509 client certificate is missing.")]
     Missing,
@@ -73,7 +73,7 @@ pub enum Refusal {
     Disabled,
 }
 
-impl Refusal {
+impl X509Refusal {
     /// Returns the `error` of its event.
     pub fn event_error(&self) -> EventError {
         match self {
@@ -88,17 +88,17 @@ impl Refusal {
 
 /// A refusal, with what was known by then.
 #[derive(Debug)]
-pub struct Refused {
+pub struct RefusedCertificate {
     /// The reason.
-    pub reason: Refusal,
+    pub reason: X509Refusal,
     /// The identity in the certificate.
     pub identity: Option<String>,
     /// The user that it maps to.
     pub user: Option<Arc<UserRecord>>,
 }
 
-impl From<Refusal> for Refused {
-    fn from(reason: Refusal) -> Self {
+impl From<X509Refusal> for RefusedCertificate {
+    fn from(reason: X509Refusal) -> Self {
         Self { reason, identity: None, user: None }
     }
 }
@@ -111,37 +111,37 @@ impl Core {
     pub async fn user_of_certificate(
         &self,
         realm: &RealmView,
-        config: Config<'_>,
+        config: ExecutionConfig<'_>,
         presented: &ClientCertificate,
-    ) -> Result<Result<Arc<UserRecord>, Refused>, Error> {
+    ) -> Result<Result<Arc<UserRecord>, RefusedCertificate>, Error> {
         let identity = match self.validated_identity(realm, config, presented).await {
             Ok(identity) => identity,
             Err(reason) => return Ok(Err(reason.into())),
         };
         let user = match self.user_of_identity(realm, config, &identity).await? {
             Ok(user) => user,
-            Err(reason) => return Ok(Err(Refused { reason, identity: Some(identity), user: None })),
+            Err(reason) => return Ok(Err(RefusedCertificate { reason, identity: Some(identity), user: None })),
         };
         let reason = if self.is_locked_out(realm, &user.user.id).await? {
-            Refusal::LockedOut
+            X509Refusal::LockedOut
         } else if eligibility::check_user(realm, &user).is_err() {
-            Refusal::Disabled
+            X509Refusal::Disabled
         } else {
             return Ok(Ok(user));
         };
-        Ok(Err(Refused { reason, identity: Some(identity), user: Some(user) }))
+        Ok(Err(RefusedCertificate { reason, identity: Some(identity), user: Some(user) }))
     }
 
     async fn validated_identity(
         &self,
         realm: &RealmView,
-        config: Config<'_>,
+        config: ExecutionConfig<'_>,
         presented: &ClientCertificate,
-    ) -> Result<String, Refusal> {
+    ) -> Result<String, X509Refusal> {
         if config.0.is_none() {
-            return Err(Refusal::NotConfigured);
+            return Err(X509Refusal::NotConfigured);
         }
-        let invalid = |reason: &str| Refusal::Invalid(reason.to_owned());
+        let invalid = |reason: &str| X509Refusal::Invalid(reason.to_owned());
         let now_secs = self.cluster.local_view().now().secs();
         let checks_revocation = config.setting(x509_config::CRL) || config.setting(x509_config::OCSP);
         // A CA certificate that the client merely presents must not vouch for a CRL or an OCSP response.
@@ -160,12 +160,12 @@ impl Core {
         {
             return Err(invalid("A certificate of the chain has expired or is not valid yet."));
         }
-        settings::check_purposes(config, &path[0]).map_err(Refusal::Invalid)?;
+        settings::check_purposes(config, &path[0]).map_err(X509Refusal::Invalid)?;
         if checks_revocation {
             let trust = presented.trust_store();
             let revocation =
                 Revocation { core: self, realm: &realm.id, config, path: &path, trust, now_secs };
-            Box::pin(revocation.check()).await.map_err(Refusal::Invalid)?;
+            Box::pin(revocation.check()).await.map_err(X509Refusal::Invalid)?;
         }
         identity::extract(config, presented, &path[0])
     }

@@ -2,7 +2,7 @@
 //!
 //! A change that adds nothing is never refused, so a user who is over a limit can still clean up.
 
-use keyraft_authz::{Edit, PolicySet};
+use keyraft_authz::{PolicySetEdit, PolicySet};
 use keyraft_model::UserId;
 
 use crate::Error;
@@ -14,7 +14,7 @@ const MAX_PER_USER: usize = 20_000;
 const MAX_SCOPES: usize = 1_000;
 
 /// The size up to which users can fill a resource server.
-const MAX_SIZE: usize = Edit::MAX_ENTITIES / 10 * 9;
+const MAX_SIZE: usize = PolicySetEdit::MAX_ENTITIES / 10 * 9;
 
 /// Checks a change that a user has made as an owner.
 pub(crate) fn check_owner(before: &PolicySet, after: &PolicySet, user: &UserId) -> Result<(), Error> {

@@ -1,7 +1,7 @@
 //! Converts between Keycloak's representations of resource servers and their entities.
 //!
 //! As in Keycloak, one type serves as the input and the output of each entity. The conversions do no I/O: a caller asks
-//! [`mentioned`] which users and clients they need, and supplies those as [`Names`].
+//! [`mentioned`] which users and clients they need, and supplies those as [`SubjectNames`].
 
 mod input;
 pub(crate) mod names;
@@ -17,13 +17,13 @@ pub use self::{
     input::{
         GroupInput, OwnerInput, PolicyInput, RequirementInput, ResourceInput, ResourceServerInput, ScopeInput,
     },
-    names::{Mentioned, Mentions, Names, mentioned},
+    names::{MentionedSubjects, Mentions, SubjectNames, mentioned},
     output::{PolicyForm, show_policy, show_resource, show_scope, show_settings, with_targets},
     policy::{build_policy, find_policy, find_resource, find_scope, put_policy},
     resource::{create_resource, put_resource, put_scope},
     rule::typed_policy,
     search::{PolicyQuery, ResourceQuery, ScopeQuery, search_policies, search_resources, search_scopes},
-    transfer::{ImportMode, Problem, export, import},
+    transfer::{ImportMode, AuthorizationImportProblem, export, import},
 };
 use keyraft_realm::representation::merge::invalid;
 

@@ -20,7 +20,7 @@ pub const NAME_CLAIMS: [&str; 4] = [USERNAME_CLAIM, "email", "given_name", "fami
 
 /// The HTTP request that asks for a decision.
 #[derive(Clone, Debug, Default)]
-pub struct Origin {
+pub struct RequesterOrigin {
     /// The caller's IP address.
     pub ip: String,
     /// The `User-Agent` header.
@@ -41,7 +41,7 @@ impl Core {
         realm: &RealmView,
         user: &UserRecord,
         claims: &JsonObject,
-        origin: &Origin,
+        origin: &RequesterOrigin,
     ) -> Result<Requester, Error> {
         let client = match claims.get(CLIENT_CLAIM).and_then(Value::as_str) {
             Some(client_id) => self.client(realm, client_id).await?,
@@ -100,7 +100,7 @@ impl Core {
         realm: &RealmView,
         user: &UserRecord,
         claims: &JsonObject,
-        origin: &Origin,
+        origin: &RequesterOrigin,
     ) -> Result<Requester, Error> {
         let mut requester = self.requester_of_token(realm, user, claims, origin).await?;
         // Keycloak's trial, unlike its token endpoint, lets only a resource server's service account act as its client.

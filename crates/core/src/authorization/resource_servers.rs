@@ -9,11 +9,11 @@ pub mod settings;
 use std::{sync::Arc, time::Duration};
 
 use futures::{FutureExt as _, future::BoxFuture};
-use keyraft_authz::{Changes, Edit, PolicySet};
+use keyraft_authz::{PolicySetChanges, PolicySetEdit, PolicySet};
 use keyraft_model::{ClientUuid, EntityKind, RealmId};
 use keyraft_store::{
     Error as StoreError, Tx, clients,
-    resource_servers::{self as rows, Update, cleanups},
+    resource_servers::{self as rows, ResourceServerUpdate, cleanups},
 };
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -59,7 +59,7 @@ impl Core {
         &self,
         realm: &RealmView,
         client: &ClientUuid,
-        change: impl Fn(&mut Edit) -> Result<(T, Audit), Error> + Send + Sync,
+        change: impl Fn(&mut PolicySetEdit) -> Result<(T, Audit), Error> + Send + Sync,
     ) -> Result<T, Error> {
         let (key, deadline) = ((realm.id.clone(), client.clone()), Instant::now() + MAX_WAIT);
         let _turn =
@@ -211,11 +211,11 @@ impl Core {
         &'a self,
         key: &'a Key,
         base: &'a Revision,
-        edit: Edit,
+        edit: PolicySetEdit,
         audit: &'a Audit,
     ) -> BoxFuture<'a, Result<bool, Error>> {
         Box::pin(async move {
-            let (set, Changes { put, removed }) = edit.finish();
+            let (set, PolicySetChanges { put, removed }) = edit.finish();
             if put.is_empty()
                 && removed.is_empty()
                 && set.server == base.head.server
@@ -224,7 +224,7 @@ impl Core {
                 return self.write_audit(audit).await.map(|()| true);
             }
             let (realm, client) = (&key.0, &key.1);
-            let update = Update { server: &set.server, put: &put, removed: &removed };
+            let update = ResourceServerUpdate { server: &set.server, put: &put, removed: &removed };
             let written = self.write_audited(audit, async |tx| {
                 let head = rows::update(&tx, realm, &base.head, update).await?;
                 if !base.cleanups.is_empty() {

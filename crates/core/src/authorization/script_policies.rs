@@ -9,7 +9,7 @@ use keyraft_authz::{
 };
 use keyraft_model::{
     AuthzScopeId, ClientUuid, JsonObject,
-    script::{self, Call, Catalog, Cause, Effect, Failure, Identity, Kind, Output, Script, Verdict},
+    script::{self, ScriptInput, ScriptCatalog, ScriptFailureCause, ScriptEffect, Failure, ScriptIdentity, ScriptKind, Output, Script, ScriptVerdict},
 };
 use tokio::time::Instant;
 
@@ -25,7 +25,7 @@ pub struct PolicyRequest<'a> {
     /// The resource server.
     pub set: &'a PolicySet,
     /// The requesting party with their client and session.
-    pub subject: scripts::Subject<'a>,
+    pub subject: scripts::ScriptSubject<'a>,
     /// The claims of the requesting party's token.
     pub claims: &'a JsonObject,
 }
@@ -51,11 +51,11 @@ impl Core {
                 } else if began.elapsed() > TIME_LIMIT {
                     Err(Failure::new(
                         call.script,
-                        Cause::Timeout,
+                        ScriptFailureCause::Timeout,
                         "the scripts of this request took too long",
                     ))
                 } else {
-                    let input = Call::Policy(Box::new(script::Evaluation {
+                    let input = ScriptInput::Policy(Box::new(script::ScriptEvaluation {
                         identity: identity.clone(),
                         attributes: requester.context.clone(),
                         permission: permission(set, &call),
@@ -63,7 +63,7 @@ impl Core {
                     let output = self.run_script(realm, call.script, &snapshot, &input).await;
                     output.and_then(|output| decision(call.script, output))
                 };
-                stopped = result.as_ref().err().filter(|failure| failure.cause != Cause::Exception).cloned();
+                stopped = result.as_ref().err().filter(|failure| failure.cause != ScriptFailureCause::Exception).cloned();
                 requester.scripts.insert(call, result);
             }
         })
@@ -73,27 +73,27 @@ impl Core {
     ///
     /// # Errors
     /// The database is unavailable.
-    pub async fn policy_scripts(&self, realm: &RealmView, server: &ClientUuid) -> Result<Catalog, Error> {
-        let runs_none = realm.scripts.of(Kind::Policy).next().is_none()
+    pub async fn policy_scripts(&self, realm: &RealmView, server: &ClientUuid) -> Result<ScriptCatalog, Error> {
+        let runs_none = realm.scripts.of(ScriptKind::Policy).next().is_none()
             || self.has_authorization_schema(realm, server)
             || Box::pin(self.is_management(realm, server)).await?;
-        Ok(if runs_none { Catalog::default() } else { realm.scripts })
+        Ok(if runs_none { ScriptCatalog::default() } else { realm.scripts })
     }
 }
 
 /// As in Keycloak, a script that decides nothing denies.
 fn decision(script: &Script, output: Output) -> Result<ScriptDecision, Failure> {
     let claims = output.effects.into_iter().map(|effect| match effect {
-        Effect::PermissionClaim(name, values) => Ok((name, values)),
-        _ => Err(Failure::new(script, Cause::Exception, "a policy can change only the permission's claims")),
+        ScriptEffect::PermissionClaim(name, values) => Ok((name, values)),
+        _ => Err(Failure::new(script, ScriptFailureCause::Exception, "a policy can change only the permission's claims")),
     });
     Ok(ScriptDecision {
-        grants: output.verdict == Some(Verdict::Allow),
+        grants: output.verdict == Some(ScriptVerdict::Allow),
         claims: claims.collect::<Result<_, _>>()?,
     })
 }
 
-fn identity(requester: &Requester, claims: &JsonObject) -> Identity {
+fn identity(requester: &Requester, claims: &JsonObject) -> ScriptIdentity {
     let mut attributes = requester.claims.clone();
     // Prevents forged roles: a mapper could write a claim under the name of one of these attributes.
     attributes.retain(|name, _| !name.starts_with(Requester::RESERVED_PREFIX));
@@ -107,15 +107,15 @@ fn identity(requester: &Requester, claims: &JsonObject) -> Identity {
     }
     let client = requester.service_account_of.as_ref().map(ToString::to_string);
     let id = client.or_else(|| requester.user.as_ref().map(ToString::to_string));
-    Identity { id: id.unwrap_or_default(), attributes }
+    ScriptIdentity { id: id.unwrap_or_default(), attributes }
 }
 
-fn permission(set: &PolicySet, call: &ScriptCall) -> script::Permission {
+fn permission(set: &PolicySet, call: &ScriptCall) -> script::ScriptPermission {
     let scopes = |ids: &[AuthzScopeId]| {
         let known = ids.iter().filter_map(|id| set.scope(id));
-        known.map(|scope| script::Scope { id: scope.id.to_string(), name: scope.name.clone() }).collect()
+        known.map(|scope| script::ScriptScope { id: scope.id.to_string(), name: scope.name.clone() }).collect()
     };
-    let resource = call.resource.as_ref().and_then(|id| set.resource(id)).map(|resource| script::Resource {
+    let resource = call.resource.as_ref().and_then(|id| set.resource(id)).map(|resource| script::ScriptResource {
         id: resource.id.to_string(),
         name: resource.name.clone(),
         display_name: resource.display_name.clone(),
@@ -126,5 +126,5 @@ fn permission(set: &PolicySet, call: &ScriptCall) -> script::Permission {
         scopes: scopes(&resource.scopes),
         attributes: resource.attributes.clone(),
     });
-    script::Permission { resource, scopes: scopes(&call.scopes), claims: call.claims.clone() }
+    script::ScriptPermission { resource, scopes: scopes(&call.scopes), claims: call.claims.clone() }
 }

@@ -6,7 +6,7 @@ use keyraft_federation::upstream::{
 };
 use keyraft_model::{IdentityProvider, JsonObject};
 
-use super::{links, upstream::Connection};
+use super::{links, upstream::UpstreamConnection};
 use crate::{Core, RealmView};
 
 impl Core {
@@ -57,7 +57,7 @@ impl Core {
         provider: &IdentityProvider,
         assertion: &str,
     ) -> bool {
-        let connection = Connection::new(self, realm, provider);
+        let connection = UpstreamConnection::new(self, realm, provider);
         let verified = connection.assertions().verify_assertion(assertion).await;
         passed(provider, verified)
     }
@@ -69,7 +69,7 @@ impl Core {
         provider: &IdentityProvider,
         claims: &JsonObject,
     ) -> bool {
-        passed(provider, Connection::new(self, realm, provider).assertions().admit_assertion(claims))
+        passed(provider, UpstreamConnection::new(self, realm, provider).assertions().admit_assertion(claims))
     }
 }
 

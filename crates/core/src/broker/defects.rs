@@ -14,7 +14,7 @@ pub fn defects(realm: &Realm, provider: &IdentityProvider) -> Vec<String> {
         return Vec::new();
     }
     let of_settings = if saml::is_saml(provider) {
-        saml::check_settings(saml::Settings(provider)).err().map(|reason| reason.to_string())
+        saml::check_settings(saml::SamlProviderSettings(provider)).err().map(|reason| reason.to_string())
     } else if provider.provider_id == "instagram" {
         Some("Instagram closed the API for this sign-in in December 2024".to_owned())
     } else if let Err(UpstreamError::Misconfigured(reason)) = upstream::check_settings(provider) {

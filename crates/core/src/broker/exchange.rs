@@ -10,8 +10,8 @@ use serde_json::Value;
 use super::{
     BrokerTokenError, links, mappers,
     sessions::key_of,
-    tokens::{EXPIRATION, Row},
-    upstream::Connection,
+    tokens::{EXPIRATION, StoredTokensKey},
+    upstream::UpstreamConnection,
 };
 use crate::{Core, Error, RealmView, UserRecord, auth::eligibility};
 
@@ -100,7 +100,7 @@ impl Core {
         token: ExternalToken<'_>,
         apple_user: Option<&str>,
     ) -> Result<ExternalUser, ExternalError> {
-        let identity = Connection::new(self, realm, provider).client()?.identify(token, apple_user).await?;
+        let identity = UpstreamConnection::new(self, realm, provider).client()?.identify(token, apple_user).await?;
         let identity =
             mappers::preprocess(&realm.settings, provider, identity).map_err(UpstreamError::Misconfigured)?;
         let Some(user) = self.brokered_user(realm, &provider.alias, &identity.subject).await? else {
@@ -145,7 +145,7 @@ impl Core {
     ) -> Result<Tokens, BrokerTokenError> {
         let is_linked = user.federated_identities().any(|link| link.identity_provider == provider.alias);
         if let Some(session) = session.filter(|_| is_linked) {
-            match self.current_tokens(realm, provider, Row::Session(key_of(session, &provider.alias))).await {
+            match self.current_tokens(realm, provider, StoredTokensKey::Session(key_of(session, &provider.alias))).await {
                 Err(BrokerTokenError::Missing) => {}
                 found => return found,
             }

@@ -10,7 +10,7 @@
 
 use std::sync::Arc;
 
-use keyraft_cluster::session::Kind;
+use keyraft_cluster::session::SessionKind;
 use keyraft_federation::identity::BrokeredIdentity;
 use keyraft_model::{
     HasSettings as _, IdentityProvider, Realm, User, setting::broker_config, text, user_attribute,
@@ -39,7 +39,7 @@ impl ExistingAccount {
 
 /// A provider's answer, without anything that the user has typed since.
 #[derive(Clone, Copy, Debug)]
-pub struct Answer<'a> {
+pub struct ProviderAnswer<'a> {
     /// The provider.
     pub provider: &'a IdentityProvider,
     /// Its answer.
@@ -48,7 +48,7 @@ pub struct Answer<'a> {
     pub proposed: &'a User,
 }
 
-impl Answer<'_> {
+impl ProviderAnswer<'_> {
     /// Whether the provider vouches for the user's control of this address.
     fn has_address(&self, address: &str) -> bool {
         let sent = self.identity.email.as_deref();
@@ -86,7 +86,7 @@ enum Proof {
     Yes,
 }
 
-fn proof(realm: &Realm, answer: Answer<'_>, account: &User) -> Proof {
+fn proof(realm: &Realm, answer: ProviderAnswer<'_>, account: &User) -> Proof {
     if account.service_account_client.is_some() {
         return Proof::No;
     }
@@ -160,7 +160,7 @@ impl Core {
     pub async fn is_vouched_for(
         &self,
         realm: &RealmView,
-        answer: Answer<'_>,
+        answer: ProviderAnswer<'_>,
         account: &User,
     ) -> Result<bool, Error> {
         Ok(match proof(realm, answer, account) {
@@ -188,7 +188,7 @@ impl Core {
         Ok(self.credential_summaries(&realm.id, &account.id).await?.is_empty()
             && self
                 .sessions
-                .of_user(&realm.id, &account.id, &[Kind::Online, Kind::Offline])
+                .of_user(&realm.id, &account.id, &[SessionKind::Online, SessionKind::Offline])
                 .await?
                 .is_empty())
     }
@@ -226,7 +226,7 @@ mod tests {
         };
         change(&mut case);
         let Case { realm, provider, identity, proposed, account } = &case;
-        proof(realm, Answer { provider, identity, proposed }, account)
+        proof(realm, ProviderAnswer { provider, identity, proposed }, account)
     }
 
     #[test]

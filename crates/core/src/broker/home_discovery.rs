@@ -6,7 +6,7 @@ use keyraft_model::{
     text::lower,
     user_attribute::EMAIL,
 };
-use keyraft_realm::{flows::providers::Config, user_profile};
+use keyraft_realm::{flows::providers::ExecutionConfig, user_profile};
 
 use super::links::is_active;
 use crate::RealmView;
@@ -14,7 +14,7 @@ use crate::RealmView;
 /// Returns the alias of the provider for a user or, if there is no such user, for the name that was typed.
 pub fn home_provider<'a>(
     realm: &'a RealmView,
-    config: Config<'_>,
+    config: ExecutionConfig<'_>,
     user: Option<&User>,
     typed: &str,
 ) -> Option<&'a str> {

@@ -6,29 +6,29 @@ mod response;
 
 use keyraft_crypto::{der, keys::KeyMaterial};
 use keyraft_federation::saml::check_addressing;
-pub use keyraft_federation::saml::{Check, Refusal, Settings, is_saml, response_in};
+pub use keyraft_federation::saml::{SamlCheck, FailedSamlCheck, SamlProviderSettings, is_saml, response_in};
 use keyraft_model::IdentityProvider;
 use keyraft_wire::saml::{
-    Error as SamlError, Trusted,
-    binding::{Binding, Received},
-    metadata::Entity,
-    signature::{Certificate, Signer},
+    Error as SamlError, TrustedElement,
+    binding::{Binding, ReceivedMessage},
+    metadata::EntityDescriptor,
+    signature::{PeerCertificate, SamlSigner},
 };
 
 pub use self::{
     examine::Examination,
-    response::{Answer, Verdict},
+    response::{SamlAnswer, SamlVerdict},
 };
 use crate::{
     Core, RealmView,
-    saml::{self, Freshness},
+    saml::{self, MetadataFreshness},
 };
 
 /// Returns the signer of the messages to a provider; `None` unless it has `wantAuthnRequestsSigned`.
 ///
 /// # Errors
 /// The realm has no active RS256 key, or the provider's algorithm cannot sign.
-pub fn signer(realm: &RealmView, settings: Settings<'_>) -> Result<Option<Signer>, SamlError> {
+pub fn signer(realm: &RealmView, settings: SamlProviderSettings<'_>) -> Result<Option<SamlSigner>, SamlError> {
     if !settings.signs_requests() {
         return Ok(None);
     }
@@ -36,12 +36,12 @@ pub fn signer(realm: &RealmView, settings: Settings<'_>) -> Result<Option<Signer
 }
 
 /// Returns the key's name for the header of a message that is sent by `binding`, if the provider wants it there.
-pub fn key_hint(settings: Settings<'_>, binding: Binding, signer: Option<&Signer>) -> Option<String> {
+pub fn key_hint(settings: SamlProviderSettings<'_>, binding: Binding, signer: Option<&SamlSigner>) -> Option<String> {
     signer.filter(|_| binding == Binding::Redirect && settings.adds_key_hint())?.key_name()
 }
 
 /// Returns the keys that may decrypt a provider's assertions and name identifiers.
-pub fn decryption_keys<'a>(realm: &'a RealmView, settings: Settings<'_>) -> Vec<&'a KeyMaterial> {
+pub fn decryption_keys<'a>(realm: &'a RealmView, settings: SamlProviderSettings<'_>) -> Vec<&'a KeyMaterial> {
     saml::decryption_keys(realm, settings.encryption_algorithm())
 }
 
@@ -51,16 +51,16 @@ impl Core {
     /// Without `validateSignature`, the result is not signed.
     ///
     /// # Errors
-    /// [`Refusal`].
+    /// [`FailedSamlCheck`].
     pub async fn verify_saml_provider_message(
         &self,
         realm: &RealmView,
         provider: &IdentityProvider,
-        received: &Received,
+        received: &ReceivedMessage,
         endpoint: &str,
-    ) -> Result<Trusted, Refusal> {
-        let settings = Settings(provider);
-        let verify = |certificates: Option<&[Certificate]>| match certificates {
+    ) -> Result<TrustedElement, FailedSamlCheck> {
+        let settings = SamlProviderSettings(provider);
+        let verify = |certificates: Option<&[PeerCertificate]>| match certificates {
             Some(certificates) => received.verify(certificates),
             None => Ok(received.document.accept_unsigned()),
         };
@@ -76,49 +76,49 @@ impl Core {
     async fn with_provider_certificates<T: Send>(
         &self,
         realm: &RealmView,
-        settings: Settings<'_>,
-        verify: impl Fn(Option<&[Certificate]>) -> Result<T, SamlError> + Send + Sync,
-    ) -> Result<T, Refusal> {
+        settings: SamlProviderSettings<'_>,
+        verify: impl Fn(Option<&[PeerCertificate]>) -> Result<T, SamlError> + Send + Sync,
+    ) -> Result<T, FailedSamlCheck> {
         if !settings.validates_signatures() {
             return Ok(verify(None)?);
         }
         let Some(url) = settings.metadata_url().filter(|_| settings.uses_metadata_url()) else {
             let configured = self.unexpired(settings.certificates());
             if configured.is_empty() {
-                return Err(Check::Signature.failed("every signingCertificate has expired or cannot be read"));
+                return Err(SamlCheck::Signature.failed("every signingCertificate has expired or cannot be read"));
             }
             return Ok(verify(Some(&configured))?);
         };
-        let cached = self.published_certificates(realm, settings, url, Freshness::Cached(None)).await?;
+        let cached = self.published_certificates(realm, settings, url, MetadataFreshness::Cached(None)).await?;
         match verify(Some(&cached)) {
             // A wrong signature inside a CBC ciphertext is reported as a failure to decrypt.
             Err(SamlError::Signature(_) | SamlError::Key(_) | SamlError::Decryption) => {}
             result => return Ok(result?),
         }
-        let fresh = self.published_certificates(realm, settings, url, Freshness::AfterFailure).await?;
+        let fresh = self.published_certificates(realm, settings, url, MetadataFreshness::AfterFailure).await?;
         Ok(verify(Some(&fresh))?)
     }
 
     async fn published_certificates(
         &self,
         realm: &RealmView,
-        settings: Settings<'_>,
+        settings: SamlProviderSettings<'_>,
         url: &str,
-        freshness: Freshness,
-    ) -> Result<Vec<Certificate>, Refusal> {
+        freshness: MetadataFreshness,
+    ) -> Result<Vec<PeerCertificate>, FailedSamlCheck> {
         let entities = Box::pin(self.saml_metadata(&realm.id, url, freshness)).await;
         let entities = entities
-            .map_err(|error| Check::Connection.failed(format!("the metadata cannot be read: {error}")))?;
+            .map_err(|error| SamlCheck::Connection.failed(format!("the metadata cannot be read: {error}")))?;
         let role = entity_of(&entities, settings).and_then(|entity| entity.identity_provider.as_ref());
         let role =
-            role.ok_or_else(|| Check::Settings.failed("the metadata does not describe this provider"))?;
+            role.ok_or_else(|| SamlCheck::Settings.failed("the metadata does not describe this provider"))?;
         Ok(self.unexpired(
-            role.certificates("signing").filter_map(|text| Certificate::parse(text).ok()).collect(),
+            role.certificates("signing").filter_map(|text| PeerCertificate::parse(text).ok()).collect(),
         ))
     }
 
     /// As in Keycloak, an expired certificate verifies nothing.
-    fn unexpired(&self, mut certificates: Vec<Certificate>) -> Vec<Certificate> {
+    fn unexpired(&self, mut certificates: Vec<PeerCertificate>) -> Vec<PeerCertificate> {
         let now = self.cluster.local_view().now().secs();
         certificates
             .retain(|certificate| der::certificate_not_after(certificate.der()).is_ok_and(|end| now <= end));
@@ -128,7 +128,7 @@ impl Core {
 
 /// Returns the entity that `idpEntityId` names, or else the only identity provider. In the metadata of a federation, no
 /// other member's key may stand in.
-fn entity_of<'a>(entities: &'a [Entity], settings: Settings<'_>) -> Option<&'a Entity> {
+fn entity_of<'a>(entities: &'a [EntityDescriptor], settings: SamlProviderSettings<'_>) -> Option<&'a EntityDescriptor> {
     let providers: Vec<_> = entities.iter().filter(|entity| entity.identity_provider.is_some()).collect();
     match providers.as_slice() {
         [only] if settings.idp_entity_id().is_none() => Some(only),

@@ -6,17 +6,17 @@ mod inbound;
 mod outbound;
 mod saml;
 
-use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_crypto::seal::DataKeys;
 use keyraft_federation::{
     identity::{BrokeredIdentity, Tokens},
     saml::is_saml,
 };
 use keyraft_model::{DurationMs, HasSettings as _, IdentityProvider, UnixMs, setting::broker_config};
-use keyraft_store::broker_sessions::{self, Key, Upstream};
+use keyraft_store::broker_sessions::{self, BrokerSessionKey, ProviderSession};
 
 pub use self::{inbound::UpstreamLogoutError, outbound::UpstreamVisit, saml::SamlSession};
-use super::tokens::{Row, succeed};
+use super::tokens::{StoredTokensKey, succeed};
 use crate::{Core, Error, RealmView};
 
 /// The session note that names the provider of a brokered session.
@@ -25,7 +25,7 @@ pub const PROVIDER_NOTE: &str = "identity_provider";
 const PURPOSE: &str = "broker session";
 /// The most bytes of a `NameID` by which sessions are indexed.
 pub const MAX_NAME: usize = 1024;
-const BOTH_KINDS: [Kind; 2] = [Kind::Online, Kind::Offline];
+const BOTH_KINDS: [SessionKind; 2] = [SessionKind::Online, SessionKind::Offline];
 /// The shortest and the longest time between two checks of a row.
 const MIN_CHECK: DurationMs = DurationMs::from_secs(60);
 const MAX_CHECK: DurationMs = DurationMs::from_secs(30 * 24 * 3600);
@@ -67,7 +67,7 @@ impl Core {
         // A SAML provider's logout names the `NameID`, even if an attribute identifies the user.
         let named =
             SamlSession::of(session).filter(|named| is_saml(provider) && named.name().len() <= MAX_NAME);
-        let upstream = Upstream {
+        let upstream = ProviderSession {
             subject: named.as_ref().map_or(identity.subject.as_str(), SamlSession::name),
             sid: identity.session_id.as_deref().unwrap_or_default(),
             sealed: sealed.as_deref().unwrap_or_default(),
@@ -75,7 +75,7 @@ impl Core {
         let check = next_check(session.last_use, session.expires);
         let tokens = &keeps_tokens.then(|| {
             let tokens = succeed(&Tokens::default(), identity.tokens.clone(), session.last_use);
-            Row::Session(key.clone()).seal(&self.keys, tokens)
+            StoredTokensKey::Session(key.clone()).seal(&self.keys, tokens)
         });
         self.write(async |tx| {
             broker_sessions::put(&tx, key, upstream, check).await?;
@@ -111,9 +111,9 @@ impl Core {
     async fn active_among(
         &self,
         realm: &RealmView,
-        keys: &[Key],
-        kinds: &[Kind],
-    ) -> Result<Vec<(String, Kind)>, Error> {
+        keys: &[BrokerSessionKey],
+        kinds: &[SessionKind],
+    ) -> Result<Vec<(String, SessionKind)>, Error> {
         let mut active = Vec::new();
         for key in keys {
             for kind in kinds {
@@ -163,23 +163,23 @@ pub fn next_check(now: UnixMs, expires: UnixMs) -> UnixMs {
 }
 
 /// The key of the row that links a session to an identity provider.
-pub fn key_of(session: &UserSession, alias: &str) -> Key {
+pub fn key_of(session: &UserSession, alias: &str) -> BrokerSessionKey {
     let (realm, user) = (session.realm.clone(), session.user.clone());
-    Key { realm, user, sid: session.sid.clone(), alias: alias.to_owned() }
+    BrokerSessionKey { realm, user, sid: session.sid.clone(), alias: alias.to_owned() }
 }
 
 /// Encrypts a provider's ID token for one row.
-pub fn seal_id_token(keys: &DataKeys, key: &Key, token: &str) -> String {
+pub fn seal_id_token(keys: &DataKeys, key: &BrokerSessionKey, token: &str) -> String {
     keys.derive(PURPOSE, "").seal(&aad(key), token.as_bytes())
 }
 
 /// Reverses [`seal_id_token`].
-pub fn open_id_token(keys: &DataKeys, key: &Key, sealed: &str) -> Option<String> {
+pub fn open_id_token(keys: &DataKeys, key: &BrokerSessionKey, sealed: &str) -> Option<String> {
     String::from_utf8(keys.derive(PURPOSE, "").open(&aad(key), sealed).ok()?).ok()
 }
 
 /// Binds a sealed ID token to its row.
-fn aad(key: &Key) -> Vec<u8> {
+fn aad(key: &BrokerSessionKey) -> Vec<u8> {
     serde_json::json!([key.realm, key.user, key.sid, key.alias]).to_string().into_bytes()
 }
 

@@ -14,11 +14,11 @@ use keyraft_federation::{
 use keyraft_model::{
     DurationMs, HasSettings as _, IdentityProvider, UnixMs, User, UserId, setting::broker_config,
 };
-use keyraft_store::broker_tokens::{self, Link};
+use keyraft_store::broker_tokens::{self, BrokerLink};
 use serde_json::Value;
 use tokio::time::Instant;
 
-pub use self::row::Row;
+pub use self::row::StoredTokensKey;
 use crate::{Core, Error, RealmView};
 
 /// Keycloak's member for the Unix time at which the access token expires.
@@ -65,7 +65,7 @@ impl Core {
             return Ok(());
         }
         let link = &link_of(realm, user, provider, identity.subject.clone());
-        let row = &Row::Link(link.clone());
+        let row = &StoredTokensKey::Link(link.clone());
         let now = self.sessions.view().await?.now();
         self.write(async |tx| {
             let previous = broker_tokens::find(&tx, link).await?;
@@ -92,7 +92,7 @@ impl Core {
         }
         let identity = user.federated_identities().find(|one| one.identity_provider == provider.alias);
         let subject = identity.ok_or(BrokerTokenError::NotLinked)?.user_id.unwrap_or_default();
-        self.current_tokens(realm, provider, Row::Link(link_of(realm, &user.id, provider, subject))).await
+        self.current_tokens(realm, provider, StoredTokensKey::Link(link_of(realm, &user.id, provider, subject))).await
     }
 
     /// Returns the tokens of a row, refreshed if necessary.
@@ -103,7 +103,7 @@ impl Core {
         &self,
         realm: &Arc<RealmView>,
         provider: &IdentityProvider,
-        row: Row,
+        row: StoredTokensKey,
     ) -> Result<Tokens, BrokerTokenError> {
         let validity = provider.setting(broker_config::MIN_VALIDITY_TOKEN);
         let (deadline, mut awaited) = (Instant::now() + MAX_WAIT, String::new());
@@ -131,7 +131,7 @@ impl Core {
         &self,
         realm: &RealmView,
         provider: &IdentityProvider,
-        row: &Row,
+        row: &StoredTokensKey,
         sealed: &str,
         tokens: Tokens,
     ) -> Result<Tokens, BrokerTokenError> {
@@ -145,8 +145,8 @@ impl Core {
     }
 }
 
-fn link_of(realm: &RealmView, user: &UserId, provider: &IdentityProvider, subject: String) -> Link {
-    Link { realm: realm.id.clone(), user: user.clone(), alias: provider.alias.clone(), subject }
+fn link_of(realm: &RealmView, user: &UserId, provider: &IdentityProvider, subject: String) -> BrokerLink {
+    BrokerLink { realm: realm.id.clone(), user: user.clone(), alias: provider.alias.clone(), subject }
 }
 
 /// Completes a token response with its expiry and with the tokens that it does not replace.

@@ -5,13 +5,13 @@ use std::{borrow::Cow, sync::Arc};
 use futures::future::BoxFuture;
 use keyraft_authz::pattern::Pattern;
 use keyraft_crypto::{
-    jose::jwe::Encrypted,
+    jose::jwe::EncryptedToken,
     keys::{Algorithm, SigningKey},
 };
 use keyraft_federation::{
     identity::{BrokeredIdentity, Tokens},
     upstream::{
-        AuthorizationRequest, Callback, Host, HttpRequest, HttpResponse, LogoutToken, ProviderState,
+        AuthorizationRequest, Callback, BrokerHost, HttpRequest, HttpResponse, LogoutToken, ProviderState,
         Upstream, UpstreamError, UrlOrigin,
     },
 };
@@ -40,7 +40,7 @@ impl Default for ProviderStates {
 }
 
 /// A realm's access to one of its providers.
-pub struct Connection<'a> {
+pub struct UpstreamConnection<'a> {
     core: &'a Core,
     realm: &'a RealmView,
     /// The provider, with the vault's secret in place of an expression.
@@ -48,7 +48,7 @@ pub struct Connection<'a> {
     state: Arc<ProviderState>,
 }
 
-impl<'a> Connection<'a> {
+impl<'a> UpstreamConnection<'a> {
     /// Prepares requests to an identity provider.
     pub fn new(core: &'a Core, realm: &'a RealmView, provider: &'a IdentityProvider) -> Self {
         let key = (realm.id.clone(), core.caches.generation(&realm.id), provider.alias.clone());
@@ -89,7 +89,7 @@ impl<'a> Connection<'a> {
     }
 }
 
-impl Host for Connection<'_> {
+impl BrokerHost for UpstreamConnection<'_> {
     fn send(
         &self,
         request: HttpRequest,
@@ -122,7 +122,7 @@ impl Host for Connection<'_> {
         self.realm.keys.active(algorithm)
     }
 
-    fn decrypt(&self, token: &Encrypted<'_>) -> Option<Vec<u8>> {
+    fn decrypt(&self, token: &EncryptedToken<'_>) -> Option<Vec<u8>> {
         token.decrypt(self.realm.keys.decrypting())
     }
 
@@ -166,7 +166,7 @@ impl Core {
         provider: &IdentityProvider,
         request: AuthorizationRequest<'_>,
     ) -> Result<String, UpstreamError> {
-        Connection::new(self, realm, provider).client()?.authorization_url(request).await
+        UpstreamConnection::new(self, realm, provider).client()?.authorization_url(request).await
     }
 
     /// Redeems an authorization code, verifies the provider's answers, and applies the mappers that change an identity.
@@ -179,7 +179,7 @@ impl Core {
         provider: &IdentityProvider,
         callback: Callback<'_>,
     ) -> Result<BrokeredIdentity, UpstreamError> {
-        let identity = Connection::new(self, realm, provider).client()?.redeem(callback).await?;
+        let identity = UpstreamConnection::new(self, realm, provider).client()?.redeem(callback).await?;
         super::mappers::preprocess(&realm.settings, provider, identity).map_err(UpstreamError::Misconfigured)
     }
 
@@ -193,7 +193,7 @@ impl Core {
         provider: &IdentityProvider,
         refresh_token: &str,
     ) -> Result<Tokens, UpstreamError> {
-        Connection::new(self, realm, provider).client()?.refresh(refresh_token).await
+        UpstreamConnection::new(self, realm, provider).client()?.refresh(refresh_token).await
     }
 
     /// Verifies a provider's back-channel logout token.
@@ -206,6 +206,6 @@ impl Core {
         provider: &IdentityProvider,
         token: &str,
     ) -> Result<LogoutToken, UpstreamError> {
-        Connection::new(self, realm, provider).client()?.verify_logout_token(token).await
+        UpstreamConnection::new(self, realm, provider).client()?.verify_logout_token(token).await
     }
 }

@@ -19,7 +19,7 @@ use super::{
     mappers::{Granted, Mappers, SyncMode},
 };
 use crate::{
-    Core, Error, RealmView, RolesOf, UserRecord, auth::new_user::Origin, directory::Purpose,
+    Core, Error, RealmView, RolesOf, UserRecord, auth::new_user::UserOrigin, directory::ReadPurpose,
     identity::memberships::join, storage::read::is_unstorable,
 };
 
@@ -90,7 +90,7 @@ impl Core {
         {
             [] => Ok(None),
             [id] => {
-                let found = self.current_user(realm, id, Purpose::SignIn).await?;
+                let found = self.current_user(realm, id, ReadPurpose::SignIn).await?;
                 Ok(found.filter(|found| found.user.service_account_client.is_none()))
             }
             _ => Err(conflict(alias)),
@@ -129,7 +129,7 @@ impl Core {
         let record =
             UserRecord { user, roles: grants.roles.add, groups: grants.groups.add, ..UserRecord::default() };
         let user =
-            Box::pin(self.add_user(realm, Origin::Broker(provider, identity), record, Vec::new(), None))
+            Box::pin(self.add_user(realm, UserOrigin::Broker(provider, identity), record, Vec::new(), None))
                 .await?;
         self.reload_user(realm, &user.id).await
     }

@@ -1,6 +1,6 @@
 //! Tests the connection to a directory, with given or stored settings.
 
-use keyraft_federation::ldap::{self, Depth};
+use keyraft_federation::ldap::{self, LdapTestDepth};
 use keyraft_model::{
     Component, ComponentId, EntityKind, HasSettings as _, secrets::MASKED, setting::directory_config,
 };
@@ -14,9 +14,9 @@ use serde::{Deserialize, Serialize};
 use super::kerberos::takes_tickets;
 use crate::{
     Core, Error, RealmView,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
-pub use keyraft_federation::ldap::{Capability, Step, StepResult};
+pub use keyraft_federation::ldap::{Capability, LdapTestStep, StepResult};
 
 /// The settings of a connection test.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -98,14 +98,14 @@ impl Core {
         realm: &RealmView,
         input: &ConnectionTestInput,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
         let provider = self.with_bind_credential(realm, &input.provider(&realm.components));
         let depth = match input.action.as_deref() {
-            Some("testConnection") => Depth::Connection,
-            Some("testAuthentication") => Depth::Bind,
+            Some("testConnection") => LdapTestDepth::Connection,
+            Some("testAuthentication") => LdapTestDepth::Bind,
             _ => return Err(invalid("action", "NamingError")),
         };
-        if depth == Depth::Bind
+        if depth == LdapTestDepth::Bind
             && input.auth_type.as_deref() == Some("simple")
             && setting(&provider, directory_config::BIND_DN.key).is_none()
         {
@@ -130,7 +130,7 @@ impl Core {
         realm: &RealmView,
         input: &ConnectionTestInput,
     ) -> Result<Vec<Capability>, Error> {
-        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
         if input.action.as_deref() != Some("queryServerCapabilities") {
             return Ok(Vec::new());
         }
@@ -151,7 +151,7 @@ impl Core {
         realm: &RealmView,
         provider: &ComponentId,
     ) -> Result<Vec<StepResult>, Error> {
-        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
         self.directory_steps(actor, realm, testable(realm, provider)?).await
     }
 
@@ -165,7 +165,7 @@ impl Core {
         let mut steps = Vec::new();
         if is_ldap(found) {
             let resolved = self.with_bind_credential(realm, found);
-            steps = ldap::diagnose(&resolved, self.directory_network(), Depth::Users).await;
+            steps = ldap::diagnose(&resolved, self.directory_network(), LdapTestDepth::Users).await;
         }
         if takes_tickets(found) {
             steps.extend(self.diagnose_kerberos(realm, found).await?);

@@ -3,7 +3,7 @@
 use keyraft_crypto::{digest, encoding};
 use keyraft_federation::ldap::{
     Dn, referral_urls,
-    users::{Read, UserEntry},
+    users::{ReadExtent, UserEntry},
 };
 use keyraft_model::{
     HasSettings as _, UnixMs, User, UserId,
@@ -14,7 +14,7 @@ use keyraft_model::{
 use keyraft_realm::federation::{ENTRY_MISSING, EditMode, LDAP_ENTRY_DN, LDAP_ID, MAX_MAPPED};
 
 use super::{LdapProvider, groups::Memberships};
-use crate::{RealmView, UserRecord, auth::new_user::Origin};
+use crate::{RealmView, UserRecord, auth::new_user::UserOrigin};
 
 /// The internal field with a digest of the [`SEARCH_SETTINGS`] under which the user's entry was last seen.
 const SEEN_UNDER: &str = "_seenUnder";
@@ -42,7 +42,7 @@ pub(super) struct Source<'a> {
     pub(super) provider: &'a LdapProvider,
     pub(super) entry: &'a UserEntry,
     pub(super) memberships: &'a Memberships,
-    pub(super) read: Read,
+    pub(super) read: ReadExtent,
     /// Whether a known user keeps their username and email address, because the entry's are taken.
     pub(super) keeps_names: bool,
 }
@@ -58,7 +58,7 @@ impl Source<'_> {
             user.not_before = now.secs();
         }
         let mut record = UserRecord { user, ..UserRecord::default() };
-        Origin::apply_defaults(realm, &mut record);
+        UserOrigin::apply_defaults(realm, &mut record);
         self.copy(realm, &record, true)
     }
 
@@ -75,7 +75,7 @@ impl Source<'_> {
         let is_renamed =
             self.provider.edit_mode() != EditMode::Unsynced && lower(&self.entry.username) != before.username;
         let is_whole = is_new || is_renamed || before.external_name().is_some();
-        let read = if is_whole { Read::All } else { self.read };
+        let read = if is_whole { ReadExtent::All } else { self.read };
         if is_new {
             user.email_verified |= trusts_email;
             roles.push(realm.default_role.clone());

@@ -1,16 +1,16 @@
 //! Runs the checks of a login on a provider's configuration alone.
 
 use keyraft_federation::{
-    kerberos::{KerberosError, Service},
-    ldap::{Directory, LdapError, expects_referrals, referral_urls, users::Users},
+    kerberos::{KerberosError, KerberosService},
+    ldap::{Directory, LdapError, expects_referrals, referral_urls, users::LdapUsers},
 };
 use keyraft_model::Component;
 use keyraft_realm::{
     federation::{USER_STORAGE, is_ldap},
-    group_index::Groups,
+    group_index::GroupIndex,
 };
 
-use super::{groups::Mapper, kerberos::takes_tickets};
+use super::{groups::MembershipMapper, kerberos::takes_tickets};
 use crate::RealmView;
 
 const REFERRALS: &str = "signs in nobody behind a referral: referral is follow, but referralUrls is empty, and \
@@ -20,13 +20,13 @@ const REFERRALS: &str = "signs in nobody behind a referral: referral is follow, 
 /// Returns what a provider cannot do and why, each as the rest of a sentence that starts with its name.
 ///
 /// `components` and `groups` are those of its realm. No server is contacted, and no file is read.
-pub fn defects(provider: &Component, components: &[Component], groups: &Groups) -> Vec<String> {
+pub fn defects(provider: &Component, components: &[Component], groups: &GroupIndex) -> Vec<String> {
     let mut found = Vec::new();
     if is_ldap(provider) {
         let mappers: Vec<_> = components.iter().filter(|of| of.parent_id == provider.id.as_str()).collect();
-        let errors = Directory::defects(provider).into_iter().chain(Users::defects(provider, &mappers));
-        let of_memberships = mappers.iter().filter(|mapper| Mapper::runs(mapper)).filter_map(|mapper| {
-            let error = Mapper::new(provider, mapper).and_then(|read| read.check_path(groups)).err()?;
+        let errors = Directory::defects(provider).into_iter().chain(LdapUsers::defects(provider, &mappers));
+        let of_memberships = mappers.iter().filter(|mapper| MembershipMapper::runs(mapper)).filter_map(|mapper| {
+            let error = MembershipMapper::new(provider, mapper).and_then(|read| read.check_path(groups)).err()?;
             Some(format!("mapper {:?}: {}", mapper.name.as_deref().unwrap_or_default(), cause(error)))
         });
         found.extend(
@@ -39,7 +39,7 @@ pub fn defects(provider: &Component, components: &[Component], groups: &Groups) 
         found.push(format!("cannot sign its users in: {why}"));
     }
     if takes_tickets(provider)
-        && let Err(KerberosError::Misconfigured(why)) = Service::settings(provider)
+        && let Err(KerberosError::Misconfigured(why)) = KerberosService::settings(provider)
     {
         found.push(format!("cannot use Kerberos: {why}"));
     }

@@ -19,8 +19,8 @@ use keyraft_federation::ldap::users::UserEntry;
 use keyraft_model::{ClientUuid, Component, GroupId, RoleId, User, setting::ldap_mapper_config};
 use keyraft_realm::{
     federation::{has_stores, link},
-    group_index::Groups,
-    role_index::Roles,
+    group_index::GroupIndex,
+    role_index::RoleIndex,
 };
 
 use self::{
@@ -30,16 +30,16 @@ use self::{
 use super::LdapProvider;
 use crate::{Core, Error, RealmView, UserRecord};
 
-pub use self::changes::Edit;
+pub use self::changes::MembershipEdit;
 pub use self::changes::maps_groups;
 pub use self::changes::maps_roles;
 pub use self::mapper::GROUP_MAPPER;
 pub use self::mapper::HARDCODED_GROUP;
 pub use self::mapper::HARDCODED_ROLE;
-pub use self::mapper::Mapper;
+pub use self::mapper::MembershipMapper;
 pub use self::mapper::ROLE_MAPPER;
 pub(crate) use self::mapper::user_attributes;
-pub use self::members::Mapped;
+pub use self::members::MappedEntity;
 pub use self::origins::local_memberships;
 pub use self::origins::release;
 
@@ -54,10 +54,10 @@ pub(crate) struct Memberships {
 /// The groups and roles that only the directory can give, because a mapper has the mode `LDAP_ONLY`.
 #[derive(Debug, Default)]
 struct Exclusive {
-    groups: Groups,
+    groups: GroupIndex,
     /// The clients whose roles are exclusive; `None` stands for the realm.
     owners: Vec<Option<ClientUuid>>,
-    all_roles: Roles,
+    all_roles: RoleIndex,
 }
 
 impl Exclusive {
@@ -116,7 +116,7 @@ impl Core {
         provider: &LdapProvider,
         entries: &[UserEntry],
     ) -> Result<Vec<Memberships>, Error> {
-        let mappers = Mapper::all(provider)?;
+        let mappers = MembershipMapper::all(provider)?;
         let common = self.common_memberships(realm, provider, &mappers).await?;
         let mut all = vec![common; entries.len()];
         let directory = provider.users.directory();
@@ -148,7 +148,7 @@ impl Core {
         &self,
         realm: &RealmView,
         provider: &LdapProvider,
-        mappers: &[Mapper],
+        mappers: &[MembershipMapper],
     ) -> Result<Memberships, Error> {
         let mut common = Memberships::default();
         common.groups.add(false, hardcoded_groups(realm, &provider.mappers));

@@ -5,7 +5,7 @@
 
 use std::{collections::HashMap, sync::Arc};
 
-use keyraft_federation::ldap::users::{Read, UserEntry};
+use keyraft_federation::ldap::users::{ReadExtent, UserEntry};
 use keyraft_model::{UnixMs, User, UserId};
 use keyraft_realm::federation::{self, EditMode, LDAP_ID};
 use keyraft_store::{
@@ -71,7 +71,7 @@ impl Core {
         entry: &UserEntry,
     ) -> Result<Lookup<Arc<UserRecord>>, Error> {
         // A lookup must not undo changes that are stored here only.
-        let read = if provider.edit_mode() == EditMode::Unsynced { Read::Always } else { Read::All };
+        let read = if provider.edit_mode() == EditMode::Unsynced { ReadExtent::Always } else { ReadExtent::All };
         match self.import(realm, provider, std::slice::from_ref(entry), read).await?.pop() {
             Some(Outcome::Added(id) | Outcome::Known(id) | Outcome::KeptNames(id, _)) => {
                 Ok(self.user(realm, &id).await?.into())
@@ -88,7 +88,7 @@ impl Core {
         provider: &LdapProvider,
         entries: &[UserEntry],
     ) -> Result<(), Error> {
-        self.import(realm, provider, entries, Read::Always).await.map(drop)
+        self.import(realm, provider, entries, ReadExtent::Always).await.map(drop)
     }
 
     /// Creates or updates the users of one page of a sync, in few transactions.
@@ -102,7 +102,7 @@ impl Core {
         entries: &[UserEntry],
     ) -> Result<Imported, Error> {
         let mut imported = Imported::default();
-        for outcome in self.import(realm, provider, entries, Read::All).await? {
+        for outcome in self.import(realm, provider, entries, ReadExtent::All).await? {
             match outcome {
                 Outcome::Added(_) => imported.added += 1,
                 Outcome::Known(_) => imported.updated += 1,
@@ -137,7 +137,7 @@ impl Core {
         realm: &RealmView,
         provider: &LdapProvider,
         entries: &[UserEntry],
-        read: Read,
+        read: ReadExtent,
     ) -> Result<Vec<Outcome>, Error> {
         let memberships = self.directory_memberships(realm, provider, entries).await?;
         let known = self.imported_users(realm, provider, entries).await?;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use keyraft_cluster::command::{OnceKey, OnceKind};
 use keyraft_crypto::Secret;
-use keyraft_federation::kerberos::{Accepted, Kdc, KerberosError, MAX_SKEW, Principal, Service, Token};
+use keyraft_federation::kerberos::{AcceptedToken, Kdc, KerberosError, MAX_SKEW, KerberosPrincipal, KerberosService, SpnegoToken};
 use keyraft_model::{
     Component, DurationMs, HasSettings as _, RealmId, User, setting::directory_config, text,
 };
@@ -24,7 +24,7 @@ const PRINCIPAL: &str = "KERBEROS_PRINCIPAL";
 
 /// The result of a browser's `Negotiate` token.
 #[derive(Debug)]
-pub enum Negotiated {
+pub enum NegotiateOutcome {
     /// The ticket is this user's. The caller must check that they are eligible.
     User {
         /// The user.
@@ -33,7 +33,7 @@ pub enum Negotiated {
         reply: Option<Vec<u8>>,
     },
     /// The ticket is valid, but no provider has a user for its principal.
-    NoUser(Principal),
+    NoUser(KerberosPrincipal),
     /// No provider accepts the token.
     Refused(KerberosError),
 }
@@ -59,7 +59,7 @@ impl Core {
         &self,
         realm: &RealmView,
         provider: &Component,
-    ) -> Result<Service, KerberosError> {
+    ) -> Result<KerberosService, KerberosError> {
         let path =
             std::path::Path::new(provider.config(directory_config::KEY_TAB.key).unwrap_or_default().trim());
         if !self.operator_settings().allows_keytab(&realm.name, path) {
@@ -67,7 +67,7 @@ impl Core {
                 "keyTab is neither in kerberos.keytab_dir nor in this realm's subfolder of it",
             ));
         }
-        Service::load(provider).await
+        KerberosService::load(provider).await
     }
 
     /// Verifies a `Negotiate` token and returns its user, who is imported if need be. Providers are tried by priority.
@@ -76,10 +76,10 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::Busy`], [`Error::Unavailable`].
-    pub async fn negotiate(&self, realm: &RealmView, token: &[u8]) -> Result<Negotiated, Error> {
-        let token = match Token::parse(token) {
+    pub async fn negotiate(&self, realm: &RealmView, token: &[u8]) -> Result<NegotiateOutcome, Error> {
+        let token = match SpnegoToken::parse(token) {
             Ok(token) => token,
-            Err(error) => return Ok(Negotiated::Refused(error)),
+            Err(error) => return Ok(NegotiateOutcome::Refused(error)),
         };
         let now = self.sessions.view().await?.now();
         let mut providers = federation::enabled_providers(realm);
@@ -96,7 +96,7 @@ impl Core {
                     }
                 };
             if verified.is_none() && !self.take_authenticator(realm, &accepted).await? {
-                return Ok(Negotiated::Refused(KerberosError::Refused("the authenticator was used before")));
+                return Ok(NegotiateOutcome::Refused(KerberosError::Refused("the authenticator was used before")));
             }
             let found = if provider.provider_id != PROVIDER {
                 self.ldap_user_of_principal(realm, provider, &service, &accepted.client).await
@@ -107,7 +107,7 @@ impl Core {
                 self.user_of_principal(realm, provider, &service, &accepted.client).await
             };
             match found {
-                Ok(Some(user)) => return Ok(Negotiated::User { user, reply: accepted.reply }),
+                Ok(Some(user)) => return Ok(NegotiateOutcome::User { user, reply: accepted.reply }),
                 Ok(None) => {}
                 Err(error) if error.is_of_directory() => {
                     log_failure(realm, provider.id.as_str(), &error);
@@ -121,11 +121,11 @@ impl Core {
             return Err(error);
         }
         let refusal = refusal.unwrap_or(KerberosError::Misconfigured("no provider accepts tickets"));
-        Ok(verified.map_or(Negotiated::Refused(refusal), Negotiated::NoUser))
+        Ok(verified.map_or(NegotiateOutcome::Refused(refusal), NegotiateOutcome::NoUser))
     }
 
     /// Prevents replay. The marker belongs to no realm, because realms on one host share a service principal.
-    async fn take_authenticator(&self, realm: &RealmView, accepted: &Accepted) -> Result<bool, Error> {
+    async fn take_authenticator(&self, realm: &RealmView, accepted: &AcceptedToken) -> Result<bool, Error> {
         if cut_off::may_be_replayed(realm, accepted.issued..=accepted.issued) {
             return Ok(false);
         }
@@ -189,7 +189,7 @@ impl Core {
 }
 
 /// Parses a principal of the provider's own realm. Passwords of other realms are not checked.
-fn local_principal(provider: &Component, name: &str) -> Option<Principal> {
+fn local_principal(provider: &Component, name: &str) -> Option<KerberosPrincipal> {
     let realm = provider.config(directory_config::KERBEROS_REALM.key)?.trim();
-    Principal::parse(name, realm).filter(|principal| principal.realm().eq_ignore_ascii_case(realm))
+    KerberosPrincipal::parse(name, realm).filter(|principal| principal.realm().eq_ignore_ascii_case(realm))
 }

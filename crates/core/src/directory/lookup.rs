@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
-use keyraft_federation::ldap::{Filter, LdapError, users::UserEntry};
+use keyraft_federation::ldap::{SearchFilter, LdapError, users::UserEntry};
 use keyraft_model::{
     Component, HasSettings as _, RefusalReason, UserId,
     setting::directory_config,
     text::lower,
     user_attribute::{EMAIL, USERNAME},
 };
-use keyraft_realm::federation::{self, Kind, Provider};
+use keyraft_realm::federation::{self, FederationKind, FederationProvider};
 
-use super::{LdapProvider, Purpose, freshness::Check, misses::Lookup, providers::log_failure};
+use super::{LdapProvider, ReadPurpose, freshness::Check, misses::Lookup, providers::log_failure};
 use crate::{Core, Error, RealmView, UserRecord};
 
 /// The maximum length in characters of a name that is sent to a provider.
@@ -31,7 +31,7 @@ impl Core {
         let (typed, name) = (name.trim(), lower(name.trim()));
         let may_be_email = realm.login_with_email_allowed && name.contains('@');
         if let Some(stored) = stored
-            && let Some(found) = self.revalidate(realm, stored, Purpose::SignIn).await?
+            && let Some(found) = self.revalidate(realm, stored, ReadPurpose::SignIn).await?
             && (found.user.username == name || (may_be_email && found.user.email.as_ref() == Some(&name)))
         {
             return Ok(Some(found));
@@ -89,7 +89,7 @@ impl Core {
         field: &str,
         name: &str,
     ) -> Result<Lookup<Arc<UserRecord>>, Error> {
-        if Provider::of(component).kind == Kind::Kerberos && field == USERNAME {
+        if FederationProvider::of(component).kind == FederationKind::Kerberos && field == USERNAME {
             return Ok(self.kerberos_user(realm, component, name).await?.into());
         }
         let Some(provider) = self.ldap_provider(realm, &component.id)? else { return Ok(Lookup::Absent) };
@@ -112,7 +112,7 @@ impl Core {
     ) -> Result<Option<Arc<UserRecord>>, Error> {
         let Some((link, name)) = id.split_external() else { return Ok(None) };
         let Some(component) = federation::component(realm, link) else { return Ok(None) };
-        if !Provider::of(&component).enabled || component.setting(directory_config::IMPORT_ENABLED) {
+        if !FederationProvider::of(&component).enabled || component.setting(directory_config::IMPORT_ENABLED) {
             return Ok(None);
         }
         let found = self.ask_provider(realm, &component, USERNAME, name).await?.found();
@@ -128,7 +128,7 @@ impl LdapProvider {
 
     async fn look_up(&self, field: &str, value: &str) -> Result<Lookup<UserEntry>, LdapError> {
         let Some(attribute) = self.users.attribute_of(field) else { return Ok(Lookup::Absent) };
-        let mut found = self.users.find(Some(Filter::equal(attribute, value)), 2).await?;
+        let mut found = self.users.find(Some(SearchFilter::equal(attribute, value)), 2).await?;
         if let [one, other, ..] = &found[..] {
             let entries = format!("{} and {}", one.entry.dn, other.entry.dn);
             tracing::warn!(provider = %self.component.id, attribute, ?entries, "several LDAP entries have the same name");

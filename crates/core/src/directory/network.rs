@@ -8,14 +8,14 @@ use tokio::net::TcpStream;
 
 use crate::{
     Core,
-    services::outbound::{Guard, OutboundError, UrlSource, tls::Tls},
+    services::outbound::{OutboundGuard, OutboundError, UrlSource, tls::OutboundTls},
 };
 
 /// Direct connections: as in Keycloak, HTTP proxies do not apply to LDAP and Kerberos.
 #[derive(Debug)]
 struct Guarded {
-    guard: Guard,
-    tls: Tls,
+    guard: OutboundGuard,
+    tls: OutboundTls,
 }
 
 impl Network for Guarded {

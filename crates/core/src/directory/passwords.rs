@@ -5,7 +5,7 @@
 use keyraft_crypto::{Secret, random};
 use keyraft_federation::ldap::{
     LdapError,
-    users::{Bind, UserEntry},
+    users::{BindOutcome, UserEntry},
 };
 use keyraft_model::{
     Credential, HasSettings as _, RealmId, User, UserId,
@@ -14,10 +14,10 @@ use keyraft_model::{
     setting::directory_config,
 };
 use keyraft_realm::{
-    federation::{self, EditMode, Kind, PASSWORD_VERSION, Provider},
-    policies::password::Violation,
-    required_actions::Action,
-    user_profile::Editor,
+    federation::{self, EditMode, FederationKind, PASSWORD_VERSION, FederationProvider},
+    policies::password::PasswordViolation,
+    required_actions::BuiltInAction,
+    user_profile::ProfileEditor,
 };
 use keyraft_store::{credentials, users};
 
@@ -65,23 +65,23 @@ impl Core {
         realm: &RealmView,
         user: &User,
         password: &Secret,
-    ) -> Result<Bind, Error> {
+    ) -> Result<BindOutcome, Error> {
         let component = federation::link(user).and_then(|link| federation::component(realm, link));
-        let Some(component) = component.filter(|component| Provider::of(component).enabled) else {
-            return Ok(Bind::Invalid);
+        let Some(component) = component.filter(|component| FederationProvider::of(component).enabled) else {
+            return Ok(BindOutcome::Invalid);
         };
-        let uses_kdc = Provider::of(&component).kind == Kind::Kerberos
+        let uses_kdc = FederationProvider::of(&component).kind == FederationKind::Kerberos
             || (component.setting(directory_config::ALLOW_KERBEROS_AUTHENTICATION)
                 && component.setting(directory_config::USE_KERBEROS_FOR_PASSWORD_AUTHENTICATION));
         if uses_kdc {
             let is_valid = self.kerberos_password(realm, &component, user, password).await?;
-            return Ok(if is_valid { Bind::Valid } else { Bind::Invalid });
+            return Ok(if is_valid { BindOutcome::Valid } else { BindOutcome::Invalid });
         }
-        let Some(provider) = self.ldap_provider_of(realm, user)? else { return Ok(Bind::Invalid) };
-        let Some(entry) = provider.entry_of(user).await? else { return Ok(Bind::Invalid) };
-        let may_change = Action::UpdatePassword.enabled_in(&realm.required_actions).is_some();
+        let Some(provider) = self.ldap_provider_of(realm, user)? else { return Ok(BindOutcome::Invalid) };
+        let Some(entry) = provider.entry_of(user).await? else { return Ok(BindOutcome::Invalid) };
+        let may_change = BuiltInAction::UpdatePassword.enabled_in(&realm.required_actions).is_some();
         Ok(match provider.users.authenticate(&entry, password).await? {
-            Bind::MustChange if !may_change => Bind::Invalid,
+            BindOutcome::MustChange if !may_change => BindOutcome::Invalid,
             answer => answer,
         })
     }
@@ -94,7 +94,7 @@ impl Core {
         realm: &RealmView,
         id: &UserId,
         new: &NewPassword,
-        editor: Editor,
+        editor: ProfileEditor,
     ) -> Result<bool, Error> {
         let record = if federation::has_providers(realm) { self.user(realm, id).await? } else { None };
         let user = record.as_ref().map(|record| &record.user);
@@ -139,11 +139,11 @@ impl LdapProvider {
         &self,
         entry: &UserEntry,
         password: &Secret,
-        editor: Editor,
+        editor: ProfileEditor,
     ) -> Result<(), Error> {
         let result = match editor {
-            Editor::User => self.users.set_password(entry, password).await,
-            Editor::Admin => self.users.reset_password(entry, password).await,
+            ProfileEditor::User => self.users.set_password(entry, password).await,
+            ProfileEditor::Admin => self.users.reset_password(entry, password).await,
         };
         result.map_err(|error| match error {
             LdapError::PasswordRefused(reason) => self.password_refused(&reason),
@@ -154,7 +154,7 @@ impl LdapProvider {
     /// Logs the directory's reason for refusing a password, and returns the error for the caller.
     pub(super) fn password_refused(&self, reason: &str) -> Error {
         tracing::info!(provider = %self.component.id, reason, "the directory refused a password");
-        Error::Password(Violation::generic())
+        Error::Password(PasswordViolation::generic())
     }
 }
 

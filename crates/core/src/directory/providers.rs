@@ -3,11 +3,11 @@
 use std::{borrow::Cow, sync::Arc};
 
 use keyraft_crypto::Secret;
-use keyraft_federation::ldap::{Directory, users::Users};
+use keyraft_federation::ldap::{Directory, users::LdapUsers};
 use keyraft_model::{
     Component, ComponentId, RealmId, User, UserId, setting::directory_config::BIND_CREDENTIAL,
 };
-use keyraft_realm::federation::{self, EditMode, Kind, Provider};
+use keyraft_realm::federation::{self, EditMode, FederationKind, FederationProvider};
 use quick_cache::sync::Cache;
 
 use super::{freshness::Check, groups, misses::Misses};
@@ -30,7 +30,7 @@ pub struct LdapProvider {
     /// The components of all its mappers.
     pub mappers: Vec<Component>,
     /// Its users.
-    pub users: Users,
+    pub users: LdapUsers,
     /// The bind credential of its connections, if that is from the vault.
     vault_entry: Option<Secret>,
 }
@@ -50,7 +50,7 @@ impl Default for Directories {
 
 impl LdapProvider {
     pub(super) fn edit_mode(&self) -> EditMode {
-        Provider::of(&self.component).edit_mode
+        FederationProvider::of(&self.component).edit_mode
     }
 
     pub(super) fn owns(&self, user: &User) -> bool {
@@ -83,7 +83,7 @@ impl Core {
     ) -> Result<Option<Arc<LdapProvider>>, Error> {
         let key = (realm.id.clone(), id.clone());
         let found = federation::component(realm, id.as_str());
-        let Some(component) = found.filter(|found| Provider::of(found).kind == Kind::Ldap) else {
+        let Some(component) = found.filter(|found| FederationProvider::of(found).kind == FederationKind::Ldap) else {
             return Ok(None);
         };
         let mappers: Vec<_> = federation::mappers(realm, id.as_str()).collect();
@@ -99,7 +99,7 @@ impl Core {
         let directory =
             Directory::new(&self.with_bind_credential(realm, &component), self.directory_network())?;
         let extra = groups::user_attributes(&mappers);
-        let users = Users::new(directory, &component, &mappers.iter().collect::<Vec<_>>(), extra)?;
+        let users = LdapUsers::new(directory, &component, &mappers.iter().collect::<Vec<_>>(), extra)?;
         let provider =
             Arc::new(LdapProvider { component: component.into_owned(), mappers, users, vault_entry });
         self.directories.providers.insert(key, Arc::clone(&provider));

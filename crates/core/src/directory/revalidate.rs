@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use keyraft_federation::ldap::{
     LdapError,
-    users::{Read, UserEntry},
+    users::{ReadExtent, UserEntry},
 };
 use keyraft_model::{
     HasSettings as _, User, UserId, credential_type::PASSWORD, setting::directory_config,
@@ -19,11 +19,11 @@ use super::{
     freshness::{Check, Freshness, configured_max_age},
     providers::log_failure,
 };
-use crate::{Core, Error, RealmView, UserRecord, auth::removal::Removal, identity::actor::Actor};
+use crate::{Core, Error, RealmView, UserRecord, auth::removal::RemovalReason, identity::actor::Actor};
 
 /// The occasion on which a user is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Purpose {
+pub enum ReadPurpose {
     /// The user authenticates. The directory is always asked.
     SignIn,
     /// A session is used. The directory is asked according to `cachePolicy`.
@@ -45,13 +45,13 @@ impl Core {
         &self,
         realm: &RealmView,
         id: &UserId,
-        purpose: Purpose,
+        purpose: ReadPurpose,
     ) -> Result<Option<Arc<UserRecord>>, Error> {
         match self.user(realm, id).await? {
             Some(user) if federation::link(&user.user).is_some() => {
                 Box::pin(self.revalidate(realm, user, purpose)).await
             }
-            None if purpose == Purpose::Administration && id.split_external().is_some() => {
+            None if purpose == ReadPurpose::Administration && id.split_external().is_some() => {
                 Box::pin(self.user_of_external_id(realm, id)).await
             }
             found => Ok(found),
@@ -63,16 +63,16 @@ impl Core {
         &self,
         realm: &RealmView,
         record: Arc<UserRecord>,
-        purpose: Purpose,
+        purpose: ReadPurpose,
     ) -> Result<Option<Arc<UserRecord>>, Error> {
-        if purpose == Purpose::SignIn && federation::store_of(realm, &record.user, false).is_some() {
+        if purpose == ReadPurpose::SignIn && federation::store_of(realm, &record.user, false).is_some() {
             self.refresh_from_store(realm, &record).await?;
             return self.user(realm, &record.user.id).await;
         }
         match self.check_entry(realm, &record, purpose).await {
             Ok(true) => self.checked_user(realm, &record.user.id).await,
             Ok(false) => Ok(Some(record)),
-            Err(error) if error.is_of_directory() && purpose == Purpose::Administration => {
+            Err(error) if error.is_of_directory() && purpose == ReadPurpose::Administration => {
                 log_failure(realm, federation::link(&record.user).unwrap_or_default(), &error);
                 Ok(Some(record))
             }
@@ -95,11 +95,11 @@ impl Core {
         &self,
         realm: &RealmView,
         record: &UserRecord,
-        purpose: Purpose,
+        purpose: ReadPurpose,
     ) -> Result<bool, Error> {
         let link = federation::link(&record.user).unwrap_or_default();
         let component = realm.components.iter().find(|component| component.id.as_str() == link);
-        if purpose == Purpose::Token && component.and_then(configured_max_age).is_none() {
+        if purpose == ReadPurpose::Token && component.and_then(configured_max_age).is_none() {
             return Ok(false);
         }
         let provider = match self.ldap_provider_of(realm, &record.user) {
@@ -112,8 +112,8 @@ impl Core {
             }
         };
         let (checks, key) = (&self.directories.checks, (realm.id.clone(), record.user.id.clone()));
-        let always_asks = purpose == Purpose::SignIn
-            || (purpose == Purpose::Administration && record.user.external_name().is_some());
+        let always_asks = purpose == ReadPurpose::SignIn
+            || (purpose == ReadPurpose::Administration && record.user.external_name().is_some());
         let last = checks.get(&key).filter(|_| !always_asks);
         let freshness = last.as_ref().map_or(Freshness::Expired, |last| last.freshness(&provider));
         if freshness == Freshness::Fresh {
@@ -153,7 +153,7 @@ impl Core {
         }
         let all = self.directory_memberships(realm, provider, std::slice::from_ref(&entry)).await?;
         let memberships = all.first().ok_or_else(|| Error::Internal("an entry has no memberships".into()))?;
-        let source = Source { provider, entry: &entry, memberships, read: Read::Always, keeps_names: false };
+        let source = Source { provider, entry: &entry, memberships, read: ReadExtent::Always, keeps_names: false };
         self.refresh_user(realm, source, record).await
     }
 
@@ -193,7 +193,7 @@ impl Core {
         let now = self.sessions.view().await?.now();
         let removal = self.write(async |tx| match users::find(&tx, of, id).await? {
             Some(found) if is_same(&found.value) => {
-                Removal::Final.delete(&tx, realm, id, now).await.map(|()| true)
+                RemovalReason::Final.delete(&tx, realm, id, now).await.map(|()| true)
             }
             _ => Ok(false),
         });

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use keyraft_federation::ldap::{Filter, LdapError, users::UserEntry};
+use keyraft_federation::ldap::{SearchFilter, LdapError, users::UserEntry};
 use keyraft_model::{
     Component, User,
     user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, USERNAME},
@@ -10,7 +10,7 @@ use keyraft_model::{
 use keyraft_realm::federation::{self, LDAP_ID};
 use keyraft_store::{UserQuery, users};
 
-use super::{LdapProvider, Purpose, providers::log_failure};
+use super::{LdapProvider, ReadPurpose, providers::log_failure};
 use crate::{Core, Error, RealmView};
 
 /// The most entries that one search reads from one directory. It is the default size limit of `slapd`.
@@ -55,7 +55,7 @@ impl Core {
                 continue;
             };
             let Some(record) = self.user(realm, &user.id).await? else { continue };
-            match tokio::time::timeout(left, self.check_entry(realm, &record, Purpose::Administration)).await
+            match tokio::time::timeout(left, self.check_entry(realm, &record, ReadPurpose::Administration)).await
             {
                 Ok(Ok(true)) => {
                     listed.extend(self.checked_user(realm, &user.id).await?.map(|now| now.user.clone()));
@@ -112,11 +112,11 @@ impl LdapProvider {
             return Ok(self.users.by_id(id).await?.into_iter().collect());
         }
         let Some(conditions) = self.conditions(query) else { return Ok(Vec::new()) };
-        self.users.find((!conditions.is_empty()).then(|| Filter::all(conditions)), MAX_FOUND).await
+        self.users.find((!conditions.is_empty()).then(|| SearchFilter::all(conditions)), MAX_FOUND).await
     }
 
     /// The conditions of a query; `None` if it asks for something that only stored users have.
-    fn conditions(&self, query: &UserQuery) -> Option<Vec<Filter>> {
+    fn conditions(&self, query: &UserQuery) -> Option<Vec<SearchFilter>> {
         let is_dated = query.created_after.or(query.created_before).is_some();
         if is_dated
             || query.enabled == Some(false)
@@ -131,31 +131,31 @@ impl LdapProvider {
         for word in query.search.as_deref().unwrap_or_default().split_whitespace().take(MAX_WORDS) {
             let attributes = FIELDS.iter().filter_map(|field| self.users.attribute_of(field));
             let any: Vec<_> = attributes.filter_map(|attribute| word_filter(attribute, word)).collect();
-            conditions.extend((!any.is_empty()).then(|| Filter::any(any)));
+            conditions.extend((!any.is_empty()).then(|| SearchFilter::any(any)));
         }
         let fields = [&query.username, &query.email, &query.first_name, &query.last_name];
         for (field, value) in FIELDS.into_iter().zip(fields) {
             let Some(value) = value.as_deref().filter(|value| !value.is_empty()) else { continue };
-            let filter = if query.exact == Some(true) { Filter::equal } else { Filter::contains };
+            let filter = if query.exact == Some(true) { SearchFilter::equal } else { SearchFilter::contains };
             conditions.push(filter(self.users.attribute_of(field)?, value));
         }
         for (name, value) in &query.attributes {
-            conditions.push(Filter::equal(self.users.attribute_of(name)?, value));
+            conditions.push(SearchFilter::equal(self.users.attribute_of(name)?, value));
         }
         Some(conditions)
     }
 }
 
 /// The condition for one word of `search`, which may be quoted or contain `*`; `None` if every entry matches.
-fn word_filter(attribute: &str, word: &str) -> Option<Filter> {
+fn word_filter(attribute: &str, word: &str) -> Option<SearchFilter> {
     if let Some(exact) = word.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
-        return Some(Filter::equal(attribute, exact));
+        return Some(SearchFilter::equal(attribute, exact));
     }
     let part = word.split(['*', '"']).find(|part| !part.is_empty())?;
     Some(if word.starts_with(part) && !word.contains('"') {
-        Filter::starts_with(attribute, part)
+        SearchFilter::starts_with(attribute, part)
     } else {
-        Filter::contains(attribute, part)
+        SearchFilter::contains(attribute, part)
     })
 }
 
@@ -166,12 +166,12 @@ mod tests {
     #[test]
     fn search_words_become_values_of_filters() {
         for (word, expected) in [
-            ("ali", Some(Filter::starts_with("uid", "ali"))),
-            ("a*ce", Some(Filter::starts_with("uid", "a"))),
-            ("*lic*", Some(Filter::contains("uid", "lic"))),
-            ("\"alice\"", Some(Filter::equal("uid", "alice"))),
-            ("\"van", Some(Filter::contains("uid", "van"))),
-            (")(cn=x", Some(Filter::starts_with("uid", ")(cn=x"))),
+            ("ali", Some(SearchFilter::starts_with("uid", "ali"))),
+            ("a*ce", Some(SearchFilter::starts_with("uid", "a"))),
+            ("*lic*", Some(SearchFilter::contains("uid", "lic"))),
+            ("\"alice\"", Some(SearchFilter::equal("uid", "alice"))),
+            ("\"van", Some(SearchFilter::contains("uid", "van"))),
+            (")(cn=x", Some(SearchFilter::starts_with("uid", ")(cn=x"))),
             ("**", None),
         ] {
             assert_eq!(word_filter("uid", word), expected, "{word}");

@@ -8,7 +8,7 @@ pub(crate) mod schedule;
 mod state;
 
 use keyraft_model::{
-    ComponentId, EntityKind, HasSettings as _, Operation, ResourceType, setting::directory_config,
+    ComponentId, EntityKind, HasSettings as _, OperationType, ResourceType, setting::directory_config,
 };
 use keyraft_realm::{admin_roles::Permission, federation::USER_STORAGE};
 use keyraft_store::directory_syncs;
@@ -18,7 +18,7 @@ use tokio::task::JoinHandle;
 use self::state::State;
 use crate::{
     Core, Error, RealmView,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
     runtime::spans,
 };
 
@@ -57,11 +57,11 @@ impl Core {
         provider: &ComponentId,
         kind: SyncKind,
     ) -> Result<StartedSync, Error> {
-        actor.require(realm, Permission::SyncUsers, Resource::Realm)?;
+        actor.require(realm, Permission::SyncUsers, AdminResource::Realm)?;
         let found = realm.components.iter().find(|of| of.id == *provider && of.provider_type == USER_STORAGE);
         let found = found.ok_or(Error::NotFound(EntityKind::Component))?;
         if matches!(kind, SyncKind::ToDirectory(_)) || !found.setting(directory_config::ENABLED) {
-            actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+            actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
         }
         let is_ldap = found.provider_id == "ldap";
         let path = match kind.mapper() {
@@ -73,7 +73,7 @@ impl Core {
             }
             Some(_) => return Err(Error::NotFound(EntityKind::Mapper)),
         };
-        let audit = actor.audit(realm, Operation::Action, ResourceType::Realm, path);
+        let audit = actor.audit(realm, OperationType::Action, ResourceType::Realm, path);
         let acquired =
             if is_ldap { self.acquire_sync(&realm.id, provider, kind.clone()).await? } else { None };
         let (core, is_ignored) = (self.clone(), acquired.is_none());
@@ -104,7 +104,7 @@ impl Core {
         realm: &RealmView,
         provider: &ComponentId,
     ) -> Result<SyncStatus, Error> {
-        actor.require(realm, Permission::ViewRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ViewRealm, AdminResource::Realm)?;
         let Some((held_until, doc)) = directory_syncs::find(&self.store, &realm.id, provider).await? else {
             return Ok(SyncStatus::default());
         };

@@ -11,14 +11,14 @@ mod rest;
 
 use futures::future::BoxFuture;
 use keyraft_crypto::Secret;
-use keyraft_federation::ldap::users::Bind;
+use keyraft_federation::ldap::users::BindOutcome;
 use keyraft_model::{
     Component, Conflict, Credential, User, action_id::UPDATE_PASSWORD, credential_type::PASSWORD,
     setting::user_store_config as config, text::lower,
 };
 use keyraft_realm::{
     endpoints::check_url, federation, policies::password::PasswordPolicy, representation::merge::invalid,
-    required_actions::Action,
+    required_actions::BuiltInAction,
 };
 use keyraft_store::{credentials, users};
 
@@ -66,17 +66,17 @@ impl Core {
         stored: Option<&'a Credential>,
         password: Secret,
         ip: &'a str,
-    ) -> BoxFuture<'a, Result<Bind, Error>> {
+    ) -> BoxFuture<'a, Result<BindOutcome, Error>> {
         Box::pin(async move {
             let Some(store) = federation::store_of(realm, user, stored.is_some()) else {
-                return Ok(Bind::Invalid);
+                return Ok(BindOutcome::Invalid);
             };
             if !Client::new(self, realm, &store).verify(user, &password, ip).await? {
-                return Ok(Bind::Invalid);
+                return Ok(BindOutcome::Invalid);
             }
             let policy = &PasswordPolicy::of(realm.password_policy.as_deref());
             let must_change = passwords::check_new(policy, user, &password).await.is_err()
-                && Action::UpdatePassword.enabled_in(&realm.required_actions).is_some();
+                && BuiltInAction::UpdatePassword.enabled_in(&realm.required_actions).is_some();
             let now = self.sessions.view().await?.now();
             let credential = &self.new_password(realm, password.clone(), now, ip).await?;
             let (of, id) = (&realm.id, &user.id);
@@ -100,9 +100,9 @@ impl Core {
                 Ok(()) => {}
                 // Prevents undoing a concurrent reset: the password that another request has stored decides.
                 Err(Some(newer)) if self.compare(realm, user, &newer, password, ip).await? => {}
-                Err(_) => return Ok(Bind::Invalid),
+                Err(_) => return Ok(BindOutcome::Invalid),
             }
-            Ok(if must_change { Bind::MustChange } else { Bind::Valid })
+            Ok(if must_change { BindOutcome::MustChange } else { BindOutcome::Valid })
         })
     }
 

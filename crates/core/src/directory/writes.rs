@@ -14,7 +14,7 @@ use keyraft_model::{
     user_attribute::{EMAIL, LOCALE, USERNAME},
 };
 use keyraft_realm::{
-    federation::{self, EditMode, LDAP_ID, Provider},
+    federation::{self, EditMode, LDAP_ID, FederationProvider},
     representation::merge::invalid,
     user_profile,
 };
@@ -66,7 +66,7 @@ impl Core {
         self.require_free_in_directories(realm, &User::default(), user).await?;
         self.require_free_in_stores(realm, &User::default(), user).await?;
         let registers = federation::enabled_providers(realm).into_iter().find(|provider| {
-            Provider::of(provider).edit_mode == EditMode::Writable
+            FederationProvider::of(provider).edit_mode == EditMode::Writable
                 && provider.setting(directory_config::SYNC_REGISTRATIONS)
         });
         let Some(component) = registers.filter(|_| !user.username.starts_with(SERVICE_ACCOUNT)) else {

@@ -39,7 +39,7 @@ use super::audit::stage::Stage;
 use crate::{Core, Error, RealmView, UserRecord};
 
 pub use self::registration::RegistrationCaller;
-pub use self::target::{Collection, Target};
+pub use self::target::{EntityCollection, PermissionTarget};
 
 /// The caller of an operation, with its permissions in one realm. It has none in any other realm.
 #[derive(Clone, Debug)]
@@ -90,7 +90,7 @@ pub struct RequestInfo {
 
 /// The object of a permission check.
 #[derive(Clone, Copy, Debug)]
-pub enum Resource<'a> {
+pub enum AdminResource<'a> {
     /// The realm as a whole. Only admin roles apply.
     Realm,
     /// The realm's users: their list, or one that does not exist yet.
@@ -188,14 +188,14 @@ impl Actor {
         &self,
         realm: &RealmView,
         permission: Permission,
-        resource: Resource<'_>,
+        resource: AdminResource<'_>,
     ) -> Result<(), Error> {
         if self.may(realm, permission, resource) {
             return Ok(());
         }
         // A record holds personal data.
-        let resource = if let Resource::UserRecord(record) = resource {
-            Resource::User(&record.user.id)
+        let resource = if let AdminResource::UserRecord(record) = resource {
+            AdminResource::User(&record.user.id)
         } else {
             resource
         };
@@ -218,7 +218,7 @@ impl Actor {
         permission: Permission,
         user: &UserId,
     ) -> Result<(), Error> {
-        if self.is_self(realm, user) { Ok(()) } else { self.require(realm, permission, Resource::User(user)) }
+        if self.is_self(realm, user) { Ok(()) } else { self.require(realm, permission, AdminResource::User(user)) }
     }
 
     /// Checks an operation that only users themselves may perform.
@@ -344,10 +344,10 @@ impl Core {
         user: &UserId,
     ) -> Result<(), Error> {
         if !actor.is_provisioner() && (actor.has(permission) || !actor.has_grants()) {
-            return actor.require(realm, permission, Resource::User(user));
+            return actor.require(realm, permission, AdminResource::User(user));
         }
         let record = Box::pin(self.user(realm, user)).await?;
-        actor.require(realm, permission, record.as_deref().map_or(Resource::AllUsers, Resource::UserRecord))
+        actor.require(realm, permission, record.as_deref().map_or(AdminResource::AllUsers, AdminResource::UserRecord))
     }
 
     /// Like [`Self::require_user`], for an operation that users may also perform on their own account.

@@ -14,13 +14,13 @@ use std::{
 };
 
 use keyraft_model::{
-    AdminEvent, Attributes, JsonObject, Operation, Realm, RealmId, ResourceType, ScimToken, UserId,
+    AdminEvent, Attributes, JsonObject, OperationType, Realm, RealmId, ResourceType, ScimToken, UserId,
 };
 use keyraft_realm::{endpoints::attributes, representation::input::Input};
 use keyraft_store::{Error as StoreError, Tx, admin_events, revisions, webhook_messages};
 use serde_json::Value;
 
-use self::stage::{Companion, Stage};
+use self::stage::{AuditCompanion, Stage};
 use crate::{
     Core, Error, RealmView,
     identity::actor::Actor,
@@ -85,7 +85,7 @@ impl Actor {
     pub fn audit(
         &self,
         realm: &RealmView,
-        operation: Operation,
+        operation: OperationType,
         resource: ResourceType,
         path: impl Display,
     ) -> Audit {
@@ -97,7 +97,7 @@ impl Actor {
         &self,
         settings: AuditSettings,
         realm: &RealmView,
-        operation: Operation,
+        operation: OperationType,
         resource: ResourceType,
         path: impl Display,
     ) -> Audit {
@@ -118,7 +118,7 @@ impl Actor {
             details: token.into_iter().collect(),
             ..AdminEvent::default()
         };
-        if let Some((name, value)) = self.stage.lock().companion.as_deref().map(Companion::detail) {
+        if let Some((name, value)) = self.stage.lock().companion.as_deref().map(AuditCompanion::detail) {
             event.details.insert(name.to_owned(), value.to_owned());
         }
         Audit {
@@ -131,7 +131,7 @@ impl Actor {
     }
 
     /// Starts a `USER` event. `subpath` follows the user's path, and is empty or starts with a slash.
-    pub fn audit_user(&self, realm: &RealmView, operation: Operation, user: &UserId, subpath: &str) -> Audit {
+    pub fn audit_user(&self, realm: &RealmView, operation: OperationType, user: &UserId, subpath: &str) -> Audit {
         self.audit(realm, operation, ResourceType::User, format_args!("users/{user}{subpath}"))
     }
 }
@@ -209,9 +209,9 @@ impl Audit {
     }
 
     /// Replaces the event by one for each change: its operation type, path and representation.
-    pub fn for_each(mut self, changes: impl IntoIterator<Item = (Operation, String, Value)>) -> Self {
+    pub fn for_each(mut self, changes: impl IntoIterator<Item = (OperationType, String, Value)>) -> Self {
         let Some(template) = self.events.pop() else { return self };
-        let event = |(operation, path, representation): (Operation, String, Value)| AdminEvent {
+        let event = |(operation, path, representation): (OperationType, String, Value)| AdminEvent {
             id: keyraft_crypto::random::uuid(),
             operation_type: operation.to_string(),
             resource_path: Some(path),
@@ -224,7 +224,7 @@ impl Audit {
     }
 
     /// Returns a copy with a second event at the same path. `value` must contain no secret.
-    pub fn followed_by(&self, operation: Operation, resource: ResourceType, value: &Value) -> Self {
+    pub fn followed_by(&self, operation: OperationType, resource: ResourceType, value: &Value) -> Self {
         let second = self.events.first().map(|first| AdminEvent {
             id: keyraft_crypto::random::uuid(),
             operation_type: operation.to_string(),

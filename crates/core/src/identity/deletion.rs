@@ -3,7 +3,7 @@
 use keyraft_model::RealmId;
 use keyraft_store::{
     Error as StoreError, Tx,
-    dependents::{self, Cursor, Owner},
+    dependents::{self, DependentsCursor, DependentsOwner},
 };
 
 use crate::{Core, Error, identity::audit::Audit};
@@ -17,13 +17,13 @@ impl Core {
         &self,
         audit: &Audit,
         realm: &RealmId,
-        owner: Owner<'_>,
+        owner: DependentsOwner<'_>,
         delete: impl Fn(Tx) -> R + Send + Sync,
     ) -> Result<bool, Error>
     where
         R: Future<Output = Result<bool, StoreError>> + Send,
     {
-        let (mut cursor, delete) = (Cursor::default(), &delete);
+        let (mut cursor, delete) = (DependentsCursor::default(), &delete);
         loop {
             let from = &cursor;
             let step = self.write_audited(audit, async |tx| {
@@ -41,6 +41,6 @@ impl Core {
 }
 
 enum Step {
-    Continue(Cursor),
+    Continue(DependentsCursor),
     Done(bool),
 }

@@ -22,7 +22,7 @@ use std::{
 
 use keyraft_authz::{
     PolicySet, Requester,
-    evaluation::{self, Context},
+    evaluation::{self, EvaluationContext},
 };
 use keyraft_model::{
     Client, ClientUuid, PolicyId, Realm, Role, UnixMs,
@@ -36,10 +36,10 @@ use serde_json::Value;
 
 use crate::{Core, Error, RealmView, authorization::requester};
 
-pub use self::lifecycle::Deleted;
+pub use self::lifecycle::DeletedEntities;
 pub use self::{
-    check::{Check, ClientAction, GroupAction, Listing, OrganizationAction, RoleAction, UserAction, Visible},
-    switches::{ManagementPermissions, Protected},
+    check::{Check, ClientAction, GroupAction, ListedKind, OrganizationAction, RoleAction, UserAction, Visible},
+    switches::{ManagementPermissions, ProtectedEntity},
 };
 
 /// The policies that apply to one administrator in one realm, in either version. Cheap to clone.
@@ -77,7 +77,7 @@ impl Grants {
     pub(super) fn could_satisfy(&self, realm: &RealmView, permission: &Policy, claims: &[&str]) -> bool {
         let Some(mut requester) = self.requester.as_deref().cloned() else { return false };
         requester::forget_claims(&mut requester, claims);
-        let context = Context { set: &self.set, realm, requester: &requester };
+        let context = EvaluationContext { set: &self.set, realm, requester: &requester };
         evaluation::may_grant(context, permission).unwrap_or(true)
     }
 
@@ -96,12 +96,12 @@ impl Grants {
     }
 
     /// Returns the entities that a list shows. It agrees with [`Self::allows`] for the action `View`.
-    pub fn visible(&self, realm: &RealmView, roles: AdminRoles, listing: Listing) -> Visible {
+    pub fn visible(&self, realm: &RealmView, roles: AdminRoles, listing: ListedKind) -> Visible {
         let by_role = match listing {
-            Listing::Users => Permission::ViewUsers,
-            Listing::Groups => Permission::ViewGroups,
-            Listing::Clients => Permission::ViewClients,
-            Listing::Organizations => Permission::ViewOrganizations,
+            ListedKind::Users => Permission::ViewUsers,
+            ListedKind::Groups => Permission::ViewGroups,
+            ListedKind::Clients => Permission::ViewClients,
+            ListedKind::Organizations => Permission::ViewOrganizations,
         };
         match self.version {
             _ if by_role.allows(roles) => Visible { allows_all: true, ..Visible::default() },
@@ -119,8 +119,8 @@ impl Grants {
         &self.set
     }
 
-    fn context<'a>(&'a self, realm: &'a RealmView) -> Option<Context<'a>> {
-        Some(Context { set: &self.set, realm, requester: self.requester.as_deref()? })
+    fn context<'a>(&'a self, realm: &'a RealmView) -> Option<EvaluationContext<'a>> {
+        Some(EvaluationContext { set: &self.set, realm, requester: self.requester.as_deref()? })
     }
 
     /// Whether the policies of a permission grant the administrator.
@@ -135,7 +135,7 @@ impl Grants {
     }
 }
 
-fn satisfies(context: Context<'_>, permission: &Policy) -> bool {
+fn satisfies(context: EvaluationContext<'_>, permission: &Policy) -> bool {
     evaluation::grants(context, permission).unwrap_or_else(|error| {
         tracing::warn!(permission = permission.name, %error, "failed to evaluate an admin permission; it denies");
         false

@@ -2,7 +2,7 @@
 //! email address.
 
 use keyraft_model::{Conflict, MultiAttributes, RealmId, User, UserId, text as fold, user_attribute};
-use keyraft_store::{Source, Versioned, users};
+use keyraft_store::{ReadSource, Versioned, users};
 
 use crate::{Core, Error, RealmView};
 
@@ -12,7 +12,7 @@ use crate::{Core, Error, RealmView};
 /// # Errors
 /// [`Error::Conflict`] (`email`, `username`).
 pub(crate) async fn are_free(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmView,
     submitted: &MultiAttributes,
     own: Option<&UserId>,
@@ -45,7 +45,7 @@ pub(crate) async fn are_free(
 /// As [`are_free`], for an administrator. As in Keycloak, an email address that several users share is a
 /// [`Conflict::User`].
 pub async fn are_free_for_admin(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmView,
     submitted: &MultiAttributes,
     own: Option<&UserId>,
@@ -62,7 +62,7 @@ pub async fn are_free_for_admin(
 
 /// Whether others have an email address and `own` does not. Users keep one that they shared before the realm forbade it.
 async fn is_email_taken(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     email: &str,
     own: Option<&UserId>,

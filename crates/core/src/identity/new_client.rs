@@ -13,7 +13,7 @@ pub const SECRET_LENGTH: usize = 86;
 
 /// The source of a new client.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Origin {
+pub enum ClientOrigin {
     /// The admin API, the console or client registration.
     Request,
     /// A realm file or a partial import.
@@ -32,7 +32,7 @@ pub struct RealmScopes<'a> {
 
 /// Builds a client from its representation. `read` parses the fields, and resolves the names in them.
 pub fn new_client(
-    origin: Origin,
+    origin: ClientOrigin,
     mut fields: JsonObject,
     scopes: &RealmScopes<'_>,
     now: UnixMs,
@@ -58,7 +58,7 @@ pub fn new_client(
     }
     // Keycloak exports its built-in bearer-only clients without a secret.
     let needs_secret =
-        if origin == Origin::Import { client.is_confidential() } else { !client.public_client };
+        if origin == ClientOrigin::Import { client.is_confidential() } else { !client.public_client };
     if needs_secret && client.secret.is_none() {
         generate_secret(&mut client, now);
     }
@@ -91,7 +91,7 @@ pub fn generate_secret(client: &mut Client, now: UnixMs) {
     client.attributes.insert(client_attribute::SECRET_CREATION_TIME.key.to_owned(), now.secs().to_string());
 }
 
-impl Origin {
+impl ClientOrigin {
     /// The default web origins, which are those of the redirect URIs. An import normalizes them.
     pub fn web_origins(self, client: &Client) -> Vec<String> {
         let origins = client.redirect_uris.iter().filter_map(|uri| match self {

@@ -11,10 +11,10 @@ mod resolved;
 
 use keyraft_model::{
     ComponentId,
-    workflow::{Call, EventKind, Expression, NameKind, ResourceKind, Step, StepKind},
+    workflow::{ExpressionCall, EventKind, Expression, NameKind, ResourceKind, WorkflowStep, StepKind},
 };
 
-pub use self::resolved::Resolved;
+pub use self::resolved::ResolvedWorkflow;
 use self::{facts::Fact, losses::LossReactions};
 use crate::{Core, Error, RealmView, UserRecord};
 
@@ -29,7 +29,7 @@ pub(super) struct StepEffect {
 }
 
 impl StepEffect {
-    fn of(resolved: &Resolved<'_>, step: &Step) -> Option<Self> {
+    fn of(resolved: &ResolvedWorkflow<'_>, step: &WorkflowStep) -> Option<Self> {
         let mut objects = UserRecord::default();
         let names = step.objects().iter();
         match step.kind {
@@ -78,11 +78,11 @@ pub(super) struct Footprint {
 }
 
 impl Footprint {
-    fn of(resolved: &Resolved<'_>) -> Self {
-        let Resolved { realm, workflow, .. } = *resolved;
+    fn of(resolved: &ResolvedWorkflow<'_>) -> Self {
+        let ResolvedWorkflow { realm, workflow, .. } = *resolved;
         let is_scheduled = workflow.schedule.is_some();
-        let awaited = |call: &Call<EventKind>| resolved.awaited(call);
-        let tested = |call: &Call<_>| resolved.tested(call).filter(|fact| fact.is_administered(realm));
+        let awaited = |call: &ExpressionCall<EventKind>| resolved.awaited(call);
+        let tested = |call: &ExpressionCall<_>| resolved.tested(call).filter(|fact| fact.is_administered(realm));
         let starts = workflow.on.iter().flat_map(Expression::calls).filter(|call| !call.is_negated);
         let tests = || workflow.condition.iter().flat_map(Expression::calls);
         let needs = starts
@@ -115,7 +115,7 @@ impl Footprint {
         !self.is_scheduled && self.on.is_none()
     }
 
-    fn read_event(&mut self, resolved: &Resolved<'_>, call: &Call<EventKind>) {
+    fn read_event(&mut self, resolved: &ResolvedWorkflow<'_>, call: &ExpressionCall<EventKind>) {
         match (resolved.awaited(call), &call.parameter) {
             _ if call.is_negated => self.reads_every.extend([NameKind::Role, NameKind::Group]),
             (Some(fact), _) => self.reads.push(fact),
@@ -186,7 +186,7 @@ pub(super) fn privileged_steps<'a>(
 
 /// The state of the guard of a privileged step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Lending {
+pub enum StepGuardState {
     /// Only those who have the access can trigger its workflow.
     Guarded,
     /// Anybody could trigger its workflow, so the step is skipped.
@@ -196,7 +196,7 @@ pub enum Lending {
 }
 
 /// The privileged steps of a realm.
-pub type PrivilegedSteps = std::collections::HashMap<ComponentId, Lending>;
+pub type PrivilegedSteps = std::collections::HashMap<ComponentId, StepGuardState>;
 
 impl Core {
     /// Returns the footprints of the workflows that change users.
@@ -204,7 +204,7 @@ impl Core {
         let mut all = Vec::new();
         for workflow in realm.workflows.iter() {
             if workflow.supports == ResourceKind::Users {
-                all.push(Footprint::of(&Resolved::of(self, realm, workflow).await?));
+                all.push(Footprint::of(&ResolvedWorkflow::of(self, realm, workflow).await?));
             }
         }
         all.retain(|workflow| !workflow.effects.is_empty());
@@ -236,11 +236,11 @@ impl Core {
         steps.retain(|(at, _)| !all[*at].is_manual());
         let lending = |workflow: &Footprint| {
             if workflow.is_waived {
-                Lending::Waived
+                StepGuardState::Waived
             } else if workflow.is_open(realm) {
-                Lending::Withheld
+                StepGuardState::Withheld
             } else {
-                Lending::Guarded
+                StepGuardState::Guarded
             }
         };
         Ok(steps.into_iter().map(|(at, effect)| (effect.step.clone(), lending(&all[at]))).collect())

@@ -5,7 +5,7 @@ use keyraft_crypto::Secret;
 use keyraft_model::secrets::MASKED;
 use keyraft_realm::provisioning::Settings;
 
-use super::{Answer, Call, Subject};
+use super::{ProvisioningAnswer, ProvisioningCall, ProvisioningSubject};
 use crate::{
     Core, Error, RealmView,
     services::{
@@ -21,7 +21,7 @@ const MIN_QUOTED: usize = 8;
 
 /// An application and the realm whose vault has its secret.
 #[derive(Clone, Copy)]
-pub struct Connection<'a> {
+pub struct ProvisioningConnection<'a> {
     /// The server's state.
     pub core: &'a Core,
     /// The application's realm.
@@ -30,13 +30,13 @@ pub struct Connection<'a> {
     pub settings: &'a Settings,
 }
 
-impl Connection<'_> {
+impl ProvisioningConnection<'_> {
     /// Sends one request. Without an answer, the outcome has the reason.
     pub(super) async fn send(
         self,
-        subject: &Subject,
-        call: Call<'_>,
-    ) -> Result<(Outcome, Option<Answer>), Error> {
+        subject: &ProvisioningSubject,
+        call: ProvisioningCall<'_>,
+    ) -> Result<(Outcome, Option<ProvisioningAnswer>), Error> {
         let protocol = super::protocol(self.core)?;
         let credentials =
             self.credentials().await.and_then(|(token, client)| Ok((bearer(&token)?, token, client)));
@@ -67,11 +67,11 @@ impl Connection<'_> {
     /// Looks for a user, and a group if those are sent, with a random name. Returns the last outcome.
     pub async fn test(self) -> Result<Outcome, Error> {
         let name = keyraft_crypto::random::uuid();
-        let (outcome, answer) = self.send(&Subject::User(name.as_str().into()), Call::Find(&name)).await?;
+        let (outcome, answer) = self.send(&ProvisioningSubject::User(name.as_str().into()), ProvisioningCall::Find(&name)).await?;
         if answer.is_none() || !self.settings.groups {
             return Ok(outcome);
         }
-        Ok(self.send(&Subject::Group(name.as_str().into()), Call::Find(&name)).await?.0)
+        Ok(self.send(&ProvisioningSubject::Group(name.as_str().into()), ProvisioningCall::Find(&name)).await?.0)
     }
 
     /// Returns the bearer token, and the client that obtained it.

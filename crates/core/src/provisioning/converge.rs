@@ -12,15 +12,15 @@ use futures::future::{BoxFuture, join_all};
 use keyraft_model::{DurationMs, GroupId, UnixMs, UserId};
 use keyraft_store::{
     Error as StoreError, Tx,
-    provisioning::{self, Link, Subject},
-    webhook_messages::Message,
+    provisioning::{self, ProvisioningLink, ProvisioningSubject},
+    webhook_messages::WebhookMessage,
 };
 use tokio::sync::{Mutex, OnceCell, Semaphore};
 
 use super::{
-    Answer, Call, Document, Remote,
-    connection::Connection,
-    scope::{Scope, Wanted, invalidate},
+    ProvisioningAnswer, ProvisioningCall, ProvisioningDocument, RemoteResource,
+    connection::ProvisioningConnection,
+    scope::{ProvisioningScope, Wanted, invalidate},
 };
 use crate::{
     Error, UserRecord,
@@ -38,7 +38,7 @@ const VANISHED: &str = "the application has deleted the user or group";
 
 /// The state that the messages of one batch share.
 struct Shared<'a> {
-    scope: Scope<'a>,
+    scope: ProvisioningScope<'a>,
     connections: &'a Semaphore,
     users: Vec<UserRecord>,
     now: UnixMs,
@@ -79,8 +79,8 @@ pub(crate) fn send(batch: ProvisioningBatch<'_>) -> BoxFuture<'_, Result<Vec<Han
     Box::pin(async move {
         let ProvisioningBatch { core, realm, target, messages, connections, now } = batch;
         let connection = connections.acquire().await;
-        let scope = Scope::load(core, realm, target).await?;
-        let ids: Vec<UserId> = messages.iter().filter_map(|it| Subject::from_key(&it.id)?.user()).collect();
+        let scope = ProvisioningScope::load(core, realm, target).await?;
+        let ids: Vec<UserId> = messages.iter().filter_map(|it| ProvisioningSubject::from_key(&it.id)?.user()).collect();
         let users = scope.users(&ids).await?;
         drop(connection);
         let (groups, is_paused, rules) = Default::default();
@@ -90,13 +90,13 @@ pub(crate) fn send(batch: ProvisioningBatch<'_>) -> BoxFuture<'_, Result<Vec<Han
     })
 }
 
-async fn handle(shared: &Shared<'_>, message: &Message) -> Handled {
-    let Some(subject) = Subject::from_key(&message.id) else { return Handled::Unneeded };
+async fn handle(shared: &Shared<'_>, message: &WebhookMessage) -> Handled {
+    let Some(subject) = ProvisioningSubject::from_key(&message.id) else { return Handled::Unneeded };
     let (start, now) = (Instant::now(), shared.now);
     let mut sender = Sender { shared, scope: &shared.scope, requests: Vec::new(), last: None };
     let result = match &subject {
-        Subject::User(id) => Box::pin(sender.user(id)).await,
-        Subject::Group(id) => Box::pin(sender.group(id)).await,
+        ProvisioningSubject::User(id) => Box::pin(sender.user(id)).await,
+        ProvisioningSubject::Group(id) => Box::pin(sender.group(id)).await,
     };
     let mut outcome = match (result, sender.last) {
         (Ok(()), None) => return Handled::Unneeded,
@@ -122,14 +122,14 @@ async fn handle(shared: &Shared<'_>, message: &Message) -> Handled {
 
 /// A subject with its link.
 struct Entry {
-    subject: Subject,
-    link: Link,
+    subject: ProvisioningSubject,
+    link: ProvisioningLink,
 }
 
 /// One attempt at one message.
 struct Sender<'a> {
     shared: &'a Shared<'a>,
-    scope: &'a Scope<'a>,
+    scope: &'a ProvisioningScope<'a>,
     /// The first requests, for the delivery log.
     requests: Vec<String>,
     last: Option<Outcome>,
@@ -138,7 +138,7 @@ struct Sender<'a> {
 impl Sender<'_> {
     async fn user(&mut self, id: &UserId) -> Result<(), Stop> {
         let record = self.shared.users.iter().find(|record| record.user.id == *id);
-        let mut user = self.load(Subject::User(id.clone())).await?;
+        let mut user = self.load(ProvisioningSubject::User(id.clone())).await?;
         let wanted = self.scope.wanted_user(record).await?;
         let mut result = self.apply(&mut user, &wanted).await;
         // Neither a refused request nor a held removal may keep the user in a group that they have left.
@@ -166,7 +166,7 @@ impl Sender<'_> {
 
     async fn group(&mut self, id: &GroupId) -> Result<(), Stop> {
         let _groups = self.shared.groups.lock().await;
-        let mut group = self.load(Subject::Group(id.clone())).await?;
+        let mut group = self.load(ProvisioningSubject::Group(id.clone())).await?;
         let wanted = self.scope.wanted_group(id).await?;
         self.apply(&mut group, &wanted).await
     }
@@ -177,7 +177,7 @@ impl Sender<'_> {
             return Ok(());
         }
         let _groups = self.shared.groups.lock().await;
-        let mut group = self.load(Subject::Group(id.clone())).await?;
+        let mut group = self.load(ProvisioningSubject::Group(id.clone())).await?;
         if is_member && group.link.remote_id.is_empty() {
             self.apply(&mut group, &wanted).await?;
         }
@@ -190,9 +190,9 @@ impl Sender<'_> {
             self.save(user).await?;
             let member = &user.link.remote_id;
             let call = if is_member {
-                Call::AddMember(&remote_id, member)
+                ProvisioningCall::AddMember(&remote_id, member)
             } else {
-                Call::RemoveMember(&remote_id, member)
+                ProvisioningCall::RemoveMember(&remote_id, member)
             };
             if !self.change(&mut group, call).await? && is_member {
                 return Err(Stop::Refused(VANISHED));
@@ -228,10 +228,10 @@ impl Sender<'_> {
             && *self.shared.rules.get_or_try_init(|| self.scope.rules()).await? == state.rules)
     }
 
-    async fn put(&mut self, entry: &mut Entry, document: &Document) -> Result<(), Stop> {
+    async fn put(&mut self, entry: &mut Entry, document: &ProvisioningDocument) -> Result<(), Stop> {
         self.recover(entry).await?;
         if entry.link.remote_id.is_empty() || !self.update(entry, document).await? {
-            entry.link = Link { name: document.name.clone(), active: true, ..Link::default() };
+            entry.link = ProvisioningLink { name: document.name.clone(), active: true, ..ProvisioningLink::default() };
             match self.find(entry).await? {
                 Some(remote) => self.adopt(entry, remote, document).await?,
                 None => self.create(entry, document).await?,
@@ -241,10 +241,10 @@ impl Sender<'_> {
         self.save(entry).await
     }
 
-    async fn create(&mut self, entry: &mut Entry, document: &Document) -> Result<(), Stop> {
+    async fn create(&mut self, entry: &mut Entry, document: &ProvisioningDocument) -> Result<(), Stop> {
         self.save(entry).await?;
-        match self.call(entry, Call::Create(document)).await {
-            Ok(Answer::Found(remote)) => entry.link.remote_id = remote.id,
+        match self.call(entry, ProvisioningCall::Create(document)).await {
+            Ok(ProvisioningAnswer::Found(remote)) => entry.link.remote_id = remote.id,
             Ok(_) => return Err(Stop::Refused(VANISHED)),
             Err(Stop::Failed(outcome)) if matches!(outcome.attempt.status, Some(400..500)) => {
                 // Nothing was created, so an account that appears under this name is somebody else's.
@@ -256,7 +256,7 @@ impl Sender<'_> {
         Ok(())
     }
 
-    async fn adopt(&mut self, entry: &mut Entry, remote: Remote, document: &Document) -> Result<(), Stop> {
+    async fn adopt(&mut self, entry: &mut Entry, remote: RemoteResource, document: &ProvisioningDocument) -> Result<(), Stop> {
         // Prevents account takeover by a user who chooses the name of an account in the application.
         if !self.scope.settings.adopt && remote.external_id.as_deref() != Some(entry.subject.id()) {
             return Err(Stop::Refused("the application already has this name, and adoption is off"));
@@ -270,11 +270,11 @@ impl Sender<'_> {
         if self.update(entry, document).await? { Ok(()) } else { Err(Stop::Refused(VANISHED)) }
     }
 
-    async fn update(&mut self, entry: &mut Entry, document: &Document) -> Result<bool, Stop> {
+    async fn update(&mut self, entry: &mut Entry, document: &ProvisioningDocument) -> Result<bool, Stop> {
         (entry.link.active, entry.link.digest) = (true, String::new());
         self.save(entry).await?;
         let id = entry.link.remote_id.clone();
-        self.change(entry, Call::Update(&id, document)).await
+        self.change(entry, ProvisioningCall::Update(&id, document)).await
     }
 
     async fn remove(&mut self, entry: &mut Entry) -> Result<(), Stop> {
@@ -285,11 +285,11 @@ impl Sender<'_> {
         }
         entry.link.digest.clear();
         self.save(entry).await?;
-        self.change(entry, Call::Remove(&id)).await?;
+        self.change(entry, ProvisioningCall::Remove(&id)).await?;
         entry.link.active = false;
         match entry.subject {
-            Subject::User(_) => self.save(entry).await,
-            Subject::Group(_) => self.unlink(entry).await,
+            ProvisioningSubject::User(_) => self.save(entry).await,
+            ProvisioningSubject::Group(_) => self.unlink(entry).await,
         }
     }
 
@@ -309,13 +309,13 @@ impl Sender<'_> {
     }
 
     /// Changes a linked copy. Returns `false` and drops the link if the application has deleted it.
-    async fn change(&mut self, entry: &mut Entry, call: Call<'_>) -> Result<bool, Stop> {
-        if self.call(entry, call).await? != Answer::Missing {
+    async fn change(&mut self, entry: &mut Entry, call: ProvisioningCall<'_>) -> Result<bool, Stop> {
+        if self.call(entry, call).await? != ProvisioningAnswer::Missing {
             return Ok(true);
         }
         // A proxy's 404 during a deployment must not pass for a completed removal.
         if self.find(entry).await?.is_some_and(|remote| remote.id == entry.link.remote_id) {
-            let is_done = matches!(call, Call::RemoveMember(..));
+            let is_done = matches!(call, ProvisioningCall::RemoveMember(..));
             return if is_done {
                 Ok(true)
             } else {
@@ -323,7 +323,7 @@ impl Sender<'_> {
             };
         }
         self.unlink(entry).await?;
-        if matches!(entry.subject, Subject::Group(_)) {
+        if matches!(entry.subject, ProvisioningSubject::Group(_)) {
             // Its other members must join the group that replaces it.
             let queue = &self.scope.queue;
             self.scope
@@ -334,13 +334,13 @@ impl Sender<'_> {
         Ok(false)
     }
 
-    async fn find(&mut self, entry: &Entry) -> Result<Option<Remote>, Stop> {
-        let answer = self.call(entry, Call::Find(&entry.link.name)).await?;
-        Ok(if let Answer::Found(remote) = answer { Some(remote) } else { None })
+    async fn find(&mut self, entry: &Entry) -> Result<Option<RemoteResource>, Stop> {
+        let answer = self.call(entry, ProvisioningCall::Find(&entry.link.name)).await?;
+        Ok(if let ProvisioningAnswer::Found(remote) = answer { Some(remote) } else { None })
     }
 
-    async fn call(&mut self, entry: &Entry, call: Call<'_>) -> Result<Answer, Stop> {
-        let Scope { core, realm, settings, .. } = *self.scope;
+    async fn call(&mut self, entry: &Entry, call: ProvisioningCall<'_>) -> Result<ProvisioningAnswer, Stop> {
+        let ProvisioningScope { core, realm, settings, .. } = *self.scope;
         if self.shared.is_paused.load(Ordering::Relaxed) || !core.job_lease.is_held() {
             return Err(Stop::Interrupted);
         }
@@ -348,7 +348,7 @@ impl Sender<'_> {
             self.requests.push(summary(entry, call));
         }
         let (outcome, answer) =
-            Box::pin(Connection { core, realm, settings }.send(&entry.subject, call)).await?;
+            Box::pin(ProvisioningConnection { core, realm, settings }.send(&entry.subject, call)).await?;
         if outcome.pauses_until().is_some() {
             self.shared.is_paused.store(true, Ordering::Relaxed);
         }
@@ -357,25 +357,25 @@ impl Sender<'_> {
         Ok(answer)
     }
 
-    async fn is_taken(&self, entry: &Entry, remote: &Remote) -> Result<bool, Error> {
+    async fn is_taken(&self, entry: &Entry, remote: &RemoteResource) -> Result<bool, Error> {
         let _connection = self.shared.connections.acquire().await;
         let linked = provisioning::linked_to(&self.scope.core.store, &self.scope.queue, &remote.id).await?;
         Ok(linked.iter().any(|other| other.kind() == entry.subject.kind() && *other != entry.subject))
     }
 
-    async fn load(&self, subject: Subject) -> Result<Entry, Error> {
+    async fn load(&self, subject: ProvisioningSubject) -> Result<Entry, Error> {
         let _connection = self.shared.connections.acquire().await;
         Ok(Entry { link: self.scope.link(&subject).await?, subject })
     }
 
     async fn unlink(&self, entry: &mut Entry) -> Result<(), Stop> {
-        entry.link = Link::default();
+        entry.link = ProvisioningLink::default();
         self.save(entry).await
     }
 
     async fn save(&self, entry: &Entry) -> Result<(), Stop> {
         let (core, queue, subject) = (self.scope.core, &self.scope.queue, &entry.subject);
-        let mut link = Link { generation: self.scope.state.generation, ..entry.link.clone() };
+        let mut link = ProvisioningLink { generation: self.scope.state.generation, ..entry.link.clone() };
         let _connection = self.shared.connections.acquire().await;
         if core.job_lease.is_held() {
             return Ok(provisioning::put_link(&core.store, queue, subject, &link).await?);
@@ -387,7 +387,7 @@ impl Sender<'_> {
             link = stored;
         }
         invalidate(&mut link);
-        provisioning::put_link(&core.store, queue, subject, &Link { active: true, ..link }).await?;
+        provisioning::put_link(&core.store, queue, subject, &ProvisioningLink { active: true, ..link }).await?;
         let (subjects, now) = (std::slice::from_ref(subject), self.shared.now);
         core.write(async |tx: Tx| provisioning::enqueue(&tx, queue, subjects, now).await).await?;
         Err(Stop::Interrupted)
@@ -403,15 +403,15 @@ fn may_continue(result: &Result<(), Stop>) -> bool {
     }
 }
 
-fn summary(entry: &Entry, call: Call<'_>) -> String {
+fn summary(entry: &Entry, call: ProvisioningCall<'_>) -> String {
     let verb = match (call, &entry.subject) {
-        (Call::Find(_), _) => "find",
-        (Call::Create(_), _) => "create",
-        (Call::Update(..), _) => "update",
-        (Call::Remove(_), Subject::User(_)) => "deactivate",
-        (Call::Remove(_), Subject::Group(_)) => "delete",
-        (Call::AddMember(..), _) => "join",
-        (Call::RemoveMember(..), _) => "leave",
+        (ProvisioningCall::Find(_), _) => "find",
+        (ProvisioningCall::Create(_), _) => "create",
+        (ProvisioningCall::Update(..), _) => "update",
+        (ProvisioningCall::Remove(_), ProvisioningSubject::User(_)) => "deactivate",
+        (ProvisioningCall::Remove(_), ProvisioningSubject::Group(_)) => "delete",
+        (ProvisioningCall::AddMember(..), _) => "join",
+        (ProvisioningCall::RemoveMember(..), _) => "leave",
     };
     format!("{verb} {}", entry.link.name)
 }

@@ -6,14 +6,14 @@
 use std::time::{Duration, Instant};
 
 use keyraft_model::{ComponentId, DurationMs, UnixMs};
-use keyraft_realm::provisioning::Target;
+use keyraft_realm::provisioning::ProvisioningTarget;
 use keyraft_store::{
     Error as StoreError, Tx, clients, components,
-    provisioning::{self, Phase, Reconciliation, Subject},
-    webhook_messages::{self, Queue, State},
+    provisioning::{self, ReconciliationPhase, Reconciliation, ProvisioningSubject},
+    webhook_messages::{self, WebhookQueue, MessageState},
 };
 
-use super::{scan::Action, scope::Scope};
+use super::{scan::Action, scope::ProvisioningScope};
 use crate::{
     Core, Error,
     services::{jobs::Job, webhooks::retention},
@@ -37,7 +37,7 @@ pub fn restart(state: &mut Reconciliation, rules: &str, confirmed: u32, now: Uni
     if state.rules != rules {
         (state.rules, state.may_remove, state.held) = (rules.to_owned(), false, 0);
     }
-    (state.phase, state.after, state.removals) = (Phase::Count, String::new(), 0);
+    (state.phase, state.after, state.removals) = (ReconciliationPhase::Count, String::new(), 0);
     (state.confirmed, state.due) = (confirmed, now.plus(INTERVAL));
 }
 
@@ -45,19 +45,19 @@ pub fn restart(state: &mut Reconciliation, rules: &str, confirmed: u32, now: Uni
 fn advance(state: &mut Reconciliation, removal_limit: u32, now: UnixMs) {
     state.after.clear();
     state.phase = match state.phase {
-        Phase::Count => {
+        ReconciliationPhase::Count => {
             state.may_remove = state.removals <= removal_limit.max(state.confirmed);
             state.held = 0;
             if !state.may_remove {
                 (state.held, state.due) = (state.removals, state.due.min(now.plus(RECOUNT)));
             }
-            Phase::Links
+            ReconciliationPhase::Links
         }
-        Phase::Links => Phase::Groups,
-        Phase::Groups => Phase::Users,
-        Phase::Users | Phase::Idle => {
+        ReconciliationPhase::Links => ReconciliationPhase::Groups,
+        ReconciliationPhase::Groups => ReconciliationPhase::Users,
+        ReconciliationPhase::Users | ReconciliationPhase::Idle => {
             state.finished = Some(now);
-            Phase::Idle
+            ReconciliationPhase::Idle
         }
     };
 }
@@ -72,7 +72,7 @@ async fn run(core: Core) -> Result<(), Error> {
     outcome
 }
 
-async fn take_turn(core: &Core, queue: &Queue) -> Result<(), Error> {
+async fn take_turn(core: &Core, queue: &WebhookQueue) -> Result<(), Error> {
     let start = Instant::now();
     while core.job_lease.is_held() && start.elapsed() < TURN {
         let Some(realm) = core.realm_unless_closed(&queue.realm).await? else { break };
@@ -80,7 +80,7 @@ async fn take_turn(core: &Core, queue: &Queue) -> Result<(), Error> {
         if core.client_by_id(&realm, &target.client).await?.is_none() {
             return delete_orphan(core, queue, target).await;
         }
-        if !target.settings.enabled || !step(&Scope::load(core, &realm, target).await?).await? {
+        if !target.settings.enabled || !step(&ProvisioningScope::load(core, &realm, target).await?).await? {
             break;
         }
     }
@@ -88,7 +88,7 @@ async fn take_turn(core: &Core, queue: &Queue) -> Result<(), Error> {
 }
 
 /// Deletes the target of a deleted client.
-async fn delete_orphan(core: &Core, queue: &Queue, target: &Target) -> Result<(), Error> {
+async fn delete_orphan(core: &Core, queue: &WebhookQueue, target: &ProvisioningTarget) -> Result<(), Error> {
     let id = &ComponentId::from(target.id.as_str());
     let written = core.write(async |tx: Tx| {
         if clients::find(&tx, &queue.realm, &target.client).await?.is_none() {
@@ -100,18 +100,18 @@ async fn delete_orphan(core: &Core, queue: &Queue, target: &Target) -> Result<()
 }
 
 /// Handles one page, and returns whether there was anything to do.
-async fn step(scope: &Scope<'_>) -> Result<bool, Error> {
+async fn step(scope: &ProvisioningScope<'_>) -> Result<bool, Error> {
     let now = scope.core.cluster.view().await?.now();
     let mut state = Reconciliation { versions: scope.versions(), ..scope.state.clone() };
-    let is_due = state.phase == Phase::Idle && state.due <= now;
+    let is_due = state.phase == ReconciliationPhase::Idle && state.due <= now;
     if is_due || state.versions != scope.state.versions {
         let rules = scope.rules().await?;
         if is_due || rules != state.rules {
             restart(&mut state, &rules, 0, now);
         }
     }
-    let (is_counting, mut subjects) = (state.phase == Phase::Count, Vec::new());
-    if is_counting || state.phase != Phase::Idle && has_capacity(scope, now).await? {
+    let (is_counting, mut subjects) = (state.phase == ReconciliationPhase::Count, Vec::new());
+    if is_counting || state.phase != ReconciliationPhase::Idle && has_capacity(scope, now).await? {
         let (differences, last) = scope.page(state.phase, &state.after).await?;
         for difference in differences {
             let is_removal = difference.action == Action::Remove;
@@ -130,7 +130,7 @@ async fn step(scope: &Scope<'_>) -> Result<bool, Error> {
         return Ok(false);
     }
     store(scope, &state, &subjects, now).await?;
-    if is_counting && state.phase != Phase::Count && state.held > 0 {
+    if is_counting && state.phase != ReconciliationPhase::Count && state.held > 0 {
         metrics::counter!("keyraft_provisioning_holds_total").increment(1);
         let (realm, client) = (scope.realm.name.as_str(), scope.client.client.client_id.as_str());
         tracing::warn!(
@@ -143,18 +143,18 @@ async fn step(scope: &Scope<'_>) -> Result<bool, Error> {
     Ok(true)
 }
 
-async fn has_capacity(scope: &Scope<'_>, now: UnixMs) -> Result<bool, Error> {
-    let (db, most) = (&scope.core.store, retention::kept(State::Pending) / 2);
+async fn has_capacity(scope: &ProvisioningScope<'_>, now: UnixMs) -> Result<bool, Error> {
+    let (db, most) = (&scope.core.store, retention::kept(MessageState::Pending) / 2);
     let due = webhook_messages::due(db, &scope.queue, (UnixMs(0), now), BACKLOG.into()).await?;
     Ok(due.len() < usize::from(BACKLOG)
-        && webhook_messages::count(db, &scope.queue, State::Pending, most).await? < most)
+        && webhook_messages::count(db, &scope.queue, MessageState::Pending, most).await? < most)
 }
 
 /// Stores the result of a step, unless an administrator or another node has changed the state since it was read.
 async fn store(
-    scope: &Scope<'_>,
+    scope: &ProvisioningScope<'_>,
     state: &Reconciliation,
-    subjects: &[Subject],
+    subjects: &[ProvisioningSubject],
     now: UnixMs,
 ) -> Result<(), Error> {
     let (queue, read) = (&scope.queue, &scope.state);

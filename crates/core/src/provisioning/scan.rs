@@ -6,10 +6,10 @@ use std::{
 };
 
 use keyraft_model::{GroupId, UserId};
-use keyraft_store::provisioning::{self, Link, Phase, Subject};
+use keyraft_store::provisioning::{self, ProvisioningLink, ReconciliationPhase, ProvisioningSubject};
 use serde::Serialize;
 
-use super::scope::{Scope, Wanted};
+use super::scope::{ProvisioningScope, Wanted};
 use crate::{Error, UserRecord};
 
 /// The number of users or groups in a page.
@@ -28,7 +28,7 @@ pub(super) enum Action {
 }
 
 pub(super) struct Difference {
-    pub(super) subject: Subject,
+    pub(super) subject: ProvisioningSubject,
     pub(super) action: Action,
     name: String,
 }
@@ -38,7 +38,7 @@ pub(super) type Page = (Vec<Difference>, Option<String>);
 
 /// The users or groups with the same difference.
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct Affected {
+pub struct AffectedSubjects {
     /// Their number.
     pub count: u32,
     /// The names of the first ones.
@@ -49,16 +49,16 @@ pub struct Affected {
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Differences {
     /// Those to create or adopt.
-    pub create: Affected,
+    pub create: AffectedSubjects,
     /// Those whose attributes or memberships differ.
-    pub update: Affected,
+    pub update: AffectedSubjects,
     /// The users to deactivate, or the groups to delete.
-    pub remove: Affected,
+    pub remove: AffectedSubjects,
 }
 
 /// The changes that a reconciliation would make.
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct Preview {
+pub struct ReconciliationPreview {
     /// The changes of users.
     pub users: Differences,
     /// The changes of groups.
@@ -67,11 +67,11 @@ pub struct Preview {
     pub complete: bool,
 }
 
-impl Preview {
+impl ReconciliationPreview {
     fn add(&mut self, difference: Difference) {
         let of_kind = match difference.subject {
-            Subject::User(_) => &mut self.users,
-            Subject::Group(_) => &mut self.groups,
+            ProvisioningSubject::User(_) => &mut self.users,
+            ProvisioningSubject::Group(_) => &mut self.groups,
         };
         let affected = match difference.action {
             Action::Create => &mut of_kind.create,
@@ -85,7 +85,7 @@ impl Preview {
     }
 }
 
-fn compare(subject: Subject, wanted: Wanted, link: Link, differs_otherwise: bool) -> Option<Difference> {
+fn compare(subject: ProvisioningSubject, wanted: Wanted, link: ProvisioningLink, differs_otherwise: bool) -> Option<Difference> {
     let (action, name) = match wanted {
         Wanted::Present(document) if link.remote_id.is_empty() => (Action::Create, document.name),
         Wanted::Present(document) if differs_otherwise || link.digest != document.digest() => {
@@ -98,11 +98,11 @@ fn compare(subject: Subject, wanted: Wanted, link: Link, differs_otherwise: bool
     Some(Difference { subject, action, name })
 }
 
-impl Scope<'_> {
+impl ProvisioningScope<'_> {
     /// Returns the changes that a reconciliation would send.
-    pub async fn preview(&self) -> Result<Preview, Error> {
-        let (start, mut preview) = (Instant::now(), Preview::default());
-        for phase in [Phase::Links, Phase::Groups, Phase::Users] {
+    pub async fn preview(&self) -> Result<ReconciliationPreview, Error> {
+        let (start, mut preview) = (Instant::now(), ReconciliationPreview::default());
+        for phase in [ReconciliationPhase::Links, ReconciliationPhase::Groups, ReconciliationPhase::Users] {
             let mut next = Some(String::new());
             while let Some(after) = next {
                 if start.elapsed() > PREVIEW_TIME {
@@ -115,15 +115,15 @@ impl Scope<'_> {
                 next = last;
             }
         }
-        Ok(Preview { complete: true, ..preview })
+        Ok(ReconciliationPreview { complete: true, ..preview })
     }
 
-    pub(super) async fn page(&self, phase: Phase, after: &str) -> Result<Page, Error> {
+    pub(super) async fn page(&self, phase: ReconciliationPhase, after: &str) -> Result<Page, Error> {
         match phase {
-            Phase::Count | Phase::Links => Box::pin(self.linked(after)).await,
-            Phase::Groups if self.settings.groups => Box::pin(self.new_groups(after)).await,
-            Phase::Users => Box::pin(self.new_users(after)).await,
-            Phase::Groups | Phase::Idle => Ok(Page::default()),
+            ReconciliationPhase::Count | ReconciliationPhase::Links => Box::pin(self.linked(after)).await,
+            ReconciliationPhase::Groups if self.settings.groups => Box::pin(self.new_groups(after)).await,
+            ReconciliationPhase::Users => Box::pin(self.new_users(after)).await,
+            ReconciliationPhase::Groups | ReconciliationPhase::Idle => Ok(Page::default()),
         }
     }
 
@@ -136,8 +136,8 @@ impl Scope<'_> {
         for (subject, link) in links {
             let link = self.in_generation(link);
             let (wanted, differs_otherwise) = match &subject {
-                Subject::Group(id) => (self.wanted_group(id).await?, false),
-                Subject::User(id) => {
+                ProvisioningSubject::Group(id) => (self.wanted_group(id).await?, false),
+                ProvisioningSubject::User(id) => {
                     let record = records.iter().find(|record| record.user.id == *id);
                     let wanted = self.wanted_user(record).await?;
                     let member = record.filter(|_| matches!(wanted, Wanted::Present(_)));
@@ -153,14 +153,14 @@ impl Scope<'_> {
     /// Whether a user must join or leave a group. `remote_ids` caches the groups, with `None` for one that is not sent.
     async fn has_other_groups(
         &self,
-        link: &Link,
+        link: &ProvisioningLink,
         member: Option<&UserRecord>,
         remote_ids: &mut HashMap<GroupId, Option<String>>,
     ) -> Result<bool, Error> {
         for id in member.map(|record| record.groups.as_slice()).unwrap_or_default() {
             if !remote_ids.contains_key(id) {
                 let remote_id = match self.wanted_group(id).await? {
-                    Wanted::Present(_) => Some(self.link(&Subject::Group(id.clone())).await?.remote_id),
+                    Wanted::Present(_) => Some(self.link(&ProvisioningSubject::Group(id.clone())).await?.remote_id),
                     _ => None,
                 };
                 remote_ids.insert(id.clone(), remote_id);
@@ -182,9 +182,9 @@ impl Scope<'_> {
         ids.truncate(PAGE.into());
         let (mut found, last) = (Vec::new(), ids.last().map(ToString::to_string));
         for id in ids {
-            let (subject, wanted) = (Subject::Group(id.clone()), self.wanted_group(id).await?);
+            let (subject, wanted) = (ProvisioningSubject::Group(id.clone()), self.wanted_group(id).await?);
             if matches!(wanted, Wanted::Present(_)) && self.link(&subject).await?.name.is_empty() {
-                found.extend(compare(subject, wanted, Link::default(), false));
+                found.extend(compare(subject, wanted, ProvisioningLink::default(), false));
             }
         }
         Ok((found, last))
@@ -196,7 +196,7 @@ impl Scope<'_> {
         let ids: Vec<_> = users.into_iter().filter(|(_, is_linked)| !is_linked).map(|(id, _)| id).collect();
         for record in self.users(&ids).await? {
             let wanted = self.wanted_user(Some(&record)).await?;
-            found.extend(compare(Subject::User(record.user.id), wanted, Link::default(), false));
+            found.extend(compare(ProvisioningSubject::User(record.user.id), wanted, ProvisioningLink::default(), false));
         }
         Ok((found, last))
     }

@@ -6,16 +6,16 @@ use keyraft_crypto::digest;
 use keyraft_model::{EntityKind, GroupId, UserId};
 use keyraft_realm::{
     federation,
-    provisioning::{Settings, Target},
+    provisioning::{Settings, ProvisioningTarget},
 };
 use keyraft_store::{
-    provisioning::{self, Link, Reconciliation, Subject},
+    provisioning::{self, ProvisioningLink, Reconciliation, ProvisioningSubject},
     users::holdings,
-    webhook_messages::Queue,
+    webhook_messages::WebhookQueue,
 };
 use serde_json::json;
 
-use super::{Document, Protocol};
+use super::{ProvisioningDocument, ProvisioningProtocol};
 use crate::{
     ClientView, Core, Error, RealmView, UserRecord,
     auth::{
@@ -25,20 +25,20 @@ use crate::{
 };
 
 /// A target with its realm, client and reconciliation, as of one moment.
-pub struct Scope<'a> {
+pub struct ProvisioningScope<'a> {
     pub(super) core: &'a Core,
     pub(super) realm: &'a RealmView,
     pub(super) client: Arc<ClientView>,
     pub(super) settings: &'a Settings,
-    pub(super) queue: Queue,
+    pub(super) queue: WebhookQueue,
     /// The stored state of the application's reconciliation.
     pub state: Reconciliation,
-    pub(super) protocol: &'static dyn Protocol,
+    pub(super) protocol: &'static dyn ProvisioningProtocol,
 }
 
 /// The state that a user or group should have in the application.
 pub(super) enum Wanted {
-    Present(Document),
+    Present(ProvisioningDocument),
     /// The user is disabled or deleted.
     Inactive,
     /// The client does not admit it, the group is deleted, or the user's organization or directory is disabled. One
@@ -49,14 +49,14 @@ pub(super) enum Wanted {
 }
 
 /// Marks a copy as unknown, so that all of it is sent again.
-pub(super) fn invalidate(link: &mut Link) {
+pub(super) fn invalidate(link: &mut ProvisioningLink) {
     link.digest.clear();
     link.groups.values_mut().for_each(String::clear);
 }
 
-impl<'a> Scope<'a> {
+impl<'a> ProvisioningScope<'a> {
     /// Fails with [`Error::NotFound`] if the client is deleted.
-    pub async fn load(core: &'a Core, realm: &'a RealmView, target: &'a Target) -> Result<Self, Error> {
+    pub async fn load(core: &'a Core, realm: &'a RealmView, target: &'a ProvisioningTarget) -> Result<Self, Error> {
         let client =
             core.client_by_id(realm, &target.client).await?.ok_or(Error::NotFound(EntityKind::Client))?;
         let queue = target.queue(realm);
@@ -83,12 +83,12 @@ impl<'a> Scope<'a> {
         Ok(self.core.store.read(async |tx| holdings::records_by_id(&tx, of, ids).await).await?)
     }
 
-    pub(super) async fn link(&self, subject: &Subject) -> Result<Link, Error> {
+    pub(super) async fn link(&self, subject: &ProvisioningSubject) -> Result<ProvisioningLink, Error> {
         Ok(self.in_generation(provisioning::link(&self.core.store, &self.queue, subject).await?))
     }
 
     /// Invalidates a link that was written before an administrator had everything sent again.
-    pub(super) fn in_generation(&self, mut link: Link) -> Link {
+    pub(super) fn in_generation(&self, mut link: ProvisioningLink) -> ProvisioningLink {
         if link.generation != self.state.generation {
             invalidate(&mut link);
             // The application may have reactivated a leaver.
@@ -137,7 +137,7 @@ impl<'a> Scope<'a> {
     /// Returns the groups that a user must leave in the application; all of them without a record.
     ///
     /// A deleted or excluded group keeps its members, because its own removal may wait for a confirmation.
-    pub(super) fn groups_to_leave(&self, link: &Link, record: Option<&UserRecord>) -> Vec<GroupId> {
+    pub(super) fn groups_to_leave(&self, link: &ProvisioningLink, record: Option<&UserRecord>) -> Vec<GroupId> {
         let has_left = |id: &GroupId| {
             record.is_none_or(|it| !it.groups.contains(id) && self.realm.groups.find(id).is_some())
         };

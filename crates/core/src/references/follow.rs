@@ -1,10 +1,10 @@
 //! Rewrites references in the transaction of a rename or move, and guards the taking of a referenced name.
 
 use keyraft_model::{EntityKind, Group, RealmId};
-use keyraft_realm::{admin_roles::Permission, group_index::Groups, representation::merge::invalid};
+use keyraft_realm::{admin_roles::Permission, group_index::GroupIndex, representation::merge::invalid};
 use keyraft_store::{Tx, client_scopes, clients, components, flows, groups, realms, roles};
 
-use super::{Effect, Kind, Names, Owner, Site, names::role_readings, sites::Document};
+use super::{ReferenceEffect, Kind, EntityNames, ReferenceOwner, Site, names::role_readings, sites::Document};
 use crate::{Error, RealmView, auth::client_access::AccessList, identity::actor::Actor};
 
 /// The creation, rename or move of an entity.
@@ -12,9 +12,9 @@ pub struct Rename<'a> {
     /// The caller who renames.
     pub actor: &'a Actor,
     /// Its names so far; none for a new entity.
-    pub from: Names,
+    pub from: EntityNames,
     /// The new names.
-    pub to: Names,
+    pub to: EntityNames,
     /// Whether the actor has every permission that the entity gives.
     pub may_grant: bool,
 }
@@ -85,7 +85,7 @@ impl Rename<'_> {
         match kind {
             Kind::Group | Kind::GroupName | Kind::OrganizationGroup => {
                 let all =
-                    Groups::new(groups::list(tx, of).await?.into_iter().map(|found| found.value).collect());
+                    GroupIndex::new(groups::list(tx, of).await?.into_iter().map(|found| found.value).collect());
                 let organization =
                     |group: &Group| all.with_ancestors(&group.id).last().and_then(|top| top.parent.clone());
                 let own = all.iter().find(|group| is_own(group.id.as_str())).and_then(organization);
@@ -155,20 +155,20 @@ impl Rename<'_> {
     /// Prevents privilege escalation: taking a referenced name has the same effect as editing the reference.
     fn require_may_take(&self, realm: &RealmView, site: Site<'_>) -> Result<(), Error> {
         let (may_take, reason) = match (site.effect, site.owner) {
-            (Effect::Describes, _) => return Ok(()),
-            (Effect::Grants, _) => (
+            (ReferenceEffect::Describes, _) => return Ok(()),
+            (ReferenceEffect::Grants, _) => (
                 self.may_grant,
                 "a mapper or workflow gives users what has this name, and it carries permissions that the caller lacks",
             ),
-            (Effect::Admits, Owner::Client(id, _)) if realm.provisioning_of(id).is_some() => (
+            (ReferenceEffect::Admits, ReferenceOwner::Client(id, _)) if realm.provisioning_of(id).is_some() => (
                 self.actor.has(Permission::ManageClients) && self.actor.has(Permission::ViewUsers),
                 "an application receives the users who have this name, so taking it needs manage-clients and view-users",
             ),
-            (Effect::Admits | Effect::Restricts, Owner::Client(..)) => (
+            (ReferenceEffect::Admits | ReferenceEffect::Restricts, ReferenceOwner::Client(..)) => (
                 self.actor.has(Permission::ManageClients),
                 "a client admits users by this name, so taking it needs manage-clients",
             ),
-            (Effect::Admits | Effect::Restricts, _) => (
+            (ReferenceEffect::Admits | ReferenceEffect::Restricts, _) => (
                 self.actor.has(Permission::ManageRealm),
                 "a rule of the realm uses this name, so taking it needs manage-realm",
             ),

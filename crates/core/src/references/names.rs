@@ -2,10 +2,10 @@
 
 use keyraft_model::{ClientUuid, EntityKind, Group, ListKey, RealmId, Role};
 use keyraft_realm::{group_index::MAX_DEPTH, hooks::Hook};
-use keyraft_store::{Source, clients, groups};
+use keyraft_store::{ReadSource, clients, groups};
 
 use super::{
-    Kind, Owner, Site,
+    Kind, ReferenceOwner, Site,
     user_stores::{StoreKind, StoreName},
 };
 use crate::{
@@ -15,7 +15,7 @@ use crate::{
 
 /// The names of one entity, one for each kind of reference. Two states of an entity have them in the same order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Names {
+pub struct EntityNames {
     /// `None` is a name that this kind of reference cannot express.
     pub(super) all: Vec<(Kind, Option<String>)>,
     /// The names in user stores, which several entities can share.
@@ -26,7 +26,7 @@ pub struct Names {
     pub(super) ids: Vec<String>,
 }
 
-impl Names {
+impl EntityNames {
     fn of(names: impl IntoIterator<Item = (Kind, String)>) -> Self {
         Self { all: names.into_iter().map(|(kind, name)| (kind, Some(name))).collect(), ..Self::default() }
     }
@@ -74,7 +74,7 @@ impl Names {
     ///
     /// # Errors
     /// [`Error::NotFound`] if its client was deleted; [`Error::Unavailable`].
-    pub async fn of_role(on: &impl Source, realm: &RealmView, role: &Role) -> Result<Self, Error> {
+    pub async fn of_role(on: &impl ReadSource, realm: &RealmView, role: &Role) -> Result<Self, Error> {
         let Some(id) = &role.client else { return Ok(Self::of(role_names(None, role)).with_roles(&[role])) };
         let owner = clients::find(on, &realm.id, id).await?.ok_or(Error::NotFound(EntityKind::Client))?;
         Ok(Self::of(role_names(Some(&owner.value.client_id), role)).with_roles(&[role]))
@@ -84,7 +84,7 @@ impl Names {
     ///
     /// # Errors
     /// [`Error::Unavailable`].
-    pub async fn of_group(on: &impl Source, realm: &RealmView, group: &Group) -> Result<Self, Error> {
+    pub async fn of_group(on: &impl ReadSource, realm: &RealmView, group: &Group) -> Result<Self, Error> {
         let (mut line, mut above) = (vec![group.clone()], group.parent.clone());
         while line.len() <= MAX_DEPTH
             && let Some(parent) =
@@ -125,7 +125,7 @@ impl Names {
     /// Returns the position of the name that a reference uses, and the rest of its path below a group.
     pub(super) fn find<'a>(&self, site: Site<'_>, reference: &'a str) -> Option<(usize, &'a str)> {
         if site.kind == Kind::OrganizationGroup
-            && !matches!(site.owner, Owner::ProviderMapper(alias) if self.providers.contains(alias))
+            && !matches!(site.owner, ReferenceOwner::ProviderMapper(alias) if self.providers.contains(alias))
         {
             return None;
         }
@@ -153,7 +153,7 @@ impl Names {
 
 /// Returns each client and role name that a reference can mean, since both may contain the separator. `None` is the realm.
 pub(super) async fn role_readings<'a>(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     kind: Kind,
     name: &'a str,

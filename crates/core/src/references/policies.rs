@@ -6,18 +6,18 @@ use keyraft_model::{
     authorization::{Policy, Rule},
 };
 
-use super::Effect;
+use super::ReferenceEffect;
 use crate::identity::fine_grained::applied_policies;
 
 /// Returns the applied policies that name one of these ids. A policy restricts if it would grant more without them.
-pub(super) fn naming<'a>(set: &'a PolicySet, ids: &[String]) -> Vec<(&'a Policy, Effect)> {
+pub(super) fn naming<'a>(set: &'a PolicySet, ids: &[String]) -> Vec<(&'a Policy, ReferenceEffect)> {
     let applied = applied_policies(set, set.policies().filter(|policy| policy.rule.is_permission()));
     let with_effect = |(policy, is_negated): (&'a Policy, bool)| {
         let (named, others): (Vec<_>, Vec<_>) =
             entries(&policy.rule).into_iter().partition(|(id, _)| ids.iter().any(|own| own == id));
         let restricts =
             is_negated || (!others.is_empty() && named.iter().any(|(_, is_required)| *is_required));
-        (!named.is_empty()).then_some((policy, if restricts { Effect::Restricts } else { Effect::Admits }))
+        (!named.is_empty()).then_some((policy, if restricts { ReferenceEffect::Restricts } else { ReferenceEffect::Admits }))
     };
     applied.into_iter().filter_map(with_effect).collect()
 }

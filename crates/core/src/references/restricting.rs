@@ -4,24 +4,24 @@ use std::{collections::HashSet, sync::Arc};
 
 use keyraft_authz::PolicySet;
 use keyraft_model::{GroupId, RoleId, client_attribute};
-use keyraft_store::{Source, clients};
+use keyraft_store::{ReadSource, clients};
 
-use super::{Effect, Kind, Visit, names::role_readings, policies, visit_all, visit_realm};
+use super::{ReferenceEffect, Kind, Visit, names::role_readings, policies, visit_all, visit_realm};
 use crate::{Error, RealmView, auth::client_access::AccessList};
 
 /// The ids of the roles and groups that a restricting rule names, and of all that a restricting authorization policy names.
-pub struct Restricting(HashSet<String>);
+pub struct RestrictingIds(HashSet<String>);
 
-impl Restricting {
+impl RestrictingIds {
     pub(super) async fn of(
-        on: &impl Source,
+        on: &impl ReadSource,
         realm: &RealmView,
         sets: &[Arc<PolicySet>],
     ) -> Result<Self, Error> {
         let clients = clients::containing(on, &realm.id, client_attribute::SECOND_FACTOR).await?;
         let mut references = Vec::new();
         let visit: &mut Visit<'_> = &mut |site, name| {
-            if site.effect == Effect::Restricts {
+            if site.effect == ReferenceEffect::Restricts {
                 references.push((site.kind, name.clone()));
             }
         };

@@ -18,12 +18,12 @@ use keyraft_realm::{
 use serde_json::Value;
 
 use super::{
-    Effect::{self, Admits, Describes, Grants, Restricts},
-    Kind, Owner, Site,
+    ReferenceEffect::{self, Admits, Describes, Grants, Restricts},
+    Kind, ReferenceOwner, Site,
 };
 use crate::auth::{
     client_access::{AccessList, SEPARATOR},
-    second_factor::{self, Requirement},
+    second_factor::{self, SecondFactorRequirement},
     x509,
 };
 
@@ -37,8 +37,8 @@ pub(super) trait Document: Clone + PartialEq {
 
 impl Document for Realm {
     fn visit(&mut self, visit: &mut Visit<'_>) {
-        in_requirement(&Owner::SecondFactor, &mut self.attributes, visit);
-        in_config(&Owner::LoginSettings, realm_attribute::ALL, &mut self.attributes, visit);
+        in_requirement(&ReferenceOwner::SecondFactor, &mut self.attributes, visit);
+        in_config(&ReferenceOwner::LoginSettings, realm_attribute::ALL, &mut self.attributes, visit);
         for binding in [
             &mut self.browser_flow,
             &mut self.registration_flow,
@@ -48,10 +48,10 @@ impl Document for Realm {
             &mut self.docker_authentication_flow,
             &mut self.first_broker_login_flow,
         ] {
-            visit(Site { owner: &Owner::FlowBinding, kind: Kind::Flow, effect: Describes }, binding);
+            visit(Site { owner: &ReferenceOwner::FlowBinding, kind: Kind::Flow, effect: Describes }, binding);
         }
         self.identity_providers.edit(|provider| {
-            let owner = &Owner::IdentityProvider(provider.alias.clone());
+            let owner = &ReferenceOwner::IdentityProvider(provider.alias.clone());
             for alias in
                 [&mut provider.first_broker_login_flow_alias, &mut provider.post_broker_login_flow_alias]
                     .into_iter()
@@ -61,7 +61,7 @@ impl Document for Realm {
             }
         });
         self.identity_provider_mappers.edit(|mapper| {
-            let owner = Owner::ProviderMapper(mapper.identity_provider_alias.clone().unwrap_or_default());
+            let owner = ReferenceOwner::ProviderMapper(mapper.identity_provider_alias.clone().unwrap_or_default());
             let of_organization = mapper.config(broker_mapper_config::GROUP_TYPE) == Some("ORGANIZATION");
             if let Some(config) = &mut mapper.config {
                 in_config(&owner, broker_mapper_config::ALL, config, &mut |site, name| match site.kind {
@@ -78,7 +78,7 @@ impl Document for Realm {
 
 impl Document for AuthenticatorConfig {
     fn visit(&mut self, visit: &mut Visit<'_>) {
-        let owner = &Owner::FlowStep(self.id.clone(), self.alias.clone());
+        let owner = &ReferenceOwner::FlowStep(self.id.clone(), self.alias.clone());
         in_config(owner, flow_config::ALL, &mut self.config, visit);
         in_config(owner, extension_config::ALL, &mut self.config, visit);
         for mut name in x509::user_attributes(self) {
@@ -89,7 +89,7 @@ impl Document for AuthenticatorConfig {
 
 impl Document for RequiredAction {
     fn visit(&mut self, visit: &mut Visit<'_>) {
-        in_config(&Owner::RequiredAction(self.alias.clone()), action_config::ALL, &mut self.config, visit);
+        in_config(&ReferenceOwner::RequiredAction(self.alias.clone()), action_config::ALL, &mut self.config, visit);
     }
 }
 
@@ -107,11 +107,11 @@ impl Document for Component {
         }
         let (id, name) = (&self.provider_id, self.name.clone().unwrap_or_default());
         let (settings, owner) = if let Some(policy) = ProviderDescriptor::find(POLICIES, id) {
-            (policy.settings, Owner::RegistrationPolicy(name))
+            (policy.settings, ReferenceOwner::RegistrationPolicy(name))
         } else if let Some(mapper) = ProviderDescriptor::find(LDAP_MAPPERS, id) {
-            (mapper.settings, Owner::DirectoryMapper(self.parent_id.clone(), name))
+            (mapper.settings, ReferenceOwner::DirectoryMapper(self.parent_id.clone(), name))
         } else {
-            (user_store_config::ALL, Owner::Directory(self.id.to_string(), name))
+            (user_store_config::ALL, ReferenceOwner::Directory(self.id.to_string(), name))
         };
         for (key, site) in declared(&owner, settings) {
             for line in self.config.get_mut(key).into_iter().flatten() {
@@ -128,7 +128,7 @@ impl Document for Component {
 impl Document for ClientScope {
     fn visit(&mut self, visit: &mut Visit<'_>) {
         in_mappers(
-            &Owner::ClientScope(self.id.clone(), self.name.clone()),
+            &ReferenceOwner::ClientScope(self.id.clone(), self.name.clone()),
             &mut self.protocol_mappers,
             visit,
         );
@@ -137,7 +137,7 @@ impl Document for ClientScope {
 
 impl Document for Client {
     fn visit(&mut self, visit: &mut Visit<'_>) {
-        let owner = &Owner::Client(self.id.clone(), self.client_id.clone());
+        let owner = &ReferenceOwner::Client(self.id.clone(), self.client_id.clone());
         for list in AccessList::ALL {
             in_list(
                 Site { owner, kind: Kind::Listed(list), effect: Admits },
@@ -152,14 +152,14 @@ impl Document for Client {
 }
 
 /// The keys of the settings that name an entity.
-fn declared<'a>(owner: &'a Owner, settings: &[Setting]) -> impl Iterator<Item = (&'static str, Site<'a>)> {
+fn declared<'a>(owner: &'a ReferenceOwner, settings: &[Setting]) -> impl Iterator<Item = (&'static str, Site<'a>)> {
     settings.iter().filter_map(move |setting| {
         let (target, effect) = setting.reference?;
         Some((setting.key, Site { owner, kind: target.into(), effect }))
     })
 }
 
-fn in_config(owner: &Owner, settings: &[Setting], config: &mut Attributes, visit: &mut Visit<'_>) {
+fn in_config(owner: &ReferenceOwner, settings: &[Setting], config: &mut Attributes, visit: &mut Visit<'_>) {
     for (key, site) in declared(owner, settings) {
         if let Some(name) = config.get_mut(key).filter(|name| !name.is_empty()) {
             visit(site, name);
@@ -167,15 +167,15 @@ fn in_config(owner: &Owner, settings: &[Setting], config: &mut Attributes, visit
     }
 }
 
-fn in_mappers(owner: &Owner, mappers: &mut [ProtocolMapper], visit: &mut Visit<'_>) {
+fn in_mappers(owner: &ReferenceOwner, mappers: &mut [ProtocolMapper], visit: &mut Visit<'_>) {
     for mapper in mappers {
         in_config(owner, mapper_config::ALL, &mut mapper.config, visit);
     }
 }
 
 /// Visits a workflow or one of its steps. A step does not know the workflow's name, so the owner has none yet.
-fn in_workflow(id: String, effect: Effect, component: &mut Component, visit: &mut Visit<'_>) {
-    let owner = &Owner::Workflow(id, String::new());
+fn in_workflow(id: String, effect: ReferenceEffect, component: &mut Component, visit: &mut Visit<'_>) {
+    let owner = &ReferenceOwner::Workflow(id, String::new());
     workflow::rewrite_names(component, &mut |kind, stored| {
         let kind = match kind {
             NameKind::Role => Kind::WorkflowRole,
@@ -188,9 +188,9 @@ fn in_workflow(id: String, effect: Effect, component: &mut Component, visit: &mu
     });
 }
 
-fn in_requirement(owner: &Owner, attributes: &mut Attributes, visit: &mut Visit<'_>) {
+fn in_requirement(owner: &ReferenceOwner, attributes: &mut Attributes, visit: &mut Visit<'_>) {
     let effect =
-        if matches!(Requirement::of(attributes), Requirement::Listed(_)) { Restricts } else { Describes };
+        if matches!(SecondFactorRequirement::of(attributes), SecondFactorRequirement::Listed(_)) { Restricts } else { Describes };
     for (list, key) in second_factor::LISTS {
         in_list(Site { owner, kind: Kind::Listed(list), effect }, attributes.get_mut(key), visit);
     }
@@ -225,7 +225,7 @@ fn in_user_profile(text: &mut String, visit: &mut Visit<'_>) {
         for place in ["/required/scopes", "/selector/scopes"] {
             for scope in attribute.pointer_mut(place).and_then(Value::as_array_mut).into_iter().flatten() {
                 if let Value::String(name) = scope {
-                    visit(Site { owner: &Owner::UserProfile, kind: Kind::ClientScope, effect }, name);
+                    visit(Site { owner: &ReferenceOwner::UserProfile, kind: Kind::ClientScope, effect }, name);
                 }
             }
         }
@@ -238,7 +238,7 @@ fn in_user_profile(text: &mut String, visit: &mut Visit<'_>) {
 /// Policies that do not parse refuse every request, and stay as they are.
 fn in_client_policies(realm: &mut Realm, visit: &mut Visit<'_>) {
     let mut in_provider = |name: &str, id: &str, config: &mut Option<JsonObject>| {
-        for (key, site) in declared(&Owner::ClientPolicy(name.to_owned()), client_policies::settings_of(id)) {
+        for (key, site) in declared(&ReferenceOwner::ClientPolicy(name.to_owned()), client_policies::settings_of(id)) {
             let values = match config.as_mut().and_then(|config| config.get_mut(key)) {
                 Some(Value::Array(values)) => values.as_mut_slice(),
                 Some(value) => std::slice::from_mut(value),

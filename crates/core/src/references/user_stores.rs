@@ -7,7 +7,7 @@ use keyraft_model::{Component, setting::user_store_config as config, text::lower
 use keyraft_realm::{admin_roles::Permission, federation, representation::merge::invalid};
 use keyraft_store::{Tx, components};
 
-use super::{Effect, Kind, Rename, Restricting, sites::Document as _};
+use super::{ReferenceEffect, Kind, Rename, RestrictingIds, sites::Document as _};
 use crate::{
     Error, RealmView,
     authorization::resource_servers,
@@ -170,7 +170,7 @@ async fn follow_pairs(
         ));
     }
     store.visit(&mut |site, name| {
-        if site.kind == Kind::InStore(old.kind) && site.effect == Effect::Grants && followed.contains(name) {
+        if site.kind == Kind::InStore(old.kind) && site.effect == ReferenceEffect::Grants && followed.contains(name) {
             name.clone_from(&new.name);
         }
     });
@@ -204,7 +204,7 @@ fn keep_ignored(store: &mut Component, old: &StoreName, new: &StoreName) -> Resu
 /// Whether one of these entities brings its users under a rule.
 async fn any_restricts(tx: &Tx, realm: &RealmView, kind: StoreKind, ids: &[&str]) -> Result<bool, Error> {
     let sets = resource_servers::read_all(tx, &realm.id).await?;
-    let restricting = Restricting::of(tx, realm, &sets).await?;
+    let restricting = RestrictingIds::of(tx, realm, &sets).await?;
     Ok(ids.iter().any(|&id| match kind {
         StoreKind::Role => restricting.covers_role(realm, &id.into()),
         StoreKind::Group => restricting.covers_group(realm, &id.into()),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use keyraft_model::{Client, DurationMs, RealmId, UnixMs};
-use keyraft_wire::saml::metadata::{self, Entity};
+use keyraft_wire::saml::metadata::{self, EntityDescriptor};
 use quick_cache::sync::Cache;
 use tokio::sync::Mutex;
 
@@ -34,7 +34,7 @@ impl Default for MetadataCache {
 
 #[derive(Debug, Default)]
 struct Entry {
-    entities: Option<Arc<[Entity]>>,
+    entities: Option<Arc<[EntityDescriptor]>>,
     fetched: UnixMs,
     attempted: UnixMs,
     /// The reason why the last attempt failed.
@@ -42,12 +42,12 @@ struct Entry {
 }
 
 impl Entry {
-    fn is_due(&self, freshness: Freshness, now: UnixMs) -> bool {
+    fn is_due(&self, freshness: MetadataFreshness, now: UnixMs) -> bool {
         let may_ask = now.since(self.attempted) >= MIN_INTERVAL;
         match (freshness, &self.entities) {
-            (Freshness::Reloaded, _) => true,
-            (Freshness::AfterFailure, _) | (_, None) => may_ask,
-            (Freshness::Cached(configured), Some(entities)) => {
+            (MetadataFreshness::Reloaded, _) => true,
+            (MetadataFreshness::AfterFailure, _) | (_, None) => may_ask,
+            (MetadataFreshness::Cached(configured), Some(entities)) => {
                 let own = entities
                     .iter()
                     .filter_map(|entity| entity.cache_seconds)
@@ -61,7 +61,7 @@ impl Entry {
         }
     }
 
-    fn usable(&self, now: UnixMs) -> Result<Arc<[Entity]>, Error> {
+    fn usable(&self, now: UnixMs) -> Result<Arc<[EntityDescriptor]>, Error> {
         let entities = self.entities.as_ref().filter(|_| now.since(self.fetched) < MAX_STALE_AGE);
         let entities = entities.ok_or_else(|| peer_failure(&self.failure))?;
         if entities.iter().any(|entity| is_expired(entity, now)) {
@@ -71,13 +71,13 @@ impl Entry {
     }
 }
 
-fn is_expired(entity: &Entity, now: UnixMs) -> bool {
+fn is_expired(entity: &EntityDescriptor, now: UnixMs) -> bool {
     entity.valid_until.is_some_and(|until| until <= now)
 }
 
 /// The freshness that a caller needs of cached metadata.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Freshness {
+pub enum MetadataFreshness {
     /// The cached copy, until it expires. The duration overrides the document's `cacheDuration`.
     Cached(Option<DurationMs>),
     /// A new copy because a signature did not verify, unless one was fetched in the last ten seconds.
@@ -95,8 +95,8 @@ impl Core {
         &self,
         realm: &RealmId,
         url: &str,
-        freshness: Freshness,
-    ) -> Result<Arc<[Entity]>, Error> {
+        freshness: MetadataFreshness,
+    ) -> Result<Arc<[EntityDescriptor]>, Error> {
         self.cached_metadata(realm, url, UrlSource::Administrator, freshness).await
     }
 
@@ -109,8 +109,8 @@ impl Core {
         realm: &RealmId,
         client: &Client,
         url: &str,
-        freshness: Freshness,
-    ) -> Result<Arc<[Entity]>, Error> {
+        freshness: MetadataFreshness,
+    ) -> Result<Arc<[EntityDescriptor]>, Error> {
         self.cached_metadata(realm, url, UrlSource::of_client(client), freshness).await
     }
 
@@ -119,8 +119,8 @@ impl Core {
         realm: &RealmId,
         url: &str,
         source: UrlSource,
-        freshness: Freshness,
-    ) -> Result<Arc<[Entity]>, Error> {
+        freshness: MetadataFreshness,
+    ) -> Result<Arc<[EntityDescriptor]>, Error> {
         let key = (realm.clone(), self.caches.generation(realm), url.to_owned(), source);
         let entry =
             self.saml_metadata.0.get_or_insert_with(&key, || Ok::<_, ()>(Arc::default())).unwrap_or_default();
@@ -135,7 +135,7 @@ impl Core {
                 Err(reason) => {
                     tracing::warn!(%realm, reason, "failed to fetch SAML metadata");
                     entry.failure = reason;
-                    if freshness == Freshness::Reloaded {
+                    if freshness == MetadataFreshness::Reloaded {
                         return Err(peer_failure(&entry.failure));
                     }
                 }
@@ -152,12 +152,12 @@ mod tests {
     #[test]
     fn metadata_is_renewed_when_it_is_old_or_suspect_but_not_in_a_flood() {
         let at = |secs: i64| UnixMs::from_secs(1_000_000 + secs);
-        let entity = Entity { cache_seconds: Some(600), valid_until: Some(at(3_000)), ..Entity::default() };
+        let entity = EntityDescriptor { cache_seconds: Some(600), valid_until: Some(at(3_000)), ..EntityDescriptor::default() };
         let entry =
             Entry { entities: Some([entity].into()), fetched: at(0), attempted: at(0), ..Entry::default() };
-        let hourly = Freshness::Cached(Some(DurationMs::from_secs(3_600)));
+        let hourly = MetadataFreshness::Cached(Some(DurationMs::from_secs(3_600)));
         for (freshness, due) in
-            [(Freshness::AfterFailure, 10), (Freshness::Cached(None), 600), (hourly, 3_000)]
+            [(MetadataFreshness::AfterFailure, 10), (MetadataFreshness::Cached(None), 600), (hourly, 3_000)]
         {
             assert!(
                 !entry.is_due(freshness, at(due - 1)) && entry.is_due(freshness, at(due)),

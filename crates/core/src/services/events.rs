@@ -17,14 +17,14 @@ use std::{
 
 use keyraft_cluster::Cluster;
 use keyraft_model::{Event, EventType, Realm};
-pub use keyraft_store::events::{Filter, Stored};
+pub use keyraft_store::events::{EventFilter, StoredEvent};
 pub(crate) use storage::prune;
 
 pub use self::storage::write_behind;
 use crate::storage::cache::Caches;
 
 /// Returns a stored event as Keycloak's `EventRepresentation`.
-pub fn represent(stored: &Stored) -> serde_json::Value {
+pub fn represent(stored: &StoredEvent) -> serde_json::Value {
     let mut fields = serde_json::Map::from_iter([("id".to_owned(), stored.id.as_str().into())]);
     if let Ok(serde_json::Value::Object(event)) = serde_json::to_value(&stored.event) {
         fields.extend(event);

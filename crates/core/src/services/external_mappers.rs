@@ -4,11 +4,11 @@ mod failure;
 
 use keyraft_cluster::{
     handle,
-    session::{Kind, Notes, UserSession},
+    session::{SessionKind, SessionNotes, UserSession},
 };
 use keyraft_model::{
     Client, HookKind, JsonObject, ProtocolMapper, UnixMs,
-    script::{Call, Output, Request, Script, Snapshot},
+    script::{ScriptInput, Output, ScriptHttpRequest, Script, ScriptSnapshot},
     setting::mapper_config,
 };
 use keyraft_realm::{
@@ -31,14 +31,14 @@ const MAX_CLAIMS: usize = 256;
 
 /// The origin of a mapper's values.
 #[derive(Clone, Copy, Debug)]
-pub enum Source<'a> {
+pub enum MapperSource<'a> {
     /// A deployed script.
     Script(&'static Script),
     /// The claims hook with this name.
     Hook(&'a str),
 }
 
-impl<'a> Source<'a> {
+impl<'a> MapperSource<'a> {
     /// Returns the source of a mapper; `None` if it is built in, or its script is not deployed.
     pub fn of(realm: &RealmView, mapper: &'a ProtocolMapper) -> Option<Self> {
         if is_hook(&mapper.protocol_mapper) {
@@ -51,7 +51,7 @@ impl<'a> Source<'a> {
 /// The kind of response that claims are gathered for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Purpose {
+pub enum ClaimsPurpose {
     /// Tokens.
     Token,
     /// The userinfo response.
@@ -75,18 +75,18 @@ pub struct MapperRequest<'a> {
     /// The session, which may be a [`transient_session`].
     pub session: UserSession,
     /// The kind of response.
-    pub purpose: Purpose,
+    pub purpose: ClaimsPurpose,
     /// The names of the granted scopes, separated by spaces.
     pub scope: String,
     /// The HTTP request.
-    pub http: Request,
+    pub http: ScriptHttpRequest,
 }
 
 /// The external calls of one response. It calls each hook once, however many tokens and mappers name it.
 pub struct ExternalCalls<'a> {
     core: &'a Core,
     request: MapperRequest<'a>,
-    snapshot: Option<Snapshot>,
+    snapshot: Option<ScriptSnapshot>,
     answers: Vec<(String, JsonObject)>,
 }
 
@@ -101,7 +101,7 @@ impl<'a> ExternalCalls<'a> {
     /// Prepares the calls.
     pub fn new(core: &'a Core, mut request: MapperRequest<'a>) -> Self {
         // An example has an empty request. Elsewhere, a script that reads an unknown part fails.
-        if request.purpose == Purpose::Example {
+        if request.purpose == ClaimsPurpose::Example {
             request.http.headers.get_or_insert_default();
             request.http.form.get_or_insert_default();
         }
@@ -116,19 +116,19 @@ impl<'a> ExternalCalls<'a> {
         &mut self,
         mapper: &str,
         script: &'static Script,
-        call: &Call,
+        call: &ScriptInput,
     ) -> Result<Output, Error> {
         let MapperRequest { realm, client, user, ref session, ref http, .. } = self.request;
         let snapshot = self.snapshot.get_or_insert_with(|| {
             let (session, request) = (Some(session), Some(http.clone()));
             scripts::snapshot(
                 realm,
-                scripts::Subject { user: Some(user), client: Some(client), session, request },
+                scripts::ScriptSubject { user: Some(user), client: Some(client), session, request },
             )
         });
         let output = self.core.run_script(realm, script, snapshot, call).await;
         let output = output.map_err(|failure| MapperFailure::of_script(&self.request, mapper, failure))?;
-        self.check_count(mapper, Source::Script(script), output.effects.len())?;
+        self.check_count(mapper, MapperSource::Script(script), output.effects.len())?;
         Ok(output)
     }
 
@@ -151,20 +151,20 @@ impl<'a> ExternalCalls<'a> {
         });
         let call = HookCall { hook, kind: HookKind::Claims, operation: "claims.add", data };
         let answer = self.core.call_hook::<Answer>(realm, call).await;
-        let answer = answer.map_err(|error| self.refusal(mapper, Source::Hook(hook), error.to_string()))?;
+        let answer = answer.map_err(|error| self.refusal(mapper, MapperSource::Hook(hook), error.to_string()))?;
         let mut claims = answer.claims.unwrap_or_default();
         claims.retain(|_, value| !value.is_null());
-        self.check_count(mapper, Source::Hook(hook), claims.len())?;
+        self.check_count(mapper, MapperSource::Hook(hook), claims.len())?;
         self.answers.push((hook.to_owned(), claims.clone()));
         Ok(claims)
     }
 
     /// Returns the error for a result that cannot be used.
-    pub fn refusal(&self, mapper: &str, source: Source<'_>, reason: String) -> Error {
+    pub fn refusal(&self, mapper: &str, source: MapperSource<'_>, reason: String) -> Error {
         MapperFailure::of_source(&self.request, mapper, source, reason).into()
     }
 
-    fn check_count(&self, mapper: &str, source: Source<'_>, count: usize) -> Result<(), Error> {
+    fn check_count(&self, mapper: &str, source: MapperSource<'_>, count: usize) -> Result<(), Error> {
         if count > MAX_CLAIMS {
             return Err(self.refusal(mapper, source, format!("it writes more than {MAX_CLAIMS} claims")));
         }
@@ -176,16 +176,16 @@ impl<'a> ExternalCalls<'a> {
 pub fn transient_session(realm: &RealmView, user: &UserRecord, now: UnixMs) -> UserSession {
     UserSession {
         sid: handle::new_sid(&realm.id, &user.user.id),
-        kind: Kind::Online,
+        kind: SessionKind::Online,
         realm: realm.id.clone(),
         user: user.user.id.clone(),
         started: now,
         last_use: now,
         expires: now,
-        limits: limits::of_session(&realm.settings, Kind::Online, false),
+        limits: limits::of_session(&realm.settings, SessionKind::Online, false),
         remember_me: false,
         ip_address: String::new(),
-        notes: Notes::new(),
+        notes: SessionNotes::new(),
         clients: std::iter::empty().collect(),
     }
 }

@@ -1,7 +1,7 @@
 //! Asks an Open Banking service whether an intent belongs to a client.
 
 use keyraft_model::EventError;
-use keyraft_realm::client_policies::{Violation, executors::intent::IntentCheck, violation::require};
+use keyraft_realm::client_policies::{PolicyViolation, executors::intent::IntentCheck, violation::require};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -16,8 +16,8 @@ struct Answer {
 /// Asks the service whether the intent belongs to this client.
 ///
 /// # Errors
-/// A [`Violation`] if it does not, or if the service gives no valid answer.
-pub async fn verify(core: &Core, check: &IntentCheck, client_id: &str) -> Result<(), Violation> {
+/// A [`PolicyViolation`] if it does not, or if the service gives no valid answer.
+pub async fn verify(core: &Core, check: &IntentCheck, client_id: &str) -> Result<(), PolicyViolation> {
     let question = json!({ "intent_id": check.intent, "client_id": client_id });
     match core.outbound.post_json::<Answer>(&check.endpoint, UrlSource::Administrator, &question).await {
         Ok(answer) => {
@@ -25,7 +25,7 @@ pub async fn verify(core: &Core, check: &IntentCheck, client_id: &str) -> Result
         }
         Err(error) => {
             tracing::warn!(%error, client_id, "client policy: failed to check an intent");
-            Err(Violation::request("checking intent bound with client failed"))
+            Err(PolicyViolation::request("checking intent bound with client failed"))
         }
     }
 }

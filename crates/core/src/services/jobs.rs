@@ -12,7 +12,7 @@ use std::{
 use futures::{FutureExt as _, future::BoxFuture};
 use keyraft_cluster::{
     Cluster,
-    command::{Command, Outcome},
+    command::{Command, CommandOutcome},
 };
 use keyraft_model::DurationMs;
 use tokio::{sync::Notify, task::JoinSet};
@@ -146,7 +146,7 @@ async fn acquire_lease(cluster: &Cluster, holder: &str) -> Result<bool, keyraft_
     let lifespan = DurationMs(i64::try_from(LEASE_DURATION.as_millis()).unwrap_or(i64::MAX));
     let take = Command::TakeLease { job: LEASE.to_owned(), holder: holder.to_owned(), lifespan };
     match cluster.write(take).await? {
-        Outcome::Lease(lease) => Ok(lease.holder == holder),
+        CommandOutcome::Lease(lease) => Ok(lease.holder == holder),
         _ => Ok(false),
     }
 }

@@ -6,7 +6,7 @@ use std::{
     path::{self, Path, PathBuf},
 };
 
-use keyraft_crypto::keystore::{Format, KeystoreError, KeystoreFile};
+use keyraft_crypto::keystore::{KeystoreFormat, KeystoreError, KeystoreFile};
 use keyraft_model::{Component, Setting, UnixMs, setting::key_config as config};
 use keyraft_realm::{
     key_providers::{
@@ -206,5 +206,5 @@ fn read_confined(folder: &Path, realm: &str, inside: &Path) -> io::Result<Vec<u8
     }
     let mut bytes = Vec::new();
     File::open(&path)?.take(MAX_FILE_BYTES).read_to_end(&mut bytes)?;
-    Format::of(&bytes).map(|_| bytes).ok_or_else(|| io::Error::other("neither PKCS #12 nor JKS"))
+    KeystoreFormat::of(&bytes).map(|_| bytes).ok_or_else(|| io::Error::other("neither PKCS #12 nor JKS"))
 }

@@ -58,7 +58,7 @@ pub fn secret_in_use(settings: &Attributes) -> &'static str {
 
 /// An email with a plain text and an HTML body.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Message {
+pub struct MailMessage {
     /// The recipient's email address.
     pub to: String,
     /// The subject.
@@ -69,7 +69,7 @@ pub struct Message {
     pub html: String,
 }
 
-keyraft_model::redacted_debug!(Message: subject);
+keyraft_model::redacted_debug!(MailMessage: subject);
 
 /// The reason why a message was not sent. The texts are those that Keycloak shows an administrator.
 #[derive(Debug, thiserror::Error)]
@@ -162,7 +162,7 @@ impl Mailer {
         realm: &'a RealmId,
         public_url: &'a str,
         smtp: &'a Smtp,
-        message: &'a Message,
+        message: &'a MailMessage,
     ) -> BoxFuture<'a, Result<(), MailError>> {
         Box::pin(async move {
             let (envelope, formatted) = compose(smtp, message)?;
@@ -215,7 +215,7 @@ impl Core {
         &self,
         realm: &RealmView,
         public_url: &str,
-        message: &Message,
+        message: &MailMessage,
     ) -> Result<(), MailError> {
         let smtp = self.smtp_of(realm, realm.smtp_server.clone())?;
         self.mail.send(&realm.id, public_url, &smtp, message).await
@@ -223,7 +223,7 @@ impl Core {
 }
 
 /// Builds the envelope and the encoded message.
-fn compose(smtp: &Smtp, message: &Message) -> Result<(Envelope, Vec<u8>), MailError> {
+fn compose(smtp: &Smtp, message: &MailMessage) -> Result<(Envelope, Vec<u8>), MailError> {
     header("subject", &message.subject)?;
     let to = smtp::address(&message.to, smtp.allows_utf8()).ok_or(MailError::Recipient)?;
     let id = format!("<{}@{}>", keyraft_crypto::random::uuid(), smtp.from().email.domain());

@@ -28,14 +28,14 @@ use tracing::{Instrument as _, field::Empty};
 use url::{Host, Url};
 
 pub use self::{
-    guard::Guard,
+    guard::OutboundGuard,
     proxy::{Proxies, ProxyError},
     source::UrlSource,
 };
 use self::{
     guard::Reach,
     proxy::Proxy,
-    tls::{Tls, TlsRefusal},
+    tls::{OutboundTls, TlsRefusal},
 };
 
 /// The maximum size of a response body.
@@ -130,7 +130,7 @@ pub enum MailProxy {
 /// The HTTP client for all outbound requests.
 #[derive(Clone, Debug)]
 pub struct Outbound {
-    guard: Guard,
+    guard: OutboundGuard,
     recaptcha: RecaptchaUrls,
     ciba_channel: Option<Secret>,
     // One connection pool per reach: a pooled connection is not checked again.
@@ -138,14 +138,14 @@ pub struct Outbound {
     private: Client,
     local: Client,
     egress: Egress,
-    tls: Tls,
+    tls: OutboundTls,
     proxied: HashMap<Proxy, Client>,
 }
 
 /// Resolves host names to the addresses that the guard allows.
 #[derive(Debug)]
 struct Resolver {
-    guard: Guard,
+    guard: OutboundGuard,
     reach: Reach,
 }
 
@@ -155,7 +155,7 @@ impl Outbound {
     /// # Errors
     /// Fails if TLS cannot be initialised.
     pub fn new(loopback: bool) -> Result<Self, reqwest::Error> {
-        let guard = Guard::new(move |ip| loopback && ip.is_loopback());
+        let guard = OutboundGuard::new(move |ip| loopback && ip.is_loopback());
         Self::with(guard, RecaptchaUrls::default(), Egress::default())
     }
 
@@ -164,8 +164,8 @@ impl Outbound {
     /// # Errors
     /// Fails if TLS cannot be initialised.
     #[expect(clippy::disallowed_methods, reason = "this is the guard that all others must use")]
-    pub fn with(guard: Guard, recaptcha: RecaptchaUrls, egress: Egress) -> Result<Self, reqwest::Error> {
-        let tls = Tls::new(&egress.roots);
+    pub fn with(guard: OutboundGuard, recaptcha: RecaptchaUrls, egress: Egress) -> Result<Self, reqwest::Error> {
+        let tls = OutboundTls::new(&egress.roots);
         let builder = || {
             Client::builder()
                 .redirect(Policy::none())
@@ -196,12 +196,12 @@ impl Outbound {
     }
 
     /// The TLS client, for connections that are not HTTP.
-    pub(crate) fn tls(&self) -> &Tls {
+    pub(crate) fn tls(&self) -> &OutboundTls {
         &self.tls
     }
 
     /// The guard, for connections that are not HTTP.
-    pub fn guard(&self) -> &Guard {
+    pub fn guard(&self) -> &OutboundGuard {
         &self.guard
     }
 
@@ -340,7 +340,7 @@ impl Outbound {
 }
 
 /// Parses a URL and checks its host if that is an IP address, which bypasses the [`Resolver`].
-fn check_url(guard: &Guard, url: &str, reach: Reach) -> Result<Url, OutboundError> {
+fn check_url(guard: &OutboundGuard, url: &str, reach: Reach) -> Result<Url, OutboundError> {
     let url = Url::parse(url).map_err(|_| OutboundError::NotHttp)?;
     if !matches!(url.scheme(), "http" | "https") {
         return Err(OutboundError::NotHttp);

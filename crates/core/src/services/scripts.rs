@@ -12,7 +12,7 @@ use http::HeaderMap;
 use keyraft_cluster::session::UserSession;
 use keyraft_model::{
     Client, MultiAttributes,
-    script::{Call, Cause, Failure, Output, Request, Runner, Script, Snapshot},
+    script::{ScriptInput, ScriptFailureCause, Failure, Output, ScriptHttpRequest, ScriptRunner, Script, ScriptSnapshot},
 };
 
 use self::lookup::RealmLookup;
@@ -41,7 +41,7 @@ const CREDENTIALS: [&str; 17] = [
 
 /// The entities that a call is about.
 #[derive(Default)]
-pub struct Subject<'a> {
+pub struct ScriptSubject<'a> {
     /// The user.
     pub user: Option<&'a UserRecord>,
     /// The client.
@@ -49,12 +49,12 @@ pub struct Subject<'a> {
     /// The user session.
     pub session: Option<&'a UserSession>,
     /// The HTTP request, which may still hold credentials.
-    pub request: Option<Request>,
+    pub request: Option<ScriptHttpRequest>,
 }
 
 /// Describes the entities for a script, without their secrets.
-pub fn snapshot(realm: &RealmView, subject: Subject<'_>) -> Snapshot {
-    Snapshot {
+pub fn snapshot(realm: &RealmView, subject: ScriptSubject<'_>) -> ScriptSnapshot {
+    ScriptSnapshot {
         realm: entities::realm(realm),
         user: subject.user.map(entities::user).into(),
         client: subject.client.map(entities::client).into(),
@@ -63,7 +63,7 @@ pub fn snapshot(realm: &RealmView, subject: Subject<'_>) -> Snapshot {
     }
 }
 
-/// Converts headers for [`Request::headers`].
+/// Converts headers for [`ScriptHttpRequest::headers`].
 pub fn headers(headers: &HeaderMap) -> MultiAttributes {
     let mut all = MultiAttributes::default();
     for (name, value) in headers {
@@ -83,7 +83,7 @@ fn has_credential(url: &str) -> bool {
     url.split(['?', '&']).skip(1).filter_map(|pair| pair.split_once('=')).any(|(name, _)| is_credential(name))
 }
 
-fn without_credentials(mut request: Request) -> Request {
+fn without_credentials(mut request: ScriptHttpRequest) -> ScriptHttpRequest {
     let parts = [&mut request.headers, &mut request.query, &mut request.form];
     for (name, values) in parts.into_iter().flatten().flatten() {
         if is_credential(name) || (name == "referer" && values.iter().any(|url| has_credential(url))) {
@@ -95,7 +95,7 @@ fn without_credentials(mut request: Request) -> Request {
 
 impl Core {
     /// Sets the runner at startup. Later calls have no effect.
-    pub fn set_script_runner(&self, runner: Arc<dyn Runner>) {
+    pub fn set_script_runner(&self, runner: Arc<dyn ScriptRunner>) {
         self.script_runner.get_or_init(|| runner);
     }
 
@@ -108,13 +108,13 @@ impl Core {
         &self,
         realm: &RealmView,
         script: &Script,
-        snapshot: &Snapshot,
-        call: &Call,
+        snapshot: &ScriptSnapshot,
+        call: &ScriptInput,
     ) -> Result<Output, Failure> {
         let lookup = RealmLookup { core: self, realm };
         let result = match self.script_runner.get() {
             Some(runner) => runner.run(script, snapshot, call, &lookup).await,
-            None => Err(Failure::new(script, Cause::Unavailable, "this process runs no scripts")),
+            None => Err(Failure::new(script, ScriptFailureCause::Unavailable, "this process runs no scripts")),
         };
         result.inspect_err(|error| tracing::warn!(realm = %realm.name, %error, "script failed"))
     }
@@ -140,7 +140,7 @@ mod tests {
         let fields = secret.iter().chain(&plain).map(|name| ((*name).to_owned(), vec!["/?key=v".to_owned()]));
         let part: Option<MultiAttributes> = Some(fields.collect());
         let request =
-            Request { headers: part.clone(), query: part.clone(), form: part, ..Request::default() };
+            ScriptHttpRequest { headers: part.clone(), query: part.clone(), form: part, ..ScriptHttpRequest::default() };
 
         let request = without_credentials(request);
 

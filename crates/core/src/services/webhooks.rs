@@ -7,10 +7,10 @@ pub mod request;
 pub mod retention;
 
 use keyraft_model::{AdminEvent, Event, RealmId, UnixMs};
-use keyraft_realm::webhooks::{Format, Webhook, admin_type, user_type};
+use keyraft_realm::webhooks::{WebhookFormat, Webhook, admin_type, user_type};
 use keyraft_store::{
-    events::Stored,
-    webhook_messages::{Message, Progress, Queue, State},
+    events::StoredEvent,
+    webhook_messages::{WebhookMessage, DeliveryProgress, WebhookQueue, MessageState},
 };
 use serde_json::{Value, json};
 
@@ -33,24 +33,24 @@ pub fn message(
     time: UnixMs,
     kind: &str,
     data: &Value,
-) -> Message {
-    Message {
-        queue: Queue { realm: realm_id.clone(), endpoint: webhook.id.clone() },
+) -> WebhookMessage {
+    WebhookMessage {
+        queue: WebhookQueue { realm: realm_id.clone(), endpoint: webhook.id.clone() },
         id: id.to_owned(),
         kind: kind.to_owned(),
-        state: State::Pending,
+        state: MessageState::Pending,
         time,
         due: Some(time),
-        progress: Progress::default(),
+        progress: DeliveryProgress::default(),
         payload: match webhook.format {
-            Format::Standard => envelope(kind, time, realm_name, data),
-            Format::Bare(_) => data.to_string(),
+            WebhookFormat::Standard => envelope(kind, time, realm_name, data),
+            WebhookFormat::Bare(_) => data.to_string(),
         },
     }
 }
 
 /// Counts messages whose transaction has committed.
-pub(crate) fn count_queued(messages: &[Message]) {
+pub(crate) fn count_queued(messages: &[WebhookMessage]) {
     if !messages.is_empty() {
         metrics::counter!("keyraft_webhook_messages_queued_total").increment(messages.len() as u64);
     }
@@ -62,7 +62,7 @@ pub(crate) fn is_wanted(realm: &RealmView, event: &Event) -> bool {
 }
 
 /// Returns the messages of a user event.
-pub(crate) fn of_user_event(realm: &RealmView, stored: &Stored) -> Vec<Message> {
+pub(crate) fn of_user_event(realm: &RealmView, stored: &StoredEvent) -> Vec<WebhookMessage> {
     if !is_wanted(realm, &stored.event) {
         return Vec::new();
     }
@@ -106,7 +106,7 @@ impl AdminReceivers {
     }
 
     /// Returns the messages of an admin event.
-    pub(crate) fn messages(&self, event: &AdminEvent) -> Vec<Message> {
+    pub(crate) fn messages(&self, event: &AdminEvent) -> Vec<WebhookMessage> {
         let kind = admin_type(&event.resource_type, &event.operation_type);
         let receivers = self.webhooks.iter().filter(|webhook| webhook.wants(&kind));
         receivers

@@ -9,7 +9,7 @@ use keyraft_model::{
 };
 use keyraft_store::{
     Db, Error as StoreError,
-    workflows::events::{self, Watcher},
+    workflows::events::{self, EventWatcher},
 };
 use tokio::sync::Notify;
 
@@ -29,7 +29,7 @@ impl WorkflowWatcher {
     }
 }
 
-impl Watcher for WorkflowWatcher {
+impl EventWatcher for WorkflowWatcher {
     fn workflows(&self, realm: &RealmId) -> Option<Arc<[Workflow]>> {
         self.caches.realm_by_id(realm).map(|view| Arc::clone(&view.workflows))
     }

@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use keyraft_authz::{Edit, PolicySet};
+use keyraft_authz::{PolicySetEdit, PolicySet};
 use keyraft_model::{
     AuthzScopeId, ResourceId, TicketId, UnixMs, UserId,
     authorization::{Resource, Scope, Ticket},
@@ -23,7 +23,7 @@ const MAX_GRANTED_SCOPES: usize = 5_000;
 
 /// A list of a user's resources.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Selection {
+pub enum ResourceSelection {
     /// Those that the user owns.
     Owned,
     /// Those that the user owns and has granted access to.
@@ -55,16 +55,16 @@ pub struct Share<'a> {
 
 /// The access that an owner grants to a user.
 #[derive(Clone, Debug)]
-pub struct Grant {
+pub struct ShareGrant {
     /// The requester.
     pub user: UserId,
     /// The names or ids of the scopes. `None` stands for the resource as a whole.
     pub scopes: Vec<Option<String>>,
 }
 
-/// The fate of a requester's tickets for the scopes that a [`Grant`] does not list.
+/// The fate of a requester's tickets for the scopes that a [`ShareGrant`] does not list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unlisted {
+pub enum UnlistedScopes {
     /// They stay.
     Keep,
     /// Granted ones are revoked.
@@ -106,7 +106,7 @@ impl Core {
         &self,
         realm: &RealmView,
         user: &UserId,
-        selection: Selection,
+        selection: ResourceSelection,
         name: Option<&str>,
         first: usize,
         max: usize,
@@ -203,8 +203,8 @@ impl Core {
         &self,
         realm: &RealmView,
         owned: &UserResource,
-        grants: &[Grant],
-        unlisted: Unlisted,
+        grants: &[ShareGrant],
+        unlisted: UnlistedScopes,
     ) -> Result<(), SharingError> {
         if grants.iter().map(|grant| grant.scopes.len()).sum::<usize>() > MAX_GRANTED_SCOPES {
             let rule = format!("One request can grant at most {MAX_GRANTED_SCOPES} scopes");
@@ -225,13 +225,13 @@ impl Core {
 }
 
 /// Returns the selected resources of one resource server, possibly with repetitions.
-fn select<'a>(set: &'a PolicySet, user: &UserId, selection: Selection) -> Vec<&'a Resource> {
+fn select<'a>(set: &'a PolicySet, user: &UserId, selection: ResourceSelection) -> Vec<&'a Resource> {
     let is_shared = |owned: &&Resource| set.tickets_for(&owned.id).any(|ticket| ticket.granted.is_some());
     match selection {
-        Selection::Owned => set.resources_of(Some(user)).collect(),
-        Selection::SharedWithOthers => set.resources_of(Some(user)).filter(is_shared).collect(),
-        Selection::SharedWithMe | Selection::Requested => {
-            let granted = selection == Selection::SharedWithMe;
+        ResourceSelection::Owned => set.resources_of(Some(user)).collect(),
+        ResourceSelection::SharedWithOthers => set.resources_of(Some(user)).filter(is_shared).collect(),
+        ResourceSelection::SharedWithMe | ResourceSelection::Requested => {
+            let granted = selection == ResourceSelection::SharedWithMe;
             let tickets = set.tickets_of(user).filter(|ticket| ticket.granted.is_some() == granted);
             tickets.filter_map(|ticket| set.resource(&ticket.resource)).collect()
         }
@@ -239,10 +239,10 @@ fn select<'a>(set: &'a PolicySet, user: &UserId, selection: Selection) -> Vec<&'
 }
 
 fn apply(
-    edit: &mut Edit,
+    edit: &mut PolicySetEdit,
     resource: &Resource,
-    grant: &Grant,
-    unlisted: Unlisted,
+    grant: &ShareGrant,
+    unlisted: UnlistedScopes,
     now: UnixMs,
 ) -> Result<(), SharingError> {
     let held: Vec<Ticket> =
@@ -270,10 +270,10 @@ fn apply(
     }
     for ticket in held.iter().filter(|ticket| !listed.contains(&ticket.scope)) {
         let is_dropped = match unlisted {
-            Unlisted::Keep => false,
-            Unlisted::Revoke => ticket.granted.is_some(),
-            Unlisted::Deny => ticket.granted.is_none(),
-            Unlisted::Delete => true,
+            UnlistedScopes::Keep => false,
+            UnlistedScopes::Revoke => ticket.granted.is_some(),
+            UnlistedScopes::Deny => ticket.granted.is_none(),
+            UnlistedScopes::Delete => true,
         };
         if is_dropped {
             edit.remove_ticket(&ticket.id);

@@ -4,14 +4,14 @@ use std::collections::HashSet;
 
 use keyraft_authz::PolicySet;
 use keyraft_model::{
-    AuthzScopeId, Operation, PolicyId, ResourceType,
+    AuthzScopeId, OperationType, PolicyId, ResourceType,
     authorization::{DecisionStrategy, Logic, Policy, Resource, Rule},
 };
 use keyraft_realm::representation::input::{Input, List};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Caller, SharingError};
+use super::{ProtectionCaller, SharingError};
 use crate::{
     Core, Error,
     authorization::representation::{PolicyQuery, search_policies},
@@ -83,7 +83,7 @@ impl UmaPolicyInput {
     }
 }
 
-impl Caller {
+impl ProtectionCaller {
     /// Returns the caller's matching permissions, ordered by name; `None` if the query's resource or scope is unknown.
     pub fn find_policies<'a>(&self, set: &'a PolicySet, query: PolicyQuery) -> Option<Vec<&'a Policy>> {
         let (owner, kind) = (Some(self.policy_owner().to_string()), Some(Rule::Uma.type_name().to_owned()));
@@ -131,7 +131,7 @@ impl Core {
     /// [`SharingError`].
     pub async fn create_uma_policy(
         &self,
-        caller: &Caller,
+        caller: &ProtectionCaller,
         set: &PolicySet,
         resource: &str,
         input: &UmaPolicyInput,
@@ -173,7 +173,7 @@ impl Core {
     /// [`SharingError`].
     pub async fn update_uma_policy(
         &self,
-        caller: &Caller,
+        caller: &ProtectionCaller,
         set: &PolicySet,
         id: &str,
         input: &UmaPolicyInput,
@@ -192,7 +192,7 @@ impl Core {
             }
             subjects.save(edit, permission)?;
             let (kind, path) = (ResourceType::AuthorizationPolicy, format!("{PATH}/{id}"));
-            Ok(((), actor.audit(&caller.realm, Operation::Update, kind, path).verbatim(|| recorded)))
+            Ok(((), actor.audit(&caller.realm, OperationType::Update, kind, path).verbatim(|| recorded)))
         })
         .await
     }
@@ -201,7 +201,7 @@ impl Core {
     ///
     /// # Errors
     /// [`SharingError`].
-    pub async fn delete_uma_policy(&self, caller: &Caller, id: &str) -> Result<(), SharingError> {
+    pub async fn delete_uma_policy(&self, caller: &ProtectionCaller, id: &str) -> Result<(), SharingError> {
         let actor = self.auditor(caller).await?;
         self.edit_or_refuse(&caller.realm, caller.server(), caller.owner(), |edit| {
             let (permission, resource) = caller.policy(edit, id)?;
@@ -211,7 +211,7 @@ impl Core {
             let recorded = summary(permission);
             edit.remove_policy(&id.into());
             let (kind, path) = (ResourceType::AuthorizationPolicy, format!("{PATH}/{id}"));
-            Ok(((), actor.audit(&caller.realm, Operation::Delete, kind, path).verbatim(|| recorded)))
+            Ok(((), actor.audit(&caller.realm, OperationType::Delete, kind, path).verbatim(|| recorded)))
         })
         .await
     }
@@ -222,7 +222,7 @@ impl Core {
     /// [`Error::Unavailable`].
     pub async fn uma_policy_representation(
         &self,
-        caller: &Caller,
+        caller: &ProtectionCaller,
         set: &PolicySet,
         permission: &Policy,
     ) -> Result<Value, Error> {

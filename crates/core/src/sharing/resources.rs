@@ -1,28 +1,28 @@
 //! The protection API's operations on resources (`resource_set`). A user manages only their own.
 
 use keyraft_authz::PolicySet;
-use keyraft_model::{Operation, ResourceType, authorization::Resource};
+use keyraft_model::{OperationType, ResourceType, authorization::Resource};
 use keyraft_realm::representation::input::{Input as _, List};
 use serde_json::{Value, json};
 
-use super::{Caller, SharingError};
+use super::{ProtectionCaller, SharingError};
 use crate::{
     Core, Error,
     authorization::representation::{
-        self, Names, OwnerInput, ResourceInput, ResourceQuery, ScopeInput, mentioned, show_resource,
+        self, SubjectNames, OwnerInput, ResourceInput, ResourceQuery, ScopeInput, mentioned, show_resource,
     },
 };
 
 /// The path of admin events.
 const PATH: &str = "authz/protection/resource_set";
 
-impl Caller {
+impl ProtectionCaller {
     /// Returns Keycloak's `UmaResourceRepresentation` of a resource that the caller manages.
     ///
     /// # Errors
     /// [`SharingError`].
     pub fn registered_resource(&self, set: &PolicySet, id: &str) -> Result<ResourceInput, SharingError> {
-        let mut output = show_resource(set, &Names::default(), self.managed(set, id)?, true);
+        let mut output = show_resource(set, &SubjectNames::default(), self.managed(set, id)?, true);
         for scope in output.scopes.iter_mut().flat_map(|scopes| &mut scopes.0) {
             *scope = ScopeInput { name: scope.name.take(), ..ScopeInput::default() };
         }
@@ -36,8 +36,8 @@ impl Caller {
     }
 
     /// Returns the names of the caller and of the resource server.
-    fn names(&self) -> Names {
-        let mut names = Names::default();
+    fn names(&self) -> SubjectNames {
+        let mut names = SubjectNames::default();
         names.add_user(&self.user.user.id, &self.user.user.username);
         names.add_client(self.server(), &self.client.client.client_id);
         names
@@ -51,7 +51,7 @@ impl Core {
     /// [`SharingError`]. An `_id` that is taken is a conflict, whereas Keycloak overwrites that resource.
     pub async fn register_resource(
         &self,
-        caller: &Caller,
+        caller: &ProtectionCaller,
         input: ResourceInput,
     ) -> Result<ResourceInput, SharingError> {
         let owner = OwnerInput { id: Some(caller.owner_id(caller.owner()).to_owned()), name: None };
@@ -67,7 +67,7 @@ impl Core {
             let id = representation::create_resource(edit, &names, &input)?;
             let output = show_resource(edit, &names, caller.managed(edit, id.as_str())?, true);
             let (kind, path) = (ResourceType::AuthorizationResource, format!("{PATH}/{id}"));
-            let audit = actor.audit(&caller.realm, Operation::Create, kind, path);
+            let audit = actor.audit(&caller.realm, OperationType::Create, kind, path);
             let audit = audit.verbatim(|| with_uma_scopes(recorded(&input, id.as_str())).to_object().into());
             Ok((with_uma_scopes(ResourceInput { attributes: None, ..output }), audit))
         })
@@ -80,16 +80,16 @@ impl Core {
     /// [`SharingError`].
     pub async fn update_registered_resource(
         &self,
-        caller: &Caller,
+        caller: &ProtectionCaller,
         id: &str,
         input: &ResourceInput,
     ) -> Result<(), SharingError> {
         let (actor, input) = (self.auditor(caller).await?, recorded(input, id));
         self.edit_or_refuse(&caller.realm, caller.server(), caller.owner(), |edit| {
             caller.managed(edit, id)?;
-            representation::put_resource(edit, &Names::default(), &input)?;
+            representation::put_resource(edit, &SubjectNames::default(), &input)?;
             let (kind, path) = (ResourceType::AuthorizationResource, format!("{PATH}/{id}"));
-            let audit = actor.audit(&caller.realm, Operation::Update, kind, path);
+            let audit = actor.audit(&caller.realm, OperationType::Update, kind, path);
             Ok(((), audit.verbatim(|| input.to_object().into())))
         })
         .await
@@ -99,13 +99,13 @@ impl Core {
     ///
     /// # Errors
     /// [`SharingError`].
-    pub async fn delete_registered_resource(&self, caller: &Caller, id: &str) -> Result<(), SharingError> {
+    pub async fn delete_registered_resource(&self, caller: &ProtectionCaller, id: &str) -> Result<(), SharingError> {
         let (actor, names) = (self.auditor(caller).await?, caller.names());
         self.edit_or_refuse(&caller.realm, caller.server(), caller.owner(), |edit| {
             let deleted = show_resource(edit, &names, caller.managed(edit, id)?, true);
             edit.remove_resource(&id.into());
             let (kind, path) = (ResourceType::AuthorizationResource, format!("{PATH}/{id}"));
-            let audit = actor.audit(&caller.realm, Operation::Delete, kind, path);
+            let audit = actor.audit(&caller.realm, OperationType::Delete, kind, path);
             Ok(((), audit.verbatim(|| deleted.to_object().into())))
         })
         .await
@@ -120,7 +120,7 @@ impl Core {
     /// [`SharingError`].
     pub async fn find_registered_resources(
         &self,
-        caller: &Caller,
+        caller: &ProtectionCaller,
         set: &PolicySet,
         mut query: ResourceQuery,
         is_deep: bool,
@@ -143,7 +143,7 @@ impl Core {
 
     async fn deep_resources(
         &self,
-        caller: &Caller,
+        caller: &ProtectionCaller,
         set: &PolicySet,
         found: &[&Resource],
     ) -> Result<Value, Error> {

@@ -1,6 +1,6 @@
 //! The roles, groups, clients and users of a user-managed permission, which are stored as policies that it applies.
 
-use keyraft_authz::{Edit, PolicySet};
+use keyraft_authz::{PolicySetEdit, PolicySet};
 use keyraft_model::{
     ClientUuid, GroupId, PolicyId, RoleId, UserId,
     authorization::{GroupRef, Policy, Requirement, Rule},
@@ -38,7 +38,7 @@ impl Subjects {
     }
 
     /// Saves a permission with these subjects: one policy for each type, which grants any subject of that type.
-    pub(super) fn save(&self, edit: &mut Edit, mut permission: Policy) -> Result<(), SharingError> {
+    pub(super) fn save(&self, edit: &mut PolicySetEdit, mut permission: Policy) -> Result<(), SharingError> {
         let parts = parts_of(edit, &permission);
         let mut unused = Vec::new();
         for (rule, is_empty) in self.rules() {

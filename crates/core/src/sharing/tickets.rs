@@ -9,7 +9,7 @@ use keyraft_realm::representation::input::Input;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Caller, SharingError};
+use super::{ProtectionCaller, SharingError};
 use crate::{Core, Error, identity::audit::Audit};
 
 /// Keycloak's `PermissionTicketRepresentation`, as far as it is read.
@@ -49,7 +49,7 @@ impl Core {
     ///
     /// # Errors
     /// [`SharingError`].
-    pub async fn create_ticket(&self, caller: &Caller, input: &TicketInput) -> Result<Value, SharingError> {
+    pub async fn create_ticket(&self, caller: &ProtectionCaller, input: &TicketInput) -> Result<Value, SharingError> {
         let invalid = SharingError::InvalidTicket;
         if input.id.is_some() {
             return Err(invalid("created permissions should not have id"));
@@ -104,7 +104,7 @@ impl Core {
     ///
     /// # Errors
     /// [`SharingError`].
-    pub async fn decide_ticket(&self, caller: &Caller, input: &TicketInput) -> Result<(), SharingError> {
+    pub async fn decide_ticket(&self, caller: &ProtectionCaller, input: &TicketInput) -> Result<(), SharingError> {
         let id = input.id.as_deref().ok_or(SharingError::TicketNotFound)?;
         let now = self.sessions.view().await?.now();
         self.edit_or_refuse(&caller.realm, caller.server(), caller.owner(), |edit| {
@@ -128,7 +128,7 @@ impl Core {
     ///
     /// # Errors
     /// [`SharingError`].
-    pub async fn delete_ticket(&self, caller: &Caller, id: &str) -> Result<(), SharingError> {
+    pub async fn delete_ticket(&self, caller: &ProtectionCaller, id: &str) -> Result<(), SharingError> {
         self.edit_or_refuse(&caller.realm, caller.server(), caller.owner(), |edit| {
             let (ticket, resource) = find(edit, id)?;
             if !is_visible(caller, resource, ticket) {
@@ -147,7 +147,7 @@ impl Core {
     /// [`Error::Unavailable`].
     pub async fn find_tickets<'a>(
         &self,
-        caller: &Caller,
+        caller: &ProtectionCaller,
         set: &'a PolicySet,
         filter: TicketFilter<'_>,
     ) -> Result<Vec<(&'a Ticket, &'a Resource)>, Error> {
@@ -189,7 +189,7 @@ impl Core {
     /// [`Error::Unavailable`].
     pub async fn ticket_representation(
         &self,
-        caller: &Caller,
+        caller: &ProtectionCaller,
         set: &PolicySet,
         ticket: &Ticket,
         resource: &Resource,
@@ -218,7 +218,7 @@ impl Core {
     }
 
     /// Resolves the id or username in a filter. Any other text stays as it is, because it may be the resource server's id.
-    async fn filtered_user(&self, caller: &Caller, key: Option<&str>) -> Result<Option<UserId>, Error> {
+    async fn filtered_user(&self, caller: &ProtectionCaller, key: Option<&str>) -> Result<Option<UserId>, Error> {
         let Some(key) = key else { return Ok(None) };
         let found = self.sharing_user(&caller.realm, key).await?;
         Ok(Some(found.map_or_else(|| key.into(), |found| found.user.id.clone())))
@@ -230,7 +230,7 @@ fn find<'a>(set: &'a PolicySet, id: &str) -> Result<(&'a Ticket, &'a Resource), 
     Ok((ticket, set.resource(&ticket.resource).ok_or(SharingError::TicketNotFound)?))
 }
 
-fn is_visible(caller: &Caller, resource: &Resource, ticket: &Ticket) -> bool {
+fn is_visible(caller: &ProtectionCaller, resource: &Resource, ticket: &Ticket) -> bool {
     caller.manages(resource) || caller.owner() == Some(&ticket.requester)
 }
 
@@ -255,7 +255,7 @@ fn scope_of(set: &PolicySet, resource: &Resource, input: &TicketInput) -> Result
     Ok(scope.id.clone())
 }
 
-fn representation(caller: &Caller, resource: &Resource, ticket: &Ticket) -> Value {
+fn representation(caller: &ProtectionCaller, resource: &Resource, ticket: &Ticket) -> Value {
     let mut output = json!({
         "id": ticket.id, "owner": caller.owner_id(resource.owner.as_ref()), "resource": resource.id,
         "granted": ticket.granted.is_some(), "requester": ticket.requester,

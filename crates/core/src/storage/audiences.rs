@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use keyraft_store::changes::Kind;
+use keyraft_store::changes::ChangeKind;
 
 use super::cache::invalidations::Invalidations;
 use crate::{ClientView, Core, Error, RealmView};
@@ -24,7 +24,7 @@ pub(super) struct Miss {
 impl Miss {
     /// Whether no client can have taken the name since. The log names clients by id, so a change of any client counts.
     fn is_current(self, invalidations: &dyn Invalidations) -> bool {
-        [Kind::Client, Kind::Whole].into_iter().all(|kind| invalidations.last_of_kind(kind) <= self.as_of)
+        [ChangeKind::Client, ChangeKind::Whole].into_iter().all(|kind| invalidations.last_of_kind(kind) <= self.as_of)
     }
 }
 
@@ -74,10 +74,10 @@ mod tests {
     #[test]
     fn audience_is_looked_up_again_after_a_change_of_a_client_or_an_import() {
         for (kind, is_current) in
-            [(Kind::Client, false), (Kind::Whole, false), (Kind::Realm, true), (Kind::User, true)]
+            [(ChangeKind::Client, false), (ChangeKind::Whole, false), (ChangeKind::Realm, true), (ChangeKind::User, true)]
         {
             let fake = FakeInvalidations::default();
-            fake.note(Kind::Client, "earlier", 1);
+            fake.note(ChangeKind::Client, "earlier", 1);
             let miss = Miss { at: Instant::now(), as_of: fake.seq() };
 
             fake.note(kind, "later", 1);

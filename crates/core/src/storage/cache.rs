@@ -17,9 +17,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use keyraft_crypto::password::{Hash, HashParameters};
+use keyraft_crypto::password::{PasswordHash, HashParameters};
 use keyraft_model::{ClientUuid, Credential, RealmId, UserId, credential_type};
-use keyraft_store::{Db, changes::Kind};
+use keyraft_store::{Db, changes::ChangeKind};
 use quick_cache::sync::Cache;
 
 use self::{
@@ -117,32 +117,32 @@ impl Caches {
 
     /// Returns a number that changes, on every node, whenever the whole realm is invalidated.
     pub fn generation(&self, realm: &RealmId) -> u64 {
-        self.invalidations.of(Kind::Whole, realm, realm.as_str()).map_or(0, |changed| changed.seq)
+        self.invalidations.of(ChangeKind::Whole, realm, realm.as_str()).map_or(0, |changed| changed.seq)
     }
 
-    fn last_commit(&self, kind: Kind, entity: &str) -> &AtomicU64 {
+    fn last_commit(&self, kind: ChangeKind, entity: &str) -> &AtomicU64 {
         let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one((kind, entity));
         &self.last_commits[usize::try_from(hash % u64::from(STRIPES)).unwrap_or_default()]
     }
 
-    fn note_commit(&self, kind: Kind, entity: &str) {
+    fn note_commit(&self, kind: ChangeKind, entity: &str) {
         let number = self.commits.fetch_add(1, Ordering::SeqCst) + 1;
         self.last_commit(kind, entity).fetch_max(number, Ordering::SeqCst);
     }
 
     /// Whether this node has committed no change of the entity since the read began. Changes of other entities do not
     /// count: a busy node would otherwise never cache a slow read.
-    fn is_admitted(&self, reading: ReadStart, kind: Kind, realm: &RealmId, entity: &str) -> bool {
+    fn is_admitted(&self, reading: ReadStart, kind: ChangeKind, realm: &RealmId, entity: &str) -> bool {
         let is_older =
             |kind, entity| self.last_commit(kind, entity).load(Ordering::SeqCst) <= reading.commits;
-        is_older(Kind::Whole, realm.as_str()) && is_older(kind, entity)
+        is_older(ChangeKind::Whole, realm.as_str()) && is_older(kind, entity)
     }
 
     /// Returns a realm by name.
     pub fn realm(&self, name: &str) -> Option<Arc<RealmView>> {
         let cached = self.realms.get(name)?;
         let id = &cached.value.settings.id;
-        cached.stamp.is_current(self.invalidations(), Kind::Realm, id, id.as_str()).then_some(cached.value)
+        cached.stamp.is_current(self.invalidations(), ChangeKind::Realm, id, id.as_str()).then_some(cached.value)
     }
 
     /// Returns a realm by id.
@@ -170,7 +170,7 @@ impl Caches {
         let (name, stamp) = (&view.name, Arc::new(Stamp::new(view.ver, reading.as_of)));
         self.realms.insert(name.clone(), Cached { value: Arc::clone(view), stamp: Arc::clone(&stamp) });
         self.names.insert(view.id.clone(), name.clone());
-        if !self.is_admitted(reading, Kind::Realm, &view.id, view.id.as_str()) {
+        if !self.is_admitted(reading, ChangeKind::Realm, &view.id, view.id.as_str()) {
             stamp.expire();
         }
     }
@@ -187,7 +187,7 @@ impl Caches {
 
     fn if_current(&self, realm: &RealmId, cached: Cached<ClientView>) -> Option<Arc<ClientView>> {
         let id = cached.value.client.id.as_str();
-        cached.stamp.is_current(self.invalidations(), Kind::Client, realm, id).then_some(cached.value)
+        cached.stamp.is_current(self.invalidations(), ChangeKind::Client, realm, id).then_some(cached.value)
     }
 
     /// Caches a client.
@@ -198,7 +198,7 @@ impl Caches {
         let cached = Cached { value: Arc::clone(view), stamp };
         self.clients.insert(by_name.clone(), cached.clone());
         self.clients_by_id.insert(by_id.clone(), cached);
-        if !self.is_admitted(reading, Kind::Client, realm, view.client.id.as_str()) {
+        if !self.is_admitted(reading, ChangeKind::Client, realm, view.client.id.as_str()) {
             self.clients.remove(&by_name);
             self.clients_by_id.remove(&by_id);
         }
@@ -212,7 +212,7 @@ impl Caches {
     /// Caches a user whose row has version `ver`.
     pub fn cache_user(&self, reading: ReadStart, realm: &RealmId, user: &Arc<UserRecord>, ver: i64) {
         self.user_cache.cache_record(realm, user, Stamp::new(ver, reading.as_of));
-        if !self.is_admitted(reading, Kind::User, realm, user.user.id.as_str()) {
+        if !self.is_admitted(reading, ChangeKind::User, realm, user.user.id.as_str()) {
             self.user_cache.drop(realm, &user.user.id);
         }
     }
@@ -231,14 +231,14 @@ impl Caches {
         held: &[Credential],
     ) {
         self.user_cache.cache_credentials(realm, id, held, reading.as_of);
-        if !self.is_admitted(reading, Kind::User, realm, id.as_str()) {
+        if !self.is_admitted(reading, ChangeKind::User, realm, id.as_str()) {
             self.user_cache.drop(realm, id);
         }
     }
 
     /// Invalidates a realm after a change to it or to its roles, client scopes, groups, flows or keys.
     pub fn drop_realm(&self, realm: &RealmId) {
-        self.note_commit(Kind::Realm, realm.as_str());
+        self.note_commit(ChangeKind::Realm, realm.as_str());
         // By id, because the realm may have been renamed. The entry stays, so that the next read can update it.
         self.realms.retain(|_, cached| {
             if cached.value.id == *realm {
@@ -251,20 +251,20 @@ impl Caches {
 
     /// Invalidates a client.
     pub fn drop_client(&self, realm: &RealmId, id: &ClientUuid) {
-        self.note_commit(Kind::Client, id.as_str());
+        self.note_commit(ChangeKind::Client, id.as_str());
         self.clients_by_id.remove(&(realm.clone(), id.clone()));
         self.clients.retain(|(of, _), cached| of != realm || cached.value.client.id != *id);
     }
 
     /// Invalidates a user.
     pub fn drop_user(&self, realm: &RealmId, id: &UserId) {
-        self.note_commit(Kind::User, id.as_str());
+        self.note_commit(ChangeKind::User, id.as_str());
         self.user_cache.drop(realm, id);
     }
 
     /// Invalidates everything in a realm, after an import or its deletion.
     pub fn drop_all(&self, realm: &RealmId) {
-        self.note_commit(Kind::Whole, realm.as_str());
+        self.note_commit(ChangeKind::Whole, realm.as_str());
         self.drop_realm(realm);
         self.realms.retain(|_, cached| cached.value.id != *realm);
         self.clients.retain(|(of, _), _| of != realm);
@@ -294,7 +294,7 @@ impl Caches {
         };
         let kinds: Arc<[HashParameters]> = sample
             .iter()
-            .filter_map(|stored| Hash::from_keycloak(&stored.credential_data, &stored.secret_data).ok())
+            .filter_map(|stored| PasswordHash::from_keycloak(&stored.credential_data, &stored.secret_data).ok())
             .map(|hash| *hash.parameters())
             .collect();
         self.hash_kinds.insert(realm.clone(), (Instant::now(), Arc::clone(&kinds)));

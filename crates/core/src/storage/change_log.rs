@@ -7,7 +7,7 @@ use keyraft_cluster::{
     command::{ChangedEntity, Command},
 };
 use keyraft_model::RealmId;
-use keyraft_store::{Change, changes::Kind};
+use keyraft_store::{EntityChange, changes::ChangeKind};
 
 use crate::storage::cache::invalidations::{Changed, Invalidations};
 
@@ -26,7 +26,7 @@ impl ChangeLog {
     }
 
     /// Publishes changes. Returns once they are committed and this node has applied them.
-    pub(crate) async fn publish(&self, changes: &[Change]) -> Result<(), keyraft_cluster::Error> {
+    pub(crate) async fn publish(&self, changes: &[EntityChange]) -> Result<(), keyraft_cluster::Error> {
         for changes in changes.chunks(CHANGES_PER_ENTRY) {
             let entries = changes.iter().map(entry).collect();
             metrics::counter!("keyraft_change_commands_total").increment(1);
@@ -40,7 +40,7 @@ impl ChangeLog {
     }
 
     /// Whether this node has applied that change or a later one of the same entity.
-    pub(crate) fn contains(&self, change: &Change) -> bool {
+    pub(crate) fn contains(&self, change: &EntityChange) -> bool {
         let published = self.0.change_of(change.kind.as_str(), &change.realm.as_str().into(), &change.entity);
         published.is_some_and(|published| published.ver >= change.ver)
     }
@@ -51,7 +51,7 @@ impl ChangeLog {
     }
 }
 
-fn entry(change: &Change) -> ChangedEntity {
+fn entry(change: &EntityChange) -> ChangedEntity {
     ChangedEntity {
         kind: change.kind.as_str().to_owned(),
         realm: change.realm.as_str().into(),
@@ -69,12 +69,12 @@ impl Invalidations for ChangeLog {
         self.0.changes_forgotten()
     }
 
-    fn of(&self, kind: Kind, realm: &RealmId, entity: &str) -> Option<Changed> {
+    fn of(&self, kind: ChangeKind, realm: &RealmId, entity: &str) -> Option<Changed> {
         let record = self.0.change_of(kind.as_str(), realm, entity)?;
         Some(Changed { ver: record.ver, seq: record.seq })
     }
 
-    fn last_of_kind(&self, kind: Kind) -> u64 {
+    fn last_of_kind(&self, kind: ChangeKind) -> u64 {
         self.0.last_change_of_kind(kind.as_str())
     }
 

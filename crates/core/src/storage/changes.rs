@@ -15,8 +15,8 @@ use std::{
 };
 
 use keyraft_store::{
-    AfterCommit, Change, Db, Error as StoreError, Tx, changes,
-    changes::{ChangeRow, Cursor, Kind},
+    AfterCommit, EntityChange, Db, Error as StoreError, Tx, changes,
+    changes::{ChangeRow, ChangeCursor, ChangeKind},
 };
 use tokio::time::{MissedTickBehavior, interval};
 
@@ -35,13 +35,13 @@ const PAGE: i64 = 500;
 const PUBLISH_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Drops the cache entries that a change affects.
-fn invalidate(caches: &Caches, change: &Change) {
+fn invalidate(caches: &Caches, change: &EntityChange) {
     let realm = change.realm.as_str().into();
     match change.kind {
-        Kind::Whole => caches.drop_all(&realm),
-        Kind::Realm => caches.drop_realm(&realm),
-        Kind::Client => caches.drop_client(&realm, &change.entity.as_str().into()),
-        Kind::User => caches.drop_user(&realm, &change.entity.as_str().into()),
+        ChangeKind::Whole => caches.drop_all(&realm),
+        ChangeKind::Realm => caches.drop_realm(&realm),
+        ChangeKind::Client => caches.drop_client(&realm, &change.entity.as_str().into()),
+        ChangeKind::User => caches.drop_user(&realm, &change.entity.as_str().into()),
     }
 }
 
@@ -50,7 +50,7 @@ pub(crate) fn after_commit(
     caches: Arc<Caches>,
     log: ChangeLog,
     writers: Arc<Writers>,
-) -> impl Fn(Db, Vec<Change>) -> AfterCommit + Send + Sync + 'static {
+) -> impl Fn(Db, Vec<EntityChange>) -> AfterCommit + Send + Sync + 'static {
     move |store, committed| {
         for change in &committed {
             invalidate(&caches, change);
@@ -64,7 +64,7 @@ pub(crate) fn after_commit(
     }
 }
 
-async fn publish(store: Db, log: ChangeLog, writers: Arc<Writers>, committed: Vec<Change>) {
+async fn publish(store: Db, log: ChangeLog, writers: Arc<Writers>, committed: Vec<EntityChange>) {
     match log.publish(&committed).await {
         Ok(()) => {
             // The writer need not wait for this.
@@ -77,7 +77,7 @@ async fn publish(store: Db, log: ChangeLog, writers: Arc<Writers>, committed: Ve
     }
 }
 
-async fn delete_rows(store: &Db, published: &[Change]) {
+async fn delete_rows(store: &Db, published: &[EntityChange]) {
     if let Err(error) = changes::delete(store, published).await {
         tracing::debug!(%error, "failed to delete change rows; they will be published again");
     }
@@ -130,7 +130,7 @@ impl OrphanedChanges {
             return Ok(());
         }
         self.round += 1;
-        let mut place = Some(Cursor::default());
+        let mut place = Some(ChangeCursor::default());
         while let Some(after) = place {
             let (standing, end) = changes::list(&core.store, &after, PAGE).await?;
             self.publish_due(&core.log, &standing).await?;
@@ -145,7 +145,7 @@ impl OrphanedChanges {
     }
 
     async fn publish_due(&mut self, log: &ChangeLog, standing: &[ChangeRow]) -> Result<(), crate::Error> {
-        let due: Vec<Change> = standing
+        let due: Vec<EntityChange> = standing
             .iter()
             .filter(|row| self.is_due(row))
             .map(|row| row.change.clone())
@@ -176,7 +176,7 @@ impl OrphanedChanges {
         !seen.is_published && (stood || row.age >= ORPHAN_AGE)
     }
 
-    fn mark_published(&mut self, change: &Change) {
+    fn mark_published(&mut self, change: &EntityChange) {
         if let Some(seen) = self.seen.get_mut(&change.id) {
             seen.is_published = true;
         }
@@ -187,7 +187,7 @@ impl OrphanedChanges {
             let seen = self.seen.get(&row.change.id);
             seen.is_some_and(|seen| seen.is_published && seen.first.elapsed() >= self.retention)
         };
-        let old: Vec<Change> = standing.iter().filter(is_old).map(|row| row.change.clone()).collect();
+        let old: Vec<EntityChange> = standing.iter().filter(is_old).map(|row| row.change.clone()).collect();
         changes::delete(store, &old).await
     }
 }
@@ -210,24 +210,24 @@ mod tests {
     use keyraft_cluster::Cluster;
     use keyraft_crypto::{password::Hasher, seal::MasterKeys};
     use keyraft_model::Realm;
-    use keyraft_store::{Settings, realms};
+    use keyraft_store::{DbSettings, realms};
 
     use super::*;
     use crate::{services::outbound::Outbound, storage::seal};
 
     async fn standing(store: &Db) -> usize {
-        changes::list(store, &Cursor::default(), PAGE).await.expect("reads").0.len()
+        changes::list(store, &ChangeCursor::default(), PAGE).await.expect("reads").0.len()
     }
 
     #[tokio::test]
     async fn orphaned_change_is_published_once_and_its_row_is_retained() {
         let folder = std::env::temp_dir().join(format!("keyraft-changes-{}", keyraft_crypto::random::uuid()));
-        let settings = Settings::new(format!("sqlite:{}", folder.join("k.db").display()));
+        let settings = DbSettings::new(format!("sqlite:{}", folder.join("k.db").display()));
         let masters = MasterKeys::parse(["a passphrase of more than 32 characters"]).expect("is long enough");
         let (store, keys) = seal::open_store(&settings, &masters, "here").await.expect("opens");
         let (other, _) = seal::open_store(&settings, &masters, "there").await.expect("opens");
         let cluster =
-            Cluster::open(keyraft_cluster::Settings::new(folder.join("cluster"))).await.expect("opens");
+            Cluster::open(keyraft_cluster::ClusterSettings::new(folder.join("cluster"))).await.expect("opens");
         let hasher = Hasher::with_threads(1).expect("starts");
         let core = Core::new(store, cluster, hasher, keys, Outbound::new(true).expect("is made"));
         let realm = Realm { id: "r".into(), name: "demo".into(), ..Realm::default() };

@@ -3,15 +3,15 @@
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures::future::BoxFuture;
 use keyraft_cluster::{
-    backing::{Backing, BackingError, Batch, Flushed, FoundRows, Migrations, SessionOwner},
+    backing::{Backing, BackingError, RowBatch, BatchOutcome, FoundRows, MigratedRealms, SessionOwner},
     command::FenceScope,
-    row::{LoadRow, Row, RowKey, Version},
-    session::Kind,
+    row::{LoadRow, BackingRow, RowKey, LogVersion},
+    session::SessionKind,
 };
 use keyraft_model::{RealmId, UnixMs, UserId};
 use keyraft_store::{
-    Db, Source, realm_migrations,
-    sessions::{self, DeliveryRow, FenceRow, Page, SessionRow},
+    Db, ReadSource, realm_migrations,
+    sessions::{self, DeliveryRow, FenceRow, LoadPage, SessionRow},
 };
 
 /// The database rows of sessions and logout notifications.
@@ -43,33 +43,33 @@ impl DatabaseBacking {
         Ok(found)
     }
 
-    async fn position_now(&self) -> Result<Option<Version>, keyraft_store::Error> {
+    async fn position_now(&self) -> Result<Option<LogVersion>, keyraft_store::Error> {
         Ok(sessions::position(&self.0).await?.map(version))
     }
 }
 
 impl Backing for DatabaseBacking {
-    fn flush(&self, batch: Batch) -> BoxFuture<'_, Result<Flushed, BackingError>> {
+    fn flush(&self, batch: RowBatch) -> BoxFuture<'_, Result<BatchOutcome, BackingError>> {
         Box::pin(async move {
-            let mut stored = sessions::Batch {
+            let mut stored = sessions::FlushBatch {
                 position: of_version(batch.position),
                 flushed: of_version(batch.flushed),
                 sign_ins: batch.rows.iter().filter_map(super::sign_ins::of_row).collect(),
-                ..sessions::Batch::default()
+                ..sessions::FlushBatch::default()
             };
             batch.rows.into_iter().for_each(|row| put(&mut stored, row));
             match sessions::flush(&self.0, &stored).await.map_err(refused)? {
-                sessions::Flushed::Done => Ok(Flushed::Done),
-                sessions::Flushed::Behind(found) => Ok(Flushed::Behind(version(found))),
+                sessions::FlushOutcome::Done => Ok(BatchOutcome::Done),
+                sessions::FlushOutcome::Behind(found) => Ok(BatchOutcome::Behind(version(found))),
             }
         })
     }
 
-    fn position(&self) -> BoxFuture<'_, Result<Option<Version>, BackingError>> {
+    fn position(&self) -> BoxFuture<'_, Result<Option<LogVersion>, BackingError>> {
         Box::pin(async move { self.position_now().await.map_err(refused) })
     }
 
-    fn find(&self, wanted: Vec<(String, Kind)>) -> BoxFuture<'_, Result<FoundRows, BackingError>> {
+    fn find(&self, wanted: Vec<(String, SessionKind)>) -> BoxFuture<'_, Result<FoundRows, BackingError>> {
         Box::pin(async move {
             let position = self.position_now().await.map_err(refused)?.unwrap_or_default();
             let mut rows = Vec::with_capacity(wanted.len());
@@ -83,7 +83,7 @@ impl Backing for DatabaseBacking {
     fn list(
         &self,
         whose: SessionOwner,
-        kind: Kind,
+        kind: SessionKind,
         now: UnixMs,
         after: Option<(UserId, String)>,
         limit: usize,
@@ -100,7 +100,7 @@ impl Backing for DatabaseBacking {
         &self,
         after: Option<u64>,
         limit: usize,
-    ) -> BoxFuture<'_, Result<Vec<Row>, BackingError>> {
+    ) -> BoxFuture<'_, Result<Vec<BackingRow>, BackingError>> {
         Box::pin(async move {
             let after = after.map(notification_key).unwrap_or_default();
             let limit = i64::try_from(limit).unwrap_or(i64::MAX);
@@ -109,7 +109,7 @@ impl Backing for DatabaseBacking {
         })
     }
 
-    fn migrations(&self) -> BoxFuture<'_, Result<Migrations, BackingError>> {
+    fn migrations(&self) -> BoxFuture<'_, Result<MigratedRealms, BackingError>> {
         Box::pin(async move {
             let runs = super::migration::list_written(&self.0).await.map_err(refused)?;
             let stored_until = if runs.is_empty() {
@@ -117,7 +117,7 @@ impl Backing for DatabaseBacking {
             } else {
                 sessions::latest_expiry(&self.0).await.map_err(refused)?
             };
-            Ok(Migrations {
+            Ok(MigratedRealms {
                 written: runs.into_iter().map(|run| (run.realm, run.id)).collect(),
                 stored_until,
                 is_any_open: realm_migrations::is_any_open(&self.0).await.map_err(refused)?,
@@ -129,7 +129,7 @@ impl Backing for DatabaseBacking {
         &self,
         realm: RealmId,
         run: String,
-        floor: Version,
+        floor: LogVersion,
     ) -> BoxFuture<'_, Result<(), BackingError>> {
         Box::pin(async move {
             realm_migrations::open(&self.0, &realm, &run, of_version(floor)).await.map_err(refused)
@@ -143,15 +143,15 @@ fn notification_key(id: u64) -> String {
 }
 
 /// Decodes the row of a pending logout notification.
-pub fn waiting(row: DeliveryRow) -> Row {
+pub fn waiting(row: DeliveryRow) -> BackingRow {
     let DeliveryRow { id, expires, doc, version: at } = row;
     // Invalid base64 becomes an empty payload, which is rejected as unreadable.
     let payload = STANDARD.decode(doc.unwrap_or_default()).unwrap_or_default();
-    Row::of_stored_notification(id.parse().unwrap_or_default(), expires, version(at), payload)
+    BackingRow::of_stored_notification(id.parse().unwrap_or_default(), expires, version(at), payload)
 }
 
 async fn list(
-    store: &impl Source,
+    store: &impl ReadSource,
     whose: &SessionOwner,
     offline: bool,
     now: UnixMs,
@@ -164,18 +164,18 @@ async fn list(
             sessions::list_of_user(store, realm, user, offline, now, &sid, limit).await
         }
         SessionOwner::Realm(realm) => {
-            sessions::list_of_realm(store, realm, offline, now, &Page { after: (user, sid), limit }).await
+            sessions::list_of_realm(store, realm, offline, now, &LoadPage { after: (user, sid), limit }).await
         }
         SessionOwner::Client(realm, client) => {
-            let page = Page { after: (String::new(), sid), limit };
+            let page = LoadPage { after: (String::new(), sid), limit };
             sessions::list_of_client(store, realm, client, offline, now, &page).await
         }
     }
 }
 
 /// Adds a row to a batch, in its stored form.
-pub fn put(batch: &mut sessions::Batch, row: Row) {
-    let Row { key, realm, user, clients, created, expires, version, ended, payload } = row;
+pub fn put(batch: &mut sessions::FlushBatch, row: BackingRow) {
+    let BackingRow { key, realm, user, clients, created, expires, version, ended, payload } = row;
     let doc = (!ended).then(|| STANDARD.encode(payload));
     let version = of_version(version);
     match key {
@@ -204,13 +204,13 @@ pub fn put(batch: &mut sessions::Batch, row: Row) {
     }
 }
 
-fn loaded(row: SessionRow) -> Row {
+fn loaded(row: SessionRow) -> BackingRow {
     let SessionRow { sid, offline, realm, user, started, expires, doc, clients, version: at } = row;
-    let kind = if offline { Kind::Offline } else { Kind::Online };
+    let kind = if offline { SessionKind::Offline } else { SessionKind::Online };
     let ended = doc.is_none();
     // Invalid base64 becomes an empty payload, which is rejected as unreadable.
     let payload = doc.map(|doc| STANDARD.decode(doc).unwrap_or_default()).unwrap_or_default();
-    Row {
+    BackingRow {
         key: RowKey::Session { sid, kind },
         realm,
         user: Some(user),
@@ -233,18 +233,18 @@ fn scope_of(fence: &FenceRow) -> FenceScope {
     }
 }
 
-fn is_offline(kind: Kind) -> bool {
-    kind == Kind::Offline
+fn is_offline(kind: SessionKind) -> bool {
+    kind == SessionKind::Offline
 }
 
 /// Converts a version. Both numbers start at 0 and never approach the limit of either type.
-pub(super) fn version(at: sessions::Version) -> Version {
-    Version { epoch: at.epoch.unsigned_abs(), index: at.index.unsigned_abs() }
+pub(super) fn version(at: sessions::RowVersion) -> LogVersion {
+    LogVersion { epoch: at.epoch.unsigned_abs(), index: at.index.unsigned_abs() }
 }
 
-fn of_version(at: Version) -> sessions::Version {
+fn of_version(at: LogVersion) -> sessions::RowVersion {
     let number = |number: u64| i64::try_from(number).unwrap_or(i64::MAX);
-    sessions::Version { epoch: number(at.epoch), index: number(at.index) }
+    sessions::RowVersion { epoch: number(at.epoch), index: number(at.index) }
 }
 
 fn refused(error: keyraft_store::Error) -> BackingError {

@@ -19,7 +19,7 @@ use std::{
 
 use keyraft_crypto::seal::DataKeys;
 use keyraft_model::RealmId;
-use keyraft_store::changes::Kind;
+use keyraft_store::changes::ChangeKind;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::{
     sync::{mpsc, oneshot},
@@ -38,7 +38,7 @@ const QUEUE: usize = 256;
 
 /// The key of a disk cache file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Key<'a> {
+pub enum DiskCacheKey<'a> {
     /// A realm's name.
     Realm(&'a str),
     /// A realm's name. The file holds a [`RealmDelta`].
@@ -55,7 +55,7 @@ pub enum Key<'a> {
     Service(&'a str, &'a str),
 }
 
-impl Key<'_> {
+impl DiskCacheKey<'_> {
     /// Returns the key's unique encoding, to which the file's encryption is bound.
     pub fn bytes(&self) -> Vec<u8> {
         let (kind, realm, name) = match self {
@@ -100,7 +100,7 @@ impl<T> Stamped<T> {
     pub(crate) fn is_current(
         &self,
         invalidations: &dyn Invalidations,
-        kind: Kind,
+        kind: ChangeKind,
         realm: &RealmId,
         entity: &str,
     ) -> bool {
@@ -208,18 +208,18 @@ impl DiskCache {
     }
 
     /// The file name of a key.
-    fn name(&self, key: &Key<'_>) -> String {
+    fn name(&self, key: &DiskCacheKey<'_>) -> String {
         self.0.as_ref().map(|inner| inner.files.name(&key.bytes())).unwrap_or_default()
     }
 
     /// Whether an area has a file for that key, current or not.
-    async fn has(&self, area: Area, key: &Key<'_>) -> bool {
+    async fn has(&self, area: Area, key: &DiskCacheKey<'_>) -> bool {
         let Some(inner) = &self.0 else { return false };
         inner.files.folder(area).has(&self.name(key)).await
     }
 
     /// Reads the file of a key, whether or not it is current.
-    pub(crate) async fn find<T: DeserializeOwned>(&self, key: &Key<'_>) -> Option<Stamped<T>> {
+    pub(crate) async fn find<T: DeserializeOwned>(&self, key: &DiskCacheKey<'_>) -> Option<Stamped<T>> {
         let sealed = self.find_sealed(&key.bytes()).await?;
         self.open_sealed(key, &sealed)
     }
@@ -239,7 +239,7 @@ impl DiskCache {
     /// Decrypts the content of a file from this node or a peer.
     pub(crate) fn open_sealed<T: DeserializeOwned>(
         &self,
-        key: &Key<'_>,
+        key: &DiskCacheKey<'_>,
         sealed: &[u8],
     ) -> Option<Stamped<T>> {
         let opened = self.0.as_ref()?.files.keys.open_bytes(&key.bytes(), sealed);
@@ -312,7 +312,7 @@ mod tests {
     use super::*;
     use crate::{UserRecord, storage::cache::invalidations::tests::FakeInvalidations};
 
-    const SHOP: Key<'static> = Key::Client("lab", "shop");
+    const SHOP: DiskCacheKey<'static> = DiskCacheKey::Client("lab", "shop");
 
     fn folder_and_keys() -> (PathBuf, DataKeys) {
         let folder = std::env::temp_dir().join(format!("keyraft-copies-{}", keyraft_crypto::random::uuid()));
@@ -341,7 +341,7 @@ mod tests {
 
         assert_eq!((found.doc.client.secret.as_deref(), found.ver), (Some("the client's secret"), 4));
         assert!(!sealed.windows(6).any(|part| part == b"secret"));
-        assert!(again.open_sealed::<ClientRecord>(&Key::Client("lab", "blog"), &sealed).is_none());
+        assert!(again.open_sealed::<ClientRecord>(&DiskCacheKey::Client("lab", "blog"), &sealed).is_none());
         assert!(other.find::<ClientRecord>(&SHOP).await.is_none());
         std::fs::remove_dir_all(folder).expect("is removed");
     }
@@ -350,7 +350,7 @@ mod tests {
     async fn a_slow_read_does_not_replace_a_newer_file() {
         let ((folder, keys), fake) = (folder_and_keys(), FakeInvalidations::default());
         let (disk_cache, slow) = (DiskCache::open(&folder, &keys), shop(&fake, 4));
-        fake.note(Kind::Client, "id", 5);
+        fake.note(ChangeKind::Client, "id", 5);
 
         disk_cache.insert(&fake, shop(&fake, 5)).await;
         disk_cache.insert(&fake, slow).await;
@@ -363,7 +363,7 @@ mod tests {
     #[tokio::test]
     async fn files_of_the_previous_release_are_read_until_they_are_replaced() {
         let ((folder, keys), fake) = (folder_and_keys(), FakeInvalidations::default());
-        let (disk_cache, alice) = (DiskCache::open(&folder, &keys), Key::User("lab", "alice"));
+        let (disk_cache, alice) = (DiskCache::open(&folder, &keys), DiskCacheKey::User("lab", "alice"));
         let files = &disk_cache.0.as_ref().expect("is open").files;
         for (key, doc) in [
             (&SHOP, r#"{"client":{"id":"id","clientId":"shop"},"scope_mappings":["r"]}"#),
@@ -392,9 +392,9 @@ mod tests {
         let copy = Stamped::new(&fake, 0, 4, ());
         let foreign = Stamped { epoch: 2, ..Stamped::new(&fake, 0, 4, ()) };
 
-        assert!(copy.is_current(&fake, Kind::Client, &lab, "shop"));
-        assert!(!foreign.is_current(&fake, Kind::Client, &lab, "shop"));
-        fake.note(Kind::Client, "shop", 5);
-        assert!(!copy.is_current(&fake, Kind::Client, &lab, "shop"));
+        assert!(copy.is_current(&fake, ChangeKind::Client, &lab, "shop"));
+        assert!(!foreign.is_current(&fake, ChangeKind::Client, &lab, "shop"));
+        fake.note(ChangeKind::Client, "shop", 5);
+        assert!(!copy.is_current(&fake, ChangeKind::Client, &lab, "shop"));
     }
 }

@@ -9,7 +9,7 @@ use keyraft_crypto::encoding;
 use keyraft_model::{RealmId, UnixMs, branding::ImageId};
 use keyraft_realm::branding::{self, Image};
 use keyraft_store::{
-    Error as StoreError, Source, Tx,
+    Error as StoreError, ReadSource, Tx,
     branding_images::{self, ImageInfo},
     clients, realms,
 };
@@ -117,7 +117,7 @@ pub async fn used_in(tx: &Tx, realm: &RealmId) -> Result<Vec<ImageId>, StoreErro
 }
 
 /// Returns an image from the cache or the database.
-pub async fn find(on: &impl Source, realm: &RealmId, id: ImageId) -> Result<Option<Image>, StoreError> {
+pub async fn find(on: &impl ReadSource, realm: &RealmId, id: ImageId) -> Result<Option<Image>, StoreError> {
     let encoded = branding_images::find(on, realm, &id.to_string()).await?;
     Ok(encoded.as_deref().and_then(Image::decode))
 }

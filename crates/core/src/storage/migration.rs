@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use keyraft_crypto::random;
 use keyraft_model::RealmId;
-pub use keyraft_store::realm_migrations::{Migration, Phase, Run, find, finish, keep_closed, list_closed};
+pub use keyraft_store::realm_migrations::{RealmMigration, MigrationPhase, MigrationRun, find, finish, keep_closed, list_closed};
 use keyraft_store::{
     Db, Error as StoreError,
     leases::{self, LeaseLoss, LeaseRenewal},
@@ -112,10 +112,10 @@ impl Lease {
 ///
 /// # Errors
 /// [`StoreError::Unavailable`].
-pub async fn begin(db: &Db, realm: &RealmId, name: &str, is_final: bool) -> Result<Run, StoreError> {
+pub async fn begin(db: &Db, realm: &RealmId, name: &str, is_final: bool) -> Result<MigrationRun, StoreError> {
     // Frees the id of a deleted realm, whose purge would otherwise delete the new rows.
     realms::sweep(db, realm).await?;
-    let run = Run { id: random::uuid(), realm: realm.clone(), name: name.to_owned(), is_final };
+    let run = MigrationRun { id: random::uuid(), realm: realm.clone(), name: name.to_owned(), is_final };
     realm_migrations::begin(db, &run).await?;
     Ok(run)
 }
@@ -165,9 +165,9 @@ pub async fn wait_until_reloaded(db: &Db, timeout: Duration) -> Result<bool, Sto
 }
 
 /// Returns the finished runs whose realms the cluster has yet to reload.
-pub(crate) async fn list_written(db: &Db) -> Result<Vec<Run>, StoreError> {
+pub(crate) async fn list_written(db: &Db) -> Result<Vec<MigrationRun>, StoreError> {
     let closed = list_closed(db).await?.into_iter();
-    Ok(closed.filter(|migration| migration.phase == Phase::Written).map(|migration| migration.run).collect())
+    Ok(closed.filter(|migration| migration.phase == MigrationPhase::Written).map(|migration| migration.run).collect())
 }
 
 async fn has_any_node_run(db: &Db) -> Result<bool, StoreError> {
@@ -177,7 +177,7 @@ async fn has_any_node_run(db: &Db) -> Result<bool, StoreError> {
 #[cfg(test)]
 mod tests {
     use keyraft_crypto::seal::MasterKeys;
-    use keyraft_store::Settings;
+    use keyraft_store::DbSettings;
 
     use super::*;
     use crate::storage::seal;
@@ -185,7 +185,7 @@ mod tests {
     #[tokio::test]
     async fn migration_lease_excludes_a_live_run_and_outlasts_no_killed_one() {
         let folder = std::env::temp_dir().join(format!("keyraft-lease-{}", random::uuid()));
-        let settings = Settings::new(format!("sqlite:{}", folder.join("k.db").display()));
+        let settings = DbSettings::new(format!("sqlite:{}", folder.join("k.db").display()));
         let masters = MasterKeys::parse(["a passphrase of more than 32 characters"]).unwrap();
         let (db, _) = seal::open_store(&settings, &masters, "test").await.unwrap();
         let brief = || Lease::new(&db, Duration::from_millis(200));

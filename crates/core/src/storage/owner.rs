@@ -5,7 +5,7 @@
 
 use std::{fmt, time::Duration};
 
-use keyraft_cluster::row::Version;
+use keyraft_cluster::row::LogVersion;
 use keyraft_store::{Db, changes, cluster, realms, server_state, sessions};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
@@ -111,13 +111,13 @@ pub struct OwnerRow {
     /// The record.
     pub record: OwnerRecord,
     /// The highest position up to which any log has written its sessions.
-    pub position: Version,
+    pub position: LogVersion,
     ver: Option<i64>,
 }
 
 /// The result of a question to the owner, with the row as it was last read.
 #[derive(Debug)]
-pub enum Answer {
+pub enum OwnerAnswer {
     /// The owner answered, or another server changed the row.
     Changed(OwnerRow),
     /// The question stayed unanswered while the database was available.
@@ -167,7 +167,7 @@ impl OwnerRow {
     ///
     /// # Errors
     /// [`Error::Unavailable`]. An outage thus never counts as the owner's silence.
-    pub async fn ask(self, db: &Db, successor: Option<&Server>, timeout: Duration) -> Result<Answer, Error> {
+    pub async fn ask(self, db: &Db, successor: Option<&Server>, timeout: Duration) -> Result<OwnerAnswer, Error> {
         let successor = self.record.successor.as_ref().or(successor).cloned();
         let question = OwnerRecord { is_asked: true, successor, ..self.record.clone() };
         // Repeating an open question would look like an answer to the server that asked first.
@@ -176,10 +176,10 @@ impl OwnerRow {
         }
         let asked = Self::read(db).await?;
         if asked.record != question {
-            return Ok(Answer::Changed(asked));
+            return Ok(OwnerAnswer::Changed(asked));
         }
         if question.is_of_cluster() && question.term == 0 && are_changes_collected(db).await? {
-            return Ok(Answer::Changed(asked));
+            return Ok(OwnerAnswer::Changed(asked));
         }
         let mut waited = Duration::ZERO;
         loop {
@@ -188,12 +188,12 @@ impl OwnerRow {
             let row = Self::read(db).await?;
             // A cluster that was rolled back to release 0.2.0 does not answer, but writes its sessions.
             if row.ver != asked.ver || (question.is_of_cluster() && row.position != asked.position) {
-                return Ok(Answer::Changed(row));
+                return Ok(OwnerAnswer::Changed(row));
             }
             // A stalled database delays the owner as well.
             waited += began.elapsed().min(POLL_INTERVAL);
             if waited >= timeout {
-                return Ok(Answer::Silence(row));
+                return Ok(OwnerAnswer::Silence(row));
             }
         }
     }
@@ -212,7 +212,7 @@ async fn are_changes_collected(db: &Db) -> Result<bool, Error> {
 }
 
 async fn first_change(db: &Db) -> Result<Option<String>, Error> {
-    let (mut rows, _) = changes::list(db, &changes::Cursor::default(), 1).await?;
+    let (mut rows, _) = changes::list(db, &changes::ChangeCursor::default(), 1).await?;
     Ok(rows.pop().map(|row| row.change.id))
 }
 

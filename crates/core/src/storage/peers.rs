@@ -3,7 +3,7 @@
 use futures::{FutureExt as _, future::BoxFuture};
 use keyraft_cluster::{CacheSource, Cluster};
 
-use crate::storage::disk_cache::{DiskCache, Key};
+use crate::storage::disk_cache::{DiskCache, DiskCacheKey};
 
 /// The other members of the cluster, if any.
 #[derive(Clone, Debug)]
@@ -16,7 +16,7 @@ impl Peers {
     }
 
     /// Returns the other members' files for a key, encrypted as they are on disk.
-    pub(crate) async fn ask(&self, key: &Key<'_>) -> Vec<Vec<u8>> {
+    pub(crate) async fn ask(&self, key: &DiskCacheKey<'_>) -> Vec<Vec<u8>> {
         self.0.fetch_from_peer_caches(key.bytes()).await
     }
 }

@@ -14,7 +14,7 @@ use keyraft_store::{
 
 use crate::{
     ClientView, Core, Error, RealmView, UserRecord,
-    storage::{disk_cache::Key, load::ClientKey, migration, unavailable::or_cached},
+    storage::{disk_cache::DiskCacheKey, load::ClientKey, migration, unavailable::or_cached},
 };
 
 /// Whether a name contains NUL, which no database can store. No entity has such a name, and a query would fail.
@@ -111,7 +111,7 @@ impl Core {
         client_id: &'a str,
     ) -> BoxFuture<'a, Result<Option<Arc<ClientView>>, Error>> {
         let copied =
-            self.client_from_disk_cache(id, Key::Client(id.as_str(), client_id)).map(|found| found.map(Some));
+            self.client_from_disk_cache(id, DiskCacheKey::Client(id.as_str(), client_id)).map(|found| found.map(Some));
         or_cached(self.shared_client(id, ClientKey::ClientId(client_id.to_owned())).boxed(), copied.boxed())
             .boxed()
     }
@@ -142,7 +142,7 @@ impl Core {
         id: &'a ClientUuid,
     ) -> BoxFuture<'a, Result<Option<Arc<ClientView>>, Error>> {
         let copied = self
-            .client_from_disk_cache(of, Key::ClientId(of.as_str(), id.as_str()))
+            .client_from_disk_cache(of, DiskCacheKey::ClientId(of.as_str(), id.as_str()))
             .map(|found| found.map(Some));
         or_cached(self.shared_client(of, ClientKey::Id(id.clone())).boxed(), copied.boxed()).boxed()
     }

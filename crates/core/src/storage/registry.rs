@@ -1,12 +1,12 @@
-//! Implements the cluster's [`Registry`] on the database.
+//! Implements the cluster's [`MemberRegistry`] on the database.
 
 use futures::{FutureExt, future::BoxFuture};
-use keyraft_cluster::{ClusterRow, Founder, Registry, RegistryError};
+use keyraft_cluster::{ClusterRow, Founder, MemberRegistry, RegistryError};
 use keyraft_store::{Db, cluster};
 
-use super::owner::{self, Answer, OwnerRow};
+use super::owner::{self, OwnerAnswer, OwnerRow};
 
-/// See [`Registry`].
+/// See [`MemberRegistry`].
 #[derive(Clone)]
 pub struct ClusterRegistry(Db);
 
@@ -23,7 +23,7 @@ impl std::fmt::Debug for ClusterRegistry {
     }
 }
 
-impl Registry for ClusterRegistry {
+impl MemberRegistry for ClusterRegistry {
     fn read(&self) -> BoxFuture<'_, Result<Option<ClusterRow>, RegistryError>> {
         async move { cluster::newest(&self.0).await.map_err(unavailable)?.map(row).transpose() }.boxed()
     }
@@ -69,7 +69,7 @@ impl Registry for ClusterRegistry {
                 return Ok(false);
             }
             let answer = row.ask(&self.0, None, owner::PROBE_TIMEOUT).await.map_err(unavailable)?;
-            Ok(matches!(answer, Answer::Changed(_)))
+            Ok(matches!(answer, OwnerAnswer::Changed(_)))
         }
         .boxed()
     }

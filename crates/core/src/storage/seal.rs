@@ -16,7 +16,7 @@ use keyraft_crypto::{
     seal::{DataKey, DataKeys, MasterKeys},
 };
 use keyraft_store::{
-    Db, SealError, Sealer, Settings,
+    Db, SealError, Sealer, DbSettings,
     data_keys::{self, WrappedKey},
     migrate,
 };
@@ -67,7 +67,7 @@ impl Sealer for StoreSealer {
 /// # Errors
 /// [`OpenError`].
 pub async fn open_store(
-    settings: &Settings,
+    settings: &DbSettings,
     masters: &MasterKeys,
     holder: &str,
 ) -> Result<(Db, DataKeys), OpenError> {
@@ -83,7 +83,7 @@ pub async fn open_store(
 
 /// An opened store, and whether its database was available.
 #[derive(Debug)]
-pub struct Opened {
+pub struct OpenedStore {
     /// The store.
     pub store: Db,
     /// Its data keys.
@@ -98,15 +98,15 @@ pub struct Opened {
 /// # Errors
 /// [`OpenError`].
 pub async fn open_store_or_saved_keys(
-    settings: &Settings,
+    settings: &DbSettings,
     masters: &MasterKeys,
     holder: &str,
     kept: &Path,
-) -> Result<Opened, OpenError> {
+) -> Result<OpenedStore, OpenError> {
     let error = match open_store(settings, masters, holder).await {
         Ok((store, keys)) => {
             save_data_keys(&store, kept).await?;
-            return Ok(Opened { store, keys, is_unavailable: false });
+            return Ok(OpenedStore { store, keys, is_unavailable: false });
         }
         Err(OpenError::Store(error @ keyraft_store::Error::Unavailable { .. })) => error,
         Err(error) => return Err(error),
@@ -116,7 +116,7 @@ pub async fn open_store_or_saved_keys(
     let sealer = Arc::new(StoreSealer(OnceLock::from(keys.derive("store", ""))));
     let store = Db::open_lazy(settings, sealer).await?;
     tracing::warn!(%error, "database unavailable; starting from the disk cache");
-    Ok(Opened { store, keys, is_unavailable: true })
+    Ok(OpenedStore { store, keys, is_unavailable: true })
 }
 
 /// Migrates the schema once a database that was unavailable at the start is back.
@@ -164,7 +164,7 @@ async fn read_saved_data_keys(kept: &Path) -> Option<Vec<WrappedKey>> {
 ///
 /// # Errors
 /// [`OpenError::Store`].
-pub async fn open_without_migrating(settings: &Settings) -> Result<Db, OpenError> {
+pub async fn open_without_migrating(settings: &DbSettings) -> Result<Db, OpenError> {
     Ok(Db::open(settings, Arc::new(StoreSealer::default())).await?)
 }
 
@@ -172,7 +172,7 @@ pub async fn open_without_migrating(settings: &Settings) -> Result<Db, OpenError
 ///
 /// # Errors
 /// [`OpenError`].
-pub async fn open_unchanged(settings: &Settings, masters: &MasterKeys) -> Result<Db, OpenError> {
+pub async fn open_unchanged(settings: &DbSettings, masters: &MasterKeys) -> Result<Db, OpenError> {
     let sealer = Arc::new(StoreSealer::default());
     let db = Db::open(settings, sealer.clone()).await?;
     let wrapped = data_keys::list(&db).await?;
@@ -191,7 +191,7 @@ fn unwrap_all(wrapped: &[WrappedKey], masters: &MasterKeys) -> Result<DataKeys, 
 ///
 /// # Errors
 /// [`OpenError::Store`].
-pub async fn open_lazy(settings: &Settings) -> Result<Db, OpenError> {
+pub async fn open_lazy(settings: &DbSettings) -> Result<Db, OpenError> {
     Ok(Db::open_lazy(settings, Arc::new(StoreSealer::default())).await?)
 }
 
@@ -199,7 +199,7 @@ pub async fn open_lazy(settings: &Settings) -> Result<Db, OpenError> {
 ///
 /// # Errors
 /// [`OpenError::Store`].
-pub async fn plan(settings: &Settings) -> Result<Vec<migrate::Step>, OpenError> {
+pub async fn plan(settings: &DbSettings) -> Result<Vec<migrate::MigrationStep>, OpenError> {
     let db = open_without_migrating(settings).await?;
     let steps = migrate::plan(&db).await?;
     db.close().await;
@@ -210,7 +210,7 @@ pub async fn plan(settings: &Settings) -> Result<Vec<migrate::Step>, OpenError> 
 ///
 /// # Errors
 /// [`OpenError::Store`].
-pub async fn migrate(settings: &Settings, holder: &str) -> Result<usize, OpenError> {
+pub async fn migrate(settings: &DbSettings, holder: &str) -> Result<usize, OpenError> {
     let db = open_without_migrating(settings).await?;
     let steps = migrate::run(&db, holder).await?;
     db.close().await;
@@ -304,7 +304,7 @@ mod tests {
     #[tokio::test]
     async fn a_master_key_rotates_and_the_wrong_one_is_refused() {
         let folder = std::env::temp_dir().join(format!("keyraft-seal-{}", keyraft_crypto::random::uuid()));
-        let settings = Settings::new(format!("sqlite:{}", folder.join("k.db").display()));
+        let settings = DbSettings::new(format!("sqlite:{}", folder.join("k.db").display()));
         let (db, keys) = open_store(&settings, &masters(&[OLD]), "a").await.expect("opens");
         db.close().await;
 
@@ -324,8 +324,8 @@ mod tests {
     async fn store_opens_with_saved_keys_while_the_database_is_unavailable() {
         let folder = std::env::temp_dir().join(format!("keyraft-kept-{}", keyraft_crypto::random::uuid()));
         let (there, kept) = (folder.join("k.db"), folder.join("keys"));
-        let here = Settings::new(format!("sqlite:{}", there.display()));
-        let mut gone = Settings::new("postgres://nobody@127.0.0.1:9/none?sslmode=disable");
+        let here = DbSettings::new(format!("sqlite:{}", there.display()));
+        let mut gone = DbSettings::new("postgres://nobody@127.0.0.1:9/none?sslmode=disable");
         gone.acquire_timeout = std::time::Duration::from_millis(200);
         let never = open_store_or_saved_keys(&gone, &masters(&[OLD]), "a", &kept).await;
         let first = open_store_or_saved_keys(&here, &masters(&[OLD]), "a", &kept).await.expect("opens");

@@ -4,14 +4,14 @@
 //! for it nor adds a Raft command, and a crash does not lose it.
 
 use keyraft_cluster::{
-    row::{Row, RowKey},
+    row::{BackingRow, RowKey},
     session::UserSession,
 };
 use keyraft_model::UnixMs;
 use keyraft_store::sessions::SignIn;
 
 /// The sign-in behind a row, if that is a live session and not an impersonation.
-pub(crate) fn of_row(row: &Row) -> Option<SignIn> {
+pub(crate) fn of_row(row: &BackingRow) -> Option<SignIn> {
     let is_live_session = !row.ended && matches!(row.key, RowKey::Session { .. });
     let UserSession { realm, user, started, notes, .. } = is_live_session.then(|| row.session())?.ok()?;
     // Authenticating again keeps the session and updates this note.

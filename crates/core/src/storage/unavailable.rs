@@ -6,11 +6,11 @@ use std::{sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
 use keyraft_model::{ClientUuid, RealmId, UserId};
-use keyraft_store::{RealmParts, changes::Kind, clients::records::ClientRecord};
+use keyraft_store::{RealmParts, changes::ChangeKind, clients::records::ClientRecord};
 
 use crate::{
     ClientView, Core, Error, RealmView, UserRecord,
-    storage::disk_cache::{Key, RealmDelta, Stamped},
+    storage::disk_cache::{DiskCacheKey, RealmDelta, Stamped},
 };
 
 /// The time after which a read is answered from the cache if possible.
@@ -59,14 +59,14 @@ fn is_current_delta(
     copy: &Stamped<RealmDelta>,
     invalidations: &dyn crate::storage::cache::invalidations::Invalidations,
 ) -> bool {
-    copy.is_current(invalidations, Kind::Realm, &copy.doc.realm, copy.doc.realm.as_str())
+    copy.is_current(invalidations, ChangeKind::Realm, &copy.doc.realm, copy.doc.realm.as_str())
 }
 
 impl Core {
     /// Returns a realm by name from this node's or a peer's disk cache.
     pub(crate) async fn realm_from_disk_cache(&self, name: &str) -> Option<Arc<RealmView>> {
         let reading = self.caches.read_start();
-        let own = self.disk_cache.find::<RealmDelta>(&Key::RealmDelta(name)).await;
+        let own = self.disk_cache.find::<RealmDelta>(&DiskCacheKey::RealmDelta(name)).await;
         // With current changes on this disk, the peers' large files are most likely stale too.
         let (as_of, mut view) = if own.is_some_and(|own| is_current_delta(&own, self.caches.invalidations()))
             && let Some(found) = self.updated_realm_from_disk_cache(name).await
@@ -89,18 +89,18 @@ impl Core {
     }
 
     async fn whole_realm_from_disk_cache(&self, name: &str) -> Option<Stamped<RealmParts>> {
-        self.disk_cache_entry(&Key::Realm(name), |copy: &Stamped<RealmParts>, invalidations| {
+        self.disk_cache_entry(&DiskCacheKey::Realm(name), |copy: &Stamped<RealmParts>, invalidations| {
             let id = &copy.doc.realm.id;
-            copy.is_current(invalidations, Kind::Realm, id, id.as_str())
+            copy.is_current(invalidations, ChangeKind::Realm, id, id.as_str())
         })
         .await
     }
 
     /// Applies a current file of changes to the realm's file that it continues. Also returns its change number.
     async fn updated_realm_from_disk_cache(&self, name: &str) -> Option<(u64, RealmView)> {
-        let changes = self.disk_cache_entry(&Key::RealmDelta(name), is_current_delta).await?;
+        let changes = self.disk_cache_entry(&DiskCacheKey::RealmDelta(name), is_current_delta).await?;
         let base = self
-            .disk_cache_entry(&Key::Realm(name), |copy: &Stamped<RealmParts>, _| {
+            .disk_cache_entry(&DiskCacheKey::Realm(name), |copy: &Stamped<RealmParts>, _| {
                 copy.doc.position.as_ref() == Some(&changes.doc.from)
             })
             .await?;
@@ -109,7 +109,7 @@ impl Core {
 
     /// Returns a realm by id from the disk cache.
     pub(crate) async fn realm_by_id_from_disk_cache(&self, id: &RealmId) -> Option<Arc<RealmView>> {
-        let key = Key::RealmId(id.as_str());
+        let key = DiskCacheKey::RealmId(id.as_str());
         // The name may be stale: the realm that it leads to is validated.
         let mut tried = Vec::new();
         if let Some(own) = self.disk_cache.find::<String>(&key).await {
@@ -133,12 +133,12 @@ impl Core {
     pub(crate) async fn client_from_disk_cache(
         &self,
         realm: &RealmId,
-        key: Key<'_>,
+        key: DiskCacheKey<'_>,
     ) -> Option<Arc<ClientView>> {
         let reading = self.caches.read_start();
         let copy = self
             .disk_cache_entry(&key, |copy: &Stamped<ClientRecord>, invalidations| {
-                copy.is_current(invalidations, Kind::Client, realm, copy.doc.client.id.as_str())
+                copy.is_current(invalidations, ChangeKind::Client, realm, copy.doc.client.id.as_str())
             })
             .await?;
         let (ver, as_of) = (copy.ver(), copy.as_of());
@@ -153,9 +153,9 @@ impl Core {
         let reading = self.caches.read_start();
         let copy = self
             .disk_cache_entry(
-                &Key::User(realm.as_str(), id.as_str()),
+                &DiskCacheKey::User(realm.as_str(), id.as_str()),
                 |copy: &Stamped<UserRecord>, invalidations| {
-                    copy.is_current(invalidations, Kind::User, realm, id.as_str())
+                    copy.is_current(invalidations, ChangeKind::User, realm, id.as_str())
                 },
             )
             .await?;
@@ -184,12 +184,12 @@ impl Core {
         realm: &RealmId,
         client: &ClientUuid,
     ) -> Option<UserId> {
-        let key = Key::Service(realm.as_str(), client.as_str());
+        let key = DiskCacheKey::Service(realm.as_str(), client.as_str());
         // Files of earlier releases have no version here. The caller checks the account itself.
         let is_valid =
             |copy: &Stamped<String>,
              invalidations: &dyn crate::storage::cache::invalidations::Invalidations| {
-                copy.ver() == 0 || copy.is_current(invalidations, Kind::User, realm, &copy.doc)
+                copy.ver() == 0 || copy.is_current(invalidations, ChangeKind::User, realm, &copy.doc)
             };
         let copy = self.disk_cache_entry(&key, is_valid).await?;
         Some(copy.doc.into())
@@ -198,7 +198,7 @@ impl Core {
     /// Returns a disk cache entry that passes `is_valid`: this node's own, or else a peer's.
     async fn disk_cache_entry<T: serde::de::DeserializeOwned>(
         &self,
-        key: &Key<'_>,
+        key: &DiskCacheKey<'_>,
         is_valid: impl Fn(&Stamped<T>, &dyn crate::storage::cache::invalidations::Invalidations) -> bool,
     ) -> Option<Stamped<T>> {
         let invalidations = self.caches.invalidations();

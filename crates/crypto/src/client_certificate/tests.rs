@@ -27,7 +27,7 @@ fn issue(name: &str, is_ca: bool, issuer: Option<&Signer>) -> (Vec<u8>, Signer) 
 fn presented(chain: &[&[u8]], trusted: &[&[u8]]) -> ClientCertificate {
     let trust = TrustStore::new(trusted.iter().map(|it| it.to_vec().into()).collect());
     let chain = chain.iter().map(|it| it.to_vec()).collect();
-    ClientCertificate::new(chain, Source::Handshake, Arc::new(trust)).unwrap()
+    ClientCertificate::new(chain, CertificateSource::Handshake, Arc::new(trust)).unwrap()
 }
 
 #[test]

@@ -18,7 +18,7 @@ use super::{MAX_TOKEN_BYTES, json};
 use crate::{Error, cipher, digest::DigestAlgorithm, encoding, keys::KeyMaterial};
 
 pub use content::ContentEncryption;
-pub use recipient::{EncryptionKey, Recipient, parse_encryption_keys};
+pub use recipient::{EncryptionKey, JweRecipient, parse_encryption_keys};
 
 /// The most private keys that one token is tried with.
 const MAX_TRIES: usize = 4;
@@ -115,7 +115,7 @@ pub fn decrypt_direct(token: &str, aes_key: &[u8], mac_key: &[u8]) -> Option<Vec
 
 /// A parsed token that has not been decrypted. Its header is not authenticated yet.
 #[derive(Debug)]
-pub struct Encrypted<'a> {
+pub struct EncryptedToken<'a> {
     /// The `alg` parameter.
     pub algorithm: KeyManagement,
     /// The `enc` parameter.
@@ -127,7 +127,7 @@ pub struct Encrypted<'a> {
     content: content::Sealed,
 }
 
-impl<'a> Encrypted<'a> {
+impl<'a> EncryptedToken<'a> {
     /// Parses a compact JWE.
     ///
     /// # Errors

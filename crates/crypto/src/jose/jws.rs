@@ -121,7 +121,7 @@ impl Header {
 }
 
 /// A decoded but unverified token. Use it only to find the key to verify it with.
-pub struct Unverified<'a> {
+pub struct UnverifiedJws<'a> {
     /// The header.
     pub header: Header,
     /// The claims.
@@ -130,15 +130,15 @@ pub struct Unverified<'a> {
     signature: Vec<u8>,
 }
 
-impl fmt::Debug for Unverified<'_> {
+impl fmt::Debug for UnverifiedJws<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Unverified").field("header", &self.header).finish_non_exhaustive()
+        f.debug_struct("UnverifiedJws").field("header", &self.header).finish_non_exhaustive()
     }
 }
 
 /// A token with a valid signature. The caller must check its times, issuer and audience.
 #[derive(Clone)]
-pub struct Verified {
+pub struct VerifiedJws {
     /// The verified header.
     pub header: Header,
     /// The algorithm that was used.
@@ -147,7 +147,7 @@ pub struct Verified {
     pub claims: Map<String, Value>,
 }
 
-impl Verified {
+impl VerifiedJws {
     /// Deserializes the claims into the caller's type.
     ///
     /// # Errors
@@ -157,9 +157,9 @@ impl Verified {
     }
 }
 
-impl fmt::Debug for Verified {
+impl fmt::Debug for VerifiedJws {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Verified").field("header", &self.header).finish_non_exhaustive()
+        f.debug_struct("VerifiedJws").field("header", &self.header).finish_non_exhaustive()
     }
 }
 
@@ -167,11 +167,11 @@ impl fmt::Debug for Verified {
 ///
 /// # Errors
 /// `TokenTooLarge`; `TokenMalformed`.
-pub fn decode_unverified(token: &str) -> Result<Unverified<'_>, Error> {
+pub fn decode_unverified(token: &str) -> Result<UnverifiedJws<'_>, Error> {
     decode::<false>(token)
 }
 
-pub(super) fn decode<const LENIENT: bool>(token: &str) -> Result<Unverified<'_>, Error> {
+pub(super) fn decode<const LENIENT: bool>(token: &str) -> Result<UnverifiedJws<'_>, Error> {
     if token.len() > MAX_TOKEN_BYTES {
         return Err(Error::TokenTooLarge { size: token.len(), limit: MAX_TOKEN_BYTES });
     }
@@ -185,7 +185,7 @@ pub(super) fn decode<const LENIENT: bool>(token: &str) -> Result<Unverified<'_>,
         json::parse::<LENIENT>(&header).ok_or(Error::TokenMalformed("header is no plain JSON object"))?;
     let claims =
         json::parse::<LENIENT>(&claims).ok_or(Error::TokenMalformed("claims are no plain JSON object"))?;
-    Ok(Unverified { header: Header(header), claims, signed, signature })
+    Ok(UnverifiedJws { header: Header(header), claims, signed, signature })
 }
 
 /// Verifies a compact JWS against the caller's keys and algorithms.
@@ -200,7 +200,7 @@ pub fn verify<'k>(
     keys: impl IntoIterator<Item = &'k VerifyingKey>,
     allowed: &[Algorithm],
     token: &str,
-) -> Result<Verified, Error> {
+) -> Result<VerifiedJws, Error> {
     verify_with(keys, allowed, decode_unverified(token)?, VerifyingKey::verifies)
 }
 
@@ -214,17 +214,17 @@ pub fn verify_inbound<'k>(
     keys: impl IntoIterator<Item = &'k VerifyingKey>,
     allowed: &[Algorithm],
     token: &str,
-) -> Result<Verified, Error> {
+) -> Result<VerifiedJws, Error> {
     verify_with(keys, allowed, decode_unverified(token)?, inbound::verifies)
 }
 
 pub(super) fn verify_with<'k>(
     keys: impl IntoIterator<Item = &'k VerifyingKey>,
     allowed: &[Algorithm],
-    token: Unverified<'_>,
+    token: UnverifiedJws<'_>,
     verifies: fn(&VerifyingKey, Algorithm, &[u8], &[u8]) -> bool,
-) -> Result<Verified, Error> {
-    let Unverified { header, claims, signed, signature } = token;
+) -> Result<VerifiedJws, Error> {
+    let UnverifiedJws { header, claims, signed, signature } = token;
     let algorithm = allowed
         .iter()
         .copied()
@@ -243,7 +243,7 @@ pub(super) fn verify_with<'k>(
     let mut refusal = Error::NoKeyFits;
     for key in fitting.take(MAX_TRIES) {
         if verifies(key, algorithm, signed.as_bytes(), &signature) {
-            return Ok(Verified { header, algorithm, claims });
+            return Ok(VerifiedJws { header, algorithm, claims });
         }
         refusal = Error::SignatureInvalid;
     }

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use super::{Unverified, Verified, inbound, json, jws};
+use super::{UnverifiedJws, VerifiedJws, inbound, json, jws};
 use crate::{
     Error,
     keys::{Algorithm, VerifyingKey},
@@ -17,7 +17,7 @@ pub fn parse_object(json: &[u8]) -> Option<Map<String, Value>> {
 ///
 /// # Errors
 /// As that function.
-pub fn decode_unverified(token: &str) -> Result<Unverified<'_>, Error> {
+pub fn decode_unverified(token: &str) -> Result<UnverifiedJws<'_>, Error> {
     jws::decode::<true>(token)
 }
 
@@ -29,6 +29,6 @@ pub fn verify_inbound<'k>(
     keys: impl IntoIterator<Item = &'k VerifyingKey>,
     allowed: &[Algorithm],
     token: &str,
-) -> Result<Verified, Error> {
+) -> Result<VerifiedJws, Error> {
     jws::verify_with(keys, allowed, decode_unverified(token)?, inbound::verifies)
 }

@@ -19,7 +19,7 @@ pub use half_hash::half_hash;
 pub use json::parse_object;
 pub use jwks::parse_jwks;
 pub use jws::{
-    Header, HeaderFields, MAX_TOKEN_BYTES, Unverified, Verified, decode_unverified, sign, verify,
+    Header, HeaderFields, MAX_TOKEN_BYTES, UnverifiedJws, VerifiedJws, decode_unverified, sign, verify,
     verify_inbound,
 };
 pub use numeric_date::numeric_date;

@@ -26,7 +26,7 @@ fn verify<const N: usize>(
     keys: [&VerifyingKey; N],
     allowed: &[Algorithm],
     token: &str,
-) -> Result<Verified, Error> {
+) -> Result<VerifiedJws, Error> {
     let (own, inbound) = (super::verify(keys, allowed, token), verify_inbound(keys, allowed, token));
     assert_eq!(format!("{own:?}"), format!("{inbound:?}"));
     own

@@ -3,12 +3,12 @@ use proptest::prelude::*;
 use super::{EncryptionType as E, *};
 use crate::encoding::{from_hex, hex};
 
-fn key(kind: E, text: &str) -> Key {
-    Key::new(kind, &from_hex(text).unwrap()).unwrap()
+fn key(kind: E, text: &str) -> KerberosKey {
+    KerberosKey::new(kind, &from_hex(text).unwrap()).unwrap()
 }
 
 fn of_password(kind: E, password: &str, salt: &[u8], iterations: u32) -> String {
-    hex(&Key::from_password(kind, &password.into(), salt, iterations).unwrap().bytes)
+    hex(&KerberosKey::from_password(kind, &password.into(), salt, iterations).unwrap().bytes)
 }
 
 #[test]
@@ -159,7 +159,7 @@ proptest! {
         plaintext in prop::collection::vec(any::<u8>(), 0..80),
         at in any::<prop::sample::Index>(),
     ) {
-        let key = Key::new(kind, &[7; 32][..kind.key_len()]).unwrap();
+        let key = KerberosKey::new(kind, &[7; 32][..kind.key_len()]).unwrap();
         let mut message = key.encrypt(11, &plaintext).unwrap();
         let at = at.index(message.len());
 

@@ -27,14 +27,14 @@ pub(super) const CHAIN_TOO_LONG: KeystoreError = KeystoreError::Limit("10 certif
 
 /// The format of a readable keystore.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Format {
+pub enum KeystoreFormat {
     /// PKCS #12, also called PFX.
     Pkcs12,
     /// Java's older format.
     Jks,
 }
 
-impl Format {
+impl KeystoreFormat {
     /// Recognizes the format by the first bytes.
     pub fn of(bytes: &[u8]) -> Option<Self> {
         Self::detect(bytes).ok()
@@ -97,14 +97,14 @@ impl KeystoreFile {
     /// # Errors
     /// Any [`KeystoreError`] but `NoSuchEntry`.
     pub fn open(bytes: &[u8], password: Option<&Secret>) -> Result<Self> {
-        let format = Format::detect(bytes)?;
+        let format = KeystoreFormat::detect(bytes)?;
         if bytes.len() > MAX_BYTES {
             return Err(KeystoreError::Limit("4 MiB"));
         }
         let password = password.map(bounded).transpose()?;
         let read = match format {
-            Format::Pkcs12 => pkcs12::read::decode(bytes, password),
-            Format::Jks => jks::read::decode(bytes, password),
+            KeystoreFormat::Pkcs12 => pkcs12::read::decode(bytes, password),
+            KeystoreFormat::Jks => jks::read::decode(bytes, password),
         };
         match read {
             Err(KeystoreError::WrongPassword) if password.is_none() => Err(KeystoreError::PasswordRequired),

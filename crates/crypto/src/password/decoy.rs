@@ -1,6 +1,6 @@
 //! Decoy hashes for unknown usernames.
 
-use super::hash::Hash;
+use super::hash::PasswordHash;
 use super::parameters::HashParameters;
 use crate::digest;
 
@@ -10,7 +10,7 @@ use crate::digest;
 /// Pass the parameters of the realm's stored hashes, each as often as it occurs. A name always gets the same
 /// parameters, as a real user would. Timing would reveal a fixed decoy in a realm with mixed hashes, and a random one
 /// by its variation. If `kinds` is empty, the default parameters are used.
-pub fn decoy(seed_key: &[u8], name: &str, kinds: &[HashParameters]) -> Hash {
+pub fn decoy(seed_key: &[u8], name: &str, kinds: &[HashParameters]) -> PasswordHash {
     let drawn = digest::hmac_sha256(seed_key, name.as_bytes());
     let mut number = [0; 8];
     number.copy_from_slice(&drawn[..8]);
@@ -20,5 +20,5 @@ pub fn decoy(seed_key: &[u8], name: &str, kinds: &[HashParameters]) -> Hash {
     let value = [digest::hmac_sha256(&drawn, b"value 1"), digest::hmac_sha256(&drawn, b"value 2")].concat();
     let length = parameters.hash_length().min(value.len());
     let salt = drawn[16..].iter().copied().cycle().take(parameters.salt_length()).collect();
-    Hash::from_parts(parameters, salt, value[..length].to_vec())
+    PasswordHash::from_parts(parameters, salt, value[..length].to_vec())
 }

@@ -21,9 +21,9 @@ pub(super) const BCRYPT_KEY_BYTES: usize = 72;
 ///
 /// The default hash does not use it: libsodium calls the allocator, which also retains pages for a few seconds.
 #[derive(Default)]
-pub struct Memory(Vec<Block>);
+pub struct Argon2Memory(Vec<Block>);
 
-impl Memory {
+impl Argon2Memory {
     fn blocks(&mut self, count: usize) -> &mut [Block] {
         if self.0.len() < count {
             self.0.resize(count, Block::default());
@@ -53,7 +53,7 @@ pub(super) fn derive(
     password: &[u8],
     salt: &[u8],
     value: &mut [u8],
-    memory: &mut Memory,
+    memory: &mut Argon2Memory,
 ) -> Result<(), Error> {
     match *parameters {
         HashParameters::Argon2 { .. } if argon2_with_libsodium(parameters, password, salt, value) => {}
@@ -146,9 +146,9 @@ impl From<Argon2Version> for Version {
     }
 }
 
-impl fmt::Debug for Memory {
+impl fmt::Debug for Argon2Memory {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Memory({} KiB)", self.0.len())
+        write!(f, "Argon2Memory({} KiB)", self.0.len())
     }
 }
 

@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-use super::derive::{BCRYPT_KEY_BYTES, Memory, derive};
+use super::derive::{BCRYPT_KEY_BYTES, Argon2Memory, derive};
 use super::imported;
 use super::parameters::{Argon2Variant, Argon2Version, HashParameters, Pbkdf2Digest, limits};
 use crate::secret::Secret;
@@ -13,7 +13,7 @@ use crate::{Error, digest, encoding, random};
 
 /// A stored password hash: parameters, salt and value.
 #[derive(Clone)]
-pub struct Hash {
+pub struct PasswordHash {
     parameters: HashParameters,
     salt: Vec<u8>,
     value: Zeroizing<Vec<u8>>,
@@ -58,12 +58,12 @@ struct SecretData {
     additional_parameters: serde_json::Map<String, serde_json::Value>,
 }
 
-impl Hash {
+impl PasswordHash {
     /// Hashes a new password with a random 16-byte salt. Blocks for as long as the parameters require.
     ///
     /// # Errors
     /// As [`HashParameters::check`].
-    pub fn create(parameters: HashParameters, password: &Secret, memory: &mut Memory) -> Result<Self, Error> {
+    pub fn create(parameters: HashParameters, password: &Secret, memory: &mut Argon2Memory) -> Result<Self, Error> {
         let mut hash = Self::salted(parameters);
         hash.value = hash.derive(password, memory)?;
         Ok(hash)
@@ -73,7 +73,7 @@ impl Hash {
     ///
     /// # Errors
     /// As [`HashParameters::check`].
-    pub fn verify(&self, password: &Secret, memory: &mut Memory) -> Result<bool, Error> {
+    pub fn verify(&self, password: &Secret, memory: &mut Argon2Memory) -> Result<bool, Error> {
         Ok(self.is_value(&self.derive(password, memory)?))
     }
 
@@ -177,7 +177,7 @@ impl Hash {
     }
 
     /// Derives the value of `password` with this hash's parameters and salt.
-    pub(super) fn derive(&self, password: &Secret, memory: &mut Memory) -> Result<Zeroizing<Vec<u8>>, Error> {
+    pub(super) fn derive(&self, password: &Secret, memory: &mut Argon2Memory) -> Result<Zeroizing<Vec<u8>>, Error> {
         self.parameters.check()?;
         let mut value = Zeroizing::new(vec![0; self.parameters.hash_length()]);
         derive(&self.parameters, password.expose().as_bytes(), &self.salt, &mut value, memory)?;
@@ -269,9 +269,9 @@ impl AdditionalParameters {
     }
 }
 
-impl fmt::Debug for Hash {
+impl fmt::Debug for PasswordHash {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Hash")
+        f.debug_struct("PasswordHash")
             .field("parameters", &self.parameters)
             .field("value", &format_args!("…"))
             .finish_non_exhaustive()

@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 use zeroize::Zeroizing;
 
-use super::derive::Memory;
-use super::hash::Hash;
+use super::derive::Argon2Memory;
+use super::hash::PasswordHash;
 use super::parameters::{HashParameters, Pbkdf2Digest};
 use super::queue::Queue;
 use crate::Error;
@@ -22,14 +22,14 @@ use crate::secret::Secret;
 const MAX_WAIT: Duration = Duration::from_secs(2);
 
 /// An idle time and the action to take after it.
-type IdleAction = (Duration, fn(&mut Memory));
+type IdleAction = (Duration, fn(&mut Argon2Memory));
 
 /// The actions that a thread applies to its memory after being idle.
 ///
 /// Data derived from a password may remain briefly: on a busy node the next hash overwrites it first, and wiping
 /// between hashes would be wasted work. Later the memory is freed, which makes the next hash a fifth slower.
 const IDLE_ACTIONS: [IdleAction; 2] =
-    [(Duration::from_millis(100), Memory::wipe), (Duration::from_secs(10), Memory::release)];
+    [(Duration::from_millis(100), Argon2Memory::wipe), (Duration::from_secs(10), Argon2Memory::release)];
 
 /// Hashes passwords on dedicated threads, one per available core. Clones share the threads, which stop when the last
 /// clone is dropped.
@@ -65,7 +65,7 @@ struct State {
 
 struct Job {
     /// The parameters and salt to derive with.
-    hash: Hash,
+    hash: PasswordHash,
     password: Secret,
     reply: oneshot::Sender<Result<Zeroizing<Vec<u8>>, Error>>,
 }
@@ -117,7 +117,7 @@ impl Hasher {
     ///
     /// # Errors
     /// `Busy` when the queue is full; the errors of [`HashParameters::check`]; `HasherStopped`.
-    pub async fn verify(&self, client: &str, hash: &Hash, password: Secret) -> Result<bool, Error> {
+    pub async fn verify(&self, client: &str, hash: &PasswordHash, password: Secret) -> Result<bool, Error> {
         let derived = self.derive(client, hash.clone(), password).await?;
         Ok(hash.is_value(&derived))
     }
@@ -131,8 +131,8 @@ impl Hasher {
         client: &str,
         parameters: HashParameters,
         password: Secret,
-    ) -> Result<Hash, Error> {
-        let hash = Hash::salted(parameters);
+    ) -> Result<PasswordHash, Error> {
+        let hash = PasswordHash::salted(parameters);
         let value = self.derive(client, hash.clone(), password).await?;
         Ok(hash.with_value(value))
     }
@@ -148,7 +148,7 @@ impl Hasher {
         self.0.0.lock().queue.sheds(client)
     }
 
-    async fn derive(&self, client: &str, hash: Hash, password: Secret) -> Result<Zeroizing<Vec<u8>>, Error> {
+    async fn derive(&self, client: &str, hash: PasswordHash, password: Secret) -> Result<Zeroizing<Vec<u8>>, Error> {
         hash.parameters().check()?;
         let (reply, answer) = oneshot::channel();
         self.0.0.enqueue(client, Job { hash, password, reply })?;
@@ -218,7 +218,7 @@ impl Shared {
 
     /// Runs the loop of one worker thread.
     fn work(&self) {
-        let mut memory = Memory::default();
+        let mut memory = Argon2Memory::default();
         while let Some(job) = self.next(&mut memory) {
             let is_costly = self.uses_costly_queue(&job);
             self.run(job, &mut memory);
@@ -228,7 +228,7 @@ impl Shared {
         }
     }
 
-    fn run(&self, job: Job, memory: &mut Memory) {
+    fn run(&self, job: Job, memory: &mut Argon2Memory) {
         if job.reply.is_closed() {
             return;
         }
@@ -241,7 +241,7 @@ impl Shared {
     }
 
     /// Waits for a job and runs the idle actions meanwhile. Returns `None` when the pool stops.
-    fn next(&self, memory: &mut Memory) -> Option<Job> {
+    fn next(&self, memory: &mut Argon2Memory) -> Option<Job> {
         let idle_since = Instant::now();
         let mut idle_actions = IDLE_ACTIONS.iter().peekable();
         let mut state = self.lock();
@@ -329,7 +329,7 @@ mod tests {
         HashParameters::Pbkdf2 { digest: Pbkdf2Digest::Sha512, iterations: 500_000, hash_length: 64 };
 
     fn abandoned(parameters: HashParameters) -> Job {
-        Job { hash: Hash::salted(parameters), password: Secret::new("x"), reply: oneshot::channel().0 }
+        Job { hash: PasswordHash::salted(parameters), password: Secret::new("x"), reply: oneshot::channel().0 }
     }
 
     #[test]

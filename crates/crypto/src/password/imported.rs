@@ -16,7 +16,7 @@ use base64::engine::{GeneralPurpose, general_purpose::NO_PAD};
 use serde::Deserialize;
 use zeroize::Zeroizing;
 
-use super::hash::Hash;
+use super::hash::PasswordHash;
 use super::parameters::{Argon2Variant, Argon2Version, HashParameters, Pbkdf2Digest};
 use crate::{Error, encoding};
 
@@ -44,7 +44,7 @@ struct SecretData {
 }
 
 /// Reads a hash without checking its limits. Returns `None` if it is in none of this module's formats.
-pub(super) fn read(credential_data: &str, secret_data: &str) -> Option<Result<Hash, Error>> {
+pub(super) fn read(credential_data: &str, secret_data: &str) -> Option<Result<PasswordHash, Error>> {
     let credential: CredentialData = serde_json::from_str(credential_data).ok()?;
     let secret: SecretData = serde_json::from_str(secret_data).ok()?;
     let hash = from_text(&secret.value).filter(|hash| hash.parameters().algorithm() == credential.algorithm);
@@ -57,7 +57,7 @@ pub(super) fn read(credential_data: &str, secret_data: &str) -> Option<Result<Ha
 }
 
 /// Reads a hash that is one text, without checking its limits. Django puts its hasher's name before the first `$`.
-pub(super) fn from_text(text: &str) -> Option<Hash> {
+pub(super) fn from_text(text: &str) -> Option<PasswordHash> {
     let fields: Vec<&str> = text.splitn(MAX_FIELDS + 1, '$').collect();
     match fields.as_slice() {
         ["", "2a" | "2b" | "2y", cost, rest] | ["bcrypt", "", "2a" | "2b" | "2y", cost, rest] => {
@@ -88,7 +88,7 @@ pub(super) fn from_text(text: &str) -> Option<Hash> {
     }
 }
 
-fn pbkdf2(name: &str, iterations: u32, salt: Vec<u8>, value: &str) -> Option<Hash> {
+fn pbkdf2(name: &str, iterations: u32, salt: Vec<u8>, value: &str) -> Option<PasswordHash> {
     let digest = match name {
         "pbkdf2" | "pbkdf2-sha1" => Pbkdf2Digest::Sha1,
         "pbkdf2-sha256" => Pbkdf2Digest::Sha256,
@@ -96,7 +96,7 @@ fn pbkdf2(name: &str, iterations: u32, salt: Vec<u8>, value: &str) -> Option<Has
         _ => return None,
     };
     let value = encoding::from_base64(value)?;
-    Some(Hash::from_parts(
+    Some(PasswordHash::from_parts(
         HashParameters::Pbkdf2 { digest, iterations, hash_length: value.len() },
         salt,
         value,
@@ -108,13 +108,13 @@ pub(super) fn modular_crypt(cost: u32, salt: &[u8], value: &[u8]) -> String {
     format!("$2b${cost:02}${}{}", BCRYPT_BASE64.encode(salt), BCRYPT_BASE64.encode(value))
 }
 
-fn bcrypt(cost: &str, rest: &str) -> Option<Hash> {
+fn bcrypt(cost: &str, rest: &str) -> Option<PasswordHash> {
     let (salt, value) = rest.split_at_checked(BCRYPT_SALT_CHARS)?;
     let parameters = HashParameters::Bcrypt { cost: cost.parse().ok()? };
-    Some(Hash::from_parts(parameters, BCRYPT_BASE64.decode(salt).ok()?, BCRYPT_BASE64.decode(value).ok()?))
+    Some(PasswordHash::from_parts(parameters, BCRYPT_BASE64.decode(salt).ok()?, BCRYPT_BASE64.decode(value).ok()?))
 }
 
-fn plain_scrypt(credential: &CredentialData, salt: Option<&str>, value: &str) -> Result<Hash, Error> {
+fn plain_scrypt(credential: &CredentialData, salt: Option<&str>, value: &str) -> Result<PasswordHash, Error> {
     let number = |name: &str| credential.additional_parameters.as_ref()?.get(name)?.first()?.parse().ok();
     let costs = || Some((number("N")?, number("r")?, number("p")?));
     let (n, r, p) = costs().ok_or(Error::HashMalformed("N, r or p"))?;
@@ -122,7 +122,7 @@ fn plain_scrypt(credential: &CredentialData, salt: Option<&str>, value: &str) ->
 }
 
 /// Reads `ln=14,r=8,p=1`. Some libraries write `n=16384` instead of the logarithm.
-fn phc_scrypt(costs: &str, salt: &str, value: &str) -> Option<Hash> {
+fn phc_scrypt(costs: &str, salt: &str, value: &str) -> Option<PasswordHash> {
     let cost = match phc_number(costs, "ln") {
         Some(log) => 1_u32.checked_shl(log)?,
         None => phc_number(costs, "n")?,
@@ -131,18 +131,18 @@ fn phc_scrypt(costs: &str, salt: &str, value: &str) -> Option<Hash> {
 }
 
 /// Reads the format of the Java library `com.lambdaworks:scrypt`: log₂ N, r and p are packed into one hexadecimal number.
-fn packed_scrypt(costs: &str, salt: &str, value: &str) -> Option<Hash> {
+fn packed_scrypt(costs: &str, salt: &str, value: &str) -> Option<PasswordHash> {
     let packed = u32::from_str_radix(costs, 16).ok()?;
     scrypt(1_u32.checked_shl(packed >> 16)?, (packed >> 8) & 0xff, packed & 0xff, salt, value)
 }
 
-fn scrypt(cost: u32, block_size: u32, parallelism: u32, salt: &str, value: &str) -> Option<Hash> {
+fn scrypt(cost: u32, block_size: u32, parallelism: u32, salt: &str, value: &str) -> Option<PasswordHash> {
     let (salt, value) = (encoding::from_base64(salt)?, encoding::from_base64(value)?);
     let parameters = HashParameters::Scrypt { cost, block_size, parallelism, hash_length: value.len() };
-    Some(Hash::from_parts(parameters, salt, value))
+    Some(PasswordHash::from_parts(parameters, salt, value))
 }
 
-fn phc_argon2(variant: &str, version: Argon2Version, costs: &str, salt: &str, value: &str) -> Option<Hash> {
+fn phc_argon2(variant: &str, version: Argon2Version, costs: &str, salt: &str, value: &str) -> Option<PasswordHash> {
     let (salt, value) = (encoding::from_base64(salt)?, encoding::from_base64(value)?);
     let parameters = HashParameters::Argon2 {
         variant: match variant {
@@ -158,7 +158,7 @@ fn phc_argon2(variant: &str, version: Argon2Version, costs: &str, salt: &str, va
         hash_length: value.len(),
         salt_length: salt.len(),
     };
-    Some(Hash::from_parts(parameters, salt, value))
+    Some(PasswordHash::from_parts(parameters, salt, value))
 }
 
 /// Returns one of the `name=value` parameters of a PHC string.

@@ -1,7 +1,7 @@
 //! Password hashes in Keycloak's credential form, and the threads that compute them. New hashes are Argon2 or PBKDF2;
 //! imported bcrypt and scrypt hashes are verified.
 //!
-//! [`Hash`](struct@Hash) is one stored hash, and [`HashParameters`] is its algorithm and cost. Servers verify passwords
+//! [`PasswordHash`](struct@Hash) is one stored hash, and [`HashParameters`] is its algorithm and cost. Servers verify passwords
 //! through [`Hasher`], which keeps the work off the async threads in a bounded, fair queue. [`decoy`] returns the hash
 //! to verify an unknown user's password against, so that timing does not allow user enumeration.
 //!
@@ -20,8 +20,8 @@ mod tests;
 mod text;
 
 pub use decoy::decoy;
-pub use derive::Memory;
-pub use hash::Hash;
+pub use derive::Argon2Memory;
+pub use hash::PasswordHash;
 pub use hasher::Hasher;
 pub use parameters::{Argon2Variant, Argon2Version, HashParameters, Pbkdf2Digest, VERIFIED_ONLY, limits};
 pub use text::{is_hash_text, may_be_hash_text};

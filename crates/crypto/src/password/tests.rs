@@ -45,9 +45,9 @@ fn argon2(variant: &str, version: &str, memory: &str, iterations: i64, lanes: &s
 
 #[test]
 fn keycloak_hashes_verify_and_round_trip_exactly() {
-    let mut memory = Memory::default();
+    let mut memory = Argon2Memory::default();
     for (credential, secret) in KEYCLOAK_HASHES {
-        let hash = Hash::from_keycloak(credential, secret).unwrap();
+        let hash = PasswordHash::from_keycloak(credential, secret).unwrap();
 
         assert!(hash.verify(&PASSWORD.into(), &mut memory).unwrap(), "{credential}");
         assert!(!hash.verify(&"password".into(), &mut memory).unwrap(), "{credential}");
@@ -71,10 +71,10 @@ fn argon2_variants_match_the_reference_implementation() {
             crate::encoding::base64(&crate::encoding::from_hex(value).unwrap()),
             crate::encoding::base64(b"somesalt")
         );
-        let hash = Hash::from_keycloak(&argon2(variant, version, "256", 2, lanes), &secret).unwrap();
+        let hash = PasswordHash::from_keycloak(&argon2(variant, version, "256", 2, lanes), &secret).unwrap();
 
         assert!(
-            hash.verify(&"password".into(), &mut Memory::default()).unwrap(),
+            hash.verify(&"password".into(), &mut Argon2Memory::default()).unwrap(),
             "{variant} {version} {lanes}"
         );
     }
@@ -82,13 +82,13 @@ fn argon2_variants_match_the_reference_implementation() {
 
 #[test]
 fn reused_memory_gives_the_same_hash() {
-    let mut memory = Memory::default();
-    let hash = Hash::create(QUICK, &"swordfish".into(), &mut memory).unwrap();
+    let mut memory = Argon2Memory::default();
+    let hash = PasswordHash::create(QUICK, &"swordfish".into(), &mut memory).unwrap();
     let larger = HashParameters::from_policy(Some("argon2"), None).unwrap();
-    Hash::create(larger, &"other".into(), &mut memory).unwrap();
+    PasswordHash::create(larger, &"other".into(), &mut memory).unwrap();
 
     assert!(hash.verify(&"swordfish".into(), &mut memory).unwrap());
-    for given_back in [Memory::wipe, Memory::release] {
+    for given_back in [Argon2Memory::wipe, Argon2Memory::release] {
         given_back(&mut memory);
         assert!(hash.verify(&"swordfish".into(), &mut memory).unwrap());
     }
@@ -109,7 +109,7 @@ fn too_costly_hash_error_names_the_limit() {
         ),
         (r#"{"hashIterations":99999999999,"algorithm":"pbkdf2"}"#.to_owned(), "PBKDF2 iterations", 5_000_000),
     ] {
-        let refused = Hash::from_keycloak(&credential, secret).unwrap_err();
+        let refused = PasswordHash::from_keycloak(&credential, secret).unwrap_err();
 
         let named = matches!(refused, Error::HashTooCostly { parameter: p, limit: l, .. } if (p, l) == (parameter, limit));
         assert!(named, "{refused}");
@@ -129,17 +129,17 @@ fn malformed_hash_error_names_the_field() {
         (r#"{"hashIterations":0,"algorithm":"pbkdf2"}"#, good.1, "hashIterations"),
         (r#"{"hashIterations":-1,"algorithm":"pbkdf2"}"#, good.1, "hashIterations"),
     ] {
-        let refused = Hash::from_keycloak(credential, secret).unwrap_err();
+        let refused = PasswordHash::from_keycloak(credential, secret).unwrap_err();
         assert!(matches!(refused, Error::HashMalformed(named) if named == member), "{member}: {refused}");
     }
-    let unknown = Hash::from_keycloak(r#"{"hashIterations":10,"algorithm":"firebase-scrypt"}"#, good.1);
+    let unknown = PasswordHash::from_keycloak(r#"{"hashIterations":10,"algorithm":"firebase-scrypt"}"#, good.1);
     assert!(matches!(unknown, Err(Error::HashAlgorithmUnknown(name)) if name == "firebase-scrypt"));
 }
 
 #[test]
 fn policy_selects_parameters_and_outdated_hashes_need_rehash() {
     let default = HashParameters::from_policy(None, None).unwrap();
-    let stored = Hash::from_keycloak(KEYCLOAK_HASHES[0].0, KEYCLOAK_HASHES[0].1).unwrap();
+    let stored = PasswordHash::from_keycloak(KEYCLOAK_HASHES[0].0, KEYCLOAK_HASHES[0].1).unwrap();
 
     assert_eq!(stored.parameters(), &default);
     assert!(!stored.needs_rehash(&default));
@@ -147,7 +147,7 @@ fn policy_selects_parameters_and_outdated_hashes_need_rehash() {
     let sha512 = HashParameters::from_policy(Some("pbkdf2-sha512"), Some(-1)).unwrap();
     assert_eq!((sha512.iterations(), sha512.hash_length()), (210_000, 64));
     let sha256 = HashParameters::from_policy(Some("pbkdf2-sha256"), Some(1_000)).unwrap();
-    assert!(!Hash::from_keycloak(KEYCLOAK_HASHES[2].0, KEYCLOAK_HASHES[2].1).unwrap().needs_rehash(&sha256));
+    assert!(!PasswordHash::from_keycloak(KEYCLOAK_HASHES[2].0, KEYCLOAK_HASHES[2].1).unwrap().needs_rehash(&sha256));
     assert!(HashParameters::from_policy(Some("pbkdf2"), Some(5_000_001)).is_err());
 }
 
@@ -164,9 +164,9 @@ fn decoy_is_stable_per_name_and_covers_every_algorithm() {
         assert!(names.iter().any(|name| drawn(b"key", name) == kind));
     }
     let hash = decoy(b"key", "nobody", &[QUICK]);
-    assert!(!hash.verify(&"".into(), &mut Memory::default()).unwrap());
+    assert!(!hash.verify(&"".into(), &mut Argon2Memory::default()).unwrap());
     assert_eq!(decoy(b"key", "nobody", &[]).parameters(), &HashParameters::default());
-    assert!(Hash::from_keycloak(&hash.credential_data(), &hash.secret_data()).is_ok());
+    assert!(PasswordHash::from_keycloak(&hash.credential_data(), &hash.secret_data()).is_ok());
 }
 
 #[test]
@@ -179,8 +179,8 @@ fn nondefault_salt_length_needs_rehash_and_has_matching_decoys() {
         crate::encoding::base64(&crate::encoding::from_hex(value).unwrap()),
         crate::encoding::base64(b"somesalt")
     );
-    let stored = Hash::from_keycloak(&argon2("id", "1.3", "256", 2, "1"), &secret).unwrap();
-    let same_cost = Hash::from_keycloak(&argon2("id", "1.3", "256", 2, "1"), KEYCLOAK_HASHES[0].1).unwrap();
+    let stored = PasswordHash::from_keycloak(&argon2("id", "1.3", "256", 2, "1"), &secret).unwrap();
+    let same_cost = PasswordHash::from_keycloak(&argon2("id", "1.3", "256", 2, "1"), KEYCLOAK_HASHES[0].1).unwrap();
 
     let decoy = decoy(b"key", "nobody", &[*stored.parameters()]);
 

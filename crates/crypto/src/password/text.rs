@@ -1,6 +1,6 @@
 //! Recognizes a password hash that arrives as one text, as in the column of another system's user table.
 
-use super::{Hash, imported};
+use super::{PasswordHash, imported};
 
 /// The shortest text that counts as a hash. A password that a person has chosen is shorter, or has no such start.
 const MIN_LENGTH: usize = 24;
@@ -13,7 +13,7 @@ const SCHEMES: &str = "$1$ $2$ $2a$ $2b$ $2x$ $2y$ $5$ $6$ $7$ $y$ $gy$ $p$ $h$ 
 /// The lengths of MD5, SHA-1 and the SHA-2 digests in hexadecimal.
 const HEX_LENGTHS: [usize; 6] = [32, 40, 56, 64, 96, 128];
 
-impl Hash {
+impl PasswordHash {
     /// Reads a hash in the modular crypt, PHC or Django form; `None` if it is in none, or exceeds a limit.
     pub fn from_text(text: &str) -> Option<Self> {
         let text = unquoted(text);
@@ -58,7 +58,7 @@ fn unquoted(text: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Secret, password::Memory};
+    use crate::{Secret, password::Argon2Memory};
 
     /// The hashes are from Python's `hashlib`, `argon2-cffi` and `bcrypt`.
     #[test]
@@ -75,10 +75,10 @@ mod tests {
             "bcrypt$$2b$04$BF6E3FyvyzljE0OcJj8U8OZcoJVBomI1oiNJLyWGowRUX7BXFog0a",
             "{bcrypt}$2b$04$BF6E3FyvyzljE0OcJj8U8OZcoJVBomI1oiNJLyWGowRUX7BXFog0a",
         ] {
-            let read = Hash::from_text(text).expect(text);
-            let stored = Hash::from_keycloak(&read.credential_data(), &read.secret_data()).expect(text);
+            let read = PasswordHash::from_text(text).expect(text);
+            let stored = PasswordHash::from_keycloak(&read.credential_data(), &read.secret_data()).expect(text);
             let verifies =
-                |password: &str| stored.verify(&Secret::new(password), &mut Memory::default()).expect(text);
+                |password: &str| stored.verify(&Secret::new(password), &mut Argon2Memory::default()).expect(text);
 
             assert!(is_hash_text(text) && verifies("password") && !verifies(text), "{text}");
         }
@@ -95,7 +95,7 @@ mod tests {
             "pbkdf2_sha256$1000$somesalt$",
             "{SSHA}W6ph5Mm5Pz8GgiULbPgzG37mj9gxMjM0",
         ] {
-            assert!(is_hash_text(text) && Hash::from_text(text).is_none(), "{text}");
+            assert!(is_hash_text(text) && PasswordHash::from_text(text).is_none(), "{text}");
         }
     }
 

@@ -12,7 +12,7 @@ use x509_parser::{
 
 use super::{
     der::{BIT_STRING, CONSTRUCTED, Reader, Signed},
-    name::Name,
+    name::X500Name,
 };
 use crate::digest;
 
@@ -42,13 +42,13 @@ impl<'a> Certificate<'a> {
     }
 
     /// The subject's name.
-    pub fn subject(&self) -> Name<'_> {
-        Name::of(self.fields.subject())
+    pub fn subject(&self) -> X500Name<'_> {
+        X500Name::of(self.fields.subject())
     }
 
     /// The issuer's name.
-    pub fn issuer(&self) -> Name<'_> {
-        Name::of(self.fields.issuer())
+    pub fn issuer(&self) -> X500Name<'_> {
+        X500Name::of(self.fields.issuer())
     }
 
     /// Returns the serial number in two's complement.

@@ -8,7 +8,7 @@ use x509_parser::prelude::{FromDer as _, GeneralName, X509Name};
 use super::{
     certificate::Certificate,
     der::{self, CONSTRUCTED, INTEGER, PRIMITIVE, Reader, SEQUENCE, Signed},
-    name::Name,
+    name::X500Name,
 };
 
 const DELTA_INDICATOR: &str = "2.5.29.27";
@@ -60,7 +60,7 @@ impl Crl {
     fn read(bytes: &[u8]) -> Option<Self> {
         let mut fields = Reader(Signed::read(bytes)?.data.content);
         let (_version, _algorithm) = (fields.take(INTEGER), fields.take(SEQUENCE)?);
-        let issuer = Name::of(&X509Name::from_der(fields.element(SEQUENCE)?.encoded).ok()?.1).canonical();
+        let issuer = X500Name::of(&X509Name::from_der(fields.element(SEQUENCE)?.encoded).ok()?.1).canonical();
         let (this_update, next_update) = (fields.time()?, fields.time());
         let mut crl = Self { issuer, this_update, next_update, ..Self::default() };
         let mut entries = Reader(fields.take(SEQUENCE).unwrap_or_default());

@@ -17,7 +17,7 @@ const STANDARD: [&str; 9] = ["CN", "C", "L", "ST", "STREET", "O", "OU", "UID", "
 
 /// The relative names of a distinguished name in the order of its text, which is the reverse of its encoding.
 #[derive(Debug)]
-pub struct Name<'a>(Vec<Vec<Attribute<'a>>>);
+pub struct X500Name<'a>(Vec<Vec<Attribute<'a>>>);
 
 #[derive(Debug)]
 struct Attribute<'a> {
@@ -25,7 +25,7 @@ struct Attribute<'a> {
     value: Any<'a>,
 }
 
-impl<'a> Name<'a> {
+impl<'a> X500Name<'a> {
     pub(super) fn of(name: &X509Name<'a>) -> Self {
         let mut parts: Vec<_> = name
             .iter_rdn()

@@ -21,7 +21,7 @@ const MALFORMED: &str = "the response is malformed";
 
 /// The status of a certificate that its responder knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Status {
+pub enum OcspStatus {
     /// It is not revoked.
     Good,
     /// It is revoked.
@@ -30,7 +30,7 @@ pub enum Status {
 
 /// The question about one certificate.
 #[derive(Debug)]
-pub struct Query<'a> {
+pub struct OcspQuery<'a> {
     /// The certificate.
     pub certificate: &'a Certificate<'a>,
     /// Its CA.
@@ -43,7 +43,7 @@ pub struct Query<'a> {
     pub now_secs: i64,
 }
 
-impl Query<'_> {
+impl OcspQuery<'_> {
     /// Encodes the request.
     pub fn request(&self) -> Vec<u8> {
         let id = element(SEQUENCE, &[&element(SEQUENCE, &[SHA1]), &self.names()]);
@@ -72,7 +72,7 @@ impl Query<'_> {
     ///
     /// # Errors
     /// The reason why it determines no status.
-    pub fn status(&self, response: &[u8]) -> Result<Status, &'static str> {
+    pub fn status(&self, response: &[u8]) -> Result<OcspStatus, &'static str> {
         let mut outer = Reader::of_sequence(response).ok_or(MALFORMED)?;
         if outer.take(ENUMERATED).ok_or(MALFORMED)? != [0] {
             return Err("the responder returned an error");
@@ -95,11 +95,11 @@ impl Query<'_> {
         Err("the response is about another certificate")
     }
 
-    fn read_answer(&self, mut answer: Reader<'_>, of_response: &[u8]) -> Result<Status, &'static str> {
+    fn read_answer(&self, mut answer: Reader<'_>, of_response: &[u8]) -> Result<OcspStatus, &'static str> {
         let status = answer.any().ok_or(MALFORMED)?.tag;
         // A signed revocation counts whatever its age, so that failing open cannot admit the certificate.
         if status == CONSTRUCTED + 1 {
-            return Ok(Status::Revoked);
+            return Ok(OcspStatus::Revoked);
         }
         let this_update = answer.time().ok_or(MALFORMED)?;
         let next_update = answer.take(CONSTRUCTED).map_or(Some(this_update), |next| Reader(next).time());
@@ -120,7 +120,7 @@ impl Query<'_> {
             }
         }
         if status == PRIMITIVE {
-            Ok(Status::Good)
+            Ok(OcspStatus::Good)
         } else {
             Err("the responder does not know the certificate")
         }

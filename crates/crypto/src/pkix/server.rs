@@ -17,7 +17,7 @@ const SERVER_USAGES: [&str; 2] = ["1.3.6.1.5.5.7.3.1", "2.5.29.37.0"];
 /// The reason why a server's certificate is refused, with the remedy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages describe the variants")]
-pub enum Fault {
+pub enum ServerCertificateFault {
     #[error(
         "the server's certificate is not from a trusted CA; add its CA, with any intermediate CA that the server \
          does not send, or the certificate itself to truststore.paths (KC_TRUSTSTORE_PATHS) and restart Keyraft"
@@ -65,7 +65,7 @@ pub enum Fault {
     Unusable,
 }
 
-impl Fault {
+impl ServerCertificateFault {
     /// Classifies an error of path validation that `rustls` has no name for.
     pub fn of(error: &(dyn std::error::Error + 'static)) -> Self {
         match error.downcast_ref::<webpki::Error>() {
@@ -80,7 +80,7 @@ impl Fault {
 
 /// The result for a certificate that is not refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum ServerCertificateVerdict {
     /// It is valid for the host.
     Trusted,
     /// Ordinary path validation must decide.
@@ -91,51 +91,51 @@ pub enum Verdict {
 /// signature.
 ///
 /// # Errors
-/// [`Fault`].
+/// [`ServerCertificateFault`].
 pub fn verify(
     trust: &TrustStore,
     chain: &[CertificateDer<'static>],
     host: &ServerName<'_>,
     now: i64,
-) -> Result<Verdict, Fault> {
-    let first = chain.first().ok_or(Fault::Unusable)?;
-    let leaf = Certificate::read(first).ok_or(Fault::Unusable)?;
+) -> Result<ServerCertificateVerdict, ServerCertificateFault> {
+    let first = chain.first().ok_or(ServerCertificateFault::Unusable)?;
+    let leaf = Certificate::read(first).ok_or(ServerCertificateFault::Unusable)?;
     if !leaf.is_valid_at(now) {
         let is_early = now < leaf.fields.validity().not_before.timestamp();
-        return Err(if is_early { Fault::NotValidYet } else { Fault::Expired });
+        return Err(if is_early { ServerCertificateFault::NotValidYet } else { ServerCertificateFault::Expired });
     }
     // The truststore may list the certificates of clients, which must not impersonate a server.
     if leaf.extension(EXTENDED_KEY_USAGE).is_some()
         && !leaf.extended_key_usages().iter().any(|usage| SERVER_USAGES.contains(&usage.as_str()))
     {
-        return Err(Fault::Purpose);
+        return Err(ServerCertificateFault::Purpose);
     }
     let is_listed = trust.certificates().contains(first);
     if leaf.extension(ALTERNATIVE_NAMES).is_some() {
         if !is_listed {
-            return Ok(Verdict::Undecided);
+            return Ok(ServerCertificateVerdict::Undecided);
         }
-        let parsed = EndEntityCert::try_from(first).map_err(|_| Fault::Unusable)?;
+        let parsed = EndEntityCert::try_from(first).map_err(|_| ServerCertificateFault::Unusable)?;
         return parsed
             .verify_is_valid_for_subject_name(host)
-            .map(|()| Verdict::Trusted)
-            .map_err(|_| Fault::Name);
+            .map(|()| ServerCertificateVerdict::Trusted)
+            .map_err(|_| ServerCertificateFault::Name);
     }
     if !is_listed {
         let Some(path) = trust.path_for(chain, now, KeyUsage::server_auth()) else {
-            return Ok(Verdict::Undecided);
+            return Ok(ServerCertificateVerdict::Undecided);
         };
         // Prevents a bypass of name constraints: path validation does not apply them to the common name.
         if path
             .iter()
             .any(|der| Certificate::read(der).is_none_or(|it| it.extension(NAME_CONSTRAINTS).is_some()))
         {
-            return Err(Fault::NameConstraints);
+            return Err(ServerCertificateFault::NameConstraints);
         }
     }
     // The last one is the most specific (RFC 2818 §3.1).
     let name = leaf.fields.subject().iter_common_name().last().and_then(|name| name.as_str().ok());
-    if name.is_some_and(|name| names(name, host)) { Ok(Verdict::Trusted) } else { Err(Fault::Name) }
+    if name.is_some_and(|name| names(name, host)) { Ok(ServerCertificateVerdict::Trusted) } else { Err(ServerCertificateFault::Name) }
 }
 
 /// Whether a common name stands for the host. A wildcard is the whole first label, before at least two others.

@@ -11,7 +11,7 @@ use super::{
     certificate::Certificate,
     crl::{self, Crl},
     der::{BIT_STRING, CONSTRUCTED, ENUMERATED, INTEGER, OCTET_STRING, OID, PRIMITIVE, SEQUENCE, Signed},
-    ocsp::{Query, Status},
+    ocsp::{OcspQuery, OcspStatus},
 };
 use crate::{der::element, digest};
 
@@ -93,9 +93,9 @@ impl Pki {
         sequence(&[&[ENUMERATED, 1, 0], &element(CONSTRUCTED, &[&sequence(&[&ocsp(1), &octets(&basic)])])])
     }
 
-    fn status(&self, response: &[u8], now_secs: i64) -> Result<Status, &'static str> {
+    fn status(&self, response: &[u8], now_secs: i64) -> Result<OcspStatus, &'static str> {
         let [user, ca] = self.path();
-        Query { certificate: &user, issuer: &ca, responder: None, nonce: [1; 16], now_secs }.status(response)
+        OcspQuery { certificate: &user, issuer: &ca, responder: None, nonce: [1; 16], now_secs }.status(response)
     }
 }
 
@@ -133,10 +133,10 @@ fn crl_admits_only_a_certificate_that_it_covers_and_does_not_list() {
 #[test]
 fn ocsp_response_is_good_only_if_it_is_signed_current_and_for_this_request() {
     let pki = Pki::new();
-    assert_eq!(pki.status(&pki.response(&pki, SERIAL, GOOD, 1), NOW), Ok(Status::Good));
+    assert_eq!(pki.status(&pki.response(&pki, SERIAL, GOOD, 1), NOW), Ok(OcspStatus::Good));
     assert_eq!(
         pki.status(&pki.response(&pki, SERIAL, &[CONSTRUCTED + 1, 0], 2), NOW + 9_000),
-        Ok(Status::Revoked)
+        Ok(OcspStatus::Revoked)
     );
     for (response, now, reason) in [
         (pki.response(&Pki::new(), SERIAL, GOOD, 1), NOW, "not signed"),
@@ -164,7 +164,7 @@ proptest! {
         let response = damaged(pki.response(&pki, SERIAL, &[CONSTRUCTED + 1, 0], 1));
 
         prop_assert!(pki.check(damaged(pki.crl(SERIAL, POINT, CrlScope::UserCertsOnly)), NOW).is_err());
-        prop_assert_ne!(pki.status(&response, NOW), Ok(Status::Good));
+        prop_assert_ne!(pki.status(&response, NOW), Ok(OcspStatus::Good));
         // Reading a damaged certificate must not panic.
         if let Some(user) = Certificate::read(&damaged(pki.user.clone())) {
             drop((user.subject().canonical(), user.issuer().text(), user.other_name(), user.crl_urls()));

@@ -8,7 +8,7 @@ use crate::keys::{Curve, PublicKey};
 /// The signature algorithm of a credential or an attestation statement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the variants are the names in a WebAuthn policy")]
-pub enum Algorithm {
+pub enum CoseAlgorithm {
     ES256,
     ES384,
     ES512,
@@ -22,7 +22,7 @@ pub enum Algorithm {
     RS1,
 }
 
-impl Algorithm {
+impl CoseAlgorithm {
     /// All algorithms, in order of preference.
     pub const ALL: [Self; 11] = [
         Self::ES256,

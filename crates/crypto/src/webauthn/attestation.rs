@@ -6,7 +6,7 @@ use rustls_pki_types::CertificateDer;
 use super::authenticator_data::{AttestedCredential, AuthenticatorData};
 use super::cbor::Map;
 use super::certificate::Chain;
-use super::{Algorithm, Error, MAX_OBJECT, android_key, tpm};
+use super::{CoseAlgorithm, Error, MAX_OBJECT, android_key, tpm};
 use crate::encoding;
 
 const BAD_SIGNATURE: Error = Error::AttestationInvalid("wrong signature");
@@ -124,18 +124,18 @@ pub(super) fn require(holds: bool, fault: &'static str) -> Result<(), Error> {
     if holds { Ok(()) } else { Err(Error::AttestationInvalid(fault)) }
 }
 
-fn signature_of(statement: &Map) -> Result<(Algorithm, &[u8]), Error> {
+fn signature_of(statement: &Map) -> Result<(CoseAlgorithm, &[u8]), Error> {
     let (Some(algorithm), Some(signature)) = (statement.integer("alg"), statement.bytes("sig")) else {
         return Err(Error::AttestationInvalid("alg or sig is missing"));
     };
-    Ok((Algorithm::from_cose_id(algorithm)?, signature))
+    Ok((CoseAlgorithm::from_cose_id(algorithm)?, signature))
 }
 
 /// Verifies `sig` over `message` with the first certificate of `x5c`. Returns `x5c` and `alg`.
 pub(super) fn signed_by_certificate<'a>(
     statement: &'a Map,
     message: &[u8],
-) -> Result<(Chain<'a>, Algorithm), Error> {
+) -> Result<(Chain<'a>, CoseAlgorithm), Error> {
     let (algorithm, signature) = signature_of(statement)?;
     let chain = Chain::from_x5c(statement.get("x5c").ok_or(Error::AttestationInvalid("x5c is missing"))?)?;
     algorithm.parse_key(&chain.public_key()?)?.verify_sig(message, signature).map_err(|_| BAD_SIGNATURE)?;
@@ -171,7 +171,7 @@ fn fido_u2f<'a>(
         return Err(Error::AttestationInvalid("x5c or sig is missing"));
     };
     let chain = Chain::from_x5c(x5c)?;
-    if chain.has_intermediates() || credential.key.algorithm != Algorithm::ES256 {
+    if chain.has_intermediates() || credential.key.algorithm != CoseAlgorithm::ES256 {
         return Err(Error::AttestationInvalid("fido-u2f needs one certificate and an ES256 credential"));
     }
     // Prevents model spoofing: this format's signature does not cover the AAGUID.
@@ -180,7 +180,7 @@ fn fido_u2f<'a>(
     }
     let point = credential.key.public.raw();
     let signed = [&[0][..], &data.rp_id_hash, client_data_hash, credential.id, &point].concat();
-    let key = Algorithm::ES256.parse_key(&chain.public_key()?)?;
+    let key = CoseAlgorithm::ES256.parse_key(&chain.public_key()?)?;
     key.verify_sig(&signed, signature).map_err(|_| BAD_SIGNATURE)?;
     Ok(Signer::Certificate(chain))
 }

@@ -2,7 +2,7 @@
 
 use super::cbor::Map;
 use super::cose::CoseKey;
-use super::{Error, Expected, MAX_CREDENTIAL_ID, MAX_OBJECT};
+use super::{Error, CeremonyExpectations, MAX_CREDENTIAL_ID, MAX_OBJECT};
 use crate::digest;
 
 const TRUNCATED: Error = Error::Malformed("truncated authenticator data");
@@ -74,7 +74,7 @@ impl<'a> AuthenticatorData<'a> {
         Ok(Self { rp_id_hash, flags, counter, credential })
     }
 
-    pub(super) fn check(&self, expected: &Expected<'_>) -> Result<(), Error> {
+    pub(super) fn check(&self, expected: &CeremonyExpectations<'_>) -> Result<(), Error> {
         if self.rp_id_hash != digest::sha256(expected.rp_id.as_bytes()) {
             return Err(Error::RpIdMismatch);
         }

@@ -4,7 +4,7 @@ use aws_lc_rs::signature::ParsedPublicKey;
 use ciborium::Value;
 
 use super::cbor::Map;
-use super::{Algorithm, Error};
+use super::{CoseAlgorithm, Error};
 use crate::keys::{Curve, PublicKey};
 
 const KEY_TYPE: i64 = 1;
@@ -18,7 +18,7 @@ const ED25519: i64 = 6;
 
 /// A valid public key with the one algorithm that it is used with.
 pub(super) struct CoseKey {
-    pub(super) algorithm: Algorithm,
+    pub(super) algorithm: CoseAlgorithm,
     pub(super) public: PublicKey,
     parsed: ParsedPublicKey,
 }
@@ -27,7 +27,7 @@ impl CoseKey {
     /// Reads a key. The labels -1, -2 and -3 are `crv`, `x` and `y`; in an RSA key, -1 and -2 are `n` and `e`.
     pub(super) fn from_map(map: &Map) -> Result<Self, Error> {
         const INCOMPLETE: Error = Error::KeyUnusable("missing or invalid parameter");
-        let algorithm = Algorithm::from_cose_id(map.integer(ALGORITHM).ok_or(INCOMPLETE)?)?;
+        let algorithm = CoseAlgorithm::from_cose_id(map.integer(ALGORITHM).ok_or(INCOMPLETE)?)?;
         let bytes = |label: i64| map.bytes(label).ok_or(INCOMPLETE);
         let public = match (map.integer(KEY_TYPE), map.integer(-1)) {
             (Some(OKP), Some(ED25519)) => PublicKey::from_ed25519(bytes(-2)?).map_err(|_| INCOMPLETE)?,

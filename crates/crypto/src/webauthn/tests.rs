@@ -39,12 +39,12 @@ fn vector(kind: &str, name: &str) -> &'static Value {
     vectors(kind).iter().find(|vector| vector["name"] == name).unwrap()
 }
 
-fn ceremony() -> Expected<'static> {
-    Expected { rp_id: "example.com", origins: &*ORIGINS, requires_user_verification: true }
+fn ceremony() -> CeremonyExpectations<'static> {
+    CeremonyExpectations { rp_id: "example.com", origins: &*ORIGINS, requires_user_verification: true }
 }
 
 fn expecting(attestation: AttestationPolicy<'_>) -> ExpectedRegistration<'_> {
-    ExpectedRegistration { ceremony: ceremony(), algorithms: &Algorithm::ALL, attestation }
+    ExpectedRegistration { ceremony: ceremony(), algorithms: &CoseAlgorithm::ALL, attestation }
 }
 
 fn direct() -> AttestationPolicy<'static> {
@@ -65,7 +65,7 @@ fn stored(vector: &Value, counter: u32) -> StoredCredential {
     StoredCredential::parse(&data.to_string()).unwrap()
 }
 
-fn authenticate(expected: &Expected<'_>, stored: &StoredCredential, response: &Value) -> Result<u32, Error> {
+fn authenticate(expected: &CeremonyExpectations<'_>, stored: &StoredCredential, response: &Value) -> Result<u32, Error> {
     let [client, data, signature] =
         ["clientDataJSON", "authenticatorData", "signature"].map(|name| bytes(&response[name]));
     verify_assertion(expected, stored, &client, &data, &signature).map(|assertion| assertion.counter)
@@ -84,7 +84,7 @@ fn registrations_get_the_verdict_of_fido2() {
     assert_eq!(vectors("registrations").len(), 45);
     for vector in vectors("registrations") {
         let algorithms: Vec<_> =
-            text(&vector["algorithms"]).split(',').filter_map(Algorithm::from_name).collect();
+            text(&vector["algorithms"]).split(',').filter_map(CoseAlgorithm::from_name).collect();
         let mut expected =
             expecting(AttestationPolicy { conveyance: text(&vector["conveyance"]), ..direct() });
         expected.algorithms = &algorithms;
@@ -98,7 +98,7 @@ fn assertions_get_the_verdict_of_fido2() {
     assert_eq!(vectors("assertions").len(), 39);
     for vector in vectors("assertions") {
         let expected =
-            Expected { requires_user_verification: vector["requiresVerification"] == true, ..ceremony() };
+            CeremonyExpectations { requires_user_verification: vector["requiresVerification"] == true, ..ceremony() };
         compare(vector, "fido2", &authenticate(&expected, &stored(vector, 0), vector));
     }
 }
@@ -108,7 +108,7 @@ fn credentials_are_read_and_written_byte_for_byte_as_in_keycloak() {
     assert_eq!(KEYCLOAK.len(), 8);
     for vector in KEYCLOAK.iter() {
         let origins = [text(&vector["origin"]).to_owned()];
-        let ceremony = Expected { rp_id: text(&vector["rpId"]), origins: &origins, ..ceremony() };
+        let ceremony = CeremonyExpectations { rp_id: text(&vector["rpId"]), origins: &origins, ..ceremony() };
         let expected = ExpectedRegistration { ceremony, ..expecting(AttestationPolicy::default()) };
         let mut ours = register(&expected, &vector["registration"]).unwrap().credential;
         ours.set_transports(["usb", "<b>", "usb"]);

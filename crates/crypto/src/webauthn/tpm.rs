@@ -8,7 +8,7 @@ use super::attestation::{require, signed_by_certificate};
 use super::authenticator_data::AttestedCredential;
 use super::cbor::Map;
 use super::certificate::Chain;
-use super::{Algorithm, Error};
+use super::{CoseAlgorithm, Error};
 use crate::digest::DigestAlgorithm;
 use crate::keys::{Curve, PublicKey};
 
@@ -46,14 +46,14 @@ pub(super) fn verify<'a>(
     Ok(chain)
 }
 
-fn hash_of(algorithm: Algorithm) -> Option<DigestAlgorithm> {
+fn hash_of(algorithm: CoseAlgorithm) -> Option<DigestAlgorithm> {
     match algorithm {
         // Windows Hello's attestation keys sign with SHA-1, whatever the credential's algorithm is.
-        Algorithm::RS1 => Some(DigestAlgorithm::Sha1),
-        Algorithm::ES256 | Algorithm::RS256 | Algorithm::PS256 => Some(DigestAlgorithm::Sha256),
-        Algorithm::ES384 | Algorithm::RS384 | Algorithm::PS384 => Some(DigestAlgorithm::Sha384),
-        Algorithm::ES512 | Algorithm::RS512 | Algorithm::PS512 => Some(DigestAlgorithm::Sha512),
-        Algorithm::Ed25519 => None,
+        CoseAlgorithm::RS1 => Some(DigestAlgorithm::Sha1),
+        CoseAlgorithm::ES256 | CoseAlgorithm::RS256 | CoseAlgorithm::PS256 => Some(DigestAlgorithm::Sha256),
+        CoseAlgorithm::ES384 | CoseAlgorithm::RS384 | CoseAlgorithm::PS384 => Some(DigestAlgorithm::Sha384),
+        CoseAlgorithm::ES512 | CoseAlgorithm::RS512 | CoseAlgorithm::PS512 => Some(DigestAlgorithm::Sha512),
+        CoseAlgorithm::Ed25519 => None,
     }
 }
 

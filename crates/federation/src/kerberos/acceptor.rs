@@ -1,22 +1,22 @@
 //! Verifies an `AP-REQ` and builds the `AP-REP` of mutual authentication (RFC 4120 §3.2).
 
-use keyraft_crypto::{digest, kerberos::Key};
+use keyraft_crypto::{digest, kerberos::KerberosKey};
 use keyraft_model::UnixMs;
 
 use super::{
     KerberosError::{self, Malformed, Refused},
-    MAX_SKEW, Principal, Service, Token,
+    MAX_SKEW, KerberosPrincipal, KerberosService, SpnegoToken,
     der::{self, Fields, flag},
     messages::{self, Encrypted, Usage, VERSION, tag},
 };
 
 pub(super) const MUTUAL_REQUIRED: u32 = flag(2);
 
-/// A verified token. The caller must refuse it if it has seen the same [`Accepted::id`] before.
+/// A verified token. The caller must refuse it if it has seen the same [`AcceptedToken::id`] before.
 #[derive(Debug)]
-pub struct Accepted {
+pub struct AcceptedToken {
     /// The authenticated principal.
-    pub client: Principal,
+    pub client: KerberosPrincipal,
     /// A digest of the encrypted authenticator, which stays the same however the token is wrapped.
     pub id: [u8; 32],
     /// The authenticator's time. It is accepted for [`MAX_SKEW`] before and after.
@@ -25,12 +25,12 @@ pub struct Accepted {
     pub reply: Option<Vec<u8>>,
 }
 
-impl Service {
+impl KerberosService {
     /// Verifies a client's token.
     ///
     /// # Errors
     /// [`KerberosError::Refused`], [`KerberosError::Malformed`].
-    pub fn accept(&self, token: &Token<'_>, now: UnixMs) -> Result<Accepted, KerberosError> {
+    pub fn accept(&self, token: &SpnegoToken<'_>, now: UnixMs) -> Result<AcceptedToken, KerberosError> {
         let request = Fields::of_message(token.request, tag::AP_REQ)?;
         if (request.integer(0)?, request.integer(1)?) != (VERSION.into(), tag::AP_REQ.into()) {
             return Err(Malformed("not an AP-REQ of Kerberos 5"));
@@ -49,7 +49,7 @@ impl Service {
         }
         let is_mutual = request.flags(2)? & MUTUAL_REQUIRED != 0;
         let ap_reply = is_mutual.then(|| ap_reply(&authenticator, &ticket.session_key)).transpose()?;
-        Ok(Accepted {
+        Ok(AcceptedToken {
             client: ticket.client,
             id: digest::sha256(encrypted.cipher),
             issued,
@@ -59,7 +59,7 @@ impl Service {
 }
 
 /// Proves the service to the client by returning the authenticator's time under the session key.
-fn ap_reply(authenticator: &Fields<'_>, session_key: &Key) -> Result<Vec<u8>, KerberosError> {
+fn ap_reply(authenticator: &Fields<'_>, session_key: &KerberosKey) -> Result<Vec<u8>, KerberosError> {
     let (time, microseconds) = (authenticator.get(5)?.to_vec(), authenticator.get(4)?.to_vec());
     let part =
         der::message(tag::AP_REP_PART, &[(0, time), (1, microseconds), (3, der::integer(messages::nonce()))]);

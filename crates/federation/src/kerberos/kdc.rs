@@ -8,7 +8,7 @@ use std::{io, sync::Arc, time::Duration};
 
 use keyraft_crypto::{
     Secret,
-    kerberos::{EncryptionType, Key},
+    kerberos::{EncryptionType, KerberosKey},
 };
 use keyraft_model::{DurationMs, UnixMs};
 use tokio::{
@@ -19,7 +19,7 @@ use tokio::{
 use super::{
     Address,
     KerberosError::{self, Malformed, Misconfigured, Refused, Unreachable},
-    Principal, Service,
+    KerberosPrincipal, KerberosService,
     der::{self, APPLICATION, Fields, GENERAL_STRING},
     krb5_conf,
     messages::{self, Encrypted, Usage, VERSION, tag},
@@ -60,9 +60,9 @@ pub(super) fn explanation(code: i64) -> &'static str {
 /// The KDCs of a service's realm.
 #[derive(Debug)]
 pub struct Kdc<'a> {
-    service: &'a Service,
+    service: &'a KerberosService,
     /// The principal for which tickets are requested.
-    target: &'a Principal,
+    target: &'a KerberosPrincipal,
     addresses: Vec<Address>,
     network: Arc<dyn Network>,
 }
@@ -80,14 +80,14 @@ impl<'a> Kdc<'a> {
     ///
     /// # Errors
     /// [`KerberosError::Misconfigured`].
-    pub async fn find(service: &'a Service, network: Arc<dyn Network>) -> Result<Self, KerberosError> {
+    pub async fn find(service: &'a KerberosService, network: Arc<dyn Network>) -> Result<Self, KerberosError> {
         let mut kdc = Self::at(service, Vec::new(), network)?;
         kdc.addresses = krb5_conf::find(kdc.target.realm()).await?;
         Ok(kdc)
     }
 
     pub(super) fn at(
-        service: &'a Service,
+        service: &'a KerberosService,
         addresses: Vec<Address>,
         network: Arc<dyn Network>,
     ) -> Result<Self, KerberosError> {
@@ -169,14 +169,14 @@ impl<'a> Kdc<'a> {
         if is_genuine { Ok(true) } else { Err(Refused("the KDC's reply does not belong to its ticket")) }
     }
 
-    fn client(&self, name: &str) -> Option<Principal> {
-        Principal::new(&name.split('/').collect::<Vec<_>>(), self.target.realm())
+    fn client(&self, name: &str) -> Option<KerberosPrincipal> {
+        KerberosPrincipal::new(&name.split('/').collect::<Vec<_>>(), self.target.realm())
     }
 
     /// Encodes an `AS-REQ`.
     fn request(
         &self,
-        client: &Principal,
+        client: &KerberosPrincipal,
         preauthentication: Option<Vec<u8>>,
         nonce: u32,
         now: UnixMs,
@@ -244,19 +244,19 @@ fn refusal(code: i64) -> Result<bool, KerberosError> {
 }
 
 /// Encodes a `PA-ENC-TIMESTAMP`.
-fn timestamp(key: &Key, now: UnixMs) -> Result<Vec<u8>, KerberosError> {
+fn timestamp(key: &KerberosKey, now: UnixMs) -> Result<Vec<u8>, KerberosError> {
     let encrypted = messages::encrypt(key, Usage::Timestamp, &der::sequence(&[(0, der::time(now))]))?;
     Ok(der::sequence(&[(1, der::integer(PA_ENC_TIMESTAMP)), (2, der::octets(&encrypted))]))
 }
 
 impl Derivation {
-    fn usual(kind: EncryptionType, client: &Principal) -> Self {
+    fn usual(kind: EncryptionType, client: &KerberosPrincipal) -> Self {
         let salt = [client.realm()].into_iter().chain(client.components()).flat_map(str::bytes).collect();
         Self { kind, salt, iterations: kind.default_iterations() }
     }
 
     /// Reads the AES entries of the `PA-ETYPE-INFO2` in a list of `PA-DATA`.
-    fn offered(data: &[u8], client: &Principal) -> Result<Vec<Self>, KerberosError> {
+    fn offered(data: &[u8], client: &KerberosPrincipal) -> Result<Vec<Self>, KerberosError> {
         let mut offered = Vec::new();
         for item in der::items(data)? {
             let item = Fields::read(item)?;
@@ -269,7 +269,7 @@ impl Derivation {
         Ok(offered)
     }
 
-    fn read(entry: &Fields<'_>, client: &Principal) -> Result<Option<Self>, KerberosError> {
+    fn read(entry: &Fields<'_>, client: &KerberosPrincipal) -> Result<Option<Self>, KerberosError> {
         let Some(kind) = EncryptionType::from_number(entry.integer(0)?) else { return Ok(None) };
         let mut derivation = Self::usual(kind, client);
         if let Some(salt) = entry.optional(1) {
@@ -285,12 +285,12 @@ impl Derivation {
         Ok(Some(derivation))
     }
 
-    async fn key(&self, password: &Secret) -> Result<Key, KerberosError> {
+    async fn key(&self, password: &Secret) -> Result<KerberosKey, KerberosError> {
         let (Self { kind, salt, iterations }, password) = (self.clone(), password.clone());
         let permit = DERIVATIONS.acquire().await;
         let derived = tokio::task::spawn_blocking(move || {
             let _permit = permit;
-            Key::from_password(kind, &password, &salt, iterations)
+            KerberosKey::from_password(kind, &password, &salt, iterations)
         });
         derived.await.ok().and_then(Result::ok).ok_or(Refused("the password's key cannot be derived"))
     }

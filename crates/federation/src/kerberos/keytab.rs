@@ -1,8 +1,8 @@
 //! Reads the keytab files (format 0x0502) of MIT Kerberos, Heimdal, Samba and `ktpass`.
 
-use keyraft_crypto::kerberos::{EncryptionType, Key};
+use keyraft_crypto::kerberos::{EncryptionType, KerberosKey};
 
-use super::Principal;
+use super::KerberosPrincipal;
 
 /// The usable keys of a keytab.
 #[derive(Debug)]
@@ -12,10 +12,10 @@ pub(super) struct Keytab {
 
 #[derive(Debug)]
 pub(super) struct Entry {
-    pub(super) principal: Principal,
+    pub(super) principal: KerberosPrincipal,
     /// The key version number (`kvno`).
     pub(super) version: u32,
-    pub(super) key: Key,
+    pub(super) key: KerberosKey,
 }
 
 impl Keytab {
@@ -39,7 +39,7 @@ impl Keytab {
     /// another version than Active Directory sends.
     pub(super) fn find(
         &self,
-        service: &Principal,
+        service: &KerberosPrincipal,
         kind: EncryptionType,
         version: Option<i64>,
     ) -> Option<&Entry> {
@@ -59,10 +59,10 @@ impl Entry {
         record.take(8)?;
         let [short_version] = record.array()?;
         let kind = EncryptionType::from_number(u16::from_be_bytes(record.array()?).into())?;
-        let key = Key::new(kind, record.counted()?)?;
+        let key = KerberosKey::new(kind, record.counted()?)?;
         let version = record.array().map(u32::from_be_bytes).filter(|version| *version != 0);
         let version = version.unwrap_or(short_version.into());
-        Some(Self { principal: Principal::new(&components, realm)?, version, key })
+        Some(Self { principal: KerberosPrincipal::new(&components, realm)?, version, key })
     }
 }
 

@@ -1,14 +1,14 @@
 //! The structures that several Kerberos messages share (RFC 4120 §5.2), and their assigned numbers.
 
 use keyraft_crypto::{
-    kerberos::{EncryptionType, Key},
+    kerberos::{EncryptionType, KerberosKey},
     random,
 };
 use zeroize::Zeroizing;
 
 use super::{
     KerberosError::{self, Malformed, Refused},
-    Principal,
+    KerberosPrincipal,
     der::{self, Fields},
 };
 
@@ -59,33 +59,33 @@ impl<'a> Encrypted<'a> {
         })
     }
 
-    pub(super) fn decrypt(&self, key: &Key, usage: Usage) -> Option<Zeroizing<Vec<u8>>> {
+    pub(super) fn decrypt(&self, key: &KerberosKey, usage: Usage) -> Option<Zeroizing<Vec<u8>>> {
         key.decrypt(usage as u32, self.cipher).filter(|_| key.kind() == self.kind)
     }
 }
 
 /// Encodes an `EncryptedData`.
-pub(super) fn encrypt(key: &Key, usage: Usage, plaintext: &[u8]) -> Result<Vec<u8>, KerberosError> {
+pub(super) fn encrypt(key: &KerberosKey, usage: Usage, plaintext: &[u8]) -> Result<Vec<u8>, KerberosError> {
     let cipher = key.encrypt(usage as u32, plaintext).map_err(|_| Refused("encryption failed"))?;
     Ok(der::sequence(&[(0, der::integer(key.kind().number())), (2, der::octets(&cipher))]))
 }
 
 /// Reads an `EncryptionKey`.
-pub(super) fn read_key(fields: &Fields<'_>) -> Result<Key, KerberosError> {
+pub(super) fn read_key(fields: &Fields<'_>) -> Result<KerberosKey, KerberosError> {
     let kind = EncryptionType::from_number(fields.integer(0)?).ok_or(OTHER_TYPE)?;
-    Key::new(kind, fields.octets(1)?).ok_or(Malformed("a key has the wrong length"))
+    KerberosKey::new(kind, fields.octets(1)?).ok_or(Malformed("a key has the wrong length"))
 }
 
 /// Reads the realm in the field with this number, and the `PrincipalName` in the next one.
-pub(super) fn read_principal(fields: &Fields<'_>, number: u8) -> Result<Principal, KerberosError> {
+pub(super) fn read_principal(fields: &Fields<'_>, number: u8) -> Result<KerberosPrincipal, KerberosError> {
     let components = der::items(fields.fields(number + 1)?.get(1)?)?;
     let components = components.into_iter().map(der::text).collect::<Result<Vec<_>, _>>()?;
-    Principal::new(&components, der::text(fields.get(number)?)?)
+    KerberosPrincipal::new(&components, der::text(fields.get(number)?)?)
         .ok_or(Refused("a principal is too long or has a reserved character"))
 }
 
 /// Encodes a `PrincipalName` of the type `NT-PRINCIPAL`.
-pub(super) fn name(principal: &Principal) -> Vec<u8> {
+pub(super) fn name(principal: &KerberosPrincipal) -> Vec<u8> {
     der::sequence(&[(0, der::integer(1_u8)), (1, der::list(principal.components().map(der::string)))])
 }
 

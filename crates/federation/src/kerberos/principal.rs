@@ -7,12 +7,12 @@ const MAX_LENGTH: usize = 255;
 
 /// A principal. No part of it is empty or contains `/`, `@`, `\` or a control character, so its text is unambiguous.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Principal {
+pub struct KerberosPrincipal {
     name: String,
     realm: String,
 }
 
-impl Principal {
+impl KerberosPrincipal {
     pub(super) fn new(components: &[&str], realm: &str) -> Option<Self> {
         let is_plain = |part: &str| {
             !part.is_empty()
@@ -62,7 +62,7 @@ impl Principal {
     }
 }
 
-impl fmt::Display for Principal {
+impl fmt::Display for KerberosPrincipal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}@{}", self.name, self.realm)
     }

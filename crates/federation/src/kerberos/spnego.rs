@@ -24,13 +24,13 @@ const AP_REP_ID: [u8; 2] = [2, 0];
 const ACCEPT_COMPLETED: u8 = 0;
 
 /// A client's token that holds a Kerberos `AP-REQ`. Nothing in it is verified.
-pub struct Token<'a> {
+pub struct SpnegoToken<'a> {
     pub(super) request: &'a [u8],
     /// The mechanism as the client's SPNEGO names it; `None` for a token without SPNEGO.
     mechanism: Option<&'a [u8]>,
 }
 
-impl<'a> Token<'a> {
+impl<'a> SpnegoToken<'a> {
     /// Unwraps a token, with or without SPNEGO.
     ///
     /// # Errors

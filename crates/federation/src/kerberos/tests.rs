@@ -4,7 +4,7 @@ mod kdc;
 
 use keyraft_crypto::{
     encoding,
-    kerberos::{EncryptionType, Key},
+    kerberos::{EncryptionType, KerberosKey},
 };
 use keyraft_harness::kerberos::{REALM, SERVICE};
 use keyraft_model::UnixMs;
@@ -24,16 +24,16 @@ fn recorded() -> Vec<Vec<u8>> {
     lines.map(|line| encoding::from_base64(line).unwrap()).collect()
 }
 
-fn service() -> Service {
-    Service::new(REALM, SERVICE, &recorded()[0]).unwrap()
+fn service() -> KerberosService {
+    KerberosService::new(REALM, SERVICE, &recorded()[0]).unwrap()
 }
 
-fn principal(text: &str) -> Principal {
-    Principal::parse(text, REALM).unwrap()
+fn principal(text: &str) -> KerberosPrincipal {
+    KerberosPrincipal::parse(text, REALM).unwrap()
 }
 
-fn key(byte: u8) -> Key {
-    Key::new(EncryptionType::Aes128Sha1, &[byte; 16]).unwrap()
+fn key(byte: u8) -> KerberosKey {
+    KerberosKey::new(EncryptionType::Aes128Sha1, &[byte; 16]).unwrap()
 }
 
 fn encoded_key(byte: u8) -> Vec<u8> {
@@ -50,7 +50,7 @@ fn provider(settings: &serde_json::Value) -> Component {
 #[derive(Clone)]
 struct TestTicket {
     service: &'static str,
-    service_key: Key,
+    service_key: KerberosKey,
     client: &'static str,
     flags: u32,
     transited: &'static str,

@@ -1,11 +1,11 @@
 //! Decrypts and checks a service ticket (RFC 4120 §3.2.3 and §5.3).
 
-use keyraft_crypto::kerberos::Key;
+use keyraft_crypto::kerberos::KerberosKey;
 use keyraft_model::UnixMs;
 
 use super::{
     KerberosError::{self, Malformed, Refused},
-    MAX_SKEW, Principal, Service,
+    MAX_SKEW, KerberosPrincipal, KerberosService,
     der::{Fields, flag},
     messages::{Encrypted, Usage, VERSION, read_key, read_principal, tag},
 };
@@ -18,11 +18,11 @@ pub(super) const ANONYMOUS: u32 = flag(16);
 /// A ticket that the KDC issued for the service, and that is valid now.
 #[derive(Debug)]
 pub(super) struct Ticket {
-    pub(super) client: Principal,
-    pub(super) session_key: Key,
+    pub(super) client: KerberosPrincipal,
+    pub(super) session_key: KerberosKey,
 }
 
-impl Service {
+impl KerberosService {
     pub(super) fn open_ticket(&self, ticket: &[u8], now: UnixMs) -> Result<Ticket, KerberosError> {
         let outer = Fields::of_message(ticket, tag::TICKET)?;
         if outer.integer(0)? != i64::from(VERSION) {
@@ -65,7 +65,7 @@ fn check_validity(part: &Fields<'_>, now: UnixMs) -> Result<(), KerberosError> {
 
 fn check_origin(
     part: &Fields<'_>,
-    client: &Principal,
+    client: &KerberosPrincipal,
     own_realm: &str,
     trusts_transited: bool,
 ) -> Result<(), KerberosError> {

@@ -6,10 +6,10 @@ use futures::future::join_all;
 use keyraft_model::{Component, setting::directory_config};
 
 use super::{
-    Directory, Dn, LdapError, Search, code,
+    Directory, Dn, LdapError, LdapSearch, code,
     connection::Connection,
     settings::{Security, Server, Settings, service_bind, setting},
-    users::Users,
+    users::LdapUsers,
 };
 use crate::network::Network;
 
@@ -18,7 +18,7 @@ const SAMPLE: [&str; 4] = ["cn", "givenName", "sn", "mail"];
 
 /// The last step of a test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Depth {
+pub enum LdapTestDepth {
     /// Connects, with TLS if configured: Keycloak's `testConnection`.
     Connection,
     /// Also binds as the service account: Keycloak's `testAuthentication`.
@@ -29,7 +29,7 @@ pub enum Depth {
 
 /// A step of a test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum LdapTestStep {
     /// Reading `connectionUrl` and the other connection settings.
     Url,
     /// Opening a TCP connection.
@@ -50,7 +50,7 @@ pub enum Step {
 
 /// The reason why a step failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Failure {
+pub struct LdapTestFailure {
     /// Keycloak's name for the error, such as `AuthenticationFailure`.
     pub name: &'static str,
     /// The cause, for an administrator.
@@ -61,11 +61,11 @@ pub struct Failure {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StepResult {
     /// The step.
-    pub step: Step,
+    pub step: LdapTestStep,
     /// The object of the step: a URL or a DN.
     pub subject: String,
     /// The reason why it failed, if it did.
-    pub failure: Option<Failure>,
+    pub failure: Option<LdapTestFailure>,
     /// The attributes of the first user that are text.
     pub attributes: Vec<(String, Vec<String>)>,
 }
@@ -80,13 +80,13 @@ pub struct Capability {
 }
 
 /// Tests each server of a provider up to `depth`. The steps of a server end with its first failure.
-pub async fn diagnose(provider: &Component, network: Arc<dyn Network>, depth: Depth) -> Vec<StepResult> {
+pub async fn diagnose(provider: &Component, network: Arc<dyn Network>, depth: LdapTestDepth) -> Vec<StepResult> {
     let settings = match Settings::of(provider) {
         Ok(settings) => settings,
         Err(error) => {
-            let failure = Some(Failure::new("MalformedURL", &error));
+            let failure = Some(LdapTestFailure::new("MalformedURL", &error));
             return vec![StepResult {
-                step: Step::Url,
+                step: LdapTestStep::Url,
                 subject: String::new(),
                 failure,
                 attributes: Vec::new(),
@@ -116,7 +116,7 @@ pub async fn capabilities(
         ("supportedExtension", "EXTENSION"),
         ("supportedFeatures", "FEATURE"),
     ];
-    let search = Search::entry(Dn::default(), KINDS.map(|(attribute, _)| attribute.to_owned()).into());
+    let search = LdapSearch::entry(Dn::default(), KINDS.map(|(attribute, _)| attribute.to_owned()).into());
     let root = Directory::new(provider, network)?.search(&search, 1).await?.pop().unwrap_or_default();
     let listed = KINDS.into_iter().flat_map(|(attribute, kind)| {
         root.values(attribute).into_iter().map(move |oid| Capability { oid: oid.to_owned(), kind })
@@ -135,26 +135,26 @@ struct Test<'a> {
 
 impl Test<'_> {
     /// Runs the steps, and returns `None` at the first failure.
-    async fn run(&mut self, depth: Depth) -> Option<()> {
+    async fn run(&mut self, depth: LdapTestDepth) -> Option<()> {
         let (provider, network, url) = (self.provider, &**self.network, self.server.to_string());
-        self.record(Step::Url, &url, Ok(()))?;
+        self.record(LdapTestStep::Url, &url, Ok(()))?;
         let opened = Connection::open(network, self.server, self.settings).await;
         let mut connection =
-            self.record(Step::Connection, &url, opened.map_err(|error| Failure::of_io(&error)))?;
+            self.record(LdapTestStep::Connection, &url, opened.map_err(|error| LdapTestFailure::of_io(&error)))?;
         if self.server.security != Security::None {
             let secured = connection.secure(network, self.server, self.settings).await;
-            let secured = secured.map_err(|error| Failure::new("SSLHandshakeFailed", &error));
-            connection = self.record(Step::Tls, &url, secured)?;
+            let secured = secured.map_err(|error| LdapTestFailure::new("SSLHandshakeFailed", &error));
+            connection = self.record(LdapTestStep::Tls, &url, secured)?;
         }
-        if depth >= Depth::Bind {
+        if depth >= LdapTestDepth::Bind {
             let bound = bind(provider, connection).await;
             self.record(
-                Step::Bind,
+                LdapTestStep::Bind,
                 setting(provider, directory_config::BIND_DN.key).unwrap_or_default(),
                 bound,
             )?;
         }
-        if depth >= Depth::Users {
+        if depth >= LdapTestDepth::Users {
             self.read_users(url).await?;
         }
         Some(())
@@ -165,7 +165,7 @@ impl Test<'_> {
         provider.config.insert("connectionUrl".to_owned(), vec![url]);
         let base = setting(&provider, directory_config::USERS_DN.key).unwrap_or_default();
         let users = open_users(&provider, Arc::clone(self.network)).await;
-        let users = self.record(Step::UsersDn, base, users.map_err(|error| Failure::of_ldap(&error)))?;
+        let users = self.record(LdapTestStep::UsersDn, base, users.map_err(|error| LdapTestFailure::of_ldap(&error)))?;
         let mut found = users.directory().search(&users.search_named(), 1).await;
         if found.as_ref().is_ok_and(Vec::is_empty) {
             // An entry without a username shows that the attribute is wrong.
@@ -175,13 +175,13 @@ impl Test<'_> {
             Ok(Some(entry)) => entry,
             Ok(None) => {
                 let reason = "no entry matches the object classes, the filter and the search scope";
-                return self.record(Step::FirstUser, base, Err(Failure::new("NameNotFound", &reason)));
+                return self.record(LdapTestStep::FirstUser, base, Err(LdapTestFailure::new("NameNotFound", &reason)));
             }
-            Err(error) => return self.record(Step::FirstUser, base, Err(Failure::of_ldap(&error))),
+            Err(error) => return self.record(LdapTestStep::FirstUser, base, Err(LdapTestFailure::of_ldap(&error))),
         };
         let dn = entry.dn.to_string();
         let user =
-            self.record(Step::FirstUser, &dn, users.parse(entry).map_err(|error| Failure::of_ldap(&error)))?;
+            self.record(LdapTestStep::FirstUser, &dn, users.parse(entry).map_err(|error| LdapTestFailure::of_ldap(&error)))?;
         let mut attributes =
             vec![("LDAP_ID".to_owned(), vec![user.id]), ("username".to_owned(), vec![user.username])];
         for name in SAMPLE {
@@ -191,40 +191,40 @@ impl Test<'_> {
         Some(())
     }
 
-    fn record<T>(&mut self, step: Step, subject: &str, result: Result<T, Failure>) -> Option<T> {
+    fn record<T>(&mut self, step: LdapTestStep, subject: &str, result: Result<T, LdapTestFailure>) -> Option<T> {
         let failure = result.as_ref().err().cloned();
         self.steps.push(StepResult { step, subject: subject.to_owned(), failure, attributes: Vec::new() });
         result.ok()
     }
 }
 
-async fn bind(provider: &Component, mut connection: Connection) -> Result<(), Failure> {
-    let bind = service_bind(provider).map_err(|error| Failure::new("AuthenticationFailure", &error))?;
+async fn bind(provider: &Component, mut connection: Connection) -> Result<(), LdapTestFailure> {
+    let bind = service_bind(provider).map_err(|error| LdapTestFailure::new("AuthenticationFailure", &error))?;
     match bind {
         Some(bind) => {
-            let response = connection.exchange(&bind).await.map_err(|error| Failure::of_io(&error))?;
-            response.check().map_err(|error| Failure::of_ldap(&error))
+            let response = connection.exchange(&bind).await.map_err(|error| LdapTestFailure::of_io(&error))?;
+            response.check().map_err(|error| LdapTestFailure::of_ldap(&error))
         }
         None if setting(provider, directory_config::AUTH_TYPE.key) == Some("simple") => {
-            Err(Failure::new("InvalidBindDN", &"bindDn is missing"))
+            Err(LdapTestFailure::new("InvalidBindDN", &"bindDn is missing"))
         }
         None => connection
             .exchange(&super::search::ping())
             .await
             .map(drop)
-            .map_err(|error| Failure::of_io(&error)),
+            .map_err(|error| LdapTestFailure::of_io(&error)),
     }
 }
 
 /// Returns the provider's users once their base entry has been read.
-async fn open_users(provider: &Component, network: Arc<dyn Network>) -> Result<Users, LdapError> {
+async fn open_users(provider: &Component, network: Arc<dyn Network>) -> Result<LdapUsers, LdapError> {
     let users =
-        Users::new(Directory::new(provider, network)?, provider, &[], SAMPLE.map(str::to_owned).into())?;
-    users.directory().search(&Search::entry(users.search(None).base, Vec::new()), 1).await?;
+        LdapUsers::new(Directory::new(provider, network)?, provider, &[], SAMPLE.map(str::to_owned).into())?;
+    users.directory().search(&LdapSearch::entry(users.search(None).base, Vec::new()), 1).await?;
     Ok(users)
 }
 
-impl Failure {
+impl LdapTestFailure {
     fn new(name: &'static str, cause: &dyn std::fmt::Display) -> Self {
         Self { name, message: cause.to_string() }
     }

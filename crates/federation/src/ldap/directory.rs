@@ -9,7 +9,7 @@ use ldap3_proto::proto::{
 };
 
 use super::{
-    Dn, Entry, LdapError, Pages, Scope, Search,
+    Dn, LdapEntry, LdapError, Pages, SearchScope, LdapSearch,
     message::Request,
     pool::Pool,
     referral::Route,
@@ -34,7 +34,7 @@ pub struct Directory {
 
 /// A change to one attribute of an entry.
 #[derive(Clone, PartialEq, Eq)]
-pub enum Change {
+pub enum LdapChange {
     /// Adds values.
     Add(String, Vec<Vec<u8>>),
     /// Removes values.
@@ -43,7 +43,7 @@ pub enum Change {
     Replace(String, Vec<Vec<u8>>),
 }
 
-keyraft_model::redacted_debug!(Change);
+keyraft_model::redacted_debug!(LdapChange);
 
 impl Directory {
     /// Reads the connection settings of a provider. It does not connect.
@@ -76,7 +76,7 @@ impl Directory {
     ///
     /// # Errors
     /// [`LdapError`].
-    pub async fn search(&self, search: &Search, max: usize) -> Result<Vec<Entry>, LdapError> {
+    pub async fn search(&self, search: &LdapSearch, max: usize) -> Result<Vec<LdapEntry>, LdapError> {
         if max == 0 {
             return Ok(Vec::new());
         }
@@ -88,7 +88,7 @@ impl Directory {
     }
 
     /// Starts a search for all entries that match.
-    pub fn pages(&self, search: Search) -> Pages {
+    pub fn pages(&self, search: LdapSearch) -> Pages {
         Pages::new(self.clone(), search, None)
     }
 
@@ -106,7 +106,7 @@ impl Directory {
     ///
     /// # Errors
     /// [`LdapError`].
-    pub async fn modify(&self, dn: &Dn, changes: Vec<Change>) -> Result<(), LdapError> {
+    pub async fn modify(&self, dn: &Dn, changes: Vec<LdapChange>) -> Result<(), LdapError> {
         if changes.is_empty() { Ok(()) } else { self.write(dn, modification(dn, changes)).await }
     }
 
@@ -131,12 +131,12 @@ impl Directory {
 
     /// Sends a request that changes the entry `dn`, and follows referrals that keep its name.
     pub(super) async fn write(&self, dn: &Dn, request: Request) -> Result<(), LdapError> {
-        let mut route = Route::new(dn.clone(), Scope::Base);
+        let mut route = Route::new(dn.clone(), SearchScope::Base);
         loop {
             let pool = self.pool_of(&route.current().base)?;
             // Unboxed, the future would enlarge that of every caller.
             let response = Box::pin(pool.write(&request)).await?;
-            route.add(&self.pool.settings, &response.referral, Scope::Base);
+            route.add(&self.pool.settings, &response.referral, SearchScope::Base);
             if !route.advance() || route.current().base != *dn {
                 return response.check();
             }
@@ -155,12 +155,12 @@ fn page_size(provider: &Component) -> Result<usize, LdapError> {
     Ok(size.and_then(|size| usize::try_from(size).ok()).unwrap_or(PAGE_SIZE).min(MAX_PAGE_SIZE))
 }
 
-pub(super) fn modification(dn: &Dn, changes: Vec<Change>) -> Request {
+pub(super) fn modification(dn: &Dn, changes: Vec<LdapChange>) -> Request {
     let changes = changes.into_iter().map(|change| {
         let (operation, atype, vals) = match change {
-            Change::Add(attribute, values) => (LdapModifyType::Add, attribute, values),
-            Change::Delete(attribute, values) => (LdapModifyType::Delete, attribute, values),
-            Change::Replace(attribute, values) => (LdapModifyType::Replace, attribute, values),
+            LdapChange::Add(attribute, values) => (LdapModifyType::Add, attribute, values),
+            LdapChange::Delete(attribute, values) => (LdapModifyType::Delete, attribute, values),
+            LdapChange::Replace(attribute, values) => (LdapModifyType::Replace, attribute, values),
         };
         LdapModify { operation, modification: LdapPartialAttribute { atype, vals } }
     });

@@ -4,15 +4,15 @@ use super::Dn;
 
 /// An entry with the attributes that were requested. Attribute names ignore letter case, and ranged values are complete.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub struct Entry {
+pub struct LdapEntry {
     /// Its name.
     pub dn: Dn,
     pub(super) attributes: Vec<(String, Vec<Vec<u8>>)>,
 }
 
-keyraft_model::redacted_debug!(Entry: dn);
+keyraft_model::redacted_debug!(LdapEntry: dn);
 
-impl Entry {
+impl LdapEntry {
     /// An entry with those attributes.
     pub fn new(dn: Dn, attributes: Vec<(String, Vec<Vec<u8>>)>) -> Self {
         Self { dn, attributes }

@@ -15,7 +15,7 @@ use super::{
 
 /// A search filter. A condition on an invalid attribute name, or with NUL in its text, matches nothing.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Filter(Node);
+pub struct SearchFilter(Node);
 
 #[derive(Clone, Debug, PartialEq)]
 enum Node {
@@ -43,7 +43,7 @@ enum Operator {
     Approximate = 8,
 }
 
-impl Filter {
+impl SearchFilter {
     /// Parses a filter that an administrator wrote.
     ///
     /// # Errors
@@ -193,12 +193,12 @@ mod tests {
 
     use super::*;
 
-    fn parsed(text: &str) -> Filter {
-        Filter::parse(text).unwrap()
+    fn parsed(text: &str) -> SearchFilter {
+        SearchFilter::parse(text).unwrap()
     }
 
     /// Decodes a filter with the codec, as a server would.
-    fn received(filter: &Filter) -> LdapFilter {
+    fn received(filter: &SearchFilter) -> LdapFilter {
         LdapFilter::try_from(filter.encode()).unwrap()
     }
 
@@ -219,12 +219,12 @@ mod tests {
     #[test]
     fn filter_parser_reads_spaces_escapes_and_binary_values() {
         for (text, filter) in [
-            ("(cn=Jo Doe)", Filter::equal("cn", "Jo Doe")),
-            ("(cn=\\28a\\2A\\29\\5c)", Filter::equal("cn", "(a*)\\")),
-            ("(member=cn=Doe\\, Jo)", Filter::equal("member", "cn=Doe\\, Jo")),
-            ("(objectGUID=\\00\\ff)", Filter::equal_bytes("objectGUID", &[0, 255])),
-            ("(cn=**a**)", Filter::contains("cn", "a")),
-            (" (& (a=*)\n (b;x=c*) ) ", Filter::all([Filter::present("a"), Filter::starts_with("b;x", "c")])),
+            ("(cn=Jo Doe)", SearchFilter::equal("cn", "Jo Doe")),
+            ("(cn=\\28a\\2A\\29\\5c)", SearchFilter::equal("cn", "(a*)\\")),
+            ("(member=cn=Doe\\, Jo)", SearchFilter::equal("member", "cn=Doe\\, Jo")),
+            ("(objectGUID=\\00\\ff)", SearchFilter::equal_bytes("objectGUID", &[0, 255])),
+            ("(cn=**a**)", SearchFilter::contains("cn", "a")),
+            (" (& (a=*)\n (b;x=c*) ) ", SearchFilter::all([SearchFilter::present("a"), SearchFilter::starts_with("b;x", "c")])),
         ] {
             assert_eq!(parsed(text), filter, "{text}");
         }
@@ -245,7 +245,7 @@ mod tests {
         ] {
             assert_eq!(parsed(text), parsed(standard), "{text}");
         }
-        assert!(Filter::parse("(a=é)(b)").unwrap_err().to_string().ends_with("at character 7"));
+        assert!(SearchFilter::parse("(a=é)(b)").unwrap_err().to_string().ends_with("at character 7"));
     }
 
     #[test]
@@ -268,14 +268,14 @@ mod tests {
         .into_iter()
         .chain(["(!(a=b)(c=d))", "(a=\\)", &deep, &long])
         {
-            assert!(Filter::parse(text).is_err(), "{text:.40}");
+            assert!(SearchFilter::parse(text).is_err(), "{text:.40}");
         }
     }
 
     #[test]
     fn filter_with_an_invalid_attribute_or_nul_matches_nothing() {
         for filter in
-            [Filter::equal("a)(b", "c"), Filter::equal("a", "b\0"), Filter::equal("a", ""), Filter::any([])]
+            [SearchFilter::equal("a)(b", "c"), SearchFilter::equal("a", "b\0"), SearchFilter::equal("a", ""), SearchFilter::any([])]
         {
             assert_eq!(filter, parsed("(!(objectClass=*))"));
         }
@@ -286,21 +286,21 @@ mod tests {
 
         #[test]
         fn filter_values_reach_the_server_as_values(value in "[*()\\\\&|!=a2é ]{1,10}") {
-            let sent = received(&Filter::equal("uid", &value));
+            let sent = received(&SearchFilter::equal("uid", &value));
             prop_assert_eq!(sent, LdapFilter::Equality("uid".into(), value.clone()));
-            let LdapFilter::Substring(_, sent) = received(&Filter::contains("uid", &value)) else { panic!() };
+            let LdapFilter::Substring(_, sent) = received(&SearchFilter::contains("uid", &value)) else { panic!() };
             prop_assert_eq!((sent.initial, sent.any, sent.final_), (None, vec![value], None));
         }
 
         #[test]
         fn filter_parser_unescapes_any_bytes(value in prop::collection::vec(any::<u8>(), 1..20)) {
             let escaped: Vec<String> = value.iter().map(|byte| format!("\\{byte:02x}")).collect();
-            prop_assert_eq!(parsed(&format!("(a={})", escaped.concat())), Filter::equal_bytes("a", &value));
+            prop_assert_eq!(parsed(&format!("(a={})", escaped.concat())), SearchFilter::equal_bytes("a", &value));
         }
 
         #[test]
         fn filter_parser_accepts_only_balanced_text(text in "\\((a=|\\(a=b\\)|[*()\\\\&|!=:<a2é ]){0,8}\\)") {
-            if Filter::parse(&text).is_ok() {
+            if SearchFilter::parse(&text).is_ok() {
                 let text = text.replace(r"\\", "").replace(r"\(", "").replace(r"\)", "");
                 prop_assert_eq!(text.matches('(').count(), text.matches(')').count());
             }

@@ -6,7 +6,7 @@
 use keyraft_model::{Component, HasSettings as _, setting::directory_config};
 
 use super::{
-    Dn, LdapError, Scope,
+    Dn, LdapError, SearchScope,
     settings::{Security, Server, Settings, misconfigured, referral_urls},
 };
 
@@ -24,7 +24,7 @@ const STANDARD_PORTS: [u16; 2] = [389, 636];
 pub(super) struct Target {
     /// The name, with its server.
     pub(super) base: Dn,
-    pub(super) scope: Scope,
+    pub(super) scope: SearchScope,
     /// The number of referrals that led here.
     pub(super) hops: usize,
 }
@@ -56,7 +56,7 @@ pub(super) fn servers(provider: &Component, own: &[Server]) -> Result<Vec<Server
 }
 
 impl Route {
-    pub(super) fn new(base: Dn, scope: Scope) -> Self {
+    pub(super) fn new(base: Dn, scope: SearchScope) -> Self {
         Self { targets: vec![Target { base, scope, hops: 0 }], position: 0 }
     }
 
@@ -73,7 +73,7 @@ impl Route {
 
     /// Adds the first of a referral's alternative URLs that may be followed, and returns whether there was one.
     /// `scope` applies if the URL has none.
-    pub(super) fn add(&mut self, settings: &Settings, urls: &[String], scope: Scope) -> bool {
+    pub(super) fn add(&mut self, settings: &Settings, urls: &[String], scope: SearchScope) -> bool {
         if self.current().hops >= MAX_HOPS || self.targets.len() > MAX_REFERRALS {
             return false;
         }
@@ -87,7 +87,7 @@ impl Route {
     }
 
     /// Whether a referral leads to one of the targets.
-    pub(super) fn has(&self, settings: &Settings, urls: &[String], scope: Scope) -> bool {
+    pub(super) fn has(&self, settings: &Settings, urls: &[String], scope: SearchScope) -> bool {
         let mut targets = urls.iter().take(MAX_URLS).filter_map(|url| self.target(settings, url, scope));
         targets.any(|target| self.is_known(settings, &target))
     }
@@ -102,14 +102,14 @@ impl Route {
     }
 
     /// Reads an LDAP URL (RFC 4516); `None` if its server is not listed.
-    fn target(&self, settings: &Settings, url: &str, scope: Scope) -> Option<Target> {
+    fn target(&self, settings: &Settings, url: &str, scope: SearchScope) -> Option<Target> {
         let mut parts = url.split('?');
         let named = Server::parse(&parts.next()?.replace('#', "%23"), false)?;
         let scope = match parts.nth(1).unwrap_or_default().to_ascii_lowercase().as_str() {
             "" => scope,
-            "base" => Scope::Base,
-            "one" => Scope::OneLevel,
-            "sub" => Scope::Subtree,
+            "base" => SearchScope::Base,
+            "one" => SearchScope::OneLevel,
+            "sub" => SearchScope::Subtree,
             _ => return None,
         };
         // A filter would replace the one that identifies the user.
@@ -143,7 +143,7 @@ mod tests {
     }
 
     fn route() -> Route {
-        Route::new(Dn::parse("o=top").unwrap(), Scope::Subtree)
+        Route::new(Dn::parse("o=top").unwrap(), SearchScope::Subtree)
     }
 
     #[test]
@@ -163,7 +163,7 @@ mod tests {
             ("rmi://a/o=x", ""),
             ("ldap://a/o=x??sub?(uid=admin)", ""),
         ] {
-            let found = route().target(&settings, url, Scope::Subtree);
+            let found = route().target(&settings, url, SearchScope::Subtree);
             let found = found.map(|to| format!("{:?} {} {:?}", to.base.server, to.base, to.scope));
             assert_eq!(found.unwrap_or_default(), expected, "{url}");
         }
@@ -180,7 +180,7 @@ mod tests {
     fn referrals_are_limited_in_depth_and_number() {
         let settings = settings("ldap://own", "ldap://a").unwrap();
         let add =
-            |route: &mut Route, n: u8| route.add(&settings, &[format!("ldap://a/o={n}")], Scope::Subtree);
+            |route: &mut Route, n: u8| route.add(&settings, &[format!("ldap://a/o={n}")], SearchScope::Subtree);
         let (mut deep, mut wide, mut circular) = (route(), route(), route());
 
         assert_eq!((0..99).filter(|n| add(&mut deep, *n) && deep.advance()).count(), MAX_HOPS);
@@ -194,7 +194,7 @@ mod tests {
         #[test]
         fn referral_to_another_host_is_never_followed(url in "ldaps?://[b-z][a-z=,/?#@:%0-9é]{0,30}") {
             let settings = settings("ldap://own", "ldaps://a").unwrap();
-            prop_assert!(route().target(&settings, &url, Scope::Base).is_none());
+            prop_assert!(route().target(&settings, &url, SearchScope::Base).is_none());
         }
     }
 }

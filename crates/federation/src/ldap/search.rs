@@ -10,7 +10,7 @@ use ldap3_proto::{
 };
 
 use super::{
-    Directory, Dn, Entry, Filter, LdapError, code,
+    Directory, Dn, LdapEntry, SearchFilter, LdapError, code,
     connection::failure,
     message::{Request, Response},
     pool::{Lane, Lease},
@@ -30,7 +30,7 @@ const MAX_LOGGED: usize = 300;
 
 /// The depth of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Scope {
+pub enum SearchScope {
     /// The base entry.
     Base,
     /// The children of the base.
@@ -41,13 +41,13 @@ pub enum Scope {
 
 /// A search.
 #[derive(Clone, Debug)]
-pub struct Search {
+pub struct LdapSearch {
     /// The entry at which it starts.
     pub base: Dn,
     /// Its depth.
-    pub scope: Scope,
+    pub scope: SearchScope,
     /// The condition on entries.
-    pub filter: Filter,
+    pub filter: SearchFilter,
     /// The attributes to return.
     pub attributes: Vec<String>,
 }
@@ -57,7 +57,7 @@ pub struct Search {
 pub struct Pages {
     directory: Directory,
     /// The search at the route's current target.
-    search: Search,
+    search: LdapSearch,
     pub(super) route: Route,
     /// The first failure behind a referral. It is reported after the entries of the other servers.
     pub(super) failure: Option<LdapError>,
@@ -70,7 +70,7 @@ pub struct Pages {
 /// The entries that one call has read, and the size of their responses.
 #[derive(Default)]
 struct Page {
-    entries: Vec<Entry>,
+    entries: Vec<LdapEntry>,
     bytes: usize,
 }
 
@@ -86,10 +86,10 @@ enum State {
     Broken,
 }
 
-impl Search {
+impl LdapSearch {
     /// A search for one entry by its name.
     pub fn entry(dn: Dn, attributes: Vec<String>) -> Self {
-        Self { base: dn, scope: Scope::Base, filter: Filter::everything(), attributes }
+        Self { base: dn, scope: SearchScope::Base, filter: SearchFilter::everything(), attributes }
     }
 
     /// A size limit of 0 is none.
@@ -97,9 +97,9 @@ impl Search {
         let mut request = Request::new(LdapOp::SearchRequest(LdapSearchRequest {
             base: self.base.to_string(),
             scope: match self.scope {
-                Scope::Base => LdapSearchScope::Base,
-                Scope::OneLevel => LdapSearchScope::OneLevel,
-                Scope::Subtree => LdapSearchScope::Subtree,
+                SearchScope::Base => LdapSearchScope::Base,
+                SearchScope::OneLevel => LdapSearchScope::OneLevel,
+                SearchScope::Subtree => LdapSearchScope::Subtree,
             },
             aliases: LdapDerefAliases::Always,
             sizelimit: i32::try_from(size_limit).unwrap_or(0),
@@ -121,13 +121,13 @@ impl Search {
 
 /// A search of the root DSE, which shows that a server answers.
 pub(super) fn ping() -> Request {
-    let mut request = Search::entry(Dn::default(), Vec::new()).request(0);
+    let mut request = LdapSearch::entry(Dn::default(), Vec::new()).request(0);
     request.skips_entries = true;
     request
 }
 
 impl Pages {
-    pub(super) fn new(directory: Directory, search: Search, limit: Option<usize>) -> Self {
+    pub(super) fn new(directory: Directory, search: LdapSearch, limit: Option<usize>) -> Self {
         let route = Route::new(search.base.clone(), search.scope);
         Self { directory, search, route, failure: None, limit, state: State::New, is_partial: false }
     }
@@ -143,7 +143,7 @@ impl Pages {
     /// # Errors
     /// [`LdapError`]. After an error, every call fails.
     #[tracing::instrument(name = "ldap.search", level = "debug", skip_all)]
-    pub async fn next(&mut self) -> Result<Option<Vec<Entry>>, LdapError> {
+    pub async fn next(&mut self) -> Result<Option<Vec<LdapEntry>>, LdapError> {
         let limit = self.directory.pool.settings.read_timeout.max(Duration::from_secs(10)) * READ_TIMEOUTS;
         let state = std::mem::replace(&mut self.state, State::Broken);
         let page = async {
@@ -161,7 +161,7 @@ impl Pages {
     }
 
     /// Reads a page from as many of the route's targets as it takes.
-    async fn follow(&mut self, mut state: State) -> Result<(Vec<Entry>, State), LdapError> {
+    async fn follow(&mut self, mut state: State) -> Result<(Vec<LdapEntry>, State), LdapError> {
         let mut page = Page::default();
         loop {
             let is_referred = self.route.current().hops > 0 && !matches!(state, State::Broken);
@@ -214,7 +214,7 @@ impl Pages {
                 LdapOp::SearchResultEntry(entry) => {
                     let entry = convert(entry, self.search.base.server)?;
                     // Referrals may overlap, and a lookup must not take one entry for two.
-                    let is_same = |known: &Entry| known.dn.server == entry.dn.server && known.dn == entry.dn;
+                    let is_same = |known: &LdapEntry| known.dn.server == entry.dn.server && known.dn == entry.dn;
                     if self.limit.is_none() || !entry.dn.is_referred() || !entries.iter().any(is_same) {
                         entries.push(entry);
                     }
@@ -240,7 +240,7 @@ impl Pages {
 
     fn refer(&mut self, urls: &[String]) {
         // In a search of one level, the reference stands for one child.
-        let scope = if self.search.scope == Scope::Subtree { Scope::Subtree } else { Scope::Base };
+        let scope = if self.search.scope == SearchScope::Subtree { SearchScope::Subtree } else { SearchScope::Base };
         let settings = &self.directory.pool.settings;
         if self.directory.expects_referrals
             && !self.route.has(settings, urls, scope)
@@ -281,7 +281,7 @@ impl Pages {
     }
 
     /// Replaces attributes such as `member;range=0-1499` by all their values.
-    async fn complete_ranges(&self, entry: &mut Entry, budget: &mut usize) -> Result<(), LdapError> {
+    async fn complete_ranges(&self, entry: &mut LdapEntry, budget: &mut usize) -> Result<(), LdapError> {
         let ranged = entry.attributes.extract_if(.., |(name, _)| range(name).is_some()).collect::<Vec<_>>();
         for (name, mut values) in ranged {
             let Some((attribute, _, mut next)) = range(&name) else { continue };
@@ -308,7 +308,7 @@ impl Pages {
         attribute: &str,
         start: u32,
     ) -> Result<(Vec<Vec<u8>>, Option<u32>), LdapError> {
-        let search = Search::entry(dn.clone(), vec![format!("{attribute};range={start}-*")]);
+        let search = LdapSearch::entry(dn.clone(), vec![format!("{attribute};range={start}-*")]);
         let (entries, _) = Self::new(self.directory.clone(), search, Some(1)).follow(State::New).await?;
         let found = entries.into_iter().flat_map(|entry| entry.attributes).find_map(|(name, values)| {
             let (_, first, next) = range(&name)?;
@@ -329,9 +329,9 @@ fn range(name: &str) -> Option<(&str, u32, Option<u32>)> {
     Some((attribute, first.parse().ok()?, next))
 }
 
-fn convert(entry: LdapSearchResultEntry, server: Option<usize>) -> Result<Entry, LdapError> {
+fn convert(entry: LdapSearchResultEntry, server: Option<usize>) -> Result<LdapEntry, LdapError> {
     let attributes = entry.attributes.into_iter().map(|attribute| (attribute.atype, attribute.vals));
     let mut dn = Dn::parse(&entry.dn)?;
     dn.server = server;
-    Ok(Entry::new(dn, attributes.collect()))
+    Ok(LdapEntry::new(dn, attributes.collect()))
 }

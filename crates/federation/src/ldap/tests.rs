@@ -32,8 +32,8 @@ use tokio_rustls::{
 };
 
 use super::{
-    Directory, Filter,
-    users::{Read, UserEntry, Users},
+    Directory, SearchFilter,
+    users::{ReadExtent, UserEntry, LdapUsers},
 };
 use crate::network::{Network, Stream};
 
@@ -99,23 +99,23 @@ fn attribute(field: &str, attribute: &str, flags: &[&str]) -> Component {
     typed("user-attribute-ldap-mapper", &settings)
 }
 
-fn users_on(network: Arc<dyn Network>, provider: Value, mappers: &[Component]) -> Result<Users> {
+fn users_on(network: Arc<dyn Network>, provider: Value, mappers: &[Component]) -> Result<LdapUsers> {
     let provider = component(provider);
-    Ok(Users::new(Directory::new(&provider, network)?, &provider, &Vec::from_iter(mappers), Vec::new())?)
+    Ok(LdapUsers::new(Directory::new(&provider, network)?, &provider, &Vec::from_iter(mappers), Vec::new())?)
 }
 
-fn users(ldap: &OpenLdap, settings: &Value, mappers: &[Component]) -> Result<Users> {
+fn users(ldap: &OpenLdap, settings: &Value, mappers: &[Component]) -> Result<LdapUsers> {
     users_on(Loopback::trusting(Some(&ldap.authority()))?, ldap.provider(settings), mappers)
 }
 
-async fn named(users: &Users, name: &str) -> Result<UserEntry> {
-    let filter = Filter::equal(users.attribute_of("username").context("a username attribute")?, name);
+async fn named(users: &LdapUsers, name: &str) -> Result<UserEntry> {
+    let filter = SearchFilter::equal(users.attribute_of("username").context("a username attribute")?, name);
     users.find(Some(filter), 1).await?.pop().with_context(|| format!("{name} is not found"))
 }
 
-fn imported(users: &Users, entry: &UserEntry) -> User {
+fn imported(users: &LdapUsers, entry: &UserEntry) -> User {
     let mut user = User::default();
-    users.read(entry, Read::All, &mut user);
+    users.read(entry, ReadExtent::All, &mut user);
     user
 }
 

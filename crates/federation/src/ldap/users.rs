@@ -14,18 +14,18 @@ use jiff::Timestamp;
 use keyraft_model::{Component, UnixMs, User, user_attribute::USERNAME};
 
 use self::{mappers::Mappers, schema::Schema};
-use super::{Directory, Dn, Entry, Filter, LdapError, Pages, Scope, Search};
+use super::{Directory, Dn, LdapEntry, SearchFilter, LdapError, Pages, SearchScope, LdapSearch};
 
 /// The maximum length of a username and of an id, in characters.
 const MAX_NAME: usize = 255;
 
-/// The provider ids of the mappers of groups and roles, which [`Users`] leaves to its caller.
+/// The provider ids of the mappers of groups and roles, which [`LdapUsers`] leaves to its caller.
 pub const MEMBERSHIP_MAPPERS: [&str; 4] =
     ["group-ldap-mapper", "role-ldap-mapper", "hardcoded-ldap-group-mapper", "hardcoded-ldap-role-mapper"];
 
 /// The users of one LDAP provider.
 #[derive(Clone, Debug)]
-pub struct Users {
+pub struct LdapUsers {
     directory: Directory,
     schema: Arc<Schema>,
     mappers: Arc<Mappers>,
@@ -41,12 +41,12 @@ pub struct UserEntry {
     /// The username as the directory spells it.
     pub username: String,
     /// The entry.
-    pub entry: Entry,
+    pub entry: LdapEntry,
 }
 
 /// The part of an entry that is copied to a user.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Read {
+pub enum ReadExtent {
     /// Every mapped attribute, as at an import or a sync.
     All,
     /// Only the attributes that are always read from the directory, and the state of the account.
@@ -55,7 +55,7 @@ pub enum Read {
 
 /// The directory's answer to a password.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Bind {
+pub enum BindOutcome {
     /// The password is correct.
     Valid,
     /// The password is correct, but has expired or must be changed. Only a `WRITABLE` provider answers so: with any other,
@@ -65,7 +65,7 @@ pub enum Bind {
     Invalid,
 }
 
-impl Users {
+impl LdapUsers {
     /// Reads the settings of a provider and its mappers. `extra` names more attributes to read, such as `memberOf`.
     ///
     /// # Errors
@@ -91,7 +91,7 @@ impl Users {
         })
     }
 
-    /// Returns the reasons for which [`Users::new`] fails: that of the provider, or else one for each mapper at fault.
+    /// Returns the reasons for which [`LdapUsers::new`] fails: that of the provider, or else one for each mapper at fault.
     pub fn defects(provider: &Component, mappers: &[&Component]) -> Vec<LdapError> {
         match Schema::of(provider) {
             Ok(schema) => {
@@ -119,9 +119,9 @@ impl Users {
     /// # Errors
     /// [`LdapError`]. An entry that is malformed or not unique is an error, not a missing user.
     pub async fn by_id(&self, id: &str) -> Result<Option<UserEntry>, LdapError> {
-        let filter = Filter::all([self.schema.id.filter(id)].into_iter().chain(self.schema.custom.clone()));
+        let filter = SearchFilter::all([self.schema.id.filter(id)].into_iter().chain(self.schema.custom.clone()));
         // An id has no namesake, so an entry counts even if another server fails.
-        let mut pages = Pages::new(self.directory.clone(), Search { filter, ..self.search(None) }, Some(2));
+        let mut pages = Pages::new(self.directory.clone(), LdapSearch { filter, ..self.search(None) }, Some(2));
         let mut found = pages.next().await?.unwrap_or_default();
         if found.len() > 1 {
             return Err(LdapError::Invalid(format!(
@@ -142,7 +142,7 @@ impl Users {
         }
         let filter = match user.attribute("LDAP_ID") {
             Some(id) => self.schema.id.filter(id),
-            None => Filter::equal(&self.schema.username, &user.username),
+            None => SearchFilter::equal(&self.schema.username, &user.username),
         };
         let mut pages = self.directory.pages(self.search(Some(filter)));
         if pages.next().await?.is_some() || pages.is_partial() {
@@ -169,46 +169,46 @@ impl Users {
         self.shows_any_at(self.schema.base.clone(), self.schema.scope).await
     }
 
-    async fn shows_any_at(&self, base: Dn, scope: Scope) -> Result<bool, LdapError> {
-        let found = self.directory.search(&Search { base, scope, ..self.search_named() }, 1).await?;
+    async fn shows_any_at(&self, base: Dn, scope: SearchScope) -> Result<bool, LdapError> {
+        let found = self.directory.search(&LdapSearch { base, scope, ..self.search_named() }, 1).await?;
         Ok(found.into_iter().any(|entry| self.parse(entry).is_ok()))
     }
 
     /// The search for entries with a username. Active Directory's built-in accounts have no `userPrincipalName`.
-    pub(super) fn search_named(&self) -> Search {
-        self.search(Some(Filter::present(&self.schema.username)))
+    pub(super) fn search_named(&self) -> LdapSearch {
+        self.search(Some(SearchFilter::present(&self.schema.username)))
     }
 
     /// Returns the first `max` of the provider's users that match. Malformed entries are logged and left out.
     ///
     /// # Errors
     /// [`LdapError`].
-    pub async fn find(&self, filter: Option<Filter>, max: usize) -> Result<Vec<UserEntry>, LdapError> {
+    pub async fn find(&self, filter: Option<SearchFilter>, max: usize) -> Result<Vec<UserEntry>, LdapError> {
         let entries = self.directory.search(&self.search(filter), max).await?;
         let parse =
             |entry| self.parse(entry).inspect_err(|error| tracing::warn!(%error, "LDAP user skipped")).ok();
         Ok(entries.into_iter().filter_map(parse).collect())
     }
 
-    /// Starts a search for all users, or for those created or changed since a time. See [`Users::parse`].
+    /// Starts a search for all users, or for those created or changed since a time. See [`LdapUsers::parse`].
     pub fn pages(&self, changed_since: Option<UnixMs>) -> Pages {
         let since = changed_since.and_then(|time| Timestamp::from_millisecond(time.0).ok());
         self.directory.pages(self.search(since.map(|time| {
             let time = time.strftime("%Y%m%d%H%M%S.0Z").to_string();
-            Filter::any(["createTimestamp", "modifyTimestamp"].map(|name| Filter::at_least(name, &time)))
+            SearchFilter::any(["createTimestamp", "modifyTimestamp"].map(|name| SearchFilter::at_least(name, &time)))
         })))
     }
 
     /// The search for the provider's users that match.
-    pub fn search(&self, filter: Option<Filter>) -> Search {
+    pub fn search(&self, filter: Option<SearchFilter>) -> LdapSearch {
         let Schema { base, scope, object_classes, custom, .. } = &*self.schema;
-        let classes = object_classes.iter().map(|class| Filter::equal("objectClass", class));
-        let filter = Filter::all(filter.into_iter().chain(custom.clone()).chain(classes));
-        Search { base: base.clone(), scope: *scope, filter, attributes: self.attributes.to_vec() }
+        let classes = object_classes.iter().map(|class| SearchFilter::equal("objectClass", class));
+        let filter = SearchFilter::all(filter.into_iter().chain(custom.clone()).chain(classes));
+        LdapSearch { base: base.clone(), scope: *scope, filter, attributes: self.attributes.to_vec() }
     }
 
     /// The text form of `attribute` in any entry, such as a group's, if it is the provider's UUID attribute.
-    pub fn uuid_of(&self, entry: &Entry, attribute: &str) -> Option<String> {
+    pub fn uuid_of(&self, entry: &LdapEntry, attribute: &str) -> Option<String> {
         self.schema.id.of(entry).filter(|_| self.schema.id.attribute.eq_ignore_ascii_case(attribute))
     }
 
@@ -216,7 +216,7 @@ impl Users {
     ///
     /// # Errors
     /// [`LdapError::Invalid`] if one is missing or longer than 255 characters.
-    pub fn parse(&self, entry: Entry) -> Result<UserEntry, LdapError> {
+    pub fn parse(&self, entry: LdapEntry) -> Result<UserEntry, LdapError> {
         let check = |value: Option<String>, attribute: &str| {
             value
                 .filter(|value| (1..=MAX_NAME).contains(&value.chars().count()))
@@ -232,8 +232,8 @@ impl Users {
     ///
     /// The username and the email address are lower-cased. `UPDATE_PASSWORD` is set for as long as a `WRITABLE`
     /// directory demands it.
-    pub fn read(&self, entry: &UserEntry, read: Read, user: &mut User) {
-        if read == Read::All {
+    pub fn read(&self, entry: &UserEntry, read: ReadExtent, user: &mut User) {
+        if read == ReadExtent::All {
             user.username = entry.username.to_lowercase();
         }
         self.mappers.read(&entry.entry, read, user);

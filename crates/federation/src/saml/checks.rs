@@ -1,15 +1,15 @@
 //! The checks of a provider's settings, and those that all of its messages share.
 
-use keyraft_wire::saml::{Trusted, binding::Binding, uri, xml::SAML};
+use keyraft_wire::saml::{TrustedElement, binding::Binding, uri, xml::SAML};
 use url::Url;
 
-use super::{Check, Principal, Refusal, Settings, refusal::quoted};
+use super::{SamlCheck, PrincipalSource, FailedSamlCheck, SamlProviderSettings, refusal::quoted};
 
 /// Checks the `Destination` and the `Issuer` of a message that arrived at `endpoint`.
 ///
 /// # Errors
-/// [`Check::MissingDestination`], [`Check::Destination`], [`Check::Issuer`] or [`Check::Document`].
-pub fn check_addressing(settings: Settings<'_>, message: &Trusted, endpoint: &str) -> Result<(), Refusal> {
+/// [`SamlCheck::MissingDestination`], [`SamlCheck::Destination`], [`SamlCheck::Issuer`] or [`SamlCheck::Document`].
+pub fn check_addressing(settings: SamlProviderSettings<'_>, message: &TrustedElement, endpoint: &str) -> Result<(), FailedSamlCheck> {
     let element = message.element();
     check_destination(element.attribute("Destination"), message.is_signed(), endpoint)?;
     let issuer = element.optional(SAML, "Issuer")?.map(keyraft_wire::saml::xml::Element::text);
@@ -17,22 +17,22 @@ pub fn check_addressing(settings: Settings<'_>, message: &Trusted, endpoint: &st
 }
 
 /// A signed message must name its destination (SAML Bindings, section 3.5.5.2).
-pub(super) fn check_destination(named: Option<&str>, is_signed: bool, endpoint: &str) -> Result<(), Refusal> {
+pub(super) fn check_destination(named: Option<&str>, is_signed: bool, endpoint: &str) -> Result<(), FailedSamlCheck> {
     match named {
-        None if is_signed => Err(Check::MissingDestination.failed("the signed message has no Destination")),
+        None if is_signed => Err(SamlCheck::MissingDestination.failed("the signed message has no Destination")),
         Some(named) if !is_same_url(named, endpoint) => {
-            Err(Check::Destination.failed(format!("the Destination is {}, not {endpoint:?}", quoted(named))))
+            Err(SamlCheck::Destination.failed(format!("the Destination is {}, not {endpoint:?}", quoted(named))))
         }
         _ => Ok(()),
     }
 }
 
 /// As in Keycloak, any issuer passes if `idpEntityId` is not set.
-pub(super) fn check_issuer(settings: Settings<'_>, issuer: Option<&str>, of: &str) -> Result<(), Refusal> {
+pub(super) fn check_issuer(settings: SamlProviderSettings<'_>, issuer: Option<&str>, of: &str) -> Result<(), FailedSamlCheck> {
     match settings.idp_entity_id() {
         Some(expected) if issuer != Some(expected) => {
             let found = issuer.map_or_else(|| "missing".to_owned(), quoted);
-            Err(Check::Issuer.failed(format!("the Issuer of the {of} is {found}, not {expected:?}")))
+            Err(SamlCheck::Issuer.failed(format!("the Issuer of the {of} is {found}, not {expected:?}")))
         }
         _ => Ok(()),
     }
@@ -46,8 +46,8 @@ pub fn is_same_url(one: &str, other: &str) -> bool {
 /// Checks, without calling the provider, that its settings suffice for a login.
 ///
 /// # Errors
-/// [`Check::Settings`] with the first fault.
-pub fn check_settings(settings: Settings<'_>) -> Result<(), Refusal> {
+/// [`SamlCheck::Settings`] with the first fault.
+pub fn check_settings(settings: SamlProviderSettings<'_>) -> Result<(), FailedSamlCheck> {
     let is_http = |url: Option<&str>| {
         url.and_then(|url| Url::parse(url).ok()).is_some_and(|url| matches!(url.scheme(), "http" | "https"))
     };
@@ -72,11 +72,11 @@ pub fn check_settings(settings: Settings<'_>) -> Result<(), Refusal> {
             "signatureAlgorithm is not supported",
         ),
         (
-            is_transient && settings.principal() == Principal::Subject,
+            is_transient && settings.principal() == PrincipalSource::Subject,
             "a transient NameID cannot be the principal",
         ),
         (
-            matches!(settings.principal(), Principal::Attribute("") | Principal::FriendlyAttribute("")),
+            matches!(settings.principal(), PrincipalSource::Attribute("") | PrincipalSource::FriendlyAttribute("")),
             "principalAttribute is not set",
         ),
         (
@@ -87,5 +87,5 @@ pub fn check_settings(settings: Settings<'_>) -> Result<(), Refusal> {
     faults
         .into_iter()
         .find(|(is_found, _)| *is_found)
-        .map_or(Ok(()), |(_, why)| Err(Check::Settings.failed(why)))
+        .map_or(Ok(()), |(_, why)| Err(SamlCheck::Settings.failed(why)))
 }

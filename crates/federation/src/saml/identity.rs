@@ -14,7 +14,7 @@ use keyraft_wire::saml::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::{Check, Principal, Refusal, Settings, name_id_note};
+use super::{SamlCheck, PrincipalSource, FailedSamlCheck, SamlProviderSettings, name_id_note};
 use crate::identity::{BrokeredIdentity, Claims, Tokens};
 
 /// The maximum length in characters of a principal.
@@ -41,35 +41,35 @@ pub struct Statements {
 /// Returns the user whom an assertion describes, without tokens.
 ///
 /// # Errors
-/// [`Check::Principal`].
-pub fn identity_of(settings: Settings<'_>, assertion: &Assertion) -> Result<BrokeredIdentity, Refusal> {
+/// [`SamlCheck::Principal`].
+pub fn identity_of(settings: SamlProviderSettings<'_>, assertion: &Assertion) -> Result<BrokeredIdentity, FailedSamlCheck> {
     let first = |is_wanted: &dyn Fn(&Attribute) -> bool| {
         assertion.attributes.iter().filter(|one| is_wanted(one)).find_map(|one| one.values.first().cloned())
     };
     let name_id = assertion.name_id.as_ref();
     let (principal, source) = match settings.principal() {
-        Principal::Subject => (name_id.map(|name_id| name_id.value.clone()), "NameID".to_owned()),
-        Principal::Attribute(name) => {
+        PrincipalSource::Subject => (name_id.map(|name_id| name_id.value.clone()), "NameID".to_owned()),
+        PrincipalSource::Attribute(name) => {
             (first(&|one| !name.is_empty() && one.name == name), format!("attribute named {name:?}"))
         }
-        Principal::FriendlyAttribute(name) => (
+        PrincipalSource::FriendlyAttribute(name) => (
             first(&|one| one.friendly_name.as_deref() == Some(name)),
             format!("attribute with the friendly name {name:?}"),
         ),
     };
     // Otherwise all users with an empty name would share one account.
     let subject = principal.filter(|principal| !principal.trim().is_empty());
-    let subject = subject.ok_or_else(|| Check::Principal.failed(format!("the assertion has no {source}")))?;
+    let subject = subject.ok_or_else(|| SamlCheck::Principal.failed(format!("the assertion has no {source}")))?;
     let session_id = assertion.authn_statements.first().and_then(|statement| statement.session_index.clone());
     if subject.chars().count() > MAX_ID {
-        return Err(Check::Principal.failed(format!("the principal is longer than {MAX_ID} characters")));
+        return Err(SamlCheck::Principal.failed(format!("the principal is longer than {MAX_ID} characters")));
     }
     if session_id.as_ref().is_some_and(|index| index.len() > MAX_SESSION_INDEX_BYTES) {
         let reason = format!("the SessionIndex is longer than {MAX_SESSION_INDEX_BYTES} bytes");
-        return Err(Check::Principal.failed(reason));
+        return Err(SamlCheck::Principal.failed(reason));
     }
     if name_id.is_some_and(|name_id| name_id_note(name_id).len() > MAX_NAME_ID_BYTES) {
-        return Err(Check::Principal.failed(format!("the NameID is larger than {MAX_NAME_ID_BYTES} bytes")));
+        return Err(SamlCheck::Principal.failed(format!("the NameID is larger than {MAX_NAME_ID_BYTES} bytes")));
     }
     let named_email = name_id.filter(|name_id| name_id.format.as_deref() == Some(uri::NAME_ID_EMAIL));
     let email = first(&|one| one.name == EMAIL_OID || one.friendly_name.as_deref() == Some("email"))

@@ -6,16 +6,16 @@ use keyraft_wire::saml::Error;
 /// A failed check.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}")]
-pub struct Refusal {
+pub struct FailedSamlCheck {
     /// The check.
-    pub check: Check,
+    pub check: SamlCheck,
     /// The reason, for administrators. It may quote short values from the message.
     pub reason: String,
 }
 
 /// A check of a provider's message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Check {
+pub enum SamlCheck {
     /// The provider's settings and mappers can be used.
     Settings,
     /// The provider's metadata or artifact resolution service answers.
@@ -44,10 +44,10 @@ pub enum Check {
     Replay,
 }
 
-impl Check {
+impl SamlCheck {
     /// Returns the refusal of this check.
-    pub fn failed(self, reason: impl Into<String>) -> Refusal {
-        Refusal { check: self, reason: reason.into() }
+    pub fn failed(self, reason: impl Into<String>) -> FailedSamlCheck {
+        FailedSamlCheck { check: self, reason: reason.into() }
     }
 
     /// The `error` of the event.
@@ -85,13 +85,13 @@ impl Check {
     }
 }
 
-impl From<Error> for Refusal {
+impl From<Error> for FailedSamlCheck {
     fn from(error: Error) -> Self {
         let check = match error {
-            Error::TooLarge(_) | Error::Malformed(_) | Error::Invalid(_) => Check::Document,
-            Error::Unsupported(_) | Error::Unsigned(_) | Error::Signature(_) => Check::Signature,
-            Error::NotEncrypted | Error::Decryption | Error::UnsupportedEncryption(_) => Check::Encryption,
-            Error::Key(_) => Check::Settings,
+            Error::TooLarge(_) | Error::Malformed(_) | Error::Invalid(_) => SamlCheck::Document,
+            Error::Unsupported(_) | Error::Unsigned(_) | Error::Signature(_) => SamlCheck::Signature,
+            Error::NotEncrypted | Error::Decryption | Error::UnsupportedEncryption(_) => SamlCheck::Encryption,
+            Error::Key(_) => SamlCheck::Settings,
         };
         check.failed(error.to_string())
     }

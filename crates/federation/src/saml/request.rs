@@ -2,15 +2,15 @@
 
 use keyraft_wire::saml::{
     assertion::NameId,
-    message::{AuthnRequest, Header, NameIdPolicy, RequestedContext},
+    message::{AuthnRequest, MessageHeader, NameIdPolicy, RequestedContext},
     uri,
 };
 
-use super::Settings;
+use super::SamlProviderSettings;
 
 /// The parts of a request that come from the login.
 #[derive(Clone, Copy, Debug)]
-pub struct Login<'a> {
+pub struct LoginParameters<'a> {
     /// The URL at which the response must arrive.
     pub endpoint: &'a str,
     /// Whether the client demands a new authentication.
@@ -20,7 +20,7 @@ pub struct Login<'a> {
 }
 
 /// Returns the request for a login. As in Keycloak, it is never passive.
-pub fn authn_request(settings: Settings<'_>, header: Header, login: Login<'_>) -> AuthnRequest {
+pub fn authn_request(settings: SamlProviderSettings<'_>, header: MessageHeader, login: LoginParameters<'_>) -> AuthnRequest {
     let format = Some(settings.name_id_format().to_owned());
     let hint = login.hint.map(str::trim).filter(|hint| !hint.is_empty() && settings.sends_login_hint());
     let context = RequestedContext {

@@ -5,14 +5,14 @@ use std::ops::Range;
 use keyraft_crypto::keys::KeyMaterial;
 use keyraft_model::{DurationMs, UnixMs};
 use keyraft_wire::saml::{
-    assertion::{Assertion, Confirmation},
+    assertion::{Assertion, SubjectConfirmation},
     message::{ResponseKind, StatusResponse},
-    open::Opened,
+    open::OpenedResponse,
     uri,
 };
 
 use super::{
-    Check, Refusal, Settings,
+    SamlCheck, FailedSamlCheck, SamlProviderSettings,
     checks::{check_destination, check_issuer, is_same_url},
     refusal::quoted,
 };
@@ -24,7 +24,7 @@ const MAX_LEAD: DurationMs = DurationMs::from_secs(300);
 
 /// The contents of a response, and the signatures that cover them.
 #[derive(Clone, Debug, Default)]
-pub struct Response {
+pub struct ProviderResponse {
     /// The response without its assertion.
     pub envelope: StatusResponse,
     /// The assertion.
@@ -37,7 +37,7 @@ pub struct Response {
 
 /// The values that a response is checked against.
 #[derive(Clone, Copy, Debug)]
-pub struct Expected<'a> {
+pub struct ResponseExpectations<'a> {
     /// This server's entity id.
     pub entity_id: &'a str,
     /// The URL at which the response arrived.
@@ -48,24 +48,24 @@ pub struct Expected<'a> {
     pub now: UnixMs,
 }
 
-impl Response {
+impl ProviderResponse {
     /// Reads an opened response. `keys` decrypt its name identifier and attributes.
     ///
     /// # Errors
-    /// [`Check::Document`] or [`Check::Encryption`].
-    pub fn read(opened: &Opened, keys: &[&KeyMaterial], shows_signature: bool) -> Result<Self, Refusal> {
+    /// [`SamlCheck::Document`] or [`SamlCheck::Encryption`].
+    pub fn read(opened: &OpenedResponse, keys: &[&KeyMaterial], shows_signature: bool) -> Result<Self, FailedSamlCheck> {
         let assertion = opened.assertion.as_ref();
         Ok(Self {
             envelope: StatusResponse::read(&opened.response, ResponseKind::Authentication)?,
             assertion: assertion.map(|assertion| Assertion::read(assertion, keys)).transpose()?,
             shows_signature,
             has_loose_envelope: !opened.response.is_signed()
-                && assertion.is_some_and(keyraft_wire::saml::Trusted::is_signed),
+                && assertion.is_some_and(keyraft_wire::saml::TrustedElement::is_signed),
         })
     }
 
     /// Returns every check that fails, in Keycloak's order. Without any, there is an assertion.
-    pub fn refusals(&self, settings: Settings<'_>, expected: Expected<'_>) -> Vec<Refusal> {
+    pub fn refusals(&self, settings: SamlProviderSettings<'_>, expected: ResponseExpectations<'_>) -> Vec<FailedSamlCheck> {
         let (header, skew) = (&self.envelope.header, settings.clock_skew());
         let destination =
             check_destination(header.destination.as_deref(), self.shows_signature, expected.endpoint);
@@ -90,38 +90,38 @@ impl Response {
         results.into_iter().filter_map(Result::err).collect()
     }
 
-    fn failure(&self) -> Refusal {
+    fn failure(&self) -> FailedSamlCheck {
         let status = &self.envelope.status;
         if status.is_success() {
-            return Check::Status.failed("the response has no assertion");
+            return SamlCheck::Status.failed("the response has no assertion");
         }
         let parts = [Some(&status.code), status.detail.as_ref(), status.message.as_ref()];
         let parts: Vec<_> = parts.into_iter().flatten().map(|part| quoted(part)).collect();
-        Check::Status.failed(format!("the status is {}", parts.join(", ")))
+        SamlCheck::Status.failed(format!("the status is {}", parts.join(", ")))
     }
 
     /// One bearer confirmation must hold as a whole. The error is that of the first.
     fn check_confirmations(
         &self,
         assertion: &Assertion,
-        expected: Expected<'_>,
+        expected: ResponseExpectations<'_>,
         skew: DurationMs,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), FailedSamlCheck> {
         let results: Vec<_> = bearers(assertion).map(|one| self.check_bearer(one, expected, skew)).collect();
         if results.iter().any(Result::is_ok) {
             return Ok(());
         }
         let first = results.into_iter().next();
-        first.unwrap_or_else(|| Err(Check::Confirmation.failed("the assertion has no bearer confirmation")))
+        first.unwrap_or_else(|| Err(SamlCheck::Confirmation.failed("the assertion has no bearer confirmation")))
     }
 
     fn check_bearer(
         &self,
-        bearer: &Confirmation,
-        expected: Expected<'_>,
+        bearer: &SubjectConfirmation,
+        expected: ResponseExpectations<'_>,
         skew: DurationMs,
-    ) -> Result<(), Refusal> {
-        let refuse = |reason: String| Check::Confirmation.failed(reason);
+    ) -> Result<(), FailedSamlCheck> {
+        let refuse = |reason: String| SamlCheck::Confirmation.failed(reason);
         let recipient = bearer.recipient.as_deref();
         if !recipient.is_some_and(|recipient| is_same_url(recipient, expected.endpoint)) {
             let found = recipient.map_or_else(|| "missing".to_owned(), quoted);
@@ -141,7 +141,7 @@ impl Response {
 }
 
 /// Returns the period for which an accepted assertion must be remembered. It is refused from the end on.
-pub fn validity(settings: Settings<'_>, assertion: &Assertion) -> Range<UnixMs> {
+pub fn validity(settings: SamlProviderSettings<'_>, assertion: &Assertion) -> Range<UnixMs> {
     let ends = [
         assertion.conditions.as_ref().and_then(|conditions| conditions.not_on_or_after),
         bearers(assertion).filter_map(|bearer| bearer.not_on_or_after).max(),
@@ -150,11 +150,11 @@ pub fn validity(settings: Settings<'_>, assertion: &Assertion) -> Range<UnixMs> 
     assertion.issue_instant..end.plus(settings.clock_skew())
 }
 
-fn bearers(assertion: &Assertion) -> impl Iterator<Item = &Confirmation> {
+fn bearers(assertion: &Assertion) -> impl Iterator<Item = &SubjectConfirmation> {
     assertion.confirmations.iter().filter(|confirmation| confirmation.method == uri::CONFIRMATION_BEARER)
 }
 
-fn check_request(answered: Option<&str>, expected: Expected<'_>, of: &str) -> Result<(), Refusal> {
+fn check_request(answered: Option<&str>, expected: ResponseExpectations<'_>, of: &str) -> Result<(), FailedSamlCheck> {
     let reason = match (answered.filter(|id| !id.is_empty()), expected.request_id) {
         (answered, asked) if answered == asked => return Ok(()),
         (None, _) => format!("the {of} has no InResponseTo"),
@@ -163,7 +163,7 @@ fn check_request(answered: Option<&str>, expected: Expected<'_>, of: &str) -> Re
             format!("the InResponseTo of the {of}, {}, is not this login's request", quoted(id))
         }
     };
-    Err(Check::Confirmation.failed(reason))
+    Err(SamlCheck::Confirmation.failed(reason))
 }
 
 /// The error completes a sentence about the element that has these times.
@@ -183,24 +183,24 @@ fn check_times(
     }
 }
 
-fn check_period(assertion: &Assertion, now: UnixMs, skew: DurationMs) -> Result<(), Refusal> {
+fn check_period(assertion: &Assertion, now: UnixMs, skew: DurationMs) -> Result<(), FailedSamlCheck> {
     let stated = assertion.conditions.as_ref().map(|stated| (stated.not_before, stated.not_on_or_after));
     let (not_before, not_on_or_after) = stated.unwrap_or_default();
     check_times(not_before, not_on_or_after, now, skew)
-        .map_err(|why| Check::Conditions.failed(format!("the assertion {why}")))?;
+        .map_err(|why| SamlCheck::Conditions.failed(format!("the assertion {why}")))?;
     let issued = assertion.issue_instant;
     if now >= issued.plus(MAX_AGE).plus(skew) {
-        return Err(Check::Conditions.failed("the assertion was issued more than an hour ago"));
+        return Err(SamlCheck::Conditions.failed("the assertion was issued more than an hour ago"));
     }
     if issued > now.plus(MAX_LEAD).plus(skew) {
-        return Err(Check::Conditions.failed("the IssueInstant of the assertion is in the future"));
+        return Err(SamlCheck::Conditions.failed("the IssueInstant of the assertion is in the future"));
     }
     Ok(())
 }
 
 /// As in Keycloak, the endpoint is an audience too. `OneTimeUse` always holds.
-fn check_conditions(assertion: &Assertion, expected: Expected<'_>) -> Result<(), Refusal> {
-    let refuse = |reason: String| Err(Check::Conditions.failed(reason));
+fn check_conditions(assertion: &Assertion, expected: ResponseExpectations<'_>) -> Result<(), FailedSamlCheck> {
+    let refuse = |reason: String| Err(SamlCheck::Conditions.failed(reason));
     let conditions = assertion.conditions.as_ref();
     let Some(conditions) = conditions.filter(|conditions| !conditions.audience_restrictions.is_empty())
     else {

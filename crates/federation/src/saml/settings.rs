@@ -4,7 +4,7 @@ use keyraft_model::{DurationMs, HasSettings as _, IdentityProvider, setting::bro
 use keyraft_wire::saml::{
     Error,
     binding::Binding,
-    signature::{Certificate, KeyName, SignatureMethod},
+    signature::{PeerCertificate, KeyName, SignatureMethod},
     uri,
 };
 
@@ -13,16 +13,16 @@ const MAX_SKEW: i64 = 24 * 60 * 60;
 
 /// Whether a provider speaks SAML.
 pub fn is_saml(provider: &IdentityProvider) -> bool {
-    provider.provider_id == Settings::PROVIDER_ID
+    provider.provider_id == SamlProviderSettings::PROVIDER_ID
 }
 
 /// A SAML provider's configuration, with Keycloak's defaults. A blank value counts as absent.
 #[derive(Clone, Copy, Debug)]
-pub struct Settings<'a>(pub &'a IdentityProvider);
+pub struct SamlProviderSettings<'a>(pub &'a IdentityProvider);
 
 /// The part of an assertion that identifies the user.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Principal<'a> {
+pub enum PrincipalSource<'a> {
     /// The subject's `NameID`.
     Subject,
     /// The attribute with this `Name`.
@@ -31,7 +31,7 @@ pub enum Principal<'a> {
     FriendlyAttribute(&'a str),
 }
 
-impl<'a> Settings<'a> {
+impl<'a> SamlProviderSettings<'a> {
     /// Keycloak's provider id.
     pub const PROVIDER_ID: &'static str = "saml";
 
@@ -118,8 +118,8 @@ impl<'a> Settings<'a> {
     }
 
     /// The certificates in `signingCertificate` that can be read.
-    pub fn certificates(self) -> Vec<Certificate> {
-        self.certificate_texts().filter_map(|text| Certificate::parse(text).ok()).collect()
+    pub fn certificates(self) -> Vec<PeerCertificate> {
+        self.certificate_texts().filter_map(|text| PeerCertificate::parse(text).ok()).collect()
     }
 
     /// `wantAssertionsSigned`.
@@ -219,12 +219,12 @@ impl<'a> Settings<'a> {
     }
 
     /// `principalType` with `principalAttribute`. As in Keycloak, an unknown type is `SUBJECT`.
-    pub fn principal(self) -> Principal<'a> {
+    pub fn principal(self) -> PrincipalSource<'a> {
         let name = self.text(broker_config::PRINCIPAL_ATTRIBUTE.key).unwrap_or_default();
         match self.text(broker_config::PRINCIPAL_TYPE.key) {
-            Some("ATTRIBUTE") => Principal::Attribute(name),
-            Some("FRIENDLY_ATTRIBUTE") => Principal::FriendlyAttribute(name),
-            _ => Principal::Subject,
+            Some("ATTRIBUTE") => PrincipalSource::Attribute(name),
+            Some("FRIENDLY_ATTRIBUTE") => PrincipalSource::FriendlyAttribute(name),
+            _ => PrincipalSource::Subject,
         }
     }
 

@@ -2,8 +2,8 @@
 
 use keyraft_model::{IdentityProvider, UnixMs};
 use keyraft_wire::saml::{
-    assertion::{Assertion, Attribute, Conditions, Confirmation, NameId},
-    message::{Header, Status, StatusResponse},
+    assertion::{Assertion, Attribute, Conditions, SubjectConfirmation, NameId},
+    message::{MessageHeader, SamlStatus, StatusResponse},
     uri,
 };
 use serde_json::{Value, json};
@@ -13,8 +13,8 @@ use crate::identity::BrokeredIdentity;
 
 const ENDPOINT: &str = "https://id.test/realms/r/broker/up/endpoint";
 const ISSUED: i64 = 1_800_000_000;
-const EXPECTED: Expected<'static> =
-    Expected { entity_id: "us", endpoint: ENDPOINT, request_id: Some("asked"), now: at(10) };
+const EXPECTED: ResponseExpectations<'static> =
+    ResponseExpectations { entity_id: "us", endpoint: ENDPOINT, request_id: Some("asked"), now: at(10) };
 
 const fn at(secs: i64) -> UnixMs {
     UnixMs::from_secs(ISSUED + secs)
@@ -24,8 +24,8 @@ fn provider(config: &Value) -> IdentityProvider {
     serde_json::from_value(json!({ "alias": "up", "providerId": "saml", "config": config })).unwrap()
 }
 
-fn response() -> Response {
-    let bearer = Confirmation {
+fn response() -> ProviderResponse {
+    let bearer = SubjectConfirmation {
         method: uri::CONFIRMATION_BEARER.into(),
         in_response_to: Some("asked".into()),
         not_before: None,
@@ -47,63 +47,63 @@ fn response() -> Response {
         ..Assertion::default()
     };
     let header =
-        Header { issuer: Some("idp".into()), destination: Some(ENDPOINT.into()), ..Header::default() };
-    Response {
-        envelope: StatusResponse { header, in_response_to: Some("asked".into()), status: Status::success() },
+        MessageHeader { issuer: Some("idp".into()), destination: Some(ENDPOINT.into()), ..MessageHeader::default() };
+    ProviderResponse {
+        envelope: StatusResponse { header, in_response_to: Some("asked".into()), status: SamlStatus::success() },
         assertion: Some(assertion),
         shows_signature: true,
         has_loose_envelope: false,
     }
 }
 
-fn assertion(response: &mut Response) -> &mut Assertion {
+fn assertion(response: &mut ProviderResponse) -> &mut Assertion {
     response.assertion.as_mut().unwrap()
 }
 
-fn bearer(response: &mut Response) -> &mut Confirmation {
+fn bearer(response: &mut ProviderResponse) -> &mut SubjectConfirmation {
     &mut assertion(response).confirmations[0]
 }
 
-fn conditions(response: &mut Response) -> &mut Conditions {
+fn conditions(response: &mut ProviderResponse) -> &mut Conditions {
     assertion(response).conditions.as_mut().unwrap()
 }
 
-fn failed(response: &Response, expected: Expected<'_>) -> Vec<Check> {
+fn failed(response: &ProviderResponse, expected: ResponseExpectations<'_>) -> Vec<SamlCheck> {
     let provider = provider(&json!({ "idpEntityId": "idp", "allowedClockSkew": "5" }));
-    response.refusals(Settings(&provider), expected).into_iter().map(|refusal| refusal.check).collect()
+    response.refusals(SamlProviderSettings(&provider), expected).into_iter().map(|refusal| refusal.check).collect()
 }
 
 #[test]
 fn saml_response_fails_exactly_the_check_of_its_fault() {
-    type Case = (fn(&mut Response), Option<Check>);
+    type Case = (fn(&mut ProviderResponse), Option<SamlCheck>);
     let cases: [Case; _] = [
         (|_| {}, None),
         (|r| r.envelope.header.destination = Some(ENDPOINT.replace("id.test", "ID.test:443")), None),
-        (|r| r.envelope.header.destination = Some(format!("{ENDPOINT}/")), Some(Check::Destination)),
-        (|r| r.envelope.header.destination = None, Some(Check::MissingDestination)),
-        (|r| r.envelope.header.issuer = None, Some(Check::Issuer)),
-        (|r| assertion(r).issuer = "other".into(), Some(Check::Issuer)),
-        (|r| r.envelope.status = Status::responder(uri::STATUS_AUTHN_FAILED), Some(Check::Status)),
-        (|r| r.assertion = None, Some(Check::Status)),
-        (|r| r.envelope.in_response_to = None, Some(Check::Confirmation)),
-        (|r| bearer(r).in_response_to = Some("other".into()), Some(Check::Confirmation)),
+        (|r| r.envelope.header.destination = Some(format!("{ENDPOINT}/")), Some(SamlCheck::Destination)),
+        (|r| r.envelope.header.destination = None, Some(SamlCheck::MissingDestination)),
+        (|r| r.envelope.header.issuer = None, Some(SamlCheck::Issuer)),
+        (|r| assertion(r).issuer = "other".into(), Some(SamlCheck::Issuer)),
+        (|r| r.envelope.status = SamlStatus::responder(uri::STATUS_AUTHN_FAILED), Some(SamlCheck::Status)),
+        (|r| r.assertion = None, Some(SamlCheck::Status)),
+        (|r| r.envelope.in_response_to = None, Some(SamlCheck::Confirmation)),
+        (|r| bearer(r).in_response_to = Some("other".into()), Some(SamlCheck::Confirmation)),
         (|r| bearer(r).in_response_to = None, None),
-        (|r| bearer(r).method = "holder-of-key".into(), Some(Check::Confirmation)),
-        (|r| bearer(r).recipient = None, Some(Check::Confirmation)),
-        (|r| bearer(r).not_on_or_after = None, Some(Check::Confirmation)),
-        (|r| bearer(r).not_on_or_after = Some(at(5)), Some(Check::Confirmation)),
-        (|r| assertion(r).confirmations.insert(0, Confirmation::default()), None),
+        (|r| bearer(r).method = "holder-of-key".into(), Some(SamlCheck::Confirmation)),
+        (|r| bearer(r).recipient = None, Some(SamlCheck::Confirmation)),
+        (|r| bearer(r).not_on_or_after = None, Some(SamlCheck::Confirmation)),
+        (|r| bearer(r).not_on_or_after = Some(at(5)), Some(SamlCheck::Confirmation)),
+        (|r| assertion(r).confirmations.insert(0, SubjectConfirmation::default()), None),
         (|r| conditions(r).not_before = Some(at(15)), None),
-        (|r| conditions(r).not_before = Some(at(16)), Some(Check::Conditions)),
+        (|r| conditions(r).not_before = Some(at(16)), Some(SamlCheck::Conditions)),
         (|r| conditions(r).not_on_or_after = Some(at(6)), None),
-        (|r| conditions(r).not_on_or_after = Some(at(5)), Some(Check::Conditions)),
-        (|r| assertion(r).issue_instant = at(-3600), Some(Check::Conditions)),
-        (|r| assertion(r).issue_instant = at(600), Some(Check::Conditions)),
+        (|r| conditions(r).not_on_or_after = Some(at(5)), Some(SamlCheck::Conditions)),
+        (|r| assertion(r).issue_instant = at(-3600), Some(SamlCheck::Conditions)),
+        (|r| assertion(r).issue_instant = at(600), Some(SamlCheck::Conditions)),
         (|r| conditions(r).audience_restrictions.push(vec![ENDPOINT.into()]), None),
-        (|r| conditions(r).audience_restrictions.push(vec!["other".into()]), Some(Check::Conditions)),
-        (|r| assertion(r).conditions = None, Some(Check::Conditions)),
-        (|r| conditions(r).others.push("ProxyRestriction".into()), Some(Check::Conditions)),
-        (|r| conditions(r).others.push("Condition".into()), Some(Check::Conditions)),
+        (|r| conditions(r).audience_restrictions.push(vec!["other".into()]), Some(SamlCheck::Conditions)),
+        (|r| assertion(r).conditions = None, Some(SamlCheck::Conditions)),
+        (|r| conditions(r).others.push("ProxyRestriction".into()), Some(SamlCheck::Conditions)),
+        (|r| conditions(r).others.push("Condition".into()), Some(SamlCheck::Conditions)),
     ];
     for (number, (change, check)) in cases.into_iter().enumerate() {
         let mut response = response();
@@ -114,18 +114,18 @@ fn saml_response_fails_exactly_the_check_of_its_fault() {
 
 #[test]
 fn unsigned_envelope_cannot_change_the_request_that_an_assertion_answers() {
-    let unsolicited = Expected { request_id: None, ..EXPECTED };
-    let mut response = Response { has_loose_envelope: true, ..response() };
+    let unsolicited = ResponseExpectations { request_id: None, ..EXPECTED };
+    let mut response = ProviderResponse { has_loose_envelope: true, ..response() };
     assert_eq!(failed(&response, EXPECTED), []);
 
     response.envelope.in_response_to = None;
-    assert_eq!(failed(&response, unsolicited), [Check::Confirmation]);
+    assert_eq!(failed(&response, unsolicited), [SamlCheck::Confirmation]);
 
     bearer(&mut response).in_response_to = None;
     assert_eq!(failed(&response, unsolicited), []);
 
     response.envelope.in_response_to = Some("asked".into());
-    assert_eq!(failed(&response, EXPECTED), [Check::Confirmation]);
+    assert_eq!(failed(&response, EXPECTED), [SamlCheck::Confirmation]);
 }
 
 #[test]
@@ -136,9 +136,9 @@ fn assertion_is_remembered_until_it_is_refused_and_for_a_bounded_time() {
         conditions(&mut response).not_on_or_after = Some(at(stated));
         bearer(&mut response).not_on_or_after = Some(at(stated));
 
-        assert_eq!(validity(Settings(&provider), assertion(&mut response)), at(0)..at(end));
-        assert_eq!(failed(&response, Expected { now: at(end - 1), ..EXPECTED }), []);
-        assert_ne!(failed(&response, Expected { now: at(end), ..EXPECTED }), []);
+        assert_eq!(validity(SamlProviderSettings(&provider), assertion(&mut response)), at(0)..at(end));
+        assert_eq!(failed(&response, ResponseExpectations { now: at(end - 1), ..EXPECTED }), []);
+        assert_ne!(failed(&response, ResponseExpectations { now: at(end), ..EXPECTED }), []);
     }
 }
 
@@ -154,7 +154,7 @@ fn principal_is_the_id_and_in_lower_case_the_username() {
     assertion.attributes = vec![attribute("urn:uid", "uid", "U1"), attribute("urn:blank", "email", " ")];
     let named = |kind: &str, name: &str| {
         let provider = provider(&json!({ "principalType": kind, "principalAttribute": name }));
-        let identity = identity_of(Settings(&provider), &assertion).ok()?;
+        let identity = identity_of(SamlProviderSettings(&provider), &assertion).ok()?;
         Some(format!("{} {} {:?}", identity.subject, identity.username, identity.email))
     };
 
@@ -166,10 +166,10 @@ fn principal_is_the_id_and_in_lower_case_the_username() {
 
 #[test]
 fn request_for_a_transient_name_has_no_allow_create() {
-    let login = Login { endpoint: ENDPOINT, is_forced: false, hint: None };
+    let login = LoginParameters { endpoint: ENDPOINT, is_forced: false, hint: None };
     for (format, allow_create) in [(uri::NAME_ID_PERSISTENT, Some(true)), (uri::NAME_ID_TRANSIENT, None)] {
         let provider = provider(&json!({ "nameIDPolicyFormat": format }));
-        let request = authn_request(Settings(&provider), Header::default(), login);
+        let request = authn_request(SamlProviderSettings(&provider), MessageHeader::default(), login);
 
         assert_eq!(request.name_id_policy.unwrap().allow_create, allow_create);
     }

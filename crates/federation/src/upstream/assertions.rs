@@ -12,7 +12,7 @@ use serde_json::Value;
 use url::Url;
 
 use super::{
-    Host, ProviderState, Upstream, UpstreamError, UrlOrigin,
+    BrokerHost, ProviderState, Upstream, UpstreamError, UrlOrigin,
     entra::keys_of_tenant,
     invalid,
     keys::{parse_key_set, stored_keys, suffice},
@@ -29,7 +29,7 @@ impl<'a> Upstream<'a> {
     pub fn for_assertions(
         provider: &'a IdentityProvider,
         state: &'a ProviderState,
-        host: &'a dyn Host,
+        host: &'a dyn BrokerHost,
     ) -> Self {
         let kind = Kind::of(provider).unwrap_or_else(|_| Kind::generic());
         Self { kind, settings: Settings(provider), state, host }

@@ -5,7 +5,7 @@ use oauth2::{CsrfToken, PkceCodeChallenge, PkceCodeVerifier, Scope};
 use openidconnect::{Nonce, core::CoreAuthenticationFlow};
 
 use super::{
-    AuthorizationRequest, Exchange, Upstream, UpstreamError, misconfigured, parameter, settings::Pkce,
+    AuthorizationRequest, AuthorizationExchange, Upstream, UpstreamError, misconfigured, parameter, settings::Pkce,
     token::redirect_url,
 };
 
@@ -82,7 +82,7 @@ impl<'a> Upstream<'a> {
     /// Returns the PKCE method and challenge, if PKCE is enabled.
     fn code_challenge(
         &self,
-        exchange: Exchange<'_>,
+        exchange: AuthorizationExchange<'_>,
     ) -> Result<Option<(&'static str, String)>, UpstreamError> {
         let Some(method) = self.settings.pkce()? else { return Ok(None) };
         // The library panics on other lengths.

@@ -3,13 +3,13 @@
 use keyraft_crypto::random;
 
 use super::{
-    Exchange, Upstream, UpstreamError, check_settings, endpoints::Endpoints, invalid, keys::KeySource,
+    AuthorizationExchange, Upstream, UpstreamError, check_settings, endpoints::Endpoints, invalid, keys::KeySource,
     misconfigured, token::TokenError,
 };
 
 /// A step of the test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum UpstreamTestStep {
     /// The settings are complete and consistent.
     Settings,
     /// The token endpoint answers.
@@ -22,7 +22,7 @@ pub enum Step {
 
 /// The result of a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum UpstreamTestOutcome {
     /// The step succeeded.
     Passed,
     /// The step neither succeeded nor failed, or found a weak setting.
@@ -35,29 +35,29 @@ pub enum Outcome {
 
 /// The result of a step with its reason, which contains no secret and no text of a response but its error code.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Finding {
+pub struct UpstreamTestFinding {
     /// The step.
-    pub step: Step,
+    pub step: UpstreamTestStep,
     /// Its result.
-    pub outcome: Outcome,
+    pub outcome: UpstreamTestOutcome,
     /// The reason, as sentences.
     pub reason: String,
 }
 
-type Verdict = (Outcome, String);
+type Verdict = (UpstreamTestOutcome, String);
 
 impl Upstream<'_> {
     /// Runs all steps. The client is authenticated by redeeming a random code, which the provider must refuse.
-    pub async fn diagnose(&self, redirect_uri: &str) -> [Finding; 4] {
-        let skipped = || (Outcome::Skipped, "An earlier step failed.".to_owned());
+    pub async fn diagnose(&self, redirect_uri: &str) -> [UpstreamTestFinding; 4] {
+        let skipped = || (UpstreamTestOutcome::Skipped, "An earlier step failed.".to_owned());
         let findings = |[settings, reachability, keys, client]: [Verdict; 4]| {
             [
-                (Step::Settings, settings),
-                (Step::Reachability, reachability),
-                (Step::Keys, keys),
-                (Step::ClientAuthentication, client),
+                (UpstreamTestStep::Settings, settings),
+                (UpstreamTestStep::Reachability, reachability),
+                (UpstreamTestStep::Keys, keys),
+                (UpstreamTestStep::ClientAuthentication, client),
             ]
-            .map(|(step, (outcome, reason))| Finding { step, outcome, reason })
+            .map(|(step, (outcome, reason))| UpstreamTestFinding { step, outcome, reason })
         };
         let settings = match self.test_settings() {
             Ok(verdict) => verdict,
@@ -68,19 +68,19 @@ impl Upstream<'_> {
             Err(error) => return findings([settings, failed(&error), skipped(), skipped()]),
         };
         let (code, code_verifier) = (random::base64url(32), random::base64url(32));
-        let exchange = Exchange { redirect_uri, nonce: "", code_verifier: &code_verifier };
+        let exchange = AuthorizationExchange { redirect_uri, nonce: "", code_verifier: &code_verifier };
         let (keys, answer) =
             tokio::join!(self.test_keys(&endpoints), self.exchange_code(&endpoints, &code, exchange));
         let keys = keys.unwrap_or_else(|error| failed(&error));
         let client = match answer {
             Err(TokenError::Refused(code)) => client_verdict(&code),
             Err(TokenError::Failed(error @ UpstreamError::Invalid(_))) => {
-                (Outcome::Doubtful, failed(&error).1)
+                (UpstreamTestOutcome::Doubtful, failed(&error).1)
             }
             Err(TokenError::Failed(error)) => return findings([settings, failed(&error), keys, skipped()]),
-            Ok(_) => (Outcome::Failed, "The token endpoint accepted a random code.".to_owned()),
+            Ok(_) => (UpstreamTestOutcome::Failed, "The token endpoint accepted a random code.".to_owned()),
         };
-        findings([settings, (Outcome::Passed, "The token endpoint answers.".to_owned()), keys, client])
+        findings([settings, (UpstreamTestOutcome::Passed, "The token endpoint answers.".to_owned()), keys, client])
     }
 
     fn test_settings(&self) -> Result<Verdict, UpstreamError> {
@@ -97,19 +97,19 @@ impl Upstream<'_> {
             if self.kind.is_openid && endpoints.issuers.is_empty() {
                 let reason =
                     "No issuer is set, so tokens of any issuer are accepted, and logout tokens of none.";
-                return Ok((Outcome::Doubtful, reason.to_owned()));
+                return Ok((UpstreamTestOutcome::Doubtful, reason.to_owned()));
             }
         }
-        Ok((Outcome::Passed, "All required settings are present.".to_owned()))
+        Ok((UpstreamTestOutcome::Passed, "All required settings are present.".to_owned()))
     }
 
     async fn test_keys(&self, endpoints: &Endpoints) -> Result<Verdict, UpstreamError> {
         if !self.kind.is_openid {
-            return Ok((Outcome::Skipped, "This type of provider signs nothing.".to_owned()));
+            return Ok((UpstreamTestOutcome::Skipped, "This type of provider signs nothing.".to_owned()));
         }
         if !self.validates_signatures() {
             let reason = "Signatures are not validated, so only TLS authenticates the provider's tokens.";
-            return Ok((Outcome::Doubtful, reason.to_owned()));
+            return Ok((UpstreamTestOutcome::Doubtful, reason.to_owned()));
         }
         let count = match KeySource::of(self.kind, self.settings, endpoints)? {
             KeySource::Url(url) => self.fetch_keys(url).await?.len(),
@@ -118,7 +118,7 @@ impl Upstream<'_> {
         if count == 0 {
             return Err(invalid("the JWK Set has no usable signature key"));
         }
-        Ok((Outcome::Passed, format!("Usable signature keys: {count}.")))
+        Ok((UpstreamTestOutcome::Passed, format!("Usable signature keys: {count}.")))
     }
 }
 
@@ -126,17 +126,17 @@ impl Upstream<'_> {
 fn client_verdict(code: &str) -> Verdict {
     match code {
         "invalid_grant" | "bad_verification_code" => (
-            Outcome::Passed,
+            UpstreamTestOutcome::Passed,
             format!("The provider refused the test's random code ({code}), but not the client."),
         ),
         "invalid_client" | "incorrect_client_credentials" | "unauthorized_client" => (
-            Outcome::Failed,
+            UpstreamTestOutcome::Failed,
             format!(
                 "The provider answered {code}. Check the client ID, the secret and the authentication method."
             ),
         ),
         _ => {
-            (Outcome::Doubtful, format!("The provider answered {code}, which says nothing about the client."))
+            (UpstreamTestOutcome::Doubtful, format!("The provider answered {code}, which says nothing about the client."))
         }
     }
 }
@@ -145,5 +145,5 @@ fn failed(error: &UpstreamError) -> Verdict {
     let text = error.to_string();
     let mut letters = text.chars();
     let first = letters.next().map(|letter| letter.to_ascii_uppercase());
-    (Outcome::Failed, first.into_iter().chain(letters).chain(['.']).collect())
+    (UpstreamTestOutcome::Failed, first.into_iter().chain(letters).chain(['.']).collect())
 }

@@ -2,7 +2,7 @@
 
 use keyraft_crypto::jose::{
     self,
-    jwe::{self, Encrypted},
+    jwe::{self, EncryptedToken},
 };
 use serde_json::Value;
 
@@ -14,7 +14,7 @@ impl Upstream<'_> {
         if !jwe::is_encrypted(token) {
             return Ok(None);
         }
-        let encrypted = Encrypted::parse(token).map_err(|error| {
+        let encrypted = EncryptedToken::parse(token).map_err(|error| {
             let reason: String = error.to_string().chars().take(200).collect();
             invalid(format!("{what} is encrypted (JWE), and cannot be read: {reason}"))
         })?;

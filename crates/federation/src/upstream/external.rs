@@ -8,7 +8,7 @@ use keyraft_model::{IdentityProvider, JsonObject, setting::broker_config};
 use serde_json::Value;
 
 use super::{
-    Exchange, Upstream, UpstreamError,
+    AuthorizationExchange, Upstream, UpstreamError,
     endpoints::Endpoints,
     invalid,
     kinds::Kind,
@@ -122,7 +122,7 @@ impl Upstream<'_> {
         // The app made the authorization request, so there is no verifier here.
         config.shift_remove(broker_config::PKCE_ENABLED.key);
         let client = Upstream::new(&provider, self.state, self.host)?;
-        let exchange = Exchange { redirect_uri, nonce: "", code_verifier: "" };
+        let exchange = AuthorizationExchange { redirect_uri, nonce: "", code_verifier: "" };
         let endpoints = self.endpoints().await?;
         Ok(client.exchange_code(&endpoints, code, exchange).await?.tokens)
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use keyraft_crypto::{
     Error,
-    jose::{self, Unverified},
+    jose::{self, UnverifiedJws},
     keys::{Algorithm, VerifyingKey},
 };
 use keyraft_model::{JsonObject, setting::broker_config};
@@ -143,7 +143,7 @@ pub(super) fn parse_key_set(json: &[u8]) -> Option<Vec<VerifyingKey>> {
 }
 
 /// Decodes a JWT without verifying it.
-pub(super) fn decode<'t>(token: &'t str, what: &str) -> Result<Unverified<'t>, UpstreamError> {
+pub(super) fn decode<'t>(token: &'t str, what: &str) -> Result<UnverifiedJws<'t>, UpstreamError> {
     if token.split('.').count() == 5 {
         return Err(misconfigured(format!("{what} is encrypted (JWE), which is not supported")));
     }

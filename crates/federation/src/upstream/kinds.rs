@@ -197,7 +197,7 @@ impl Kind {
 
 /// Whether identity providers with that provider id can sign users in.
 pub fn signs_in(provider_id: &str) -> bool {
-    provider_id == crate::saml::Settings::PROVIDER_ID || Kind::find(provider_id).is_some()
+    provider_id == crate::saml::SamlProviderSettings::PROVIDER_ID || Kind::find(provider_id).is_some()
 }
 
 /// Returns the name of a social provider, for one without a display name. Other providers show their alias.

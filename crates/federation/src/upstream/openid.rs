@@ -233,7 +233,7 @@ impl Upstream<'_> {
 /// The library refuses a whole token for one claim of a nonstandard type, such as a text in `amr`, or for a `cty`
 /// header. Keycloak does not.
 pub(super) fn reduced_id_token(encoded: &str) -> Result<CoreIdToken, String> {
-    let jose::Unverified { header, mut claims, .. } =
+    let jose::UnverifiedJws { header, mut claims, .. } =
         decode(encoded, ID_TOKEN).map_err(|error| error.to_string())?;
     claims.retain(|name, _| ["iss", "sub", "aud", "exp", "iat", "nonce"].contains(&name.as_str()));
     let (urn, subject) = (issuer(&claims).map(issuer_urn), text(&claims, "sub"));

@@ -30,7 +30,7 @@ const TOKEN: &str = "https://op.test/token";
 const USER_INFO: &str = "https://op.test/userinfo";
 const JWKS: &str = "https://op.test/jwks";
 /// The code verifier is that of RFC 7636 appendix B.
-const EXCHANGE: Exchange<'static> = Exchange {
+const EXCHANGE: AuthorizationExchange<'static> = AuthorizationExchange {
     redirect_uri: "https://id.test/endpoint",
     nonce: "the-nonce",
     code_verifier: "dBjftJeZ4CVP-mB92K27uhbUJU1p1r_wW1gFWFOEjXk",
@@ -180,7 +180,7 @@ fn place(request: &HttpRequest) -> String {
 static ENCRYPTION_KEY: LazyLock<KeyMaterial> =
     LazyLock::new(|| KeyMaterial::generate_ecdh(Curve::P256).unwrap());
 
-impl Host for Mock {
+impl BrokerHost for Mock {
     fn send(
         &self,
         request: HttpRequest,
@@ -204,7 +204,7 @@ impl Host for Mock {
         (algorithm == Algorithm::RS256).then_some(&KEY)
     }
 
-    fn decrypt(&self, token: &Encrypted<'_>) -> Option<Vec<u8>> {
+    fn decrypt(&self, token: &EncryptedToken<'_>) -> Option<Vec<u8>> {
         token.decrypt([&*ENCRYPTION_KEY])
     }
 

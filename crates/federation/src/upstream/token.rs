@@ -25,7 +25,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{
-    Exchange, HttpRequest, HttpResponse, Upstream, UpstreamError, UrlOrigin, client_auth::Credentials,
+    AuthorizationExchange, HttpRequest, HttpResponse, Upstream, UpstreamError, UrlOrigin, client_auth::Credentials,
     endpoints::Endpoints, invalid, keys::ProviderKey, misconfigured, openid::reduced_id_token,
 };
 use crate::identity::Tokens;
@@ -118,7 +118,7 @@ impl<'a> Upstream<'a> {
         &self,
         endpoints: &Endpoints,
         code: &str,
-        exchange: Exchange<'_>,
+        exchange: AuthorizationExchange<'_>,
     ) -> Result<TokenReply, TokenError> {
         if code.len() > MAX_CODE {
             return Err(invalid(format!("the code is longer than {MAX_CODE} bytes")).into());
@@ -169,7 +169,7 @@ impl<'a> Upstream<'a> {
     }
 }
 
-pub(super) fn redirect_url(exchange: Exchange<'_>) -> Result<RedirectUrl, UpstreamError> {
+pub(super) fn redirect_url(exchange: AuthorizationExchange<'_>) -> Result<RedirectUrl, UpstreamError> {
     RedirectUrl::new(exchange.redirect_uri.to_owned())
         .map_err(|_| misconfigured("the redirect URI is no URL"))
 }

@@ -14,7 +14,7 @@ pub(crate) struct RepairRealms {
     pub(crate) realm: Option<String>,
     /// The Keycloak version that wrote the imported file (default: detected from the realm's contents).
     #[arg(long, value_name = "VERSION", requires = "realm")]
-    pub(crate) from: Option<keyraft_transfer::import::complete::Version>,
+    pub(crate) from: Option<keyraft_transfer::import::complete::KeycloakVersion>,
     /// Print the changes without making them.
     #[arg(long)]
     pub(crate) dry_run: bool,

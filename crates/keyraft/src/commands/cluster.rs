@@ -6,7 +6,7 @@
 use std::{fmt::Write as _, path::Path};
 
 use anyhow::{Context as _, bail};
-use keyraft_cluster::{Role, Status, offline};
+use keyraft_cluster::{RaftRole, Status, offline};
 use keyraft_core::storage::registry::ClusterRegistry;
 
 use super::offline as settings_of;
@@ -104,16 +104,16 @@ fn format_status(status: &Status, unready: Option<&str>) -> String {
     let width = status.nodes.iter().map(|node| node.name.len()).max().unwrap_or_default();
     for node in &status.nodes {
         let role = match node.role {
-            Role::Leader => "leader",
-            Role::Voter => "voter",
-            Role::Learner => "learner",
+            RaftRole::Leader => "leader",
+            RaftRole::Voter => "voter",
+            RaftRole::Learner => "learner",
         };
         let _ = write!(out, "\n  {:width$}  {role:7}  {}", node.name, node.address);
         match (&node.problem, node.lag) {
             (Some(problem), _) => {
                 let _ = write!(out, "  {problem}");
             }
-            (None, Some(lag)) if lag > 0 && node.role != Role::Leader => {
+            (None, Some(lag)) if lag > 0 && node.role != RaftRole::Leader => {
                 let _ = write!(out, "  {lag} entries behind");
             }
             _ => {}
@@ -187,9 +187,9 @@ mod tests {
             cluster: "lab".to_owned(),
             summary: "2 of 3 nodes healthy. You can lose 0.".to_owned(),
             nodes: vec![
-                node("k-0", Role::Leader, None),
-                node("k-1", Role::Voter, None),
-                node("k-2", Role::Voter, Some("does not answer")),
+                node("k-0", RaftRole::Leader, None),
+                node("k-1", RaftRole::Voter, None),
+                node("k-2", RaftRole::Voter, Some("does not answer")),
             ],
             ..Status::default()
         };

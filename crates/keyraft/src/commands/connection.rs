@@ -1,27 +1,27 @@
 //! Creates a client of the admin API from the options of a command.
 
 use anyhow::bail;
-use keyraft_apply::admin_client::{Address, Login, Server};
+use keyraft_apply::admin_client::{ServerAddress, AdminLogin, AdminClient};
 use keyraft_crypto::Secret;
 
 use super::bootstrap_admin::read;
 use crate::cli::Connection;
 
 /// Returns the client. It prompts for the password unless an option names its variable.
-pub(super) fn server(options: &Connection) -> anyhow::Result<Server> {
-    let address = Address {
+pub(super) fn server(options: &Connection) -> anyhow::Result<AdminClient> {
+    let address = ServerAddress {
         url: &options.server,
         option: "--server",
         connect_to: options.connect_to.as_deref(),
         roots: &[],
     };
-    Server::new(&address, login(options)?)
+    AdminClient::new(&address, login(options)?)
 }
 
-fn login(options: &Connection) -> anyhow::Result<Login> {
+fn login(options: &Connection) -> anyhow::Result<AdminLogin> {
     let realm = options.login_realm.clone();
     if let (Some(id), Some(variable)) = (&options.client_id, &options.secret_env) {
-        return Ok(Login { realm, name: id.clone(), secret: Secret::new(read(variable)?), is_client: true });
+        return Ok(AdminLogin { realm, name: id.clone(), secret: Secret::new(read(variable)?), is_client: true });
     }
     let name = options.username.clone();
     let secret = match &options.password_env {
@@ -31,5 +31,5 @@ fn login(options: &Connection) -> anyhow::Result<Login> {
         }
         None => Secret::new(rpassword::prompt_password(format!("Password of {name}: "))?),
     };
-    Ok(Login { realm, name, secret, is_client: false })
+    Ok(AdminLogin { realm, name, secret, is_client: false })
 }

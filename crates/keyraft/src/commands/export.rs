@@ -15,7 +15,7 @@ use std::{
 
 use anyhow::{Context as _, bail, ensure};
 use keyraft_store::{Db, realms, users};
-use keyraft_transfer::import::{Progress, files};
+use keyraft_transfer::import::{TransferProgress, files};
 
 use self::{output::Staged, writer::Writer};
 use super::{import::terminal, offline};
@@ -83,7 +83,7 @@ async fn write(
     only: Option<&str>,
     layout: Option<Users>,
     per_file: usize,
-    progress: &Progress,
+    progress: &TransferProgress,
 ) -> anyhow::Result<Written> {
     let mut names = Vec::new();
     for (id, name) in realms::names(store).await? {

@@ -13,8 +13,8 @@ use keyraft_store::Db;
 use keyraft_transfer::{
     Transfer, bootstrap,
     import::{
-        Batch, IfRealmExists, Imported, MaskedSecrets, Progress,
-        files::{self, Placeholders, Source},
+        ImportBatch, IfRealmExists, ImportedBatch, MaskedSecrets, TransferProgress,
+        files::{self, Placeholders, ImportSource},
     },
 };
 
@@ -37,7 +37,7 @@ pub(super) fn run(options: Import) -> anyhow::Result<()> {
     if let Err(error) = config.vault.open(&vault) {
         print_line(&error.to_string());
     }
-    let Imported { reports, has_first_admin } = terminal::with_progress(|progress| {
+    let ImportedBatch { reports, has_first_admin } = terminal::with_progress(|progress| {
         let mut sources = files::open(&path, placeholders(&config).as_ref(), progress)?;
         ensure!(!sources.is_empty(), "there is no realm in {}", path.display());
         for source in &mut sources {
@@ -49,7 +49,7 @@ pub(super) fn run(options: Import) -> anyhow::Result<()> {
             let (store, hasher) = offline::open(&config).await?;
             let now = offline::now();
             let imported = Box::pin(async {
-                let mut batch = Batch::prepare(&store, &hasher, sources, if_exists, now, progress).await?;
+                let mut batch = ImportBatch::prepare(&store, &hasher, sources, if_exists, now, progress).await?;
                 bootstrap::ensure_master(&mut batch, &store, &hasher, &first, now).await?;
                 batch.write(&store, progress).await
             });
@@ -87,13 +87,13 @@ pub(crate) async fn first_start(
     if sources.is_empty() {
         return Ok(bootstrap::run(store, hasher, &first, now).await?);
     }
-    let progress = Progress::default();
+    let progress = TransferProgress::default();
     let imported = Box::pin(async {
-        let mut batch = Batch::prepare(store, hasher, sources, IfRealmExists::Skip, now, &progress).await?;
+        let mut batch = ImportBatch::prepare(store, hasher, sources, IfRealmExists::Skip, now, &progress).await?;
         bootstrap::ensure_master(&mut batch, store, hasher, &first, now).await?;
         batch.write(store, &progress).await
     });
-    let Imported { reports, has_first_admin } = imported.await.context("nothing was imported")?;
+    let ImportedBatch { reports, has_first_admin } = imported.await.context("nothing was imported")?;
     for report in reports {
         report.log();
     }
@@ -110,21 +110,21 @@ pub(crate) async fn rehearse_start(store: &Db, config: &Config, import: bool) ->
     if import {
         let sources = sources_to_import(config, &vault)?;
         let hasher = Hasher::start()?;
-        let progress = Progress::default();
-        Box::pin(Batch::prepare(store, &hasher, sources, IfRealmExists::Skip, offline::now(), &progress))
+        let progress = TransferProgress::default();
+        Box::pin(ImportBatch::prepare(store, &hasher, sources, IfRealmExists::Skip, offline::now(), &progress))
             .await
             .context("nothing was imported")?;
     }
     Ok(())
 }
 
-fn sources_to_import(config: &Config, vault: &Vault) -> anyhow::Result<Vec<Source>> {
+fn sources_to_import(config: &Config, vault: &Vault) -> anyhow::Result<Vec<ImportSource>> {
     let folder = config.general.import_folder();
     if !folder.is_dir() {
         tracing::info!("nothing to import: {} does not exist", folder.display());
         return Ok(Vec::new());
     }
-    let mut sources = files::open(&folder, placeholders(config).as_ref(), &Progress::default())?;
+    let mut sources = files::open(&folder, placeholders(config).as_ref(), &TransferProgress::default())?;
     for source in &mut sources {
         source.masked_secrets =
             if config.mode == Mode::Dev { MaskedSecrets::Keep } else { MaskedSecrets::Replace };

@@ -8,9 +8,9 @@ mod progress;
 use std::path::Path;
 
 use anyhow::{Context as _, bail, ensure};
-use keyraft_apply::admin_client::Server;
-use keyraft_console::spreadsheet::{self, Format, Grants, MAX_BYTES, Mapping, Sheet, report};
-use keyraft_management::user_jobs::{Existing, ImportRow, JobAction, JobState, UserJob};
+use keyraft_apply::admin_client::AdminClient;
+use keyraft_console::spreadsheet::{self, SheetFormat, Grants, MAX_BYTES, SheetMapping, Sheet, report};
+use keyraft_management::user_jobs::{ExistingUserPolicy, ImportRow, JobAction, JobState, UserJob};
 use keyraft_model::user_attribute::LOCALE;
 use keyraft_realm::user_profile::UserProfile;
 use serde_json::json;
@@ -45,7 +45,7 @@ pub(super) fn run(options: &ImportUsers) -> anyhow::Result<()> {
 async fn read(options: &ImportUsers) -> anyhow::Result<Sheet> {
     let mut bytes = Vec::new();
     fs::File::open(&options.file).await?.take(u64::try_from(MAX_BYTES)? + 1).read_to_end(&mut bytes).await?;
-    let format = Format {
+    let format = SheetFormat {
         separator: options.separator.clone(),
         encoding: options.encoding.clone(),
         header_row: options.header_row,
@@ -58,7 +58,7 @@ async fn read(options: &ImportUsers) -> anyhow::Result<Sheet> {
     Ok(sheet)
 }
 
-async fn import(server: &mut Server, sheet: &Sheet, options: &ImportUsers) -> anyhow::Result<()> {
+async fn import(server: &mut AdminClient, sheet: &Sheet, options: &ImportUsers) -> anyhow::Result<()> {
     let rows = rows(sheet, &profile(server).await?, options)?;
     if options.print {
         for row in &rows {
@@ -67,7 +67,7 @@ async fn import(server: &mut Server, sheet: &Sheet, options: &ImportUsers) -> an
         return Ok(());
     }
     let action = JobAction::Import {
-        existing: if options.update { Existing::Update } else { Existing::Skip },
+        existing: if options.update { ExistingUserPolicy::Update } else { ExistingUserPolicy::Skip },
         invitation: options.invite.then(|| spreadsheet::invitation(options.invite_lifespan.map(i64::from))),
     };
     let label = options.file.file_name().unwrap_or_default().to_string_lossy();
@@ -89,7 +89,7 @@ async fn import(server: &mut Server, sheet: &Sheet, options: &ImportUsers) -> an
 }
 
 /// Reads the realm's user profile. The role `manage-users` is enough for that.
-async fn profile(server: &mut Server) -> anyhow::Result<UserProfile> {
+async fn profile(server: &mut AdminClient) -> anyhow::Result<UserProfile> {
     let profile: UserProfile = server.get("users/profile").await?;
     let metadata: serde_json::Value = server.get("users/profile/metadata").await?;
     let mut attributes = metadata["attributes"].as_array().into_iter().flatten();
@@ -102,11 +102,11 @@ fn rows(sheet: &Sheet, profile: &UserProfile, options: &ImportUsers) -> anyhow::
         print_error(&format!("Column {column}: {}", target.key()));
     }
     let grants = Grants { groups: options.group.clone(), roles: options.role.clone() };
-    Ok(Mapping { targets, grants }.rows(sheet, profile)?)
+    Ok(SheetMapping { targets, grants }.rows(sheet, profile)?)
 }
 
 /// Prints the results of a job that has ended, and fails unless every row succeeded.
-async fn conclude(server: &mut Server, job: &UserJob, error_file: Option<&Path>) -> anyhow::Result<()> {
+async fn conclude(server: &mut AdminClient, job: &UserJob, error_file: Option<&Path>) -> anyhow::Result<()> {
     let failed = progress::failed_rows(server, job).await?;
     for row in &failed {
         let line = format!("Row {} ({}): {}", row.line, row.username, report::problems(row));

@@ -3,7 +3,7 @@
 use anyhow::Context as _;
 use keyraft_realm::admin_roles::MASTER;
 use keyraft_store::{Db, realms};
-use keyraft_transfer::import::repair::{self, Repair};
+use keyraft_transfer::import::repair::{self, RepairOptions};
 
 use super::offline;
 use crate::cli::{RepairRealms, print_line};
@@ -20,7 +20,7 @@ pub(super) fn run(options: RepairRealms) -> anyhow::Result<()> {
                 None => realms::names(&store).await?.into_iter().map(|(_, name)| name).collect(),
             };
             for name in names {
-                repair_realm(&store, &name, Repair { from, dry_run }).await?;
+                repair_realm(&store, &name, RepairOptions { from, dry_run }).await?;
             }
             Ok(())
         };
@@ -33,7 +33,7 @@ pub(super) fn run(options: RepairRealms) -> anyhow::Result<()> {
 /// Repairs `master` if no administrator could use the admin API otherwise.
 pub(super) async fn unlock_master(store: &Db) -> anyhow::Result<()> {
     if repair::locks_administrators_out(store).await? {
-        Box::pin(repair_realm(store, MASTER, Repair::default())).await?;
+        Box::pin(repair_realm(store, MASTER, RepairOptions::default())).await?;
     }
     Ok(())
 }
@@ -52,7 +52,7 @@ pub(crate) async fn warn_of_lockout(store: &Db) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn repair_realm(store: &Db, name: &str, repair: Repair) -> anyhow::Result<()> {
+async fn repair_realm(store: &Db, name: &str, repair: RepairOptions) -> anyhow::Result<()> {
     let changes = repair::realm(store, name, repair, offline::now()).await;
     let changes = changes.with_context(|| format!("failed to repair the realm {name:?}"))?;
     let outcome = match (changes.is_empty(), repair.dry_run) {

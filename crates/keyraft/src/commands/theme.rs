@@ -4,7 +4,7 @@ use std::{fs, io, path::Path};
 
 use anyhow::{Context as _, ensure};
 use keyraft_model::branding::is_built_in_theme;
-use keyraft_web::theme::{self, Converted};
+use keyraft_web::theme::{self, ConvertedTheme};
 
 use crate::cli::{
     print_line,
@@ -32,7 +32,7 @@ pub(super) fn run(command: ThemeCommand) -> anyhow::Result<()> {
 }
 
 #[expect(clippy::disallowed_methods, reason = "the command serves no requests")]
-fn write(converted: &Converted, folder: &Path) -> io::Result<()> {
+fn write(converted: &ConvertedTheme, folder: &Path) -> io::Result<()> {
     let create_parent = |path: &Path| path.parent().map_or(Ok(()), fs::create_dir_all);
     create_parent(folder)?;
     // It fails if the folder exists, so nothing is overwritten.

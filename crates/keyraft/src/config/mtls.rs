@@ -9,7 +9,7 @@ use keyraft_crypto::{
     Secret,
     client_certificate::{MAX_CHAIN, TrustStore},
 };
-use keyraft_web::client_certificate::{Lookup, Provider};
+use keyraft_web::client_certificate::{CertificateLookup, CertificateProvider};
 use url::Url;
 
 use super::{Config, Problem, Truststore, section::section, setting::choices, truststore::Trusted};
@@ -141,15 +141,15 @@ choices!(LookupProvider, "default, apache, envoy, haproxy, nginx, rfc9440 or tra
     "rfc9440" => Rfc9440, "traefik" => Traefik);
 
 impl Mtls {
-    fn provider(&self) -> Option<Provider> {
+    fn provider(&self) -> Option<CertificateProvider> {
         Some(match self.lookup {
             LookupProvider::Default => return None,
-            LookupProvider::Apache => Provider::Apache,
-            LookupProvider::Envoy => Provider::Envoy,
-            LookupProvider::HaProxy => Provider::HaProxy,
-            LookupProvider::Nginx => Provider::Nginx,
-            LookupProvider::Rfc9440 => Provider::Rfc9440,
-            LookupProvider::Traefik => Provider::Traefik,
+            LookupProvider::Apache => CertificateProvider::Apache,
+            LookupProvider::Envoy => CertificateProvider::Envoy,
+            LookupProvider::HaProxy => CertificateProvider::HaProxy,
+            LookupProvider::Nginx => CertificateProvider::Nginx,
+            LookupProvider::Rfc9440 => CertificateProvider::Rfc9440,
+            LookupProvider::Traefik => CertificateProvider::Traefik,
         })
     }
 
@@ -163,12 +163,12 @@ impl Mtls {
     }
 
     /// Returns the settings for reading the header, if that is the source.
-    pub(super) fn header_lookup(&self, trust: &Arc<TrustStore>) -> Option<Lookup> {
+    pub(super) fn header_lookup(&self, trust: &Arc<TrustStore>) -> Option<CertificateLookup> {
         let provider = self.provider()?;
-        let standard = (provider == Provider::Rfc9440).then(|| "client-cert-chain".to_owned());
+        let standard = (provider == CertificateProvider::Rfc9440).then(|| "client-cert-chain".to_owned());
         let numbered = self.chain_header_prefix.iter();
         let numbered = numbered.flat_map(|prefix| (0..MAX_CHAIN - 1).map(move |at| format!("{prefix}_{at}")));
-        Some(Lookup {
+        Some(CertificateLookup {
             provider,
             header: self.header.as_deref().or(provider.default_header())?.to_owned(),
             chain_headers: self.chain_header.clone().or(standard).into_iter().chain(numbered).collect(),

@@ -1,6 +1,6 @@
 //! Settings for the connections that the server opens.
 
-use keyraft_core::services::outbound::{Guard, MailProxy, Proxies, RecaptchaUrls};
+use keyraft_core::services::outbound::{OutboundGuard, MailProxy, Proxies, RecaptchaUrls};
 use keyraft_crypto::Secret;
 use url::Url;
 
@@ -96,9 +96,9 @@ choices!(MailProxy, "prefer, require or never": "prefer" => Prefer, "require" =>
 
 impl Outbound {
     /// Returns the guard that these settings describe.
-    pub(crate) fn guard(&self, mode: Mode) -> Guard {
+    pub(crate) fn guard(&self, mode: Mode) -> OutboundGuard {
         let networks = self.allowed_networks.clone();
-        Guard::new(move |ip| networks.iter().any(|network| network.range.contains(ip)))
+        OutboundGuard::new(move |ip| networks.iter().any(|network| network.range.contains(ip)))
             .in_development(mode == Mode::Dev)
             .with_filtering_proxy(self.proxy_filters)
     }

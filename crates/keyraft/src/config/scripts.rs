@@ -2,8 +2,8 @@
 
 use std::{io, path::PathBuf, time::Duration};
 
-use keyraft_model::script::Catalog;
-use keyraft_script::{Limits, Pool, Settings};
+use keyraft_model::script::ScriptCatalog;
+use keyraft_script::{CallLimits, WorkerPool, PoolSettings};
 
 use super::{Config, problem::Problem, section::section};
 
@@ -46,7 +46,7 @@ impl Config {
             return;
         };
         match keyraft_script::load(&folder) {
-            Ok(scripts) => self.features.deployed_scripts = Catalog::leak(scripts),
+            Ok(scripts) => self.features.deployed_scripts = ScriptCatalog::leak(scripts),
             Err(error) => problems.push(Problem::new(
                 "providers.dir",
                 format!("the scripts cannot be loaded: {error}"),
@@ -56,17 +56,17 @@ impl Config {
     }
 
     /// Returns the pool that runs the deployed scripts, if there are any.
-    pub(crate) fn script_pool(&self) -> io::Result<Option<Pool>> {
+    pub(crate) fn script_pool(&self) -> io::Result<Option<WorkerPool>> {
         let catalog = self.features.deployed_scripts;
         if catalog.all().is_empty() {
             return Ok(None);
         }
         let program = self.binary.clone().map_or_else(own_binary, Ok)?;
-        let limits = Limits {
+        let limits = CallLimits {
             time: self.scripts.time_limit,
             memory_bytes: usize::from(self.scripts.memory_mib) << 20,
         };
-        Ok(Some(Pool::new(catalog, Settings { program, workers: self.scripts.workers.into(), limits })))
+        Ok(Some(WorkerPool::new(catalog, PoolSettings { program, workers: self.scripts.workers.into(), limits })))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use keyraft_web::theme::{self, Folders};
+use keyraft_web::theme::{self, ThemeFolders};
 
 use super::{Config, Mode, section::section};
 
@@ -28,7 +28,7 @@ impl Config {
     /// Reads the themes into memory. A theme that cannot be read is logged and left out; an invalid template is an error.
     pub(crate) fn install_themes(&self, mode: Mode) -> anyhow::Result<()> {
         let themes = self.themes.dir.clone().or_else(|| self.general.existing_in_home("themes"));
-        let folders = Folders { themes, providers: self.providers.folder(&self.general) };
+        let folders = ThemeFolders { themes, providers: self.providers.folder(&self.general) };
         if folders.themes.is_none() && folders.providers.is_none() {
             return Ok(());
         }

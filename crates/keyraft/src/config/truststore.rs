@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use keyraft_crypto::{
     Secret,
-    keystore::{Format, KeystoreError},
+    keystore::{KeystoreFormat, KeystoreError},
 };
 use rustls::{
     RootCertStore,
@@ -158,7 +158,7 @@ impl Trusted {
             Ok(Some(store)) => {
                 // Keycloak reads only PKCS #12 here, and only by its extension.
                 let is_keycloaks =
-                    Format::of(&bytes) == Some(Format::Pkcs12) && has_extension(&PKCS12_EXTENSIONS);
+                    KeystoreFormat::of(&bytes) == Some(KeystoreFormat::Pkcs12) && has_extension(&PKCS12_EXTENSIONS);
                 let roots = if is_keycloaks { &mut self.roots } else { &mut self.server_roots };
                 extend(roots, store.trusted_certificates().map(|der| der.to_vec().into()).collect())
             }

@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use keyraft_cluster::Cluster;
 use keyraft_core::{
     Error,
-    storage::owner::{Answer, HAND_OVER_TIMEOUT, OwnerRow, Server},
+    storage::owner::{OwnerAnswer, HAND_OVER_TIMEOUT, OwnerRow, Server},
 };
 use keyraft_store::{Db, realms};
 
@@ -83,8 +83,8 @@ impl Member {
             return self.take(&row).await;
         }
         match row.ask(&self.store, Some(&self.me), HAND_OVER_TIMEOUT).await? {
-            Answer::Silence(row) => self.take(&row).await,
-            Answer::Changed(_) => Ok(()),
+            OwnerAnswer::Silence(row) => self.take(&row).await,
+            OwnerAnswer::Changed(_) => Ok(()),
         }
     }
 

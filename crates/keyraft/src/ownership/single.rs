@@ -9,10 +9,10 @@ use std::{
     time::Duration,
 };
 
-use keyraft_cluster::{Cluster, Settings};
+use keyraft_cluster::{Cluster, ClusterSettings};
 use keyraft_core::{
     Error,
-    storage::owner::{Answer, OwnerRecord, OwnerRow, PROBE_TIMEOUT, Server},
+    storage::owner::{OwnerAnswer, OwnerRecord, OwnerRow, PROBE_TIMEOUT, Server},
 };
 use keyraft_store::Db;
 use tokio::{
@@ -50,7 +50,7 @@ impl SingleNode {
     pub(super) async fn open(
         config: &Config,
         store: &Db,
-        log: Settings,
+        log: ClusterSettings,
         fence: StoredFence,
         must_ask: bool,
     ) -> anyhow::Result<(Self, Cluster)> {
@@ -161,7 +161,7 @@ impl SingleNode {
     async fn probe_successor(&self, row: OwnerRow) -> Result<(), Error> {
         // A restart during a cluster's outage would take the database from it.
         let is_gone = !row.record.is_of_cluster()
-            && matches!(row.ask(&self.store, None, PROBE_TIMEOUT).await?, Answer::Silence(_));
+            && matches!(row.ask(&self.store, None, PROBE_TIMEOUT).await?, OwnerAnswer::Silence(_));
         if !self.is_successor_gone.swap(is_gone, Ordering::Relaxed) && is_gone {
             tracing::error!("the owner of the database no longer answers; restart this node to serve again");
         }

@@ -25,8 +25,8 @@ use hyper_util::{
     rt::{TokioExecutor, TokioIo},
 };
 use keyraft_core::services::outbound::{
-    Guard, UrlSource,
-    tls::{Tls, TlsRefusal},
+    OutboundGuard, UrlSource,
+    tls::{OutboundTls, TlsRefusal},
 };
 use opentelemetry_proto::{
     tonic::collector::trace::v1::ExportTraceServiceRequest,
@@ -138,7 +138,7 @@ impl Collector {
         if is_gzip {
             headers.insert(encoding, HeaderValue::from_static("gzip"));
         }
-        let tls = Tls::new(&config.roots).for_http(alpn);
+        let tls = OutboundTls::new(&config.roots).for_http(alpn);
         let connector = HttpsConnector::from((GuardedConnector(config.outbound.guard(config.mode)), tls));
         let client = Client::builder(TokioExecutor::new()).http2_only(is_grpc).build(connector);
         let uri = format!("{base}{path}").parse().context("the endpoint is not a valid URI")?;
@@ -174,7 +174,7 @@ impl Collector {
 
 /// Connects to those addresses of a host that the outbound guard allows for the operator's URLs.
 #[derive(Clone, Debug)]
-struct GuardedConnector(Guard);
+struct GuardedConnector(OutboundGuard);
 
 impl Service<Uri> for GuardedConnector {
     type Response = TokioIo<TcpStream>;

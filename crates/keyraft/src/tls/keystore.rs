@@ -11,7 +11,7 @@ use keyraft_crypto::{
     Secret, encoding,
     keystore::{KeystoreError, KeystoreFile, MAX_BYTES, decrypt_pkcs8},
 };
-use keyraft_store::{ClientKey, Decoded, KeystoreDecoder};
+use keyraft_store::{ClientKey, DecodedKeystore, KeystoreDecoder};
 
 /// Keycloak's default for `https-key-store-password`.
 const DEFAULT_PASSWORD: &str = "password";
@@ -90,11 +90,11 @@ impl DatabaseKeystores {
 }
 
 impl KeystoreDecoder for DatabaseKeystores {
-    fn roots(&self, file: &[u8]) -> Decoded<Vec<Vec<u8>>> {
+    fn roots(&self, file: &[u8]) -> DecodedKeystore<Vec<Vec<u8>>> {
         self.roots.decode(file, || Ok(open(file, self.trust_password.as_ref())?.as_ref().map(anchors)))
     }
 
-    fn client_key(&self, file: &[u8], password: Option<&str>) -> Decoded<ClientKey> {
+    fn client_key(&self, file: &[u8], password: Option<&str>) -> DecodedKeystore<ClientKey> {
         let password = password.map(Secret::new).or_else(|| self.key_password.clone()).unwrap_or_default();
         self.key.decode(file, || {
             if let Some(store) = open(file, Some(&password))? {
@@ -115,10 +115,10 @@ fn encrypted_pem(file: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// A file's last content and its result. Files are read again after every failure to connect, and key derivation is slow.
-struct LastFile<T>(Mutex<Option<(Vec<u8>, Decoded<T>)>>);
+struct LastFile<T>(Mutex<Option<(Vec<u8>, DecodedKeystore<T>)>>);
 
 impl<T: Clone> LastFile<T> {
-    fn decode(&self, file: &[u8], decode: impl FnOnce() -> anyhow::Result<Option<T>>) -> Decoded<T> {
+    fn decode(&self, file: &[u8], decode: impl FnOnce() -> anyhow::Result<Option<T>>) -> DecodedKeystore<T> {
         let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         last.take_if(|(seen, _)| seen.as_slice() != file);
         last.get_or_insert_with(|| (file.to_vec(), decode().map_err(|error| format!("{error:#}")))).1.clone()

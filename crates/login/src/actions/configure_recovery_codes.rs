@@ -12,7 +12,7 @@ use keyraft_model::{
     CredentialId, DurationMs, EventType, HasSettings as _, action_id, credential_type::RECOVERY_CODES,
     setting::action_config,
 };
-use keyraft_realm::{flows::providers::Authenticator, required_actions::Action};
+use keyraft_realm::{flows::providers::Authenticator, required_actions::BuiltInAction};
 use keyraft_web::{Fields, Page, layout};
 
 use super::{ActionOutcome, Prepared, RequiredAction, end_others, is_cancellable};
@@ -72,7 +72,7 @@ impl RequiredAction for ConfigureRecoveryCodes {
     fn prepare<'a>(
         &'a self,
         cx: &'a mut AuthContext,
-        _: Action,
+        _: BuiltInAction,
         user: &'a UserRecord,
     ) -> BoxFuture<'a, Result<Prepared, Error>> {
         Box::pin(async move {
@@ -86,7 +86,7 @@ impl RequiredAction for ConfigureRecoveryCodes {
         })
     }
 
-    fn page(&self, cx: &AuthContext, action: Action, user: &UserRecord, notice: &Notice) -> Response {
+    fn page(&self, cx: &AuthContext, action: BuiltInAction, user: &UserRecord, notice: &Notice) -> Response {
         let t = view::texts(cx);
         let client = view::client_name(&cx.browser, &t);
         let banner = match notice {
@@ -108,7 +108,7 @@ impl RequiredAction for ConfigureRecoveryCodes {
     fn submit<'a>(
         &'a self,
         cx: &'a mut AuthContext,
-        _: Action,
+        _: BuiltInAction,
         user: &'a UserRecord,
         form: &'a Fields,
     ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {

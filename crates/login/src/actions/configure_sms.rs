@@ -5,7 +5,7 @@ use futures::future::BoxFuture;
 use keyraft_core::{Error, UserRecord, auth::abuse_limits::SmsPurpose};
 use keyraft_model::{EventError, EventType, action_id};
 use keyraft_realm::{
-    required_actions::Action,
+    required_actions::BuiltInAction,
     sms::{PhoneNumber, SmsSettings},
 };
 use keyraft_web::{Fields, Page, layout, time};
@@ -24,7 +24,7 @@ const TYPED: &str = "sms.typed";
 pub(super) struct ConfigureSms;
 
 impl RequiredAction for ConfigureSms {
-    fn page(&self, cx: &AuthContext, action: Action, user: &UserRecord, notice: &Notice) -> Response {
+    fn page(&self, cx: &AuthContext, action: BuiltInAction, user: &UserRecord, notice: &Notice) -> Response {
         let t = view::texts(cx);
         let client = view::client_name(&cx.browser, &t);
         let page = ConfigureSmsPage {
@@ -47,7 +47,7 @@ impl RequiredAction for ConfigureSms {
     fn submit<'a>(
         &'a self,
         cx: &'a mut AuthContext,
-        _: Action,
+        _: BuiltInAction,
         user: &'a UserRecord,
         form: &'a Fields,
     ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {

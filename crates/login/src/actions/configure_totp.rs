@@ -16,7 +16,7 @@ use keyraft_crypto::{
 use keyraft_model::{
     Credential, CredentialId, DurationMs, EventError, EventType, Realm, action_id, credential_type,
 };
-use keyraft_realm::required_actions::Action;
+use keyraft_realm::required_actions::BuiltInAction;
 use keyraft_web::Fields;
 
 use super::{ActionOutcome, RequiredAction, end_others, pages};
@@ -60,14 +60,14 @@ const EVENT_DETAILS: [(&str, &str); 2] =
 pub(super) struct ConfigureTotp;
 
 impl RequiredAction for ConfigureTotp {
-    fn page(&self, cx: &AuthContext, _: Action, user: &UserRecord, notice: &Notice) -> Response {
+    fn page(&self, cx: &AuthContext, _: BuiltInAction, user: &UserRecord, notice: &Notice) -> Response {
         pages::configure_totp(cx, user, notice)
     }
 
     fn submit<'a>(
         &'a self,
         cx: &'a mut AuthContext,
-        _: Action,
+        _: BuiltInAction,
         user: &'a UserRecord,
         form: &'a Fields,
     ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {

@@ -10,7 +10,7 @@ use keyraft_core::{
 use keyraft_model::{EventError, EventType, PageError, action_id};
 use keyraft_web::{Fields, Page};
 
-use super::{Action, ActionOutcome, Prepared, RequiredAction};
+use super::{BuiltInAction, ActionOutcome, Prepared, RequiredAction};
 use crate::{
     auth_context::AuthContext,
     identity,
@@ -24,7 +24,7 @@ impl RequiredAction for DeleteAccount {
     fn prepare<'a>(
         &'a self,
         cx: &'a mut AuthContext,
-        _: Action,
+        _: BuiltInAction,
         user: &'a UserRecord,
     ) -> BoxFuture<'a, Result<Prepared, Error>> {
         Box::pin(async move {
@@ -33,7 +33,7 @@ impl RequiredAction for DeleteAccount {
         })
     }
 
-    fn page(&self, cx: &AuthContext, _: Action, user: &UserRecord, _: &Notice) -> Response {
+    fn page(&self, cx: &AuthContext, _: BuiltInAction, user: &UserRecord, _: &Notice) -> Response {
         let t = view::texts(cx);
         let client = view::client_name(&cx.browser, &t);
         let page = ConfirmDeletionPage {
@@ -44,7 +44,7 @@ impl RequiredAction for DeleteAccount {
             detail: "deleteAccountEffect",
             name: &user.user.username,
             is_account: true,
-            may_cancel: super::is_cancellable(cx, Action::DeleteAccount, user),
+            may_cancel: super::is_cancellable(cx, BuiltInAction::DeleteAccount, user),
         };
         Page::new(&page, &t).into_response()
     }
@@ -52,7 +52,7 @@ impl RequiredAction for DeleteAccount {
     fn submit<'a>(
         &'a self,
         cx: &'a mut AuthContext,
-        _: Action,
+        _: BuiltInAction,
         user: &'a UserRecord,
         form: &'a Fields,
     ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {

@@ -10,7 +10,7 @@ use keyraft_core::{Error, UserRecord, account::credentials::is_removable_by_owne
 use keyraft_model::{CredentialSummary, EventError, EventType, PageError, action_id, credential_type};
 use keyraft_web::{Fields, Messages, Page};
 
-use super::{Action, ActionOutcome, Change, Prepared, RequiredAction};
+use super::{BuiltInAction, ActionOutcome, Change, Prepared, RequiredAction};
 use crate::{
     auth_context::AuthContext,
     pages::ConfirmDeletionPage,
@@ -32,7 +32,7 @@ impl RequiredAction for DeleteCredential {
     fn prepare<'a>(
         &'a self,
         cx: &'a mut AuthContext,
-        _: Action,
+        _: BuiltInAction,
         _: &'a UserRecord,
     ) -> BoxFuture<'a, Result<Prepared, Error>> {
         Box::pin(async move {
@@ -44,13 +44,13 @@ impl RequiredAction for DeleteCredential {
                     EventError::MissingCredentialId
                 };
                 cx.event(EventType::CustomRequiredActionError, Some(error), id.as_slice());
-                return Ok(super::abandon(cx, Action::DeleteCredential));
+                return Ok(super::abandon(cx, BuiltInAction::DeleteCredential));
             };
             Ok(refusal(cx, credential).await?.map_or(Prepared::Show, Prepared::Respond))
         })
     }
 
-    fn page(&self, cx: &AuthContext, _: Action, _: &UserRecord, _: &Notice) -> Response {
+    fn page(&self, cx: &AuthContext, _: BuiltInAction, _: &UserRecord, _: &Notice) -> Response {
         let Some(credential) = named(cx) else {
             return view::error(cx, StatusCode::BAD_REQUEST, PageError::ExpiredAction);
         };
@@ -72,7 +72,7 @@ impl RequiredAction for DeleteCredential {
     fn submit<'a>(
         &'a self,
         cx: &'a mut AuthContext,
-        _: Action,
+        _: BuiltInAction,
         user: &'a UserRecord,
         _: &'a Fields,
     ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {
@@ -95,11 +95,11 @@ impl RequiredAction for DeleteCredential {
         })
     }
 
-    fn changes(&self, _: Action) -> Option<Change> {
+    fn changes(&self, _: BuiltInAction) -> Option<Change> {
         Some(Change::Credential)
     }
 
-    fn guarded_credential<'a>(&self, cx: &'a AuthContext, _: Action, _: &[&str]) -> Option<&'a str> {
+    fn guarded_credential<'a>(&self, cx: &'a AuthContext, _: BuiltInAction, _: &[&str]) -> Option<&'a str> {
         Some(&named(cx)?.kind)
     }
 }

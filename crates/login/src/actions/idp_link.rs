@@ -13,7 +13,7 @@ use keyraft_model::{EventError, EventType, IdentityProvider, PageError, action_i
 use keyraft_realm::admin_roles::Principal;
 use keyraft_web::{Fields, Page};
 
-use super::{Action, ActionOutcome, Change, Prepared, RequiredAction};
+use super::{BuiltInAction, ActionOutcome, Change, Prepared, RequiredAction};
 use crate::{
     auth_context::AuthContext,
     broker::{Purpose, providers},
@@ -33,7 +33,7 @@ impl RequiredAction for IdpLink {
     fn prepare<'a>(
         &'a self,
         cx: &'a mut AuthContext,
-        _: Action,
+        _: BuiltInAction,
         user: &'a UserRecord,
     ) -> BoxFuture<'a, Result<Prepared, Error>> {
         Box::pin(async move {
@@ -48,11 +48,11 @@ impl RequiredAction for IdpLink {
                 }
             };
             emit_error(cx, error);
-            Ok(super::abandon(cx, Action::IdpLink))
+            Ok(super::abandon(cx, BuiltInAction::IdpLink))
         })
     }
 
-    fn page(&self, cx: &AuthContext, _: Action, _: &UserRecord, _: &Notice) -> Response {
+    fn page(&self, cx: &AuthContext, _: BuiltInAction, _: &UserRecord, _: &Notice) -> Response {
         let Some(provider) = named(cx) else {
             return view::error(cx, StatusCode::BAD_REQUEST, PageError::ExpiredAction);
         };
@@ -70,7 +70,7 @@ impl RequiredAction for IdpLink {
     fn submit<'a>(
         &'a self,
         cx: &'a mut AuthContext,
-        _: Action,
+        _: BuiltInAction,
         user: &'a UserRecord,
         _: &'a Fields,
     ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {
@@ -85,11 +85,11 @@ impl RequiredAction for IdpLink {
         })
     }
 
-    fn changes(&self, _: Action) -> Option<Change> {
+    fn changes(&self, _: BuiltInAction) -> Option<Change> {
         Some(Change::FederatedIdentity)
     }
 
-    fn guarded_credential<'a>(&self, _: &'a AuthContext, _: Action, held: &[&str]) -> Option<&'a str> {
+    fn guarded_credential<'a>(&self, _: &'a AuthContext, _: BuiltInAction, held: &[&str]) -> Option<&'a str> {
         second_factor::GUARDED.into_iter().find(|kind| held.contains(kind))
     }
 }

@@ -4,7 +4,7 @@ use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use keyraft_core::UserRecord;
 use keyraft_model::{MultiAttributes, PageError};
-use keyraft_realm::{required_actions::Action, user_profile::Fault};
+use keyraft_realm::{required_actions::BuiltInAction, user_profile::ProfileFault};
 use keyraft_web::{Fields, Messages, Page, layout};
 
 use crate::{
@@ -19,7 +19,7 @@ use crate::{
 };
 
 /// Renders the page of a required action.
-pub(crate) fn page(cx: &AuthContext, action: Action, notice: &Notice) -> Response {
+pub(crate) fn page(cx: &AuthContext, action: BuiltInAction, notice: &Notice) -> Response {
     let Some(user) = &cx.user else {
         return error(cx, StatusCode::BAD_REQUEST, PageError::SessionNotActive);
     };
@@ -30,7 +30,7 @@ pub(super) fn verify_email(cx: &AuthContext, user: &UserRecord, notice: &Notice)
     let t = texts(cx);
     let client = client_name(&cx.browser, &t);
     let frame = frame(cx, &t, &client);
-    let url = cx.url("required-action", Some(Action::VerifyEmail.alias()), true);
+    let url = cx.url("required-action", Some(BuiltInAction::VerifyEmail.alias()), true);
     let banner = match notice {
         Notice::Wait(secs) => Some(layout::Notice::new(
             layout::Tone::Warning,
@@ -45,7 +45,7 @@ pub(super) fn verify_email(cx: &AuthContext, user: &UserRecord, notice: &Notice)
         email: user.user.email.as_deref().unwrap_or_default(),
         notice: banner,
         sent: cx.auth_session.sent_email.as_ref().map(|sent_email| sent_email.at),
-        may_cancel: actions::is_cancellable(cx, Action::VerifyEmail, user),
+        may_cancel: actions::is_cancellable(cx, BuiltInAction::VerifyEmail, user),
     };
     Page::new(&page, &t).into_response()
 }
@@ -65,8 +65,8 @@ pub(super) fn configure_totp(cx: &AuthContext, user: &UserRecord, notice: &Notic
     let frame = frame(cx, &t, &client);
     let links = cx.links();
     let [url, here] = [true, false]
-        .map(|with_code| links.to("required-action", Some(Action::ConfigureTotp.alias()), with_code));
-    let may_cancel = actions::is_cancellable(cx, Action::ConfigureTotp, user);
+        .map(|with_code| links.to("required-action", Some(BuiltInAction::ConfigureTotp.alias()), with_code));
+    let may_cancel = actions::is_cancellable(cx, BuiltInAction::ConfigureTotp, user);
     let banner = match notice {
         Notice::Field(_, key, _) => {
             let banner = layout::Notice::new(layout::Tone::Error, t.get(key).into_owned());
@@ -103,7 +103,7 @@ pub(super) fn terms(cx: &AuthContext) -> Response {
     let t = texts(cx);
     let client = client_name(&cx.browser, &t);
     let frame = frame(cx, &t, &client);
-    let url = cx.url("required-action", Some(Action::Terms.alias()), true);
+    let url = cx.url("required-action", Some(BuiltInAction::Terms.alias()), true);
     Page::new(&TermsPage { t: &t, frame: &frame, action: &url }, &t).into_response()
 }
 
@@ -111,11 +111,11 @@ pub(super) fn update_password(cx: &AuthContext, user: &UserRecord, notice: &Noti
     let t = texts(cx);
     let client = client_name(&cx.browser, &t);
     let frame = frame(cx, &t, &client);
-    let url = cx.url("required-action", Some(Action::UpdatePassword.alias()), true);
+    let url = cx.url("required-action", Some(BuiltInAction::UpdatePassword.alias()), true);
     let policy = cx.browser.realm.password_policy.as_deref().unwrap_or_default();
     let (rules, min_length) = password_rules(&t, policy);
     let username = user.user.username.as_str();
-    let may_cancel = actions::is_cancellable(cx, Action::UpdatePassword, user);
+    let may_cancel = actions::is_cancellable(cx, BuiltInAction::UpdatePassword, user);
     let banner = match notice {
         Notice::Field(field, key, arguments) => {
             let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
@@ -148,7 +148,7 @@ pub(super) fn update_password(cx: &AuthContext, user: &UserRecord, notice: &Noti
 
 pub(super) fn update_profile(
     cx: &AuthContext,
-    action: Action,
+    action: BuiltInAction,
     user: &UserRecord,
     notice: &Notice,
 ) -> Response {
@@ -185,7 +185,7 @@ pub(crate) fn profile_fields(
     cx: &AuthContext,
     t: &Messages,
     submitted: &MultiAttributes,
-    faults: &[Fault],
+    faults: &[ProfileFault],
     is_name_fixed: bool,
 ) -> Vec<ProfileField> {
     let form =

@@ -4,7 +4,7 @@ use axum::response::Response;
 use futures::future::BoxFuture;
 use keyraft_core::{Error, UserRecord};
 use keyraft_model::{EventError, EventType, action_id, user_attribute};
-use keyraft_realm::required_actions::Action;
+use keyraft_realm::required_actions::BuiltInAction;
 use keyraft_web::Fields;
 
 use super::{ActionOutcome, RequiredAction, pages};
@@ -16,14 +16,14 @@ const EVENT_DETAILS: [(&str, &str); 1] = [("custom_required_action", action_id::
 pub(super) struct Terms;
 
 impl RequiredAction for Terms {
-    fn page(&self, cx: &AuthContext, _: Action, _: &UserRecord, _: &Notice) -> Response {
+    fn page(&self, cx: &AuthContext, _: BuiltInAction, _: &UserRecord, _: &Notice) -> Response {
         pages::terms(cx)
     }
 
     fn submit<'a>(
         &'a self,
         cx: &'a mut AuthContext,
-        _: Action,
+        _: BuiltInAction,
         user: &'a UserRecord,
         form: &'a Fields,
     ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {

@@ -18,10 +18,10 @@ use keyraft_model::{
     Conflict, EventType, MultiAttributes, User, action_id,
     user_attribute::{EMAIL, PENDING_EMAIL},
 };
-use keyraft_realm::user_profile::Fault;
+use keyraft_realm::user_profile::ProfileFault;
 use keyraft_web::{Fields, Page, Tone, layout, page::redirect};
 
-use super::{Action, ActionOutcome, Change, Prepared, RequiredAction, update_profile::taken};
+use super::{BuiltInAction, ActionOutcome, Change, Prepared, RequiredAction, update_profile::taken};
 use crate::{
     auth_context::AuthContext,
     auth_session::FlowBinding,
@@ -56,7 +56,7 @@ impl RequiredAction for UpdateEmail {
     fn prepare<'a>(
         &'a self,
         cx: &'a mut AuthContext,
-        _: Action,
+        _: BuiltInAction,
         user: &'a UserRecord,
     ) -> BoxFuture<'a, Result<Prepared, Error>> {
         Box::pin(async move {
@@ -64,13 +64,13 @@ impl RequiredAction for UpdateEmail {
                 return Ok(Prepared::Show);
             }
             if user.user.required_actions.iter().any(|due| due == action_id::UPDATE_EMAIL) {
-                super::complete(cx, Action::UpdateEmail, user).await?;
+                super::complete(cx, BuiltInAction::UpdateEmail, user).await?;
             }
-            Ok(super::abandon(cx, Action::UpdateEmail))
+            Ok(super::abandon(cx, BuiltInAction::UpdateEmail))
         })
     }
 
-    fn page(&self, cx: &AuthContext, _: Action, user: &UserRecord, notice: &Notice) -> Response {
+    fn page(&self, cx: &AuthContext, _: BuiltInAction, user: &UserRecord, notice: &Notice) -> Response {
         let t = view::texts(cx);
         let client = view::client_name(&cx.browser, &t);
         let current = as_values(pending(user).or(user.user.email.as_deref()).unwrap_or_default());
@@ -100,7 +100,7 @@ impl RequiredAction for UpdateEmail {
             profile: cx.browser.realm.profile(),
             field: &field,
             may_discard: may_discard(cx, user),
-            may_cancel: pending(user).is_none() && super::is_cancellable(cx, Action::UpdateEmail, user),
+            may_cancel: pending(user).is_none() && super::is_cancellable(cx, BuiltInAction::UpdateEmail, user),
         };
         Page::new(&page, &t).into_response()
     }
@@ -108,7 +108,7 @@ impl RequiredAction for UpdateEmail {
     fn submit<'a>(
         &'a self,
         cx: &'a mut AuthContext,
-        _: Action,
+        _: BuiltInAction,
         user: &'a UserRecord,
         form: &'a Fields,
     ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {
@@ -129,7 +129,7 @@ impl RequiredAction for UpdateEmail {
         })
     }
 
-    fn changes(&self, _: Action) -> Option<Change> {
+    fn changes(&self, _: BuiltInAction) -> Option<Change> {
         Some(Change::Email)
     }
 }
@@ -191,7 +191,7 @@ async fn store(
 }
 
 /// Returns the validation errors that an error of the change stands for, or else the error.
-fn faults_of(error: Error) -> Result<Vec<Fault>, Error> {
+fn faults_of(error: Error) -> Result<Vec<ProfileFault>, Error> {
     match error {
         Error::Profile(faults) => Ok(faults),
         Error::Conflict { what: Conflict::Username, .. } => Ok(vec![taken(EMAIL, "usernameExistsMessage")]),
@@ -207,7 +207,7 @@ async fn discard(cx: &mut AuthContext, user: &UserRecord) -> Result<ActionOutcom
         user.attributes.shift_remove(PENDING_EMAIL);
     };
     cx.core().change_user(&cx.browser.realm, &user.user.id, remove).await?;
-    if super::is_cancellable(cx, Action::UpdateEmail, user) {
+    if super::is_cancellable(cx, BuiltInAction::UpdateEmail, user) {
         cx.auth_session.action_status = Some("cancelled".to_owned());
     }
     cx.save_auth_session();

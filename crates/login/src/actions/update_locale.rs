@@ -10,10 +10,10 @@ use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{Error, UserRecord};
 use keyraft_model::{EventType, PageError, User, user_attribute};
-use keyraft_realm::{federation, required_actions::Action};
+use keyraft_realm::{federation, required_actions::BuiltInAction};
 use keyraft_web::{
     Fields,
-    cookies::{LOCALE, Lifetime},
+    cookies::{LOCALE, CookieLifetime},
     messages::RealmLocales,
 };
 
@@ -21,7 +21,7 @@ use super::{ActionOutcome, Prepared, RequiredAction};
 use crate::{
     auth_context::AuthContext,
     auth_session::AuthSession,
-    protocol::Browser,
+    protocol::BrowserContext,
     view::{self, Notice},
 };
 
@@ -29,24 +29,24 @@ use crate::{
 const NOTE: &str = "locale";
 
 /// Returns the realm's spelling of a language, if it supports it.
-fn supported(browser: &Browser, tag: Option<&str>) -> Option<String> {
+fn supported(browser: &BrowserContext, tag: Option<&str>) -> Option<String> {
     let tag = tag?;
     let known = RealmLocales::of(&browser.realm.settings).supported;
     known.into_iter().find(|known| known.eq_ignore_ascii_case(tag)).map(str::to_owned)
 }
 
-fn chosen(browser: &Browser) -> Option<String> {
+fn chosen(browser: &BrowserContext) -> Option<String> {
     supported(browser, browser.locales.chosen.as_deref())
 }
 
-fn set_cookie(browser: &mut Browser, tag: &str) {
+fn set_cookie(browser: &mut BrowserContext, tag: &str) {
     if browser.cookies.get(LOCALE) != Some(tag) {
-        browser.cookies.set(LOCALE, tag, Lifetime::Browser);
+        browser.cookies.set(LOCALE, tag, CookieLifetime::Browser);
     }
 }
 
 /// Applies the language that this request chooses, or else the one that was chosen earlier in its login.
-pub(crate) fn with_choice(mut browser: Browser, auth_session: &AuthSession) -> Browser {
+pub(crate) fn with_choice(mut browser: BrowserContext, auth_session: &AuthSession) -> BrowserContext {
     if let Some(tag) = chosen(&browser) {
         set_cookie(&mut browser, &tag);
     } else if let Some(tag) = auth_session.notes.get(NOTE) {
@@ -65,7 +65,7 @@ pub(crate) fn note_choice(cx: &mut AuthContext) {
 /// Runs the action for an authenticated user. Without a choice, the cookie follows the user's locale.
 pub(crate) async fn run(cx: &mut AuthContext) {
     let realm = Arc::clone(&cx.browser.realm);
-    let is_enabled = Action::UpdateLocale.enabled_in(&realm.required_actions).is_some();
+    let is_enabled = BuiltInAction::UpdateLocale.enabled_in(&realm.required_actions).is_some();
     let Some(user) = cx.user.clone().filter(|_| is_enabled && realm.internationalization_enabled) else {
         return;
     };
@@ -104,13 +104,13 @@ impl RequiredAction for UpdateLocale {
     fn prepare<'a>(
         &'a self,
         _: &'a mut AuthContext,
-        _: Action,
+        _: BuiltInAction,
         _: &'a UserRecord,
     ) -> BoxFuture<'a, Result<Prepared, Error>> {
         Box::pin(async { Ok(Prepared::NotNeeded) })
     }
 
-    fn page(&self, cx: &AuthContext, _: Action, _: &UserRecord, _: &Notice) -> Response {
+    fn page(&self, cx: &AuthContext, _: BuiltInAction, _: &UserRecord, _: &Notice) -> Response {
         // It is never due.
         view::error(cx, StatusCode::BAD_REQUEST, PageError::InvalidRequest)
     }
@@ -118,7 +118,7 @@ impl RequiredAction for UpdateLocale {
     fn submit<'a>(
         &'a self,
         _: &'a mut AuthContext,
-        _: Action,
+        _: BuiltInAction,
         _: &'a UserRecord,
         _: &'a Fields,
     ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {

@@ -8,8 +8,8 @@ use keyraft_crypto::{Secret, digest};
 use keyraft_model::{DurationMs, EventError, EventType, action_id, credential_type};
 use keyraft_realm::{
     federation::{self, EditMode},
-    policies::password::{PasswordPolicy, Violation},
-    required_actions::Action,
+    policies::password::{PasswordPolicy, PasswordViolation},
+    required_actions::BuiltInAction,
 };
 use keyraft_web::Fields;
 
@@ -29,14 +29,14 @@ const EVENT_DETAILS: [(&str, &str); 2] =
 pub(super) struct UpdatePassword;
 
 impl RequiredAction for UpdatePassword {
-    fn page(&self, cx: &AuthContext, _: Action, user: &UserRecord, notice: &Notice) -> Response {
+    fn page(&self, cx: &AuthContext, _: BuiltInAction, user: &UserRecord, notice: &Notice) -> Response {
         pages::update_password(cx, user, notice)
     }
 
     fn submit<'a>(
         &'a self,
         cx: &'a mut AuthContext,
-        _: Action,
+        _: BuiltInAction,
         user: &'a UserRecord,
         form: &'a Fields,
     ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {
@@ -91,7 +91,7 @@ impl RequiredAction for UpdatePassword {
             let hashed = match hashed {
                 Err(Error::Password(violation)) => return Ok(rejected(cx, &violation)),
                 Err(Error::Busy) => {
-                    let page = cx.action_page(Action::UpdatePassword, &Notice::Problem(view::OVERLOADED));
+                    let page = cx.action_page(BuiltInAction::UpdatePassword, &Notice::Problem(view::OVERLOADED));
                     return Ok(ActionOutcome::Respond(Box::new(view::overloaded(page))));
                 }
                 other => other?,
@@ -127,7 +127,7 @@ impl RequiredAction for UpdatePassword {
         })
     }
 
-    fn changes(&self, _: Action) -> Option<Change> {
+    fn changes(&self, _: BuiltInAction) -> Option<Change> {
         Some(Change::Password)
     }
 
@@ -137,7 +137,7 @@ impl RequiredAction for UpdatePassword {
     }
 }
 
-fn rejected(cx: &AuthContext, violation: &Violation) -> ActionOutcome {
+fn rejected(cx: &AuthContext, violation: &PasswordViolation) -> ActionOutcome {
     let arguments = violation.argument.map(|number| number.to_string()).into_iter().collect();
     cx.credential_event(EventType::UpdatePassword, Some(EventError::PasswordRejected), &EVENT_DETAILS);
     ActionOutcome::Retry(Notice::Field("password-new", violation.key.into(), arguments))

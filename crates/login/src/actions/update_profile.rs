@@ -7,10 +7,10 @@ use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{Error, UserRecord, account::own_email, auth::account_setup};
 use keyraft_model::{Conflict, EventType, MultiAttributes, PageError, User, action_id, user_attribute};
-use keyraft_realm::user_profile::{self, Change, Editor, Fault};
+use keyraft_realm::user_profile::{self, ProfileChange, ProfileEditor, ProfileFault};
 use keyraft_web::Fields;
 
-use super::{Action, ActionOutcome, Prepared, RequiredAction, pages};
+use super::{BuiltInAction, ActionOutcome, Prepared, RequiredAction, pages};
 use crate::{
     auth_context::AuthContext,
     authenticators::email_step,
@@ -19,7 +19,7 @@ use crate::{
 };
 
 /// Returns the validation errors of a user's profile, from the user's point of view.
-pub(super) fn faults(cx: &AuthContext, user: &UserRecord) -> Vec<Fault> {
+pub(super) fn faults(cx: &AuthContext, user: &UserRecord) -> Vec<ProfileFault> {
     account_setup::profile_faults(&cx.browser.realm, &user.user, &cx.scope_names())
 }
 
@@ -27,12 +27,12 @@ fn check(
     cx: &AuthContext,
     user: &UserRecord,
     values: &MultiAttributes,
-) -> Result<MultiAttributes, Vec<Fault>> {
+) -> Result<MultiAttributes, Vec<ProfileFault>> {
     let realm = &cx.browser.realm;
     let scopes = cx.scope_names();
     let stored = user_profile::values_of(&user.user);
-    realm.profile_of(&user.user).check(&Change {
-        editor: Editor::User,
+    realm.profile_of(&user.user).check(&ProfileChange {
+        editor: ProfileEditor::User,
         stored: Some(&stored),
         submitted: values,
         username_editable: realm.edit_username_allowed,
@@ -45,7 +45,7 @@ fn check(
 async fn verify(cx: &mut AuthContext, user: &UserRecord) -> Result<Prepared, Error> {
     let fields: BTreeSet<String> = faults(cx, user).into_iter().map(|fault| fault.field).collect();
     if fields.is_empty() {
-        super::complete(cx, Action::VerifyProfile, user).await?;
+        super::complete(cx, BuiltInAction::VerifyProfile, user).await?;
         return Ok(Prepared::NotNeeded);
     }
     cx.event(EventType::VerifyProfile, None, &[("fields_to_update", &Vec::from_iter(fields).join(","))]);
@@ -58,7 +58,7 @@ impl RequiredAction for UpdateProfile {
     fn prepare<'a>(
         &'a self,
         cx: &'a mut AuthContext,
-        action: Action,
+        action: BuiltInAction,
         user: &'a UserRecord,
     ) -> BoxFuture<'a, Result<Prepared, Error>> {
         Box::pin(async move {
@@ -67,18 +67,18 @@ impl RequiredAction for UpdateProfile {
                     view::error(cx, StatusCode::INTERNAL_SERVER_ERROR, PageError::UserProfileUnreadable);
                 return Ok(Prepared::Respond(Box::new(page)));
             }
-            if action == Action::VerifyProfile { verify(cx, user).await } else { Ok(Prepared::Show) }
+            if action == BuiltInAction::VerifyProfile { verify(cx, user).await } else { Ok(Prepared::Show) }
         })
     }
 
-    fn page(&self, cx: &AuthContext, action: Action, user: &UserRecord, notice: &Notice) -> Response {
+    fn page(&self, cx: &AuthContext, action: BuiltInAction, user: &UserRecord, notice: &Notice) -> Response {
         pages::update_profile(cx, action, user, notice)
     }
 
     fn submit<'a>(
         &'a self,
         cx: &'a mut AuthContext,
-        action: Action,
+        action: BuiltInAction,
         user: &'a UserRecord,
         form: &'a Fields,
     ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {
@@ -151,6 +151,6 @@ async fn confirm_first_email(
     cx.core().change_user(realm, &before.user.id, require).await
 }
 
-pub(super) fn taken(field: &str, key: &str) -> Fault {
-    Fault { field: field.into(), message: key.into(), params: Vec::new() }
+pub(super) fn taken(field: &str, key: &str) -> ProfileFault {
+    ProfileFault { field: field.into(), message: key.into(), params: Vec::new() }
 }

@@ -5,9 +5,9 @@
 use axum::response::Response;
 use futures::future::BoxFuture;
 use http::StatusCode;
-use keyraft_core::{Error, UserRecord, auth::action_tokens::Purpose};
+use keyraft_core::{Error, UserRecord, auth::action_tokens::ActionTokenPurpose};
 use keyraft_model::{EventType, PageError};
-use keyraft_realm::required_actions::{Action, resend_cooldown};
+use keyraft_realm::required_actions::{BuiltInAction, resend_cooldown};
 use keyraft_web::{
     Fields,
     mail::{MailedLink, RenderedEmail},
@@ -27,7 +27,7 @@ impl RequiredAction for VerifyEmail {
     fn prepare<'a>(
         &'a self,
         cx: &'a mut AuthContext,
-        action: Action,
+        action: BuiltInAction,
         user: &'a UserRecord,
     ) -> BoxFuture<'a, Result<Prepared, Error>> {
         Box::pin(async move {
@@ -39,7 +39,7 @@ impl RequiredAction for VerifyEmail {
         })
     }
 
-    fn page(&self, cx: &AuthContext, _: Action, user: &UserRecord, notice: &Notice) -> Response {
+    fn page(&self, cx: &AuthContext, _: BuiltInAction, user: &UserRecord, notice: &Notice) -> Response {
         pages::verify_email(cx, user, notice)
     }
 
@@ -47,7 +47,7 @@ impl RequiredAction for VerifyEmail {
     fn submit<'a>(
         &'a self,
         cx: &'a mut AuthContext,
-        _: Action,
+        _: BuiltInAction,
         user: &'a UserRecord,
         _: &'a Fields,
     ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {
@@ -60,7 +60,7 @@ impl RequiredAction for VerifyEmail {
                 cx.auth_session.sent_email.as_ref().filter(|sent_email| sent_email.to == address)
             {
                 let cooldown =
-                    resend_cooldown(&cx.browser.realm.required_actions, super::Action::VerifyEmail);
+                    resend_cooldown(&cx.browser.realm.required_actions, super::BuiltInAction::VerifyEmail);
                 let left = cooldown.secs() - cx.now.since(sent_email.at).secs();
                 if left > 0 {
                     return Ok(ActionOutcome::Retry(Notice::Wait(left)));
@@ -88,7 +88,7 @@ async fn prepare(cx: &mut AuthContext, user: &UserRecord) -> Result<Result<(), B
     }
     // For an application-initiated action, the user confirms before the email is sent.
     let is_sent = cx.auth_session.sent_email.as_ref().is_some_and(|sent_email| sent_email.to == address);
-    if is_sent || super::is_cancellable(cx, super::Action::VerifyEmail, user) {
+    if is_sent || super::is_cancellable(cx, super::BuiltInAction::VerifyEmail, user) {
         return Ok(Ok(()));
     }
     send(cx, user, address).await
@@ -101,7 +101,7 @@ async fn send(
 ) -> Result<Result<(), Box<Response>>, Error> {
     let browser = &cx.browser;
     cx.core().admit_verification_mail(&browser.realm, &user.user.id, browser.origin.client_ip).await?;
-    let (link, lifespan) = mailing::link(cx, Purpose::VerifyEmail, user, None).await?;
+    let (link, lifespan) = mailing::link(cx, ActionTokenPurpose::VerifyEmail, user, None).await?;
     let head = mailing::letterhead(cx, user, &address);
     let rendered =
         RenderedEmail::verify_email(&head, cx.browser.realm.title(), MailedLink { href: &link, lifespan });

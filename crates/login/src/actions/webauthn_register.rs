@@ -9,10 +9,10 @@ use futures::future::BoxFuture;
 use keyraft_core::{Error, UserRecord};
 use keyraft_crypto::{
     encoding,
-    webauthn::{self, Algorithm, AttestationPolicy, ExpectedRegistration, StoredCredential},
+    webauthn::{self, CoseAlgorithm, AttestationPolicy, ExpectedRegistration, StoredCredential},
 };
 use keyraft_model::{Credential, CredentialId, EventError, EventType, WebAuthnPolicy, credential_type};
-use keyraft_realm::required_actions::Action;
+use keyraft_realm::required_actions::BuiltInAction;
 use keyraft_web::Fields;
 
 use super::{ActionOutcome, Prepared, RequiredAction, end_others};
@@ -60,7 +60,7 @@ impl RequiredAction for WebAuthnRegister {
     fn prepare<'a>(
         &'a self,
         cx: &'a mut AuthContext,
-        action: Action,
+        action: BuiltInAction,
         user: &'a UserRecord,
     ) -> BoxFuture<'a, Result<Prepared, Error>> {
         Box::pin(async move {
@@ -72,14 +72,14 @@ impl RequiredAction for WebAuthnRegister {
         })
     }
 
-    fn page(&self, cx: &AuthContext, action: Action, user: &UserRecord, notice: &Notice) -> Response {
+    fn page(&self, cx: &AuthContext, action: BuiltInAction, user: &UserRecord, notice: &Notice) -> Response {
         page(cx, action, user, notice)
     }
 
     fn submit<'a>(
         &'a self,
         cx: &'a mut AuthContext,
-        action: Action,
+        action: BuiltInAction,
         user: &'a UserRecord,
         form: &'a Fields,
     ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {
@@ -185,7 +185,7 @@ fn label(cx: &AuthContext, kind: &str, form: &Fields) -> Result<String, Refusal>
 }
 
 /// Emits the events with Keycloak's errors and details, and asks for the error page.
-fn refuse(cx: &AuthContext, action: Action, form: &Fields, refusal: &Refusal) -> ActionOutcome {
+fn refuse(cx: &AuthContext, action: BuiltInAction, form: &Fields, refusal: &Refusal) -> ActionOutcome {
     let (error, case) = if form.filled("error").is_some() {
         (EventError::InvalidUserCredentials, "webauthn-error-register-verification")
     } else {
@@ -206,11 +206,11 @@ async fn load_keys(cx: &mut AuthContext, user: &UserRecord) -> Result<(), Error>
     Ok(())
 }
 
-fn kind_of(action: Action) -> &'static str {
+fn kind_of(action: BuiltInAction) -> &'static str {
     action.enrols().unwrap_or(credential_type::WEBAUTHN)
 }
 
-fn is_offer(cx: &AuthContext, action: Action, user: &UserRecord) -> bool {
+fn is_offer(cx: &AuthContext, action: BuiltInAction, user: &UserRecord) -> bool {
     action == offer::ACTION && offer::is_due(cx, user)
 }
 
@@ -221,6 +221,6 @@ fn labels(cx: &AuthContext, kind: &str) -> Vec<String> {
 }
 
 /// Returns the policy's algorithms that can be verified.
-fn algorithms(policy: &WebAuthnPolicy) -> Vec<Algorithm> {
-    policy.signature_algorithms.iter().filter_map(|name| Algorithm::from_name(name)).collect()
+fn algorithms(policy: &WebAuthnPolicy) -> Vec<CoseAlgorithm> {
+    policy.signature_algorithms.iter().filter_map(|name| CoseAlgorithm::from_name(name)).collect()
 }

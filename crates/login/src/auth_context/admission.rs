@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     Error, UserRecord,
-    auth::admission::{Admitted, Evidence, Level, Path, Refusal, missing_membership},
+    auth::admission::{Admitted, AdmissionEvidence, AuthenticationLevel, AdmissionPath, AdmissionRefusal, missing_membership},
 };
 
 use super::AuthContext;
@@ -10,44 +10,44 @@ use crate::{auth_session::FlowBinding, authenticators::organization, flow::FlowF
 
 impl AuthContext {
     /// The path by which a login whose flow has succeeded gets its session.
-    pub(crate) fn path(&self) -> Path {
+    pub(crate) fn path(&self) -> AdmissionPath {
         match self.auth_session.binding {
-            FlowBinding::PostBrokerLogin => Path::BrokeredLogin,
-            _ if self.is_fresh() => Path::Login,
-            _ => Path::SingleSignOn,
+            FlowBinding::PostBrokerLogin => AdmissionPath::BrokeredLogin,
+            _ if self.is_fresh() => AdmissionPath::Login,
+            _ => AdmissionPath::SingleSignOn,
         }
     }
 
     /// Admits the user of a login whose flow has succeeded.
     pub(crate) async fn admit(
         &self,
-        path: Path,
+        path: AdmissionPath,
         user: &UserRecord,
     ) -> Result<Result<Admitted, FlowFailure>, Error> {
         let level = match self.completion.level {
-            Some(reached) => Level { reached, required: self.required_level() },
+            Some(reached) => AuthenticationLevel { reached, required: self.required_level() },
             // The protocol itself answers an essential `acr` that a flow without levels cannot reach.
-            None => Level { reached: 1, required: self.minimum_level() },
+            None => AuthenticationLevel { reached: 1, required: self.minimum_level() },
         };
         let provider = self.broker_provider();
         // A user who is not a member yet may still finish a registration or a password reset, but gets no session.
         let requires_membership = self.completion.requires_membership
-            || (path != Path::RequiredAction && organization::browser_flow_requires_membership(self));
+            || (path != AdmissionPath::RequiredAction && organization::browser_flow_requires_membership(self));
         let aliases =
             requires_membership.then(|| self.protocol().organizations(&self.browser, &self.request));
-        let evidence = Evidence {
+        let evidence = AdmissionEvidence {
             required_memberships: aliases.as_deref(),
             allowed_by: self.allowing_hooks(&user.user.id),
             provider: provider.as_ref(),
             level: Some(level),
             second_factor: self.has_second_factor().into(),
-            ..Evidence::default()
+            ..AdmissionEvidence::default()
         };
         let (realm, client) = (&self.browser.realm, &self.browser.client);
         let admitted =
             Box::pin(self.core().admit(path, realm, Some(client), &user.user.id, evidence)).await?;
         Ok(admitted.map_err(|refusal| match (refusal, &aliases) {
-            (Refusal::NotMember, Some(aliases)) => {
+            (AdmissionRefusal::NotMember, Some(aliases)) => {
                 FlowFailure::NotMember(missing_membership(realm, user, aliases))
             }
             _ => refusal.into(),

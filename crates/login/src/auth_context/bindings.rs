@@ -4,7 +4,7 @@ use super::AuthContext;
 use crate::{
     auth_session::{self, AuthSession, FlowBinding},
     authenticators::begins,
-    flow::{self, Facts, Progress, Step},
+    flow::{self, FlowFacts, FlowProgress, NextStep},
 };
 
 impl AuthContext {
@@ -53,7 +53,7 @@ impl AuthContext {
             }
             _ => return false,
         };
-        let step = || flow::next(alias, &Progress::default(), &Facts::anonymous(realm));
-        is_open && matches!(step(), Ok(Step::Ask(prompt)) if begins(prompt.authenticator, binding))
+        let step = || flow::next(alias, &FlowProgress::default(), &FlowFacts::anonymous(realm));
+        is_open && matches!(step(), Ok(NextStep::Ask(prompt)) if begins(prompt.authenticator, binding))
     }
 }

@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use keyraft_crypto::digest;
-use keyraft_web::cookies::Lifetime;
+use keyraft_web::cookies::CookieLifetime;
 
 use super::AuthContext;
 use crate::{
@@ -38,9 +38,9 @@ impl AuthContext {
     /// Sets the browser's random cookie if it is missing.
     pub(crate) fn ensure_browser_cookie(&mut self) {
         if self.browser.cookies.get(BROWSER) != Some(self.browser_id.as_str()) {
-            self.browser.cookies.set(BROWSER, &self.browser_id, Lifetime::Browser);
+            self.browser.cookies.set(BROWSER, &self.browser_id, CookieLifetime::Browser);
             let hash = self.browser_hash();
-            self.browser.cookies.set(BROWSER_HASH, &hash, Lifetime::Browser);
+            self.browser.cookies.set(BROWSER_HASH, &hash, CookieLifetime::Browser);
         }
     }
 
@@ -73,7 +73,7 @@ impl AuthContext {
             self.browser.cookies.clear_part(TAB, old);
         }
         let tab_id = self.tab_id.clone();
-        self.browser.cookies.set_part(TAB, &tab_id, &sealed, Lifetime::Browser);
+        self.browser.cookies.set_part(TAB, &tab_id, &sealed, CookieLifetime::Browser);
     }
 
     /// Clears the authentication session's cookie.

@@ -12,11 +12,11 @@ use super::AuthContext;
 use crate::{
     auth_session::FlowBinding,
     custom_steps::{
-        Rejection,
-        hook::{LoginDetails, Question},
+        StepRejection,
+        hook::{LoginDetails, HookQuestion},
         script::{PendingScript, ScriptLogin, ScriptState, input},
     },
-    flow::{FlowFailure, Step},
+    flow::{FlowFailure, NextStep},
     view,
 };
 
@@ -31,21 +31,21 @@ pub(crate) struct Results {
     pub(crate) scripts: ScriptState,
     /// The user and the flow that these hooks have allowed.
     allowed: Option<(UserId, FlowBinding, Vec<String>)>,
-    rejection: Option<Box<Rejection>>,
+    rejection: Option<Box<StepRejection>>,
 }
 
 impl AuthContext {
     /// Returns the flow's next step. If the flow has succeeded, [`AuthContext::completion`] is set too.
-    pub(crate) async fn step(&mut self) -> Result<Result<Step, FlowFailure>, Error> {
+    pub(crate) async fn step(&mut self) -> Result<Result<NextStep, FlowFailure>, Error> {
         for _ in 0..=MAX_SCRIPT_RUNS {
             if let Some(rejection) = &self.custom_steps.rejection {
                 return Ok(Err(FlowFailure::Rejected(rejection.clone())));
             }
             let rejection = match self.run_flow().await? {
                 Err(FlowFailure::AwaitsScript(pending)) => Box::pin(self.run_script(&pending)).await?,
-                Ok(Step::Done(completion)) if !completion.login_hooks.is_empty() => {
+                Ok(NextStep::Done(completion)) if !completion.login_hooks.is_empty() => {
                     match Box::pin(self.ask_login_hooks(&completion.login_hooks)).await? {
-                        None => return Ok(Ok(Step::Done(completion))),
+                        None => return Ok(Ok(NextStep::Done(completion))),
                         rejection => rejection,
                     }
                 }
@@ -75,7 +75,7 @@ impl AuthContext {
         }
     }
 
-    async fn ask_login_hooks(&mut self, hooks: &[String]) -> Result<Option<Rejection>, Error> {
+    async fn ask_login_hooks(&mut self, hooks: &[String]) -> Result<Option<StepRejection>, Error> {
         // An OTP is verified only once the Raft log has consumed it.
         self.attempt.settle(&self.login.services().core.sessions).await?;
         let is_new_user = self.completion.first_login.creates_user;
@@ -91,7 +91,7 @@ impl AuthContext {
     }
 
     /// Describes this login for a hook.
-    pub(crate) fn question<'a>(&'a self, user: &'a UserRecord, is_new_user: bool) -> Question<'a> {
+    pub(crate) fn question<'a>(&'a self, user: &'a UserRecord, is_new_user: bool) -> HookQuestion<'a> {
         let passed = self.auth_session.passed.values().map(String::as_str);
         let login = LoginDetails {
             id: Some(self.login_id().chars().take(24).collect()),
@@ -109,7 +109,7 @@ impl AuthContext {
             locale: Some(view::texts(self).lang().to_owned()),
         };
         let browser = &self.browser;
-        Question {
+        HookQuestion {
             realm: &browser.realm,
             client: &browser.client.client,
             origin: &browser.origin,
@@ -119,7 +119,7 @@ impl AuthContext {
         }
     }
 
-    async fn run_script(&mut self, step: &PendingScript) -> Result<Option<Rejection>, Error> {
+    async fn run_script(&mut self, step: &PendingScript) -> Result<Option<StepRejection>, Error> {
         self.attempt.settle(&self.login.services().core.sessions).await?;
         let mut client_notes = input::client_notes(&self.request);
         let redirect_uri = self

@@ -1,26 +1,26 @@
 //! Gathers the facts about the user, the session and the request for the flow interpreter.
 
 use keyraft_model::{HasSettings as _, UnixMs, setting::action_config};
-use keyraft_realm::{flows::providers::EMAIL_FACTOR, required_actions::Action};
+use keyraft_realm::{flows::providers::EMAIL_FACTOR, required_actions::BuiltInAction};
 
 use super::AuthContext;
 use crate::{
     actions,
     auth_session::FlowBinding,
-    flow::{self, Facts, FlowFailure, Flows, Session, Step, levels},
-    identity::Identity,
+    flow::{self, FlowFacts, FlowFailure, Flows, Session, NextStep, levels},
+    identity::CookieIdentity,
 };
 
 impl AuthContext {
     /// Runs the flow for a user with credentials of these types.
-    pub(crate) fn interpret(&self, credentials: &[&str]) -> Result<Step, FlowFailure> {
+    pub(crate) fn interpret(&self, credentials: &[&str]) -> Result<NextStep, FlowFailure> {
         self.with_facts(credentials, |facts| {
             flow::next(&self.flow_alias(), &self.auth_session.progress(), facts)
         })
     }
 
     /// Calls `run` with the facts of this login, for a user with credentials of these types.
-    pub(crate) fn with_facts<T>(&self, credentials: &[&str], run: impl FnOnce(&Facts<'_>) -> T) -> T {
+    pub(crate) fn with_facts<T>(&self, credentials: &[&str], run: impl FnOnce(&FlowFacts<'_>) -> T) -> T {
         let (realm, user) = (&*self.browser.realm, self.user.as_deref().or(self.candidates.unstored_user()));
         let scopes: Vec<&str> =
             realm.scopes_of(&self.request.scopes).map(|scope| scope.name.as_str()).collect();
@@ -36,7 +36,7 @@ impl AuthContext {
                         .any(|id| realm.organization_scopes.contains(id)),
                 }
             });
-        let facts = Facts {
+        let facts = FlowFacts {
             realm,
             client: Some(&self.browser.client.client.id),
             user,
@@ -58,7 +58,7 @@ impl AuthContext {
 
     /// The level that the action in `kc_action` needs.
     fn level_of_action(&self, credentials: &[&str]) -> Option<i64> {
-        let action = Action::parse(self.request.action_name()?)?;
+        let action = BuiltInAction::parse(self.request.action_name()?)?;
         let kind = actions::of(action).guarded_credential(self, action, credentials)?;
         // After the action, the level applies only to a user who stepped up. Enrolling a first device needs no step-up.
         let counts = self.auth_session.action_status.is_none()
@@ -85,7 +85,7 @@ impl AuthContext {
     }
 
     /// Returns the existing session that this login continues, if it belongs to the login's user.
-    pub(crate) fn continued(&self) -> Option<&Identity> {
+    pub(crate) fn continued(&self) -> Option<&CookieIdentity> {
         let user = self.user.as_ref()?;
         self.identity.as_ref().filter(|identity| identity.session.user == user.user.id)
     }
@@ -109,7 +109,7 @@ impl AuthContext {
             return None;
         }
         let action = realm.required_actions.iter().find(|known| known.enabled && known.alias == alias)?;
-        let own = Action::parse(alias).and_then(|action| actions::of(action).max_auth_age(self));
+        let own = BuiltInAction::parse(alias).and_then(|action| actions::of(action).max_auth_age(self));
         Some(own.unwrap_or(action.config.setting(action_config::MAX_AUTH_AGE)))
     }
 }

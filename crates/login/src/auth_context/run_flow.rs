@@ -2,7 +2,7 @@
 
 use std::{borrow::Cow, sync::Arc};
 
-use keyraft_core::{Error, UserRecord, auth::admission::Path};
+use keyraft_core::{Error, UserRecord, auth::admission::AdmissionPath};
 use keyraft_model::{FlowId, credential_type};
 use keyraft_realm::flows::providers;
 
@@ -10,7 +10,7 @@ use super::{AuthContext, fingerprint};
 use crate::{
     auth_session::{self, FlowBinding},
     authenticators::{self, session_limits::LimitedLogin},
-    flow::{Completion, FlowFailure, Step, levels},
+    flow::{FlowCompletion, FlowFailure, NextStep, levels},
 };
 
 /// The credentials that an unknown username is assumed to have, tried in this order until the flow asks for one.
@@ -25,7 +25,7 @@ const ASSUMED: [&[&str]; 6] = [
 
 impl AuthContext {
     /// Runs the flow and the checks that follow it, without scripts and hooks; see [`Self::step`].
-    pub(super) async fn run_flow(&mut self) -> Result<Result<Step, FlowFailure>, Error> {
+    pub(super) async fn run_flow(&mut self) -> Result<Result<NextStep, FlowFailure>, Error> {
         if !self.is_open() {
             return Ok(Err(FlowFailure::NoAlternativeSucceeded));
         }
@@ -47,13 +47,13 @@ impl AuthContext {
             FlowBinding::PostBrokerLogin => self.post_login_flow().is_none(),
             binding => binding == FlowBinding::Link,
         };
-        match if has_no_flow { Ok(Step::Done(Completion::default())) } else { self.interpret_discreetly() } {
-            Ok(Step::Ask(prompt))
+        match if has_no_flow { Ok(NextStep::Done(FlowCompletion::default())) } else { self.interpret_discreetly() } {
+            Ok(NextStep::Ask(prompt))
                 if !authenticators::is_answerable(prompt.authenticator, self.auth_session.binding) =>
             {
                 Ok(Err(FlowFailure::NotBuilt(providers::id_of(prompt.authenticator).to_owned())))
             }
-            Ok(Step::Done(mut completion)) => {
+            Ok(NextStep::Done(mut completion)) => {
                 completion.level = completion.level.max(self.level_of_selected_flow(&completion));
                 self.completion = completion;
                 self.add_realm_hook();
@@ -72,7 +72,7 @@ impl AuthContext {
     /// The level that a client policy assigns to the flow that it selected.
     ///
     /// Prevents a step-up bypass: a session, an identity provider, a reset or a registration does not reach it.
-    fn level_of_selected_flow(&self, completion: &Completion) -> Option<i64> {
+    fn level_of_selected_flow(&self, completion: &FlowCompletion) -> Option<i64> {
         let level = self.protocol().browser_flow(&self.browser, &self.request)?.1?;
         let has_passed_flow = self.auth_session.binding == FlowBinding::SignIn
             && !completion.is_single_sign_on
@@ -82,12 +82,12 @@ impl AuthContext {
 
     /// Whether the flow has succeeded. A first broker login has not until it has linked its user and left its flow.
     pub(crate) async fn is_done(&mut self) -> Result<bool, Error> {
-        Ok(!self.is_first_login() && matches!(self.step().await?, Ok(Step::Done(_))))
+        Ok(!self.is_first_login() && matches!(self.step().await?, Ok(NextStep::Done(_))))
     }
 
     /// Prevents user enumeration: after only a username, the flow prompts for a credential even if the account does not
     /// exist or lacks it. Every answer to such a page is wrong.
-    fn interpret_discreetly(&self) -> Result<Step, FlowFailure> {
+    fn interpret_discreetly(&self) -> Result<NextStep, FlowFailure> {
         let mut held: Vec<&str> = self.credentials.iter().flatten().map(|held| held.kind.as_str()).collect();
         held.extend(
             authenticators::webauthn::passkey::replaces_password(self).then_some(credential_type::PASSWORD),
@@ -112,21 +112,21 @@ impl AuthContext {
         }
         let mut assumed = ASSUMED.into_iter().map(|credentials| self.interpret(credentials));
         assumed
-            .find(|step| matches!(step, Ok(Step::Ask(_)) | Err(FlowFailure::AwaitsScript(_))))
+            .find(|step| matches!(step, Ok(NextStep::Ask(_)) | Err(FlowFailure::AwaitsScript(_))))
             .unwrap_or(step)
     }
 
     /// Prevents user enumeration where an email step is an alternative to the password: a user without a password is
     /// offered the same steps as an unknown username.
-    fn in_place_of_email_step(&self, step: &Result<Step, FlowFailure>) -> Option<Step> {
-        let Ok(Step::Ask(own)) = step else { return None };
+    fn in_place_of_email_step(&self, step: &Result<NextStep, FlowFailure>) -> Option<NextStep> {
+        let Ok(NextStep::Ask(own)) = step else { return None };
         let is_first_choice =
             own.origin == own.execution && own.authenticator.verifies() == Some(providers::EMAIL_FACTOR);
         if !is_first_choice || !self.is_unauthenticated() {
             return None;
         }
-        let Ok(Step::Ask(usual)) = self.interpret(&[credential_type::PASSWORD]) else { return None };
-        usual.alternatives.iter().any(|(id, _)| *id == own.execution).then_some(Step::Ask(usual))
+        let Ok(NextStep::Ask(usual)) = self.interpret(&[credential_type::PASSWORD]) else { return None };
+        usual.alternatives.iter().any(|(id, _)| *id == own.execution).then_some(NextStep::Ask(usual))
     }
 
     /// Whether the browser has neither a session nor passed a step that checks a credential.
@@ -157,7 +157,7 @@ impl AuthContext {
     /// Runs the checks that the flow deferred until the user is authenticated.
     async fn check_user(&self) -> Result<Option<FlowFailure>, Error> {
         let Some(user) = &self.user else { return Ok(Some(FlowFailure::NoAlternativeSucceeded)) };
-        if let Err(failure) = self.admit(Path::RequiredAction, user).await? {
+        if let Err(failure) = self.admit(AdmissionPath::RequiredAction, user).await? {
             return Ok(Some(failure));
         }
         // Refuse before any required action, unless an enrolment may still reach the level.
@@ -241,7 +241,7 @@ impl AuthContext {
 
     /// Counts the enrolment of a credential as the answer to the steps for its type, which the flow would now ask.
     pub(crate) async fn pass_steps_of(&mut self, kind: &str) -> Result<(), Error> {
-        while let Ok(Step::Ask(prompt)) = self.step().await?
+        while let Ok(NextStep::Ask(prompt)) = self.step().await?
             && prompt.authenticator.verifies() == Some(kind)
         {
             // Bound to the user: an answer without one would count for any session that it is combined with.

@@ -4,7 +4,7 @@ use axum::response::Response;
 use futures::future::BoxFuture;
 use keyraft_core::{
     Error,
-    auth::conditional_otp::{self, Decision},
+    auth::conditional_otp::{self, OtpDecision},
 };
 use keyraft_web::Fields;
 
@@ -55,7 +55,7 @@ impl Form for ConditionalOtpForm {
 }
 
 /// Applies the step's rules. A pattern that cannot be compiled fails the login, because it may be one that forces.
-fn decide(node: NodeId, context: &Context<'_>) -> Result<Decision, FlowFailure> {
+fn decide(node: NodeId, context: &Context<'_>) -> Result<OtpDecision, FlowFailure> {
     let facts = context.facts;
     let user = facts.user.map(|user| &user.user);
     conditional_otp::decide(context.config(node), user, facts.roles, facts.headers)

@@ -21,7 +21,7 @@ use super::{
 use crate::{
     auth_context::AuthContext,
     browser_request::BrowserRequest,
-    flow::{Context, FlowFailure, Outcome, Prompt, Step, tree::NodeId},
+    flow::{Context, FlowFailure, Outcome, Prompt, NextStep, tree::NodeId},
     login::Login,
     view::{self, Notice},
 };
@@ -79,7 +79,7 @@ async fn waiting_step(cx: &mut AuthContext) -> Result<Option<Prompt>, Error> {
     if cx.is_over().await? {
         return Ok(None);
     }
-    let Ok(Step::Ask(prompt)) = cx.step().await? else { return Ok(None) };
+    let Ok(NextStep::Ask(prompt)) = cx.step().await? else { return Ok(None) };
     let is_waiting = matches!(prompt.authenticator, Authenticator::EmailLink | Authenticator::MagicLink)
         && email_step::sent_at(cx, &prompt).is_some();
     Ok(is_waiting.then_some(prompt))

@@ -9,7 +9,7 @@ use axum::response::{IntoResponse as _, Response};
 use keyraft_core::{
     Error, RealmView, UserRecord,
     auth::{
-        challenge::{Challenge, Channel, Recipient},
+        challenge::{LoginChallenge, ChallengeChannel, ChallengeRecipient},
         credential_check::CredentialCheck,
     },
 };
@@ -17,7 +17,7 @@ use keyraft_model::{EntityKind, EventError, EventType, UnixMs};
 use keyraft_realm::flows::{
     code_options::CodeOptions,
     extensions::email_options,
-    providers::{self, Authenticator, Config, EMAIL_FACTOR},
+    providers::{self, Authenticator, ExecutionConfig, EMAIL_FACTOR},
 };
 use keyraft_web::{Page, time};
 
@@ -49,7 +49,7 @@ impl<'a> EmailStep<'a> {
                 step.authenticator.as_deref().unwrap_or_default(),
                 Flows::of(realm).config(step),
             ),
-            None if first_enrolment::is_step(prompt) => CodeOptions::of_email(Config::default()),
+            None if first_enrolment::is_step(prompt) => CodeOptions::of_email(ExecutionConfig::default()),
             None => return Err(Error::NotFound(EntityKind::Execution)),
         };
         let options = options.map_err(Error::Internal)?;
@@ -61,10 +61,10 @@ impl<'a> EmailStep<'a> {
         realm: &'b RealmView,
         user: Option<&'b UserRecord>,
         sent_at: UnixMs,
-    ) -> Challenge<'b> {
-        Challenge {
+    ) -> LoginChallenge<'b> {
+        LoginChallenge {
             realm,
-            channel: Channel::Email,
+            channel: ChallengeChannel::Email,
             recipient: recipient(self.prompt, realm, user).ok(),
             login: &self.login,
             execution: self.prompt.execution.as_str(),
@@ -84,14 +84,14 @@ fn recipient<'a>(
     prompt: &Prompt,
     realm: &RealmView,
     user: Option<&'a UserRecord>,
-) -> Result<Recipient<'a>, EventError> {
+) -> Result<ChallengeRecipient<'a>, EventError> {
     if first_enrolment::is_step(prompt)
         && let Some(record) = user
         && let Some(address) = record.user.email.as_deref().filter(|address| !address.is_empty())
     {
-        return Ok(Recipient { user: &record.user.id, address });
+        return Ok(ChallengeRecipient { user: &record.user.id, address });
     }
-    Recipient::of(realm, user)
+    ChallengeRecipient::of(realm, user)
 }
 
 pub(super) fn authenticate(node: NodeId, context: &mut Context<'_>) -> Result<Outcome, FlowFailure> {

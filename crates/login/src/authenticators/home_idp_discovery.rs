@@ -10,7 +10,7 @@ use super::{Authenticate, Form, username_form};
 use crate::{
     auth_context::AuthContext,
     auth_session::FlowBinding,
-    flow::{Context, FlowFailure, Flows, Outcome, Prompt, Step, tree::NodeId},
+    flow::{Context, FlowFailure, Flows, Outcome, Prompt, NextStep, tree::NodeId},
     view::Notice,
 };
 
@@ -51,7 +51,7 @@ impl Form for HomeIdpDiscovery {
             let Some(hint) = hint.filter(|_| cx.idp_hint() != Some("") && !cx.request.force_login) else {
                 return Ok(None);
             };
-            let Ok(Step::Ask(prompt)) = cx.step().await? else { return Ok(None) };
+            let Ok(NextStep::Ask(prompt)) = cx.step().await? else { return Ok(None) };
             if !Flows::of(&cx.browser.realm).config_of(&prompt.execution).setting(HOME_BYPASS) {
                 return Ok(None);
             }

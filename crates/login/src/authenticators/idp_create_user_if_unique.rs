@@ -3,7 +3,7 @@
 //! The account is created when the flow has succeeded.
 
 use keyraft_model::{HasSettings as _, setting::flow_config};
-use keyraft_realm::required_actions::Action;
+use keyraft_realm::required_actions::BuiltInAction;
 
 use super::{Authenticate, Property};
 use crate::flow::{
@@ -33,7 +33,7 @@ impl Authenticate for IdpCreateUserIfUnique {
                 return Err(FlowFailure::Broken(step.name.to_owned()));
             }
             if step.config.setting(flow_config::REQUIRE_PASSWORD_UPDATE_AFTER_REGISTRATION) {
-                context.completion.enrolments.push(Action::UpdatePassword);
+                context.completion.enrolments.push(BuiltInAction::UpdatePassword);
             }
             context.completion.first_login.creates_user = true;
             context.accept(node);

@@ -11,7 +11,7 @@ use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{
     Error, UserRecord,
-    auth::action_tokens::{ActionToken, Purpose, Ticket},
+    auth::action_tokens::{ActionToken, ActionTokenPurpose, Ticket},
 };
 use keyraft_crypto::random;
 use keyraft_model::{EntityKind, EventType, PageError, UserId};
@@ -130,7 +130,7 @@ async fn send(cx: &mut AuthContext, prompt: &Prompt) -> Result<Notice, Error> {
     }
     let head = mailing::letterhead(cx, &user, &address);
     let (provider, username) = cx.brokered_names(&head.t);
-    let (token, lifespan) = mailing::token(cx, Purpose::LinkIdentityProvider, &user);
+    let (token, lifespan) = mailing::token(cx, ActionTokenPurpose::LinkIdentityProvider, &user);
     let token = ActionToken {
         nonce: sent_to(cx, &user).map_or_else(random::uuid, |sent| sent.nonce.clone()),
         idpu: Some(username.clone()),

@@ -8,7 +8,7 @@ use keyraft_model::{
     setting::flow_config,
     user_attribute::{EMAIL, USERNAME},
 };
-use keyraft_realm::user_profile::{self, Fault};
+use keyraft_realm::user_profile::{self, ProfileFault};
 use keyraft_web::{Fields, Page};
 
 use super::{Authenticate, Form, Property};
@@ -84,7 +84,7 @@ impl Form for IdpReviewProfile {
 
 fn challenge(cx: &AuthContext, prompt: &Prompt, notice: &Notice) -> Response {
     let proposed = user_profile::values_of(&cx.candidates.new.user);
-    let (values, faults): (_, &[Fault]) = match notice {
+    let (values, faults): (_, &[ProfileFault]) = match notice {
         Notice::Profile(submitted, faults) => (submitted, faults),
         _ => (&proposed, &[]),
     };

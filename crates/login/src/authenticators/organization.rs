@@ -14,7 +14,7 @@ use keyraft_core::{
     broker::organizations::{home_provider, of_email},
 };
 use keyraft_model::{HasSettings as _, Organization, credential_type, setting::flow_config};
-use keyraft_realm::flows::providers::{Authenticator, Config};
+use keyraft_realm::flows::providers::{Authenticator, ExecutionConfig};
 use keyraft_web::Fields;
 
 use super::{Authenticate, Form, Property, username_form};
@@ -23,7 +23,7 @@ use crate::{
     auth_session::FlowBinding,
     broker::Purpose,
     flow::{
-        Context, Facts, FlowFailure, Flows, Outcome, Prompt, Step,
+        Context, FlowFacts, FlowFailure, Flows, Outcome, Prompt, NextStep,
         dry_run::dry_run,
         tree::{NodeId, Tree},
     },
@@ -82,7 +82,7 @@ impl Form for OrganizationForm {
             cx.record_success(&prompt.execution, user.as_ref(), "").await?;
             // Scripts that were written for the combined form post the password too.
             match cx.step().await? {
-                Ok(Step::Ask(next))
+                Ok(NextStep::Ask(next))
                     if form.has("password") && next.authenticator == Authenticator::UsernamePasswordForm =>
                 {
                     Box::pin(super::verify(cx, &next, form)).await
@@ -144,7 +144,7 @@ fn has_organizations(realm: &RealmView) -> bool {
     realm.organizations_enabled() && realm.organizations.iter().next().is_some()
 }
 
-pub(super) fn requires_membership(config: Config<'_>, realm: &RealmView) -> bool {
+pub(super) fn requires_membership(config: ExecutionConfig<'_>, realm: &RealmView) -> bool {
     config.setting(flow_config::REQUIRES_USER_MEMBERSHIP) && has_organizations(realm)
 }
 
@@ -153,7 +153,7 @@ pub(super) fn requires_membership(config: Config<'_>, realm: &RealmView) -> bool
 /// Prevents a bypass by a login that does not reach the step, such as single sign-on or one at an identity provider.
 pub(crate) fn browser_flow_requires_membership(cx: &AuthContext) -> bool {
     let realm = &cx.browser.realm;
-    if !realm.configs.iter().any(|config| requires_membership(Config(Some(config)), realm)) {
+    if !realm.configs.iter().any(|config| requires_membership(ExecutionConfig(Some(config)), realm)) {
         return false;
     }
     let alias = cx.browser_flow_alias();
@@ -165,7 +165,7 @@ pub(crate) fn browser_flow_requires_membership(cx: &AuthContext) -> bool {
     // Only a run that succeeds without the step shows that a condition exempts this login.
     has_step
         && cx.with_facts(&held, |facts| {
-            let facts = Facts { has_certificate: false, ..*facts };
+            let facts = FlowFacts { has_certificate: false, ..*facts };
             dry_run(&alias, &facts).completion.is_none_or(|completion| completion.requires_membership)
         })
 }

@@ -10,14 +10,14 @@ use futures::future::BoxFuture;
 use keyraft_core::{Error, auth::registration::FirstPassword};
 use keyraft_crypto::Secret;
 use keyraft_model::{Conflict, EventError, EventType, MultiAttributes, credential_type, user_attribute};
-use keyraft_realm::{required_actions::Action, user_profile::Fault};
+use keyraft_realm::{required_actions::BuiltInAction, user_profile::ProfileFault};
 use keyraft_web::Fields;
 
 use super::{Authenticate, Form, Property};
 use crate::{
     auth_context::AuthContext,
     auth_session::FlowBinding,
-    flow::{Context, Facts, FlowFailure, Outcome, Prompt, tree::NodeId},
+    flow::{Context, FlowFacts, FlowFailure, Outcome, Prompt, tree::NodeId},
     view::{self, Notice},
 };
 
@@ -33,7 +33,7 @@ impl Authenticate for RegistrationForm {
         &[Property::BeginsFlow, Property::Registers]
     }
 
-    fn is_broken(&self, prompt: &Prompt, facts: &Facts<'_>) -> bool {
+    fn is_broken(&self, prompt: &Prompt, facts: &FlowFacts<'_>) -> bool {
         let parts = Parts::of(facts.realm, &prompt.execution);
         !parts.creates_user || parts.hooks.iter().any(String::is_empty)
     }
@@ -139,8 +139,8 @@ async fn register(cx: &mut AuthContext, prompt: &Prompt, form: &Fields) -> Resul
         // A concurrent registration won, or this form was submitted twice.
         Err(Error::Conflict { what, .. }) => {
             let taken = match what {
-                Conflict::Email => fault("email", Fault::EMAIL_EXISTS),
-                _ => fault("username", Fault::USERNAME_EXISTS),
+                Conflict::Email => fault("email", ProfileFault::EMAIL_EXISTS),
+                _ => fault("username", ProfileFault::USERNAME_EXISTS),
             };
             return show_errors(cx, prompt, attributes, vec![taken]).await;
         }
@@ -153,7 +153,7 @@ async fn register(cx: &mut AuthContext, prompt: &Prompt, form: &Fields) -> Resul
     };
     let user = core.user(&realm, &made.id).await?;
     if parts::verifies_email(&realm) && made.email.as_deref().is_some_and(|email| !email.is_empty()) {
-        cx.auth_session.pending_actions.push(Action::VerifyEmail.alias().to_owned());
+        cx.auth_session.pending_actions.push(BuiltInAction::VerifyEmail.alias().to_owned());
     }
     cx.auth_session.attempted = made.username;
     let kind = if password.is_some() { credential_type::PASSWORD } else { "" };
@@ -171,12 +171,12 @@ async fn register(cx: &mut AuthContext, prompt: &Prompt, form: &Fields) -> Resul
 
 /// Returns the attributes in the form, ignoring fields outside the user profile.
 fn form_attributes(cx: &AuthContext, form: &Fields) -> MultiAttributes {
-    use keyraft_realm::user_profile::Editor;
+    use keyraft_realm::user_profile::ProfileEditor;
     let realm = &cx.browser.realm;
     let profile = realm.profile();
     let editable = profile
         .attributes()
-        .filter(|attribute| attribute.may_edit(Editor::User) || attribute.name == user_attribute::USERNAME)
+        .filter(|attribute| attribute.may_edit(ProfileEditor::User) || attribute.name == user_attribute::USERNAME)
         .filter(|attribute| {
             !(attribute.name == user_attribute::USERNAME && realm.registration_email_as_username)
         });
@@ -199,7 +199,7 @@ async fn password_fault(
     values: &MultiAttributes,
     form: &Fields,
     password: &str,
-) -> Option<Fault> {
+) -> Option<ProfileFault> {
     if password.is_empty() {
         return Some(fault("password", "missingPasswordMessage"));
     }
@@ -211,7 +211,7 @@ async fn password_fault(
     let checked = cx.core().check_registration_password(realm, values, &Secret::new(password)).await;
     let violation = checked.err()?;
     let params = violation.argument.map(|number| number.to_string().into()).into_iter().collect();
-    Some(Fault { field: "password".into(), message: violation.key.into(), params })
+    Some(ProfileFault { field: "password".into(), message: violation.key.into(), params })
 }
 
 /// Returns the details of a registration's events.
@@ -237,19 +237,19 @@ async fn show_overloaded(
     cx.page(prompt, notice).await.map(view::overloaded)
 }
 
-fn fault(field: &str, message: &str) -> Fault {
-    Fault { field: field.into(), message: message.into(), params: Vec::new() }
+fn fault(field: &str, message: &str) -> ProfileFault {
+    ProfileFault { field: field.into(), message: message.into(), params: Vec::new() }
 }
 
 async fn show_errors(
     cx: &mut AuthContext,
     prompt: &Prompt,
     attributes: MultiAttributes,
-    faults: Vec<Fault>,
+    faults: Vec<ProfileFault>,
 ) -> Result<Option<Response>, Error> {
-    let error = if faults.iter().any(|fault| fault.message == Fault::EMAIL_EXISTS) {
+    let error = if faults.iter().any(|fault| fault.message == ProfileFault::EMAIL_EXISTS) {
         EventError::EmailInUse
-    } else if faults.iter().any(|fault| fault.message == Fault::USERNAME_EXISTS) {
+    } else if faults.iter().any(|fault| fault.message == ProfileFault::USERNAME_EXISTS) {
         EventError::UsernameInUse
     } else {
         EventError::InvalidRegistration

@@ -3,7 +3,7 @@
 //! Old devices are deleted when the new one is saved, not when the link is opened: a mail scanner opens links too.
 
 use keyraft_model::{credential_type, setting::flow_config};
-use keyraft_realm::required_actions::Action;
+use keyraft_realm::required_actions::BuiltInAction;
 
 use super::Authenticate;
 use crate::flow::{Context, FlowFailure, Outcome, tree::NodeId};
@@ -22,7 +22,7 @@ impl Authenticate for ResetOtp {
                 Some("Remove one" | "Remove all") => true,
                 _ => false,
             };
-        context.completion.resets.push(Action::ConfigureTotp);
+        context.completion.resets.push(BuiltInAction::ConfigureTotp);
         Ok(Outcome::Success)
     }
 }

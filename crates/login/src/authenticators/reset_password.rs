@@ -1,7 +1,7 @@
 //! `reset-password`: has the user choose a new password after the flow.
 
 use keyraft_model::{Requirement, credential_type};
-use keyraft_realm::required_actions::Action;
+use keyraft_realm::required_actions::BuiltInAction;
 
 use super::Authenticate;
 use crate::flow::{Context, FlowFailure, Outcome, tree::NodeId};
@@ -15,7 +15,7 @@ impl Authenticate for ResetPassword {
             Requirement::Conditional => context.facts.credentials.contains(&credential_type::PASSWORD),
             Requirement::Alternative | Requirement::Disabled => false,
         };
-        context.completion.resets.extend(is_due.then_some(Action::UpdatePassword));
+        context.completion.resets.extend(is_due.then_some(BuiltInAction::UpdatePassword));
         // Keycloak's `conditional-credential` counts this step as a use of the password.
         context.used.push(credential_type::PASSWORD);
         Ok(Outcome::Success)

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_core::{Core, Error, auth::migrated::public_sid};
 use keyraft_model::{
     ClientUuid, Event, EventType, HasSettings as _, RealmId, UnixMs, UserId, setting::flow_config,
@@ -107,13 +107,13 @@ impl LimitedLogin<'_> {
     ///
     /// # Errors
     /// [`Error::Unavailable`].
-    pub async fn displaced(&self, core: &Core, sid: &str) -> Result<Vec<(String, Kind)>, Error> {
+    pub async fn displaced(&self, core: &Core, sid: &str) -> Result<Vec<(String, SessionKind)>, Error> {
         let mut others = self.other_sessions(core, true, Some(sid)).await?;
         let mut displaced = Vec::new();
         for limits in self.limits.iter().filter(|limits| limits.ends_oldest) {
             let excess = self.excess(limits, &others);
             others.retain(|session| !excess.contains(&session.sid));
-            displaced.extend(excess.into_iter().map(|sid| (sid, Kind::Online)));
+            displaced.extend(excess.into_iter().map(|sid| (sid, SessionKind::Online)));
         }
         Ok(displaced)
     }
@@ -141,7 +141,7 @@ impl LimitedLogin<'_> {
         if !self.limits.iter().any(|limits| limits.ends_oldest == ends_oldest) {
             return Ok(Vec::new());
         }
-        let mut sessions = core.sessions.of_user(self.realm, self.user, &[Kind::Online]).await?;
+        let mut sessions = core.sessions.of_user(self.realm, self.user, &[SessionKind::Online]).await?;
         sessions.retain(|session| Some(session.sid.as_str()) != own);
         sessions.sort_by_key(|session| (session.last_use, session.started));
         Ok(sessions)

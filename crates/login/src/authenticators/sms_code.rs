@@ -13,7 +13,7 @@ use keyraft_web::{Fields, Page, time};
 use super::{Authenticate, Form};
 use crate::{
     auth_context::AuthContext,
-    flow::{Facts, Prompt},
+    flow::{FlowFacts, Prompt},
     pages::{SentSms, SmsCodePage},
     sms::{self, SentCode, SmsCodes},
     view::{self, Notice, StepForm},
@@ -22,7 +22,7 @@ use crate::{
 pub(super) struct SmsCode;
 
 impl Authenticate for SmsCode {
-    fn is_broken(&self, _: &Prompt, facts: &Facts<'_>) -> bool {
+    fn is_broken(&self, _: &Prompt, facts: &FlowFacts<'_>) -> bool {
         SmsSettings::of(&facts.realm.required_actions)
             .is_none_or(|settings| facts.realm.hook(settings.hook, HookKind::Sms).is_none())
     }

@@ -9,7 +9,7 @@ use http::{HeaderMap, HeaderValue, StatusCode, header};
 use keyraft_core::{
     Error,
     auth::eligibility,
-    directory::kerberos::{self, Negotiated},
+    directory::kerberos::{self, NegotiateOutcome},
 };
 use keyraft_crypto::{Secret, encoding};
 use keyraft_federation::kerberos::KerberosError;
@@ -30,7 +30,7 @@ use crate::{
 
 const SCHEME: &str = "Negotiate";
 
-/// Returns a request's `Authorization` header, for [`crate::protocol::Browser::authorization`].
+/// Returns a request's `Authorization` header, for [`crate::protocol::BrowserContext::authorization`].
 pub fn authorization(headers: &HeaderMap) -> Option<Secret> {
     headers.get(header::AUTHORIZATION).map(|value| value.to_str().unwrap_or_default().into())
 }
@@ -132,15 +132,15 @@ fn challenge(cx: &mut AuthContext, prompt: &Prompt) -> Response {
 async fn sign_in(cx: &mut AuthContext, prompt: &Prompt, token: &[u8]) -> Result<Option<Response>, Error> {
     let kind = ("credential_type", KERBEROS);
     let (user, reply) = match cx.core().negotiate(&cx.browser.realm, token).await? {
-        Negotiated::User { user, reply } => (user, reply),
+        NegotiateOutcome::User { user, reply } => (user, reply),
         // Windows offers NTLM outside its domain, which is no attempt to sign in.
-        Negotiated::Refused(KerberosError::OtherMechanism) => return Ok(None),
-        Negotiated::Refused(error) => {
+        NegotiateOutcome::Refused(KerberosError::OtherMechanism) => return Ok(None),
+        NegotiateOutcome::Refused(error) => {
             let details = [kind, ("reason", &error.to_string())];
             cx.event_about(None, EventType::LoginError, Some(EventError::InvalidUserCredentials), &details);
             return Ok(None);
         }
-        Negotiated::NoUser(principal) => {
+        NegotiateOutcome::NoUser(principal) => {
             let details = [kind, ("username", &principal.to_string())];
             cx.event_about(None, EventType::LoginError, Some(EventError::UserNotFound), &details);
             return Ok(None);

@@ -11,7 +11,7 @@ use keyraft_model::{DurationMs, EntityKind, EventType, User, credential_type::TR
 use keyraft_realm::flows::extensions::trust_days;
 use keyraft_web::{
     Fields, Page,
-    cookies::{Cookie, Lifetime, SameSite},
+    cookies::{Cookie, CookieLifetime, SameSite},
 };
 
 use super::{Authenticate, Form, Property};
@@ -141,7 +141,7 @@ async fn trust(cx: &mut AuthContext, user: &User, lifespan: DurationMs) -> Resul
     for old in others.iter().take((others.len() + 1).saturating_sub(MAX_USERS)) {
         cookies.clear_part(TRUST, old);
     }
-    cookies.set_part(TRUST, &part, &secret, Lifetime::For(lifespan));
+    cookies.set_part(TRUST, &part, &secret, CookieLifetime::For(lifespan));
     cx.event(EventType::UpdateCredential, None, &[("credential_type", TRUSTED_DEVICE)]);
     Ok(())
 }

@@ -9,17 +9,17 @@ use axum::response::{IntoResponse as _, Response};
 use futures::future::BoxFuture;
 use keyraft_core::{
     Error, RealmView, UserRecord,
-    auth::x509::{self, Refusal, Refused},
+    auth::x509::{self, X509Refusal, RefusedCertificate},
 };
 use keyraft_crypto::client_certificate::ClientCertificate;
 use keyraft_model::{EventType, FlowId, HasSettings as _, setting::x509_config};
-use keyraft_realm::flows::providers::{CERTIFICATE, Config};
+use keyraft_realm::flows::providers::{CERTIFICATE, ExecutionConfig};
 use keyraft_web::{Fields, Page};
 
 use super::{Authenticate, Form};
 use crate::{
     auth_context::AuthContext,
-    flow::{Context, Facts, FlowFailure, Flows, Outcome, Prompt, tree::NodeId},
+    flow::{Context, FlowFacts, FlowFailure, Flows, Outcome, Prompt, tree::NodeId},
     pages::X509Page,
     view::{self, Notice},
 };
@@ -37,7 +37,7 @@ impl Authenticate for X509Form {
         Ok(if is_open { Outcome::Challenge } else { Outcome::Attempted })
     }
 
-    fn is_usable(&self, facts: &Facts<'_>) -> bool {
+    fn is_usable(&self, facts: &FlowFacts<'_>) -> bool {
         facts.has_certificate
     }
 }
@@ -105,7 +105,7 @@ fn presented(cx: &AuthContext) -> Option<&ClientCertificate> {
     cx.browser.origin.client_certificate.as_ref()
 }
 
-fn config<'a>(realm: &'a RealmView, prompt: &Prompt) -> Config<'a> {
+fn config<'a>(realm: &'a RealmView, prompt: &Prompt) -> ExecutionConfig<'a> {
     Flows::of(realm).config_of(&prompt.execution)
 }
 
@@ -134,14 +134,14 @@ async fn identify(cx: &AuthContext, prompt: &Prompt) -> Result<Option<Arc<UserRe
         Ok(user)
             if is_identified(cx) && cx.user.as_ref().is_none_or(|named| named.user.id != user.user.id) =>
         {
-            Refused { reason: Refusal::OtherUser, identity: None, user: Some(user) }
+            RefusedCertificate { reason: X509Refusal::OtherUser, identity: None, user: Some(user) }
         }
         Ok(user) => return Ok(Some(user)),
         Err(refused) => refused,
     };
     let mut details = x509::event_details(presented);
     details.extend(refused.identity.map(|identity| ("username", identity)));
-    if let Refusal::NotConfigured | Refusal::Invalid(_) | Refusal::NoIdentity | Refusal::Ambiguous =
+    if let X509Refusal::NotConfigured | X509Refusal::Invalid(_) | X509Refusal::NoIdentity | X509Refusal::Ambiguous =
         refused.reason
     {
         details.push(("reason", refused.reason.to_string()));

@@ -8,7 +8,7 @@ use http::StatusCode;
 use keyraft_core::Error;
 use keyraft_federation::{
     identity::BrokeredIdentity,
-    upstream::{Callback, Exchange, UpstreamError},
+    upstream::{Callback, AuthorizationExchange, UpstreamError},
 };
 use keyraft_model::{EventType, IdentityProvider, PageError};
 use keyraft_web::{Fields, Form, extract::segment, page::redirect};
@@ -244,7 +244,7 @@ async fn redeem(
     let parameters = forwarding::parameters(&cx.request, pending.login_hint.as_deref());
     let response = answer.clone().into_pairs();
     let callback = Callback {
-        exchange: Exchange { redirect_uri: &redirect_uri, nonce: &nonce, code_verifier: &code_verifier },
+        exchange: AuthorizationExchange { redirect_uri: &redirect_uri, nonce: &nonce, code_verifier: &code_verifier },
         parameters: &parameters,
         response: &response,
     };

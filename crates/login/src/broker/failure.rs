@@ -11,7 +11,7 @@ use crate::{
     auth_context::AuthContext,
     auth_session::FlowBinding,
     browser_request::BrowserRequest,
-    flow::Step,
+    flow::NextStep,
     login::Login,
     protocol::AbortReason,
     view::{self, Notice},
@@ -152,7 +152,7 @@ pub(super) async fn declined(
         (StatusCode::BAD_GATEWAY, key, Notice::Problem(key.as_str()))
     };
     match cx.step().await? {
-        Ok(Step::Ask(prompt)) => cx.page(&prompt, notice).await,
+        Ok(NextStep::Ask(prompt)) => cx.page(&prompt, notice).await,
         // The flow has no other way to offer, and another redirect could loop.
         _ => Ok(cx.with_cookies(view::error_naming(cx, status, key, name))),
     }

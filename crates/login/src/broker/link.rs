@@ -7,7 +7,7 @@ use http::StatusCode;
 use keyraft_core::{Error, UserRecord, broker::links};
 use keyraft_federation::identity::BrokeredIdentity;
 use keyraft_model::{EventError, EventType, IdentityProvider, PageError};
-use keyraft_realm::required_actions::Action;
+use keyraft_realm::required_actions::BuiltInAction;
 
 use crate::{
     actions::{self, idp_link},
@@ -39,10 +39,10 @@ impl AuthContext {
                 if let Err(key) = self.add_link(provider, &identity, &user).await? {
                     return Ok(self.link_failed(provider, key));
                 }
-                self.note_done(Action::IdpLink.alias());
+                self.note_done(BuiltInAction::IdpLink.alias());
             }
             Err(code) if code == "access_denied" => {
-                self.note_done(Action::IdpLink.alias());
+                self.note_done(BuiltInAction::IdpLink.alias());
                 self.auth_session.action_status = Some("cancelled".to_owned());
             }
             Err(_) => return Ok(self.link_failed(provider, PageError::IdentityProviderUnexpectedError)),
@@ -56,7 +56,7 @@ impl AuthContext {
             return Ok(None);
         }
         let Some(user) = self.user.clone() else { return Ok(None) };
-        let is_due = actions::due(self, &user).await? == Ok(Some(Action::IdpLink));
+        let is_due = actions::due(self, &user).await? == Ok(Some(BuiltInAction::IdpLink));
         let is_named = self.request.action_parameter() == Some(&provider.alias);
         Ok((is_due && is_named).then_some(user))
     }

@@ -9,7 +9,7 @@ use keyraft_crypto::{digest, encoding, random};
 use keyraft_model::{DurationMs, IdentityProvider, RealmId, UnixMs};
 use keyraft_web::{
     CookieJar, Fields,
-    cookies::{Cookie, Lifetime, SameSite},
+    cookies::{Cookie, CookieLifetime, SameSite},
 };
 use serde::{Deserialize, Serialize};
 
@@ -193,7 +193,7 @@ fn write(cookies: &mut CookieJar, tab_id: &str, value: &str, lifetime: DurationM
         }
     }
     for (name, part) in &parts {
-        cookies.set_part(COOKIE, name, part, Lifetime::For(lifetime));
+        cookies.set_part(COOKIE, name, part, CookieLifetime::For(lifetime));
     }
 }
 

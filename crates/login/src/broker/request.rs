@@ -5,7 +5,7 @@ use http::StatusCode;
 use keyraft_crypto::{digest, encoding};
 use keyraft_federation::{
     saml::is_saml,
-    upstream::{AuthorizationRequest, Exchange, UpstreamError},
+    upstream::{AuthorizationRequest, AuthorizationExchange, UpstreamError},
 };
 use keyraft_model::{HasSettings as _, IdentityProvider, PageError, setting::broker_config};
 use keyraft_web::{
@@ -188,7 +188,7 @@ async fn authorization_redirect(
     let locale = view::texts(cx).lang().to_owned();
     let parameters = forwarding::parameters(&cx.request, pending.login_hint.as_deref());
     let request = AuthorizationRequest {
-        exchange: Exchange { redirect_uri: &redirect_uri, nonce: &nonce, code_verifier: &code_verifier },
+        exchange: AuthorizationExchange { redirect_uri: &redirect_uri, nonce: &nonce, code_verifier: &code_verifier },
         state,
         parameters: &parameters,
         locale: &locale,

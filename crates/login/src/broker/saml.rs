@@ -8,15 +8,15 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use http::{StatusCode, header};
-use keyraft_core::{RealmView, broker::saml::Answer};
-use keyraft_federation::saml::{Check, Refusal, is_saml};
+use keyraft_core::{RealmView, broker::saml::SamlAnswer};
+use keyraft_federation::saml::{SamlCheck, FailedSamlCheck, is_saml};
 use keyraft_model::{EventError, EventType, IdentityProvider, PageError};
 use keyraft_web::{
     Fields, Form, Frame, Messages, Page,
     extract::{Locales, segment},
     pages::FormPostPage,
 };
-use keyraft_wire::saml::{binding::Received, xml::SAMLP};
+use keyraft_wire::saml::{binding::ReceivedMessage, xml::SAMLP};
 
 use super::{failure, providers, saml_logout};
 use crate::{
@@ -71,7 +71,7 @@ pub(super) async fn by_query(
     url_name: Option<&str>,
     raw_query: Option<String>,
 ) -> Response {
-    let decoded = Received::from_query(raw_query.as_deref().unwrap_or_default()).map_err(Refusal::from);
+    let decoded = ReceivedMessage::from_query(raw_query.as_deref().unwrap_or_default()).map_err(FailedSamlCheck::from);
     let fields = req.query.clone();
     dispatch(login, req, provider, url_name, &fields, decoded).await
 }
@@ -91,7 +91,7 @@ pub(super) async fn by_form(
     if may_lack_cookies(&req, &form) {
         return repost(&req, &endpoint(&req, &provider.alias, url_name), &form);
     }
-    let decoded = Received::from_form(form.iter()).map_err(Refusal::from);
+    let decoded = ReceivedMessage::from_form(form.iter()).map_err(FailedSamlCheck::from);
     dispatch(login, req, provider, url_name, &form, decoded).await
 }
 
@@ -101,12 +101,12 @@ async fn dispatch(
     provider: &IdentityProvider,
     url_name: Option<&str>,
     fields: &Fields,
-    decoded: Result<Option<Received>, Refusal>,
+    decoded: Result<Option<ReceivedMessage>, FailedSamlCheck>,
 ) -> Response {
     let received = match (decoded, fields.filled("SAMLart")) {
         (Ok(Some(received)), None) => received,
         (Ok(None), Some(artifact)) if url_name.is_none() && fields.duplicated().is_none() => {
-            let (answer, relay_state) = (Answer::Artifact(artifact), fields.get("RelayState"));
+            let (answer, relay_state) = (SamlAnswer::Artifact(artifact), fields.get("RelayState"));
             return Box::pin(response::solicited(login, req, provider, answer, relay_state)).await;
         }
         (Err(refusal), _) => return refuse(login, &req, provider, &refusal),
@@ -121,9 +121,9 @@ async fn dispatch(
         return Box::pin(saml_logout::receive(login, req, provider, received, &endpoint)).await;
     }
     let Some(encoded) = fields.get("SAMLResponse").filter(|_| received.document.is(SAMLP, "Response")) else {
-        return refuse(login, &req, provider, &Check::Document.failed("the message is not expected here"));
+        return refuse(login, &req, provider, &SamlCheck::Document.failed("the message is not expected here"));
     };
-    let answer = Answer::Response(&received, encoded);
+    let answer = SamlAnswer::Response(&received, encoded);
     match url_name {
         Some(url_name) => Box::pin(response::unsolicited(login, req, provider, answer, url_name)).await,
         None => {
@@ -159,10 +159,10 @@ pub(super) fn refuse(
     login: &Login,
     req: &BrowserRequest,
     provider: &IdentityProvider,
-    refusal: &Refusal,
+    refusal: &FailedSamlCheck,
 ) -> Response {
     report(login, req, provider, refusal);
-    let key = if refusal.check == Check::Connection {
+    let key = if refusal.check == SamlCheck::Connection {
         PageError::IdentityProviderUnexpectedError
     } else {
         refusal.check.message_key()
@@ -171,24 +171,24 @@ pub(super) fn refuse(
 }
 
 /// Logs a refused message that belongs to no login, and emits its event.
-pub(super) fn report(login: &Login, req: &BrowserRequest, provider: &IdentityProvider, refusal: &Refusal) {
+pub(super) fn report(login: &Login, req: &BrowserRequest, provider: &IdentityProvider, refusal: &FailedSamlCheck) {
     log(&req.realm, provider, refusal);
     let (error, details) = (refusal.check.event_error(), details(&provider.alias, refusal));
     failure::emit_stray(login, req, EventType::IdentityProviderResponseError, error, &details);
 }
 
-fn log(realm: &RealmView, provider: &IdentityProvider, refusal: &Refusal) {
+fn log(realm: &RealmView, provider: &IdentityProvider, refusal: &FailedSamlCheck) {
     tracing::warn!(%refusal, realm = realm.name, alias = provider.alias, "refused a SAML provider's message");
 }
 
-fn status(refusal: &Refusal) -> StatusCode {
+fn status(refusal: &FailedSamlCheck) -> StatusCode {
     match refusal.check {
-        Check::Settings | Check::Connection => StatusCode::BAD_GATEWAY,
+        SamlCheck::Settings | SamlCheck::Connection => StatusCode::BAD_GATEWAY,
         _ => StatusCode::BAD_REQUEST,
     }
 }
 
 /// Returns the details of a refusal's event. `reason` is Keycloak's where it has one, and the precise one otherwise.
-fn details<'a>(alias: &'a str, refusal: &'a Refusal) -> [(&'static str, &'a str); 2] {
+fn details<'a>(alias: &'a str, refusal: &'a FailedSamlCheck) -> [(&'static str, &'a str); 2] {
     [("identity_provider", alias), ("reason", refusal.check.event_reason().unwrap_or(&refusal.reason))]
 }

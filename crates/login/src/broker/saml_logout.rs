@@ -12,15 +12,15 @@ use keyraft_core::{
         saml::{decryption_keys, key_hint, signer},
     },
 };
-use keyraft_federation::saml::{Check, Refusal, Settings, is_saml};
+use keyraft_federation::saml::{SamlCheck, FailedSamlCheck, SamlProviderSettings, is_saml};
 use keyraft_model::{DurationMs, EntityKind, EventError, EventType, IdentityProvider, PageError, UnixMs};
 use keyraft_web::{Frame, Page, page::redirect, pages::FormPostPage};
 use keyraft_wire::{
     oauth::redirect_uri,
     saml::{
-        Error as SamlError, Trusted,
-        binding::{Binding, Outgoing, Parameter, Received},
-        message::{Header, LogoutRequest, ResponseKind, StatusResponse},
+        Error as SamlError, TrustedElement,
+        binding::{Binding, OutgoingMessage, MessageParameter, ReceivedMessage},
+        message::{MessageHeader, LogoutRequest, ResponseKind, StatusResponse},
         xml::{Element, SAMLP},
     },
 };
@@ -30,7 +30,7 @@ use crate::{
     browser_request::BrowserRequest,
     error_pages,
     login::Login,
-    logout::{Awaited, Initiator, Logout, Sequence, saml_status},
+    logout::{AwaitedParty, LogoutInitiator, Logout, Sequence, saml_status},
     view,
 };
 
@@ -41,14 +41,14 @@ const TOLERANCE: DurationMs = DurationMs::from_secs(60);
 
 /// The reason why a provider's message has no effect.
 enum Failure {
-    Refused(Refusal),
+    Refused(FailedSamlCheck),
     /// No logout waits for this response.
     Unexpected,
     Server(Error),
 }
 
-impl From<Refusal> for Failure {
-    fn from(refusal: Refusal) -> Self {
+impl From<FailedSamlCheck> for Failure {
+    fn from(refusal: FailedSamlCheck) -> Self {
         Self::Refused(refusal)
     }
 }
@@ -64,7 +64,7 @@ pub(super) async fn receive(
     login: &Login,
     browser: BrowserRequest,
     provider: &IdentityProvider,
-    received: Received,
+    received: ReceivedMessage,
     endpoint: &str,
 ) -> Response {
     let req = browser.realm_request();
@@ -80,7 +80,7 @@ pub(super) async fn receive(
         Ok(message) => Box::pin(accept_response(logout, provider, &message)).await,
     };
     result.unwrap_or_else(|failure| match failure {
-        Failure::Refused(refusal) if is_request && refusal.check == Check::Signature => {
+        Failure::Refused(refusal) if is_request && refusal.check == SamlCheck::Signature => {
             super::saml::report(login, &browser, provider, &refusal);
             view::error_at(&browser, StatusCode::BAD_REQUEST, PageError::InvalidRequester)
         }
@@ -97,14 +97,14 @@ pub(super) async fn receive(
 async fn accept_request(
     logout: Logout<'_>,
     provider: &IdentityProvider,
-    message: &Trusted,
+    message: &TrustedElement,
     relay_state: Option<String>,
 ) -> Result<Response, Failure> {
-    let (core, realm, settings) = (logout.core(), &*logout.req.realm, Settings(provider));
-    let request = LogoutRequest::read(message, &decryption_keys(realm, settings)).map_err(Refusal::from)?;
+    let (core, realm, settings) = (logout.core(), &*logout.req.realm, SamlProviderSettings(provider));
+    let request = LogoutRequest::read(message, &decryption_keys(realm, settings)).map_err(FailedSamlCheck::from)?;
     let valid = validity(&request, settings.clock_skew());
     if !valid.contains(&core.sessions.view().await?.now()) {
-        return Err(Check::Conditions.failed("the LogoutRequest has expired or is not valid yet").into());
+        return Err(SamlCheck::Conditions.failed("the LogoutRequest has expired or is not valid yet").into());
     }
     // The lookup comes first, so that the provider can retry with the same request after a database outage.
     let alias = &provider.alias;
@@ -115,12 +115,12 @@ async fn accept_request(
         match core.take_saml_id(&realm.id, alias, &request.header.id, valid).await {
             // A lack of memory must not keep a user signed in.
             Ok(true) | Err(Error::Busy) => {}
-            Ok(false) => return Err(Check::Replay.failed("the LogoutRequest was already used").into()),
+            Ok(false) => return Err(SamlCheck::Replay.failed("the LogoutRequest was already used").into()),
             Err(error) => return Err(error.into()),
         }
     }
     let request_id = request.header.id;
-    let mut sequence = Sequence::new(Initiator::Provider { alias: alias.clone(), request_id, relay_state });
+    let mut sequence = Sequence::new(LogoutInitiator::Provider { alias: alias.clone(), request_id, relay_state });
     let mut is_signed_out = false;
     for session in sessions {
         let is_own = own.as_ref() == Some(&session.sid);
@@ -151,11 +151,11 @@ fn validity(request: &LogoutRequest, skew: DurationMs) -> Range<UnixMs> {
 async fn accept_response(
     logout: Logout<'_>,
     provider: &IdentityProvider,
-    message: &Trusted,
+    message: &TrustedElement,
 ) -> Result<Response, Failure> {
-    let response = StatusResponse::read(message, ResponseKind::Logout).map_err(Refusal::from)?;
+    let response = StatusResponse::read(message, ResponseKind::Logout).map_err(FailedSamlCheck::from)?;
     let key = response.in_response_to.as_deref().ok_or(Failure::Unexpected)?;
-    let party = Awaited::SamlProvider(provider.alias.clone());
+    let party = AwaitedParty::SamlProvider(provider.alias.clone());
     let is_complete = response.status.is_success() && response.status.detail.is_none();
     let next = logout.resume(key, &party, is_complete).await?.ok_or(Failure::Unexpected)?;
     if !response.status.is_success() {
@@ -178,8 +178,8 @@ pub(crate) async fn request(
     session: &SamlSession,
     id: &str,
 ) -> Result<Response, Error> {
-    let write = |header| session.logout_request(Header { id: id.to_owned(), ..header }).to_element();
-    send(logout, alias, Parameter::Request, Some(id), write)
+    let write = |header| session.logout_request(MessageHeader { id: id.to_owned(), ..header }).to_element();
+    send(logout, alias, MessageParameter::Request, Some(id), write)
         .await?
         .ok_or(Error::NotFound(EntityKind::LogoutUrl))
 }
@@ -196,31 +196,31 @@ pub(crate) async fn response(
         StatusResponse { header, in_response_to: Some(request_id), status: saml_status(is_partial) }
             .to_element(ResponseKind::Logout)
     };
-    send(logout, alias, Parameter::Response, relay_state, write).await
+    send(logout, alias, MessageParameter::Response, relay_state, write).await
 }
 
 async fn send(
     logout: Logout<'_>,
     alias: &str,
-    parameter: Parameter,
+    parameter: MessageParameter,
     relay_state: Option<&str>,
-    write: impl FnOnce(Header) -> Element + Send,
+    write: impl FnOnce(MessageHeader) -> Element + Send,
 ) -> Result<Option<Response>, Error> {
     let now = logout.core().sessions.view().await?.now();
     let req = logout.req;
     let Some(provider) = providers::find(&req.realm, alias).filter(is_saml) else { return Ok(None) };
-    let settings = Settings(&provider);
+    let settings = SamlProviderSettings(&provider);
     // Anything but an http or https URL could run as script in our page.
     let Some(url) = settings.logout_url().filter(|url| redirect_uri::origin(url).is_some()) else {
         return Ok(None);
     };
     let unwritable = |error: SamlError| Error::Internal(error.to_string());
     let (binding, signer) = (settings.logout_binding(), signer(&req.realm, settings).map_err(unwritable)?);
-    let header = Header {
+    let header = MessageHeader {
         key_hint: key_hint(settings, binding, signer.as_ref()),
-        ..Header::new(&settings.entity_id(&req.issuer), Some(url), now)
+        ..MessageHeader::new(&settings.entity_id(&req.issuer), Some(url), now)
     };
-    let outgoing = Outgoing { parameter, message: write(header), relay_state, signer: signer.as_ref() };
+    let outgoing = OutgoingMessage { parameter, message: write(header), relay_state, signer: signer.as_ref() };
     if binding == Binding::Redirect {
         return Ok(Some(redirect(StatusCode::FOUND, &outgoing.into_url(url).map_err(unwritable)?)));
     }

@@ -1,11 +1,11 @@
 //! `conditional-client-scope`: holds if a client scope is requested, explicitly or as a default scope.
 
 use keyraft_model::{HasSettings as _, setting::flow_config};
-use keyraft_realm::flows::providers::Config;
+use keyraft_realm::flows::providers::ExecutionConfig;
 
 use crate::flow::Context;
 
-pub(super) fn holds(config: Config<'_>, context: &Context<'_>) -> bool {
+pub(super) fn holds(config: ExecutionConfig<'_>, context: &Context<'_>) -> bool {
     config
         .get(flow_config::CLIENT_SCOPE.key)
         .is_some_and(|name| context.facts.scopes.contains(&name) != config.setting(flow_config::NEGATE))

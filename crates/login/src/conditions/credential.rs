@@ -1,11 +1,11 @@
 //! `conditional-credential`: holds depending on the credential types that earlier steps used.
 
 use keyraft_model::{HasSettings as _, setting::flow_config};
-use keyraft_realm::flows::providers::Config;
+use keyraft_realm::flows::providers::ExecutionConfig;
 
 use crate::flow::Context;
 
-pub(super) fn holds(config: Config<'_>, context: &Context<'_>) -> bool {
+pub(super) fn holds(config: ExecutionConfig<'_>, context: &Context<'_>) -> bool {
     let used = if context.used.is_empty() { &["none"][..] } else { &context.used };
     let mut listed = config.get(flow_config::CREDENTIALS.key).unwrap_or_default().split("##");
     listed.any(|kind| used.contains(&kind)) == config.setting(flow_config::INCLUDED)

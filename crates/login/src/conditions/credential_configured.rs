@@ -1,12 +1,12 @@
 //! An extension's `configured-credential-condition`: holds if the user has a credential of one of the given types.
 
 use keyraft_model::{HasSettings as _, setting::flow_config};
-use keyraft_realm::flows::{extensions, providers::Config};
+use keyraft_realm::flows::{extensions, providers::ExecutionConfig};
 
 use crate::flow::{Context, FlowFailure};
 
 /// Without a user the login fails, as in the extension.
-pub(super) fn holds(config: Config<'_>, context: &Context<'_>) -> Result<bool, FlowFailure> {
+pub(super) fn holds(config: ExecutionConfig<'_>, context: &Context<'_>) -> Result<bool, FlowFailure> {
     if !context.is_user_known {
         return Err(FlowFailure::NoAlternativeSucceeded);
     }

@@ -1,10 +1,10 @@
 //! `conditional-level-of-authentication`: holds if its level is needed and the session does not have it.
 
-use keyraft_realm::flows::providers::{Condition, Config};
+use keyraft_realm::flows::providers::{FlowCondition, ExecutionConfig};
 
 use crate::flow::{Context, Status, levels::Level, tree::NodeId};
 
-pub(super) fn holds(config: Config<'_>, context: &mut Context<'_>) -> bool {
+pub(super) fn holds(config: ExecutionConfig<'_>, context: &mut Context<'_>) -> bool {
     let level = Level::of(config);
     // A login has to begin somewhere, so the first level is taken whatever the request asks for.
     let Some(current) = context.levels.current else { return true };
@@ -24,7 +24,7 @@ pub(super) fn holds(config: Config<'_>, context: &mut Context<'_>) -> bool {
 pub(crate) fn on_success(flow: NodeId, context: &mut Context<'_>) {
     let tree = context.tree;
     for &(id, condition) in &tree.nodes[flow].conditions {
-        if condition != Condition::Level || context.status[id] != Status::Held {
+        if condition != FlowCondition::Level || context.status[id] != Status::Held {
             continue;
         }
         let number = Level::of(context.config(id)).number;

@@ -2,11 +2,11 @@
 
 use keyraft_core::auth::conditions::WantedAttribute;
 use keyraft_model::{HasSettings as _, setting::flow_config};
-use keyraft_realm::flows::providers::Config;
+use keyraft_realm::flows::providers::ExecutionConfig;
 
 use crate::flow::{Context, FlowFailure};
 
-pub(super) fn holds(config: Config<'_>, context: &Context<'_>) -> Result<bool, FlowFailure> {
+pub(super) fn holds(config: ExecutionConfig<'_>, context: &Context<'_>) -> Result<bool, FlowFailure> {
     if !context.is_user_known {
         return Err(FlowFailure::NoAlternativeSucceeded);
     }

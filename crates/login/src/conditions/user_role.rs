@@ -1,12 +1,12 @@
 //! `conditional-user-role`: holds if the user has a role.
 
 use keyraft_model::{HasSettings as _, setting::flow_config};
-use keyraft_realm::flows::providers::Config;
+use keyraft_realm::flows::providers::ExecutionConfig;
 
 use crate::flow::Context;
 
 /// No user has a role that does not exist, so the negated condition holds. Keycloak would skip the sub-flow for everyone.
-pub(super) fn holds(config: Config<'_>, context: &Context<'_>) -> bool {
+pub(super) fn holds(config: ExecutionConfig<'_>, context: &Context<'_>) -> bool {
     let is_held =
         config.get(flow_config::COND_USER_ROLE.key).is_some_and(|name| context.facts.roles.contains(&name));
     context.is_user_known && is_held != config.setting(flow_config::NEGATE)

@@ -13,13 +13,13 @@ use keyraft_web::RequestOrigin;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Rejection, one_line};
+use super::{StepRejection, one_line};
 
 /// The maximum number of field errors that are read from an answer.
 const MAX_FIELD_ERRORS: usize = 50;
 
 /// The subject of a call.
-pub struct Question<'a> {
+pub struct HookQuestion<'a> {
     /// The realm.
     pub realm: &'a RealmView,
     /// The client.
@@ -64,18 +64,18 @@ struct Answer {
 
 /// A hook's denial, or its failure.
 pub(crate) struct Denial {
-    pub(crate) rejection: Rejection,
+    pub(crate) rejection: StepRejection,
     /// The names of form fields, each with a message key or plain text.
     pub(crate) field_errors: Vec<(String, String)>,
 }
 
-impl Question<'_> {
+impl HookQuestion<'_> {
     /// Asks the hooks in turn, until one does not allow the login.
     pub fn check_login<'a>(
         &'a self,
         core: &'a Core,
         hooks: &'a [String],
-    ) -> BoxFuture<'a, Option<Rejection>> {
+    ) -> BoxFuture<'a, Option<StepRejection>> {
         Box::pin(async move { Some(self.ask(core, "login.check", hooks).await?.rejection) })
     }
 
@@ -114,7 +114,7 @@ impl Question<'_> {
 fn denied(hook: &str, answer: Answer) -> Denial {
     let mut details = vec![("hook", hook.to_owned())];
     details.extend(answer.reason.as_deref().and_then(one_line).map(|reason| ("hook_reason", reason)));
-    let rejection = Rejection {
+    let rejection = StepRejection {
         error: EventError::HookDenied,
         details,
         status: StatusCode::FORBIDDEN,
@@ -127,7 +127,7 @@ fn denied(hook: &str, answer: Answer) -> Denial {
 }
 
 fn failed(hook: &str, error: &hooks::HookError) -> Denial {
-    let rejection = Rejection {
+    let rejection = StepRejection {
         error: EventError::HookFailed,
         details: vec![("hook", hook.to_owned()), ("reason", error.to_string())],
         status: StatusCode::SERVICE_UNAVAILABLE,

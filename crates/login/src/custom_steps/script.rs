@@ -9,15 +9,15 @@ use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{
     Core, Error, RealmView, UserRecord,
-    services::scripts::{self, Subject},
+    services::scripts::{self, ScriptSubject},
 };
 use keyraft_model::{
     Attributes, Client, EventError, FlowId, RefusalReason,
-    script::{Authentication, Call, Cause, Failure, Kind, Request, Script, Verdict},
+    script::{ScriptAuthentication, ScriptInput, ScriptFailureCause, Failure, ScriptKind, ScriptHttpRequest, Script, ScriptVerdict},
 };
 use serde::{Deserialize, Serialize};
 
-use super::{Rejection, one_line};
+use super::{StepRejection, one_line};
 use crate::flow::Flows;
 
 /// A script step that the flow has reached.
@@ -71,10 +71,10 @@ pub struct ScriptLogin<'a> {
     pub is_new_user: bool,
     /// The client's protocol.
     pub protocol: &'a str,
-    /// See [`Authentication::client_notes`].
+    /// See [`ScriptAuthentication::client_notes`].
     pub client_notes: Attributes,
     /// The HTTP request.
-    pub request: Option<Request>,
+    pub request: Option<ScriptHttpRequest>,
 }
 
 impl<'a> ScriptLogin<'a> {
@@ -85,20 +85,20 @@ impl<'a> ScriptLogin<'a> {
         core: &'a Core,
         step: &'a PendingScript,
         state: &'a mut ScriptState,
-    ) -> BoxFuture<'a, Result<Option<Rejection>, Error>> {
+    ) -> BoxFuture<'a, Result<Option<StepRejection>, Error>> {
         Box::pin(async move {
-            let script = self.realm.scripts.find(Kind::Authenticator, &step.provider);
+            let script = self.realm.scripts.find(ScriptKind::Authenticator, &step.provider);
             let script =
                 script.ok_or_else(|| Error::Internal(format!("{} is not deployed", step.provider)))?;
             let passes = match self.verdict(core, script, step, state).await? {
-                Ok(Verdict::Allow) => true,
-                Ok(Verdict::Attempted) => false,
+                Ok(ScriptVerdict::Allow) => true,
+                Ok(ScriptVerdict::Attempted) => false,
                 // As in Keycloak, a failure without a page of its own leads to the next alternative.
-                Ok(Verdict::Failure { message: None, status: None, .. }) if step.has_alternatives => false,
-                Ok(Verdict::Failure { error, message, status }) => {
+                Ok(ScriptVerdict::Failure { message: None, status: None, .. }) if step.has_alternatives => false,
+                Ok(ScriptVerdict::Failure { error, message, status }) => {
                     return Ok(Some(refused(script, &error, message.as_deref(), status)));
                 }
-                Ok(Verdict::Deny) => return Ok(Some(refused(script, "ACCESS_DENIED", None, None))),
+                Ok(ScriptVerdict::Deny) => return Ok(Some(refused(script, "ACCESS_DENIED", None, None))),
                 Err(failure) => return Ok(Some(failed(&failure))),
             };
             state.verdicts.insert(step.execution.clone(), (step.has_user, passes));
@@ -112,10 +112,10 @@ impl<'a> ScriptLogin<'a> {
         script: &Script,
         step: &PendingScript,
         state: &mut ScriptState,
-    ) -> Result<Result<Verdict, Failure>, Error> {
+    ) -> Result<Result<ScriptVerdict, Failure>, Error> {
         let (realm, user) = (self.realm, self.user.filter(|_| step.has_user));
-        let subject = Subject { user, client: Some(self.client), session: None, request: self.request };
-        let call = Call::Authenticate(Box::new(Authentication {
+        let subject = ScriptSubject { user, client: Some(self.client), session: None, request: self.request };
+        let call = ScriptInput::Authenticate(Box::new(ScriptAuthentication {
             protocol: self.protocol.to_owned(),
             redirect_uri: self.client_notes.get("redirect_uri").cloned(),
             client_notes: self.client_notes,
@@ -127,7 +127,7 @@ impl<'a> ScriptLogin<'a> {
             Ok(output) => output,
             Err(failure) => return Ok(Err(failure)),
         };
-        let failure = |message: String| Failure::new(script, Cause::Exception, message);
+        let failure = |message: String| Failure::new(script, ScriptFailureCause::Exception, message);
         let Some(verdict) = output.verdict else {
             return Ok(Err(failure(
                 "authenticate() called neither success(), attempted() nor failure()".to_owned(),
@@ -142,7 +142,7 @@ impl<'a> ScriptLogin<'a> {
 }
 
 /// The event and the page that Keycloak has for a constant of its `AuthenticationFlowError`.
-fn refused(script: &Script, flow_error: &str, message: Option<&str>, status: Option<u16>) -> Rejection {
+fn refused(script: &Script, flow_error: &str, message: Option<&str>, status: Option<u16>) -> StepRejection {
     let (error, default_key) = match flow_error {
         "INVALID_USER" => (EventError::UserNotFound, "invalidUserMessage"),
         "USER_DISABLED" => (EventError::UserDisabled, "accountDisabledMessage"),
@@ -157,7 +157,7 @@ fn refused(script: &Script, flow_error: &str, message: Option<&str>, status: Opt
     };
     let status =
         status.filter(|code| (400..600).contains(code)).and_then(|code| StatusCode::from_u16(code).ok());
-    Rejection {
+    StepRejection {
         error,
         details: vec![("reason", RefusalReason::ScriptRefused.to_string()), ("script", script.file.clone())],
         status: status.unwrap_or(StatusCode::BAD_REQUEST),
@@ -167,13 +167,13 @@ fn refused(script: &Script, flow_error: &str, message: Option<&str>, status: Opt
 }
 
 /// A fault of the script has Keycloak's page. An overload must not look like a wrong password.
-fn failed(failure: &Failure) -> Rejection {
+fn failed(failure: &Failure) -> StepRejection {
     let (status, default_key) = match failure.cause {
-        Cause::Exception | Cause::Memory => (StatusCode::BAD_REQUEST, "invalidUserMessage"),
-        Cause::Timeout | Cause::Busy | Cause::Unavailable => {
+        ScriptFailureCause::Exception | ScriptFailureCause::Memory => (StatusCode::BAD_REQUEST, "invalidUserMessage"),
+        ScriptFailureCause::Timeout | ScriptFailureCause::Busy | ScriptFailureCause::Unavailable => {
             (StatusCode::SERVICE_UNAVAILABLE, "internalServerError")
         }
     };
     let details = vec![(Failure::DETAIL, failure.to_string())];
-    Rejection { error: EventError::ScriptFailed, details, status, message: None, default_key }
+    StepRejection { error: EventError::ScriptFailed, details, status, message: None, default_key }
 }

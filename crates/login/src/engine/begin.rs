@@ -10,18 +10,18 @@ use crate::{
     auth_context::AuthContext,
     auth_session::{self, FlowBinding},
     login::{BROWSER, Login},
-    protocol::{Browser, LoginRequest},
+    protocol::{BrowserContext, LoginRequest},
     view,
 };
 
 impl Login {
     /// Starts a login for a request that the protocol has validated. Returns a page or a redirect to the client.
-    pub async fn begin(&self, browser: Browser, request: LoginRequest) -> Response {
+    pub async fn begin(&self, browser: BrowserContext, request: LoginRequest) -> Response {
         self.begin_at(FlowBinding::SignIn, browser, request).await
     }
 
     /// Like [`Self::begin`] for a request that cannot be repeated: redirects to a URL that the browser can reload.
-    pub fn begin_once(&self, browser: Browser, request: LoginRequest) -> BoxFuture<'_, Response> {
+    pub fn begin_once(&self, browser: BrowserContext, request: LoginRequest) -> BoxFuture<'_, Response> {
         Box::pin(AuthContext::restart(self.clone(), browser, request))
     }
 
@@ -30,7 +30,7 @@ impl Login {
     pub fn begin_at(
         &self,
         binding: FlowBinding,
-        browser: Browser,
+        browser: BrowserContext,
         request: LoginRequest,
     ) -> BoxFuture<'_, Response> {
         Box::pin(AuthContext::begin(self.clone(), browser, request, binding))
@@ -41,7 +41,7 @@ impl AuthContext {
     /// Starts a login in a new tab.
     pub(crate) async fn begin(
         login: Login,
-        mut browser: Browser,
+        mut browser: BrowserContext,
         request: LoginRequest,
         binding: FlowBinding,
     ) -> Response {
@@ -61,7 +61,7 @@ impl AuthContext {
     }
 
     /// Restarts the client's request without any progress, by redirecting to its first step.
-    pub(crate) async fn restart(login: Login, browser: Browser, request: LoginRequest) -> Response {
+    pub(crate) async fn restart(login: Login, browser: BrowserContext, request: LoginRequest) -> Response {
         match Self::in_new_tab(login, browser, request).await {
             Ok(cx) => {
                 let url = cx.url("authenticate", None, false);
@@ -74,7 +74,7 @@ impl AuthContext {
     /// Creates the context of a login in a new tab, without running a step.
     pub(crate) async fn in_new_tab(
         login: Login,
-        browser: Browser,
+        browser: BrowserContext,
         request: LoginRequest,
     ) -> Result<Self, Box<Response>> {
         let browser_id =

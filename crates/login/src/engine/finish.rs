@@ -5,9 +5,9 @@ use std::sync::Arc;
 use axum::response::Response;
 use http::StatusCode;
 use keyraft_cluster::{
-    command::{AttachClient, Hash, LoginTaken, SessionStep, StartSession},
+    command::{AttachClient, HandleHash, LoginTaken, SessionStep, StartSession},
     handle,
-    session::{Kind, UserSession},
+    session::{SessionKind, UserSession},
 };
 use keyraft_core::{
     Error, UserRecord,
@@ -15,7 +15,7 @@ use keyraft_core::{
         admission::Admitted,
         attempts,
         migrated::public_sid,
-        sessions::{self, Started},
+        sessions::{self, SessionStart},
     },
 };
 use keyraft_model::{DurationMs, Event, EventType, PageError, UnixMs};
@@ -27,7 +27,7 @@ use crate::{
     authenticators::{spnego, webauthn},
     flow::{levels, references},
     identity::{self, REMEMBER_ME},
-    protocol::{AbortReason, EventDetails, Finished, Grant, Granted},
+    protocol::{AbortReason, EventDetails, FinishedLogin, SessionGrant, GrantedSession},
     second_factor, view,
 };
 
@@ -35,7 +35,7 @@ impl AuthContext {
     /// Starts or joins the session and responds to the client.
     pub(super) async fn finish(&mut self, user: Admitted) -> Result<Response, Error> {
         let is_fresh = self.is_fresh();
-        let finished = Finished {
+        let finished = FinishedLogin {
             auth_time: if is_fresh { self.fresh_auth_time() } else { facts::auth_time(self) },
             now: self.now,
             is_fresh,
@@ -72,14 +72,14 @@ impl AuthContext {
             None => self.apply_step(&user, step).await?,
         };
         match started {
-            Started::Started { session, now } => {
+            SessionStart::Started { session, now } => {
                 if let Some(failure) = self.limited(&user).late_denial(self.core(), &session, now).await? {
                     return Ok(self.refuse(&failure).await);
                 }
                 self.finish_brokered(&session).await?;
                 self.end_displaced_sessions(&user, &session.sid).await?;
                 self.sign_in(&session, &user.user.username, now).await?;
-                let granted = Granted { session: &session, secret: &secret, now, has_device };
+                let granted = GrantedSession { session: &session, secret: &secret, now, has_device };
                 let protocol = Arc::clone(self.protocol());
                 let (response, details) =
                     protocol.respond(&self.browser, &self.request, &finished, granted).await;
@@ -87,9 +87,9 @@ impl AuthContext {
                 self.brokered = None;
                 Ok(self.with_cookies(response))
             }
-            Started::NoSession if joined.is_some() => self.without_session().await,
-            Started::LoginTaken => Ok(self.abort(AbortReason::Expired).await),
-            Started::OtherUser | Started::NoSession => {
+            SessionStart::NoSession if joined.is_some() => self.without_session().await,
+            SessionStart::LoginTaken => Ok(self.abort(AbortReason::Expired).await),
+            SessionStart::OtherUser | SessionStart::NoSession => {
                 Ok(self.with_cookies(view::error(self, StatusCode::BAD_REQUEST, PageError::ExpiredCode)))
             }
         }
@@ -155,7 +155,7 @@ impl AuthContext {
         Box::pin(self.next()).await
     }
 
-    fn start(&self, sid: String, user: &UserRecord, grant: Grant, finished: &Finished) -> SessionStep {
+    fn start(&self, sid: String, user: &UserRecord, grant: SessionGrant, finished: &FinishedLogin) -> SessionStep {
         let realm = &self.browser.realm;
         let remember_me = self.auth_session.remember_me && realm.remember_me;
         let mut notes = grant.notes;
@@ -174,7 +174,7 @@ impl AuthContext {
             sid,
             realm: realm.id.clone(),
             user: user.user.id.clone(),
-            limits: sessions::new_limits(realm, Kind::Online, remember_me),
+            limits: sessions::new_limits(realm, SessionKind::Online, remember_me),
             remember_me,
             ip_address: self.browser.origin.client_ip.to_string(),
             notes,
@@ -182,10 +182,10 @@ impl AuthContext {
             code: grant.code,
             login: Some(self.taken()),
         };
-        SessionStep::Start(start, Kind::Online)
+        SessionStep::Start(start, SessionKind::Online)
     }
 
-    fn join(&self, sid: &str, user: &UserRecord, grant: Grant, finished: &Finished) -> SessionStep {
+    fn join(&self, sid: &str, user: &UserRecord, grant: SessionGrant, finished: &FinishedLogin) -> SessionStep {
         let mut notes = grant.notes;
         notes.extend(self.custom_steps.scripts.session_notes());
         notes.extend(self.brokered_notes());
@@ -212,9 +212,9 @@ impl AuthContext {
     async fn approve(
         &mut self,
         user: &Admitted,
-        device: Option<Hash>,
+        device: Option<HandleHash>,
         step: &SessionStep,
-    ) -> Result<Option<Started>, Error> {
+    ) -> Result<Option<SessionStart>, Error> {
         let Some(user_code) = device else { return Ok(None) };
         let sessions = &self.login.services().core.sessions;
         // The consent page has already settled the attempt; this command consumes no OTP.
@@ -236,7 +236,7 @@ impl AuthContext {
     }
 
     /// Applies the session step.
-    async fn apply_step(&mut self, user: &Admitted, step: SessionStep) -> Result<Started, Error> {
+    async fn apply_step(&mut self, user: &Admitted, step: SessionStep) -> Result<SessionStart, Error> {
         let sessions = &self.login.services().core.sessions;
         if self.resets_failures(user).await? {
             return sessions.sign_in(&self.browser.realm, user, step, &mut self.attempt).await;

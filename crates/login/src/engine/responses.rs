@@ -4,14 +4,14 @@ use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::Error;
 use keyraft_model::{EventError, EventType, PageError};
-use keyraft_realm::required_actions::Action;
+use keyraft_realm::required_actions::BuiltInAction;
 use keyraft_web::page::redirect;
 
 use crate::{
     actions,
     auth_context::AuthContext,
     authenticators,
-    custom_steps::Rejection,
+    custom_steps::StepRejection,
     flow::{FlowFailure, Prompt},
     protocol::AbortReason,
     switch_user,
@@ -53,7 +53,7 @@ impl AuthContext {
     }
 
     /// Shows the page of a due required action.
-    pub(crate) fn action_page(&mut self, action: Action, notice: &Notice) -> Response {
+    pub(crate) fn action_page(&mut self, action: BuiltInAction, notice: &Notice) -> Response {
         self.auth_session.action_shown_at = (!actions::of(action).awaits_link()).then_some(self.now);
         if self.request.action.is_some() && !self.needs_reauthentication() {
             self.auth_session.recent = self.continued().map(|identity| identity.session.sid.clone());
@@ -84,7 +84,7 @@ impl AuthContext {
     }
 
     /// Ends a login because of a hook or a script.
-    async fn reject(&self, rejection: &Rejection) -> Response {
+    async fn reject(&self, rejection: &StepRejection) -> Response {
         self.event(EventType::LoginError, Some(rejection.error), &rejection.event_details());
         if self.request.silent {
             return self.abort(AbortReason::LoginRequired).await;

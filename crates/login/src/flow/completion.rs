@@ -1,7 +1,7 @@
 //! The result of a flow that has succeeded.
 
 use keyraft_model::FlowId;
-use keyraft_realm::required_actions::Action;
+use keyraft_realm::required_actions::BuiltInAction;
 
 use super::first_login::FirstLoginResult;
 use crate::authenticators::session_limits::SessionLimits;
@@ -11,7 +11,7 @@ use crate::authenticators::session_limits::SessionLimits;
 /// Steps have no side effects while the flow runs, because the user is not authenticated until it ends.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "independent results of different steps")]
-pub struct Completion {
+pub struct FlowCompletion {
     /// Whether the login rests on the browser's session, and so does not renew `auth_time`.
     pub is_single_sign_on: bool,
     /// The level of authentication; `None` if the flow has no levels.
@@ -21,9 +21,9 @@ pub struct Completion {
     /// The executions that succeeded and have a value for the `amr` claim.
     pub referenced: Vec<FlowId>,
     /// The actions that enrol a credential which a required step found missing.
-    pub enrolments: Vec<Action>,
+    pub enrolments: Vec<BuiltInAction>,
     /// The actions that `reset-password` and `reset-otp` ask for, once.
-    pub resets: Vec<Action>,
+    pub resets: Vec<BuiltInAction>,
     /// Whether the user's OTP devices are deleted when the new one is set up.
     pub replaces_otp: bool,
     /// Whether a password reset ends without a session (`force-login`).
@@ -40,7 +40,7 @@ pub struct Completion {
     pub first_login: FirstLoginResult,
 }
 
-impl Completion {
+impl FlowCompletion {
     /// Whether the flow has levels and this login stays below `required`.
     pub fn is_below(&self, required: Option<i64>) -> bool {
         self.level.is_some_and(|level| Some(level) < required)

@@ -2,7 +2,7 @@
 
 use keyraft_model::credential_type::PASSWORD;
 
-use super::{Completion, Facts, Progress, Step, next};
+use super::{FlowCompletion, FlowFacts, FlowProgress, NextStep, next};
 use crate::authenticators::Property;
 
 /// The demands of a flow.
@@ -12,18 +12,18 @@ pub(crate) struct Demands {
     /// Whether a step asks for the password.
     pub(crate) has_password: bool,
     /// The result, if the flow can succeed.
-    pub(crate) completion: Option<Completion>,
+    pub(crate) completion: Option<FlowCompletion>,
 }
 
 /// Runs the flow as a caller who has no session, declines a redirect, prefers the password and passes every step.
-pub(crate) fn dry_run(alias: &str, facts: &Facts<'_>) -> Demands {
-    let facts = &Facts { session: None, idp_hint: Some(""), scripts: None, ..*facts };
-    let (mut progress, mut factors) = (Progress::default(), Vec::new());
+pub(crate) fn dry_run(alias: &str, facts: &FlowFacts<'_>) -> Demands {
+    let facts = &FlowFacts { session: None, idp_hint: Some(""), scripts: None, ..*facts };
+    let (mut progress, mut factors) = (FlowProgress::default(), Vec::new());
     let completion = loop {
         let prompt = match next(alias, &progress, facts) {
-            Ok(Step::Ask(prompt)) => prompt,
-            Ok(Step::Done(completion)) => break Some(completion),
-            Ok(Step::Redirect(_)) | Err(_) => break None,
+            Ok(NextStep::Ask(prompt)) => prompt,
+            Ok(NextStep::Done(completion)) => break Some(completion),
+            Ok(NextStep::Redirect(_)) | Err(_) => break None,
         };
         let mut options = vec![(prompt.execution, prompt.authenticator)];
         options.extend(prompt.alternatives.into_iter().filter(|(_, step)| !Property::Denies.of(*step)));

@@ -10,7 +10,7 @@ use crate::custom_steps::script::ScriptState;
 
 /// The realm, the user and the request. The caller loads them, so the interpreter needs no I/O.
 #[derive(Clone, Copy, Debug)]
-pub struct Facts<'a> {
+pub struct FlowFacts<'a> {
     /// The realm.
     pub realm: &'a RealmView,
     /// The client; `None` when a flow is only examined.
@@ -44,7 +44,7 @@ pub struct Facts<'a> {
     pub scripts: Option<&'a ScriptState>,
 }
 
-impl<'a> Facts<'a> {
+impl<'a> FlowFacts<'a> {
     /// Returns the facts for a browser without a user or session.
     pub fn anonymous(realm: &'a RealmView) -> Self {
         Self {

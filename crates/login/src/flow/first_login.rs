@@ -13,7 +13,7 @@ pub struct FirstLoginFacts {
     pub existing: Option<Existing>,
     /// Whether a form has named a user other than [`Self::existing`]. No proof for that account counts then.
     pub names_other_user: bool,
-    /// Whether [`super::Facts::user`] has another link to the provider, and has not agreed to replace it.
+    /// Whether [`super::FlowFacts::user`] has another link to the provider, and has not agreed to replace it.
     pub has_other_link: bool,
     /// Whether the provider belongs to an enabled organization.
     pub has_organization: bool,

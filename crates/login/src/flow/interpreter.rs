@@ -8,13 +8,13 @@ use keyraft_core::directory::kerberos;
 use keyraft_model::{Requirement, credential_type, setting::flow_config};
 use keyraft_realm::{
     flows::providers::{
-        Authenticator, Config, Configured, EMAIL, EXTENSIONS, KERBEROS, NEW_ACCOUNT, Provider,
+        Authenticator, ExecutionConfig, ConfiguredFor, EMAIL, EXTENSIONS, KERBEROS, NEW_ACCOUNT, FlowProvider,
     },
-    required_actions::Action,
+    required_actions::BuiltInAction,
 };
 
 use super::{
-    Completion, Facts, FlowFailure, Progress, Prompt, Step,
+    FlowCompletion, FlowFacts, FlowFailure, FlowProgress, Prompt, NextStep,
     levels::LevelState,
     tree::{NodeId, ROOT, Tree},
 };
@@ -74,8 +74,8 @@ pub(super) struct Unavailable {
 /// The state of one run. Authenticators and conditions read and change it.
 pub(crate) struct Context<'a> {
     pub(crate) tree: &'a Tree<'a>,
-    pub(crate) facts: &'a Facts<'a>,
-    pub(crate) progress: &'a Progress,
+    pub(crate) facts: &'a FlowFacts<'a>,
+    pub(crate) progress: &'a FlowProgress,
     pub(crate) status: Vec<Status>,
     /// Whether a step has identified the user.
     pub(crate) is_user_known: bool,
@@ -86,7 +86,7 @@ pub(crate) struct Context<'a> {
     /// The credential types that `conditional-credential` sees as used.
     pub(crate) used: Vec<&'static str>,
     pub(crate) levels: LevelState,
-    pub(crate) completion: Completion,
+    pub(crate) completion: FlowCompletion,
     /// The number of alternatives that are being tried around the current step.
     pub(crate) open_alternatives: usize,
     /// The steps that verified something.
@@ -96,7 +96,7 @@ pub(crate) struct Context<'a> {
     missing: Option<FlowFailure>,
 }
 
-pub(super) fn run(tree: &Tree<'_>, progress: &Progress, facts: &Facts<'_>) -> Result<Step, FlowFailure> {
+pub(super) fn run(tree: &Tree<'_>, progress: &FlowProgress, facts: &FlowFacts<'_>) -> Result<NextStep, FlowFailure> {
     let mut context = Context {
         tree,
         facts,
@@ -107,7 +107,7 @@ pub(super) fn run(tree: &Tree<'_>, progress: &Progress, facts: &Facts<'_>) -> Re
         has_found_account: false,
         used: Vec::new(),
         levels: LevelState::default(),
-        completion: Completion::default(),
+        completion: FlowCompletion::default(),
         open_alternatives: 0,
         verified: Vec::new(),
         unavailable: Vec::new(),
@@ -117,10 +117,10 @@ pub(super) fn run(tree: &Tree<'_>, progress: &Progress, facts: &Facts<'_>) -> Re
     // Each turn settles one step, and a settled step is never run again.
     loop {
         let (origin, options) = match result {
-            Ok(true) => return context.complete().map(Step::Done),
+            Ok(true) => return context.complete().map(NextStep::Done),
             Ok(false) => return Err(context.missing.unwrap_or(FlowFailure::NoAlternativeSucceeded)),
             Err(Stop::Failed(failure)) => return Err(failure),
-            Err(Stop::Redirect(alias)) => return Ok(Step::Redirect(alias)),
+            Err(Stop::Redirect(alias)) => return Ok(NextStep::Redirect(alias)),
             Err(Stop::Challenge(origin, options)) => (origin, options),
         };
         let (step, authenticator) = context.pick(origin, &options)?;
@@ -136,7 +136,7 @@ pub(super) fn run(tree: &Tree<'_>, progress: &Progress, facts: &Facts<'_>) -> Re
                 let built = |id: &NodeId| {
                     Some((tree.nodes[*id].id.clone(), tree.nodes[*id].authenticator().filter(is_usable)?))
                 };
-                return Ok(Step::Ask(Prompt {
+                return Ok(NextStep::Ask(Prompt {
                     execution: tree.nodes[step].id.clone(),
                     authenticator,
                     origin: tree.nodes[origin].id.clone(),
@@ -150,22 +150,22 @@ pub(super) fn run(tree: &Tree<'_>, progress: &Progress, facts: &Facts<'_>) -> Re
 }
 
 impl<'a> Context<'a> {
-    pub(crate) fn config(&self, node: NodeId) -> Config<'a> {
+    pub(crate) fn config(&self, node: NodeId) -> ExecutionConfig<'a> {
         self.tree.nodes[node].config
     }
 
     /// Whether a step is set up for the user.
-    pub(crate) fn is_configured(&self, provider: &Provider) -> bool {
+    pub(crate) fn is_configured(&self, provider: &FlowProvider) -> bool {
         let is_held = |kind| self.is_user_known && self.facts.credentials.contains(&kind);
         (self.is_user_known || !provider.requires_user)
             && match provider.configured {
-                Configured::Always => true,
-                Configured::Never => false,
-                Configured::WithCredential => provider.credential.is_some_and(is_held),
-                Configured::WithProviderOrganization => {
+                ConfiguredFor::Always => true,
+                ConfiguredFor::Never => false,
+                ConfiguredFor::WithCredential => provider.credential.is_some_and(is_held),
+                ConfiguredFor::WithProviderOrganization => {
                     self.facts.first_login.is_some_and(|first| first.has_organization)
                 }
-                Configured::WithOrganizations => self.facts.realm.organizations_enabled(),
+                ConfiguredFor::WithOrganizations => self.facts.realm.organizations_enabled(),
             }
     }
 
@@ -304,7 +304,7 @@ impl<'a> Context<'a> {
     }
 
     /// Passes a required step whose credential the user lacks, on condition that they enrol it after the flow.
-    fn enrol(&mut self, step: NodeId, provider: &Provider) -> Result<(), FlowFailure> {
+    fn enrol(&mut self, step: NodeId, provider: &FlowProvider) -> Result<(), FlowFailure> {
         let tree = self.tree;
         let node = &tree.nodes[step];
         let is_allowed =
@@ -317,7 +317,7 @@ impl<'a> Context<'a> {
             return Err(tree.nodes[held.step].not_built());
         }
         let (authenticator, action) =
-            node.authenticator().zip(Action::parse(alias)).ok_or_else(|| node.not_built())?;
+            node.authenticator().zip(BuiltInAction::parse(alias)).ok_or_else(|| node.not_built())?;
         let enrols = authenticators::of(authenticator).enrols(step, self)?;
         self.completion.enrolments.extend(enrols.then_some(action));
         self.status[step] = Status::SetupRequired;
@@ -357,7 +357,7 @@ impl<'a> Context<'a> {
         if let Some(kind) = self.verified_by(step) {
             self.verified.push(step);
             // The extensions report no credential to Keycloak, and a condition on `none` may demand a further factor.
-            let is_extension = node.provider.is_some_and(|row| Provider::find(EXTENSIONS, row.id).is_some());
+            let is_extension = node.provider.is_some_and(|row| FlowProvider::find(EXTENSIONS, row.id).is_some());
             self.used.extend((kind != EMAIL && kind != NEW_ACCOUNT && !is_extension).then_some(kind));
         } else if Property::CountsAsPassword.of(node.authenticator()) {
             self.used.push(credential_type::PASSWORD);
@@ -396,7 +396,7 @@ impl<'a> Context<'a> {
     }
 
     /// Applies the checks that Keycloak does not have to a flow that has succeeded.
-    fn complete(mut self) -> Result<Completion, FlowFailure> {
+    fn complete(mut self) -> Result<FlowCompletion, FlowFailure> {
         if !self.is_user_known {
             return Err(FlowFailure::NoAlternativeSucceeded);
         }

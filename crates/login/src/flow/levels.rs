@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use keyraft_cluster::session::UserSession;
 use keyraft_model::{HasSettings as _, UnixMs, setting::flow_config};
-use keyraft_realm::flows::providers::{Condition, Config, EMAIL_FACTOR};
+use keyraft_realm::flows::providers::{FlowCondition, ExecutionConfig, EMAIL_FACTOR};
 
 use super::{
     Flows,
@@ -40,7 +40,7 @@ pub(crate) struct Level {
 }
 
 impl Level {
-    pub(crate) fn of(config: Config<'_>) -> Self {
+    pub(crate) fn of(config: ExecutionConfig<'_>) -> Self {
         let legacy =
             if config.setting(flow_config::LOA_STORE_IN_USER_SESSION) { LEGACY_MAX_AGE_SECS } else { 0 };
         Self {
@@ -141,7 +141,7 @@ pub(crate) fn highest_around(tree: &Tree<'_>, node: NodeId) -> Option<i64> {
 }
 
 fn of_flow(tree: &Tree<'_>, flow: &Node<'_>) -> impl Iterator<Item = Level> {
-    let conditions = flow.conditions.iter().filter(|(_, condition)| *condition == Condition::Level);
+    let conditions = flow.conditions.iter().filter(|(_, condition)| *condition == FlowCondition::Level);
     conditions.map(|(id, _)| Level::of(tree.nodes[*id].config))
 }
 

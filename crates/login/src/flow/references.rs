@@ -3,21 +3,21 @@
 //! A session notes when it last completed each execution that has a reference. The value and its maximum age are read
 //! from the execution's configuration whenever a token is built.
 
-use keyraft_cluster::session::Notes;
+use keyraft_cluster::session::SessionNotes;
 use keyraft_core::RealmView;
 use keyraft_model::{HasSettings as _, UnixMs, setting::flow_config};
 use keyraft_realm::flows::providers::COMPLETED_NOTE;
 
-use super::{Completion, Flows};
+use super::{FlowCompletion, Flows};
 
 /// Returns the session notes for a flow that succeeded at `now`.
-pub fn notes(completion: &Completion, now: UnixMs) -> Vec<(String, String)> {
+pub fn notes(completion: &FlowCompletion, now: UnixMs) -> Vec<(String, String)> {
     let executions = completion.referenced.iter();
     executions.map(|id| ([COMPLETED_NOTE, id.as_str()].concat(), now.secs().to_string())).collect()
 }
 
 /// Returns the references that a session with these notes has at `now`, sorted and without repetitions.
-pub fn current<'a>(realm: &'a RealmView, notes: &Notes, now: UnixMs) -> Vec<&'a str> {
+pub fn current<'a>(realm: &'a RealmView, notes: &SessionNotes, now: UnixMs) -> Vec<&'a str> {
     let mut values: Vec<&str> =
         notes.iter().filter_map(|(name, completed)| reference(realm, name, completed, now)).collect();
     values.sort_unstable();

@@ -8,10 +8,10 @@ use keyraft_model::{
     credential_type::{OTP, PASSWORD, RECOVERY_CODES, SMS, WEBAUTHN, WEBAUTHN_PASSWORDLESS},
     setting::flow_config,
 };
-use keyraft_realm::flows::providers::{self, Condition, EMAIL, EMAIL_FACTOR, Kind, REDIRECTOR};
+use keyraft_realm::flows::providers::{self, FlowCondition, EMAIL, EMAIL_FACTOR, FlowProviderKind, REDIRECTOR};
 
 use super::{
-    Device, Facts, FlowFailure, Flows, Progress, Prompt, Step,
+    Device, FlowFacts, FlowFailure, Flows, FlowProgress, Prompt, NextStep,
     first_login::{EmailProof, Existing, FirstLoginFacts, Profile},
     interpreter,
     tree::{Node, ROOT, Tree},
@@ -33,7 +33,7 @@ const MAX_WORK: usize = 40_000;
 
 /// The use of a flow, among those that this release runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Purpose {
+pub enum FlowPurpose {
     /// Sign-in in a browser.
     Browser,
     /// The resource owner password credentials grant.
@@ -50,7 +50,7 @@ pub enum Purpose {
 
 /// A likely mistake in a flow.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Warning {
+pub enum FlowWarning {
     /// Every step is disabled, or there is none.
     NoEnabledStep,
     /// No user without a session, or no client, passes. Holds the first failure.
@@ -99,23 +99,23 @@ pub enum PasswordOnly {
 /// Returns the ways in which the browser flow `alias` can end for a user who has only a password and no session.
 pub fn password_only(realm: &RealmView, alias: &str) -> BTreeSet<PasswordOnly> {
     let tree = Tree::build(Flows::of(realm), alias);
-    tree.map(|tree| Trial::run(realm, &tree, Purpose::Browser).password_only).unwrap_or_default()
+    tree.map(|tree| Trial::run(realm, &tree, FlowPurpose::Browser).password_only).unwrap_or_default()
 }
 
 /// Returns the warnings of the flow `alias` if it is used for `purpose`, the most severe first.
 ///
-/// [`Warning::AdmitsNobody`] is reported only if every combination of the flow's conditions could be tried.
-pub fn review(realm: &RealmView, alias: &str, purpose: Purpose) -> Vec<Warning> {
+/// [`FlowWarning::AdmitsNobody`] is reported only if every combination of the flow's conditions could be tried.
+pub fn review(realm: &RealmView, alias: &str, purpose: FlowPurpose) -> Vec<FlowWarning> {
     let flows = Flows::of(realm);
-    if purpose == Purpose::Clients {
+    if purpose == FlowPurpose::Clients {
         return flows.find_by_alias(alias).map(review_clients).unwrap_or_default();
     }
     let tree = match Tree::build(flows, alias) {
         Ok(tree) => tree,
-        Err(failure) => return vec![Warning::AdmitsNobody(failure)],
+        Err(failure) => return vec![FlowWarning::AdmitsNobody(failure)],
     };
     if tree.nodes.iter().all(|node| node.is_flow) {
-        return vec![Warning::NoEnabledStep];
+        return vec![FlowWarning::NoEnabledStep];
     }
     let mut warnings = Vec::new();
     let trial = Trial::run(realm, &tree, purpose);
@@ -129,56 +129,56 @@ pub fn review(realm: &RealmView, alias: &str, purpose: Purpose) -> Vec<Warning> 
 }
 
 /// Reviews the paths that pass with an emailed code or link.
-fn email_warning(realm: &RealmView, passes: &[Vec<&str>]) -> Option<Warning> {
+fn email_warning(realm: &RealmView, passes: &[Vec<&str>]) -> Option<FlowWarning> {
     let mut by_email = passes.iter().filter(|verified| verified.contains(&EMAIL_FACTOR)).peekable();
     by_email.peek()?;
     if Smtp::of(&realm.smtp_server).is_err() {
-        return Some(Warning::NoMailServer);
+        return Some(FlowWarning::NoMailServer);
     }
     let is_one_factor = |verified: &Vec<&str>| {
         verified.contains(&PASSWORD) && verified.iter().all(|kind| [PASSWORD, EMAIL_FACTOR].contains(kind))
     };
-    (realm.reset_password_allowed && by_email.any(is_one_factor)).then_some(Warning::EmailIsOnlyFactor)
+    (realm.reset_password_allowed && by_email.any(is_one_factor)).then_some(FlowWarning::EmailIsOnlyFactor)
 }
 
 /// Reviews a client flow, in which the first required execution runs alone, or else all alternatives.
-fn review_clients(flow: &Flow) -> Vec<Warning> {
+fn review_clients(flow: &Flow) -> Vec<FlowWarning> {
     let with = |requirement| flow.executions.iter().filter(move |step| step.requirement == requirement);
     let name = |step: &Execution| step.authenticator.clone().unwrap_or_default();
     let required = with(Requirement::Required).min_by_key(|step| step.priority);
     let running: Vec<_> =
         required.map_or_else(|| with(Requirement::Alternative).map(name).collect(), |step| vec![name(step)]);
-    let Some(first) = running.first() else { return vec![Warning::NoEnabledStep] };
-    let is_built = |id: &String| providers::find(id).is_some_and(|row| row.kind == Kind::ClientAuthenticator);
+    let Some(first) = running.first() else { return vec![FlowWarning::NoEnabledStep] };
+    let is_built = |id: &String| providers::find(id).is_some_and(|row| row.kind == FlowProviderKind::ClientAuthenticator);
     let mut warnings = Vec::new();
     if !running.iter().any(is_built) {
-        warnings.push(Warning::AdmitsNobody(FlowFailure::NotBuilt(first.clone())));
+        warnings.push(FlowWarning::AdmitsNobody(FlowFailure::NotBuilt(first.clone())));
     } else if !running.iter().any(|id| id == "client-secret") {
-        warnings.push(Warning::RefusesPublicClients);
+        warnings.push(FlowWarning::RefusesPublicClients);
     }
     if required.is_some() && with(Requirement::Alternative).next().is_some() {
-        warnings.push(Warning::IgnoredAlternatives(flow.alias.clone()));
+        warnings.push(FlowWarning::IgnoredAlternatives(flow.alias.clone()));
     }
     warnings
 }
 
 /// The warnings that follow from the tree alone.
-fn structure(tree: &Tree<'_>) -> Vec<Warning> {
+fn structure(tree: &Tree<'_>) -> Vec<FlowWarning> {
     let mut warnings = Vec::new();
     for (id, node) in tree.nodes.iter().enumerate() {
         let steps = || node.steps.iter().map(|step| &tree.nodes[*step]);
         if !node.is_flow {
             let is_refused = node.provider.is_none_or(|row| row.support == Support::Refuses);
             warnings
-                .extend((is_refused && !node.is_alternative()).then(|| Warning::NotRun(node.name.into())));
+                .extend((is_refused && !node.is_alternative()).then(|| FlowWarning::NotRun(node.name.into())));
             continue;
         }
         let has_condition = !node.conditions.is_empty() || steps().any(Node::is_third_party);
         if node.requirement == Requirement::Conditional && !has_condition {
-            warnings.push(Warning::NoCondition(node.name.into()));
+            warnings.push(FlowWarning::NoCondition(node.name.into()));
         }
         if tree.required(id).next().is_some() && steps().any(Node::is_alternative) {
-            warnings.push(Warning::IgnoredAlternatives(node.name.into()));
+            warnings.push(FlowWarning::IgnoredAlternatives(node.name.into()));
         }
     }
     warnings.extend(trust_conditions(tree));
@@ -186,14 +186,14 @@ fn structure(tree: &Tree<'_>) -> Vec<Warning> {
 }
 
 /// The warning about a flow's `keyraft-conditional-trusted-device` conditions.
-fn trust_conditions(tree: &Tree<'_>) -> Option<Warning> {
+fn trust_conditions(tree: &Tree<'_>) -> Option<FlowWarning> {
     let conditions = tree.nodes.iter().flat_map(|node| &node.conditions);
     let mut conditions = conditions
-        .filter(|(_, kind)| *kind == Condition::TrustedDevice)
+        .filter(|(_, kind)| *kind == FlowCondition::TrustedDevice)
         .map(|(id, _)| &tree.nodes[*id])
         .peekable();
     if conditions.peek().is_none() {
-        return tree.steps_with(Property::TrustsDevice).next().map(|_| Warning::TrustNeverChecked);
+        return tree.steps_with(Property::TrustsDevice).next().map(|_| FlowWarning::TrustNeverChecked);
     }
     let checks_second_factor = |flow| {
         let inside = tree.nodes.iter().enumerate().filter(|(id, _)| tree.contains(flow, *id));
@@ -201,7 +201,7 @@ fn trust_conditions(tree: &Tree<'_>) -> Option<Warning> {
     };
     let is_inverted =
         conditions.any(|node| !node.config.setting(flow_config::NEGATE) && checks_second_factor(node.parent));
-    is_inverted.then_some(Warning::TrustSkipsWrongDevices)
+    is_inverted.then_some(FlowWarning::TrustSkipsWrongDevices)
 }
 
 /// A property of a user or request that a condition asks about.
@@ -220,21 +220,21 @@ fn traits<'a>(tree: &Tree<'a>) -> (Vec<Trait<'a>>, bool) {
     for &(id, condition) in tree.nodes.iter().flat_map(|node| &node.conditions) {
         let config = tree.nodes[id].config;
         let found = match condition {
-            Condition::UserRole => config.get(flow_config::COND_USER_ROLE.key).map(Trait::Role),
-            Condition::ClientScope => config.get(flow_config::CLIENT_SCOPE.key).map(Trait::Scope),
-            Condition::Level => Some(Trait::Level(super::levels::Level::of(config).number)),
-            Condition::UserAttribute => {
+            FlowCondition::UserRole => config.get(flow_config::COND_USER_ROLE.key).map(Trait::Role),
+            FlowCondition::ClientScope => config.get(flow_config::CLIENT_SCOPE.key).map(Trait::Scope),
+            FlowCondition::Level => Some(Trait::Level(super::levels::Level::of(config).number)),
+            FlowCondition::UserAttribute => {
                 let name = config.get(flow_config::ATTRIBUTE_NAME.key);
                 let is_field = matches!(name, Some("username" | "email" | "firstName" | "lastName"));
                 is_complete &= !is_field && !config.setting(flow_config::REGEX);
                 let pair = name.zip(config.get(flow_config::ATTRIBUTE_EXPECTED_VALUE.key));
                 pair.map(|(name, value)| Trait::Attribute(name, value))
             }
-            Condition::TrustedDevice => Some(Trait::TrustedDevice),
-            Condition::Credential
-            | Condition::CredentialConfigured
-            | Condition::SubFlowExecuted
-            | Condition::UserConfigured => None,
+            FlowCondition::TrustedDevice => Some(Trait::TrustedDevice),
+            FlowCondition::Credential
+            | FlowCondition::CredentialConfigured
+            | FlowCondition::SubFlowExecuted
+            | FlowCondition::UserConfigured => None,
         };
         if let Some(found) = found.filter(|found| !traits.contains(found)) {
             traits.push(found);
@@ -249,8 +249,8 @@ fn traits<'a>(tree: &Tree<'a>) -> (Vec<Trait<'a>>, bool) {
 }
 
 /// The credentials of each sample user and, in a first broker login, their account. The `idp-*` pages are answered.
-fn samples(purpose: Purpose) -> Vec<(&'static [&'static str], Option<FirstLoginFacts>)> {
-    if purpose != Purpose::FirstBrokerLogin {
+fn samples(purpose: FlowPurpose) -> Vec<(&'static [&'static str], Option<FirstLoginFacts>)> {
+    if purpose != FlowPurpose::FirstBrokerLogin {
         return CREDENTIALS.map(|credentials| (credentials, None)).into();
     }
     let new =
@@ -265,7 +265,7 @@ fn samples(purpose: Purpose) -> Vec<(&'static [&'static str], Option<FirstLoginF
 /// The results of every path through a flow.
 struct Trial<'a> {
     tree: &'a Tree<'a>,
-    purpose: Purpose,
+    purpose: FlowPurpose,
     runs_left: usize,
     /// Whether every path was tried.
     is_complete: bool,
@@ -279,16 +279,16 @@ struct Trial<'a> {
 }
 
 impl<'a> Trial<'a> {
-    fn run(realm: &RealmView, tree: &'a Tree<'a>, purpose: Purpose) -> Self {
+    fn run(realm: &RealmView, tree: &'a Tree<'a>, purpose: FlowPurpose) -> Self {
         let (traits, is_complete) = traits(tree);
         let linked = match purpose {
-            Purpose::Registration => Some(FlowBinding::Registration),
-            Purpose::ResetCredentials => Some(FlowBinding::ResetCredentials),
-            Purpose::Browser | Purpose::DirectGrant | Purpose::FirstBrokerLogin | Purpose::Clients => None,
+            FlowPurpose::Registration => Some(FlowBinding::Registration),
+            FlowPurpose::ResetCredentials => Some(FlowBinding::ResetCredentials),
+            FlowPurpose::Browser | FlowPurpose::DirectGrant | FlowPurpose::FirstBrokerLogin | FlowPurpose::Clients => None,
         };
         let is_offered = linked.is_none_or(|binding| {
-            let step = interpreter::run(tree, &Progress::default(), &Facts::anonymous(realm));
-            matches!(step, Ok(Step::Ask(prompt)) if begins(prompt.authenticator, binding))
+            let step = interpreter::run(tree, &FlowProgress::default(), &FlowFacts::anonymous(realm));
+            matches!(step, Ok(NextStep::Ask(prompt)) if begins(prompt.authenticator, binding))
         });
         let runs_left = MAX_WORK / tree.nodes.len();
         let lacks_trust_prompt = tree.steps_with(Property::TrustsDevice).next().is_some();
@@ -318,17 +318,17 @@ impl<'a> Trial<'a> {
                 }
             }
             for (credentials, first_login) in samples(purpose) {
-                trial.explore(&Facts {
+                trial.explore(&FlowFacts {
                     first_login,
                     user: Some(&user),
                     credentials,
                     roles: &roles,
                     scopes: &scopes,
                     level,
-                    device: if purpose == Purpose::Browser { device } else { Device::Ineligible },
-                    has_certificate: purpose != Purpose::DirectGrant,
-                    is_interactive: purpose != Purpose::DirectGrant,
-                    ..Facts::anonymous(realm)
+                    device: if purpose == FlowPurpose::Browser { device } else { Device::Ineligible },
+                    has_certificate: purpose != FlowPurpose::DirectGrant,
+                    is_interactive: purpose != FlowPurpose::DirectGrant,
+                    ..FlowFacts::anonymous(realm)
                 });
             }
         }
@@ -336,8 +336,8 @@ impl<'a> Trial<'a> {
     }
 
     /// Follows every choice that one user has.
-    fn explore(&mut self, facts: &Facts<'_>) {
-        let mut open = vec![Progress::default()];
+    fn explore(&mut self, facts: &FlowFacts<'_>) {
+        let mut open = vec![FlowProgress::default()];
         let mut end = PasswordOnly::IsRefused;
         while let Some(mut progress) = open.pop() {
             if self.runs_left == 0 {
@@ -346,17 +346,17 @@ impl<'a> Trial<'a> {
             }
             self.runs_left -= 1;
             match interpreter::run(self.tree, &progress, facts) {
-                Ok(Step::Done(completion)) => {
+                Ok(NextStep::Done(completion)) => {
                     let enrols = !completion.enrolments.is_empty();
                     end = end.min(if enrols { PasswordOnly::Enrols } else { PasswordOnly::Passes });
                     let verified = progress.passed.keys().filter_map(|id| self.verified_by(id)).collect();
                     self.passes.push(verified);
                 }
-                Ok(Step::Redirect(_)) if facts.is_interactive => {
+                Ok(NextStep::Redirect(_)) if facts.is_interactive => {
                     self.passes.push(vec![crate::broker::ANSWER]);
                 }
-                Ok(Step::Redirect(_)) => self.fail(FlowFailure::NotBuilt(REDIRECTOR.to_owned())),
-                Ok(Step::Ask(prompt)) => {
+                Ok(NextStep::Redirect(_)) => self.fail(FlowFailure::NotBuilt(REDIRECTOR.to_owned())),
+                Ok(NextStep::Ask(prompt)) => {
                     self.lacks_trust_prompt &= !Property::TrustsDevice.of(prompt.authenticator);
                     let may_choose = facts.is_interactive && !progress.chosen.contains_key(&prompt.origin);
                     let others = prompt.alternatives.iter().filter(|(id, _)| *id != prompt.execution);
@@ -388,15 +388,15 @@ impl<'a> Trial<'a> {
     }
 
     /// The reason why the user cannot answer a step.
-    fn obstacle(&self, prompt: &Prompt, facts: &Facts<'_>) -> Option<FlowFailure> {
+    fn obstacle(&self, prompt: &Prompt, facts: &FlowFacts<'_>) -> Option<FlowFailure> {
         let step = prompt.authenticator;
         let has_answer = match self.purpose {
-            Purpose::Browser => is_answerable(step, FlowBinding::SignIn),
-            Purpose::Registration => is_answerable(step, FlowBinding::Registration),
-            Purpose::ResetCredentials => is_answerable(step, FlowBinding::ResetCredentials),
-            Purpose::DirectGrant => step.direct().is_some(),
-            Purpose::FirstBrokerLogin => is_answerable(step, FlowBinding::FirstBrokerLogin),
-            Purpose::Clients => false,
+            FlowPurpose::Browser => is_answerable(step, FlowBinding::SignIn),
+            FlowPurpose::Registration => is_answerable(step, FlowBinding::Registration),
+            FlowPurpose::ResetCredentials => is_answerable(step, FlowBinding::ResetCredentials),
+            FlowPurpose::DirectGrant => step.direct().is_some(),
+            FlowPurpose::FirstBrokerLogin => is_answerable(step, FlowBinding::FirstBrokerLogin),
+            FlowPurpose::Clients => false,
         };
         let name = || providers::id_of(step).to_owned();
         if !has_answer {
@@ -410,27 +410,27 @@ impl<'a> Trial<'a> {
         }
     }
 
-    fn warnings(self) -> Vec<Warning> {
+    fn warnings(self) -> Vec<FlowWarning> {
         if self.passes.is_empty() && self.is_complete {
             let failure = self.failures.into_iter().next();
-            return vec![Warning::AdmitsNobody(failure.unwrap_or(FlowFailure::NoAlternativeSucceeded))];
+            return vec![FlowWarning::AdmitsNobody(failure.unwrap_or(FlowFailure::NoAlternativeSucceeded))];
         }
         let mut warnings = Vec::new();
         // A first broker login that passes without an answer has a new account, or the provider's word for an old one.
-        if self.purpose != Purpose::FirstBrokerLogin && self.passes.iter().any(Vec::is_empty) {
-            warnings.push(Warning::AdmitsAnybody);
-        } else if self.purpose == Purpose::ResetCredentials
+        if self.purpose != FlowPurpose::FirstBrokerLogin && self.passes.iter().any(Vec::is_empty) {
+            warnings.push(FlowWarning::AdmitsAnybody);
+        } else if self.purpose == FlowPurpose::ResetCredentials
             && self.passes.iter().any(|verified| !verified.contains(&EMAIL))
         {
-            warnings.push(Warning::SkipsEmail);
+            warnings.push(FlowWarning::SkipsEmail);
         }
-        warnings.extend((!self.is_offered).then_some(Warning::NotOffered));
+        warnings.extend((!self.is_offered).then_some(FlowWarning::NotOffered));
         warnings
-            .extend((self.lacks_trust_prompt && self.runs_left > 0).then_some(Warning::TrustNeverOffered));
+            .extend((self.lacks_trust_prompt && self.runs_left > 0).then_some(FlowWarning::TrustNeverOffered));
         warnings.extend(self.failures.into_iter().filter_map(|failure| match failure {
-            FlowFailure::NoCredential => Some(Warning::SkipsCredentials),
-            FlowFailure::NotBuilt(name) => Some(Warning::NotRun(name)),
-            FlowFailure::Broken(name) => Some(Warning::Misconfigured(name)),
+            FlowFailure::NoCredential => Some(FlowWarning::SkipsCredentials),
+            FlowFailure::NotBuilt(name) => Some(FlowWarning::NotRun(name)),
+            FlowFailure::Broken(name) => Some(FlowWarning::Misconfigured(name)),
             _ => None,
         }));
         warnings

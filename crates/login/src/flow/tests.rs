@@ -59,12 +59,12 @@ struct Login<'a> {
     session: Option<Session>,
     device: Device,
     is_interactive: bool,
-    progress: Progress,
+    progress: FlowProgress,
 }
 
 impl<'a> Login<'a> {
     fn new(realm: &'a RealmView, user: &'a str) -> Self {
-        let progress = Progress::default();
+        let progress = FlowProgress::default();
         Self {
             realm,
             user,
@@ -96,11 +96,11 @@ impl<'a> Login<'a> {
         }
     }
 
-    fn step(&self) -> Result<Step, FlowFailure> {
+    fn step(&self) -> Result<NextStep, FlowFailure> {
         let is_staff = self.user.starts_with("staff");
         let attributes = is_staff.then(|| ("tier".to_owned(), vec!["gold".to_owned()])).into_iter().collect();
         let user = UserRecord { user: User { attributes, ..User::default() }, ..UserRecord::default() };
-        let facts = Facts {
+        let facts = FlowFacts {
             user: Some(&user),
             credentials: self.credentials(),
             roles: if is_staff { &["staff"] } else { &[] },
@@ -109,7 +109,7 @@ impl<'a> Login<'a> {
             session: self.session.as_ref(),
             device: self.device,
             is_interactive: self.is_interactive,
-            ..Facts::anonymous(self.realm)
+            ..FlowFacts::anonymous(self.realm)
         };
         next("top", &self.progress, &facts)
     }
@@ -124,7 +124,7 @@ impl<'a> Login<'a> {
 }
 
 /// The session that a login leaves.
-fn session_after(completion: &Completion) -> Session {
+fn session_after(completion: &FlowCompletion) -> Session {
     Session {
         level_ages: completion.new_levels.iter().map(|level| (*level, 0)).collect(),
         ..Session::default()

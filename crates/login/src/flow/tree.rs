@@ -1,10 +1,10 @@
 //! Resolves a stored flow into a tree of executions with their providers and configurations.
 
 use keyraft_core::RealmView;
-use keyraft_model::{AuthenticatorConfig, Execution, Flow, FlowId, Requirement, script::Catalog};
+use keyraft_model::{AuthenticatorConfig, Execution, Flow, FlowId, Requirement, script::ScriptCatalog};
 use keyraft_realm::flows::{
     extensions,
-    providers::{self, Authenticator, Condition, Config, Kind, Provider},
+    providers::{self, Authenticator, FlowCondition, ExecutionConfig, FlowProviderKind, FlowProvider},
 };
 
 use super::FlowFailure;
@@ -20,7 +20,7 @@ const MAX_NODES: usize = 512;
 pub struct Flows<'a> {
     all: &'a [Flow],
     configs: &'a [AuthenticatorConfig],
-    scripts: Catalog,
+    scripts: ScriptCatalog,
 }
 
 impl<'a> Flows<'a> {
@@ -40,12 +40,12 @@ impl<'a> Flows<'a> {
     }
 
     /// The configuration of an execution.
-    pub fn config(&self, execution: &Execution) -> Config<'a> {
-        Config(execution.config.as_ref().and_then(|id| self.configs.iter().find(|config| config.id == *id)))
+    pub fn config(&self, execution: &Execution) -> ExecutionConfig<'a> {
+        ExecutionConfig(execution.config.as_ref().and_then(|id| self.configs.iter().find(|config| config.id == *id)))
     }
 
     /// The configuration of the execution with this id.
-    pub fn config_of(&self, execution: &FlowId) -> Config<'a> {
+    pub fn config_of(&self, execution: &FlowId) -> ExecutionConfig<'a> {
         let found = self.all.iter().flat_map(|flow| &flow.executions).find(|one| one.id == *execution);
         found.map(|found| self.config(found)).unwrap_or_default()
     }
@@ -80,16 +80,16 @@ pub(crate) struct Node<'a> {
     /// The provider id, or the alias of a sub-flow.
     pub(crate) name: &'a str,
     pub(crate) requirement: Requirement,
-    pub(crate) config: Config<'a>,
+    pub(crate) config: ExecutionConfig<'a>,
     /// `None` for a sub-flow and for a third-party provider that does not run.
-    pub(crate) provider: Option<&'static Provider>,
+    pub(crate) provider: Option<&'static FlowProvider>,
     /// Whether it has steps of its own. A form is one step.
     pub(crate) is_flow: bool,
     /// Whether it comes first in its flow, counting conditions and disabled executions as Keycloak does.
     pub(crate) is_first: bool,
     pub(crate) parent: NodeId,
     /// The enabled conditions directly in it.
-    pub(crate) conditions: Vec<(NodeId, Condition)>,
+    pub(crate) conditions: Vec<(NodeId, FlowCondition)>,
     /// The other enabled executions directly in it.
     pub(crate) steps: Vec<NodeId>,
 }
@@ -98,8 +98,8 @@ impl Node<'_> {
     /// The authenticator, if this is a step that is built.
     pub(crate) fn authenticator(&self) -> Option<Authenticator> {
         match self.provider?.kind {
-            Kind::Authenticator(authenticator) => Some(authenticator),
-            Kind::Condition(_) | Kind::FormAction(_) | Kind::ClientAuthenticator | Kind::NotBuilt => None,
+            FlowProviderKind::Authenticator(authenticator) => Some(authenticator),
+            FlowProviderKind::Condition(_) | FlowProviderKind::FormAction(_) | FlowProviderKind::ClientAuthenticator | FlowProviderKind::NotBuilt => None,
         }
     }
 
@@ -129,7 +129,7 @@ impl<'a> Tree<'a> {
             id: &flow.id,
             name: &flow.alias,
             requirement: Requirement::Required,
-            config: Config::default(),
+            config: ExecutionConfig::default(),
             provider: None,
             is_flow: true,
             is_first: false,
@@ -161,13 +161,13 @@ impl<'a> Tree<'a> {
             let sub_flow = below.transpose()?.filter(|below| below.provider_id != "form-flow");
             let name = sub_flow.map_or_else(|| step_name(flows, execution), |below| &below.alias);
             // A script cannot be a part of a form, and must not stand in for it.
-            let scripts = if execution.flow.is_none() { flows.scripts } else { Catalog::default() };
+            let scripts = if execution.flow.is_none() { flows.scripts } else { ScriptCatalog::default() };
             let provider = providers::find_with(scripts, name).filter(|_| {
                 sub_flow.is_none() && extensions::refusal(name, flows.config(execution)).is_none()
             });
             let id = self.nodes.len();
             match provider.map(|provider| provider.kind) {
-                Some(Kind::Condition(condition)) => self.nodes[parent].conditions.push((id, condition)),
+                Some(FlowProviderKind::Condition(condition)) => self.nodes[parent].conditions.push((id, condition)),
                 _ => self.nodes[parent].steps.push(id),
             }
             self.nodes.push(Node {

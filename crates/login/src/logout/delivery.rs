@@ -7,13 +7,13 @@
 use std::{sync::Arc, time::Duration};
 
 use futures::StreamExt as _;
-use keyraft_cluster::command::{LogoutNotification, Settled};
+use keyraft_cluster::command::{LogoutNotification, NotificationOutcome};
 use keyraft_core::{Core, Error, services::jobs::Job};
 use keyraft_model::{ClientUuid, DurationMs, UnixMs};
 use tokio::task::JoinSet;
 
 use super::limiter::Lanes;
-use crate::protocol::Protocols;
+use crate::protocol::LoginProtocols;
 
 /// The polling interval. The node that ended a session polls at once.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -32,7 +32,7 @@ const LONGEST_PAUSE: i64 = 3_600_000;
 const MAX_ATTEMPTS: u32 = 24;
 
 /// The job that delivers logout notifications.
-pub fn job(protocols: Protocols) -> Job {
+pub fn job(protocols: LoginProtocols) -> Job {
     let protocols = Arc::new(protocols);
     Job::every(INTERVAL, "logout notices", move |core| deliver(core, Arc::clone(&protocols))).wakeable()
 }
@@ -40,12 +40,12 @@ pub fn job(protocols: Protocols) -> Job {
 /// The state of one round of the job.
 struct Round {
     core: Core,
-    protocols: Arc<Protocols>,
+    protocols: Arc<LoginProtocols>,
     lanes: Lanes,
 }
 
 /// Runs one round. No notification waits for another, so a client that hangs delays only its own.
-async fn deliver(core: Core, protocols: Arc<Protocols>) -> Result<(), Error> {
+async fn deliver(core: Core, protocols: Arc<LoginProtocols>) -> Result<(), Error> {
     let round = Arc::new(Round { core, protocols, lanes: Lanes::default() });
     let mut running = JoinSet::new();
     loop {
@@ -62,7 +62,7 @@ async fn deliver(core: Core, protocols: Arc<Protocols>) -> Result<(), Error> {
 }
 
 /// Starts the deliveries that are due, up to [`MAX_IN_FLIGHT`].
-async fn start_due(round: &Arc<Round>, running: &mut JoinSet<(u64, Settled)>) -> Result<(), Error> {
+async fn start_due(round: &Arc<Round>, running: &mut JoinSet<(u64, NotificationOutcome)>) -> Result<(), Error> {
     let Ok(capacity @ 1..) = u32::try_from(MAX_IN_FLIGHT.saturating_sub(running.len())) else {
         return Ok(());
     };
@@ -79,10 +79,10 @@ async fn start_due(round: &Arc<Round>, running: &mut JoinSet<(u64, Settled)>) ->
 }
 
 /// Notifies the clients of one notification, and returns which of them need another attempt.
-async fn notify_clients(round: &Round, notification: &LogoutNotification, now: UnixMs) -> Settled {
+async fn notify_clients(round: &Round, notification: &LogoutNotification, now: UnixMs) -> NotificationOutcome {
     let realm = match round.core.realm_by_id(&notification.realm).await {
         Ok(Some(realm)) => realm,
-        Ok(None) => return Settled::GivenUp,
+        Ok(None) => return NotificationOutcome::GivenUp,
         Err(error) => {
             tracing::warn!(%error, realm = %notification.realm, "failed to load the realm for back-channel logout; will retry");
             return retry(notification, notification.clients.clone());
@@ -113,15 +113,15 @@ async fn notify_clients(round: &Round, notification: &LogoutNotification, now: U
     });
     let failed: Vec<_> =
         requests.buffer_unordered(MAX_REQUESTS).filter_map(std::future::ready).collect().await;
-    if failed.is_empty() { Settled::Delivered } else { retry(notification, failed) }
+    if failed.is_empty() { NotificationOutcome::Delivered } else { retry(notification, failed) }
 }
 
-fn retry(notification: &LogoutNotification, clients: Vec<ClientUuid>) -> Settled {
+fn retry(notification: &LogoutNotification, clients: Vec<ClientUuid>) -> NotificationOutcome {
     if notification.attempts >= MAX_ATTEMPTS {
         tracing::warn!(session = %notification.sid, "giving up back-channel logout delivery");
-        return Settled::GivenUp;
+        return NotificationOutcome::GivenUp;
     }
-    Settled::Retry { clients, after: pause(notification.attempts) }
+    NotificationOutcome::Retry { clients, after: pause(notification.attempts) }
 }
 
 /// Returns the backoff after that many attempts.

@@ -2,23 +2,23 @@
 
 use std::sync::Arc;
 
-use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_core::{
     Core, Error,
     auth::{
-        logout::{Informed, back_channel, end_except},
+        logout::{InformedClients, back_channel, end_except},
         migrated::public_sid,
     },
     broker::{UpstreamVisit, is_brokered},
 };
 use keyraft_crypto::random;
 use keyraft_model::{Client, ClientUuid, Event, EventType};
-use keyraft_realm::client_policies::{Context, Effects, Event as PolicyEvent};
+use keyraft_realm::client_policies::{PolicyContext, PolicyEffects, PolicyEvent};
 use keyraft_web::{CookieJar, Fields};
 
 use super::{
     link::Remainder,
-    sequence::{FrontChannel, Initiator, Sequence},
+    sequence::{FrontChannel, LogoutInitiator, Sequence},
 };
 use crate::{identity, login::Login, realm_request::RealmRequest};
 
@@ -84,8 +84,8 @@ impl<'a> Logout<'a> {
         is_own: bool,
     ) -> Result<Option<UserSession>, Error> {
         let initiator = match &sequence.initiator {
-            Initiator::Client { id, .. } => Some(id.clone()),
-            Initiator::Link { .. } | Initiator::Provider { .. } => None,
+            LogoutInitiator::Client { id, .. } => Some(id.clone()),
+            LogoutInitiator::Link { .. } | LogoutInitiator::Provider { .. } => None,
         };
         let mut channels = self.front_channels(sequence, session, initiator.as_ref()).await;
         // After a link, a violation replaces the whole sequence with an error.
@@ -99,10 +99,10 @@ impl<'a> Logout<'a> {
         });
         let visits = channels.iter().filter(|one| matches!(one.channel, FrontChannel::Visit(_)));
         let visited: Vec<_> = visits.map(|one| one.client.clone()).collect();
-        let informed = Informed { initiator: initiator.as_ref(), visited: &visited };
+        let informed = InformedClients { initiator: initiator.as_ref(), visited: &visited };
         let (realm, issuer) = (&*self.req.realm, self.req.issuer.as_str());
         let ended =
-            Box::pin(end_except(self.core(), realm, issuer, &session.sid, Kind::Online, informed)).await?;
+            Box::pin(end_except(self.core(), realm, issuer, &session.sid, SessionKind::Online, informed)).await?;
         let Some(ended) = ended.into_iter().next() else { return Ok(None) };
         for one in channels {
             match one.channel {
@@ -151,11 +151,11 @@ impl<'a> Logout<'a> {
     /// Runs the client policies on a front-channel logout, and records a violation.
     fn is_allowed(self, sequence: &mut Sequence, client: &Client) -> bool {
         let realm = &*self.req.realm;
-        let cx = Context {
+        let cx = PolicyContext {
             issuer: &self.req.issuer,
-            ..Context::new(realm, PolicyEvent::FrontChannelLogout, Some(client))
+            ..PolicyContext::new(realm, PolicyEvent::FrontChannelLogout, Some(client))
         };
-        let Err(violation) = realm.client_policies().run(&cx, &mut Effects::default()) else { return true };
+        let Err(violation) = realm.client_policies().run(&cx, &mut PolicyEffects::default()) else { return true };
         let mut event = self.event(EventType::LogoutError, Some(&client.client_id));
         event.error = Some(violation.error.to_string());
         event.details.extend(violation.details());
@@ -175,13 +175,13 @@ impl<'a> Logout<'a> {
             return Ok(());
         }
         let (state, initiating) = match &sequence.initiator {
-            Initiator::Link { client_id, next, initiating_idp } => {
+            LogoutInitiator::Link { client_id, next, initiating_idp } => {
                 let now = self.core().sessions.view().await?.now();
                 let remainder = Remainder::new(client_id.clone(), next.clone(), now);
                 (remainder.seal(self)?, initiating_idp.as_deref())
             }
-            Initiator::Client { .. } => (random::base64url(24), None),
-            Initiator::Provider { .. } => return Ok(()),
+            LogoutInitiator::Client { .. } => (random::base64url(24), None),
+            LogoutInitiator::Provider { .. } => return Ok(()),
         };
         let (realm, issuer) = (&*self.req.realm, self.req.issuer.as_str());
         let visit =

@@ -8,7 +8,7 @@ use keyraft_web::{Frame, Page, layout::Link, page::redirect};
 use keyraft_wire::oauth::redirect_uri;
 use serde::{Deserialize, Serialize};
 
-use super::{Awaited, Logout, steps::RETURN_LIFESPAN};
+use super::{AwaitedParty, Logout, steps::RETURN_LIFESPAN};
 use crate::{error_pages, pages::signed_out};
 
 /// The purpose of the key that seals the `state`.
@@ -47,7 +47,7 @@ impl Logout<'_> {
     /// [`Error::Unavailable`].
     pub async fn resume_with_state(self, state: &str) -> Result<Option<Response>, Error> {
         let Some(remainder) = Remainder::open(self, state) else {
-            return self.resume(state, &Awaited::OpenIdProvider, true).await;
+            return self.resume(state, &AwaitedParty::OpenIdProvider, true).await;
         };
         if self.core().sessions.view().await?.now() >= remainder.expires {
             return Ok(None);

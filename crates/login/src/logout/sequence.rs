@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 
 use keyraft_core::broker::UpstreamVisit;
 use keyraft_model::ClientUuid;
-use keyraft_realm::client_policies::Violation;
-use keyraft_wire::saml::{message::Status, uri};
+use keyraft_realm::client_policies::PolicyViolation;
+use keyraft_wire::saml::{message::SamlStatus, uri};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -13,7 +13,7 @@ use crate::pages::ClientFrame;
 
 /// The party that started a logout, and gets the browser last.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Initiator {
+pub enum LogoutInitiator {
     /// The user, or a client that expects no message.
     Link {
         /// The `client_id` of the client that the request names.
@@ -62,7 +62,7 @@ pub enum LogoutMessage<'a> {
     },
     /// The answer to the initiator.
     Response {
-        /// The state from [`Initiator::Client`].
+        /// The state from [`LogoutInitiator::Client`].
         state: &'a Value,
         /// Whether a participant may still have its session.
         is_partial: bool,
@@ -71,7 +71,7 @@ pub enum LogoutMessage<'a> {
 
 /// The party from which a waiting logout expects the browser back.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Awaited {
+pub enum AwaitedParty {
     /// The page with the frames.
     Frames,
     /// A client.
@@ -93,15 +93,15 @@ pub struct Sequence {
     pub(super) upstream_key: Option<String>,
     /// The digest of the cookie with which the browser must return from the current visit to a client.
     pub(super) visitor: Option<String>,
-    pub(super) initiator: Initiator,
+    pub(super) initiator: LogoutInitiator,
     pub(super) is_partial: bool,
     #[serde(skip)]
-    pub(super) violation: Option<Violation>,
+    pub(super) violation: Option<PolicyViolation>,
 }
 
 impl Sequence {
     /// Creates a sequence that only answers its initiator.
-    pub fn new(initiator: Initiator) -> Self {
+    pub fn new(initiator: LogoutInitiator) -> Self {
         Self {
             frames: Vec::new(),
             visits: VecDeque::new(),
@@ -125,16 +125,16 @@ impl Sequence {
     }
 
     /// The first refusal of a front-channel logout by a client policy. That client is left out.
-    pub fn violation(&self) -> Option<&Violation> {
+    pub fn violation(&self) -> Option<&PolicyViolation> {
         self.violation.as_ref()
     }
 
     pub(super) fn is_by_link(&self) -> bool {
-        matches!(self.initiator, Initiator::Link { .. })
+        matches!(self.initiator, LogoutInitiator::Link { .. })
     }
 }
 
 /// Returns the status of a `LogoutResponse`. The local session has ended either way (SAML Core, section 3.7.3.2).
-pub fn saml_status(is_partial: bool) -> Status {
-    Status { detail: is_partial.then(|| uri::STATUS_PARTIAL_LOGOUT.to_owned()), ..Status::success() }
+pub fn saml_status(is_partial: bool) -> SamlStatus {
+    SamlStatus { detail: is_partial.then(|| uri::STATUS_PARTIAL_LOGOUT.to_owned()), ..SamlStatus::success() }
 }

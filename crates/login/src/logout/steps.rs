@@ -13,14 +13,14 @@ use keyraft_crypto::random;
 use keyraft_model::{ClientUuid, DurationMs, EntityKind, PageError};
 use keyraft_web::{
     Cookie, Frame, Page,
-    cookies::{Lifetime, SameSite},
+    cookies::{CookieLifetime, SameSite},
     headers::ContentPolicy,
     page::redirect,
 };
 use keyraft_wire::{oauth::redirect_uri, saml::message::new_id};
 use serde_json::Value;
 
-use super::{Awaited, Initiator, Logout, LogoutMessage, Sequence};
+use super::{AwaitedParty, LogoutInitiator, Logout, LogoutMessage, Sequence};
 use crate::{
     broker::saml_logout, browser_request::BrowserRequest, error_pages, identity::session_digest,
     login::Login, pages::SigningOutPage, view,
@@ -46,11 +46,11 @@ impl Logout<'_> {
             return Box::pin(self.advance(sequence)).await;
         }
         let next = match (&sequence.initiator, &sequence.upstream, sequence.visits.is_empty()) {
-            (Initiator::Link { next, .. }, None, true) => next.clone(),
-            (Initiator::Link { .. }, Some(UpstreamVisit::Url(url)), true) => Some(url.clone()),
+            (LogoutInitiator::Link { next, .. }, None, true) => next.clone(),
+            (LogoutInitiator::Link { .. }, Some(UpstreamVisit::Url(url)), true) => Some(url.clone()),
             _ => {
                 let key = random::base64url(24);
-                if let Err(error) = self.wait(&key, Awaited::Frames, &sequence).await {
+                if let Err(error) = self.wait(&key, AwaitedParty::Frames, &sequence).await {
                     leave_out(&mut sequence, &error);
                     return Box::pin(self.advance(sequence)).await;
                 }
@@ -72,11 +72,11 @@ impl Logout<'_> {
     pub async fn resume(
         self,
         key: &str,
-        party: &Awaited,
+        party: &AwaitedParty,
         has_succeeded: bool,
     ) -> Result<Option<Response>, Error> {
         let (core, realm, key) = (self.core(), &self.req.realm.id, record_key(key));
-        let waiting: Option<(Awaited, Sequence)> = core.logout_record(realm, &key).await?;
+        let waiting: Option<(AwaitedParty, Sequence)> = core.logout_record(realm, &key).await?;
         // The party is compared first, so that another one can neither advance nor cancel the logout.
         let Some((_, mut sequence)) = waiting.filter(|(awaited, _)| awaited == party) else {
             return Ok(None);
@@ -126,11 +126,11 @@ impl Logout<'_> {
         let mut response = response.ok_or(Error::NotFound(EntityKind::LogoutUrl))?;
         if !rest.visits.is_empty() || rest.upstream.is_some() {
             let (secret, mut cookies) = (random::base64url(24), self.cookies());
-            cookies.set(VISITOR, &secret, Lifetime::For(RETURN_LIFESPAN));
+            cookies.set(VISITOR, &secret, CookieLifetime::For(RETURN_LIFESPAN));
             cookies.apply(response.headers_mut());
             rest.visitor = Some(session_digest(&secret));
         }
-        let kept = self.wait(&key, Awaited::Client(id), rest).await;
+        let kept = self.wait(&key, AwaitedParty::Client(id), rest).await;
         rest.visitor = None;
         kept.map(|()| response)
     }
@@ -139,14 +139,14 @@ impl Logout<'_> {
         match visit {
             UpstreamVisit::Url(url) => {
                 if let Some(key) = &rest.upstream_key {
-                    self.wait(key, Awaited::OpenIdProvider, rest).await?;
+                    self.wait(key, AwaitedParty::OpenIdProvider, rest).await?;
                 }
                 Ok(redirect(StatusCode::FOUND, &url))
             }
             UpstreamVisit::Saml { alias, session } => {
                 let key = new_id();
                 let response = saml_logout::request(self, &alias, &session, &key).await?;
-                self.wait(&key, Awaited::SamlProvider(alias), rest).await?;
+                self.wait(&key, AwaitedParty::SamlProvider(alias), rest).await?;
                 Ok(response)
             }
         }
@@ -156,8 +156,8 @@ impl Logout<'_> {
     async fn answer(self, sequence: Sequence) -> Result<Response, Error> {
         let is_partial = sequence.is_partial;
         match sequence.initiator {
-            Initiator::Link { client_id, next, .. } => self.leave(client_id.as_deref(), next).await,
-            Initiator::Client { id, state } => {
+            LogoutInitiator::Link { client_id, next, .. } => self.leave(client_id.as_deref(), next).await,
+            LogoutInitiator::Client { id, state } => {
                 let Some(view) = self.core().client_by_id(&self.req.realm, &id).await? else {
                     return Ok(self.signed_out_page(None, None));
                 };
@@ -166,7 +166,7 @@ impl Logout<'_> {
                 let response = protocol.send_logout(self.req, &view.client, message).await?;
                 Ok(response.unwrap_or_else(|| self.signed_out_page(Some(&view), None)))
             }
-            Initiator::Provider { alias, request_id, relay_state } => {
+            LogoutInitiator::Provider { alias, request_id, relay_state } => {
                 let response =
                     saml_logout::response(self, &alias, request_id, relay_state.as_deref(), is_partial);
                 Ok(response.await?.unwrap_or_else(|| self.signed_out_page(None, None)))
@@ -174,7 +174,7 @@ impl Logout<'_> {
         }
     }
 
-    async fn wait(self, key: &str, awaited: Awaited, rest: &Sequence) -> Result<(), Error> {
+    async fn wait(self, key: &str, awaited: AwaitedParty, rest: &Sequence) -> Result<(), Error> {
         let record = (awaited, rest);
         self.core().keep_logout_record(&self.req.realm.id, &record_key(key), &record, RETURN_LIFESPAN).await
     }
@@ -197,7 +197,7 @@ fn leave_out(sequence: &mut Sequence, error: &Error) {
 pub(crate) async fn after_frames(State(login): State<Login>, browser: BrowserRequest) -> Response {
     let req = browser.realm_request();
     let logout = Logout { login: &login, req: &req, query: &browser.query };
-    match logout.resume(browser.query.get("key").unwrap_or_default(), &Awaited::Frames, true).await {
+    match logout.resume(browser.query.get("key").unwrap_or_default(), &AwaitedParty::Frames, true).await {
         Ok(Some(response)) => response,
         Ok(None) => view::error_at(&browser, StatusCode::BAD_REQUEST, PageError::SessionNotActive),
         Err(error) => error_pages::unavailable(&req, &error),

@@ -2,7 +2,7 @@
 
 use askama::Template;
 use keyraft_crypto::encoding;
-use keyraft_web::{Context, Frame, Html, LoginPage, Messages, Notice};
+use keyraft_web::{PageContext, Frame, Html, LoginPage, Messages, Notice};
 use serde_json::json;
 
 /// Shows the secret for an authenticator app and prompts for its first OTP.
@@ -54,7 +54,7 @@ impl LoginPage for ConfigureTotpPage<'_> {
         "login-config-totp.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         let mode = if self.is_manual { "&mode=manual" } else { "" };
         context.form_with_field(&format!("{}{mode}", self.action), self.notice.as_ref(), "totp");
         context.cancellable(self.may_cancel);

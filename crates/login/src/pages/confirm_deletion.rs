@@ -1,7 +1,7 @@
 //! The page of the required actions `delete_credential` and `delete_account`.
 
 use askama::Template;
-use keyraft_web::{Context, Frame, LoginPage, Messages};
+use keyraft_web::{PageContext, Frame, LoginPage, Messages};
 use serde_json::json;
 
 /// Asks for confirmation before something is deleted.
@@ -35,7 +35,7 @@ impl LoginPage for ConfirmDeletionPage<'_> {
         if self.is_account { "delete-account-confirm.ftl" } else { "delete-credential.ftl" }
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         context.form(self.action, None);
         context.cancellable(self.may_cancel);
         if self.is_account {

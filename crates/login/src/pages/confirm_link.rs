@@ -1,7 +1,7 @@
 //! The confirmation page of an emailed link.
 
 use askama::Template;
-use keyraft_web::{Context, Frame, LoginPage, Messages, mail::action_name};
+use keyraft_web::{PageContext, Frame, LoginPage, Messages, mail::action_name};
 use serde_json::json;
 
 /// Asks for confirmation before a link takes effect, because mail scanners open links too.
@@ -37,7 +37,7 @@ impl LoginPage for ConfirmLinkPage<'_> {
         "info.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         context.message(None, self.detail.unwrap_or(self.heading));
         context.add(json!({
             "messageHeader": self.heading,

@@ -1,7 +1,7 @@
 //! The consent page.
 
 use askama::Template;
-use keyraft_web::{Context, Frame, LoginPage, Messages, Notice};
+use keyraft_web::{PageContext, Frame, LoginPage, Messages, Notice};
 use serde_json::json;
 
 /// A scope that the client requests.
@@ -57,7 +57,7 @@ impl LoginPage for ConsentPage<'_> {
         "login-oauth-grant.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         context.form(self.action, self.notice.as_ref());
         let mut scopes = Vec::new();
         for scope in self.scopes {

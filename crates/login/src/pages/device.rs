@@ -1,7 +1,7 @@
 //! The page for entering a device's user code (RFC 8628 section 3.3).
 
 use askama::Template;
-use keyraft_web::{Context, Frame, LoginPage, Messages, Notice};
+use keyraft_web::{PageContext, Frame, LoginPage, Messages, Notice};
 use serde_json::json;
 
 /// Prompts for the user code that a device shows.
@@ -36,7 +36,7 @@ impl LoginPage for DevicePage<'_> {
         "login-oauth2-device-verify-user-code.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         context.form(self.action, self.notice.as_ref());
         context.add(json!({
             "url": { "oauth2DeviceVerificationAction": self.action, "ssoLoginInOtherTabsUrl": self.action },

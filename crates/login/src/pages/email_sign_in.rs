@@ -1,7 +1,7 @@
 //! The page of `keyraft-email-code` and `keyraft-email-link`.
 
 use askama::Template;
-use keyraft_web::{Context, Frame, LoginPage, Messages, Notice};
+use keyraft_web::{PageContext, Frame, LoginPage, Messages, Notice};
 use serde_json::json;
 
 /// The times of an email that was sent, formatted for display.
@@ -63,7 +63,7 @@ impl LoginPage for EmailSignInPage<'_> {
         if self.has_code { "keyraft-email-code.ftl" } else { "keyraft-email-link.ftl" }
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         context.form(self.action, self.notice.as_ref());
         context.user(self.username);
         context.other_way(self.has_other_way);

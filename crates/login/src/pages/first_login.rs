@@ -2,7 +2,7 @@
 
 use askama::Template;
 use keyraft_realm::user_profile::UserProfile;
-use keyraft_web::{Context, Frame, LoginPage, Messages, Notice, Tone};
+use keyraft_web::{PageContext, Frame, LoginPage, Messages, Notice, Tone};
 use serde_json::json;
 
 use super::{ProfileField, profile_context};
@@ -42,7 +42,7 @@ impl LoginPage for IdpReviewProfilePage<'_> {
         "idp-review-user-profile.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         profile_context::form(
             context,
             self.action,
@@ -95,7 +95,7 @@ impl LoginPage for IdpConfirmPage<'_> {
         }
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         // Themes have no place for the question but the message, where Keycloak puts it as an error.
         context.form(self.action, Some(&Notice::new(Tone::Error, self.detail)));
         context.other_way(self.has_other_way);
@@ -146,7 +146,7 @@ impl LoginPage for IdpLinkEmailPage<'_> {
         "login-idp-link-email.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         context.form(self.action, self.notice.as_ref());
         context.other_way(self.has_other_way);
         context.add(json!({

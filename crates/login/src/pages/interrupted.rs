@@ -1,7 +1,7 @@
 //! The pages for a login that another one has superseded. Each offers a way to continue.
 
 use askama::Template;
-use keyraft_web::{Context, Frame, LoginPage, Messages};
+use keyraft_web::{PageContext, Frame, LoginPage, Messages};
 use serde_json::json;
 
 /// Shown for a form from an outdated page; offers to continue or restart the login.
@@ -27,7 +27,7 @@ impl LoginPage for ExpiredPage<'_> {
         "login-page-expired.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         context.add(json!({ "url": { "loginAction": self.next, "loginRestartFlowUrl": self.restart } }));
     }
 }
@@ -55,7 +55,7 @@ impl LoginPage for AlreadySignedInPage<'_> {
         "info.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         context.message(None, &self.t.get("alreadyLoggedIn"));
         context.add(json!({ "pageRedirectUri": self.next, "skipLink": self.next.is_none() }));
     }

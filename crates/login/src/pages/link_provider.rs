@@ -1,7 +1,7 @@
 //! The page of the required action `idp_link`.
 
 use askama::Template;
-use keyraft_web::{Context, Frame, LoginPage, Messages};
+use keyraft_web::{PageContext, Frame, LoginPage, Messages};
 use serde_json::json;
 
 /// Asks for confirmation before the browser goes to an identity provider to link an account.
@@ -27,7 +27,7 @@ impl LoginPage for LinkProviderPage<'_> {
         "link-idp-action.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         context.form(self.action, None);
         context.cancellable(true);
         context.add(json!({ "idpDisplayName": self.name }));

@@ -1,7 +1,7 @@
 //! The page of `auth-spnego`.
 
 use askama::Template;
-use keyraft_web::{Context, Frame, LoginPage, Messages};
+use keyraft_web::{PageContext, Frame, LoginPage, Messages};
 
 /// Shown only by a browser without a Kerberos ticket. It submits itself, or has a button without JavaScript.
 #[derive(Debug, Template)]
@@ -24,7 +24,7 @@ impl LoginPage for NegotiatePage<'_> {
         "keyraft-negotiate.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         context.form(self.action, None);
     }
 }

@@ -1,7 +1,7 @@
 //! The page for a user whom the client does not admit.
 
 use askama::Template;
-use keyraft_web::{Context, Frame, LoginPage, Messages, Notice, Tone};
+use keyraft_web::{PageContext, Frame, LoginPage, Messages, Notice, Tone};
 use serde_json::json;
 
 /// Shown after authentication; offers to sign in as another user.
@@ -34,7 +34,7 @@ impl LoginPage for NotAdmittedPage<'_> {
         "keyraft-not-admitted.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         let sentence = self.t.with("clientNotAdmitted", &[self.username, self.frame.goal()]);
         context.form(self.action, Some(&Notice::new(Tone::Error, sentence)));
         context.add(json!({ "switchUser": { "code": self.code, "signsOut": self.is_signed_in } }));

@@ -1,7 +1,7 @@
 //! The OTP page (`auth-otp-form`).
 
 use askama::Template;
-use keyraft_web::{Context, Frame, Html, LoginPage, Messages, Notice, Tone};
+use keyraft_web::{PageContext, Frame, Html, LoginPage, Messages, Notice, Tone};
 use serde_json::json;
 
 /// An OTP credential: an authenticator app or device.
@@ -56,7 +56,7 @@ impl LoginPage for OtpPage<'_> {
         "login-otp.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         context.form_with_field(self.action, self.notice.as_ref(), "totp");
         context.user(self.username);
         context.other_way(self.has_other_way);

@@ -1,7 +1,7 @@
 //! The page that shows an authorization code to the user of an installed application.
 
 use askama::Template;
-use keyraft_web::{Context, Frame, LoginPage, Messages};
+use keyraft_web::{PageContext, Frame, LoginPage, Messages};
 use serde_json::json;
 
 /// Shows a code to copy.
@@ -26,7 +26,7 @@ impl LoginPage for OutOfBandPage<'_> {
         "code.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         context.add(json!({ "code": { "success": true, "code": self.code } }));
     }
 }

@@ -2,7 +2,7 @@
 
 use keyraft_model::JsonObject;
 use keyraft_realm::user_profile::{Attribute, Group, UserProfile};
-use keyraft_web::{Context, Messages, Notice};
+use keyraft_web::{PageContext, Messages, Notice};
 use serde_json::{Value, json};
 
 use super::ProfileField;
@@ -12,7 +12,7 @@ const PUBLIC_VALIDATORS: [&str; 5] = ["double", "email", "integer", "length", "m
 
 /// Adds a profile form's URL and message. A message that repeats the error of a field belongs to that field.
 pub(super) fn form(
-    context: &mut Context,
+    context: &mut PageContext,
     action: &str,
     notice: Option<&Notice<'_>>,
     errors: &[(&str, &str)],
@@ -33,7 +33,7 @@ pub(super) fn errors(fields: &[ProfileField]) -> Vec<(&str, &str)> {
 
 /// Adds the attributes that have a field. `profile` supplies only their definitions.
 pub(super) fn attributes(
-    context: &mut Context,
+    context: &mut PageContext,
     t: &Messages,
     profile: &UserProfile,
     fields: &[ProfileField],
@@ -113,7 +113,7 @@ fn data_annotations(annotations: &JsonObject) -> JsonObject {
 }
 
 /// Adds the text of every string in a definition that, after `prefix`, is a message key.
-fn translate(context: &mut Context, t: &Messages, definition: &Value, prefix: &str) {
+fn translate(context: &mut PageContext, t: &Messages, definition: &Value, prefix: &str) {
     match definition {
         Value::String(key) => context.translate(t, &format!("{prefix}{key}")),
         Value::Array(items) => items.iter().for_each(|item| translate(context, t, item, prefix)),

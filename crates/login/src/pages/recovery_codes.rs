@@ -1,7 +1,7 @@
 //! The pages that ask for a recovery code and that show a new set.
 
 use askama::Template;
-use keyraft_web::{Context, Frame, LoginPage, Messages, Notice, extract::query_value};
+use keyraft_web::{PageContext, Frame, LoginPage, Messages, Notice, extract::query_value};
 use serde_json::json;
 
 /// Prompts for the next recovery code (`auth-recovery-authn-code-form`).
@@ -43,7 +43,7 @@ impl LoginPage for RecoveryCodePage<'_> {
         "login-recovery-authn-code-input.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         context.form_with_field(self.action, self.notice.as_ref(), "recoveryCodeInput");
         context.user(self.username);
         context.other_way(self.has_other_way);
@@ -103,7 +103,7 @@ impl LoginPage for ConfigureRecoveryCodesPage<'_> {
         "login-recovery-authn-code-config.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         // Themes have a warning of their own.
         context.form(self.action, self.notice.as_ref().filter(|notice| notice.is_error()));
         context.cancellable(self.may_cancel);

@@ -2,7 +2,7 @@
 
 use askama::Template;
 use keyraft_realm::user_profile::UserProfile;
-use keyraft_web::{Context, Frame, LoginPage, Messages, Notice};
+use keyraft_web::{PageContext, Frame, LoginPage, Messages, Notice};
 use serde_json::json;
 
 use super::{
@@ -113,7 +113,7 @@ impl LoginPage for RegistrationPage<'_> {
         "register.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         let mut errors = profile_context::errors(self.fields);
         errors.extend(self.terms_error.as_deref().map(|error| ("termsAccepted", error)));
         if let Some(password) = &self.password {

@@ -1,7 +1,7 @@
 //! The "forgot password" page (`reset-credentials-choose-user`).
 
 use askama::Template;
-use keyraft_web::{Context, Frame, LoginPage, Messages, Notice};
+use keyraft_web::{PageContext, Frame, LoginPage, Messages, Notice};
 use serde_json::json;
 
 /// Prompts for a username or email address.
@@ -37,7 +37,7 @@ impl LoginPage for ResetPasswordPage<'_> {
         "login-reset-password.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         context.form_with_field(self.action, self.notice.as_ref(), "username");
         context
             .add(json!({ "url": { "loginUrl": self.back }, "auth": { "attemptedUsername": self.username } }));

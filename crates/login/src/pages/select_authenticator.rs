@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use askama::Template;
-use keyraft_web::{Context, Frame, LoginPage, Messages};
+use keyraft_web::{PageContext, Frame, LoginPage, Messages};
 use serde_json::json;
 
 /// One step that the user can pick.
@@ -42,7 +42,7 @@ impl LoginPage for SelectAuthenticatorPage<'_> {
         "select-authenticator.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         context.form(self.action, None);
         let mut selections = Vec::new();
         for Alternative { id, label, .. } in self.alternatives {

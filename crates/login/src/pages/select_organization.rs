@@ -2,7 +2,7 @@
 
 use askama::Template;
 use keyraft_model::Organization;
-use keyraft_web::{Context, Frame, LoginPage, Messages};
+use keyraft_web::{PageContext, Frame, LoginPage, Messages};
 use serde_json::json;
 
 /// Lists the organizations that the user can continue with.
@@ -28,7 +28,7 @@ impl LoginPage for SelectOrganizationPage<'_> {
         "select-organization.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         context.form(self.action, None);
         let organizations: Vec<_> =
             self.organizations.iter().map(|own| json!({ "alias": own.alias, "name": own.name })).collect();

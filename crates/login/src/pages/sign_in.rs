@@ -2,7 +2,7 @@
 
 use askama::Template;
 use keyraft_model::DurationMs;
-use keyraft_web::{Context, Frame, Html, LoginPage, Messages, Notice, Tone};
+use keyraft_web::{PageContext, Frame, Html, LoginPage, Messages, Notice, Tone};
 use serde_json::json;
 
 use super::{
@@ -103,7 +103,7 @@ impl LoginPage for UsernamePasswordPage<'_> {
         "login.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         describe_form(self.action, self.notice.as_ref(), self.remember, context);
         describe_registration(self.register, context);
         context.other_way(self.has_other_way);
@@ -161,7 +161,7 @@ impl LoginPage for UsernamePage<'_> {
         "login-username.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         describe_form(self.action, self.notice.as_ref(), self.remember, context);
         describe_registration(self.register, context);
         context.other_way(self.has_other_way);
@@ -226,7 +226,7 @@ impl LoginPage for PasswordPage<'_> {
         if self.hides_username { "login.ftl" } else { "login-password.ftl" }
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         describe_form(self.action, self.notice.as_ref(), self.remember, context);
         describe_registration(None, context);
         context.user(self.username);

@@ -1,6 +1,6 @@
 //! The parts of a theme's context that the first pages of a login share.
 
-use keyraft_web::{Context, Notice};
+use keyraft_web::{PageContext, Notice};
 use serde_json::json;
 
 use super::{Ceremony, ProviderButton, Remember, sign_in::is_about_input};
@@ -10,7 +10,7 @@ pub(super) fn describe_form(
     action: &str,
     notice: Option<&Notice<'_>>,
     remember: Option<Remember>,
-    context: &mut Context,
+    context: &mut PageContext,
 ) {
     if is_about_input(notice) {
         context.form_with_field(action, notice, "username");
@@ -23,21 +23,21 @@ pub(super) fn describe_form(
 }
 
 /// Sets whether the page links to registration. An invitation opens it whatever the realm allows.
-pub(super) fn describe_registration(url: Option<&str>, context: &mut Context) {
+pub(super) fn describe_registration(url: Option<&str>, context: &mut PageContext) {
     context.add(json!({
         "registrationDisabled": url.is_none(),
         "realm": { "registrationAllowed": url.is_some().then_some(true) },
     }));
 }
 
-pub(super) fn describe_passkey(passkey: Option<&Ceremony>, context: &mut Context) {
+pub(super) fn describe_passkey(passkey: Option<&Ceremony>, context: &mut PageContext) {
     if let Some(ceremony) = passkey {
         context.add(json!({ "enableWebAuthnConditionalUI": true }));
         ceremony.describe_authentication(context);
     }
 }
 
-pub(super) fn describe_providers(providers: &[ProviderButton], context: &mut Context) {
+pub(super) fn describe_providers(providers: &[ProviderButton], context: &mut PageContext) {
     let describe = |provider: &ProviderButton| {
         json!({
             "alias": provider.alias,

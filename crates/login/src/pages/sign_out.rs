@@ -3,7 +3,7 @@
 use askama::Template;
 use keyraft_web::layout::Link;
 use keyraft_web::pages::InfoPage;
-use keyraft_web::{Context, Frame, LoginPage, Messages};
+use keyraft_web::{PageContext, Frame, LoginPage, Messages};
 use serde_json::json;
 
 /// Asks for confirmation, because a link alone must not sign a user out.
@@ -34,7 +34,7 @@ impl LoginPage for SignOutPage<'_> {
         "logout-confirm.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         context.add(json!({
             "url": { "logoutConfirmAction": self.action },
             "logoutConfirm": { "code": self.session_code, "skipLink": self.stay.is_none() },
@@ -78,7 +78,7 @@ impl LoginPage for SigningOutPage<'_> {
         "frontchannel-logout.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         let describe =
             |client: &ClientFrame| json!({ "name": client.name, "frontChannelLogoutUrl": client.href });
         let clients: Vec<_> = self.clients.iter().map(describe).collect();

@@ -1,7 +1,7 @@
 //! The pages of `keyraft-sms-code` and `keyraft-configure-sms`.
 
 use askama::Template;
-use keyraft_web::{Context, Frame, LoginPage, Messages, Notice};
+use keyraft_web::{PageContext, Frame, LoginPage, Messages, Notice};
 use serde::Serialize;
 use serde_json::json;
 
@@ -55,7 +55,7 @@ impl LoginPage for SmsCodePage<'_> {
         "keyraft-sms-code.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         if self.sent.is_some() {
             context.form_with_field(self.action, self.notice.as_ref(), "code");
         } else {
@@ -106,7 +106,7 @@ impl LoginPage for ConfigureSmsPage<'_> {
         "keyraft-configure-sms.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         let field = if self.sent.is_some() { "code" } else { "phoneNumber" };
         context.form_with_field(self.action, self.notice.as_ref(), field);
         context.cancellable(self.may_cancel);

@@ -1,7 +1,7 @@
 //! The page of the required action `TERMS_AND_CONDITIONS`.
 
 use askama::Template;
-use keyraft_web::{Context, Frame, LoginPage, Messages};
+use keyraft_web::{PageContext, Frame, LoginPage, Messages};
 
 /// Asks the user to accept the terms, whose text a realm sets with `termsText`.
 #[derive(Debug, Template)]
@@ -24,7 +24,7 @@ impl LoginPage for TermsPage<'_> {
         "terms.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         context.form(self.action, None);
         context.translate(self.t, "termsText");
     }

@@ -4,7 +4,7 @@ use keyraft_realm::user_profile::UserProfile;
 use keyraft_web::{
     Frame, Messages, Notice, RequestId, Tone,
     layout::Link,
-    pages::{Cause, ErrorPage, FormPostPage},
+    pages::{ErrorCause, ErrorPage, FormPostPage},
 };
 
 use super::*;
@@ -189,7 +189,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         frame: &frame,
         sentence: &sentence,
         advice: Some(&advice),
-        cause: Cause::default(),
+        cause: ErrorCause::default(),
         id: RequestId::random(),
         at: UnixMs(1_795_513_267_000),
         back: Some("https://shop.example/"),

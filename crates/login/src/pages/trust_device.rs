@@ -1,7 +1,7 @@
 //! The page of `keyraft-trust-device`.
 
 use askama::Template;
-use keyraft_web::{Context, Frame, LoginPage, Messages};
+use keyraft_web::{PageContext, Frame, LoginPage, Messages};
 use serde_json::json;
 
 /// Asks whether this browser may skip the second factor.
@@ -27,7 +27,7 @@ impl LoginPage for TrustDevicePage<'_> {
         "keyraft-trust-device.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         context.form(self.action, None);
         context.add(json!({ "trustDevice": { "days": self.days } }));
     }

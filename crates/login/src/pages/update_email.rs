@@ -2,7 +2,7 @@
 
 use askama::Template;
 use keyraft_realm::user_profile::UserProfile;
-use keyraft_web::{Context, Frame, LoginPage, Messages, Notice};
+use keyraft_web::{PageContext, Frame, LoginPage, Messages, Notice};
 use serde_json::json;
 
 use super::{ProfileField, profile_context};
@@ -44,7 +44,7 @@ impl LoginPage for UpdateEmailPage<'_> {
         "update-email.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         let fields = std::slice::from_ref(self.field);
         profile_context::form(context, self.action, self.notice.as_ref(), &profile_context::errors(fields));
         profile_context::attributes(context, self.t, self.profile, fields);

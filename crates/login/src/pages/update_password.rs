@@ -1,7 +1,7 @@
 //! The page of the required action `UPDATE_PASSWORD`.
 
 use askama::Template;
-use keyraft_web::{Context, Frame, LoginPage, Messages, Notice};
+use keyraft_web::{PageContext, Frame, LoginPage, Messages, Notice};
 use serde_json::json;
 
 /// Prompts for a new password, only once because it can be revealed. Scripts may also post `password-confirm`.
@@ -43,7 +43,7 @@ impl LoginPage for UpdatePasswordPage<'_> {
         "login-update-password.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         let is_mismatch =
             self.notice.as_ref().is_some_and(|notice| notice.id == Some("input-error-password-confirm"));
         let field = if is_mismatch { "password-confirm" } else { "password" };
@@ -63,7 +63,7 @@ pub fn password_rules(t: &Messages, policy: &str) -> (Vec<String>, Option<u32>) 
 }
 
 /// Adds the rules that a theme can check while the user types.
-pub(super) fn describe_policy(frame: &Frame<'_>, context: &mut Context) {
+pub(super) fn describe_policy(frame: &Frame<'_>, context: &mut PageContext) {
     let policy = frame.settings.and_then(|realm| realm.password_policy.as_deref());
     for Rule { name, number, .. } in input_rules(policy.unwrap_or_default()) {
         let value = match name {

@@ -2,7 +2,7 @@
 
 use askama::Template;
 use keyraft_realm::user_profile::UserProfile;
-use keyraft_web::{Context, Frame, LoginPage, Messages, Notice};
+use keyraft_web::{PageContext, Frame, LoginPage, Messages, Notice};
 
 use super::profile_context;
 
@@ -17,7 +17,7 @@ pub struct FieldOption {
 
 /// The HTML control of a field.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Control {
+pub enum ProfileControl {
     /// An `<input>` for each value.
     #[default]
     Input,
@@ -35,7 +35,7 @@ pub enum Control {
     Checkboxes,
 }
 
-impl Control {
+impl ProfileControl {
     /// Whether the user chooses among options.
     pub fn has_options(self) -> bool {
         self.is_select() || self.is_list()
@@ -98,7 +98,7 @@ pub struct ProfileField {
     /// The allowed values; empty for free text.
     pub options: Vec<FieldOption>,
     /// The HTML control.
-    pub control: Control,
+    pub control: ProfileControl,
     /// The values after the first.
     pub more_values: Vec<String>,
     /// Help that follows the control.
@@ -184,7 +184,7 @@ impl LoginPage for UpdateProfilePage<'_> {
         "login-update-profile.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         profile_context::form(
             context,
             self.action,

@@ -2,7 +2,7 @@
 
 use askama::Template;
 use keyraft_model::UnixMs;
-use keyraft_web::{Context, Frame, LoginPage, Messages, Notice, time};
+use keyraft_web::{PageContext, Frame, LoginPage, Messages, Notice, time};
 use serde_json::json;
 
 /// Reports that a verification email was sent, or offers to send one.
@@ -46,7 +46,7 @@ impl LoginPage for VerifyEmailPage<'_> {
         "login-verify-email.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         context.form(self.action, self.notice.as_ref());
         context.cancellable(self.may_cancel);
         context.add(json!({ "user": { "email": self.email }, "verifyEmail": self.sent.map(|_| self.email) }));

@@ -2,7 +2,7 @@
 
 use askama::Template;
 use keyraft_web::{
-    Context, Frame, LoginPage, Messages, Notice,
+    PageContext, Frame, LoginPage, Messages, Notice,
     assets::{self, Asset},
 };
 use serde_json::{Value, json};
@@ -32,7 +32,7 @@ impl Ceremony {
     /// Adds an authentication to a theme's context.
     ///
     /// Prevents user enumeration: a key has only its id, because a label or a date would tell it from a decoy.
-    pub(super) fn describe_authentication(&self, context: &mut Context) {
+    pub(super) fn describe_authentication(&self, context: &mut PageContext) {
         let mut options = self.theme_options();
         options["isUserIdentified"] = options["isUserIdentified"].to_string().into();
         context.add(options);
@@ -82,7 +82,7 @@ impl LoginPage for WebAuthnPage<'_> {
         "webauthn-authenticate.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         context.form(self.action, self.notice.as_ref());
         context.user(self.username);
         context.other_way(self.has_other_way);
@@ -120,7 +120,7 @@ impl LoginPage for WebAuthnRegisterPage<'_> {
         if self.is_offer { "keyraft-passkey-offer.ftl" } else { "webauthn-register.ftl" }
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         context.form(self.action, None);
         context.cancellable(self.cancel.is_some());
         context.add(self.ceremony.theme_options());
@@ -160,7 +160,7 @@ impl LoginPage for WebAuthnErrorPage<'_> {
         "webauthn-error.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         context.form(self.action, self.notice.as_ref());
         context.other_way(self.has_other_way);
         context.cancellable(self.cancel.is_some());

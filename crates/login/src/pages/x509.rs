@@ -1,7 +1,7 @@
 //! The page of `auth-x509-client-username-form`.
 
 use askama::Template;
-use keyraft_web::{Context, Frame, LoginPage, Messages, Notice};
+use keyraft_web::{PageContext, Frame, LoginPage, Messages, Notice};
 use serde_json::json;
 
 /// Asks whether to sign in as the user of a client certificate.
@@ -31,7 +31,7 @@ impl LoginPage for X509Page<'_> {
         "login-x509-info.ftl"
     }
 
-    fn describe(&self, context: &mut Context) {
+    fn describe(&self, context: &mut PageContext) {
         context.form(self.action, self.notice.as_ref());
         context.add(json!({
             "x509": { "formData": { "subjectDN": self.subject, "username": self.username, "isUserEnabled": true } },

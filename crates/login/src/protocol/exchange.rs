@@ -23,9 +23,9 @@ pub struct AssertionRequest<'a> {
     pub now: UnixMs,
 }
 
-/// The result of [`Protocol::exchange_assertion`](super::Protocol::exchange_assertion).
+/// The result of [`LoginProtocol::exchange_assertion`](super::LoginProtocol::exchange_assertion).
 #[derive(Clone, Debug)]
-pub enum Exchanged {
+pub enum ExchangeOutcome {
     /// The assertion.
     Issued {
         /// Its XML.

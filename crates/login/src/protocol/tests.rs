@@ -5,28 +5,28 @@ use super::*;
 /// A protocol that has only an id.
 struct Named(&'static str);
 
-impl Protocol for Named {
+impl LoginProtocol for Named {
     fn id(&self) -> &'static str {
         self.0
     }
 
-    fn grant(&self, _: &Browser, _: &LoginRequest, _: &Finished, _: &str) -> Result<Grant, AbortReason> {
+    fn grant(&self, _: &BrowserContext, _: &LoginRequest, _: &FinishedLogin, _: &str) -> Result<SessionGrant, AbortReason> {
         Err(AbortReason::NotAllowed)
     }
 
-    fn browser_flow(&self, _: &Browser, _: &LoginRequest) -> Option<(String, Option<i64>)> {
+    fn browser_flow(&self, _: &BrowserContext, _: &LoginRequest) -> Option<(String, Option<i64>)> {
         None
     }
 
-    fn default_request(&self, _: &Browser, _: Option<&str>) -> LoginRequest {
+    fn default_request(&self, _: &BrowserContext, _: Option<&str>) -> LoginRequest {
         LoginRequest::default()
     }
 
-    fn minimum_level(&self, _: &Browser) -> Option<i64> {
+    fn minimum_level(&self, _: &BrowserContext) -> Option<i64> {
         None
     }
 
-    fn organizations(&self, _: &Browser, _: &LoginRequest) -> Vec<String> {
+    fn organizations(&self, _: &BrowserContext, _: &LoginRequest) -> Vec<String> {
         Vec::new()
     }
 
@@ -36,10 +36,10 @@ impl Protocol for Named {
 
     fn respond<'a>(
         &'a self,
-        _: &'a Browser,
+        _: &'a BrowserContext,
         _: &'a LoginRequest,
-        _: &'a Finished,
-        _: Granted<'a>,
+        _: &'a FinishedLogin,
+        _: GrantedSession<'a>,
     ) -> BoxFuture<'a, (Response, EventDetails)> {
         Box::pin(async { Default::default() })
     }
@@ -54,14 +54,14 @@ impl Protocol for Named {
         Box::pin(async { Ok(()) })
     }
 
-    fn refuse<'a>(&'a self, _: &'a Browser, _: &'a LoginRequest, _: AbortReason) -> BoxFuture<'a, Response> {
+    fn refuse<'a>(&'a self, _: &'a BrowserContext, _: &'a LoginRequest, _: AbortReason) -> BoxFuture<'a, Response> {
         Box::pin(async { Response::default() })
     }
 }
 
 #[test]
 fn protocol_is_found_by_the_client_setting() {
-    let protocols = Protocols::new(Arc::new(Named("openid-connect"))).with(Arc::new(Named("saml")));
+    let protocols = LoginProtocols::new(Arc::new(Named("openid-connect"))).with(Arc::new(Named("saml")));
     let found = |name: Option<&str>| {
         protocols.of(&Client { protocol: name.map(str::to_owned), ..Client::default() }).id()
     };

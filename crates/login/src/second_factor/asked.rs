@@ -1,11 +1,11 @@
 //! Finds the factors that the flows in use ask of a user. A password alone must not get around them on another path.
 
 use futures::future::BoxFuture;
-use keyraft_core::{Core, Error, RealmView, UserRecord, auth::challenge::Recipient};
+use keyraft_core::{Core, Error, RealmView, UserRecord, auth::challenge::ChallengeRecipient};
 use keyraft_realm::{client_policies, flows::providers::EMAIL_FACTOR};
 
 use crate::flow::{
-    Facts,
+    FlowFacts,
     dry_run::{Demands, dry_run},
 };
 
@@ -47,7 +47,7 @@ pub(super) async fn asked_by(
 
 /// Whether a user has this factor. A verified email address is one without a stored credential.
 pub(super) fn has_factor(realm: &RealmView, user: &UserRecord, held: &[&str], kind: &str) -> bool {
-    held.contains(&kind) || (kind == EMAIL_FACTOR && Recipient::of(realm, Some(user)).is_ok())
+    held.contains(&kind) || (kind == EMAIL_FACTOR && ChallengeRecipient::of(realm, Some(user)).is_ok())
 }
 
 /// Returns what each of these flows demands of a user, with no client scope and with all of them.
@@ -69,7 +69,7 @@ pub(super) async fn demands_of(
     let mut demands = Vec::new();
     for (scopes, level) in [(&[][..], None), (&all_scopes, Some(i64::MAX))] {
         let facts =
-            Facts { user, credentials: held, roles: &roles, scopes, level, ..Facts::anonymous(realm) };
+            FlowFacts { user, credentials: held, roles: &roles, scopes, level, ..FlowFacts::anonymous(realm) };
         demands.extend(flows.iter().filter(is_chosen).map(|alias| dry_run(alias, &facts)));
     }
     Ok(demands)

@@ -5,7 +5,7 @@
 
 use keyraft_core::{UserRecord, auth::second_factor::CREDENTIALS};
 use keyraft_model::{FlowId, HasSettings as _, realm_attribute::SECOND_FACTOR_ENROL_BY_EMAIL};
-use keyraft_realm::{flows::providers::Authenticator, required_actions::Action};
+use keyraft_realm::{flows::providers::Authenticator, required_actions::BuiltInAction};
 
 use super::{GUARDED, holds};
 use crate::{
@@ -45,7 +45,7 @@ impl AuthContext {
 
     /// Returns the prompt for the link, if this login is about to do something that needs it.
     pub(super) fn enrolment_link_prompt(&self, user: &UserRecord) -> Option<Prompt> {
-        let needs_link = |action: Action| {
+        let needs_link = |action: BuiltInAction| {
             action.enabled_in(&self.browser.realm.required_actions).is_some()
                 && match actions::of(action).changes(action) {
                     Some(Change::Credential) => action.enrols().is_some(),

@@ -15,7 +15,7 @@ use keyraft_model::{
 };
 use keyraft_realm::{
     flows::providers::{Authenticator, CERTIFICATE, EMAIL_FACTOR, NEW_ACCOUNT},
-    required_actions::Action,
+    required_actions::BuiltInAction,
 };
 
 use super::{GUARDED, guard, holds, needs_step_up_to_enrol};
@@ -23,7 +23,7 @@ use crate::{
     actions::{self, Change},
     auth_context::AuthContext,
     auth_session::FlowBinding,
-    flow::{FlowFailure, Prompt, Step},
+    flow::{FlowFailure, Prompt, NextStep},
 };
 
 /// The id of this step. It belongs to no flow.
@@ -38,18 +38,18 @@ const AUTHENTICATORS: [(&str, Authenticator); 6] = [
     (PASSWORD, Authenticator::PasswordForm),
 ];
 /// The actions that enrol a first factor, in the order of preference.
-const ENROLMENTS: [Action; 4] = [
-    Action::ConfigureTotp,
-    Action::WebAuthnRegister,
-    Action::WebAuthnRegisterPasswordless,
-    Action::ConfigureSms,
+const ENROLMENTS: [BuiltInAction; 4] = [
+    BuiltInAction::ConfigureTotp,
+    BuiltInAction::WebAuthnRegister,
+    BuiltInAction::WebAuthnRegisterPasswordless,
+    BuiltInAction::ConfigureSms,
 ];
 /// The note of a login with the id of the user whom a passkey has verified.
 const USER_VERIFIED: &str = "uv";
 
 impl AuthContext {
     /// Returns the step that follows a successful flow. The credentials must be loaded.
-    pub(crate) async fn second_factor_step(&mut self) -> Result<Result<Step, FlowFailure>, Error> {
+    pub(crate) async fn second_factor_step(&mut self) -> Result<Result<NextStep, FlowFailure>, Error> {
         // The actions that an administrator sends are the way back in for a user who has lost their factor.
         let is_action_link = self.auth_session.binding == FlowBinding::Link
             && self.auth_session.link.as_ref().is_some_and(|link| link.ends_here);
@@ -63,7 +63,7 @@ impl AuthContext {
                 || self.needs_factor_for_change(&user).await?
             {
                 if let Some(prompt) = self.factor_prompt() {
-                    return Ok(Ok(Step::Ask(prompt)));
+                    return Ok(Ok(NextStep::Ask(prompt)));
                 }
                 let Some(action) = self.enrolment() else { return Ok(Err(FlowFailure::NoSecondFactor)) };
                 // A password must not add a factor beside an emailed one that this login has not verified.
@@ -75,11 +75,11 @@ impl AuthContext {
                 self.completion.enrolments.push(action);
             }
             if let Some(prompt) = self.enrolment_link_prompt(&user) {
-                return Ok(Ok(Step::Ask(prompt)));
+                return Ok(Ok(NextStep::Ask(prompt)));
             }
             self.keep_verified_otp();
         }
-        Ok(Ok(Step::Done(self.completion.clone())))
+        Ok(Ok(NextStep::Done(self.completion.clone())))
     }
 
     /// Whether this login, together with the session that it continues, has verified two factors.
@@ -161,16 +161,16 @@ impl AuthContext {
     }
 
     /// Returns the actions that the account, this login or the client asks for.
-    pub(super) fn upcoming_actions(&self, user: &UserRecord) -> Vec<Action> {
+    pub(super) fn upcoming_actions(&self, user: &UserRecord) -> Vec<BuiltInAction> {
         let due = user.user.required_actions.iter().chain(&self.auth_session.pending_actions);
-        due.map(String::as_str).filter_map(Action::parse).chain(self.requested_action()).collect()
+        due.map(String::as_str).filter_map(BuiltInAction::parse).chain(self.requested_action()).collect()
     }
 
-    fn requested_action(&self) -> Option<Action> {
+    fn requested_action(&self) -> Option<BuiltInAction> {
         self.request
             .action_name()
             .filter(|_| self.auth_session.action_status.is_none())
-            .and_then(Action::parse)
+            .and_then(BuiltInAction::parse)
     }
 
     /// Returns the types of credentials that guard the client's action, or the entry of a missing address.
@@ -201,7 +201,7 @@ impl AuthContext {
     }
 
     /// Returns the action that enrols a factor: one that the flow enrols anyway, or else the first that is enabled.
-    fn enrolment(&self) -> Option<Action> {
+    fn enrolment(&self) -> Option<BuiltInAction> {
         // An administrator must not attach their own device to the account.
         if self.continued().is_some_and(|identity| identity.session.notes.get("IMPERSONATOR_ID").is_some()) {
             return None;

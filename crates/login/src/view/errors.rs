@@ -8,14 +8,14 @@ use keyraft_web::{
     Frame, Messages, Page, RequestId, RequestOrigin,
     extract::Locales,
     failure,
-    pages::{Cause, ErrorPage, advice},
+    pages::{ErrorCause, ErrorPage, advice},
 };
 use keyraft_wire::oauth::redirect_uri;
 
 use super::{client_name, frame, texts};
 use crate::{
-    auth_context::AuthContext, browser_request::BrowserRequest, custom_steps::Rejection, login::Login,
-    pages::ExpiredPage, protocol::Browser,
+    auth_context::AuthContext, browser_request::BrowserRequest, custom_steps::StepRejection, login::Login,
+    pages::ExpiredPage, protocol::BrowserContext,
 };
 
 /// Renders an error of a login in progress. The restart link keeps the client's request.
@@ -50,7 +50,7 @@ pub(crate) fn error_with(
 }
 
 /// Renders the refusal of a hook or a script.
-pub(crate) fn rejected(cx: &AuthContext, rejection: &Rejection) -> Response {
+pub(crate) fn rejected(cx: &AuthContext, rejection: &StepRejection) -> Response {
     let t = texts(cx);
     page(cx, &t, rejection.status, cause(cx, rejection.default_key, ""), &t.get(rejection.text()), None)
 }
@@ -93,11 +93,11 @@ pub(crate) fn other_user(cx: &AuthContext, name: &str) -> Response {
 }
 
 /// Returns the cause of an error page, with the login's client and user.
-pub(crate) fn cause(cx: &AuthContext, key: &str, about: &str) -> Cause {
-    Cause {
+pub(crate) fn cause(cx: &AuthContext, key: &str, about: &str) -> ErrorCause {
+    ErrorCause {
         client_id: Some(cx.request.client_id.clone()),
         user_id: cx.user.as_ref().map(|user| user.user.id.to_string()),
-        ..Cause::new(key, about)
+        ..ErrorCause::new(key, about)
     }
 }
 
@@ -105,7 +105,7 @@ fn page(
     cx: &AuthContext,
     t: &Messages,
     status: StatusCode,
-    cause: Cause,
+    cause: ErrorCause,
     sentence: &str,
     advice: Option<&str>,
 ) -> Response {
@@ -150,7 +150,7 @@ pub(crate) fn overloaded(mut form: Response) -> Response {
 }
 
 /// Renders a 503 with `Retry-After`. An outage is never reported as a denial.
-pub(crate) fn unavailable(browser: &Browser, error: &Error) -> Response {
+pub(crate) fn unavailable(browser: &BrowserContext, error: &Error) -> Response {
     let t = super::messages(browser, None);
     let client = client_name(browser, &t);
     let frame = Frame::of_realm(&t, &browser.realm.settings, &browser.origin.root).to(Some(&client));
@@ -190,7 +190,7 @@ pub(crate) fn fail(t: &Messages, frame: &Frame<'_>, at: UnixMs, error: &Error) -
     let key = key.as_str();
     let (sentence, advice) = (t.get(key), advice(t, key, ""));
     let advice = advice.as_deref();
-    let cause = Cause::new(key, "");
+    let cause = ErrorCause::new(key, "");
     let page = ErrorPage { t, frame, sentence: &sentence, advice, cause, id, at, back: None, restart: None };
     let mut response = page.respond(&HeaderMap::new(), status);
     if status == StatusCode::SERVICE_UNAVAILABLE {
@@ -268,7 +268,7 @@ fn plain(req: &BrowserRequest, status: StatusCode, key: PageError, exits: ExitLi
         frame: &frame,
         sentence: &sentence,
         advice: advice.as_deref(),
-        cause: Cause { client_id, ..Cause::new(key, "") },
+        cause: ErrorCause { client_id, ..ErrorCause::new(key, "") },
         id: RequestId::current(),
         at: req.origin.at,
         back: exits.back,

@@ -8,16 +8,16 @@ use std::sync::Arc;
 use indexmap::IndexMap;
 use keyraft_authz::{
     PolicySet,
-    evaluation::{self, Access, Context, Explanation, PolicyResult, Scripts},
+    evaluation::{self, ResourceAccess, EvaluationContext, AccessExplanation, PolicyResult, PolicyScripts},
 };
 use keyraft_core::{
     ClientView, Error, Field, RealmView, UserRecord,
     authorization::{
-        representation::{Mentioned, ResourceInput},
-        requester::Origin,
+        representation::{MentionedSubjects, ResourceInput},
+        requester::RequesterOrigin,
         script_policies::PolicyRequest,
     },
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
     services::scripts,
 };
 use keyraft_model::{
@@ -89,21 +89,21 @@ pub(super) struct TrialRequester<'a> {
     /// The claims of the user's example token.
     pub(super) claims: JsonObject,
     /// The context of the request.
-    pub(super) origin: &'a Origin,
+    pub(super) origin: &'a RequesterOrigin,
 }
 
 /// The result of a trial evaluation.
 #[derive(Clone, Debug)]
-pub struct Evaluation {
+pub struct TrialEvaluation {
     /// The decision on each resource, ordered by name.
-    pub results: Vec<Verdict>,
+    pub results: Vec<AccessVerdict>,
     /// The claims of the token that was tested, as far as the caller may see them.
     pub claims: JsonObject,
 }
 
-/// An [`Explanation`] that owns its data.
+/// An [`AccessExplanation`] that owns its data.
 #[derive(Clone, Debug)]
-pub struct Verdict {
+pub struct AccessVerdict {
     /// The id and name of the resource; `None` for scopes alone.
     pub resource: Option<(String, String)>,
     /// The scopes that were asked for.
@@ -139,8 +139,8 @@ pub struct PolicyVerdict {
     pub share: Option<(String, String)>,
 }
 
-impl Verdict {
-    fn of(set: &PolicySet, explanation: Explanation<'_>) -> Self {
+impl AccessVerdict {
+    fn of(set: &PolicySet, explanation: AccessExplanation<'_>) -> Self {
         Self {
             resource: explanation
                 .asked
@@ -185,7 +185,7 @@ impl PolicyVerdict {
 }
 
 /// Returns what one entry of a request asks for.
-fn asked<'a>(set: &'a PolicySet, entry: &ResourceInput) -> Result<Vec<Access<'a>>, Error> {
+fn asked<'a>(set: &'a PolicySet, entry: &ResourceInput) -> Result<Vec<ResourceAccess<'a>>, Error> {
     let mut scopes: Vec<&Scope> = Vec::new();
     for name in entry.scope_list().iter().map(|scope| scope.name.as_deref().unwrap_or_default()) {
         let scope = set.scope_by_name(name);
@@ -204,7 +204,7 @@ fn asked<'a>(set: &'a PolicySet, entry: &ResourceInput) -> Result<Vec<Access<'a>
             if having.is_empty() {
                 return Ok(scopes
                     .iter()
-                    .map(|scope| Access { scopes: vec![*scope], ..Access::default() })
+                    .map(|scope| ResourceAccess { scopes: vec![*scope], ..ResourceAccess::default() })
                     .collect());
             }
             having.into_values().collect()
@@ -219,7 +219,7 @@ fn refused(error: evaluation::Error) -> Error {
 }
 
 /// Returns what a request asks for.
-fn all_asked<'a>(context: Context<'a>, entries: &[ResourceInput]) -> Result<Vec<Access<'a>>, Error> {
+fn all_asked<'a>(context: EvaluationContext<'a>, entries: &[ResourceInput]) -> Result<Vec<ResourceAccess<'a>>, Error> {
     let mut all = Vec::new();
     for entry in entries {
         all.extend(asked(context.set, entry)?);
@@ -230,9 +230,9 @@ fn all_asked<'a>(context: Context<'a>, entries: &[ResourceInput]) -> Result<Vec<
     Ok(all)
 }
 
-fn explain(context: Context<'_>, entries: &[ResourceInput]) -> Result<Vec<Verdict>, Error> {
+fn explain(context: EvaluationContext<'_>, entries: &[ResourceInput]) -> Result<Vec<AccessVerdict>, Error> {
     let explained = evaluation::explain(context, &all_asked(context, entries)?).map_err(refused)?;
-    let mut results: Vec<_> = explained.into_iter().map(|one| Verdict::of(context.set, one)).collect();
+    let mut results: Vec<_> = explained.into_iter().map(|one| AccessVerdict::of(context.set, one)).collect();
     results.sort_by_cached_key(|verdict| verdict.resource.as_ref().map(|(_, name)| name.clone()));
     Ok(results)
 }
@@ -256,7 +256,7 @@ impl Administration<'_> {
         let asking = self.client_by_id(realm, &through).await?;
         let asking = asking.ok_or_else(|| missing("clientId", "Client", through.as_str()))?;
         let user = if let Some(user) = input.user_id.as_deref().filter(|user| !user.is_empty()) {
-            let mentioned = Mentioned { users: [user.to_owned()].into(), ..Mentioned::default() };
+            let mentioned = MentionedSubjects { users: [user.to_owned()].into(), ..MentionedSubjects::default() };
             let names = self.authorization_names(realm, &mentioned).await?;
             self.user(realm, names.user(user).ok_or_else(|| missing("userId", "User", user))?).await?
         } else {
@@ -276,7 +276,7 @@ impl Administration<'_> {
         client: &ClientView,
         input: &EvaluationInput,
         requester: TrialRequester<'_>,
-    ) -> Result<Evaluation, Error> {
+    ) -> Result<TrialEvaluation, Error> {
         let TrialRequester { user, mut claims, origin } = requester;
         let set = self.view_resource_server(actor, realm, client).await?;
         let entries = input.resources.as_deref().unwrap_or_default();
@@ -295,16 +295,16 @@ impl Administration<'_> {
                 entry.scope_list().iter().filter_map(|scope| scope.name.clone()).collect();
             let trial = self.explain_admin_permission(realm, &set, &requester, kind, entity, &scopes).await?;
             let id = trial.explanation.asked.resource.map_or(trial.id, |resource| resource.id.to_string());
-            vec![Verdict { resource: Some((id, trial.name)), ..Verdict::of(&set, trial.explanation) }]
+            vec![AccessVerdict { resource: Some((id, trial.name)), ..AccessVerdict::of(&set, trial.explanation) }]
         } else {
-            requester.scripts = Scripts::new(self.policy_scripts(realm, &client.client.id).await?);
-            let context = Context { set: &set, realm, requester: &requester };
+            requester.scripts = PolicyScripts::new(self.policy_scripts(realm, &client.client.id).await?);
+            let context = EvaluationContext { set: &set, realm, requester: &requester };
             let calls = evaluation::script_calls(context, &all_asked(context, entries)?).map_err(refused)?;
             if !calls.is_empty() {
-                let subject = scripts::Subject {
+                let subject = scripts::ScriptSubject {
                     user: Some(user),
                     client: Some(&client.client),
-                    ..scripts::Subject::default()
+                    ..scripts::ScriptSubject::default()
                 };
                 self.run_script_policies(
                     PolicyRequest { realm, set: &set, subject, claims: &claims },
@@ -313,9 +313,9 @@ impl Administration<'_> {
                 )
                 .await;
             }
-            explain(Context { set: &set, realm, requester: &requester }, entries)?
+            explain(EvaluationContext { set: &set, realm, requester: &requester }, entries)?
         };
-        if actor.require(realm, Permission::ViewUsers, Resource::User(&user.user.id)).is_err() {
+        if actor.require(realm, Permission::ViewUsers, AdminResource::User(&user.user.id)).is_err() {
             claims.retain(|name, _| NEUTRAL_CLAIMS.contains(&name.as_str()));
             for verdict in &mut results {
                 verdict.claims.clear();
@@ -338,13 +338,13 @@ impl Administration<'_> {
                 permission.share = Some((owner, self.name_in_share(actor, realm, &ticket.requester).await?));
             }
         }
-        Ok(Evaluation { results, claims })
+        Ok(TrialEvaluation { results, claims })
     }
 
     /// Returns a user's email address or else username; only the id if the caller may not view the user.
     async fn name_in_share(&self, actor: &Actor, realm: &RealmView, id: &UserId) -> Result<String, Error> {
         Ok(match self.user(realm, id).await? {
-            Some(found) if actor.may(realm, Permission::ViewUsers, Resource::UserRecord(&found)) => {
+            Some(found) if actor.may(realm, Permission::ViewUsers, AdminResource::UserRecord(&found)) => {
                 found.user.email.as_ref().unwrap_or(&found.user.username).clone()
             }
             _ => id.to_string(),

@@ -2,23 +2,23 @@
 
 use std::collections::BTreeMap;
 
-use keyraft_authz::{Edit, PolicySet};
+use keyraft_authz::{PolicySetEdit, PolicySet};
 use keyraft_core::{
     ClientView, Error, RealmView,
     authorization::representation::{
-        Names, PolicyForm, PolicyInput, PolicyQuery, ResourceInput, ScopeInput, build_policy, mentioned,
+        SubjectNames, PolicyForm, PolicyInput, PolicyQuery, ResourceInput, ScopeInput, build_policy, mentioned,
         search_policies, show_policy, typed_policy, with_targets,
     },
     identity::{
         actor::Actor,
-        fine_grained::schema::{self, Targets},
+        fine_grained::schema::{self, ResolvedTargets},
     },
 };
 use keyraft_model::{
-    Conflict, EntityKind, Operation, PolicyId,
+    Conflict, EntityKind, OperationType, PolicyId,
     ResourceType::AuthorizationPolicy,
     authorization::{Policy, Resource},
-    script::{self, Catalog},
+    script::{self, ScriptCatalog},
 };
 use keyraft_realm::representation::{
     input::{AttributesInput, Input as _, List},
@@ -44,8 +44,8 @@ pub struct PolicyProvider {
 }
 
 /// The types of policies and permissions that administrators can create.
-pub fn policy_providers(scripts: Catalog) -> Vec<PolicyProvider> {
-    let of_scripts = scripts.of(script::Kind::Policy).map(|script| PolicyProvider {
+pub fn policy_providers(scripts: ScriptCatalog) -> Vec<PolicyProvider> {
+    let of_scripts = scripts.of(script::ScriptKind::Policy).map(|script| PolicyProvider {
         kind: &script.id,
         name: &script.name,
         group: "Rule Based",
@@ -114,7 +114,7 @@ pub(super) fn summaries<'a>(policies: impl Iterator<Item = &'a Policy>) -> Vec<P
 fn echo(
     set: &PolicySet,
     realm: &RealmView,
-    names: &Names,
+    names: &SubjectNames,
     input: &PolicyInput,
     policy: &Policy,
 ) -> PolicyInput {
@@ -138,12 +138,12 @@ fn echo(
 
 /// Stores a policy, and returns its echo. `targets` are the entities that an admin permission protects.
 fn put(
-    edit: &mut Edit,
+    edit: &mut PolicySetEdit,
     realm: &RealmView,
-    names: &Names,
+    names: &SubjectNames,
     input: &PolicyInput,
     stored: Option<&Policy>,
-    targets: Option<&Targets>,
+    targets: Option<&ResolvedTargets>,
 ) -> Result<PolicyInput, Error> {
     let resources = if targets.is_some() { Some(List::default()) } else { input.resources.clone() };
     let policy = build_policy(edit, realm, names, &PolicyInput { resources, ..input.clone() }, stored)?;
@@ -272,7 +272,7 @@ impl Administration<'_> {
         set: &PolicySet,
         input: &PolicyInput,
         stored: Option<&Policy>,
-    ) -> Result<Option<Targets>, Error> {
+    ) -> Result<Option<ResolvedTargets>, Error> {
         if !self.has_authorization_schema(realm, &set.server.id) {
             return Ok(None);
         }
@@ -308,8 +308,8 @@ impl Administration<'_> {
         if input.kind.as_deref() == Some("uma") {
             return Err(invalid("type", "User-managed permissions are created through the protection API"));
         }
-        let is_script = |scripts: Catalog| {
-            input.kind.as_ref().is_some_and(|kind| scripts.find(script::Kind::Policy, kind).is_some())
+        let is_script = |scripts: ScriptCatalog| {
+            input.kind.as_ref().is_some_and(|kind| scripts.find(script::ScriptKind::Policy, kind).is_some())
         };
         if is_script(realm.scripts) && !is_script(self.policy_scripts(realm, &client.client.id).await?) {
             return Err(invalid("type", "Admin permissions cannot use script policies"));
@@ -324,7 +324,7 @@ impl Administration<'_> {
                 return Err(Error::Conflict { what: Conflict::PolicyId, name: taken.id.to_string() });
             }
             let created = put(edit, realm, &names, input, None, targets.as_ref())?;
-            let audit = audit(actor, realm, client, Operation::Create, AuthorizationPolicy, "/policy");
+            let audit = audit(actor, realm, client, OperationType::Create, AuthorizationPolicy, "/policy");
             let audit = audit.created(created.id.as_deref().unwrap_or_default());
             let audit = audit.verbatim(|| created.to_object().into());
             Ok((created, audit))
@@ -353,7 +353,7 @@ impl Administration<'_> {
         self.edit_resource_server(realm, &client.client.id, |edit| {
             let stored = edit.policy(id).cloned().ok_or(MISSING)?;
             let updated = put(edit, realm, &names, &input, Some(&stored), targets.as_ref())?;
-            let audit = audit(actor, realm, client, Operation::Update, AuthorizationPolicy, &path);
+            let audit = audit(actor, realm, client, OperationType::Update, AuthorizationPolicy, &path);
             Ok(((), audit.verbatim(|| updated.to_object().into())))
         })
         .await
@@ -383,7 +383,7 @@ impl Administration<'_> {
             if schema::is_admin_permissions_client(realm, &client.client.id) {
                 schema::remove_orphans(edit);
             }
-            let audit = audit(actor, realm, client, Operation::Delete, AuthorizationPolicy, &path);
+            let audit = audit(actor, realm, client, OperationType::Delete, AuthorizationPolicy, &path);
             Ok(((), audit.verbatim(|| shown.to_object().into())))
         })
         .await

@@ -11,7 +11,7 @@ use keyraft_core::{
     identity::actor::Actor,
 };
 use keyraft_model::{
-    EntityKind, Operation, ResourceId,
+    EntityKind, OperationType, ResourceId,
     ResourceType::AuthorizationResource,
     authorization::{Resource, Rule},
 };
@@ -150,7 +150,7 @@ impl Administration<'_> {
             let owner =
                 input.owner.clone().unwrap_or(OwnerInput { id: Some(server.to_string()), name: None });
             let recorded = ResourceInput { id: shown.id.clone(), owner: Some(owner), ..input.clone() };
-            let audit = audit(actor, realm, client, Operation::Create, AuthorizationResource, "/resource");
+            let audit = audit(actor, realm, client, OperationType::Create, AuthorizationResource, "/resource");
             Ok((shown, audit.created(id).verbatim(|| recorded.to_object().into())))
         })
         .await
@@ -170,11 +170,11 @@ impl Administration<'_> {
     ) -> Result<(), Error> {
         self.manage_ordinary_server(actor, realm, client).await?;
         let input = ResourceInput { id: Some(id.to_string()), ..input.clone() };
-        let (names, path) = (representation::Names::default(), format!("/resource/{id}"));
+        let (names, path) = (representation::SubjectNames::default(), format!("/resource/{id}"));
         self.edit_resource_server(realm, &client.client.id, |edit| {
             edit.resource(id).ok_or(MISSING)?;
             representation::put_resource(edit, &names, &input)?;
-            let audit = audit(actor, realm, client, Operation::Update, AuthorizationResource, &path);
+            let audit = audit(actor, realm, client, OperationType::Update, AuthorizationResource, &path);
             Ok(((), audit.verbatim(|| input.to_object().into())))
         })
         .await
@@ -197,7 +197,7 @@ impl Administration<'_> {
         self.edit_resource_server(realm, &client.client.id, |edit| {
             edit.resource(id).ok_or(MISSING)?;
             edit.remove_resource(id);
-            let audit = audit(actor, realm, client, Operation::Delete, AuthorizationResource, &path);
+            let audit = audit(actor, realm, client, OperationType::Delete, AuthorizationResource, &path);
             Ok(((), audit.verbatim(|| shown.to_object().into())))
         })
         .await

@@ -7,7 +7,7 @@ use keyraft_core::{
     },
     identity::actor::Actor,
 };
-use keyraft_model::{AuthzScopeId, EntityKind, Operation, ResourceType::AuthorizationScope};
+use keyraft_model::{AuthzScopeId, EntityKind, OperationType, ResourceType::AuthorizationScope};
 
 use super::{audit, policies::summaries};
 use crate::Administration;
@@ -106,7 +106,7 @@ impl Administration<'_> {
         self.edit_resource_server(realm, &client.client.id, |edit| {
             let id = put_scope(edit, input)?;
             let created = ScopeInput { id: Some(id.to_string()), ..input.clone() };
-            let audit = audit(actor, realm, client, Operation::Create, AuthorizationScope, "/scope");
+            let audit = audit(actor, realm, client, OperationType::Create, AuthorizationScope, "/scope");
             let audit = audit.created(id).input(&created);
             Ok((created, audit))
         })
@@ -131,7 +131,7 @@ impl Administration<'_> {
         self.edit_resource_server(realm, &client.client.id, |edit| {
             edit.scope(id).ok_or(MISSING)?;
             put_scope(edit, &input)?;
-            Ok(((), audit(actor, realm, client, Operation::Update, AuthorizationScope, &path).input(&input)))
+            Ok(((), audit(actor, realm, client, OperationType::Update, AuthorizationScope, &path).input(&input)))
         })
         .await
     }
@@ -156,7 +156,7 @@ impl Administration<'_> {
                 return Err(Error::Invalid { field: Field::Scope, rule });
             }
             edit.remove_scope(id);
-            Ok(((), audit(actor, realm, client, Operation::Delete, AuthorizationScope, &path).input(&shown)))
+            Ok(((), audit(actor, realm, client, OperationType::Delete, AuthorizationScope, &path).input(&shown)))
         })
         .await
     }

@@ -3,11 +3,11 @@
 use std::net::IpAddr;
 
 use keyraft_core::{
-    ClientView, Error, RealmView, UserRecord, authorization::requester::Origin, identity::actor::Actor,
+    ClientView, Error, RealmView, UserRecord, authorization::requester::RequesterOrigin, identity::actor::Actor,
 };
 use serde_json::{Value, json};
 
-use super::{Evaluation, EvaluationInput, evaluation::TrialRequester};
+use super::{TrialEvaluation, EvaluationInput, evaluation::TrialRequester};
 use crate::Administration;
 
 /// The example access token that an evaluation is about.
@@ -30,7 +30,7 @@ impl Administration<'_> {
         client: &ClientView,
         input: &EvaluationInput,
         token: TrialToken<'_>,
-    ) -> Result<Evaluation, Error> {
+    ) -> Result<TrialEvaluation, Error> {
         let TrialToken { user, mut claims, ip } = token;
         let given = input.role_ids.as_deref().unwrap_or_default();
         for role in given {
@@ -51,7 +51,7 @@ impl Administration<'_> {
         let Value::Object(claims) = claims else {
             return Err(Error::Internal("the claims of an example token are not an object".to_owned()));
         };
-        let origin = Origin { ip: ip.to_string(), user_agent: None, claims: input.attributes() };
+        let origin = RequesterOrigin { ip: ip.to_string(), user_agent: None, claims: input.attributes() };
         let requester = TrialRequester { user, claims, origin: &origin };
         self.evaluate_for(actor, realm, client, input, requester).await
     }

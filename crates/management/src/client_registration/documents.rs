@@ -20,7 +20,7 @@ use keyraft_model::{
     client_attribute::{self, CIMD_CACHE_EXPIRY},
 };
 use keyraft_realm::{
-    client_policies::{Context, DocumentRules, Event, Parameters, Violation, host},
+    client_policies::{PolicyContext, DocumentRules, PolicyEvent, PolicyParameters, PolicyViolation, host},
     representation::json,
 };
 use keyraft_store::clients;
@@ -154,7 +154,7 @@ impl Administration<'_> {
             // Prevents impersonation: a registrant took the URL before the policy existed.
             if client.registration_access_token.is_some() {
                 return Err(
-                    Violation::new(EventError::InvalidClientMetadata, "Client Identifier in use").into()
+                    PolicyViolation::new(EventError::InvalidClientMetadata, "Client Identifier in use").into()
                 );
             }
             return Ok(false);
@@ -229,17 +229,17 @@ impl Administration<'_> {
 }
 
 fn refused(description: impl Into<String>) -> Error {
-    Violation::new(EventError::InvalidRequest, description).into()
+    PolicyViolation::new(EventError::InvalidRequest, description).into()
 }
 
 fn rules_for(
     realm: &RealmView,
     parameters: &[(&str, &str)],
     stored: Option<&Client>,
-) -> Result<Vec<DocumentRules>, Violation> {
-    let cx = Context {
-        parameters: Parameters(parameters),
-        ..Context::new(realm, Event::PreAuthorization(None), stored)
+) -> Result<Vec<DocumentRules>, PolicyViolation> {
+    let cx = PolicyContext {
+        parameters: PolicyParameters(parameters),
+        ..PolicyContext::new(realm, PolicyEvent::PreAuthorization(None), stored)
     };
     realm.client_policies().document_rules(&cx)
 }

@@ -5,7 +5,7 @@ use keyraft_core::{
     auth::{
         client_access::{AccessList, may_be_restricted},
         forward_auth,
-        second_factor::Requirement,
+        second_factor::SecondFactorRequirement,
     },
 };
 use keyraft_model::{Client, client_attribute};
@@ -20,7 +20,7 @@ pub fn validate(client: &Client) -> Result<(), Error> {
     if forward_auth::path(client).is_none() {
         return Err(invalid(client_attribute::FORWARD_AUTH_PATH.key, forward_auth::PATH_RULE));
     }
-    Requirement::parse(&client.attributes)?;
+    SecondFactorRequirement::parse(&client.attributes)?;
     for list in AccessList::ALL {
         let names = list.names(client).map_err(|rule| invalid(list.attribute(), rule))?;
         if !names.is_empty() && !may_be_restricted(&client.client_id) {

@@ -7,12 +7,12 @@ use keyraft_core::{
         resource_servers::settings::{self, FIELD, is_enabled},
     },
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::Audit,
         fine_grained::schema,
     },
 };
-use keyraft_model::{Client, Operation, RealmId, ResourceType, Role, RoleId};
+use keyraft_model::{Client, OperationType, RealmId, ResourceType, Role, RoleId};
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
 use keyraft_store::{RolesOf, Tx, resource_servers, role_lists, roles, users};
 use serde_json::{Value, json};
@@ -27,7 +27,7 @@ pub(super) fn settings_of(input: &ClientInput) -> Option<&Value> {
 /// Prevents privilege escalation: the policies of a reserved client grant admin permissions.
 pub(super) fn check_reserved(actor: &Actor, realm: &RealmView, client: &Client) -> Result<(), Error> {
     if schema::is_reserved(realm, client) {
-        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
     }
     Ok(())
 }
@@ -84,7 +84,7 @@ impl Switch {
 
     /// Returns the client's admin event, followed by that of its resource server.
     pub(super) fn audit(self, of_client: &Audit, client: &Client) -> Audit {
-        let operation = if self == Self::On { Operation::Create } else { Operation::Delete };
+        let operation = if self == Self::On { OperationType::Create } else { OperationType::Delete };
         let shown = json!({"id": client.id, "clientId": client.id, "name": client.client_id});
         of_client.followed_by(operation, ResourceType::AuthorizationResourceServer, &shown)
     }

@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     Error, RealmView,
-    identity::new_client::{Origin, RealmScopes, fill_defaults, generate_secret, new_client},
+    identity::new_client::{ClientOrigin, RealmScopes, fill_defaults, generate_secret, new_client},
 };
 use keyraft_model::{
     Client, ClientUuid, JsonObject, ScopeId, UnixMs, client_attribute, secrets::is_placeholder,
@@ -50,7 +50,7 @@ pub(crate) fn requested_client(
     };
     let scopes =
         RealmScopes { defaults: &realm.default_scopes, optionals: &realm.optional_scopes, is_for: &is_for };
-    let mut client = new_client(Origin::Request, normalize(representation), &scopes, now, |fields| {
+    let mut client = new_client(ClientOrigin::Request, normalize(representation), &scopes, now, |fields| {
         let mut client: Client = merge(&base, &fields, &unmerged_fields())?;
         if let Some(only) = representation.direct_grants_only {
             (client.standard_flow_enabled, client.direct_access_grants_enabled) = (!only, only);
@@ -133,7 +133,7 @@ pub(super) fn changed_client(
         && representation.web_origins.is_none()
         && client.web_origins.is_empty()
     {
-        client.web_origins = Origin::Request.web_origins(&client);
+        client.web_origins = ClientOrigin::Request.web_origins(&client);
     }
     super::saml::set_artifact_identifier(&mut client);
     // An update cannot change whether this is a realm management client.

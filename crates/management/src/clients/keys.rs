@@ -8,7 +8,7 @@ use std::time::Duration;
 use keyraft_core::{
     ClientView, Error, Field, RealmView,
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::Audit,
     },
 };
@@ -17,7 +17,7 @@ use keyraft_crypto::{
     keys::RsaBits,
     keystore::{Keystore, OwnKey},
 };
-use keyraft_model::{Client, EntityKind, Operation, client_attribute};
+use keyraft_model::{Client, EntityKind, OperationType, client_attribute};
 use keyraft_realm::{
     admin_roles::Permission,
     representation::{
@@ -122,7 +122,7 @@ impl Administration<'_> {
         client: &Client,
         prefix: &str,
     ) -> Result<ClientKeys, Error> {
-        actor.require(realm, Permission::ViewClients, Resource::Client(&client.id))?;
+        actor.require(realm, Permission::ViewClients, AdminResource::Client(&client.id))?;
         let may_read_secrets = self.has_all_permissions_of_client(realm, client, actor).await?;
         let part = |suffix: &str| client.attribute(format!("{prefix}.{suffix}")).map(str::to_owned);
         Ok(ClientKeys {
@@ -274,7 +274,7 @@ impl Administration<'_> {
 }
 
 fn audit(actor: &Actor, realm: &RealmView, view: &ClientView, prefix: &str, action: &str) -> Audit {
-    client_audit(actor, realm, Operation::Action, &view.client, &format!("/certificates/{prefix}/{action}"))
+    client_audit(actor, realm, OperationType::Action, &view.client, &format!("/certificates/{prefix}/{action}"))
 }
 
 /// The update that replaces the keys under `prefix`.

@@ -1,7 +1,7 @@
 //! Registers and removes the cluster nodes of a client.
 
 use keyraft_core::{Error, Field, RealmView, identity::actor::Actor};
-use keyraft_model::{Client, EntityKind, Operation, ResourceType};
+use keyraft_model::{Client, EntityKind, OperationType, ResourceType};
 use keyraft_realm::representation::merge::{fits, invalid};
 
 use crate::Administration;
@@ -29,7 +29,7 @@ impl Administration<'_> {
         fits("node", host, 255)?;
         let now = self.sessions.view().await?.now().secs();
         let audit =
-            actor.audit(realm, Operation::Create, ResourceType::ClusterNode, format!("clients/{id}/nodes"));
+            actor.audit(realm, OperationType::Create, ResourceType::ClusterNode, format!("clients/{id}/nodes"));
         self.change_client(&audit.created(host), realm, id, |client| {
             client.register_node(host, now);
             Ok(())
@@ -54,7 +54,7 @@ impl Administration<'_> {
             return Err(Error::NotFound(EntityKind::Node));
         }
         let path = format!("clients/{id}/nodes/{host}");
-        let audit = actor.audit(realm, Operation::Delete, ResourceType::ClusterNode, path);
+        let audit = actor.audit(realm, OperationType::Delete, ResourceType::ClusterNode, path);
         self.change_client(&audit, realm, id, |client| {
             client.unregister_node(host);
             Ok(())

@@ -1,9 +1,9 @@
 //! Applies a JSON Merge Patch to a client.
 
 use keyraft_core::{ClientView, Error, RealmView, identity::actor::Actor};
-use keyraft_model::{Client, JsonObject, Operation, UnixMs};
+use keyraft_model::{Client, JsonObject, OperationType, UnixMs};
 use keyraft_realm::{
-    client_policies::Updater,
+    client_policies::ClientUpdater,
     representation::{
         input::Input,
         merge::invalid,
@@ -59,7 +59,7 @@ impl Administration<'_> {
             changed_client(realm, &base, &update, now)
         };
         let change = Change { apply: &apply, sets_mappers: patch.contains_key("protocolMappers"), kind };
-        let audit = client_audit(actor, realm, Operation::Update, &view.client, "");
+        let audit = client_audit(actor, realm, OperationType::Update, &view.client, "");
         self.update_client_with(actor, realm, view, change, &audit.patch(ClientInput::CLASS, patch)).await
     }
 }
@@ -69,7 +69,7 @@ fn as_update(
     realm: &RealmView,
     stored: &Client,
     patch: &JsonObject,
-    updater: &Updater,
+    updater: &ClientUpdater,
 ) -> Result<(Client, ClientInput, UpdateKind), Error> {
     let gone: Vec<&str> = removed(patch).filter(|name| OPTIONAL.contains(name)).collect();
     let base = without(stored, &gone)?;

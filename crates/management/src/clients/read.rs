@@ -7,12 +7,12 @@ use std::sync::Arc;
 
 use keyraft_core::{
     Error, RealmView, UserRecord,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
 use keyraft_model::{Client, JsonObject, UserId, secrets::mask};
 use keyraft_realm::{
     admin_roles::Permission,
-    client_policies::{Event, check_access},
+    client_policies::{PolicyEvent, check_access},
     representation::client::ClientRepresentation,
 };
 
@@ -52,7 +52,7 @@ impl Administration<'_> {
         max: Option<i64>,
     ) -> Result<Vec<VisibleClient>, Error> {
         let permission = if actor.has_grants() { Permission::QueryClients } else { Permission::ViewClients };
-        actor.require(realm, permission, Resource::AllClients)?;
+        actor.require(realm, permission, AdminResource::AllClients)?;
         let clients = match search {
             ClientSearch::All => self.list_visible_clients(actor, realm, None, first, max).await?,
             ClientSearch::Containing(part) => {
@@ -64,7 +64,7 @@ impl Administration<'_> {
         };
         let mut visible = Vec::with_capacity(clients.len());
         for client in &clients {
-            if actor.may(realm, Permission::ViewClients, Resource::Client(&client.id)) {
+            if actor.may(realm, Permission::ViewClients, AdminResource::Client(&client.id)) {
                 visible.push(self.visible_client(actor, realm, client).await?);
             }
         }
@@ -81,8 +81,8 @@ impl Administration<'_> {
         realm: &RealmView,
         client: &Client,
     ) -> Result<VisibleClient, Error> {
-        actor.require(realm, Permission::ViewClients, Resource::Client(&client.id))?;
-        check_access(realm, Event::View, client)?;
+        actor.require(realm, Permission::ViewClients, AdminResource::Client(&client.id))?;
+        check_access(realm, PolicyEvent::View, client)?;
         self.visible_client(actor, realm, client).await
     }
 
@@ -96,7 +96,7 @@ impl Administration<'_> {
         realm: &RealmView,
         client: &Client,
     ) -> Result<VisibleClient, Error> {
-        actor.require(realm, Permission::ViewClients, Resource::Client(&client.id))?;
+        actor.require(realm, Permission::ViewClients, AdminResource::Client(&client.id))?;
         let may_read_secrets = self.has_all_permissions_of_client(realm, client, actor).await?;
         let is_management = self.is_management(realm, &client.id).await?
             || keyraft_core::identity::fine_grained::schema::is_admin_permissions_client(realm, &client.id);
@@ -114,7 +114,7 @@ impl Administration<'_> {
         client: &Client,
         user: &UserId,
     ) -> Result<Option<Arc<UserRecord>>, Error> {
-        actor.require(realm, Permission::ViewClients, Resource::Client(&client.id))?;
+        actor.require(realm, Permission::ViewClients, AdminResource::Client(&client.id))?;
         self.require_user(actor, realm, Permission::ViewUsers, user).await?;
         self.user(realm, user).await
     }

@@ -6,7 +6,7 @@ use keyraft_core::{
 };
 use keyraft_crypto::random;
 use keyraft_model::{
-    Client, Operation, UnixMs,
+    Client, OperationType, UnixMs,
     client_attribute::{
         SECRET_CREATION_TIME, SECRET_EXPIRATION_TIME, SECRET_ROTATED, SECRET_ROTATED_CREATION_TIME,
         SECRET_ROTATED_EXPIRATION_TIME,
@@ -15,7 +15,7 @@ use keyraft_model::{
     setting::Number,
 };
 use keyraft_realm::{
-    client_secrets::{Rotation, expiry, is_expired, rotated},
+    client_secrets::{RotationPeriods, expiry, is_expired, rotated},
     representation::merge::invalid,
 };
 use serde_json::json;
@@ -34,9 +34,9 @@ const ROTATED: [&str; 3] =
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum UpdateKind {
     /// An administrator's update.
-    Admin(Option<Rotation>),
+    Admin(Option<RotationPeriods>),
     /// An update at the registration endpoint.
-    Registration(Option<Rotation>),
+    Registration(Option<RotationPeriods>),
     /// An update that never rotates, such as a new key.
     Other,
 }
@@ -82,7 +82,7 @@ fn lacks_expiry(client: &Client) -> bool {
 }
 
 /// Starts the lifespan of a secret that has no expiry yet.
-pub(super) fn start_lifespan(client: &mut Client, rotation: Option<Rotation>, now: UnixMs) {
+pub(super) fn start_lifespan(client: &mut Client, rotation: Option<RotationPeriods>, now: UnixMs) {
     if rotation.is_some() && lacks_expiry(client) {
         set_expiry(client, rotation, now);
     }
@@ -103,7 +103,7 @@ fn set_time(client: &mut Client, setting: Number, now: UnixMs, secs_later: i64) 
     client.attributes.insert(setting.key.to_owned(), now.secs().saturating_add(secs_later).to_string());
 }
 
-fn set_expiry(client: &mut Client, rotation: Option<Rotation>, now: UnixMs) {
+fn set_expiry(client: &mut Client, rotation: Option<RotationPeriods>, now: UnixMs) {
     match rotation {
         Some(rotation) => set_time(client, SECRET_EXPIRATION_TIME, now, rotation.lifespan),
         None => drop(client.attributes.shift_remove(SECRET_EXPIRATION_TIME.key)),
@@ -153,7 +153,7 @@ impl Administration<'_> {
             return Err(invalid("gracePeriod", format!("The grace period must be between 0 and {limit}")));
         }
         let (secret, now) = (random::alphanumeric(SECRET_LENGTH), self.sessions.view().await?.now());
-        let audit = client_audit(actor, realm, Operation::Action, &view.client, "/client-secret");
+        let audit = client_audit(actor, realm, OperationType::Action, &view.client, "/client-secret");
         self.change_client(&audit.verbatim(masked_secret), realm, &view.client.id, |client| {
             replace(client, secret.clone(), grace, now);
             set_expiry(client, rotation, now);
@@ -175,7 +175,7 @@ impl Administration<'_> {
     ) -> Result<(), Error> {
         self.require_configure_client(actor, realm, &view.client.id).await?;
         self.may_change(realm, &view.client, actor).await?;
-        let audit = client_audit(actor, realm, Operation::Delete, &view.client, "/client-secret/rotated");
+        let audit = client_audit(actor, realm, OperationType::Delete, &view.client, "/client-secret/rotated");
         self.change_client(&audit.verbatim(masked_secret), realm, &view.client.id, |client| {
             if rotated(client).is_some() {
                 remove_rotated(client);
@@ -190,7 +190,7 @@ impl Administration<'_> {
         &self,
         realm: &RealmView,
         client: &Client,
-        rotation: Rotation,
+        rotation: RotationPeriods,
         now: UnixMs,
     ) {
         if !lacks_expiry(client) {

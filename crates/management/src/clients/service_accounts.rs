@@ -5,7 +5,7 @@
 
 use keyraft_core::{
     Error, RealmView, UserRecord,
-    auth::{new_user::NewUser, removal::Removal},
+    auth::{new_user::NewUser, removal::RemovalReason},
     authorization::requester::{CLIENT_CLAIM, USERNAME_CLAIM},
     identity::actor::Actor,
 };
@@ -60,7 +60,7 @@ pub(super) async fn sync(
     match users::find_service_account(tx, of, &client.id).await? {
         None if client.service_accounts_enabled => add(tx, actor, realm, client, now).await?,
         Some(account) if !client.service_accounts_enabled => {
-            Removal::Final.delete(tx, realm, &account.value.id, now).await?;
+            RemovalReason::Final.delete(tx, realm, &account.value.id, now).await?;
             return Ok(Some(account.value.id));
         }
         Some(account) if account.value.username != named => {

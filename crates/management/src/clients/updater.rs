@@ -7,8 +7,8 @@ use keyraft_model::Client;
 use keyraft_realm::{
     admin_roles::MASTER,
     authz,
-    client_policies::{Context, Effects, Event, Violation, conditions::Condition, updater::Updater},
-    client_secrets::Rotation,
+    client_policies::{PolicyContext, PolicyEffects, PolicyEvent, PolicyViolation, conditions::ParsedCondition, updater::ClientUpdater},
+    client_secrets::RotationPeriods,
     representation::input::Input,
 };
 
@@ -40,14 +40,14 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         source: Source,
-    ) -> Result<Updater, Error> {
+    ) -> Result<ClientUpdater, Error> {
         let policies = realm.client_policies();
         if policies.is_empty() {
-            return Ok(Updater::default());
+            return Ok(ClientUpdater::default());
         }
         let request = actor.request();
         let server_url = request.issuer.as_deref().and_then(|issuer| issuer.rsplit_once("/realms/"));
-        let mut updater = Updater {
+        let mut updater = ClientUpdater {
             source: match source {
                 Source::AdminApi | Source::AccessToken => "ByAuthenticatedUser",
                 Source::InitialAccessToken => "ByInitialAccessToken",
@@ -56,10 +56,10 @@ impl Administration<'_> {
             },
             is_admin_api: matches!(source, Source::AdminApi),
             server_url: server_url.map_or("", |(url, _)| url).trim_end_matches('/').to_owned(),
-            ..Updater::default()
+            ..ClientUpdater::default()
         };
         if let Ok(ip) = request.ip.parse() {
-            let hosts: Vec<&String> = policies.conditions().flat_map(Condition::hosts).collect();
+            let hosts: Vec<&String> = policies.conditions().flat_map(ParsedCondition::hosts).collect();
             updater.hosts = tokio::time::timeout(DNS_TIMEOUT, source_hosts::matching(hosts, ip))
                 .await
                 .map_err(|elapsed| Error::Unavailable(Box::new(elapsed)))??;
@@ -75,7 +75,7 @@ impl Administration<'_> {
         let groups = user.groups.iter().filter_map(|id| home.groups.find(id));
         updater.groups = groups.map(|group| group.name.clone()).collect();
         let held = authz::held_roles(home, &user);
-        let names: Vec<&String> = policies.conditions().flat_map(Condition::roles).collect();
+        let names: Vec<&String> = policies.conditions().flat_map(ParsedCondition::roles).collect();
         for name in names {
             let named = self.role_named(realm, name).await?;
             if held.iter().any(|role| Some(&role.id) == named.as_ref()) {
@@ -91,13 +91,13 @@ impl Administration<'_> {
 /// # Errors
 /// [`Error::ClientPolicy`].
 pub(crate) fn check_input(
-    updater: &Updater,
+    updater: &ClientUpdater,
     realm: &RealmView,
     stored: Option<&Client>,
     input: &mut ClientInput,
-) -> Result<Effects, Error> {
+) -> Result<PolicyEffects, Error> {
     if realm.client_policies().is_empty() {
-        return Ok(Effects::default());
+        return Ok(PolicyEffects::default());
     }
     // Executors are configured with the names of a representation's fields.
     let mut fields = input.to_object();
@@ -110,20 +110,20 @@ pub(crate) fn check_input(
 /// rotation that they ask of its secret.
 ///
 /// # Errors
-/// The first [`Violation`].
+/// The first [`PolicyViolation`].
 pub(crate) fn check_result(
-    updater: &Updater,
+    updater: &ClientUpdater,
     realm: &RealmView,
     stored: Option<&Client>,
     representation: &ClientInput,
-) -> Result<Option<Rotation>, Violation> {
+) -> Result<Option<RotationPeriods>, PolicyViolation> {
     if realm.client_policies().is_empty() {
         return Ok(None);
     }
     // A representation without a preview is rejected when it is stored, with a more useful error.
     let Ok(client) = clients::preview(realm, stored, representation) else { return Ok(None) };
-    let event = if stored.is_some() { Event::Updated(updater) } else { Event::Registered(updater) };
-    let mut effects = Effects::default();
-    realm.client_policies().run(&Context::new(realm, event, Some(&client)), &mut effects)?;
+    let event = if stored.is_some() { PolicyEvent::Updated(updater) } else { PolicyEvent::Registered(updater) };
+    let mut effects = PolicyEffects::default();
+    realm.client_policies().run(&PolicyContext::new(realm, event, Some(&client)), &mut effects)?;
     Ok(effects.secret_rotation)
 }

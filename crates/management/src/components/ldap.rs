@@ -4,9 +4,9 @@ mod defaults;
 
 use keyraft_core::{
     Error, RealmView,
-    directory::groups::{GROUP_MAPPER, HARDCODED_GROUP, HARDCODED_ROLE, Mapper, ROLE_MAPPER},
+    directory::groups::{GROUP_MAPPER, HARDCODED_GROUP, HARDCODED_ROLE, MembershipMapper, ROLE_MAPPER},
 };
-use keyraft_federation::ldap::{Filter, LdapError};
+use keyraft_federation::ldap::{SearchFilter, LdapError};
 use keyraft_model::{
     Component, HasSettings as _, RealmId,
     setting::{Number, directory_config, ldap_mapper_config},
@@ -35,7 +35,7 @@ fn check_filter(component: &Component, key: &str) -> Result<(), Error> {
     let Some(filter) = setting(component, key) else { return Ok(()) };
     let rule = r#"Custom configured LDAP filter does not start with "(" or does not end with ")"."#;
     refuse(!filter.starts_with('(') || !filter.ends_with(')'), key, rule)?;
-    Filter::parse(filter).map(drop).map_err(|error| invalid(key, format!("{key}: {error}")))
+    SearchFilter::parse(filter).map(drop).map_err(|error| invalid(key, format!("{key}: {error}")))
 }
 
 fn check_urls(urls: &str) -> Result<(), Error> {
@@ -180,7 +180,7 @@ fn check_mapper(realm: &RealmView, mapper: &Component) -> Result<(), Error> {
         }
         _ => {}
     }
-    match parent.filter(|_| Mapper::runs(mapper)).map(|parent| Mapper::new(parent, mapper)) {
+    match parent.filter(|_| MembershipMapper::runs(mapper)).map(|parent| MembershipMapper::new(parent, mapper)) {
         Some(Err(LdapError::Misconfigured(rule))) => {
             Err(invalid(rule.split(':').next().unwrap_or_default(), &rule))
         }
@@ -246,7 +246,7 @@ fn mapper_change<'a>(
     } else if mapper.name.as_deref() == Some("username") && username != username_attribute(before) {
         Some(("ldap.attribute", username))
     } else {
-        let imports = Mapper::runs(mapper) && setting(mapper, ldap_mapper_config::MODE.key) == Some("IMPORT");
+        let imports = MembershipMapper::runs(mapper) && setting(mapper, ldap_mapper_config::MODE.key) == Some("IMPORT");
         (imports && !provider.setting(directory_config::IMPORT_ENABLED)).then_some(("mode", "READ_ONLY"))
     }
 }

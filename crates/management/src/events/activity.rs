@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use keyraft_core::{
     Error, RealmView,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
 use keyraft_model::{EventType, UnixMs};
 use keyraft_realm::admin_roles::Permission;
@@ -30,7 +30,7 @@ pub struct HourlySignIns {
 
 /// The sign-ins of some hours that end now.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Activity {
+pub struct SignInActivity {
     /// The hours, oldest first.
     pub hours: Vec<HourlySignIns>,
     /// The number of successful sign-ins for each client ID.
@@ -39,7 +39,7 @@ pub struct Activity {
     pub is_complete: bool,
 }
 
-impl Activity {
+impl SignInActivity {
     fn of(from: UnixMs, hours: u8, counts: Vec<HourlyCount>) -> Self {
         let empty =
             |index| HourlySignIns { start: UnixMs(from.0 + index * HOUR_MS), succeeded: 0, failed: 0 };
@@ -84,11 +84,11 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         hours: u8,
-    ) -> Result<Activity, Error> {
-        actor.require(realm, Permission::ViewEvents, Resource::Realm)?;
+    ) -> Result<SignInActivity, Error> {
+        actor.require(realm, Permission::ViewEvents, AdminResource::Realm)?;
         self.events_written().await;
         let from = UnixMs(self.sessions.view().await?.now().0 - i64::from(hours) * HOUR_MS);
-        Ok(Activity::of(from, hours, events::count_hourly(&self.store, &realm.id, from, MAX_COUNTED).await?))
+        Ok(SignInActivity::of(from, hours, events::count_hourly(&self.store, &realm.id, from, MAX_COUNTED).await?))
     }
 }
 
@@ -105,10 +105,10 @@ mod tests {
             count,
         };
         let mut counts = vec![counted(0, "LOGIN", 2), counted(1, "LOGIN_ERROR", 3), counted(2, "LOGIN", 4)];
-        assert!(Activity::of(UnixMs(7), 2, counts.clone()).is_complete);
+        assert!(SignInActivity::of(UnixMs(7), 2, counts.clone()).is_complete);
 
         counts.push(counted(0, "", MAX_COUNTED - 9));
-        let activity = Activity::of(UnixMs(7), 2, counts);
+        let activity = SignInActivity::of(UnixMs(7), 2, counts);
         let hours: Vec<_> = activity.hours.iter().map(|hour| (hour.succeeded, hour.failed)).collect();
         assert_eq!((hours, activity.clients["shop"], activity.is_complete), (vec![(2, 0), (4, 3)], 6, false));
     }

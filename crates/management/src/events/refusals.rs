@@ -5,12 +5,12 @@ use std::{cmp::Reverse, collections::HashSet};
 use futures::future::BoxFuture;
 use keyraft_core::{
     Error, RealmView,
-    identity::actor::{Actor, Resource},
-    services::events::refusals::{MAX_FOUND, Query, Term, reduce},
+    identity::actor::{Actor, AdminResource},
+    services::events::refusals::{MAX_FOUND, Query, RefusalSearchTerm, reduce},
 };
 use keyraft_model::{Event, RealmId, User, text};
 use keyraft_realm::admin_roles::{MASTER, Permission};
-use keyraft_store::events::{self, Cursor, Filter};
+use keyraft_store::events::{self, EventCursor, EventFilter};
 
 use super::{Administration, PAGE};
 
@@ -35,15 +35,15 @@ pub struct RefusalSearch<'a> {
 }
 
 impl RefusalSearch<'_> {
-    fn terms(&self, may_view_users: bool) -> Vec<Term> {
+    fn terms(&self, may_view_users: bool) -> Vec<RefusalSearchTerm> {
         let ids = self.users.iter().map(|user| user.id.as_str()).chain(self.name);
         let names = self.users.iter().flat_map(|user| [Some(user.username.as_str()), user.email.as_deref()]);
         let names = names
             .flatten()
             .chain(self.name.filter(|_| may_view_users))
-            .map(|name| Term::Name(text::lower(name)));
-        let error_id = self.error_id.map(|id| Term::ErrorId(id.to_owned()));
-        ids.map(|id| Term::UserId(id.to_owned())).chain(names).chain(error_id).collect()
+            .map(|name| RefusalSearchTerm::Name(text::lower(name)));
+        let error_id = self.error_id.map(|id| RefusalSearchTerm::ErrorId(id.to_owned()));
+        ids.map(|id| RefusalSearchTerm::UserId(id.to_owned())).chain(names).chain(error_id).collect()
     }
 }
 
@@ -72,7 +72,7 @@ impl Administration<'_> {
         search: RefusalSearch<'a>,
     ) -> BoxFuture<'a, Result<Refusals, Error>> {
         Box::pin(async move {
-            actor.require(realm, Permission::ViewEvents, Resource::Realm)?;
+            actor.require(realm, Permission::ViewEvents, AdminResource::Realm)?;
             let query = Query {
                 realm: Some(realm.id.clone()),
                 now: self.cluster.local_view().now(),
@@ -82,7 +82,7 @@ impl Administration<'_> {
             let mut refusals = self.gather_refusals(&query).await;
             if let Some(id) = search.error_id.filter(|_| refusals.found.is_empty()) {
                 let anywhere =
-                    Query { realm: None, terms: vec![Term::ErrorId(id.to_owned())], ..query.clone() };
+                    Query { realm: None, terms: vec![RefusalSearchTerm::ErrorId(id.to_owned())], ..query.clone() };
                 // Prevents reading across realms: of another realm's refusal, at most the realm is disclosed.
                 for refusal in self.gather_refusals(&anywhere).await.found {
                     if refusal.realm_id.is_empty() {
@@ -123,15 +123,15 @@ impl Administration<'_> {
         query: &Query,
         found: &mut Vec<Event>,
     ) -> Result<bool, Error> {
-        let filter = Filter {
+        let filter = EventFilter {
             client_id: query.client_id.clone().unwrap_or_default(),
             only_failures: true,
             from: query.now.0.saturating_sub(STORED_DAYS * 86_400_000),
-            ..Filter::default()
+            ..EventFilter::default()
         };
         let known: HashSet<String> = found.iter().filter_map(|refusal| refusal.error_id.clone()).collect();
         let is_new = |refusal: &Event| refusal.error_id.as_ref().is_none_or(|id| !known.contains(id));
-        let (mut after, mut matched) = (Cursor::start(false), 0);
+        let (mut after, mut matched) = (EventCursor::start(false), 0);
         for _ in 0..MAX_SCANNED / PAGE {
             let (page, end) = events::list(&self.store, &realm.id, &filter, &after, PAGE).await?;
             let matches = page.iter().map(|stored| &stored.event).filter(|event| query.matches(event));

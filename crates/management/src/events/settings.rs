@@ -3,11 +3,11 @@
 use keyraft_core::{
     Error, Field, RealmView,
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::AuditSettings,
     },
 };
-use keyraft_model::{Operation, ResourceType};
+use keyraft_model::{OperationType, ResourceType};
 use keyraft_realm::{
     admin_roles::Permission,
     event_senders,
@@ -56,7 +56,7 @@ impl Administration<'_> {
         realm: &RealmView,
         input: &EventSettingsInput,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageEvents, Resource::Realm)?;
+        actor.require(realm, Permission::ManageEvents, AdminResource::Realm)?;
         let known = |id: &Option<String>| {
             let id = id.clone().filter(|id| {
                 LISTENERS.contains(&id.as_str())
@@ -84,7 +84,7 @@ impl Administration<'_> {
             with_representation: input.admin_events_details_enabled.unwrap_or(stored.with_representation),
         };
         let audit =
-            actor.audit_with(settings, realm, Operation::Update, ResourceType::Realm, "events/config");
+            actor.audit_with(settings, realm, OperationType::Update, ResourceType::Realm, "events/config");
         self.update_settings(actor, &audit.input(input), realm, &update).await
     }
 }

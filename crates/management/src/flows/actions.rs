@@ -8,16 +8,16 @@ use keyraft_core::{
     },
 };
 use keyraft_model::{
-    Attributes, Conflict, EntityKind, HasSettings as _, Operation, RealmId, RequiredAction, ResourceType,
+    Attributes, Conflict, EntityKind, HasSettings as _, OperationType, RealmId, RequiredAction, ResourceType,
     Setting, setting::action_config,
 };
 use keyraft_realm::{
     flows::catalog, own_settings, representation::input::AttributesInput,
-    settings::required_actions::ACTIONS, sms::SmsSettings, user_profile::Fault,
+    settings::required_actions::ACTIONS, sms::SmsSettings, user_profile::ProfileFault,
 };
 use keyraft_store::{Error as StoreError, Tx, required_actions as rows};
 
-use super::{ActionConfigInput, ActionInput, ActionRegistration, Direction, FlowError, authorize};
+use super::{ActionConfigInput, ActionInput, ActionRegistration, MoveDirection, FlowError, authorize};
 use crate::Administration;
 
 /// The required actions of a realm, by rising priority.
@@ -39,7 +39,7 @@ impl Administration<'_> {
         let audit = authorize(
             actor,
             realm,
-            Operation::Create,
+            OperationType::Create,
             ResourceType::RequiredAction,
             "register-required-action",
         )?;
@@ -79,7 +79,7 @@ impl Administration<'_> {
     ) -> Result<(), Error> {
         let path = format!("required-actions/{alias}");
         let audit =
-            authorize(actor, realm, Operation::Update, ResourceType::RequiredAction, path)?.input(input);
+            authorize(actor, realm, OperationType::Update, ResourceType::RequiredAction, path)?.input(input);
         let config = validated(realm, alias, input.config.as_ref(), |_, _| true)?;
         self.change_required_action(&audit, realm, alias, |action| {
             if let Some(name) = &input.name {
@@ -106,7 +106,7 @@ impl Administration<'_> {
         alias: &str,
         input: Option<&ActionConfigInput>,
     ) -> Result<(), FlowError> {
-        let operation = if input.is_some() { Operation::Update } else { Operation::Delete };
+        let operation = if input.is_some() { OperationType::Update } else { OperationType::Delete };
         let path = format!("required-actions/{alias}/config");
         let mut audit = authorize(actor, realm, operation, ResourceType::RequiredActionConfig, path)?;
         let properties = required_action_properties(realm, alias)?;
@@ -130,12 +130,12 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         alias: &str,
-        direction: Direction,
+        direction: MoveDirection,
     ) -> Result<(), Error> {
         let path = format!("required-actions/{alias}/{}", direction.path_segment());
-        let audit = authorize(actor, realm, Operation::Update, ResourceType::RequiredAction, path)?;
+        let audit = authorize(actor, realm, OperationType::Update, ResourceType::RequiredAction, path)?;
         self.change_required_actions(&audit, realm, |actions| {
-            shift(actions, alias, direction == Direction::Lower).then_some(()).ok_or(NOT_FOUND)
+            shift(actions, alias, direction == MoveDirection::Lower).then_some(()).ok_or(NOT_FOUND)
         })
         .await
     }
@@ -151,7 +151,7 @@ impl Administration<'_> {
         alias: &str,
     ) -> Result<(), Error> {
         let path = format!("required-actions/{alias}");
-        let audit = authorize(actor, realm, Operation::Delete, ResourceType::RequiredAction, path)?;
+        let audit = authorize(actor, realm, OperationType::Delete, ResourceType::RequiredAction, path)?;
         self.change_required_actions(&audit, realm, |actions| {
             actions.retain(|action| action.alias != alias);
             Ok(())
@@ -224,7 +224,7 @@ fn validated(
     let mut numbers = numbers.into_iter().filter_map(Setting::as_number);
     if let Some(wrong) = numbers.find_map(|number| config.checked(number.within(0, u32::MAX.into())).err()) {
         let (field, message) = (wrong.key.to_owned(), "error-invalid-value".to_owned());
-        return Err(Error::Profile(vec![Fault { field, message, params: vec![] }]));
+        return Err(Error::Profile(vec![ProfileFault { field, message, params: vec![] }]));
     }
     SmsSettings::parse(&config)?;
     Ok(config)

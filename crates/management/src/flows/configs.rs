@@ -5,11 +5,11 @@ use keyraft_core::{
     identity::{actor::Actor, audit::IdPosition},
 };
 use keyraft_model::{
-    AuthenticatorConfig, FlowId, Operation, ResourceType,
+    AuthenticatorConfig, FlowId, OperationType, ResourceType,
     secrets::{is_withheld, mask},
 };
 use keyraft_realm::{
-    flows::{catalog, code_options::CodeOptions, providers::Config},
+    flows::{catalog, code_options::CodeOptions, providers::ExecutionConfig},
     own_settings,
     pattern_settings::HasPatterns as _,
     representation::input::AttributesInput,
@@ -34,7 +34,7 @@ impl Administration<'_> {
         input: &ConfigInput,
     ) -> Result<FlowId, FlowError> {
         let path = execution.map_or_else(|| "config".to_owned(), |id| format!("executions/{id}/config"));
-        let audit = authorize(actor, realm, Operation::Create, RESOURCE, path)?;
+        let audit = authorize(actor, realm, OperationType::Create, RESOURCE, path)?;
         let id = input.id.as_deref().filter(|id| !id.is_empty()).map_or_else(FlowId::random, FlowId::from);
         let mut config = validated(id, input)?;
         config.config.retain(|name, value| !is_withheld(name, value));
@@ -66,7 +66,7 @@ impl Administration<'_> {
         input: &ConfigInput,
     ) -> Result<(), FlowError> {
         let audit =
-            authorize(actor, realm, Operation::Update, RESOURCE, format!("config/{id}"))?.input(input);
+            authorize(actor, realm, OperationType::Update, RESOURCE, format!("config/{id}"))?.input(input);
         let stored = realm.configs.iter().find(|config| config.id == *id).ok_or(FlowError::NoConfig)?;
         let mut config = validated(id.clone(), input)?;
         if config.alias.is_empty() {
@@ -91,7 +91,7 @@ impl Administration<'_> {
         realm: &RealmView,
         id: &FlowId,
     ) -> Result<(), FlowError> {
-        let audit = authorize(actor, realm, Operation::Delete, RESOURCE, format!("config/{id}"))?;
+        let audit = authorize(actor, realm, OperationType::Delete, RESOURCE, format!("config/{id}"))?;
         self.change_flows(&audit, realm, |flows| flows.unconfigure(id)).await
     }
 }
@@ -115,6 +115,6 @@ fn validated(id: FlowId, input: &ConfigInput) -> Result<AuthenticatorConfig, Flo
     let mut config = input.config.as_ref().map(AttributesInput::to_attributes).unwrap_or_default();
     config.retain(|_, value| !value.is_empty());
     let config = AuthenticatorConfig { id, alias, config, ..AuthenticatorConfig::default() };
-    CodeOptions::of_email(Config(Some(&config))).map_err(FlowError::Rejected)?;
+    CodeOptions::of_email(ExecutionConfig(Some(&config))).map_err(FlowError::Rejected)?;
     Ok(config)
 }

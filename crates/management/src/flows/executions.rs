@@ -4,14 +4,14 @@ use keyraft_core::{
     Error, RealmView,
     identity::{actor::Actor, audit::IdPosition},
 };
-use keyraft_model::{Execution, Flow, FlowId, Operation, Requirement, ResourceType};
+use keyraft_model::{Execution, Flow, FlowId, OperationType, Requirement, ResourceType};
 use keyraft_realm::{
-    flows::{catalog, providers::Provider},
+    flows::{catalog, providers::FlowProvider},
     representation::merge::invalid,
 };
 
 use super::{
-    Direction, ExecutionInput, ExecutionUpdate, FlowError, NewFlow, ProviderExecutionInput, SubFlowInput,
+    MoveDirection, ExecutionInput, ExecutionUpdate, FlowError, NewFlow, ProviderExecutionInput, SubFlowInput,
     authorize,
 };
 use crate::Administration;
@@ -30,7 +30,7 @@ impl Administration<'_> {
         input: &ProviderExecutionInput,
     ) -> Result<FlowId, FlowError> {
         let path = format!("flows/{}/executions/execution", parent.alias);
-        let audit = authorize(actor, realm, Operation::Create, ResourceType::AuthExecution, path)?;
+        let audit = authorize(actor, realm, OperationType::Create, ResourceType::AuthExecution, path)?;
         require_changeable(parent)?;
         let provider = provider(realm, parent, input.provider.as_deref().unwrap_or("null"))?;
         let requirement = match provider.choices {
@@ -62,7 +62,7 @@ impl Administration<'_> {
         input: &SubFlowInput,
     ) -> Result<FlowId, FlowError> {
         let path = format!("flows/{}/executions/flow", parent.alias);
-        let audit = authorize(actor, realm, Operation::Create, ResourceType::AuthExecutionFlow, path)?;
+        let audit = authorize(actor, realm, OperationType::Create, ResourceType::AuthExecutionFlow, path)?;
         let id = FlowId::random();
         let new = NewFlow {
             id: Some(id.as_str()),
@@ -87,7 +87,7 @@ impl Administration<'_> {
         realm: &RealmView,
         input: &ExecutionInput,
     ) -> Result<FlowId, FlowError> {
-        let audit = authorize(actor, realm, Operation::Create, ResourceType::AuthExecution, "executions")?;
+        let audit = authorize(actor, realm, OperationType::Create, ResourceType::AuthExecution, "executions")?;
         let rejected = |text: &str| FlowError::Rejected(text.to_owned());
         let non_empty = |field: &Option<String>| field.clone().filter(|text| !text.is_empty());
         let parent =
@@ -138,7 +138,7 @@ impl Administration<'_> {
     ) -> Result<(), FlowError> {
         let path = format!("flows/{}/executions", flow.alias);
         let audit =
-            authorize(actor, realm, Operation::Update, ResourceType::AuthExecution, path)?.input(input);
+            authorize(actor, realm, OperationType::Update, ResourceType::AuthExecution, path)?.input(input);
         let id = FlowId::from(input.id.as_deref().unwrap_or_default());
         let stored =
             realm.flows.iter().flat_map(|flow| &flow.executions).find(|execution| execution.id == id);
@@ -166,11 +166,11 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         id: &FlowId,
-        direction: Direction,
+        direction: MoveDirection,
     ) -> Result<(), FlowError> {
         let path = format!("executions/{id}/{}", direction.path_segment());
-        let audit = authorize(actor, realm, Operation::Update, ResourceType::AuthExecution, path)?;
-        self.change_flows(&audit, realm, |flows| flows.shift(id, direction == Direction::Lower)).await
+        let audit = authorize(actor, realm, OperationType::Update, ResourceType::AuthExecution, path)?;
+        self.change_flows(&audit, realm, |flows| flows.shift(id, direction == MoveDirection::Lower)).await
     }
 
     /// Deletes an execution with its configuration and sub-flow.
@@ -186,7 +186,7 @@ impl Administration<'_> {
         let audit = authorize(
             actor,
             realm,
-            Operation::Delete,
+            OperationType::Delete,
             ResourceType::AuthExecution,
             format!("executions/{id}"),
         )?;
@@ -199,7 +199,7 @@ fn require_changeable(flow: &Flow) -> Result<(), FlowError> {
     if flow.built_in { Err(FlowError::BuiltIn) } else { Ok(()) }
 }
 
-fn provider(realm: &RealmView, parent: &Flow, id: &str) -> Result<Provider, FlowError> {
+fn provider(realm: &RealmView, parent: &Flow, id: &str) -> Result<FlowProvider, FlowError> {
     catalog::fitting(realm.scripts, parent, id)
         .ok_or_else(|| FlowError::Rejected(format!("No authentication provider found for id: {id}")))
 }

@@ -2,21 +2,21 @@
 
 use keyraft_core::{
     Error, RealmView, UserRecord,
-    directory::groups::{Edit, Mapped},
+    directory::groups::{MembershipEdit, MappedEntity},
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::Audit,
         memberships::may_join,
     },
 };
-use keyraft_model::{Conflict, Group, GroupId, Operation, ResourceType, User};
+use keyraft_model::{Conflict, Group, GroupId, OperationType, ResourceType, User};
 use keyraft_realm::{
     admin_roles::Permission,
     representation::{input::Input, merge::invalid},
 };
 use keyraft_store::{
     Tx, groups,
-    users::{self, search::Among},
+    users::{self, search::SearchBase},
 };
 
 use super::{
@@ -63,9 +63,9 @@ impl Administration<'_> {
         max: Option<i64>,
     ) -> Result<Vec<User>, Error> {
         require_viewer(actor, realm, group, Permission::QueryMembers)?;
-        self.import_members(realm, Mapped::Group(group), first).await?;
+        self.import_members(realm, MappedEntity::Group(group), first).await?;
         if !actor.has(Permission::ViewUsers) {
-            return self.list_visible(actor, realm, Among::Group(group.clone()), first, max).await;
+            return self.list_visible(actor, realm, SearchBase::Group(group.clone()), first, max).await;
         }
         let found = groups::members(&self.store, &realm.id, group, first, max.unwrap_or(i64::MAX)).await?;
         Ok(found.into_iter().map(|found| found.value).collect())
@@ -83,7 +83,7 @@ impl Administration<'_> {
     ) -> Result<i64, Error> {
         require_viewer(actor, realm, group, Permission::ViewMembers)?;
         if !actor.has(Permission::ViewUsers) {
-            return self.count_visible(actor, realm, Among::Group(group.clone())).await;
+            return self.count_visible(actor, realm, SearchBase::Group(group.clone())).await;
         }
         Ok(groups::count_members(&self.store, &realm.id, group).await?)
     }
@@ -181,16 +181,16 @@ impl Administration<'_> {
         for &MembershipChange { record, group, joins } in changes {
             let operation = if joins {
                 self.check_join_group(actor, realm, record, group).await?;
-                Operation::Create
+                OperationType::Create
             } else {
                 if actor.may_offboard(realm, &record.user) {
-                    actor.require(realm, Permission::ManageGroupMembership, Resource::Group(&group.id))?;
+                    actor.require(realm, Permission::ManageGroupMembership, AdminResource::Group(&group.id))?;
                 } else {
                     require_manager(actor, realm, record, &group.id)?;
                 }
                 require_permissions_of_group(actor, realm, &group.id)?;
                 Box::pin(self.require_control_of_leaver(actor, realm, record, &group.id)).await?;
-                Operation::Delete
+                OperationType::Delete
             };
             let event = self.audit_membership(actor, realm, operation, &record.user, group).await?;
             audit = Some(match audit {
@@ -209,7 +209,7 @@ impl Administration<'_> {
         changes: &[MembershipChange<'_>],
     ) -> Result<(), Error> {
         for &MembershipChange { record, group, joins } in changes {
-            let edit = if joins { Edit::Add } else { Edit::Remove };
+            let edit = if joins { MembershipEdit::Add } else { MembershipEdit::Remove };
             self.change_directory_group(actor, realm, record, group, edit).await?;
         }
         Ok(())
@@ -220,7 +220,7 @@ impl Administration<'_> {
         &self,
         actor: &Actor,
         realm: &RealmView,
-        operation: Operation,
+        operation: OperationType,
         user: &User,
         group: &Group,
     ) -> Result<Audit, Error> {
@@ -254,12 +254,12 @@ fn require_manager<'a>(
 ) -> Result<Tree<'a>, Error> {
     let tree = Tree::of(realm, Some(group));
     match tree.for_permissions(actor) {
-        Tree::Realm => actor.require(realm, Permission::ManageGroupMembership, Resource::Group(group))?,
+        Tree::Realm => actor.require(realm, Permission::ManageGroupMembership, AdminResource::Group(group))?,
         Tree::Organization(id) => {
-            actor.require(realm, Permission::ManageMembers, Resource::Organization(&id.into()))?;
+            actor.require(realm, Permission::ManageMembers, AdminResource::Organization(&id.into()))?;
         }
     }
-    actor.require(realm, Permission::ManageGroupMembership, Resource::UserRecord(user))?;
+    actor.require(realm, Permission::ManageGroupMembership, AdminResource::UserRecord(user))?;
     Ok(tree)
 }
 
@@ -271,8 +271,8 @@ fn require_viewer(
     of_organization: Permission,
 ) -> Result<(), Error> {
     match Tree::of(realm, Some(group)).for_permissions(actor) {
-        Tree::Realm => actor.require(realm, Permission::ViewUsers, Resource::Group(group)),
-        Tree::Organization(id) => actor.require(realm, of_organization, Resource::Organization(&id.into())),
+        Tree::Realm => actor.require(realm, Permission::ViewUsers, AdminResource::Group(group)),
+        Tree::Organization(id) => actor.require(realm, of_organization, AdminResource::Organization(&id.into())),
     }
 }
 

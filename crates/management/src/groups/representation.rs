@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use keyraft_core::{
     RealmView,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
 use keyraft_model::{ClientUuid, Group};
 use keyraft_realm::{
@@ -44,7 +44,7 @@ impl<'a> GroupShape<'a> {
         shown.sub_group_count = self.counted.then(|| match self.access.filter(|actor| actor.has_grants()) {
             Some(actor) => tree
                 .iter_children(Some(&group.id))
-                .filter(|child| actor.may(realm, Permission::ViewGroups, Resource::Group(&child.id)))
+                .filter(|child| actor.may(realm, Permission::ViewGroups, AdminResource::Group(&child.id)))
                 .count(),
             None => tree.count_children(Some(&group.id)),
         });
@@ -72,7 +72,7 @@ fn role_names<'a>(
 }
 
 fn access(realm: &RealmView, group: &Group, actor: &Actor) -> GroupAccess {
-    let may = |permission| actor.may(realm, permission, Resource::Group(&group.id));
+    let may = |permission| actor.may(realm, permission, AdminResource::Group(&group.id));
     GroupAccess {
         view: may(Permission::ViewGroups),
         view_members: may(Permission::ViewUsers),

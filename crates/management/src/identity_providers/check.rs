@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use keyraft_core::{Error, Field, RealmView};
 use keyraft_federation::{
-    saml::{Principal, Settings},
+    saml::{PrincipalSource, SamlProviderSettings},
     upstream::{SPIFFE, is_apple_key, trust_domain},
 };
 use keyraft_model::{
@@ -152,7 +152,7 @@ fn spiffe(view: &RealmView, idp: &IdentityProvider) -> Result<(), Error> {
 
 /// Validates the settings that only SAML providers have.
 fn saml(view: &RealmView, idp: &IdentityProvider) -> Result<(), Error> {
-    let settings = Settings(idp);
+    let settings = SamlProviderSettings(idp);
     let urls = [
         ("metadataDescriptorUrl", settings.metadata_url()),
         ("artifactResolutionServiceUrl", settings.artifact_url()),
@@ -165,7 +165,7 @@ fn saml(view: &RealmView, idp: &IdentityProvider) -> Result<(), Error> {
         return Err(invalid("metadataDescriptorUrl", rule));
     }
     // A transient name would create another user at every login.
-    if settings.name_id_format() == NAME_ID_TRANSIENT && matches!(settings.principal(), Principal::Subject) {
+    if settings.name_id_format() == NAME_ID_TRANSIENT && matches!(settings.principal(), PrincipalSource::Subject) {
         let rule = "Can not have Transient NameID Policy Format together with SUBJECT Principal Type";
         return Err(invalid("principalType", rule));
     }

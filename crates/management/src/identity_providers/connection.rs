@@ -2,17 +2,17 @@
 
 use keyraft_core::{
     Error, RealmView,
-    broker::upstream::Connection,
-    identity::actor::{Actor, Resource},
-    saml::Freshness,
+    broker::upstream::UpstreamConnection,
+    identity::actor::{Actor, AdminResource},
+    saml::MetadataFreshness,
 };
-use keyraft_federation::saml::{Settings, is_saml};
+use keyraft_federation::saml::{SamlProviderSettings, is_saml};
 use keyraft_model::{EntityKind, IdentityProvider};
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
 
 use super::{IdentityProviderInput, find};
 use crate::Administration;
-pub use keyraft_federation::upstream::{Finding, Outcome, Step, signs_in};
+pub use keyraft_federation::upstream::{UpstreamTestFinding, UpstreamTestOutcome, UpstreamTestStep, signs_in};
 
 impl Administration<'_> {
     /// Tests a provider's stored settings. `redirect_uri` is its broker endpoint.
@@ -25,10 +25,10 @@ impl Administration<'_> {
         view: &RealmView,
         alias: &str,
         redirect_uri: &str,
-    ) -> Result<[Finding; 4], Error> {
-        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+    ) -> Result<[UpstreamTestFinding; 4], Error> {
+        actor.require(view, Permission::ManageIdentityProviders, AdminResource::Realm)?;
         let provider = find(&view.settings, alias).ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
-        self.diagnose_provider(view, &provider, Connection::new(self, view, &provider), redirect_uri).await
+        self.diagnose_provider(view, &provider, UpstreamConnection::new(self, view, &provider), redirect_uri).await
     }
 
     /// Tests the provider that saving `input` would create, or make of the one with the alias `stored`.
@@ -43,12 +43,12 @@ impl Administration<'_> {
         stored: Option<&str>,
         input: &IdentityProviderInput,
         redirect_uri: &str,
-    ) -> Result<[Finding; 4], Error> {
+    ) -> Result<[UpstreamTestFinding; 4], Error> {
         let provider = match stored {
             Some(alias) => self.check_changed_provider(actor, view, alias, input).await?,
             None => self.check_new_provider(actor, view, input).await?,
         };
-        self.diagnose_provider(view, &provider, Connection::isolated(self, view, &provider), redirect_uri)
+        self.diagnose_provider(view, &provider, UpstreamConnection::isolated(self, view, &provider), redirect_uri)
             .await
     }
 
@@ -56,11 +56,11 @@ impl Administration<'_> {
         &self,
         view: &RealmView,
         provider: &IdentityProvider,
-        connection: Connection<'_>,
+        connection: UpstreamConnection<'_>,
         redirect_uri: &str,
-    ) -> Result<[Finding; 4], Error> {
+    ) -> Result<[UpstreamTestFinding; 4], Error> {
         if is_saml(provider) {
-            return Ok(self.diagnose_saml_provider(view, Settings(provider)).await);
+            return Ok(self.diagnose_saml_provider(view, SamlProviderSettings(provider)).await);
         }
         let client = connection.client().map_err(|_| invalid("providerId", "This type signs nobody in"))?;
         Ok(client.diagnose(redirect_uri).await)
@@ -76,20 +76,20 @@ impl Administration<'_> {
         view: &RealmView,
         alias: &str,
     ) -> Result<bool, Error> {
-        actor.require(view, Permission::ViewIdentityProviders, Resource::Realm)?;
+        actor.require(view, Permission::ViewIdentityProviders, AdminResource::Realm)?;
         let provider = find(&view.settings, alias).ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
         if is_saml(&provider) {
             // As in Keycloak. The provider's logins wait while its metadata is fetched.
-            actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
-            let settings = Settings(&provider);
+            actor.require(view, Permission::ManageIdentityProviders, AdminResource::Realm)?;
+            let settings = SamlProviderSettings(&provider);
             let is_used = provider.is_enabled() && settings.uses_metadata_url();
             let Some(url) = settings.metadata_url().filter(|_| is_used) else { return Ok(false) };
-            return Ok(self.saml_metadata(&view.id, url, Freshness::Reloaded).await.is_ok());
+            return Ok(self.saml_metadata(&view.id, url, MetadataFreshness::Reloaded).await.is_ok());
         }
         if !provider.is_enabled() {
             return Ok(false);
         }
-        let connection = Connection::new(self, view, &provider);
+        let connection = UpstreamConnection::new(self, view, &provider);
         match connection.client() {
             Ok(client) => Ok(client.reload_keys().await),
             Err(_) => Ok(connection.assertions().reload_assertion_keys().await),

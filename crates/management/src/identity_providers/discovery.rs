@@ -3,8 +3,8 @@
 
 use keyraft_core::{
     Error, Field, RealmView,
-    identity::actor::{Actor, Resource},
-    services::outbound::{Guard, UrlSource},
+    identity::actor::{Actor, AdminResource},
+    services::outbound::{OutboundGuard, UrlSource},
 };
 use keyraft_model::{JsonObject, UnixMs, setting::broker_config};
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
@@ -34,7 +34,7 @@ type Parser = fn(&str, &[u8], UnixMs) -> Result<JsonObject, Error>;
 
 /// The configuration that the console proposes for a discovery document or SAML metadata.
 #[derive(Debug)]
-pub struct Proposal {
+pub struct ProviderProposal {
     /// As [`propose`] returns it, with the document's URL.
     pub config: JsonObject,
     /// The origin of one of its URLs that names another server than the document's, with an internal or unknown address.
@@ -55,7 +55,7 @@ impl Administration<'_> {
         provider_id: &str,
         url: &str,
     ) -> Result<JsonObject, Error> {
-        actor.require(realm, Permission::ManageIdentityProviders, Resource::Realm)?;
+        actor.require(realm, Permission::ManageIdentityProviders, AdminResource::Realm)?;
         self.fetch_config(provider_id, url, parse).await
     }
 
@@ -69,10 +69,10 @@ impl Administration<'_> {
         realm: &RealmView,
         provider_id: &str,
         url: &str,
-    ) -> Result<Proposal, Error> {
-        actor.require(realm, Permission::ManageIdentityProviders, Resource::Realm)?;
+    ) -> Result<ProviderProposal, Error> {
+        actor.require(realm, Permission::ManageIdentityProviders, AdminResource::Realm)?;
         let config = self.fetch_config(provider_id, url, propose).await?;
-        Ok(Proposal { internal_url: internal_url(self.outbound.guard(), url, &config).await, config })
+        Ok(ProviderProposal { internal_url: internal_url(self.outbound.guard(), url, &config).await, config })
     }
 
     async fn fetch_config(&self, provider_id: &str, url: &str, parse: Parser) -> Result<JsonObject, Error> {
@@ -129,7 +129,7 @@ pub fn propose(provider_id: &str, document: &[u8], now: UnixMs) -> Result<JsonOb
 }
 
 /// Finds a URL in the configuration from `source` that the guard does not allow a document to choose.
-async fn internal_url(guard: &Guard, source: &str, config: &JsonObject) -> Option<String> {
+async fn internal_url(guard: &OutboundGuard, source: &str, config: &JsonObject) -> Option<String> {
     let mut allowed = Vec::from_iter(Url::parse(source).map(|source| source.origin()));
     for (key, value) in config {
         if NEVER_REQUESTED.contains(&key.as_str()) {
@@ -185,7 +185,7 @@ mod tests {
         let listeners = [(); 2].map(|()| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
         let [own, other] = listeners.each_ref().map(|one| format!("http://{}", one.local_addr().unwrap()));
         let config = JsonObject::from_iter([("tokenUrl".to_owned(), format!("{own}/token").into())]);
-        let guard = Guard::new(|_| false);
+        let guard = OutboundGuard::new(|_| false);
 
         assert_eq!(internal_url(&guard, &own, &config).await, None);
         assert_eq!(internal_url(&guard, &other, &config).await, Some(own));

@@ -3,13 +3,13 @@
 use keyraft_core::{
     Error, RealmView,
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::Audit,
         memberships::may_join,
     },
 };
 use keyraft_model::{
-    Conflict, EntityKind, IdentityProviderMapper, JsonList, JsonObject, ListKey, Operation, Realm,
+    Conflict, EntityKind, IdentityProviderMapper, JsonList, JsonObject, ListKey, OperationType, Realm,
     ResourceType,
     setting::broker_mapper_config::{ATTRIBUTE, SOCIAL_USER_ATTRIBUTE, USER_ATTRIBUTE},
 };
@@ -51,7 +51,7 @@ pub fn imported_mapper(representation: JsonObject) -> Result<IdentityProviderMap
 }
 
 /// The admin event for a change of the stored mapper with that id.
-fn audit(actor: &Actor, view: &RealmView, operation: Operation, id: &str) -> Result<Audit, Error> {
+fn audit(actor: &Actor, view: &RealmView, operation: OperationType, id: &str) -> Result<Audit, Error> {
     let mapper = find_mapper(&view.settings, id).ok_or(Error::NotFound(EntityKind::Mapper))?;
     let path = format!("{PATH}/{}/mappers/{id}", mapper.identity_provider_alias.unwrap_or_default());
     Ok(actor.audit(view, operation, ResourceType::IdentityProviderMapper, path))
@@ -69,7 +69,7 @@ impl Administration<'_> {
         view: &RealmView,
         input: &IdentityProviderMapperInput,
     ) -> Result<String, Error> {
-        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        actor.require(view, Permission::ManageIdentityProviders, AdminResource::Realm)?;
         let missing = |field: &str| Error::Conflict { what: Conflict::Row, name: field.to_owned() };
         let name = input.name.as_deref().ok_or_else(|| missing("name"))?;
         let alias =
@@ -82,7 +82,7 @@ impl Administration<'_> {
         mapper.check_patterns(None)?;
         own_settings::check_config(None, mapper.config.as_ref())?;
         let path = format!("{PATH}/{alias}/mappers");
-        let audit = actor.audit(view, Operation::Create, ResourceType::IdentityProviderMapper, path);
+        let audit = actor.audit(view, OperationType::Create, ResourceType::IdentityProviderMapper, path);
         // An id that the caller chose may be taken under another alias.
         let confined_to = input.id.is_none().then_some(alias);
         self.change_provider_mappers(
@@ -114,14 +114,14 @@ impl Administration<'_> {
         id: &str,
         input: &IdentityProviderMapperInput,
     ) -> Result<(), Error> {
-        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        actor.require(view, Permission::ManageIdentityProviders, AdminResource::Realm)?;
         let mapper = IdentityProviderMapper { id: id.to_owned(), ..stored(input) };
         self.require_control_of_mapper(actor, view, &mapper).await?;
         let was = find_mapper(view, id).ok_or(Error::NotFound(EntityKind::Mapper))?;
         self.require_control_of_mapper(actor, view, &was).await?;
         own_settings::check_config(was.config.as_ref(), mapper.config.as_ref())?;
         mapper.check_patterns(Some(&was))?;
-        let audit = audit(actor, view, Operation::Update, id)?.input(input);
+        let audit = audit(actor, view, OperationType::Update, id)?.input(input);
         let confined_to = was.identity_provider_alias.as_deref().filter(|alias| mapper.belongs_to(alias));
         self.change_provider_mappers(&audit, view, confined_to, &|mappers| {
             let is_replaced = mappers.replace(|old| old.id == id, &mapper);
@@ -140,10 +140,10 @@ impl Administration<'_> {
         view: &RealmView,
         id: &str,
     ) -> Result<(), Error> {
-        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        actor.require(view, Permission::ManageIdentityProviders, AdminResource::Realm)?;
         let was = find_mapper(view, id).ok_or(Error::NotFound(EntityKind::Mapper))?;
         self.require_control_of_mapper(actor, view, &was).await?;
-        let audit = audit(actor, view, Operation::Delete, id)?;
+        let audit = audit(actor, view, OperationType::Delete, id)?;
         self.change_provider_mappers(&audit, view, was.identity_provider_alias.as_deref(), &|mappers| {
             mappers.find(ListKey::Id, id).ok_or(Error::NotFound(EntityKind::Mapper))?;
             mappers.remove(|mapper| mapper.id == id);

@@ -1,13 +1,13 @@
 //! Keycloak's identity provider types and their mapper types.
 
-pub use keyraft_realm::settings::{broker_mappers::MapperType, identity_providers::Provider};
+pub use keyraft_realm::settings::{broker_mappers::MapperType, identity_providers::IdentityProviderType};
 use keyraft_realm::settings::{
     broker_mappers::{BROKER_MAPPERS, UNLISTED},
     identity_providers::{IDENTITY_PROVIDERS, RETIRED},
 };
 
 /// Returns the identity provider types that are offered.
-pub fn providers() -> &'static [Provider] {
+pub fn providers() -> &'static [IdentityProviderType] {
     IDENTITY_PROVIDERS
 }
 
@@ -17,7 +17,7 @@ pub fn mapper_types() -> &'static [MapperType] {
 }
 
 /// Returns the identity provider type with that id.
-pub fn provider(id: &str) -> Option<&'static Provider> {
+pub fn provider(id: &str) -> Option<&'static IdentityProviderType> {
     IDENTITY_PROVIDERS.iter().chain(RETIRED).find(|provider| provider.id == id)
 }
 

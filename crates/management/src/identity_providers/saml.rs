@@ -3,7 +3,7 @@
 use keyraft_model::{JsonObject, UnixMs};
 use keyraft_wire::saml::{
     Error,
-    metadata::{self, Endpoint, Entity, Role},
+    metadata::{self, ServiceEndpoint, EntityDescriptor, SsoDescriptor},
     uri,
 };
 
@@ -22,10 +22,10 @@ pub(super) fn parse(document: &[u8], now: UnixMs) -> Result<JsonObject, Error> {
     Ok(found.unwrap_or_default())
 }
 
-fn config(entity: &Entity, role: &Role, now: UnixMs) -> JsonObject {
+fn config(entity: &EntityDescriptor, role: &SsoDescriptor, now: UnixMs) -> JsonObject {
     let (sign_on, logout) = (preferred(&role.sign_on_services), preferred(&role.logout_services));
     let is_post =
-        |service: Option<&Endpoint>| service.is_some_and(|service| service.binding == uri::BINDING_POST);
+        |service: Option<&ServiceEndpoint>| service.is_some_and(|service| service.binding == uri::BINDING_POST);
     let resolution = role.artifact_services.iter().find(|service| service.binding == uri::BINDING_SOAP);
     let (signing, encryption) = (certificates(role, "signing"), certificates(role, "encryption"));
     let signs_requests = role.signed_requests == Some(true);
@@ -61,13 +61,13 @@ fn config(entity: &Entity, role: &Role, now: UnixMs) -> JsonObject {
 }
 
 /// The first service with the POST binding, or else the last with the redirect binding.
-fn preferred(services: &[Endpoint]) -> Option<&Endpoint> {
+fn preferred(services: &[ServiceEndpoint]) -> Option<&ServiceEndpoint> {
     let post = services.iter().find(|service| service.binding == uri::BINDING_POST);
     post.or_else(|| services.iter().rfind(|service| service.binding == uri::BINDING_REDIRECT))
 }
 
 /// The certificates that name a `use`, or else those that name none.
-fn certificates<'a>(role: &'a Role, usage: &str) -> Vec<&'a str> {
+fn certificates<'a>(role: &'a SsoDescriptor, usage: &str) -> Vec<&'a str> {
     let usage = Some(usage).filter(|_| role.keys.iter().any(|key| key.usage.as_deref() == Some(usage)));
     role.keys.iter().filter(|key| key.usage.as_deref() == usage).map(|key| key.certificate.as_str()).collect()
 }

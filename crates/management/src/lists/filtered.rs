@@ -6,18 +6,18 @@ use std::collections::HashSet;
 
 use keyraft_core::{
     Error, RealmView, UserRecord,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
 use keyraft_model::{
     Group, GroupId, User,
-    filter::{Filter, GroupCondition, Page, TextTest, Times, UserCondition},
+    filter::{Filter, GroupCondition, FilterPage, TextTest, EntityTimes, UserCondition},
     text,
 };
 use keyraft_realm::{admin_roles::Permission, federation, representation::merge::invalid};
 use keyraft_store::{
     change_times,
-    filter::{MAX_CANDIDATES, Scope, find_users, groups_with_member},
-    users::{holdings, search::Restriction},
+    filter::{MAX_CANDIDATES, FilterScope, find_users, groups_with_member},
+    users::{holdings, search::SearchRestriction},
 };
 
 use crate::{Administration, lists::visible::restriction_of};
@@ -39,10 +39,10 @@ impl Administration<'_> {
         filter: &Filter<UserCondition>,
         first: usize,
         max: usize,
-    ) -> Result<Page<User>, Error> {
-        actor.require(realm, Permission::QueryUsers, Resource::AllUsers)?;
+    ) -> Result<FilterPage<User>, Error> {
+        actor.require(realm, Permission::QueryUsers, AdminResource::AllUsers)?;
         filter.check(UserCondition::text_test).map_err(invalid_filter)?;
-        let Some(scope) = scope_of(actor, realm) else { return Ok(Page::default()) };
+        let Some(scope) = scope_of(actor, realm) else { return Ok(FilterPage::default()) };
         if federation::has_stores(realm) {
             Box::pin(self.look_up_names(realm, filter)).await?;
         }
@@ -83,8 +83,8 @@ impl Administration<'_> {
         filter: &Filter<GroupCondition>,
         first: usize,
         max: usize,
-    ) -> Result<Page<&'a Group>, Error> {
-        actor.require(realm, Permission::QueryGroups, Resource::AllGroups)?;
+    ) -> Result<FilterPage<&'a Group>, Error> {
+        actor.require(realm, Permission::QueryGroups, AdminResource::AllGroups)?;
         filter.check(GroupCondition::text_test).map_err(invalid_filter)?;
         let groups = match actor.group_root() {
             Some(root) => realm.organization_groups.children(Some(&root)),
@@ -102,7 +102,7 @@ impl Administration<'_> {
                 _ => {}
             }
         }
-        times.resize(groups.len(), Times::default());
+        times.resize(groups.len(), EntityTimes::default());
         let found = groups.into_iter().zip(times).filter(|(group, times)| {
             let holds = |condition: &GroupCondition| match condition {
                 GroupCondition::Id(test) => test.matches(group.id.as_str()),
@@ -114,9 +114,9 @@ impl Administration<'_> {
                 GroupCondition::Created(test) => test.matches(times.created),
                 GroupCondition::Modified(test) => test.matches(times.modified),
             };
-            filter.matches(&holds) && actor.may(realm, Permission::ViewGroups, Resource::Group(&group.id))
+            filter.matches(&holds) && actor.may(realm, Permission::ViewGroups, AdminResource::Group(&group.id))
         });
-        Ok(Page::of(found.map(|(group, _)| group).collect(), first, max))
+        Ok(FilterPage::of(found.map(|(group, _)| group).collect(), first, max))
     }
 
     /// Returns the groups with a direct member whose id passes the test.
@@ -130,7 +130,7 @@ impl Administration<'_> {
         let groups = match test.as_equal() {
             None => groups_with_member(&self.store, &realm.id, test).await?,
             Some(id) => match self.user(realm, &id.into()).await? {
-                Some(user) if actor.may(realm, Permission::ViewUsers, Resource::UserRecord(&user)) => {
+                Some(user) if actor.may(realm, Permission::ViewUsers, AdminResource::UserRecord(&user)) => {
                     user.groups.clone()
                 }
                 _ => Vec::new(),
@@ -149,9 +149,9 @@ impl Administration<'_> {
         realm: &RealmView,
         users: Vec<User>,
     ) -> Result<Vec<UserRecord>, Error> {
-        actor.require(realm, Permission::QueryUsers, Resource::AllUsers)?;
+        actor.require(realm, Permission::QueryUsers, AdminResource::AllUsers)?;
         let mut records = holdings::records(&self.store, &realm.id, users).await?;
-        records.retain(|record| actor.may(realm, Permission::ViewUsers, Resource::UserRecord(record)));
+        records.retain(|record| actor.may(realm, Permission::ViewUsers, AdminResource::UserRecord(record)));
         Ok(records)
     }
 }
@@ -161,21 +161,21 @@ fn invalid_filter(rule: String) -> Error {
 }
 
 /// The users whom the actor may view; `None` if there can be none.
-fn scope_of(actor: &Actor, realm: &RealmView) -> Option<Scope> {
+fn scope_of(actor: &Actor, realm: &RealmView) -> Option<FilterScope> {
     if let Some(organization) = actor.organization() {
-        return Some(Scope::ManagedBy(organization.clone()));
+        return Some(FilterScope::ManagedBy(organization.clone()));
     }
     if actor.has(Permission::ViewUsers) {
-        return Some(Scope::Realm);
+        return Some(FilterScope::Realm);
     }
     Some(match restriction_of(actor, realm)? {
-        all if all == Restriction::default() => Scope::Realm,
-        Restriction { allowed, denied, .. } => Scope::Granted { allowed, denied },
+        all if all == SearchRestriction::default() => FilterScope::Realm,
+        SearchRestriction { allowed, denied, .. } => FilterScope::Granted { allowed, denied },
     })
 }
 
 fn shows_members(actor: &Actor, realm: &RealmView, group: &GroupId) -> bool {
-    actor.may(realm, Permission::ViewUsers, Resource::Group(group))
+    actor.may(realm, Permission::ViewUsers, AdminResource::Group(group))
 }
 
 /// Prevents enumeration: a prefix or a range would reveal the ids of hidden users and groups, one character at a time.

@@ -5,15 +5,15 @@ use std::borrow::{Borrow, Cow};
 use keyraft_core::{
     Error, RealmView,
     identity::{
-        actor::{Actor, Resource},
-        fine_grained::Listing,
+        actor::{Actor, AdminResource},
+        fine_grained::ListedKind,
     },
 };
 use keyraft_model::{Client, User, UserId};
 use keyraft_realm::admin_roles::Permission;
 use keyraft_store::{
     UserQuery,
-    users::search::{self, Among, IdSets, Restriction},
+    users::search::{self, SearchBase, IdSets, SearchRestriction},
 };
 
 use crate::Administration;
@@ -31,17 +31,17 @@ pub(crate) fn restrict<'a>(
         return Some(Cow::Borrowed(query));
     }
     let restriction = restriction_of(actor, realm)?;
-    if restriction == Restriction::default() {
+    if restriction == SearchRestriction::default() {
         return Some(Cow::Borrowed(query));
     }
     let among = query.restriction.as_ref().and_then(|own| own.among.clone());
-    let restriction = Restriction { among, ..restriction };
+    let restriction = SearchRestriction { among, ..restriction };
     Some(Cow::Owned(UserQuery { restriction: Some(Box::new(restriction)), ..query.clone() }))
 }
 
 /// The users that grants show; `None` if they show none.
-pub(super) fn restriction_of(actor: &Actor, realm: &RealmView) -> Option<Restriction> {
-    let visible = actor.visible(realm, Listing::Users);
+pub(super) fn restriction_of(actor: &Actor, realm: &RealmView) -> Option<SearchRestriction> {
+    let visible = actor.visible(realm, ListedKind::Users);
     let allowed = IdSets {
         users: visible.allowed.into_iter().collect(),
         groups: visible.allowed_groups.iter().map(ToString::to_string).collect(),
@@ -51,12 +51,12 @@ pub(super) fn restriction_of(actor: &Actor, realm: &RealmView) -> Option<Restric
         groups: visible.denied_groups.iter().map(ToString::to_string).collect(),
     };
     let allowed = (!visible.allows_all).then_some(allowed);
-    (allowed != Some(IdSets::default())).then_some(Restriction { allowed, denied, among: None })
+    (allowed != Some(IdSets::default())).then_some(SearchRestriction { allowed, denied, among: None })
 }
 
 /// The search for all users of `among` who pass a restriction.
-fn query_among(among: Among, restriction: Restriction) -> UserQuery {
-    let restriction = Some(Box::new(Restriction { among: Some(among), ..restriction }));
+fn query_among(among: SearchBase, restriction: SearchRestriction) -> UserQuery {
+    let restriction = Some(Box::new(SearchRestriction { among: Some(among), ..restriction }));
     UserQuery { service_accounts: true, restriction, ..UserQuery::default() }
 }
 
@@ -66,7 +66,7 @@ impl Administration<'_> {
         &self,
         actor: &Actor,
         realm: &RealmView,
-        among: Among,
+        among: SearchBase,
         first: i64,
         max: Option<i64>,
     ) -> Result<Vec<User>, Error> {
@@ -80,7 +80,7 @@ impl Administration<'_> {
         &self,
         actor: &Actor,
         realm: &RealmView,
-        among: Among,
+        among: SearchBase,
     ) -> Result<i64, Error> {
         let Some(restriction) = restriction_of(actor, realm) else { return Ok(0) };
         Ok(Box::pin(search::count(&self.store, &realm.id, &query_among(among, restriction))).await?)
@@ -94,15 +94,15 @@ impl Administration<'_> {
         users: &[impl Borrow<UserId> + Sync],
     ) -> Result<(), Error> {
         if actor.has(Permission::ViewUsers) || !actor.has_grants() || !actor.acts_in(realm) {
-            return actor.require(realm, Permission::ViewUsers, Resource::Realm);
+            return actor.require(realm, Permission::ViewUsers, AdminResource::Realm);
         }
         if let [user] = users {
             return self.require_user(actor, realm, Permission::ViewUsers, user.borrow()).await;
         }
-        let among = Among::Users(users.iter().map(|id| Borrow::<UserId>::borrow(id).to_string()).collect());
+        let among = SearchBase::Users(users.iter().map(|id| Borrow::<UserId>::borrow(id).to_string()).collect());
         // In this order, a user who is deleted in between causes no refusal.
         let visible = self.count_visible(actor, realm, among.clone()).await?;
-        let all = query_among(among, Restriction::default());
+        let all = query_among(among, SearchRestriction::default());
         if visible < Box::pin(search::count(&self.store, &realm.id, &all)).await? {
             return Err(Error::Denied("the caller may not view one of the users"));
         }
@@ -121,7 +121,7 @@ impl Administration<'_> {
         if actor.has(Permission::ViewClients) {
             return self.list_clients(realm, search, first, max).await;
         }
-        let visible = actor.visible(realm, Listing::Clients);
+        let visible = actor.visible(realm, ListedKind::Clients);
         let is_shown = |client: &Client| {
             let id = client.id.as_str();
             (visible.allows_all || visible.allowed.contains(id)) && !visible.denied.contains(id)

@@ -2,17 +2,17 @@
 
 use keyraft_core::{
     Error, RealmView,
-    auth::removal::Removal,
+    auth::removal::RemovalReason,
     identity::{
-        actor::{Actor, Resource},
-        fine_grained::{Deleted, schema::EntityType},
+        actor::{Actor, AdminResource},
+        fine_grained::{DeletedEntities, schema::EntityType},
     },
 };
-use keyraft_model::{EntityKind, GroupId, Operation, OrganizationId, ResourceType, UnixMs, UserId};
+use keyraft_model::{EntityKind, GroupId, OperationType, OrganizationId, ResourceType, UnixMs, UserId};
 use keyraft_realm::admin_roles::Permission;
 use keyraft_store::{
     Tx,
-    dependents::{self, Cursor, Owner},
+    dependents::{self, DependentsCursor, DependentsOwner},
     groups, identity_providers, organizations,
 };
 
@@ -21,7 +21,7 @@ use crate::Administration;
 /// The point at which the next transaction continues.
 enum Step {
     /// Invitations and the memberships of the organization's groups.
-    Dependents(Cursor),
+    Dependents(DependentsCursor),
     /// Managed members after this user id.
     Members(String),
 }
@@ -38,17 +38,17 @@ impl Administration<'_> {
         view: &RealmView,
         id: &OrganizationId,
     ) -> Result<(), Error> {
-        actor.require(view, Permission::ManageOrganizations, Resource::Organization(id))?;
+        actor.require(view, Permission::ManageOrganizations, AdminResource::Organization(id))?;
         self.require_managed_members(view, id, actor).await?;
         Box::pin(self.require_control_of_organization(actor, view, id)).await?;
         let audit = actor.audit(
             view,
-            Operation::Delete,
+            OperationType::Delete,
             ResourceType::Organization,
             format_args!("organizations/{id}"),
         );
         let now = self.sessions.view().await?.now();
-        let mut next = Some(Step::Dependents(Cursor::default()));
+        let mut next = Some(Step::Dependents(DependentsCursor::default()));
         while let Some(step) = next.take() {
             let step = &step;
             let (deleted, rest) =
@@ -56,7 +56,7 @@ impl Administration<'_> {
             self.finish_removal(actor, view, &deleted).await?;
             next = rest;
         }
-        let deleted = Deleted::groups(view, id.as_str()).and(EntityType::Organizations, [id]);
+        let deleted = DeletedEntities::groups(view, id.as_str()).and(EntityType::Organizations, [id]);
         self.remove_admin_permissions(view, &deleted).await
     }
 }
@@ -73,7 +73,7 @@ async fn run(
     organizations::find(tx, realm, id).await?.ok_or(Error::NotFound(EntityKind::Organization))?;
     let after = match step {
         Step::Dependents(from) => {
-            match dependents::delete_batch(tx, realm, Owner::Organization(id), from).await? {
+            match dependents::delete_batch(tx, realm, DependentsOwner::Organization(id), from).await? {
                 Some(next) => return Ok((Vec::new(), Some(Step::Dependents(next)))),
                 None => "",
             }
@@ -82,7 +82,7 @@ async fn run(
     };
     let (managed, next) = organizations::managed_after(tx, realm, id, after).await?;
     for user in &managed {
-        Removal::Final.delete(tx, view, user, now).await?;
+        RemovalReason::Final.delete(tx, view, user, now).await?;
     }
     if next.is_none() {
         identity_providers::unlink_all(tx, realm, id).await?;

@@ -7,7 +7,7 @@ use keyraft_core::{
     Error, Field, RealmView,
     auth::action_tokens::ActionToken,
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::Audit,
     },
     services::mail::{
@@ -16,7 +16,7 @@ use keyraft_core::{
     },
 };
 use keyraft_model::{
-    Conflict, DurationMs, EntityKind, Invitation, InvitationId, Operation, Organization, OrganizationId,
+    Conflict, DurationMs, EntityKind, Invitation, InvitationId, OperationType, Organization, OrganizationId,
     ResourceType, User, UserId, text,
 };
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid, user_profile::is_email};
@@ -98,12 +98,12 @@ impl Administration<'_> {
             return Err(invalid(Field::Id, "To invite a member you need to provide the user id"));
         }
         let Some(record) = self.user(view, id).await? else {
-            actor.require(view, Permission::QueryUsers, Resource::AllUsers)?;
+            actor.require(view, Permission::QueryUsers, AdminResource::AllUsers)?;
             return Err(invalid("user", "User does not exist"));
         };
         // The invitation would show the email address of a user whom the caller may not view.
         if !actor.has(Permission::ManageOrganizations) {
-            actor.require(view, Permission::ViewUsers, Resource::UserRecord(&record))?;
+            actor.require(view, Permission::ViewUsers, AdminResource::UserRecord(&record))?;
         }
         let email = record.user.email.clone().filter(|email| !email.trim().is_empty());
         let email = email.ok_or_else(|| invalid("email", "User does not have an email address"))?;
@@ -234,7 +234,7 @@ impl Administration<'_> {
             Origin::User => ("members/invite-existing-user".to_owned(), None),
             Origin::Resend(former) => (format!("invitations/{former}/resend"), Some(former)),
         };
-        let audit = audit_invitation(actor, view, Operation::Action, &invitation, &subpath);
+        let audit = audit_invitation(actor, view, OperationType::Action, &invitation, &subpath);
         self.save_invitation(&audit, view, &invitation, former).await.map(Ok)
     }
 
@@ -275,7 +275,7 @@ impl Administration<'_> {
         organization: &OrganizationId,
         id: &InvitationId,
     ) -> Result<Invitation, Error> {
-        actor.require(view, Permission::ManageOrganizations, Resource::Organization(organization))?;
+        actor.require(view, Permission::ManageOrganizations, AdminResource::Organization(organization))?;
         let found = self.invitation(view, id).await?;
         found
             .filter(|found| found.organization == *organization)
@@ -295,7 +295,7 @@ impl Administration<'_> {
         first: i64,
         max: Option<i64>,
     ) -> Result<Vec<Invitation>, Error> {
-        actor.require(view, Permission::ManageOrganizations, Resource::Organization(id))?;
+        actor.require(view, Permission::ManageOrganizations, AdminResource::Organization(id))?;
         Ok(invitations::list(&self.store, &view.id, id, query, first, max.unwrap_or(i64::MAX)).await?)
     }
 
@@ -310,9 +310,9 @@ impl Administration<'_> {
         invitation: &Invitation,
     ) -> Result<(), Error> {
         let (realm, organization, id) = (&view.id, &invitation.organization, &invitation.id);
-        actor.require(view, Permission::ManageOrganizations, Resource::Organization(organization))?;
+        actor.require(view, Permission::ManageOrganizations, AdminResource::Organization(organization))?;
         let audit =
-            audit_invitation(actor, view, Operation::Delete, invitation, &format!("invitations/{id}"));
+            audit_invitation(actor, view, OperationType::Delete, invitation, &format!("invitations/{id}"));
         let deleted = self
             .write_audited(&audit, async |tx| invitations::delete(&tx, realm, organization, id).await)
             .await?;
@@ -322,7 +322,7 @@ impl Administration<'_> {
 
 /// Checks that the caller may invite, and that the organization accepts new members.
 fn require_inviter(actor: &Actor, view: &RealmView, organization: &Organization) -> Result<(), Error> {
-    actor.require(view, Permission::ManageOrganizations, Resource::Organization(&organization.id))?;
+    actor.require(view, Permission::ManageOrganizations, AdminResource::Organization(&organization.id))?;
     if organization.enabled { Ok(()) } else { Err(invalid("organization", "Organization is disabled")) }
 }
 
@@ -330,7 +330,7 @@ fn require_inviter(actor: &Actor, view: &RealmView, organization: &Organization)
 fn audit_invitation(
     actor: &Actor,
     view: &RealmView,
-    operation: Operation,
+    operation: OperationType,
     invitation: &Invitation,
     subpath: &str,
 ) -> Audit {

@@ -4,12 +4,12 @@ use keyraft_core::{
     Error, RealmView,
     broker::organizations::DOMAIN,
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::Audit,
     },
 };
 use keyraft_model::{
-    Conflict, EntityKind, IdentityProvider, Operation, Organization, ProviderEntries,
+    Conflict, EntityKind, IdentityProvider, OperationType, Organization, ProviderEntries,
     setting::broker_config::ORG_BROKER_REDIRECT_MODE_EMAIL_MATCHES as REDIRECT,
 };
 use keyraft_realm::{
@@ -152,9 +152,9 @@ impl Administration<'_> {
         if [DOMAIN, REDIRECT.key].into_iter().all(|key| before.config(key) == after.config(key)) {
             return Ok(Audit::default());
         }
-        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        actor.require(view, Permission::ManageIdentityProviders, AdminResource::Realm)?;
         self.require_control_of_logins(actor, view, &after).await?;
-        Ok(identity_providers::audit(actor, view, Operation::Update, alias).input(&masked(&after)?))
+        Ok(identity_providers::audit(actor, view, OperationType::Update, alias).input(&masked(&after)?))
     }
 }
 
@@ -162,7 +162,7 @@ fn require_linking(actor: &Actor, view: &RealmView, organization: &Organization)
     actor.require(
         view,
         Permission::ManageOrganizationIdentityProviders,
-        Resource::Organization(&organization.id),
+        AdminResource::Organization(&organization.id),
     )
 }
 

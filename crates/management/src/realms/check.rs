@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     Error, Field, RealmView,
-    auth::{abuse_limits, admission::login_hook, second_factor::Requirement},
+    auth::{abuse_limits, admission::login_hook, second_factor::SecondFactorRequirement},
     services::{key_rotation, mail::MailError},
 };
 use keyraft_model::{
@@ -72,7 +72,7 @@ pub(super) fn check_login_hook(realm: &Realm, view: &RealmView) -> Result<(), Er
 pub fn check_own_attributes(realm: &Realm) -> Result<(), Error> {
     key_rotation::period(realm)?;
     abuse_limits::check_settings(realm)?;
-    Requirement::parse(&realm.attributes)?;
+    SecondFactorRequirement::parse(&realm.attributes)?;
     keyraft_realm::branding::check(&realm.attributes)
 }
 

@@ -5,9 +5,9 @@
 
 use keyraft_core::{
     Error, RealmView,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
-use keyraft_model::{JsonObject, Operation, Realm, ResourceType, WebAuthnPolicy, realm_attribute};
+use keyraft_model::{JsonObject, OperationType, Realm, ResourceType, WebAuthnPolicy, realm_attribute};
 use keyraft_realm::{
     admin_roles::Permission,
     representation::{
@@ -51,12 +51,12 @@ impl Administration<'_> {
         view: &RealmView,
         patch: &RealmPatch,
     ) -> Result<(), Error> {
-        actor.require(view, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(view, Permission::ManageRealm, AdminResource::Realm)?;
         let RealmPatch(patch) = patch;
         require_kept(patch, "realm")?;
         let input = RealmInput::from_stored(as_update(&view.settings, patch)?)?;
         let audit =
-            actor.audit(view, Operation::Update, ResourceType::Realm, "").patch(RealmInput::CLASS, patch);
+            actor.audit(view, OperationType::Update, ResourceType::Realm, "").patch(RealmInput::CLASS, patch);
         self.update_settings_with(actor, &audit, view, &input, &|stored| patched(stored, patch)).await
     }
 }

@@ -8,8 +8,8 @@ use std::{collections::HashSet, sync::Arc};
 use keyraft_core::{
     ClientView, Core, Error, RealmView,
     auth::eligibility,
-    directory::Purpose,
-    identity::actor::{Actor, RequestInfo, Resource},
+    directory::ReadPurpose,
+    identity::actor::{Actor, RequestInfo, AdminResource},
 };
 use keyraft_model::{Client, ClientUuid, RealmId, RoleId, UserId};
 use keyraft_realm::admin_roles::{Permission, Principal};
@@ -43,7 +43,7 @@ pub(super) fn id_of(actor: &Actor) -> Result<String, Error> {
 /// Checks that the actor may manage some users, and returns [`id_of`] them. Each row checks its own user.
 pub(super) fn require_manager(actor: &Actor, realm: &RealmView) -> Result<String, Error> {
     let permission = if actor.has_grants() { Permission::QueryUsers } else { Permission::ManageUsers };
-    actor.require(realm, permission, Resource::AllUsers)?;
+    actor.require(realm, permission, AdminResource::AllUsers)?;
     id_of(actor)
 }
 
@@ -106,7 +106,7 @@ impl Author {
     /// Returns a person who can still sign in with all their roles, whatever has become of the client that they used.
     pub(crate) async fn in_person(&self, core: &Core, target: &RealmView) -> Result<Option<Actor>, Error> {
         let Some(realm) = core.realm_by_id(&self.realm).await? else { return Ok(None) };
-        let Some(user) = core.current_user(&realm, &self.user, Purpose::Token).await? else {
+        let Some(user) = core.current_user(&realm, &self.user, ReadPurpose::Token).await? else {
             return Ok(None);
         };
         let client =
@@ -136,7 +136,7 @@ impl Author {
 
     async fn principal(&self, core: &Core) -> Result<Option<Principal>, Error> {
         let Some(realm) = core.realm_by_id(&self.realm).await? else { return Ok(None) };
-        let user = core.current_user(&realm, &self.user, Purpose::Token).await?;
+        let user = core.current_user(&realm, &self.user, ReadPurpose::Token).await?;
         let client = core.client_by_id(&realm, &self.client).await?;
         let (scopes, token_roles) = (self.scopes.clone(), self.token_roles.clone());
         Ok(user.zip(client).map(|(user, client)| Principal { realm, user, client, scopes, token_roles }))

@@ -1,31 +1,31 @@
 //! Applies a bulk action to one user.
 
-use keyraft_core::{Error, directory::Purpose, identity::actor::Resource};
+use keyraft_core::{Error, directory::ReadPurpose, identity::actor::AdminResource};
 use keyraft_model::{EntityKind, JsonObject, UserId};
 use keyraft_realm::{admin_roles::Permission, federation};
 
 use super::{
-    JobAction, Outcome,
+    JobAction, RowOutcome,
     step::{Report, Step, adding_actions},
 };
 use crate::users::Disabling;
 
 impl Step<'_> {
-    pub(super) async fn apply(&self, id: &UserId, report: &mut Report) -> Result<Outcome, Error> {
+    pub(super) async fn apply(&self, id: &UserId, report: &mut Report) -> Result<RowOutcome, Error> {
         let Self { admin, actor, realm, job, .. } = self;
-        let found = admin.current_user(realm, id, Purpose::Administration).await?;
+        let found = admin.current_user(realm, id, ReadPurpose::Administration).await?;
         if found.is_none() && self.is_repeated && job.action == JobAction::Delete && !job.dry_run {
             // The interrupted turn may have ended between the deletion and the logout.
             admin.finish_removal(actor, realm, std::slice::from_ref(id)).await?;
-            return Ok(Outcome::Done);
+            return Ok(RowOutcome::Done);
         }
         // A hidden user fails like a missing one, so that a job discloses no name.
         let record = &*found
-            .filter(|record| actor.may(realm, Permission::ViewUsers, Resource::UserRecord(record)))
+            .filter(|record| actor.may(realm, Permission::ViewUsers, AdminResource::UserRecord(record)))
             .ok_or(Error::NotFound(EntityKind::User))?;
         report.result.username.clone_from(&record.user.username);
         report.result.user_id = Some(id.clone());
-        let require_manager = || actor.require(realm, Permission::ManageUsers, Resource::UserRecord(record));
+        let require_manager = || actor.require(realm, Permission::ManageUsers, AdminResource::UserRecord(record));
         match &job.action {
             JobAction::Enable => {
                 let enabled = ("enabled".to_owned(), true.into());
@@ -75,6 +75,6 @@ impl Step<'_> {
                 return Err(Error::Internal("an import has an item without a row".into()));
             }
         }
-        Ok(Outcome::Done)
+        Ok(RowOutcome::Done)
     }
 }

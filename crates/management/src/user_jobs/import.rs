@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use keyraft_core::{Error, UserRecord, directory::Purpose, identity::actor::Resource};
+use keyraft_core::{Error, UserRecord, directory::ReadPurpose, identity::actor::AdminResource};
 use keyraft_model::{ClientUuid, Conflict, EntityKind, Role, UserId};
 use keyraft_realm::{
     admin_roles::Permission,
@@ -11,7 +11,7 @@ use keyraft_realm::{
 use keyraft_store::{RolesOf, users};
 
 use super::{
-    Existing, ImportRow, Invitation, Outcome,
+    ExistingUserPolicy, ImportRow, Invitation, RowOutcome,
     step::{Report, Step, adding_actions, require_known_actions},
     stored::Item,
 };
@@ -29,28 +29,28 @@ impl Step<'_> {
         &self,
         item: &Item,
         row: &ImportRow,
-        existing: Existing,
+        existing: ExistingUserPolicy,
         invitation: Option<&Invitation>,
         report: &mut Report,
-    ) -> Result<Outcome, Error> {
+    ) -> Result<RowOutcome, Error> {
         if !row.problems.is_empty() {
             report.result.problems.clone_from(&row.problems);
-            return Ok(Outcome::Failed);
+            return Ok(RowOutcome::Failed);
         }
         require_known_actions(self.realm, row.user.required_actions.as_deref().unwrap_or_default())?;
         let found = users::find_by_username(&self.admin.store, &self.realm.id, &item.username).await?;
         let Some(other) = found.filter(|found| found.value.id != item.id) else {
             report.result.password = item.password.as_ref().map(|password| password.kind);
-            return self.create(&item.id, row, invitation, report).await.map(|()| Outcome::Created);
+            return self.create(&item.id, row, invitation, report).await.map(|()| RowOutcome::Created);
         };
         let record = self.record(&other.value.id).await?;
-        if !self.actor.may(self.realm, Permission::ViewUsers, Resource::UserRecord(&record)) {
+        if !self.actor.may(self.realm, Permission::ViewUsers, AdminResource::UserRecord(&record)) {
             return Err(Error::Conflict { what: Conflict::Username, name: item.username.clone() });
         }
         report.result.user_id = Some(other.value.id);
         let outcome = match existing {
-            Existing::Skip => Outcome::Skipped,
-            Existing::Update => self.update(&record, row).await.map(|()| Outcome::Done)?,
+            ExistingUserPolicy::Skip => RowOutcome::Skipped,
+            ExistingUserPolicy::Update => self.update(&record, row).await.map(|()| RowOutcome::Done)?,
         };
         Box::pin(self.correct_password(&record, item, existing)).await?;
         Ok(outcome)
@@ -127,7 +127,7 @@ impl Step<'_> {
 
     async fn record(&self, id: &UserId) -> Result<Arc<UserRecord>, Error> {
         self.admin
-            .current_user(self.realm, id, Purpose::Administration)
+            .current_user(self.realm, id, ReadPurpose::Administration)
             .await?
             .ok_or(Error::NotFound(EntityKind::User))
     }
@@ -154,7 +154,7 @@ impl Step<'_> {
         if roles.is_empty() {
             return Ok(());
         }
-        self.actor.require(self.realm, Permission::MapRoles, Resource::UserRecord(record))?;
+        self.actor.require(self.realm, Permission::MapRoles, AdminResource::UserRecord(record))?;
         let ids: Vec<_> = roles.iter().map(|role| role.id.clone()).collect();
         check_grants(self.realm, RolesOf::User(&record.user.id), &ids, self.actor)
     }

@@ -15,7 +15,7 @@ pub struct JobInput {
     /// The thing to do for each row.
     pub action: JobAction,
     /// The rows.
-    pub subjects: Subjects,
+    pub subjects: JobSubjects,
     /// Whether the rows are only checked.
     pub dry_run: bool,
     /// A name for lists, such as that of the file. It is cut after 255 characters.
@@ -39,7 +39,7 @@ pub enum JobAction {
     Import {
         /// The treatment of a username that exists.
         #[serde(default)]
-        existing: Existing,
+        existing: ExistingUserPolicy,
         /// The email for each new, enabled user. A row without an address then fails.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         invitation: Option<Invitation>,
@@ -76,7 +76,7 @@ pub enum JobAction {
 /// The treatment of an imported row whose username exists.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Existing {
+pub enum ExistingUserPolicy {
     /// The user stays as they are.
     #[default]
     Skip,
@@ -97,7 +97,7 @@ pub struct Invitation {
 
 /// The rows of a job.
 #[derive(Clone, Debug)]
-pub enum Subjects {
+pub enum JobSubjects {
     /// The users to import.
     Rows(Vec<ImportRow>),
     /// The users with these ids.

@@ -1,6 +1,6 @@
 //! Sorts the passwords of an import, and finds the users whom an earlier import gave a placeholder as their password.
 
-use keyraft_core::{Error, UserRecord, identity::actor::Resource};
+use keyraft_core::{Error, UserRecord, identity::actor::AdminResource};
 use keyraft_model::JsonObject;
 use keyraft_realm::{
     admin_roles::Permission,
@@ -9,7 +9,7 @@ use keyraft_realm::{
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::{Existing, ImportRow, Problem, step::Step, stored::Item};
+use super::{ExistingUserPolicy, ImportRow, Problem, step::Step, stored::Item};
 use crate::users::{CredentialInput, UserInput};
 
 /// The numbers of an import's rows, by what they have in the password's place.
@@ -96,14 +96,14 @@ impl Step<'_> {
         &self,
         record: &UserRecord,
         item: &Item,
-        existing: Existing,
+        existing: ExistingUserPolicy,
     ) -> Result<(), Error> {
         let Self { admin, actor, realm, job, .. } = self;
         let Some(text) = item.password.as_ref().and_then(|password| password.text.as_deref()) else {
             return Ok(());
         };
         // Prevents password guessing by a caller who could not simply set this user's password.
-        if !actor.may(realm, Permission::ResetPassword, Resource::UserRecord(record))
+        if !actor.may(realm, Permission::ResetPassword, AdminResource::UserRecord(record))
             || actor.require_permissions_of_user(realm, record).is_err()
         {
             return Ok(());
@@ -112,7 +112,7 @@ impl Step<'_> {
         let Some(stored) = admin.password_made_from(&realm.id, id, text, &actor.request().ip).await? else {
             return Ok(());
         };
-        if existing == Existing::Skip {
+        if existing == ExistingUserPolicy::Skip {
             let rule = "An earlier import made this placeholder or hash text the user's password. Update the user to correct it.";
             return Err(invalid("password", rule));
         }

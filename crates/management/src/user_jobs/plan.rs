@@ -11,7 +11,7 @@ use keyraft_realm::representation::merge::invalid;
 use keyraft_store::{UserQuery, users::search};
 
 use super::{
-    ImportRow, JobAction, MAX_ROWS, PasswordCounts, Problem, Subjects, passwords,
+    ImportRow, JobAction, MAX_ROWS, PasswordCounts, Problem, JobSubjects, passwords,
     stored::{self, Item, PART_ROWS},
 };
 use crate::lists::visible::restrict;
@@ -41,10 +41,10 @@ pub(super) async fn of(
     actor: &Actor,
     realm: &RealmView,
     action: &JobAction,
-    subjects: Subjects,
+    subjects: JobSubjects,
 ) -> Result<Plan, Error> {
     let mut users = match (matches!(action, JobAction::Import { .. }), subjects) {
-        (true, Subjects::Rows(rows)) => {
+        (true, JobSubjects::Rows(rows)) => {
             let naming = Naming {
                 email_as_username: realm.registration_email_as_username,
                 unique_email: !realm.duplicate_emails_allowed,
@@ -53,13 +53,13 @@ pub(super) async fn of(
             check_total(rows.len())?;
             return encode(move || imported(rows, naming)).await;
         }
-        (false, Subjects::Users(ids)) => {
+        (false, JobSubjects::Users(ids)) => {
             check_total(ids.len())?;
             let mut seen = HashSet::new();
             let distinct = ids.into_iter().filter(|id| seen.insert(id.clone()));
             distinct.map(|id| Item { id, username: String::new(), row: None, password: None }).collect()
         }
-        (false, Subjects::Matching(query)) => matching(core, actor, realm, &query).await?,
+        (false, JobSubjects::Matching(query)) => matching(core, actor, realm, &query).await?,
         _ => {
             return Err(invalid(
                 "",

@@ -55,12 +55,12 @@ impl Counts {
         self.created + self.done + self.skipped + self.failed
     }
 
-    pub(super) fn add(&mut self, outcome: Outcome) {
+    pub(super) fn add(&mut self, outcome: RowOutcome) {
         *match outcome {
-            Outcome::Created => &mut self.created,
-            Outcome::Done => &mut self.done,
-            Outcome::Skipped => &mut self.skipped,
-            Outcome::Failed => &mut self.failed,
+            RowOutcome::Created => &mut self.created,
+            RowOutcome::Done => &mut self.done,
+            RowOutcome::Skipped => &mut self.skipped,
+            RowOutcome::Failed => &mut self.failed,
         } += 1;
     }
 }
@@ -68,7 +68,7 @@ impl Counts {
 /// The outcome of a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Outcome {
+pub enum RowOutcome {
     /// An import created the user.
     Created,
     /// A bulk action was applied, or an import updated the user.
@@ -79,7 +79,7 @@ pub enum Outcome {
     Failed,
 }
 
-impl Outcome {
+impl RowOutcome {
     /// Every outcome.
     pub const ALL: [Self; 4] = [Self::Created, Self::Done, Self::Skipped, Self::Failed];
 
@@ -111,8 +111,8 @@ pub struct RowResult {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub user_id: Option<UserId>,
     /// The outcome.
-    pub outcome: Outcome,
-    /// The reasons for [`Outcome::Failed`].
+    pub outcome: RowOutcome,
+    /// The reasons for [`RowOutcome::Failed`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub problems: Vec<Problem>,
     /// The thing that a new user's row had in the password's place.

@@ -4,7 +4,7 @@ use keyraft_core::{
     Error, RealmView, UserRecord,
     identity::actor::Actor,
     services::mail::{
-        MailError, Message,
+        MailError, MailMessage,
         content::{EmailContent, EmailContext},
     },
 };
@@ -13,9 +13,9 @@ use keyraft_realm::representation::merge::invalid;
 use serde_json::{Value, json};
 
 use super::{
-    Invitation, JobAction, Outcome, Problem, RowResult,
+    Invitation, JobAction, RowOutcome, Problem, RowResult,
     stored::{self, Definition, Item},
-    worker::Texts,
+    worker::JobTexts,
 };
 use crate::{
     Administration,
@@ -29,7 +29,7 @@ pub(super) struct Step<'a> {
     pub(super) actor: &'a Actor,
     pub(super) realm: &'a RealmView,
     pub(super) job: &'a Definition,
-    pub(super) texts: Texts,
+    pub(super) texts: JobTexts,
     /// Whether an interrupted turn may have worked on this row.
     pub(super) is_repeated: bool,
 }
@@ -48,7 +48,7 @@ impl Step<'_> {
             line: item.row.as_ref().map_or(position + 1, |row| row.line),
             username: stored::shortened(&item.username),
             user_id: None,
-            outcome: Outcome::Failed,
+            outcome: RowOutcome::Failed,
             problems: Vec::new(),
             password: None,
         };
@@ -152,7 +152,7 @@ impl EmailContext for Step<'_> {
         false
     }
 
-    fn render(&self, to: &str, reader: &User, content: EmailContent<'_>) -> Message {
+    fn render(&self, to: &str, reader: &User, content: EmailContent<'_>) -> MailMessage {
         (self.texts.email)(self.realm, self.base_url(), to, reader, content)
     }
 }

@@ -2,7 +2,7 @@
 
 use keyraft_core::{Core, Error};
 use keyraft_model::{EntityKind, UnixMs, UserId};
-use keyraft_store::user_jobs::{self, Key, Record};
+use keyraft_store::user_jobs::{self, UserJobKey, UserJobRecord};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{
@@ -70,7 +70,7 @@ pub(super) fn shortened(name: &str) -> String {
     name.chars().take(MAX_NAME).collect()
 }
 
-pub(super) fn status(record: &Record) -> Result<UserJob, Error> {
+pub(super) fn status(record: &UserJobRecord) -> Result<UserJob, Error> {
     let state = record.state.ok_or(Error::NotFound(EntityKind::Job))?;
     let Definition { label, action, dry_run, total, author, passwords } = decode(&record.doc)?;
     let Progress { counts, error, .. } = decode(&record.progress)?;
@@ -93,12 +93,12 @@ pub(super) fn status(record: &Record) -> Result<UserJob, Error> {
 /// Writes an input under a record that nobody can see, and that expires unless the caller replaces it.
 pub(super) async fn write_input(
     core: &Core,
-    key: Key,
+    key: UserJobKey,
     now: UnixMs,
     parts: Vec<String>,
-) -> Result<Record, Error> {
+) -> Result<UserJobRecord, Error> {
     let (author, doc, progress) = Default::default();
-    let draft = Record { key, state: None, author, time: now, due: now.plus(INPUT_RETENTION), doc, progress };
+    let draft = UserJobRecord { key, state: None, author, time: now, due: now.plus(INPUT_RETENTION), doc, progress };
     core.write(async |tx| user_jobs::put(&tx, &draft).await).await?;
     let (mut parts, mut batch, mut bytes) = ((0..).zip(parts).peekable(), Vec::new(), 0);
     while let Some((number, part)) = parts.next() {

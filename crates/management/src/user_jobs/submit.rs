@@ -3,13 +3,13 @@
 use futures::future::BoxFuture;
 use keyraft_core::{
     Error, RealmView,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
-use keyraft_model::{EntityKind, Operation, UnixMs};
+use keyraft_model::{EntityKind, OperationType, UnixMs};
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
 use keyraft_store::{
     Tx,
-    user_jobs::{self, Key, Record},
+    user_jobs::{self, UserJobKey, UserJobRecord},
 };
 use serde_json::json;
 
@@ -65,7 +65,7 @@ impl Administration<'_> {
                 Definition { label: stored::shortened(&label), action, dry_run, total, author, passwords };
             let record = running(draft.key, owner, now, &definition)?;
             let job = stored::status(&record)?;
-            let audit = audit(actor, realm, Operation::Create, "").created(&job.id).verbatim(|| json!(job));
+            let audit = audit(actor, realm, OperationType::Create, "").created(&job.id).verbatim(|| json!(job));
             let written = self.write_audited(&audit, async |tx| admit(&tx, actor, &record).await).await;
             if matches!(written, Err(Error::Invalid { .. })) {
                 user_jobs::delete(&self.store, &record.key).await?;
@@ -97,7 +97,7 @@ impl Administration<'_> {
         self.check_job(actor, realm, &definition.action).await?;
         let now = self.sessions.view().await?.now();
         let record = &running(checked.key, owner, now, &definition)?;
-        self.write_audited(&audit(actor, realm, Operation::Action, &format!("/{id}/run")), async |tx| {
+        self.write_audited(&audit(actor, realm, OperationType::Action, &format!("/{id}/run")), async |tx| {
             let found =
                 user_jobs::find(&tx, &record.key, now).await?.ok_or(Error::NotFound(EntityKind::Job))?;
             if !matches!(stored::status(&found)?, UserJob { dry_run: true, state: JobState::Finished, .. }) {
@@ -114,7 +114,7 @@ impl Administration<'_> {
     async fn check_job(&self, actor: &Actor, realm: &RealmView, action: &JobAction) -> Result<(), Error> {
         match action {
             JobAction::Import { invitation, .. } => {
-                actor.require(realm, Permission::CreateUsers, Resource::AllUsers)?;
+                actor.require(realm, Permission::CreateUsers, AdminResource::AllUsers)?;
                 invitation.iter().try_for_each(|invitation| self.check_job_invitation(realm, invitation))?;
             }
             JobAction::Invite(invitation) => self.check_job_invitation(realm, invitation)?,
@@ -147,7 +147,7 @@ impl Administration<'_> {
 }
 
 /// Stores a running job. The room is checked again, because parallel requests all pass the first check.
-async fn admit(tx: &Tx, actor: &Actor, record: &Record) -> Result<(), Error> {
+async fn admit(tx: &Tx, actor: &Actor, record: &UserJobRecord) -> Result<(), Error> {
     check_room(actor, &user_jobs::running_authors(tx, &record.key.realm).await?)?;
     Ok(user_jobs::put(tx, record).await?)
 }
@@ -182,7 +182,7 @@ fn check_number(field: &str, chosen: usize) -> Result<(), Error> {
     }
 }
 
-fn running(key: Key, author: String, now: UnixMs, definition: &Definition) -> Result<Record, Error> {
+fn running(key: UserJobKey, author: String, now: UnixMs, definition: &Definition) -> Result<UserJobRecord, Error> {
     let (doc, progress) = (stored::encode(definition)?, stored::encode(&Progress::default())?);
-    Ok(Record { key, state: Some(JobState::Running), author, time: now, due: now, doc, progress })
+    Ok(UserJobRecord { key, state: Some(JobState::Running), author, time: now, due: now, doc, progress })
 }

@@ -9,15 +9,15 @@ use keyraft_core::{Core, Error};
 use keyraft_model::{DurationMs, EntityKind};
 use keyraft_store::{
     leases::LeaseRenewal,
-    user_jobs::{self, Key, Lease, rows::StoredResult},
+    user_jobs::{self, UserJobKey, UserJobLease, rows::StoredResult},
 };
 use tokio::time::Instant;
 
 use super::{
-    INPUT_RETENTION, JobState, Outcome, RETENTION,
+    INPUT_RETENTION, JobState, RowOutcome, RETENTION,
     step::{Report, Step},
     stored::{self, Definition, Item, PART_ROWS, Progress},
-    worker::Texts,
+    worker::JobTexts,
 };
 use crate::AdministrationExt as _;
 
@@ -50,8 +50,8 @@ enum End {
 /// A claimed job.
 pub(super) struct Turn {
     core: Core,
-    texts: Texts,
-    lease: Lease,
+    texts: JobTexts,
+    lease: UserJobLease,
     /// The number of claims since the last result, including this one.
     claims: i64,
     progress: Progress,
@@ -61,9 +61,9 @@ pub(super) struct Turn {
 
 impl Turn {
     /// Claims a job, unless another node is faster.
-    pub(super) async fn claim(core: &Core, texts: Texts, key: Key) -> Result<Option<Self>, Error> {
+    pub(super) async fn claim(core: &Core, texts: JobTexts, key: UserJobKey) -> Result<Option<Self>, Error> {
         let (lease, now) =
-            (Lease { key, holder: keyraft_crypto::random::uuid() }, core.sessions.view().await?.now());
+            (UserJobLease { key, holder: keyraft_crypto::random::uuid() }, core.sessions.view().await?.now());
         let claimed =
             core.write(async |tx| user_jobs::claim(&tx, &lease, now, now.plus(LEASE)).await).await?;
         let Some((claims, progress)) = claimed else { return Ok(None) };
@@ -127,7 +127,7 @@ impl Turn {
             let step = Step { admin: core.admin(), actor, realm, job: &job, texts: self.texts, is_repeated };
             let report = step.run(position, &item).await?;
             self.count(position, &report)?;
-            let may_have_written = !job.dry_run && report.result.outcome != Outcome::Skipped;
+            let may_have_written = !job.dry_run && report.result.outcome != RowOutcome::Skipped;
             if may_have_written || items.len() == 0 {
                 if !self.save().await? {
                     return Ok(End::Lost);
@@ -198,7 +198,7 @@ impl Turn {
     }
 }
 
-async fn renew(core: &Core, lease: &Lease) -> Result<bool, Error> {
+async fn renew(core: &Core, lease: &UserJobLease) -> Result<bool, Error> {
     let now = core.sessions.view().await?.now();
     Ok(user_jobs::renew(&core.store, lease, now.plus(LEASE)).await?)
 }

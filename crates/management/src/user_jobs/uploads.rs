@@ -3,11 +3,11 @@
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use keyraft_core::{
     Error, RealmView,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
 use keyraft_model::EntityKind;
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
-use keyraft_store::user_jobs::{self, Record};
+use keyraft_store::user_jobs::{self, UserJobRecord};
 use serde::{Deserialize, Serialize};
 
 use super::{author, key, stored};
@@ -59,7 +59,7 @@ impl Administration<'_> {
         let draft = stored::write_input(self, key, now, parts(&upload.bytes)).await?;
         let doc =
             stored::encode(&Description { name: stored::shortened(&upload.name), size: upload.bytes.len() })?;
-        let record = Record { author, doc, ..draft };
+        let record = UserJobRecord { author, doc, ..draft };
         self.write(async |tx| user_jobs::put(&tx, &record).await).await?;
         Ok(record.key.id)
     }
@@ -91,7 +91,7 @@ impl Administration<'_> {
         Ok(user_jobs::delete(&self.store, &record.key).await?)
     }
 
-    async fn own_upload(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<Option<Record>, Error> {
+    async fn own_upload(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<Option<UserJobRecord>, Error> {
         let author = require_importer(actor, realm)?;
         let now = self.sessions.view().await?.now();
         let found = user_jobs::find(&self.store, &key(realm, id), now).await?;
@@ -104,6 +104,6 @@ fn parts(bytes: &[u8]) -> Vec<String> {
 }
 
 fn require_importer(actor: &Actor, realm: &RealmView) -> Result<String, Error> {
-    actor.require(realm, Permission::CreateUsers, Resource::AllUsers)?;
+    actor.require(realm, Permission::CreateUsers, AdminResource::AllUsers)?;
     author::id_of(actor)
 }

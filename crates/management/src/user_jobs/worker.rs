@@ -8,7 +8,7 @@ use keyraft_core::{
     runtime::{failures::FailureStreak, supervised_tasks::TaskHeartbeat},
     services::{
         jobs::Job,
-        mail::{Message, content::EmailContent},
+        mail::{MailMessage, content::EmailContent},
     },
 };
 use keyraft_model::User;
@@ -24,15 +24,15 @@ const LOOK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The functions that need the message bundles.
 #[derive(Clone, Copy, Debug)]
-pub struct Texts {
+pub struct JobTexts {
     /// Renders an email from the realm, its base URL, the address, the reader and the content.
-    pub email: fn(&RealmView, &str, &str, &User, EmailContent<'_>) -> Message,
+    pub email: fn(&RealmView, &str, &str, &User, EmailContent<'_>) -> MailMessage,
     /// Describes an error to an administrator.
     pub describe: fn(&Error) -> Vec<Problem>,
 }
 
 /// Works on jobs until the store is closed.
-pub fn run(core: Core, texts: Texts, heartbeat: TaskHeartbeat) -> BoxFuture<'static, ()> {
+pub fn run(core: Core, texts: JobTexts, heartbeat: TaskHeartbeat) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let mut turns = JoinSet::new();
         let mut failures = FailureStreak::new("search for user jobs");
@@ -54,7 +54,7 @@ pub fn run(core: Core, texts: Texts, heartbeat: TaskHeartbeat) -> BoxFuture<'sta
     })
 }
 
-async fn claim(core: &Core, texts: Texts, turns: &mut JoinSet<()>) -> Result<(), Error> {
+async fn claim(core: &Core, texts: JobTexts, turns: &mut JoinSet<()>) -> Result<(), Error> {
     let now = core.sessions.view().await?.now();
     for key in user_jobs::claimable(&core.store, now).await? {
         if turns.len() >= CONCURRENT {

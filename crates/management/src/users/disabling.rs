@@ -5,10 +5,10 @@
 use futures::future::BoxFuture;
 use keyraft_core::{
     Error, RealmView, UserRecord,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
 use keyraft_model::{
-    EntityKind, Operation, User, UserId, user::Blocker, user_attribute::OFFBOARDING_REFUSED,
+    EntityKind, OperationType, User, UserId, user::Blocker, user_attribute::OFFBOARDING_REFUSED,
 };
 use keyraft_realm::admin_roles::Permission;
 use keyraft_store::users;
@@ -79,7 +79,7 @@ impl Administration<'_> {
                 return in_directory;
             }
             let input = UserInput { enabled: Some(false), ..UserInput::default() };
-            let audit = actor.audit_user(realm, Operation::Update, id, "").input(&input);
+            let audit = actor.audit_user(realm, OperationType::Update, id, "").input(&input);
             self.write_audited(&audit, async |tx| {
                 let mut found =
                     users::load(&tx, &realm.id, id).await?.ok_or(Error::NotFound(EntityKind::User))?;
@@ -123,7 +123,7 @@ impl Administration<'_> {
         record: &UserRecord,
     ) -> Result<(), Error> {
         let permission = if actor.is_provisioner() { Permission::ViewUsers } else { Permission::ManageUsers };
-        actor.require(realm, permission, Resource::UserRecord(record))?;
+        actor.require(realm, permission, AdminResource::UserRecord(record))?;
         let id = &record.user.id;
         // Prevents a lockout by a stolen token: a full administrator is signed out once, and can then revoke it.
         if record.user.attribute(OFFBOARDING_REFUSED).is_some()
@@ -134,7 +134,7 @@ impl Administration<'_> {
             return Ok(());
         }
         Box::pin(self.end_all_sessions(actor, realm, id)).await?;
-        let audit = actor.audit_user(realm, Operation::Action, id, "/logout");
+        let audit = actor.audit_user(realm, OperationType::Action, id, "/logout");
         let mark = |user: &mut User| {
             user.attributes.insert(OFFBOARDING_REFUSED.into(), vec!["true".into()]);
         };
@@ -151,7 +151,7 @@ impl Administration<'_> {
         realm: &RealmView,
         max: i64,
     ) -> Result<Vec<User>, Error> {
-        actor.require(realm, Permission::ViewUsers, Resource::Realm)?;
+        actor.require(realm, Permission::ViewUsers, AdminResource::Realm)?;
         let attributes = vec![(OFFBOARDING_REFUSED.to_owned(), "true".to_owned())];
         let query = UserQuery { attributes, enabled: Some(true), ..UserQuery::default() };
         let found = users::search::search(&self.store, &realm.id, &query, 0, max).await?;
@@ -173,6 +173,6 @@ fn require_may_disable(actor: &Actor, realm: &RealmView, record: &UserRecord) ->
     if actor.may_offboard(realm, &record.user) {
         return Ok(());
     }
-    actor.require(realm, Permission::ManageUsers, Resource::UserRecord(record))?;
+    actor.require(realm, Permission::ManageUsers, AdminResource::UserRecord(record))?;
     actor.require_permissions_of_user(realm, record)
 }

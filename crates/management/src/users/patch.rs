@@ -2,16 +2,16 @@
 
 use keyraft_core::{
     Error, RealmView, UserRecord,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
-use keyraft_model::{JsonObject, Operation, User};
+use keyraft_model::{JsonObject, OperationType, User};
 use keyraft_realm::{
     admin_roles::Permission,
     representation::{
         input::Input,
         merge_patch::{fields, merge, removed, require_kept},
     },
-    user_profile::{self, Editor, ROOT},
+    user_profile::{self, ProfileEditor, ROOT},
 };
 use serde_json::{Value, json};
 
@@ -30,13 +30,13 @@ impl Administration<'_> {
         record: &UserRecord,
         UserPatch(patch): &UserPatch,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageUsers, Resource::UserRecord(record))?;
+        actor.require(realm, Permission::ManageUsers, AdminResource::UserRecord(record))?;
         if patch.get("credentials").and_then(Value::as_array).is_some_and(|new| !new.is_empty()) {
             may_have_credentials(&record.user)?;
         }
         require_kept(patch, "username")?;
         let audit =
-            actor.audit_user(realm, Operation::Update, &record.user.id, "").patch(UserInput::CLASS, patch);
+            actor.audit_user(realm, OperationType::Update, &record.user.id, "").patch(UserInput::CLASS, patch);
         self.update_user_with(actor, &audit, realm, record, &[], &|stored| as_update(stored, patch)).await
     }
 
@@ -52,16 +52,16 @@ impl Administration<'_> {
         edit: &(dyn Fn(&User) -> Result<UserInput, Error> + Sync),
         memberships: &[MembershipChange<'_>],
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageUsers, Resource::UserRecord(record))?;
+        actor.require(realm, Permission::ManageUsers, AdminResource::UserRecord(record))?;
         let mut input = edit(&record.user)?;
         if !input.credentials().is_empty() {
             may_have_credentials(&record.user)?;
         }
         // Prevents disclosure: a directory's input repeats the stored attributes, also those that administrators may not view.
         if let Some(attributes) = input.attributes.as_mut().filter(|_| input.is_authoritative) {
-            attributes.0.retain(|name, _| realm.profile().may_view(name, Editor::Admin));
+            attributes.0.retain(|name, _| realm.profile().may_view(name, ProfileEditor::Admin));
         }
-        let audit = actor.audit_user(realm, Operation::Update, &record.user.id, "").input(&input);
+        let audit = actor.audit_user(realm, OperationType::Update, &record.user.id, "").input(&input);
         let audit = self.check_memberships(actor, realm, Some(audit), memberships).await?;
         Box::pin(self.update_user_with(actor, &audit, realm, record, memberships, edit)).await
     }
@@ -74,7 +74,7 @@ impl Administration<'_> {
         record: &UserRecord,
         UserPatch(patch): &UserPatch,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageUsers, Resource::UserRecord(record))?;
+        actor.require(realm, Permission::ManageUsers, AdminResource::UserRecord(record))?;
         validate_update(&self.store, realm, record, &as_update(&record.user, patch)?, actor).await.map(drop)
     }
 }

@@ -2,11 +2,11 @@
 
 use keyraft_core::{
     Error, RealmView,
-    auth::removal::Removal,
-    identity::actor::{Actor, Resource},
+    auth::removal::RemovalReason,
+    identity::actor::{Actor, AdminResource},
     storage::read::is_unstorable,
 };
-use keyraft_model::{EntityKind, Operation, ResourceType, User, UserId, text::lower, user::RemovedUser};
+use keyraft_model::{EntityKind, OperationType, ResourceType, User, UserId, text::lower, user::RemovedUser};
 use keyraft_realm::{admin_roles::Permission, representation::input::Input as _};
 use keyraft_store::removed_users;
 use serde_json::json;
@@ -25,10 +25,10 @@ impl Administration<'_> {
     pub async fn delete_user(&self, actor: &Actor, realm: &RealmView, user: &User) -> Result<(), Error> {
         self.require_user(actor, realm, Permission::ManageUsers, &user.id).await?;
         let audit = actor
-            .audit_user(realm, Operation::Delete, &user.id, "")
+            .audit_user(realm, OperationType::Delete, &user.id, "")
             .representation(UserInput::CLASS, || json!({"id": user.id, "username": user.username}));
         Box::pin(self.delete_entry_as(actor, realm, &user.id)).await?;
-        self.remove_user(actor, &audit, realm, &user.id, Removal::Final).await
+        self.remove_user(actor, &audit, realm, &user.id, RemovalReason::Final).await
     }
 
     /// Lists a page of the markers of deleted users by username. `search` is a whole id, username or email address.
@@ -43,7 +43,7 @@ impl Administration<'_> {
         first: i64,
         max: i64,
     ) -> Result<Vec<RemovedUser>, Error> {
-        actor.require(realm, Permission::ViewUsers, Resource::Realm)?;
+        actor.require(realm, Permission::ViewUsers, AdminResource::Realm)?;
         let max = max.min(MAX_PAGE);
         match search {
             None => Ok(removed_users::list(&self.store, &realm.id, first, max).await?),
@@ -67,9 +67,9 @@ impl Administration<'_> {
         realm: &RealmView,
         id: &UserId,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageUsers, Resource::Realm)?;
+        actor.require(realm, Permission::ManageUsers, AdminResource::Realm)?;
         let audit =
-            actor.audit(realm, Operation::Delete, ResourceType::Custom, format_args!("removed-users/{id}"));
+            actor.audit(realm, OperationType::Delete, ResourceType::Custom, format_args!("removed-users/{id}"));
         self.write_audited(&audit, async |tx| {
             let existed = !is_unstorable(id.as_str()) && removed_users::delete(&tx, &realm.id, id).await?;
             if existed { Ok(()) } else { Err(Error::NotFound(EntityKind::User)) }

@@ -3,20 +3,20 @@
 use keyraft_core::{
     Error, RealmView,
     identity::{
-        actor::{Actor, Resource},
+        actor::{Actor, AdminResource},
         audit::Audit,
     },
     services::webhooks::{self, request, retention},
     storage::read::is_unstorable,
 };
-use keyraft_model::{ClientUuid, EntityKind, Operation};
+use keyraft_model::{ClientUuid, EntityKind, OperationType};
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
-use keyraft_store::webhook_messages::{self, Queue};
+use keyraft_store::webhook_messages::{self, WebhookQueue};
 use serde_json::{Value, json};
 
 use super::{audit, find, queue};
 use crate::{Administration, provisioning};
-pub use keyraft_store::webhook_messages::{Attempt, Message, State as MessageState};
+pub use keyraft_store::webhook_messages::{DeliveryAttempt, WebhookMessage, MessageState};
 
 /// The deepest row that paging reaches.
 const MAX_LISTED: usize = 10_100;
@@ -34,11 +34,11 @@ pub enum Outbox {
 
 impl Outbox {
     /// Checks that the actor may read or change the messages, and returns their queue.
-    fn open(&self, actor: &Actor, realm: &RealmView, writes: bool) -> Result<Queue, Error> {
+    fn open(&self, actor: &Actor, realm: &RealmView, writes: bool) -> Result<WebhookQueue, Error> {
         match self {
             Self::Webhook(id) => {
                 let permission = if writes { Permission::ManageEvents } else { Permission::ViewEvents };
-                actor.require(realm, permission, Resource::Realm)?;
+                actor.require(realm, permission, AdminResource::Realm)?;
                 Ok(queue(realm, find(realm, id)?))
             }
             Self::Provisioning(client) => {
@@ -50,14 +50,14 @@ impl Outbox {
 
     fn audit(&self, actor: &Actor, realm: &RealmView, below: &str) -> Audit {
         match self {
-            Self::Webhook(id) => audit(actor, realm, Operation::Action, &format!("{id}{below}")),
-            Self::Provisioning(client) => provisioning::audit(actor, realm, Operation::Action, client, below),
+            Self::Webhook(id) => audit(actor, realm, OperationType::Action, &format!("{id}{below}")),
+            Self::Provisioning(client) => provisioning::audit(actor, realm, OperationType::Action, client, below),
         }
     }
 }
 
 /// Returns a message as the admin API shows it. Only a message that was read by its id has a payload.
-pub fn represent_message(message: &Message) -> Value {
+pub fn represent_message(message: &WebhookMessage) -> Value {
     let mut shown = json!({
         "id": message.id,
         "type": message.kind,
@@ -87,7 +87,7 @@ impl Administration<'_> {
         state: Option<MessageState>,
         first: usize,
         max: usize,
-    ) -> Result<Vec<Message>, Error> {
+    ) -> Result<Vec<WebhookMessage>, Error> {
         let queue = outbox.open(actor, realm, false)?;
         let end = first.saturating_add(max);
         let Some(limit) = i64::try_from(end).ok().filter(|_| end <= MAX_LISTED) else {
@@ -131,7 +131,7 @@ impl Administration<'_> {
         realm: &RealmView,
         outbox: &Outbox,
         message: &str,
-    ) -> Result<Message, Error> {
+    ) -> Result<WebhookMessage, Error> {
         let queue = outbox.open(actor, realm, false)?;
         if is_unstorable(message) {
             return Err(Error::NotFound(EntityKind::Message));
@@ -203,8 +203,8 @@ impl Administration<'_> {
     ///
     /// # Errors
     /// [`Error::Denied`], [`Error::NotFound`]. A failed request is a message in the state `failed`.
-    pub async fn test_webhook(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<Message, Error> {
-        actor.require(realm, Permission::ManageEvents, Resource::Realm)?;
+    pub async fn test_webhook(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<WebhookMessage, Error> {
+        actor.require(realm, Permission::ManageEvents, AdminResource::Realm)?;
         let webhook = find(realm, id)?;
         let now = self.sessions.view().await?.now();
         let event = keyraft_crypto::random::uuid();
@@ -213,7 +213,7 @@ impl Administration<'_> {
             webhooks::message(&realm.id, &realm.name, webhook, &event, now, "webhook.test", &data);
         let outcome = request::send(self, realm, webhook, &message, now).await;
         request::settle(&mut message, outcome, false, request::ATTEMPTS);
-        let audit = audit(actor, realm, Operation::Action, &format!("{id}/test"));
+        let audit = audit(actor, realm, OperationType::Action, &format!("{id}/test"));
         let logged = std::slice::from_ref(&message);
         self.write_audited(&audit, async |tx| webhook_messages::insert(&tx, logged).await).await?;
         Ok(message)

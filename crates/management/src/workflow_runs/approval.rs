@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use keyraft_core::{
     Core, Error, RealmView,
-    identity::{actor::Actor, workflows::Resolved},
+    identity::{actor::Actor, workflows::ResolvedWorkflow},
 };
 use keyraft_crypto::digest::sha256_base64url;
 use keyraft_model::{
@@ -17,7 +17,7 @@ use keyraft_model::{
 use keyraft_realm::admin_roles::{MASTER, Permission};
 use keyraft_store::{
     Tx, realm_parts,
-    workflows::{self, Approval, NEVER, State},
+    workflows::{self, WorkflowApproval, NEVER, WorkflowState},
 };
 use serde::{Deserialize, Serialize};
 
@@ -56,22 +56,22 @@ struct Document {
 }
 
 impl Document {
-    fn of(state: &State) -> Option<Self> {
+    fn of(state: &WorkflowState) -> Option<Self> {
         serde_json::from_str(state.approval.as_deref()?).ok()
     }
 }
 
 /// A workflow that is as its author saved it.
 pub(super) struct Approved<'a> {
-    pub(super) resolved: Resolved<'a>,
+    pub(super) resolved: ResolvedWorkflow<'a>,
     pub(super) author: Option<Author>,
 }
 
 impl<'a> Approved<'a> {
-    pub(super) async fn of(core: &Core, realm: &'a RealmView, state: &State) -> Result<Option<Self>, Error> {
+    pub(super) async fn of(core: &Core, realm: &'a RealmView, state: &WorkflowState) -> Result<Option<Self>, Error> {
         let saved = Document::of(state);
         let Some((workflow, saved)) = realm.workflow(&state.id).zip(saved) else { return Ok(None) };
-        let resolved = Resolved::of(core, realm, workflow).await?;
+        let resolved = ResolvedWorkflow::of(core, realm, workflow).await?;
         let is_same = saved.digest == sha256_base64url(workflow.outline.as_bytes())
             && saved.names.iter().zip(names(&resolved)).all(|((saved_name, saved_id), (name, id))| {
                 *saved_name == name || (id.is_some() && *saved_id == id)
@@ -106,7 +106,7 @@ impl<'a> Approved<'a> {
     }
 }
 
-fn names(resolved: &Resolved<'_>) -> Vec<(String, Option<String>)> {
+fn names(resolved: &ResolvedWorkflow<'_>) -> Vec<(String, Option<String>)> {
     resolved
         .workflow
         .names
@@ -116,11 +116,11 @@ fn names(resolved: &Resolved<'_>) -> Vec<(String, Option<String>)> {
         .collect()
 }
 
-fn approval(resolved: &Resolved<'_>, author: Option<Author>, now: UnixMs) -> Result<Approval, Error> {
+fn approval(resolved: &ResolvedWorkflow<'_>, author: Option<Author>, now: UnixMs) -> Result<WorkflowApproval, Error> {
     let workflow = resolved.workflow;
     let document =
         Document { author, digest: sha256_base64url(workflow.outline.as_bytes()), names: names(resolved) };
-    Ok(Approval {
+    Ok(WorkflowApproval {
         workflow: workflow.id.clone(),
         doc: serde_json::to_string(&document).map_err(|error| Error::Internal(error.to_string()))?,
         search_at: workflow.schedule.map_or(NEVER, |schedule| now.plus(schedule.every)),
@@ -141,7 +141,7 @@ pub async fn approve_imported(
     {
         let view = Box::new(RealmView::of(parts));
         for workflow in view.workflows.iter().take(MAX_WORKFLOWS) {
-            let approval = approval(&Resolved::within(tx, &view, workflow).await?, None, now)?;
+            let approval = approval(&ResolvedWorkflow::within(tx, &view, workflow).await?, None, now)?;
             workflows::approve(tx, realm, &approval).await?;
         }
     }
@@ -156,10 +156,10 @@ impl Administration<'_> {
         realm: &RealmView,
         submitter: Submitter<'_>,
         workflow: &Workflow,
-    ) -> Result<Approval, Error> {
+    ) -> Result<WorkflowApproval, Error> {
         require_workflow_admin(actor, realm)?;
         let now = self.sessions.view().await?.now();
-        approval(&Resolved::of(self, realm, workflow).await?, Some(Author::new(actor, submitter)?), now)
+        approval(&ResolvedWorkflow::of(self, realm, workflow).await?, Some(Author::new(actor, submitter)?), now)
     }
 
     /// Lists the workflows that run in a user's name, in the realms in which the actor has every admin role.

@@ -5,17 +5,17 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use keyraft_core::{
     Core, Error, RealmView, UserRecord,
-    identity::{actor::Actor, workflows::Lending},
+    identity::{actor::Actor, workflows::StepGuardState},
 };
 use keyraft_model::{
     DurationMs, UnixMs, UserId,
-    workflow::{Reaction, ResourceKind, Step, StepKind, key},
+    workflow::{Reaction, ResourceKind, WorkflowStep, StepKind, key},
 };
 use keyraft_realm::representation::merge::invalid;
 use keyraft_store::{
     sessions::last_sign_ins,
     users,
-    workflows::runs::{self, Run},
+    workflows::runs::{self, WorkflowRun},
 };
 
 use super::{
@@ -26,7 +26,7 @@ use super::{
     lockout::{self, Loss, Risk},
     run_at,
 };
-use crate::{AdministrationExt as _, clients::ClientPatch, user_jobs::worker::Texts};
+use crate::{AdministrationExt as _, clients::ClientPatch, user_jobs::worker::JobTexts};
 
 /// The delay from which a step begins a new chain of runs. A cycle that slow is a routine, such as a yearly review.
 const NEW_CHAIN: DurationMs = DurationMs::from_secs(3_600);
@@ -42,7 +42,7 @@ const MAX_REASON: usize = 500;
 /// A due run, with everything that its step needs.
 pub(super) struct Attempt<'a> {
     pub(super) core: &'a Core,
-    pub(super) texts: Texts,
+    pub(super) texts: JobTexts,
     pub(super) base_url: &'a str,
     pub(super) realm: &'a Arc<RealmView>,
     pub(super) approved: &'a Approved<'a>,
@@ -50,10 +50,10 @@ pub(super) struct Attempt<'a> {
     /// The reason why the actor only stands in for the author.
     pub(super) lapse: Option<String>,
     /// The state of the step's guard, if it leads to admin access.
-    pub(super) lending: Option<Lending>,
+    pub(super) lending: Option<StepGuardState>,
     pub(super) now: UnixMs,
     /// The run as it was last stored.
-    pub(super) run: Run,
+    pub(super) run: WorkflowRun,
 }
 
 /// The label `outcome` of the metric.
@@ -79,7 +79,7 @@ impl Attempt<'_> {
                 let error: String =
                     messages.join(" ").chars().filter(|c| !c.is_control()).take(MAX_REASON).collect();
                 self.warn(step, &error);
-                self.advance(Some(Run { error, ..self.postponed(attempts) })).await?;
+                self.advance(Some(WorkflowRun { error, ..self.postponed(attempts) })).await?;
                 FAILED
             }
         };
@@ -88,12 +88,12 @@ impl Attempt<'_> {
         Ok(())
     }
 
-    fn warn(&self, step: &Step, reason: &str) {
+    fn warn(&self, step: &WorkflowStep, reason: &str) {
         let (realm, workflow) = (&self.realm.name, &self.approved.resolved.workflow.name);
         tracing::warn!(realm, workflow, step = %step.kind, resource = self.run.resource, reason, "workflow step failed");
     }
 
-    async fn perform(&mut self, step: &Step) -> Result<Outcome, Error> {
+    async fn perform(&mut self, step: &WorkflowStep) -> Result<Outcome, Error> {
         let resolved = &self.approved.resolved;
         if resolved.workflow.supports == ResourceKind::Clients {
             return self.change_client(step).await;
@@ -110,7 +110,7 @@ impl Attempt<'_> {
             return self.skip_to((reaction == Reaction::Start).then_some(restarted)).await;
         }
         // Prevents privilege escalation: any user who registers or edits their profile would become an administrator.
-        if self.lending == Some(Lending::Withheld) {
+        if self.lending == Some(StepGuardState::Withheld) {
             return self.give_up(step, &health::withheld()).await;
         }
         if let Some(reason) = self.lapse.clone().filter(|_| self.needs_author(step)) {
@@ -124,7 +124,7 @@ impl Attempt<'_> {
     }
 
     /// Whether a step could serve an author who has left, by giving access or by emailing a user's data to them.
-    fn needs_author(&self, step: &Step) -> bool {
+    fn needs_author(&self, step: &WorkflowStep) -> bool {
         match step.kind {
             StepKind::Restart => false,
             StepKind::NotifyUser => step.value(key::TO).is_some(),
@@ -133,7 +133,7 @@ impl Attempt<'_> {
     }
 
     /// Fails a step that cannot run until an administrator acts, or skips it if the user would keep access meanwhile.
-    async fn wait_or_give_up(&mut self, step: &Step, reason: String) -> Result<Outcome, Error> {
+    async fn wait_or_give_up(&mut self, step: &WorkflowStep, reason: String) -> Result<Outcome, Error> {
         if self.approved.resolved.workflow.precedes_removal(step) {
             self.give_up(step, &reason).await
         } else {
@@ -142,7 +142,7 @@ impl Attempt<'_> {
     }
 
     /// Continues the run without this step.
-    pub(super) async fn give_up(&mut self, step: &Step, reason: &str) -> Result<Outcome, Error> {
+    pub(super) async fn give_up(&mut self, step: &WorkflowStep, reason: &str) -> Result<Outcome, Error> {
         self.warn(step, reason);
         self.advance(self.next(step)).await.map(|_| FAILED)
     }
@@ -154,7 +154,7 @@ impl Attempt<'_> {
         Ok(last.filter(|at| *at > self.run.seen.plus(CLOCK_TOLERANCE)).map(|at| (reaction, at)))
     }
 
-    async fn change_user(&mut self, step: &Step, record: &UserRecord) -> Result<Outcome, Error> {
+    async fn change_user(&mut self, step: &WorkflowStep, record: &UserRecord) -> Result<Outcome, Error> {
         let Self { core, realm, approved, actor, .. } = *self;
         let changes = match changes::plan(&approved.resolved, step, record) {
             Ok(changes) => changes,
@@ -171,7 +171,7 @@ impl Attempt<'_> {
         Ok(DONE)
     }
 
-    async fn change_client(&mut self, step: &Step) -> Result<Outcome, Error> {
+    async fn change_client(&mut self, step: &WorkflowStep) -> Result<Outcome, Error> {
         let Self { core, realm, actor, .. } = *self;
         let Some(view) = core.client_by_id(realm, &self.run.resource.as_str().into()).await? else {
             return self.skip_to(None).await;
@@ -205,10 +205,10 @@ impl Attempt<'_> {
     }
 
     /// The run after this step; `None` after the last.
-    pub(super) fn next(&self, step: &Step) -> Option<Run> {
+    pub(super) fn next(&self, step: &WorkflowStep) -> Option<WorkflowRun> {
         let workflow = self.approved.resolved.workflow;
         let next = workflow.step_after(step)?;
-        let mut run = Run {
+        let mut run = WorkflowRun {
             seen: self.run.seen,
             chain: self.run.chain,
             ..run_at(workflow, next, &self.run.resource, self.now)
@@ -226,23 +226,23 @@ impl Attempt<'_> {
     }
 
     /// The run in the middle of this step, whose own changes may have made the condition false.
-    fn begun(&self) -> Run {
-        Run { is_delayed: false, attempts: self.run.attempts.max(1), ..self.run.renewed() }
+    fn begun(&self) -> WorkflowRun {
+        WorkflowRun { is_delayed: false, attempts: self.run.attempts.max(1), ..self.run.renewed() }
     }
 
     /// The run after a failure, which waits a minute at first and twice as long each time, up to 12 hours.
-    pub(super) fn postponed(&self, earlier_attempts: i64) -> Run {
+    pub(super) fn postponed(&self, earlier_attempts: i64) -> WorkflowRun {
         let delay = DurationMs::from_secs((60_i64 << earlier_attempts.clamp(0, 10)).min(12 * 3_600));
         let is_delayed = self.run.is_delayed || self.is_untried();
-        Run { due: self.now.plus(delay), attempts: earlier_attempts + 1, is_delayed, ..self.run.renewed() }
+        WorkflowRun { due: self.now.plus(delay), attempts: earlier_attempts + 1, is_delayed, ..self.run.renewed() }
     }
 
-    pub(super) async fn skip_to(&mut self, to: Option<Run>) -> Result<Outcome, Error> {
+    pub(super) async fn skip_to(&mut self, to: Option<WorkflowRun>) -> Result<Outcome, Error> {
         self.advance(to).await.map(|_| SKIPPED)
     }
 
     /// Replaces or ends the run. Returns `false` if it has changed since it was read.
-    pub(super) async fn advance(&mut self, to: Option<Run>) -> Result<bool, Error> {
+    pub(super) async fn advance(&mut self, to: Option<WorkflowRun>) -> Result<bool, Error> {
         let (of, from, next) = (&self.realm.id, &self.run, to.as_slice());
         let write = self.core.write(async |tx| {
             let is_claimed = runs::claim(&tx, of, from).await?;
@@ -259,7 +259,7 @@ impl Attempt<'_> {
     /// Replaces or ends the run in the transaction of an operation of the actor.
     pub(super) async fn advance_with(
         &mut self,
-        to: Option<Run>,
+        to: Option<WorkflowRun>,
         loss: Option<(UserId, Loss)>,
         operation: BoxFuture<'_, Result<(), Error>>,
     ) -> Result<(), Error> {
@@ -283,7 +283,7 @@ impl Attempt<'_> {
     }
 
     /// Keeps the stored state while it is at this step. A late failure must not reschedule the next step.
-    fn remember(&mut self, stored: Option<Run>) {
+    fn remember(&mut self, stored: Option<WorkflowRun>) {
         if let Some(run) = stored.filter(|run| run.step == self.run.step) {
             self.run = run;
         }

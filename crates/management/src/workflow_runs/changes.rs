@@ -2,15 +2,15 @@
 
 use keyraft_core::{
     Error, RealmView, RolesOf, UserRecord,
-    identity::{actor::Actor, workflows::Resolved},
+    identity::{actor::Actor, workflows::ResolvedWorkflow},
 };
 use keyraft_model::{
-    Group, JsonObject, MultiAttributes, Operation, Role, User,
-    workflow::{Step, StepKind, key, names_action},
+    Group, JsonObject, MultiAttributes, OperationType, Role, User,
+    workflow::{WorkflowStep, StepKind, key, names_action},
 };
 use keyraft_realm::{
     federation,
-    user_profile::{self, Editor},
+    user_profile::{self, ProfileEditor},
 };
 use serde_json::{Value, json};
 
@@ -39,8 +39,8 @@ pub(super) enum Change<'a> {
 
 /// Returns the changes that a step has yet to make to a user, or the reason why it cannot.
 pub(super) fn plan<'a>(
-    resolved: &Resolved<'a>,
-    step: &Step,
+    resolved: &ResolvedWorkflow<'a>,
+    step: &WorkflowStep,
     record: &UserRecord,
 ) -> Result<Vec<Change<'a>>, String> {
     if let Some(name) = step.kind.required_key().filter(|name| step.value(name).is_none()) {
@@ -94,7 +94,7 @@ pub(super) fn plan<'a>(
     })
 }
 
-fn actions(realm: &RealmView, step: &Step, user: &User) -> Result<Option<Change<'static>>, String> {
+fn actions(realm: &RealmView, step: &WorkflowStep, user: &User) -> Result<Option<Change<'static>>, String> {
     let mut due = user.required_actions.clone();
     for name in step.values(key::ACTION) {
         let is_named = |alias: &str| names_action(name, alias);
@@ -111,13 +111,13 @@ fn actions(realm: &RealmView, step: &Step, user: &User) -> Result<Option<Change<
     Ok((due != user.required_actions).then(|| Change::Patch("requiredActions", json!(due))))
 }
 
-fn attributes(realm: &RealmView, step: &Step, user: &User) -> Vec<Change<'static>> {
+fn attributes(realm: &RealmView, step: &WorkflowStep, user: &User) -> Vec<Change<'static>> {
     let (stored, profile) = (user_profile::values_of(user), realm.profile_of(user));
     let mut wanted = step.attributes();
     wanted.retain(|name, values| stored.get(name).map_or(!values.is_empty(), |held| *held != *values));
     let (declared, hidden): (MultiAttributes, MultiAttributes) = wanted.into_iter().partition(|(name, _)| {
         user_profile::ROOT.contains(&name.as_str())
-            || profile.attribute(name).is_some_and(|attribute| attribute.may_edit(Editor::Admin))
+            || profile.attribute(name).is_some_and(|attribute| attribute.may_edit(ProfileEditor::Admin))
     });
     let patch = (!declared.is_empty()).then(|| Change::Patch("attributes", json!(declared)));
     patch.into_iter().chain((!hidden.is_empty()).then_some(Change::Unmanaged(hidden))).collect()
@@ -155,7 +155,7 @@ impl Change<'_> {
                     user.attributes.extend(attributes.clone());
                     user.attributes.retain(|_, values| !values.is_empty());
                 };
-                let audit = actor.audit_user(realm, Operation::Update, id, "");
+                let audit = actor.audit_user(realm, OperationType::Update, id, "");
                 let audit = audit.verbatim(|| json!({"attributes": attributes}));
                 admin.change_user_audited(&audit, realm, id, change).await
             }

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use keyraft_core::{RealmView, identity::audit::stage::Companion};
+use keyraft_core::{RealmView, identity::audit::stage::AuditCompanion};
 use keyraft_store::{
     Error as StoreError, Tx,
     workflows::{
-        events::{self, Cause},
-        runs::{self, Run},
+        events::{self, CausingStep},
+        runs::{self, WorkflowRun},
     },
 };
 
@@ -17,15 +17,15 @@ use super::lockout::Risk;
 /// The replacement of a run by its next state.
 pub(super) struct Advance {
     pub(super) realm: Arc<RealmView>,
-    pub(super) from: Run,
+    pub(super) from: WorkflowRun,
     /// `None` ends the run.
-    pub(super) to: Option<Run>,
+    pub(super) to: Option<WorkflowRun>,
     pub(super) risk: Option<Risk>,
 }
 
 keyraft_model::redacted_debug!(Advance: from, to);
 
-impl Companion for Advance {
+impl AuditCompanion for Advance {
     fn detail(&self) -> (&'static str, &str) {
         (
             keyraft_model::workflow::EVENT_DETAIL,
@@ -41,7 +41,7 @@ impl Companion for Advance {
             if let Some(risk) = &self.risk {
                 risk.check(tx, &self.realm).await?;
             }
-            events::set_cause(tx, Cause { workflow: self.from.workflow.clone(), chain: self.from.chain + 1 });
+            events::set_cause(tx, CausingStep { workflow: self.from.workflow.clone(), chain: self.from.chain + 1 });
             Ok(())
         })
     }

@@ -5,14 +5,14 @@ use keyraft_core::{
     Core, Error, RealmView,
     identity::{
         actor::Actor,
-        workflows::{Lending, PrivilegedSteps, Resolved},
+        workflows::{StepGuardState, PrivilegedSteps, ResolvedWorkflow},
     },
 };
 use keyraft_model::{
     Component, ComponentId,
-    workflow::{Impact, LENDS_ADMIN_ACCESS, Workflow},
+    workflow::{FlawImpact, LENDS_ADMIN_ACCESS, Workflow},
 };
-use keyraft_store::workflows::{self, State};
+use keyraft_store::workflows::{self, WorkflowState};
 
 use super::{
     approval::{Approved, NOT_APPROVED},
@@ -30,7 +30,7 @@ pub struct WorkflowHealth {
     /// Its ignored fields, and its waiver.
     pub warnings: IndexSet<String>,
     /// The state of its guard, if it gives admin access.
-    pub lending: Option<Lending>,
+    pub lending: Option<StepGuardState>,
 }
 
 impl WorkflowHealth {
@@ -48,7 +48,7 @@ impl WorkflowHealth {
         core: &Core,
         realm: &RealmView,
         component: &Component,
-        state: Option<&State>,
+        state: Option<&WorkflowState>,
         privileged: &PrivilegedSteps,
     ) -> Result<Self, Error> {
         let mut health = Self::default();
@@ -66,20 +66,20 @@ impl WorkflowHealth {
         } else {
             health.stop(NOT_APPROVED.to_owned());
         }
-        for flaw in Resolved::of(core, realm, workflow).await?.flaws() {
-            let list = if flaw.impact == Impact::Ignored { &mut health.warnings } else { &mut health.errors };
+        for flaw in ResolvedWorkflow::of(core, realm, workflow).await?.flaws() {
+            let list = if flaw.impact == FlawImpact::Ignored { &mut health.warnings } else { &mut health.errors };
             list.insert(flaw.message);
         }
         health.lending = workflow.steps.iter().find_map(|step| privileged.get(&step.id).copied());
-        health.errors.extend((health.lending == Some(Lending::Withheld)).then(withheld));
+        health.errors.extend((health.lending == Some(StepGuardState::Withheld)).then(withheld));
         health
             .warnings
-            .extend((health.lending == Some(Lending::Waived)).then(|| LENDS_ADMIN_ACCESS.help.to_owned()));
+            .extend((health.lending == Some(StepGuardState::Waived)).then(|| LENDS_ADMIN_ACCESS.help.to_owned()));
         Ok(health)
     }
 }
 
-/// The reason why a step is [`Lending::Withheld`].
+/// The reason why a step is [`StepGuardState::Withheld`].
 pub(super) fn withheld() -> String {
     format!(
         "Anybody could trigger this workflow, so its steps that lead to admin access are skipped. Make it depend on a role, a \

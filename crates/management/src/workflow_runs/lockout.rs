@@ -9,7 +9,7 @@ use keyraft_realm::{
     admin_roles::{ADMIN, MASTER, REALM_MANAGEMENT},
     authz,
 };
-use keyraft_store::{Error as StoreError, Source, groups, roles, users};
+use keyraft_store::{Error as StoreError, ReadSource, groups, roles, users};
 
 use crate::{clients::is_built_in, holders::stand_ins};
 
@@ -38,7 +38,7 @@ impl Risk {
     /// Refuses the change unless an administrator remains. A service account does not replace a person.
     ///
     /// In a serializable transaction it reads the remaining administrator, so two changes cannot each rely on the other's.
-    pub(super) async fn check(&self, on: &impl Source, realm: &RealmView) -> Result<(), StoreError> {
+    pub(super) async fn check(&self, on: &impl ReadSource, realm: &RealmView) -> Result<(), StoreError> {
         let Some(found) = users::load(on, &realm.id, &self.user).await? else { return Ok(()) };
         let mut record = found.value;
         if !holds(realm, &record, &self.role) {
@@ -69,7 +69,7 @@ impl Risk {
 
 /// Refuses to disable the last holder of `role`, if one is given.
 pub(crate) async fn require_other_holder(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmView,
     user: &UserId,
     role: Option<&RoleId>,

@@ -8,8 +8,8 @@ use keyraft_core::{
     services::mail::{MailError, content::EmailContent},
 };
 use keyraft_model::{
-    Operation, User,
-    workflow::{MessagePart, Notification, Step, key},
+    OperationType, User,
+    workflow::{MessagePart, Notification, WorkflowStep, key},
 };
 use keyraft_realm::{representation::merge::invalid, user_profile};
 
@@ -19,7 +19,7 @@ use super::attempt::{Attempt, DONE, Outcome, SKIPPED};
 const MAX_ATTEMPTS: i64 = 3;
 
 impl Attempt<'_> {
-    pub(super) async fn notify(&mut self, step: &Step, user: &User) -> Result<Outcome, Error> {
+    pub(super) async fn notify(&mut self, step: &WorkflowStep, user: &User) -> Result<Outcome, Error> {
         let Self { core, realm, base_url, actor, .. } = *self;
         let Some(to) =
             step.value(key::TO).or(user.email.as_deref()).filter(|_| self.run.attempts < MAX_ATTEMPTS)
@@ -36,7 +36,7 @@ impl Attempt<'_> {
             Ok(()) => {
                 let id = self.run.resource.as_str().into();
                 let record = async {
-                    core.write_audit(&actor.audit_user(realm, Operation::Action, &id, "/notify")).await
+                    core.write_audit(&actor.audit_user(realm, OperationType::Action, &id, "/notify")).await
                 };
                 self.advance_with(self.next(step), None, Box::pin(record)).await.map(|()| DONE)
             }
@@ -49,7 +49,7 @@ impl Attempt<'_> {
         }
     }
 
-    fn notification<'s>(&self, step: &'s Step, user: &User) -> Notification<'s> {
+    fn notification<'s>(&self, step: &'s WorkflowStep, user: &User) -> Notification<'s> {
         let (workflow, values) = (self.approved.resolved.workflow, user_profile::values_of(user));
         let next = workflow.step_after(step);
         let delay = next.map(|next| next.after).unwrap_or_default();

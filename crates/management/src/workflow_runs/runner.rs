@@ -15,8 +15,8 @@ use keyraft_realm::error::chain;
 use keyraft_store::{
     leases::{self, LeaseRenewal},
     workflows::{
-        self, State,
-        events::{self, Watcher},
+        self, WorkflowState,
+        events::{self, EventWatcher},
         runs,
     },
 };
@@ -27,7 +27,7 @@ use super::{
     attempt::Attempt,
     search, triggers,
 };
-use crate::user_jobs::worker::Texts;
+use crate::user_jobs::worker::JobTexts;
 
 /// The most realms in which a node works at a time, each on one transaction.
 const CONCURRENT: usize = 4;
@@ -44,9 +44,9 @@ const PAUSE: DurationMs = DurationMs::from_secs(60);
 
 /// The parts of the runner that the binary provides.
 #[derive(Debug)]
-pub struct Settings {
+pub struct RunnerSettings {
     /// The functions that need the message bundles.
-    pub texts: Texts,
+    pub texts: JobTexts,
     /// The interval at which a node looks for due steps, up to a minute. An event wakes its own node at once.
     pub interval: Duration,
     /// The server's base URL, if it is configured.
@@ -57,12 +57,12 @@ pub struct Settings {
 
 /// Makes this node's transactions record events for workflows. Call it before requests are served.
 pub fn record_events(core: &Core) {
-    let watcher: Arc<dyn Watcher> = core.workflow_watcher.clone();
+    let watcher: Arc<dyn EventWatcher> = core.workflow_watcher.clone();
     core.store.watch_workflows(&watcher);
 }
 
 /// Runs workflows until the store is closed.
-pub fn run(core: Core, settings: Arc<Settings>, heartbeat: TaskHeartbeat) -> BoxFuture<'static, ()> {
+pub fn run(core: Core, settings: Arc<RunnerSettings>, heartbeat: TaskHeartbeat) -> BoxFuture<'static, ()> {
     let interval = settings.interval.clamp(Duration::from_millis(100), Duration::from_mins(1));
     Box::pin(async move {
         let mut turns = JoinSet::<Option<Result<bool, Error>>>::new();
@@ -127,7 +127,7 @@ impl BusyRealm {
 /// A short spell of work in one realm. Its methods return whether they made progress.
 struct Turn {
     core: Core,
-    settings: Arc<Settings>,
+    settings: Arc<RunnerSettings>,
     realm: RealmId,
 }
 
@@ -218,7 +218,7 @@ impl Turn {
     async fn advance_workflow(
         &self,
         realm: &Arc<RealmView>,
-        state: &State,
+        state: &WorkflowState,
         approved: Option<&Approved<'_>>,
         privileged: &PrivilegedSteps,
     ) -> Result<bool, Error> {
@@ -283,18 +283,18 @@ impl Turn {
         (base_url.unwrap_or_default(), RequestInfo { issuer, ..RequestInfo::default() })
     }
 
-    async fn stop(&self, state: &State, reason: &str) -> Result<bool, Error> {
+    async fn stop(&self, state: &WorkflowState, reason: &str) -> Result<bool, Error> {
         metrics::counter!("keyraft_workflow_stops_total").increment(1);
         tracing::warn!(realm = %self.realm, workflow = %state.id, reason, "workflow is stopped");
         self.pause(state).await
     }
 
-    async fn pause(&self, state: &State) -> Result<bool, Error> {
+    async fn pause(&self, state: &WorkflowState) -> Result<bool, Error> {
         workflows::pause(&self.core.store, &self.realm, state, self.now().await?.plus(PAUSE)).await?;
         Ok(false)
     }
 
-    async fn purge(&self, state: &State) -> Result<(), Error> {
+    async fn purge(&self, state: &WorkflowState) -> Result<(), Error> {
         Ok(self.core.write(async |tx| workflows::purge(&tx, &self.realm, state).await).await?)
     }
 

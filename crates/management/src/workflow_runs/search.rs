@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     Core, Error, RealmView,
-    identity::{actor::Actor, workflows::Resolved},
+    identity::{actor::Actor, workflows::ResolvedWorkflow},
 };
 use keyraft_model::{
     UnixMs, User, UserId,
@@ -12,8 +12,8 @@ use keyraft_store::{
     sessions::last_sign_ins,
     users::holdings,
     workflows::{
-        self, NEVER, Search, State,
-        candidates::{self, Candidate},
+        self, NEVER, ScheduledSearch, WorkflowState,
+        candidates::{self, WorkflowCandidate},
         runs,
     },
 };
@@ -28,7 +28,7 @@ const MAX_NAMED: usize = 20;
 
 /// The users or clients that meet a workflow's condition.
 #[derive(Clone, Debug, Default)]
-pub struct Preview {
+pub struct WorkflowPreview {
     /// Their number.
     pub count: usize,
     /// Whether the whole realm was examined, and not only its first 10,000 names.
@@ -39,7 +39,7 @@ pub struct Preview {
     pub missing: Vec<(NameKind, String)>,
 }
 
-/// A user or client in a [`Preview`].
+/// A user or client in a [`WorkflowPreview`].
 #[derive(Clone, Debug)]
 pub struct Affected {
     /// The id.
@@ -57,12 +57,12 @@ pub struct Affected {
 /// The next search continues after a full batch, so that those who complete the workflow do not crowd out the others.
 pub(super) async fn proceed(
     core: &Core,
-    resolved: &Resolved<'_>,
-    state: &State,
+    resolved: &ResolvedWorkflow<'_>,
+    state: &WorkflowState,
     now: UnixMs,
 ) -> Result<(), Error> {
     let (of, workflow, from) = (&resolved.realm.id, resolved.workflow, &state.search);
-    let (mut to, mut new) = (Search { at: NEVER, after: String::new(), found: 0 }, Vec::new());
+    let (mut to, mut new) = (ScheduledSearch { at: NEVER, after: String::new(), found: 0 }, Vec::new());
     if let Some(schedule) = workflow.schedule {
         let mut page = candidates::after(&core.store, of, workflow, &from.after).await?;
         let (mut last, mut found) = (page.last().map(|candidate| candidate.name.clone()), from.found);
@@ -78,8 +78,8 @@ pub(super) async fn proceed(
             }
         }
         to = match last {
-            Some(after) if found < schedule.batch_size => Search { at: from.at, after, found },
-            after => Search { at: now.plus(schedule.every), after: after.unwrap_or_default(), found: 0 },
+            Some(after) if found < schedule.batch_size => ScheduledSearch { at: from.at, after, found },
+            after => ScheduledSearch { at: now.plus(schedule.every), after: after.unwrap_or_default(), found: 0 },
         };
     }
     let (to, new) = (&to, &new);
@@ -94,9 +94,9 @@ pub(super) async fn proceed(
 
 async fn eligible(
     core: &Core,
-    resolved: &Resolved<'_>,
-    page: Vec<Candidate>,
-) -> Result<Vec<Candidate>, Error> {
+    resolved: &ResolvedWorkflow<'_>,
+    page: Vec<WorkflowCandidate>,
+) -> Result<Vec<WorkflowCandidate>, Error> {
     let (realm, workflow, mut kept) = (resolved.realm, resolved.workflow, Vec::new());
     for candidate in page {
         let is_exempt = match &candidate.user {
@@ -131,11 +131,11 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         workflow: &Workflow,
-    ) -> Result<Preview, Error> {
+    ) -> Result<WorkflowPreview, Error> {
         require_workflow_admin(actor, realm)?;
         self.require_no_new_mistake(realm, workflow).await?;
-        let resolved = Resolved::of(self, realm, workflow).await?;
-        let (mut preview, mut after, mut left) = (Preview::default(), String::new(), MAX_EXAMINED);
+        let resolved = ResolvedWorkflow::of(self, realm, workflow).await?;
+        let (mut preview, mut after, mut left) = (WorkflowPreview::default(), String::new(), MAX_EXAMINED);
         for (name, id) in workflow.names.iter().zip(&resolved.ids) {
             if id.is_none() && !preview.missing.contains(name) {
                 preview.missing.push(name.clone());
@@ -160,7 +160,7 @@ impl Administration<'_> {
 async fn describe(
     core: &Core,
     realm: &RealmView,
-    Candidate { id, name, .. }: Candidate,
+    WorkflowCandidate { id, name, .. }: WorkflowCandidate,
 ) -> Result<Affected, Error> {
     let user = UserId::from(id.as_str());
     let held = core.user(realm, &user).await?.zip(lockout::admin_role(core, realm).await?);

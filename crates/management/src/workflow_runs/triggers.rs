@@ -1,12 +1,12 @@
 //! Starts, restarts and cancels runs for the queued events of one user or client.
 
-use keyraft_core::{Core, Error, RealmView, UserRecord, identity::workflows::Resolved};
+use keyraft_core::{Core, Error, RealmView, UserRecord, identity::workflows::ResolvedWorkflow};
 use keyraft_model::workflow::{EventKind, Reaction, ResourceKind, Trigger};
 use keyraft_store::{
     clients, users,
     workflows::{
-        events::{self, Event},
-        runs::{self, Run},
+        events::{self, WorkflowEvent},
+        runs::{self, WorkflowRun},
     },
 };
 
@@ -65,13 +65,13 @@ pub(super) async fn apply(
 
 /// The state of one run after some events.
 struct Effect {
-    run: Option<Run>,
+    run: Option<WorkflowRun>,
     /// Whether an event would have started it beyond [`MAX_CHAIN`].
     is_loop: bool,
 }
 
 impl Effect {
-    fn add(&mut self, resolved: &Resolved<'_>, resource: &str, user: Option<&UserRecord>, event: &Event) {
+    fn add(&mut self, resolved: &ResolvedWorkflow<'_>, resource: &str, user: Option<&UserRecord>, event: &WorkflowEvent) {
         let (workflow, is_in_progress, chain) = (resolved.workflow, self.run.is_some(), event.cause.chain);
         if event.cause.workflow == workflow.id || !workflow.listens_to(event.kind) {
             return;
@@ -82,11 +82,11 @@ impl Effect {
         match workflow.react(Trigger::Event(event.kind, &is_named), is_in_progress, is_met) {
             Some(Reaction::Start) if chain >= MAX_CHAIN => self.is_loop = true,
             Some(Reaction::Start) => {
-                self.run = Some(Run { chain, ..first_run(workflow, resource, event.at) });
+                self.run = Some(WorkflowRun { chain, ..first_run(workflow, resource, event.at) });
             }
             Some(Reaction::Cancel) => self.run = None,
             None if event.kind == EventKind::UserAuthenticated && workflow.is_interruptible() => {
-                self.run = self.run.as_ref().map(|run| Run { seen: event.at, ..run.renewed() });
+                self.run = self.run.as_ref().map(|run| WorkflowRun { seen: event.at, ..run.renewed() });
             }
             None => {}
         }

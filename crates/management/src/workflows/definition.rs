@@ -2,13 +2,13 @@
 
 use keyraft_model::{
     Component, ComponentId, JsonObject, MultiAttributes, RealmId,
-    workflow::{Flaw, LENDS_ADMIN_ACCESS, STEP_PROVIDER, WORKFLOW_PROVIDER, key, parse_duration, steps_of},
+    workflow::{WorkflowFlaw, LENDS_ADMIN_ACCESS, STEP_PROVIDER, WORKFLOW_PROVIDER, key, parse_duration, steps_of},
 };
 use keyraft_realm::representation::json::strip_nulls;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::workflow_runs::{Run, WorkflowHealth, asks_for_author};
+use crate::workflow_runs::{WorkflowRun, WorkflowHealth, asks_for_author};
 
 /// A workflow, as Keycloak's `WorkflowRepresentation`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -117,7 +117,7 @@ impl Definition {
         let misspelled = workflow
             .config
             .iter()
-            .filter(|(name, values)| Flaw::of_field(name, values).is_some_and(|flaw| flaw.is_mistake));
+            .filter(|(name, values)| WorkflowFlaw::of_field(name, values).is_some_and(|flaw| flaw.is_mistake));
         let mut extra: JsonObject =
             misspelled.map(|(name, values)| (name.clone(), values.join(" ").into())).collect();
         if workflow.config(LENDS_ADMIN_ACCESS.key).is_some_and(|flag| flag.eq_ignore_ascii_case("true")) {
@@ -158,7 +158,7 @@ impl Definition {
 
     /// Marks the steps before that of a run as completed, and gives the others the times at which they are expected.
     #[must_use]
-    pub fn with_progress(mut self, run: &Run) -> Self {
+    pub fn with_progress(mut self, run: &WorkflowRun) -> Self {
         let mut due: Option<i64> = None;
         for step in &mut self.steps {
             let wait = step.after.as_deref().and_then(parse_duration).map_or(0, |wait| wait.0);
@@ -192,7 +192,7 @@ impl Definition {
         // Unknown fields are stored, so that the workflow's state can name them.
         let others = self.extra.iter().map(|(name, value)| (name.clone(), strings(value)));
         let unknown =
-            others.filter(|(name, values)| !values.is_empty() && Flaw::of_field(name, values).is_some());
+            others.filter(|(name, values)| !values.is_empty() && WorkflowFlaw::of_field(name, values).is_some());
         let workflow = Component {
             id: id.clone(),
             provider_id: super::PROVIDER_ID.to_owned(),

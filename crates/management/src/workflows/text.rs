@@ -3,7 +3,7 @@
 use keyraft_realm::representation::{
     json::{
         self,
-        file::{self, Dialect},
+        file::{self, JsonDialect},
         shape::Shape,
     },
     yaml,
@@ -17,7 +17,7 @@ const MAX_KIB: usize = 256;
 
 /// The reason why a text is no workflow, with its line where there is one.
 #[derive(Debug, thiserror::Error)]
-pub enum Unreadable {
+pub enum UnreadableWorkflow {
     /// Invalid syntax, or an exceeded limit.
     #[error("{0}")]
     Syntax(String),
@@ -31,7 +31,7 @@ impl Definition {
     ///
     /// # Errors
     /// The first fault.
-    pub fn from_json(bytes: &[u8]) -> Result<Self, Unreadable> {
+    pub fn from_json(bytes: &[u8]) -> Result<Self, UnreadableWorkflow> {
         read(bounded(bytes)?, 1, false)
     }
 
@@ -39,29 +39,29 @@ impl Definition {
     ///
     /// # Errors
     /// The first fault.
-    pub fn from_yaml(bytes: &[u8]) -> Result<Self, Unreadable> {
-        let documents = yaml::to_json(bounded(bytes)?, yaml::Source::Request).map_err(|fault| {
-            Unreadable::Syntax(format!("Line {}: {}", fault.line.unwrap_or(1), fault.cause))
+    pub fn from_yaml(bytes: &[u8]) -> Result<Self, UnreadableWorkflow> {
+        let documents = yaml::to_json(bounded(bytes)?, yaml::YamlSource::Request).map_err(|fault| {
+            UnreadableWorkflow::Syntax(format!("Line {}: {}", fault.line.unwrap_or(1), fault.cause))
         })?;
         match documents.as_slice() {
             [(line, json)] => read(json.as_bytes(), *line, true),
-            all => Err(Unreadable::Syntax(format!("Expected one YAML document, but found {}", all.len()))),
+            all => Err(UnreadableWorkflow::Syntax(format!("Expected one YAML document, but found {}", all.len()))),
         }
     }
 }
 
-fn bounded(bytes: &[u8]) -> Result<&[u8], Unreadable> {
+fn bounded(bytes: &[u8]) -> Result<&[u8], UnreadableWorkflow> {
     if bytes.len() > MAX_KIB << 10 {
-        return Err(Unreadable::Syntax(format!("A workflow has at most {MAX_KIB} KiB")));
+        return Err(UnreadableWorkflow::Syntax(format!("A workflow has at most {MAX_KIB} KiB")));
     }
     Ok(json::without_bom(bytes))
 }
 
-fn read(bytes: &[u8], first_line: usize, is_yaml: bool) -> Result<Definition, Unreadable> {
-    let (shape, dialect) = (Shape::Class("WorkflowRepresentation"), Dialect { is_yaml, substitute: None });
+fn read(bytes: &[u8], first_line: usize, is_yaml: bool) -> Result<Definition, UnreadableWorkflow> {
+    let (shape, dialect) = (Shape::Class("WorkflowRepresentation"), JsonDialect { is_yaml, substitute: None });
     let mut value = file::read(bytes, 0, &shape, dialect).map_err(|fault| {
         let line = first_line + bytes.iter().take(fault.at).filter(|byte| **byte == b'\n').count();
-        Unreadable::Mismatch(format!("Line {line}: {}: {}", file::path("$", &fault.path), fault.cause))
+        UnreadableWorkflow::Mismatch(format!("Line {line}: {}: {}", file::path("$", &fault.path), fault.cause))
     })?;
     if let Some(fields) = value.as_object_mut() {
         json::strip_nulls(fields);
@@ -72,14 +72,14 @@ fn read(bytes: &[u8], first_line: usize, is_yaml: bool) -> Result<Definition, Un
         }
     }
     let definition: Definition =
-        serde_json::from_value(value).map_err(|error| Unreadable::Mismatch(error.to_string()))?;
+        serde_json::from_value(value).map_err(|error| UnreadableWorkflow::Mismatch(error.to_string()))?;
     let is_nested = |value: &Value| {
         value.is_object() || value.as_array().is_some_and(|items| items.iter().any(Value::is_object))
     };
     let mut others = definition.extra.iter().chain(definition.steps.iter().flat_map(|step| &step.extra));
     // Text from a web page may be indented with no-break spaces, which would turn `after` into an ignored field.
     if let Some((name, _)) = others.find(|(name, value)| is_nested(value) || name.contains('\u{a0}')) {
-        return Err(Unreadable::Mismatch(format!(
+        return Err(UnreadableWorkflow::Mismatch(format!(
             "unknown field `{}`",
             name.replace('\u{a0}', "<no-break space>")
         )));

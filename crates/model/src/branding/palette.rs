@@ -15,7 +15,7 @@ const WHITE: Color = Color::rgb(0x00ff_ffff);
 
 /// A colour scheme.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Scheme {
+pub enum ColorScheme {
     /// Dark text on a light ground.
     Light,
     /// Light text on a dark ground.
@@ -85,17 +85,17 @@ impl Palette {
     ///
     /// A paper that lacks contrast is ignored. An accent is moved to the nearest colour that passes, because a client's
     /// accent can meet a paper that its realm chose later.
-    pub fn of(branding: &Branding, scheme: Scheme) -> Self {
+    pub fn of(branding: &Branding, scheme: ColorScheme) -> Self {
         let (light, dark) = (branding.accent.light, branding.accent.dark);
         let (tokens, paper, accent, needed) = match scheme {
-            Scheme::Light => (&LIGHT, branding.paper.light, light, TEXT),
-            Scheme::Dark if dark.is_some() => (&DARK, branding.paper.dark, dark, TEXT),
-            Scheme::Dark => (&DARK, branding.paper.dark, light, DERIVED_TEXT),
+            ColorScheme::Light => (&LIGHT, branding.paper.light, light, TEXT),
+            ColorScheme::Dark if dark.is_some() => (&DARK, branding.paper.dark, dark, TEXT),
+            ColorScheme::Dark => (&DARK, branding.paper.dark, light, DERIVED_TEXT),
         };
         let paper = paper.filter(|paper| tokens.is_paper(*paper));
         let accent = accent.map(|color| tokens.accent(color, paper.unwrap_or(tokens.paper), needed));
         let is_fill = |fill: Color| fill.contrast(tokens.surface) >= SHAPE && fill.contrast(WHITE) >= TEXT;
-        let fill = if scheme == Scheme::Light { accent } else { light.or(dark) };
+        let fill = if scheme == ColorScheme::Light { accent } else { light.or(dark) };
         let soft = |accent: Color| {
             let (lightness, chroma) = tokens.soft;
             let is_soft = |soft| accent.contrast(soft) >= TEXT && tokens.is_paper(soft);
@@ -171,7 +171,7 @@ mod tests {
     #[test]
     fn paper_without_contrast_is_refused_and_ignored() {
         for (paper, key, scheme) in
-            [(["#336699", ""], PAPER.light, Scheme::Light), (["", "#666666"], PAPER.dark, Scheme::Dark)]
+            [(["#336699", ""], PAPER.light, ColorScheme::Light), (["", "#666666"], PAPER.dark, ColorScheme::Dark)]
         {
             let Fault { attribute, message } = refusal(["", ""], paper);
             let nearest = &message[message.rfind('#').unwrap()..][..7];
@@ -189,7 +189,7 @@ mod tests {
         for index in 0..64 {
             let color = format!("#{}{}{}", levels[index / 16], levels[index / 4 % 4], levels[index % 4]);
             for (scheme, tokens, needed) in
-                [(Scheme::Light, &LIGHT, TEXT), (Scheme::Dark, &DARK, DERIVED_TEXT)]
+                [(ColorScheme::Light, &LIGHT, TEXT), (ColorScheme::Dark, &DARK, DERIVED_TEXT)]
             {
                 let palette = Palette::of(&branding([&color, ""], ["", ""]), scheme);
                 let [accent, fill, soft] = [palette.accent, palette.fill, palette.soft].map(Option::unwrap);

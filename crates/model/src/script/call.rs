@@ -8,7 +8,7 @@ use crate::{Attributes, GroupId, JsonObject, MultiAttributes, RoleId};
 /// The input that belongs to a kind of script.
 #[derive(Clone, Debug, Serialize)]
 #[serde(tag = "kind", content = "input", rename_all = "camelCase")]
-pub enum Call {
+pub enum ScriptInput {
     /// An OpenID Connect mapper, with the claims so far as `token`.
     Token(JsonObject),
     /// An OpenID Connect mapper, with the fields so far, but not the tokens, as `tokenResponse`.
@@ -16,15 +16,15 @@ pub enum Call {
     /// A SAML mapper.
     Saml,
     /// The function `authenticate` of an authenticator.
-    Authenticate(Box<Authentication>),
+    Authenticate(Box<ScriptAuthentication>),
     /// A policy.
-    Policy(Box<Evaluation>),
+    Policy(Box<ScriptEvaluation>),
 }
 
 /// The state of a login, which an authenticator reads as `authenticationSession`.
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Authentication {
+pub struct ScriptAuthentication {
     /// The client's protocol.
     pub protocol: String,
     /// The redirect URI.
@@ -41,40 +41,40 @@ pub struct Authentication {
 
 /// The request that a policy reads as `$evaluation`.
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct Evaluation {
+pub struct ScriptEvaluation {
     /// The requesting party.
-    pub identity: Identity,
+    pub identity: ScriptIdentity,
     /// The attributes of the context, such as `kc.client.id`, and the pushed claims.
     pub attributes: MultiAttributes,
     /// The requested permission.
-    pub permission: Permission,
+    pub permission: ScriptPermission,
 }
 
-/// The requesting party of an [`Evaluation`].
+/// The requesting party of a [`ScriptEvaluation`].
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct Identity {
+pub struct ScriptIdentity {
     /// The id of the user or client.
     pub id: String,
     /// The token's claims, with its roles as `kc.realm.roles` and `kc.client.{client ID}.roles`.
     pub attributes: MultiAttributes,
 }
 
-/// The permission that an [`Evaluation`] decides.
+/// The permission that a [`ScriptEvaluation`] decides.
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct Permission {
+pub struct ScriptPermission {
     /// The resource, unless only scopes are requested.
-    pub resource: Option<Resource>,
+    pub resource: Option<ScriptResource>,
     /// The requested scopes.
-    pub scopes: Vec<Scope>,
+    pub scopes: Vec<ScriptScope>,
     /// The claims so far.
     pub claims: MultiAttributes,
 }
 
-/// The resource of a [`Permission`].
+/// The resource of a [`ScriptPermission`].
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 #[expect(missing_docs, reason = "the fields are the properties of Keycloak's Resource by name")]
-pub struct Resource {
+pub struct ScriptResource {
     pub id: String,
     pub name: String,
     pub display_name: Option<String>,
@@ -83,13 +83,13 @@ pub struct Resource {
     pub owner: String,
     pub owner_managed_access: bool,
     pub uris: Vec<String>,
-    pub scopes: Vec<Scope>,
+    pub scopes: Vec<ScriptScope>,
     pub attributes: MultiAttributes,
 }
 
 /// An authorization scope.
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct Scope {
+pub struct ScriptScope {
     /// The id.
     pub id: String,
     /// The name.
@@ -105,15 +105,15 @@ pub struct Output {
     /// Whether the value was an array rather than a collection. Keycloak writes an array whole.
     pub is_array: bool,
     /// The last decision of an authenticator or a policy, if it made one.
-    pub verdict: Option<Verdict>,
+    pub verdict: Option<ScriptVerdict>,
     /// The changes that the script asked for, in order. A caller that cannot apply one must refuse.
-    pub effects: Vec<Effect>,
+    pub effects: Vec<ScriptEffect>,
 }
 
 /// The decision of an authenticator or a policy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub enum Verdict {
+pub enum ScriptVerdict {
     /// `context.success()` or `$evaluation.grant()`.
     Allow,
     /// `$evaluation.deny()`.
@@ -134,7 +134,7 @@ pub enum Verdict {
 /// A change that a script asked for.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub enum Effect {
+pub enum ScriptEffect {
     /// An OpenID Connect mapper set a top-level claim; `null` removes it.
     Claim(String, Value),
     /// A policy set the values of a claim of the permission; no values remove it.

@@ -7,7 +7,7 @@ use crate::{ClientUuid, GroupId, MultiAttributes, RoleId, UserId};
 
 /// The entities of one call, in the shapes that `crates/script/bindings/types.d.ts` declares. A missing one is `null`.
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct Snapshot {
+pub struct ScriptSnapshot {
     /// The realm.
     pub realm: Value,
     /// The user.
@@ -17,13 +17,13 @@ pub struct Snapshot {
     /// The user session with its client sessions.
     pub session: Value,
     /// The HTTP request.
-    pub request: Option<Request>,
+    pub request: Option<ScriptHttpRequest>,
 }
 
 /// The HTTP request that led to a call. A script that reads a part which is `None` fails.
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Request {
+pub struct ScriptHttpRequest {
     /// The caller's IP address.
     pub ip_address: Option<String>,
     /// The HTTP method.
@@ -41,7 +41,7 @@ pub struct Request {
 /// A script's request for more of its realm than the snapshot holds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub enum Query {
+pub enum ScriptQuery {
     /// The roles with these ids.
     Roles(Vec<RoleId>),
     /// The roles of a client or of the realm.

@@ -1,6 +1,6 @@
 //! The configuration of required actions.
 
-use super::{Kind, Literal, Number, Setting, declare, flow_config};
+use super::{SettingKind, Literal, Number, Setting, declare, flow_config};
 use crate::HookKind;
 
 declare!(
@@ -11,13 +11,13 @@ declare!(
              AIA when the kc_action parameter is available in the request, which is for instance when \
              user himself updates his password in the account console.",
         )
-        .kind(Kind::String)
+        .kind(SettingKind::String)
         .initial_json(Literal::Number(300))
         .or(300);
     pub const EMAIL_RESEND_COOLDOWN_SECONDS: Setting<i64> =
         Setting::number("emailResendCooldownSeconds", "Cooldown Between Email Resend (seconds)")
             .help("Minimum delay in seconds before another email verification email can be sent.")
-            .kind(Kind::String)
+            .kind(SettingKind::String)
             .initial("30")
             .within(0, u32::MAX as i64)
             .or(30);

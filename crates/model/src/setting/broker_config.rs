@@ -1,12 +1,12 @@
 //! The configuration of identity providers.
 
-use super::{Kind, Literal, Number, Setting, declare};
+use super::{SettingKind, Literal, Number, Setting, declare};
 
 declare!(
     pub const CLIENT_ID: Setting = Setting::text("clientId", "Client ID")
         .help("The id under which this realm is registered at the provider.");
     pub const CLIENT_SECRET: Setting =
-        Setting::text("clientSecret", "Client secret").kind(Kind::Password).secret();
+        Setting::text("clientSecret", "Client secret").kind(SettingKind::Password).secret();
     pub const DEFAULT_SCOPE: Setting =
         Setting::text("defaultScope", "Requested scopes").help("Separate them with spaces.");
     pub const AUTHORIZATION_URL: Setting = Setting::text("authorizationUrl", "Authorization URL");
@@ -48,7 +48,7 @@ declare!(
     pub const PUBLIC_KEY_SIGNATURE_VERIFIER: Setting =
         Setting::text("publicKeySignatureVerifier", "Validating public key")
             .help("A PEM key, a certificate or a JWK Set, for use without a JWKS URL.")
-            .kind(Kind::Text)
+            .kind(SettingKind::Text)
             .only_if(USE_JWKS_URL, "false");
     pub const PUBLIC_KEY_SIGNATURE_VERIFIER_KEY_ID: Setting =
         Setting::text("publicKeySignatureVerifierKeyId", "Validating key ID")
@@ -64,7 +64,7 @@ declare!(
         Setting::text("singleLogoutServiceUrl", "Single logout service URL");
     pub const SIGNING_CERTIFICATE: Setting =
         Setting::text("signingCertificate", "Validating X.509 certificates")
-            .kind(Kind::Text)
+            .kind(SettingKind::Text)
             .help("As PEM or base64. Separate several with commas.");
     pub const ALLOWED_CLOCK_SKEW: Setting<i64> = Setting::number("allowedClockSkew", "Allowed clock skew")
         .help("In seconds.")
@@ -282,13 +282,13 @@ declare!(
         "authnContextClassRefs",
         "Requested authentication context classes",
     )
-    .kind(Kind::Json)
+    .kind(SettingKind::Json)
     .help(
         r#"A JSON list, such as ["https://refeds.org/profile/mfa"]. Responses are not checked against it."#,
     );
     pub const AUTHN_CONTEXT_DECL_REFS: Setting =
         Setting::text("authnContextDeclRefs", "Requested authentication context declarations")
-            .kind(Kind::Json)
+            .kind(SettingKind::Json)
             .help("A JSON list.");
     pub const AUTHN_CONTEXT_COMPARISON_TYPE: Setting =
         Setting::choice("authnContextComparisonType", "Comparison of contexts");

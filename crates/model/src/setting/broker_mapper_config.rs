@@ -1,27 +1,27 @@
 //! The configuration of identity provider mappers.
 
-use super::{Effect, Kind, Setting, Target, declare};
+use super::{ReferenceEffect, SettingKind, Setting, ReferenceTarget, declare};
 
 declare!(
     pub const JSON_FIELD: Setting = Setting::text("jsonField", "Social Profile JSON Field Path");
     pub const SOCIAL_USER_ATTRIBUTE: Setting =
-        Setting::text("userAttribute", "User Attribute Name").kind(Kind::UserProfileAttributeList);
+        Setting::text("userAttribute", "User Attribute Name").kind(SettingKind::UserProfileAttributeList);
     pub const ATTRIBUTE: Setting =
-        Setting::text("attribute", "User Attribute").kind(Kind::UserProfileAttributeList);
+        Setting::text("attribute", "User Attribute").kind(SettingKind::UserProfileAttributeList);
     pub const ATTRIBUTE_VALUE: Setting = Setting::text("attribute.value", "User Attribute Value");
     pub const EXTERNAL_ROLE: Setting = Setting::text("external.role", "External role");
     pub const ROLE: Setting =
-        Setting::text("role", "Role").kind(Kind::Role).refers_to(Target::Role, Effect::Grants);
-    pub const CLAIMS: Setting = Setting::text("claims", "Claims").kind(Kind::Map);
+        Setting::text("role", "Role").kind(SettingKind::Role).refers_to(ReferenceTarget::Role, ReferenceEffect::Grants);
+    pub const CLAIMS: Setting = Setting::text("claims", "Claims").kind(SettingKind::Map);
     pub const ARE_CLAIM_VALUES_REGEX: Setting<bool> =
         Setting::flag("are.claim.values.regex", "Regex Claim Values");
     pub const GROUP: Setting =
-        Setting::text("group", "Group").kind(Kind::Group).refers_to(Target::Group, Effect::Grants);
+        Setting::text("group", "Group").kind(SettingKind::Group).refers_to(ReferenceTarget::Group, ReferenceEffect::Grants);
     pub const GROUP_TYPE: Setting = Setting::text("groupType", "Group Type");
     pub const CLAIM: Setting = Setting::text("claim", "Claim");
     pub const CLAIM_VALUE: Setting = Setting::text("claim.value", "Claim Value");
     pub const USER_ATTRIBUTE: Setting =
-        Setting::text("user.attribute", "User Attribute Name").kind(Kind::UserProfileAttributeList);
+        Setting::text("user.attribute", "User Attribute Name").kind(SettingKind::UserProfileAttributeList);
     pub const ALLOW_NULLABLE_PROPERTY: Setting<bool> =
         Setting::flag("allow.nullable.property", "Allow Nullable Property").initial("false");
     pub const TEMPLATE: Setting =
@@ -29,7 +29,7 @@ declare!(
     pub const TARGET: Setting = Setting::choice("target", "Target")
         .options(&["LOCAL", "BROKER_ID", "BROKER_USERNAME"])
         .initial("LOCAL");
-    pub const ATTRIBUTES: Setting = Setting::text("attributes", "Attributes").kind(Kind::Map);
+    pub const ATTRIBUTES: Setting = Setting::text("attributes", "Attributes").kind(SettingKind::Map);
     pub const ARE_ATTRIBUTE_VALUES_REGEX: Setting<bool> =
         Setting::flag("are.attribute.values.regex", "Regex Attribute Values");
     pub const ATTRIBUTE_NAME: Setting = Setting::text("attribute.name", "Attribute Name");

@@ -1,6 +1,6 @@
 //! The configuration of LDAP and Kerberos providers.
 
-use super::{Kind, Number, Setting, declare};
+use super::{SettingKind, Number, Setting, declare};
 
 declare!(
     pub const KERBEROS_REALM: Setting = Setting::text("kerberosRealm", "Kerberos realm")
@@ -75,7 +75,7 @@ declare!(
         .only_if(AUTH_TYPE, "simple");
     pub const BIND_CREDENTIAL: Setting = Setting::text("bindCredential", "Bind credential")
         .help("Type it again when a URL, the DN or the encryption changes.")
-        .kind(Kind::Password)
+        .kind(SettingKind::Password)
         .secret()
         .only_if(AUTH_TYPE, "simple");
     pub const CUSTOM_USER_SEARCH_FILTER: Setting =
@@ -96,10 +96,10 @@ declare!(
         Setting::flag("connectionPooling", "Connection pooling").trimmed().initial("true");
     pub const CONNECTION_TIMEOUT: Number = Setting::number("connectionTimeout", "Connection timeout")
         .help("In milliseconds.")
-        .kind(Kind::String)
+        .kind(SettingKind::String)
         .advanced();
     pub const READ_TIMEOUT: Number =
-        Setting::number("readTimeout", "Read timeout").help("In milliseconds.").kind(Kind::String).advanced();
+        Setting::number("readTimeout", "Read timeout").help("In milliseconds.").kind(SettingKind::String).advanced();
     pub const PAGINATION: Setting<bool> = Setting::flag("pagination", "Pagination")
         .trimmed()
         .help("Reads large results in pages.")

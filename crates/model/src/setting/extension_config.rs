@@ -1,6 +1,6 @@
 //! The configuration of the flow providers of Keycloak extensions, under the extensions' own keys.
 
-use super::{Effect, Kind, Setting, Target, declare};
+use super::{ReferenceEffect, SettingKind, Setting, ReferenceTarget, declare};
 
 declare!(
     pub const ACCESS_PROVIDER: Setting = Setting::choice("accessProviderId", "Access provider")
@@ -15,7 +15,7 @@ declare!(
     pub const HOME_ATTRIBUTE: Setting = Setting::text("userAttribute", "User attribute")
         .help("The attribute whose domain selects the identity provider of a known user.")
         .initial("email")
-        .refers_to(Target::Attribute, Effect::Restricts);
+        .refers_to(ReferenceTarget::Attribute, ReferenceEffect::Restricts);
     pub const HOME_UNVERIFIED: Setting<bool> =
         Setting::flag("forwardUnverifiedEmail", "Also use unverified email addresses");
     pub const HOME_LINKED: Setting<bool> =
@@ -50,5 +50,5 @@ declare!(
         .help("In ISO 8601, such as P30D. It is rounded down to whole days, and at most 365 apply.");
     pub const CREDENTIAL_TYPES: Setting = Setting::text("auth", "Credential types")
         .help("The condition holds for a user who has any of them, such as otp or webauthn.")
-        .kind(Kind::MultivaluedString);
+        .kind(SettingKind::MultivaluedString);
 );

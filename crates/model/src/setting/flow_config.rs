@@ -1,6 +1,6 @@
 //! The configuration of authenticators, conditions and form actions.
 
-use super::{Effect, Kind, Literal, Number, Setting, Target, declare};
+use super::{ReferenceEffect, SettingKind, Literal, Number, Setting, ReferenceTarget, declare};
 use crate::HookKind;
 
 declare!(
@@ -14,7 +14,7 @@ declare!(
              case of OIDC/OAuth2 client login)",
         )
         .required()
-        .refers_to(Target::ClientScope, Effect::Restricts);
+        .refers_to(ReferenceTarget::ClientScope, ReferenceEffect::Restricts);
     pub const NEGATE: Setting<bool> = Setting::flag("negate", "Negate output").help(
         "Apply a NOT to the check result. When this is true, then the condition will evaluate to true \
          just if configured client scope is not present",
@@ -22,7 +22,7 @@ declare!(
     pub const FLOW_TO_CHECK: Setting = Setting::text("flow_to_check", "Flow name")
         .help("The sub-flow name to check if it was executed.")
         .required()
-        .refers_to(Target::Flow, Effect::Describes);
+        .refers_to(ReferenceTarget::Flow, ReferenceEffect::Describes);
     pub const CHECK_RESULT: Setting = Setting::choice("check_result", "Check result")
         .help(
             "When the condition evaluates to true.\nIf 'executed' returns true when the configured \
@@ -38,8 +38,8 @@ declare!(
              or just type it in the textbox. To reference a client role the syntax is \
              clientname.clientrole, i.e. myclient.myrole",
         )
-        .kind(Kind::Role)
-        .refers_to(Target::Role, Effect::Restricts);
+        .kind(SettingKind::Role)
+        .refers_to(ReferenceTarget::Role, ReferenceEffect::Restricts);
     pub const DENY_ERROR_MESSAGE: Setting = Setting::text("denyErrorMessage", "Error message").help(
         "Error message which will be shown to the user. You can directly define particular message or \
          property, which will be used for mapping the error message f.e `deny-access-role1`. If the \
@@ -80,15 +80,15 @@ declare!(
          then OTP is always required. If value is 'skip' the OTP auth is skipped. Otherwise this \
          check is ignored.",
     )
-    .refers_to(Target::Attribute, Effect::Restricts);
+    .refers_to(ReferenceTarget::Attribute, ReferenceEffect::Restricts);
     pub const SKIP_OTP_ROLE: Setting = Setting::text("skipOtpRole", "Skip OTP for Role")
         .help("OTP is always skipped if user has the given Role.")
-        .kind(Kind::Role)
-        .refers_to(Target::Role, Effect::Restricts);
+        .kind(SettingKind::Role)
+        .refers_to(ReferenceTarget::Role, ReferenceEffect::Restricts);
     pub const FORCE_OTP_ROLE: Setting = Setting::text("forceOtpRole", "Force OTP for Role")
         .help("OTP is always required if user has the given Role.")
-        .kind(Kind::Role)
-        .refers_to(Target::Role, Effect::Restricts);
+        .kind(SettingKind::Role)
+        .refers_to(ReferenceTarget::Role, ReferenceEffect::Restricts);
     pub const NO_OTP_REQUIRED_FOR_HEADER_PATTERN: Setting =
         Setting::text("noOtpRequiredForHeaderPattern", "Skip OTP for Header")
             .help(
@@ -108,7 +108,7 @@ declare!(
         Setting::number("userRealmLimit", "Maximum concurrent sessions for each user within this realm.")
             .help("Provide a zero or negative value to disable this limit.")
             .initial("3")
-            .kind(Kind::String)
+            .kind(SettingKind::String)
             .within(i32::MIN as i64, i32::MAX as i64)
             .or(0);
     pub const USER_CLIENT_LIMIT: Setting<i64> =
@@ -118,7 +118,7 @@ declare!(
                  enabled, specify this value below the total realm limit.",
             )
             .initial("0")
-            .kind(Kind::String)
+            .kind(SettingKind::String)
             .within(i32::MIN as i64, i32::MAX as i64)
             .or(0);
     pub const BEHAVIOR: Setting = Setting::choice("behavior", "Behavior when user session limit is exceeded")
@@ -138,7 +138,7 @@ declare!(
         .initial("only-federated");
     pub const ATTRIBUTE_NAME: Setting = Setting::text("attribute_name", "Attribute name")
         .help("Name of the attribute to check")
-        .refers_to(Target::Attribute, Effect::Restricts);
+        .refers_to(ReferenceTarget::Attribute, ReferenceEffect::Restricts);
     pub const ATTRIBUTE_EXPECTED_VALUE: Setting =
         Setting::text("attribute_expected_value", "Expected attribute value")
             .help("Expected value in the attribute");
@@ -158,15 +158,15 @@ declare!(
     pub const LOA_CONDITION_LEVEL: Setting<i64> =
         Setting::number("loa-condition-level", "loa-condition-level")
             .help("loa-condition-level.tooltip")
-            .kind(Kind::String)
+            .kind(SettingKind::String)
             .or(1);
     pub const LOA_MAX_AGE: Number = Setting::number("loa-max-age", "loa-max-age")
         .help("loa-max-age.tooltip")
-        .kind(Kind::String)
+        .kind(SettingKind::String)
         .initial_json(Literal::Number(36000));
     pub const CREDENTIALS: Setting = Setting::text("credentials", "Credentials")
         .help("The list of credentials to be considered by the condition.")
-        .kind(Kind::MultivaluedList)
+        .kind(SettingKind::MultivaluedList)
         .options(&[
             "webauthn",
             "recovery-authn-codes",
@@ -214,7 +214,7 @@ declare!(
         .help("The number of days for which a device is trusted, from 1 to 365.")
         // Browsers keep a cookie for at most 400 days.
         .initial("30")
-        .kind(Kind::String)
+        .kind(SettingKind::String)
         .within(1, 365)
         .or(30);
     pub const PROJECT_ID: Setting =

@@ -1,11 +1,11 @@
 //! The configuration of key providers.
 
-use super::{Kind, Literal, Number, Setting, declare};
+use super::{SettingKind, Literal, Number, Setting, declare};
 
 declare!(
     pub const PRIORITY: Setting<i64> = Setting::number("priority", "Priority")
         .help("Of the active keys for an algorithm, the one with the highest priority signs.")
-        .kind(Kind::String)
+        .kind(SettingKind::String)
         .initial("0")
         .or(0);
     pub const ENABLED: Setting<bool> = Setting::flag("enabled", "Enabled")
@@ -52,11 +52,11 @@ declare!(
     pub const KID: Setting = Setting::text("kid", "Key ID");
     pub const PRIVATE_KEY: Setting = Setting::text("privateKey", "Private RSA Key")
         .help("Paste the key in PEM format.")
-        .kind(Kind::File)
+        .kind(SettingKind::File)
         .secret();
     pub const CERTIFICATE: Setting = Setting::text("certificate", "X509 Certificate")
         .help("In PEM format. Without one, a self-signed certificate is generated.")
-        .kind(Kind::File);
+        .kind(SettingKind::File);
     pub const KEY_SIZE: Setting = Setting::choice("keySize", "Key size")
         .options(&["1024", "2048", "3072", "4096"])
         .initial_json(Literal::Number(2048));

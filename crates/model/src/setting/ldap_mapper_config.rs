@@ -1,10 +1,10 @@
 //! The configuration of LDAP mappers.
 
-use super::{Effect, Kind, Setting, Target, declare};
+use super::{ReferenceEffect, SettingKind, Setting, ReferenceTarget, declare};
 
 declare!(
     pub const USER_MODEL_ATTRIBUTE: Setting = Setting::text("user.model.attribute", "User Model Attribute")
-        .kind(Kind::UserProfileAttributeList)
+        .kind(SettingKind::UserProfileAttributeList)
         .required();
     pub const LDAP_ATTRIBUTE: Setting = Setting::text("ldap.attribute", "LDAP Attribute").required();
     pub const READ_ONLY: Setting<bool> = Setting::flag("read.only", "Read Only").trimmed().initial("false");
@@ -84,7 +84,7 @@ declare!(
     pub const GROUPS_PATH: Setting = Setting::text("groups.path", "Groups Path")
         .help("The existing group that contains the directory's groups; / for the top level.")
         .initial("/")
-        .refers_to(Target::Group, Effect::Grants);
+        .refers_to(ReferenceTarget::Group, ReferenceEffect::Grants);
     pub const ATTRIBUTE_VALUE: Setting = Setting::text("attribute.value", "Attribute Value").required();
     pub const LDAP_ATTRIBUTE_NAME: Setting =
         Setting::text("ldap.attribute.name", "LDAP Attribute Name").required();
@@ -93,12 +93,12 @@ declare!(
     pub const GROUP: Setting = Setting::text("group", "Group")
         .help("The path of a group, such as /staff.")
         .required()
-        .refers_to(Target::Group, Effect::Grants);
+        .refers_to(ReferenceTarget::Group, ReferenceEffect::Grants);
     pub const ROLE: Setting = Setting::text("role", "Role")
         .help("The name of a realm role, or CLIENT.ROLE.")
-        .kind(Kind::Role)
+        .kind(SettingKind::Role)
         .required()
-        .refers_to(Target::Role, Effect::Grants);
+        .refers_to(ReferenceTarget::Role, ReferenceEffect::Grants);
     pub const ALWAYS_READ_ENABLED_VALUE_FROM_LDAP: Setting<bool> =
         Setting::flag("always.read.enabled.value.from.ldap", "Always Read Enabled Value From LDAP")
             .trimmed()
@@ -122,7 +122,7 @@ declare!(
             .off_if_empty()
             .initial("true");
     pub const CLIENT_ID: Setting = Setting::text("client.id", "Client ID")
-        .kind(Kind::ClientList)
-        .refers_to(Target::Client, Effect::Grants)
+        .kind(SettingKind::ClientList)
+        .refers_to(ReferenceTarget::Client, ReferenceEffect::Grants)
         .only_if(USE_REALM_ROLES_MAPPING, "false");
 );

@@ -1,12 +1,12 @@
 //! The configuration of protocol mappers.
 
-use super::{Effect, Kind, Setting, Target, declare};
+use super::{ReferenceEffect, SettingKind, Setting, ReferenceTarget, declare};
 use crate::HookKind;
 
 declare!(
     pub const USER_ATTRIBUTE: Setting = Setting::text("user.attribute", "User attribute")
         .help("The name of the attribute, such as department.")
-        .kind(Kind::UserProfileAttributeList)
+        .kind(SettingKind::UserProfileAttributeList)
         .required();
     pub const CLAIM_NAME: Setting = Setting::text("claim.name", "Claim name")
         .help("A dot nests the claim, as in address.street. Write \\. for a literal dot.")
@@ -34,8 +34,8 @@ declare!(
         .initial("true");
     pub const INCLUDED_CLIENT_AUDIENCE: Setting = Setting::text("included.client.audience", "Client to add")
         .help("The client ID of the API that accepts the token.")
-        .kind(Kind::ClientList)
-        .refers_to(Target::Client, Effect::Describes);
+        .kind(SettingKind::ClientList)
+        .refers_to(ReferenceTarget::Client, ReferenceEffect::Describes);
     pub const INCLUDED_CUSTOM_AUDIENCE: Setting = Setting::text("included.custom.audience", "Other audience")
         .help("It applies only if no client is named.");
     pub const REALM_ROLE_MAPPING_ROLE_PREFIX: Setting =
@@ -44,22 +44,22 @@ declare!(
     pub const CLIENT_ROLE_MAPPING_CLIENT_ID: Setting =
         Setting::text("usermodel.clientRoleMapping.clientId", "Client ID")
             .help("Leave it empty for the roles of all clients.")
-            .refers_to(Target::Client, Effect::Describes);
+            .refers_to(ReferenceTarget::Client, ReferenceEffect::Describes);
     pub const CLIENT_ROLE_MAPPING_ROLE_PREFIX: Setting =
         Setting::text("usermodel.clientRoleMapping.rolePrefix", "Role prefix")
             .help("Text in front of each role's name.");
-    pub const CLAIM_VALUE: Setting = Setting::text("claim.value", "Claim value").kind(Kind::Text).required();
+    pub const CLAIM_VALUE: Setting = Setting::text("claim.value", "Claim value").kind(SettingKind::Text).required();
     pub const ACCESS_TOKEN_RESPONSE_CLAIM: Setting<bool> =
         Setting::flag("access.tokenResponse.claim", "Add to token response").initial("false");
     pub const ROLE: Setting = Setting::text("role", "Qualified role name")
         .help("Write a realm role's name, or a client ID, a dot and a client role's name.")
-        .kind(Kind::Role)
+        .kind(SettingKind::Role)
         .required()
-        .refers_to(Target::Role, Effect::Grants);
+        .refers_to(ReferenceTarget::Role, ReferenceEffect::Grants);
     pub const NEW_ROLE_NAME: Setting = Setting::text("new.role.name", "New role name")
         .help("Write a realm role's name, or a client ID, a dot and a client role's name.")
         .required()
-        .refers_to(Target::Role, Effect::Grants);
+        .refers_to(ReferenceTarget::Role, ReferenceEffect::Grants);
     pub const USER_ATTRIBUTE_STREET: Setting =
         Setting::text("user.attribute.street", "Street attribute").initial("street");
     pub const USER_ATTRIBUTE_LOCALITY: Setting =
@@ -87,7 +87,7 @@ declare!(
         .help("Required if the client's redirect URIs have several hosts.");
     pub const PAIRWISE_SALT: Setting = Setting::text("pairwiseSubAlgorithmSalt", "Secret salt")
         .help("A new mapper gets a random one. Changing it changes every user's sub.")
-        .kind(Kind::Password);
+        .kind(SettingKind::Password);
     pub const CLAIMS_HOOK: Setting = Setting::hook("keyraft.claims.hook", "Hook", HookKind::Claims);
     pub const SINGLE: Setting<bool> = Setting::flag("single", "Single attribute")
         .help("Writes all values into one Attribute element, as most clients expect.")

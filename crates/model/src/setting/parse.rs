@@ -54,7 +54,7 @@ impl std::fmt::Display for InvalidNumber {
 impl Setting {
     /// The setting with its type, if it is a boolean.
     pub fn as_flag(self) -> Option<Setting<bool>> {
-        (self.kind == super::Kind::Boolean).then(|| self.cast())
+        (self.kind == super::SettingKind::Boolean).then(|| self.cast())
     }
 
     /// The setting with its type, if it is a whole number.

@@ -1,13 +1,13 @@
 //! The configuration of client registration policies.
 
-use super::{Effect, Kind, Literal, Setting, Target, declare};
+use super::{ReferenceEffect, SettingKind, Literal, Setting, ReferenceTarget, declare};
 
 declare!(
     pub const ALLOWED_CLIENT_SCOPES: Setting =
         Setting::text("allowed-client-scopes", "Allowed client scopes")
             .message_key("allowed-client-scopes.label")
-            .kind(Kind::MultivaluedList)
-            .refers_to(Target::ClientScope, Effect::Describes);
+            .kind(SettingKind::MultivaluedList)
+            .refers_to(ReferenceTarget::ClientScope, ReferenceEffect::Describes);
     pub const ALLOW_DEFAULT_SCOPES: Setting<bool> =
         Setting::flag("allow-default-scopes", "Allow default scopes")
             .on_by_default()
@@ -18,20 +18,20 @@ declare!(
     pub const ALLOWED_PROTOCOL_MAPPER_TYPES: Setting =
         Setting::text("allowed-protocol-mapper-types", "Allowed mapper types")
             .message_key("allowed-protocol-mappers.label")
-            .kind(Kind::MultivaluedList);
+            .kind(SettingKind::MultivaluedList);
     pub const MAX_CLIENTS: Setting<i64> = Setting::number("max-clients", "Maximum number of clients")
         .message_key("max-clients.label")
-        .kind(Kind::String)
+        .kind(SettingKind::String)
         .initial("200")
         .or(200);
     pub const WEB_ORIGINS: Setting = Setting::text("web-origins", "Web origins")
         .message_key("registration-web-origins.label")
         .help("One origin on each line.")
-        .kind(Kind::MultivaluedString);
+        .kind(SettingKind::MultivaluedString);
     pub const TRUSTED_HOSTS: Setting = Setting::text("trusted-hosts", "Trusted hosts")
         .message_key("trusted-hosts.label")
         .help("One host name or IP address on each line.")
-        .kind(Kind::MultivaluedString);
+        .kind(SettingKind::MultivaluedString);
     pub const HOST_SENDING_REGISTRATION_REQUEST_MUST_MATCH: Setting<bool> =
         Setting::flag("host-sending-registration-request-must-match", "Check the sender")
             .on_by_default()

@@ -1,6 +1,6 @@
 //! The configuration of legacy user stores. The keys in capitals are those of the extension `keycloak-user-migration`.
 
-use super::{Effect, Kind, Setting, Target, declare};
+use super::{ReferenceEffect, SettingKind, Setting, ReferenceTarget, declare};
 use crate::HookKind;
 
 const SYNC_MODES: &[&str] = &["SYNC_FIRST_LOGIN", "SYNC_EVERY_LOGIN", "SYNC_EVERY_LOGIN_ONLY_ADD", "NO_SYNC"];
@@ -13,13 +13,13 @@ declare!(
         .required();
     pub const USES_TOKEN: Setting<bool> = Setting::flag("API_TOKEN_ENABLED", "Send a bearer token");
     pub const TOKEN: Setting =
-        Setting::text("API_TOKEN", "Bearer token").kind(Kind::Password).secret().depends_on(USES_TOKEN);
+        Setting::text("API_TOKEN", "Bearer token").kind(SettingKind::Password).secret().depends_on(USES_TOKEN);
     pub const USES_BASIC: Setting<bool> =
         Setting::flag("API_HTTP_BASIC_ENABLED", "Use HTTP Basic authentication");
     pub const BASIC_USERNAME: Setting =
         Setting::text("API_HTTP_BASIC_USERNAME", "Username").depends_on(USES_BASIC);
     pub const BASIC_PASSWORD: Setting = Setting::text("API_HTTP_BASIC_PASSWORD", "Password")
-        .kind(Kind::Password)
+        .kind(SettingKind::Password)
         .secret()
         .depends_on(USES_BASIC);
     pub const VERIFIES_BY_ID: Setting<bool> =
@@ -27,25 +27,25 @@ declare!(
             .help("The URL of a password check then ends in the ID instead of the username.");
     pub const ROLE_MAP: Setting = Setting::text("ROLE_MAP", "Role mapping")
         .help("One old:new pair of names on each line.")
-        .refers_to(Target::StoreRole, Effect::Grants)
-        .kind(Kind::MultivaluedString);
+        .refers_to(ReferenceTarget::StoreRole, ReferenceEffect::Grants)
+        .kind(SettingKind::MultivaluedString);
     pub const UNMAPPED_ROLES: Setting<bool> = Setting::flag("MIGRATE_UNMAPPED_ROLES", "Take unmapped roles")
         .help("They keep their names. A role that does not exist is created.");
     pub const IGNORED_ROLES: Setting = Setting::text("IGNORED_SYNC_ROLES", "Ignored roles")
         .help("The store neither adds nor removes these. One name on each line; * matches any text.")
-        .refers_to(Target::StoreRole, Effect::Describes)
-        .kind(Kind::MultivaluedString);
+        .refers_to(ReferenceTarget::StoreRole, ReferenceEffect::Describes)
+        .kind(SettingKind::MultivaluedString);
     pub const GROUP_MAP: Setting = Setting::text("GROUP_MAP", "Group mapping")
         .help(ROLE_MAP.help)
-        .refers_to(Target::StoreGroup, Effect::Grants)
-        .kind(Kind::MultivaluedString);
+        .refers_to(ReferenceTarget::StoreGroup, ReferenceEffect::Grants)
+        .kind(SettingKind::MultivaluedString);
     pub const UNMAPPED_GROUPS: Setting<bool> =
         Setting::flag("MIGRATE_UNMAPPED_GROUPS", "Take unmapped groups")
             .help("They keep their names. A group that does not exist is created.");
     pub const IGNORED_GROUPS: Setting = Setting::text("IGNORED_SYNC_GROUPS", "Ignored groups")
         .help(IGNORED_ROLES.help)
-        .refers_to(Target::StoreGroup, Effect::Describes)
-        .kind(Kind::MultivaluedString);
+        .refers_to(ReferenceTarget::StoreGroup, ReferenceEffect::Describes)
+        .kind(SettingKind::MultivaluedString);
     pub const UNLINKS: Setting<bool> =
         Setting::flag("SEVER_FEDERATION_LINK", "Unlink users who have a password here")
             .help("If off, the store is asked at every sign-in, and its password keeps working.")

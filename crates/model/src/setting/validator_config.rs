@@ -1,6 +1,6 @@
 //! The configuration of user profile validators.
 
-use super::{Kind, Literal, Setting, declare};
+use super::{SettingKind, Literal, Setting, declare};
 
 declare!(
     pub const MIN: Setting<Option<f64>> = Setting::decimal("min", "Smallest value");
@@ -12,7 +12,7 @@ declare!(
     pub const TRIM_DISABLED: Setting<bool> = Setting::flag("trim-disabled", "Count surrounding spaces");
     pub const OPTIONS: Setting = Setting::text("options", "Allowed values")
         .help("Write one on each line.")
-        .kind(Kind::MultivaluedString)
+        .kind(SettingKind::MultivaluedString)
         .required();
     pub const PATTERN: Setting =
         Setting::text("pattern", "Regular expression").help("It must match the whole value.").required();
@@ -20,7 +20,7 @@ declare!(
         .help("A text or a message key that replaces the built-in message.");
     pub const ALLOWED_SCHEMES: Setting = Setting::text("allowedSchemes", "Allowed schemes")
         .help("Write one on each line.")
-        .kind(Kind::MultivaluedString)
+        .kind(SettingKind::MultivaluedString)
         .initial_json(Literal::List(&["http", "https"]));
     pub const ALLOW_FRAGMENT: Setting<bool> = Setting::flag("allowFragment", "Allow a fragment")
         .on_by_default()

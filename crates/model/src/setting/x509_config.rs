@@ -1,6 +1,6 @@
 //! The configuration of the X.509 authenticators, in Keycloak's order.
 
-use super::{Kind, Setting, declare};
+use super::{SettingKind, Setting, declare};
 
 declare!(
     pub const SOURCE: Setting =
@@ -61,7 +61,7 @@ declare!(
                  Multiple values are relevant when attribute mapping is related to multiple values, e.g. \
                  'Certificate Serial Number and IssuerDN'",
             )
-            .kind(Kind::MultivaluedString)
+            .kind(SettingKind::MultivaluedString)
             .initial("usercertificate");
     pub const VALIDITY: Setting<bool> =
         Setting::flag("x509-cert-auth.timestamp-validation-enabled", "Check certificate validity")
@@ -91,7 +91,7 @@ declare!(
              relative to $jboss.server.config.dir. Multiple CRLs can be included, however it can affect \
              performance as the certificate will be checked against all listed CRLs.",
         )
-        .kind(Kind::MultivaluedString)
+        .kind(SettingKind::MultivaluedString)
         .initial("crl.pem");
     pub const CRL_MUST_BE_CURRENT: Setting<bool> =
         Setting::flag("x509-cert-auth-crl-abort-if-non-updated", "CRL abort if non updated")
@@ -129,7 +129,7 @@ declare!(
                  being validated or one with the OCSPSigning extension and also issued by the same CA. This \
                  option identifies the certificate of the OCSP responder when the defaults do not apply.",
             )
-            .kind(Kind::Text)
+            .kind(SettingKind::Text)
             .depends_on(OCSP);
     pub const KEY_USAGE: Setting = Setting::text("x509-cert-auth.keyusage", "Validate Key Usage").help(
         "Validates that the purpose of the key contained in the certificate (encipherment, signature, \

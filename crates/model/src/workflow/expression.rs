@@ -13,12 +13,12 @@ const MAX_DEPTH: usize = 10;
 #[derive(Clone, Debug)]
 pub struct Expression<K> {
     root: Node,
-    calls: Vec<Call<K>>,
+    calls: Vec<ExpressionCall<K>>,
 }
 
 /// One event or condition in an expression.
 #[derive(Clone, Debug)]
-pub struct Call<K> {
+pub struct ExpressionCall<K> {
     /// The event or condition.
     pub kind: K,
     /// The text between its parentheses without escapes, unless that is empty.
@@ -39,7 +39,7 @@ enum Node {
 }
 
 impl Node {
-    fn mark_negated<K>(&self, is_negated: bool, calls: &mut [Call<K>]) {
+    fn mark_negated<K>(&self, is_negated: bool, calls: &mut [ExpressionCall<K>]) {
         match self {
             Self::Call(index) => calls[*index].is_negated = is_negated,
             Self::Not(inner) => inner.mark_negated(!is_negated, calls),
@@ -78,7 +78,7 @@ impl<K> Expression<K> {
             let kind =
                 kind_of(&name).ok_or_else(|| format!("Could not find provider factory with id: {name}"))?;
             let parameter = text[span.clone()].replace("\\)", ")").replace("\\\\", "\\");
-            calls.push(Call {
+            calls.push(ExpressionCall {
                 kind,
                 parameter: (!parameter.is_empty()).then_some(parameter),
                 is_negated: false,
@@ -90,7 +90,7 @@ impl<K> Expression<K> {
     }
 
     /// Returns its value, given the value of each call.
-    pub fn evaluate(&self, is_met: &dyn Fn(&Call<K>) -> bool) -> bool {
+    pub fn evaluate(&self, is_met: &dyn Fn(&ExpressionCall<K>) -> bool) -> bool {
         self.root.evaluate(&|index| is_met(&self.calls[index]))
     }
 
@@ -100,8 +100,8 @@ impl<K> Expression<K> {
     }
 
     /// Returns the same expression with another kind for each call.
-    pub fn map<T>(&self, kind_of: impl Fn(&Call<K>) -> T) -> Expression<T> {
-        let calls = self.calls.iter().map(|call| Call {
+    pub fn map<T>(&self, kind_of: impl Fn(&ExpressionCall<K>) -> T) -> Expression<T> {
+        let calls = self.calls.iter().map(|call| ExpressionCall {
             kind: kind_of(call),
             parameter: call.parameter.clone(),
             is_negated: call.is_negated,
@@ -111,7 +111,7 @@ impl<K> Expression<K> {
     }
 
     /// Its calls, from left to right.
-    pub fn calls(&self) -> &[Call<K>] {
+    pub fn calls(&self) -> &[ExpressionCall<K>] {
         &self.calls
     }
 

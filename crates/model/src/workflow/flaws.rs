@@ -1,6 +1,6 @@
 //! Tells a misspelled field, which changes what a workflow does, from one that merely has no meaning.
 
-use super::{ConditionKind, EventKind, Expression, LENDS_ADMIN_ACCESS, Step, StepKind, key};
+use super::{ConditionKind, EventKind, Expression, LENDS_ADMIN_ACCESS, WorkflowStep, StepKind, key};
 use crate::spelling::nearest;
 
 /// The keys under which a workflow is stored.
@@ -46,18 +46,18 @@ const OF_WORKFLOW: [&[&str]; 7] = [
 
 /// A part of a valid workflow that does not do what it seems to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Flaw {
+pub struct WorkflowFlaw {
     /// A sentence for the administrator.
     pub message: String,
     /// Its effect on a stored workflow.
-    pub impact: Impact,
+    pub impact: FlawImpact,
     /// Whether its author evidently meant something else, so that it is refused when it is first saved.
     pub is_mistake: bool,
 }
 
-/// The effect of a [`Flaw`].
+/// The effect of a [`WorkflowFlaw`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Impact {
+pub enum FlawImpact {
     /// The workflow runs as if the part were not there.
     Ignored,
     /// An event never happens, or a step does less than it says.
@@ -66,14 +66,14 @@ pub enum Impact {
     Stops,
 }
 
-impl Flaw {
+impl WorkflowFlaw {
     /// A flaw with which a workflow can be saved.
-    pub fn tolerated(impact: Impact, message: String) -> Self {
+    pub fn tolerated(impact: FlawImpact, message: String) -> Self {
         Self { message, impact, is_mistake: false }
     }
 
     /// A flaw that is refused.
-    pub fn mistake(impact: Impact, message: String) -> Self {
+    pub fn mistake(impact: FlawImpact, message: String) -> Self {
         Self { message, impact, is_mistake: true }
     }
 
@@ -96,11 +96,11 @@ impl Flaw {
         };
         let unknown = format!("A workflow has no field '{name}'.");
         Some(match meant {
-            Some(field) => Self::mistake(Impact::Stops, format!("{unknown} Did you mean '{field}'?")),
+            Some(field) => Self::mistake(FlawImpact::Stops, format!("{unknown} Did you mean '{field}'?")),
             None if resembles(word, AFTER) => {
-                Self::mistake(Impact::Stops, format!("{unknown} A delay is the 'after' of a step."))
+                Self::mistake(FlawImpact::Stops, format!("{unknown} A delay is the 'after' of a step."))
             }
-            None => Self::tolerated(Impact::Ignored, format!("{unknown} It is ignored.")),
+            None => Self::tolerated(FlawImpact::Ignored, format!("{unknown} It is ignored.")),
         })
     }
 
@@ -116,20 +116,20 @@ impl Flaw {
             known.contains('-') && known.split('-').all(|word| name.to_lowercase().contains(word))
         };
         Some(if let Some(meant) = nearest(name, own()).or_else(|| own().find(is_spelled_out)) {
-            Self::mistake(Impact::Impairs, format!("{unknown} Did you mean '{meant}'?"))
+            Self::mistake(FlawImpact::Impairs, format!("{unknown} Did you mean '{meant}'?"))
         } else if resembles(name, AFTER) {
-            Self::mistake(Impact::Stops, format!("{unknown} Did you mean 'after'?"))
+            Self::mistake(FlawImpact::Stops, format!("{unknown} Did you mean 'after'?"))
         } else if resembles(name, ENABLED) {
-            Self::mistake(Impact::Impairs, format!("{unknown} Only the whole workflow can be disabled."))
+            Self::mistake(FlawImpact::Impairs, format!("{unknown} Only the whole workflow can be disabled."))
         } else if resembles(name, IF) {
-            Self::mistake(Impact::Stops, format!("{unknown} Only the whole workflow has an 'if'."))
+            Self::mistake(FlawImpact::Stops, format!("{unknown} Only the whole workflow has an 'if'."))
         } else {
-            Self::tolerated(Impact::Ignored, format!("{unknown} It is ignored."))
+            Self::tolerated(FlawImpact::Ignored, format!("{unknown} It is ignored."))
         })
     }
 
     /// Judges the configuration of a step. In `set-user-attribute`, any name is an attribute.
-    pub(super) fn of_step(step: &Step) -> impl Iterator<Item = Self> {
+    pub(super) fn of_step(step: &WorkflowStep) -> impl Iterator<Item = Self> {
         let names = step.config.keys().filter(|_| step.kind != StepKind::SetUserAttribute);
         let flags = step
             .kind
@@ -146,12 +146,12 @@ impl Flaw {
 
     /// Warns of a field that is present but empty, as a template with an unset variable leaves it.
     pub(super) fn of_blank(value: Option<&str>, message: &str) -> Option<Self> {
-        value?.trim().is_empty().then(|| Self::tolerated(Impact::Ignored, message.to_owned()))
+        value?.trim().is_empty().then(|| Self::tolerated(FlawImpact::Ignored, message.to_owned()))
     }
 
     fn of_flag(name: &str, value: &str) -> Option<Self> {
         let is_flag = value.to_ascii_lowercase().parse::<bool>().is_ok();
-        (!is_flag).then(|| Self::mistake(Impact::Ignored, format!("'{name}' must be true or false.")))
+        (!is_flag).then(|| Self::mistake(FlawImpact::Ignored, format!("'{name}' must be true or false.")))
     }
 }
 

@@ -1,8 +1,8 @@
 //! Validates a workflow's components, with Keycloak's messages in Keycloak's order.
 
 use super::{
-    Concurrency, ConditionKind, EventKind, Expression, Flaw, LENDS_ADMIN_ACCESS, NameKind, ResourceKind,
-    STEP_PROVIDER, Schedule, Step, StepKind, WORKFLOW_PROVIDER, Workflow, duration::signed_millis, key,
+    Concurrency, ConditionKind, EventKind, Expression, WorkflowFlaw, LENDS_ADMIN_ACCESS, NameKind, ResourceKind,
+    STEP_PROVIDER, Schedule, WorkflowStep, StepKind, WORKFLOW_PROVIDER, Workflow, duration::signed_millis, key,
     parse_duration, rewrite_names,
 };
 use crate::{Component, DurationMs};
@@ -66,9 +66,9 @@ impl Workflow {
             ));
         }
         let (outline, names) = outline(&parts);
-        let of_workflow = workflow.config.iter().filter_map(|(name, values)| Flaw::of_field(name, values));
-        let blank = Flaw::of_blank(workflow.config(key::CONDITIONS), "An empty 'if' selects everybody.");
-        let unknown_fields = of_workflow.chain(blank).chain(steps.iter().flat_map(Flaw::of_step)).collect();
+        let of_workflow = workflow.config.iter().filter_map(|(name, values)| WorkflowFlaw::of_field(name, values));
+        let blank = WorkflowFlaw::of_blank(workflow.config(key::CONDITIONS), "An empty 'if' selects everybody.");
+        let unknown_fields = of_workflow.chain(blank).chain(steps.iter().flat_map(WorkflowFlaw::of_step)).collect();
         Ok(Self {
             id: workflow.id.clone(),
             name: name.to_owned(),
@@ -119,7 +119,7 @@ fn check_size(name: &str, parts: &[&Component]) -> Result<(), String> {
     Ok(())
 }
 
-fn step(component: &Component) -> Result<Step, String> {
+fn step(component: &Component) -> Result<WorkflowStep, String> {
     let (uses, after) = (&component.provider_id, text(component, key::AFTER).unwrap_or("0"));
     if uses.trim().is_empty() {
         return Err("Step 'uses' cannot be null or empty.".to_owned());
@@ -130,10 +130,10 @@ fn step(component: &Component) -> Result<Step, String> {
         return Err("Step 'after' configuration cannot be negative.".to_owned());
     }
     let kind = StepKind::from_name(uses).ok_or_else(|| format!("Could not find step provider: {uses}"))?;
-    Ok(Step { id: component.id.clone(), kind, after: DurationMs(after), config: component.config.clone() })
+    Ok(WorkflowStep { id: component.id.clone(), kind, after: DurationMs(after), config: component.config.clone() })
 }
 
-fn check_restart(steps: &[Step]) -> Result<(), String> {
+fn check_restart(steps: &[WorkflowStep]) -> Result<(), String> {
     let mut restarts = steps.iter().enumerate().filter(|(_, step)| step.kind == StepKind::Restart);
     let Some((index, restart)) = restarts.next() else { return Ok(()) };
     if restarts.next().is_some() {
@@ -152,7 +152,7 @@ fn check_restart(steps: &[Step]) -> Result<(), String> {
     Ok(())
 }
 
-fn resource_of(steps: &[Step]) -> Result<ResourceKind, &'static str> {
+fn resource_of(steps: &[WorkflowStep]) -> Result<ResourceKind, &'static str> {
     let mut kinds = steps.iter().filter_map(|step| step.kind.resource());
     let first = kinds.next().ok_or("Steps provided should support a single type, actual: USERS, CLIENTS")?;
     if kinds.all(|kind| kind == first) {

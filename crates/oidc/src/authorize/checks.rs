@@ -9,14 +9,14 @@ use http::StatusCode;
 use keyraft_core::{ClientView, Error};
 use keyraft_model::{Client, HasSettings as _, PageError, RefusalReason, client_attribute};
 use keyraft_realm::{
-    client_policies::Violation,
-    token_protection::{self, Protected},
+    client_policies::PolicyViolation,
+    token_protection::{self, ProtectedContent},
 };
 use keyraft_web::Messages;
 use keyraft_wire::oauth::{
     AuthorizationRequest, ErrorCode, RedirectUris, ResponseMode, ResponseType,
     authorization_request::ParseError,
-    pkce::{self, Method},
+    pkce::{self, PkceMethod},
     redirect_uri,
     resource::is_resource,
     scope,
@@ -48,7 +48,7 @@ pub struct ValidatedRequest {
     /// The response type.
     pub kind: ResponseType,
     /// The PKCE method, if there is a challenge.
-    pub method: Method,
+    pub method: PkceMethod,
 }
 
 /// An error of the authorization endpoint.
@@ -101,7 +101,7 @@ pub enum AuthorizeError {
     Unprotected(RedirectTarget, Option<Cow<'static, str>>),
     /// A client policy refuses the request. The client is notified if its redirect URI was verified by then.
     #[error("{1}")]
-    Policy(Option<Box<RedirectTarget>>, Violation),
+    Policy(Option<Box<RedirectTarget>>, PolicyViolation),
     /// An error that is redirected to the client.
     #[error("{1:?} {2:?}")]
     Redirect(RedirectTarget, ErrorCode, Option<Cow<'static, str>>),
@@ -264,7 +264,7 @@ pub fn validate(
     let validated = CHECKS
         .iter()
         .try_for_each(|check| check(&input))
-        .and_then(|()| if is_implicit(kind) { Ok(Method::Plain) } else { check_pkce(client, request) });
+        .and_then(|()| if is_implicit(kind) { Ok(PkceMethod::Plain) } else { check_pkce(client, request) });
     match validated {
         Ok(method) => Ok(ValidatedRequest { target, kind, method }),
         Err((code, description)) => Err(AuthorizeError::Redirect(target, code, description)),
@@ -298,7 +298,7 @@ pub fn is_redirect_uri(client: &Client, base: &str, uri: &str) -> bool {
 }
 
 fn encrypts_responses(client: &Client) -> bool {
-    matches!(token_protection::encryption(client, Protected::AuthorizationResponse), Ok(Some(_)))
+    matches!(token_protection::encryption(client, ProtectedContent::AuthorizationResponse), Ok(Some(_)))
 }
 
 /// Parses `response_type` and `response_mode`. `mode` is the mode for error responses: `query` until it is known.
@@ -406,7 +406,7 @@ pub(super) fn required_method(client: &ClientView) -> Option<&str> {
 /// # Errors
 ///
 /// The error for the client.
-pub(crate) fn check_pkce(client: &ClientView, request: &AuthorizationRequest) -> Result<Method, CheckError> {
+pub(crate) fn check_pkce(client: &ClientView, request: &AuthorizationRequest) -> Result<PkceMethod, CheckError> {
     let required = required_method(client);
     let challenge = request.code_challenge.as_deref();
     let sent = request.code_challenge_method.as_deref();
@@ -420,9 +420,9 @@ pub(crate) fn check_pkce(client: &ClientView, request: &AuthorizationRequest) ->
         return Err(invalid(RefusalReason::CodeChallengeMissing.as_str()));
     }
     let method = match sent {
-        None => Method::Plain,
+        None => PkceMethod::Plain,
         Some(text) => {
-            Method::parse(text).ok_or_else(|| invalid(RefusalReason::CodeChallengeMethodInvalid.as_str()))?
+            PkceMethod::parse(text).ok_or_else(|| invalid(RefusalReason::CodeChallengeMethodInvalid.as_str()))?
         }
     };
     if challenge.is_some_and(|challenge| !pkce::is_well_formed(challenge)) {

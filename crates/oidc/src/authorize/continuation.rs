@@ -4,16 +4,16 @@
 //! are repeated at the end.
 
 use keyraft_cluster::{
-    command::{Challenge, Hash},
-    session::Notes,
+    command::{PkceChallenge, HandleHash},
+    session::SessionNotes,
 };
 use keyraft_core::{Error, auth::migrated::public_sid};
 use keyraft_crypto::{digest, encoding};
-use keyraft_login::protocol::{Browser, Finished, Granted, LoginRequest};
+use keyraft_login::protocol::{BrowserContext, FinishedLogin, GrantedSession, LoginRequest};
 use keyraft_model::{HasSettings as _, UnixMs, UserId, client_attribute};
-use keyraft_realm::client_policies::{ClientPolicies, Effects};
+use keyraft_realm::client_policies::{ClientPolicies, PolicyEffects};
 use keyraft_wire::{
-    oauth::{AuthorizationRequest, ErrorCode, ResponseMode, ResponseType, pkce::Method},
+    oauth::{AuthorizationRequest, ErrorCode, ResponseMode, ResponseType, pkce::PkceMethod},
     oidc::claims_request::RequestedClaims,
 };
 use serde::{Deserialize, Serialize};
@@ -41,7 +41,7 @@ pub struct Continuation {
     /// The requested `acr` values; tokens use the same names.
     pub acr: Vec<String>,
     /// The user code hash of the device that waits for this login.
-    pub device: Option<Hash>,
+    pub device: Option<HandleHash>,
     /// The thumbprint of the key that must redeem the code.
     key: Option<String>,
     /// The alias of the browser flow that a client policy selected.
@@ -59,10 +59,10 @@ pub struct Continuation {
 }
 
 /// Returns the SHA-256 that a PKCE verifier must have; `None` if no verifier can match.
-pub fn hash_of(challenge: &str, method: Method) -> Option<Hash> {
+pub fn hash_of(challenge: &str, method: PkceMethod) -> Option<HandleHash> {
     match method {
-        Method::Plain => Some(digest::sha256(challenge.as_bytes())),
-        Method::S256 => encoding::from_base64url(challenge).and_then(|hash| hash.try_into().ok()),
+        PkceMethod::Plain => Some(digest::sha256(challenge.as_bytes())),
+        PkceMethod::S256 => encoding::from_base64url(challenge).and_then(|hash| hash.try_into().ok()),
     }
 }
 
@@ -136,7 +136,7 @@ impl Continuation {
 
     /// Sets the client policies that the request passed and the browser flow that they selected.
     #[must_use]
-    pub fn with_policies(self, policies: &ClientPolicies, effects: Effects) -> Self {
+    pub fn with_policies(self, policies: &ClientPolicies, effects: PolicyEffects) -> Self {
         let (flow, flow_level) = (effects.browser_flow, effects.browser_flow_level);
         Self { flow, flow_level, policies: policies.fingerprint(), ..self }
     }
@@ -154,7 +154,7 @@ impl Continuation {
     }
 
     /// Whether the `claims` parameter names subjects, none of which is this user (OpenID Connect Core 5.5.1).
-    pub(crate) fn names_other_user(&self, browser: &Browser, user: &UserId) -> bool {
+    pub(crate) fn names_other_user(&self, browser: &BrowserContext, user: &UserId) -> bool {
         let requested = self.claims.as_deref().and_then(RequestedClaims::from_note);
         requested.and_then(|requested| requested.subjects).is_some_and(|subjects| {
             let issuer = browser.origin.issuer(&browser.realm.settings);
@@ -163,7 +163,7 @@ impl Continuation {
     }
 
     /// Returns the client session's note of the `claims` parameter; `None` if no mapper would read it.
-    pub(crate) fn claims_note(&self, browser: &Browser) -> Option<String> {
+    pub(crate) fn claims_note(&self, browser: &BrowserContext) -> Option<String> {
         let requested = RequestedClaims::from_note(self.claims.as_deref()?)?;
         let scopes = GrantedScopes::of(&browser.realm, &browser.client, Some(&self.scope));
         let of_scopes = scopes.iter().flat_map(|scope| &scope.protocol_mappers);
@@ -197,7 +197,7 @@ impl Continuation {
     }
 
     /// Creates the state of a login for the device with this user code.
-    pub fn to_device(user_code: Hash, scope: String) -> Self {
+    pub fn to_device(user_code: HandleHash, scope: String) -> Self {
         Self {
             response_type: ResponseTypeBits(0),
             challenge: None,
@@ -231,7 +231,7 @@ impl Continuation {
     }
 
     /// Whether the client has since removed the redirect URI, which may now belong to someone else.
-    pub fn is_redirect_uri_revoked(&self, core: &keyraft_core::Core, browser: &Browser) -> bool {
+    pub fn is_redirect_uri_revoked(&self, core: &keyraft_core::Core, browser: &BrowserContext) -> bool {
         let base = browser.origin.client_base(&browser.realm.settings, &browser.client.client);
         let (client, uri) = (&browser.client.client, &self.redirect_uri);
         self.is_client_request()
@@ -243,8 +243,8 @@ impl Continuation {
     /// meet.
     ///
     /// A sealed request does not expire, so a saved login URL would otherwise evade them.
-    pub fn misses_new_requirements(&self, browser: &Browser, request: &LoginRequest) -> bool {
-        let Browser { realm, client, .. } = browser;
+    pub fn misses_new_requirements(&self, browser: &BrowserContext, request: &LoginRequest) -> bool {
+        let BrowserContext { realm, client, .. } = browser;
         let lacks_pkce = self.challenge.is_none()
             && !checks::is_implicit(self.kind())
             && checks::required_method(client).is_some();
@@ -280,12 +280,12 @@ impl Continuation {
     }
 
     /// The challenge that the code is bound to.
-    pub fn challenge(&self) -> Option<Challenge> {
-        self.challenge.map(|bound| Challenge(bound.0))
+    pub fn challenge(&self) -> Option<PkceChallenge> {
+        self.challenge.map(|bound| PkceChallenge(bound.0))
     }
 
     /// Returns the notes that the code carries to the token endpoint.
-    pub fn code_notes(&self, now: UnixMs) -> Notes {
+    pub fn code_notes(&self, now: UnixMs) -> SessionNotes {
         let nonce = self.nonce.clone().map(|nonce| (notes::NONCE.to_owned(), nonce));
         let key = self.key.clone().map(|key| (notes::KEY.to_owned(), key));
         let resource = self.resource.clone().map(|uri| (notes::RESOURCE.to_owned(), uri));
@@ -328,10 +328,10 @@ impl Continuation {
     /// Builds the response to a successful login.
     pub fn success(
         &self,
-        browser: &Browser,
+        browser: &BrowserContext,
         request: &LoginRequest,
-        finished: &Finished,
-        granted: &Granted<'_>,
+        finished: &FinishedLogin,
+        granted: &GrantedSession<'_>,
     ) -> AuthorizationResponse {
         let client = &browser.client.client;
         let issuer = browser.origin.issuer(&browser.realm.settings);
@@ -347,7 +347,7 @@ impl Continuation {
     }
 
     /// Builds an error response.
-    pub fn error(&self, browser: &Browser, code: ErrorCode) -> AuthorizationResponse {
+    pub fn error(&self, browser: &BrowserContext, code: ErrorCode) -> AuthorizationResponse {
         let issuer = browser.origin.issuer(&browser.realm.settings);
         let target = RedirectTarget {
             redirect_uri: self.redirect_uri.clone(),

@@ -2,7 +2,7 @@
 
 use keyraft_core::services::intents;
 use keyraft_model::Client;
-use keyraft_realm::client_policies::{Authorization, Event, Parameters, ResponseType};
+use keyraft_realm::client_policies::{CheckedAuthorization, PolicyEvent, PolicyParameters, ResponseType};
 use keyraft_wire::oauth::Params;
 
 use super::checks::{AuthorizeError, ValidatedRequest};
@@ -20,7 +20,7 @@ pub(super) fn before_validation(
         return Ok(());
     }
     let pushed = pushed.map(effective);
-    let event = Event::PreAuthorization(pushed.as_deref().map(Parameters));
+    let event = PolicyEvent::PreAuthorization(pushed.as_deref().map(PolicyParameters));
     check.run(event, None).map_err(|violation| AuthorizeError::Policy(None, violation))
 }
 
@@ -45,16 +45,16 @@ pub(super) fn after_validation(
 ) -> Result<(), AuthorizeError> {
     let ValidatedRequest { target, kind, .. } = request.validated;
     let object: Option<Vec<_>> = request.object.map(|claims| claims.iter().collect());
-    let authorization = Authorization {
-        effective: Parameters(&effective(request.params)),
-        request_object: object.as_deref().map(Parameters),
+    let authorization = CheckedAuthorization {
+        effective: PolicyParameters(&effective(request.params)),
+        request_object: object.as_deref().map(PolicyParameters),
         is_encrypted: request.is_encrypted,
         response_type: ResponseType { code: kind.code, id_token: kind.id_token, token: kind.token },
         redirect_uri: &target.redirect_uri,
         acr_values: request.acr_values,
         now: request.now,
     };
-    let checked = check.run(Event::Authorization(&authorization), request.params.standard("scope"));
+    let checked = check.run(PolicyEvent::Authorization(&authorization), request.params.standard("scope"));
     checked.map_err(|violation| AuthorizeError::Policy(Some(Box::new(target.clone())), violation))
 }
 

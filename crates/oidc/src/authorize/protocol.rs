@@ -1,4 +1,4 @@
-//! Implements the login's `Protocol`: turns a finished login into the authorization response.
+//! Implements `LoginProtocol`: turns a finished login into the authorization response.
 
 use std::future::ready;
 
@@ -7,20 +7,20 @@ use futures::{FutureExt as _, future::BoxFuture};
 use http::StatusCode;
 use keyraft_cluster::{
     command::{LogoutNotification, NewClientSession, NewCode},
-    session::{ClientSession, Kind, Notes},
+    session::{ClientSession, SessionKind, SessionNotes},
 };
 use keyraft_core::{ClientView, Core, Error, RealmView, auth::migrated::OpenLogin};
 use keyraft_login::{
     logout::FrontChannel,
     protocol::{
-        AbortReason, Browser, EventDetails, Finished, Grant, Granted, LoginRequest, Protocol, Restart,
+        AbortReason, BrowserContext, EventDetails, FinishedLogin, SessionGrant, GrantedSession, LoginRequest, LoginProtocol, RestartOutcome,
     },
 };
 use keyraft_model::{Client, DurationMs, PageError, Realm, UnixMs};
 use keyraft_realm::{
-    client_policies::{Context, Effects, Event, enforced_flow},
+    client_policies::{PolicyContext, PolicyEffects, PolicyEvent, enforced_flow},
     limits,
-    token_protection::Protected,
+    token_protection::ProtectedContent,
 };
 use keyraft_web::{Fields, page::redirect};
 use keyraft_wire::oauth::{ErrorCode, ResponseType};
@@ -53,18 +53,18 @@ pub struct OpenIdConnect {
     encryption_keys: EncryptionKeys,
 }
 
-impl Protocol for OpenIdConnect {
+impl LoginProtocol for OpenIdConnect {
     fn id(&self) -> &'static str {
         "openid-connect"
     }
 
     fn grant(
         &self,
-        browser: &Browser,
+        browser: &BrowserContext,
         request: &LoginRequest,
-        finished: &Finished,
+        finished: &FinishedLogin,
         sid: &str,
-    ) -> Result<Grant, AbortReason> {
+    ) -> Result<SessionGrant, AbortReason> {
         // An unreadable continuation is rejected like any other invalid request.
         let continuation = Continuation::from_bytes(&request.continuation).ok_or(AbortReason::NotAllowed)?;
         let (realm, client) = (&browser.realm.settings, &browser.client.client);
@@ -80,8 +80,8 @@ impl Protocol for OpenIdConnect {
             return Err(AbortReason::Expired);
         }
         if continuation.kind().is_front_channel() {
-            let cx = Context::new(&browser.realm, Event::ImplicitResponse, Some(client));
-            let checked = browser.realm.client_policies().run(&cx, &mut Effects::default());
+            let cx = PolicyContext::new(&browser.realm, PolicyEvent::ImplicitResponse, Some(client));
+            let checked = browser.realm.client_policies().run(&cx, &mut PolicyEffects::default());
             checked.map_err(|_| AbortReason::AccessDenied)?;
         }
         if continuation.names_other_user(browser, &finished.user.user.id) {
@@ -102,20 +102,20 @@ impl Protocol for OpenIdConnect {
             challenge,
             notes: continuation.code_notes(finished.now),
         });
-        Ok(Grant {
+        Ok(SessionGrant {
             client: client_session(realm, client, &continuation, acr, continuation.claims_note(browser)),
             code,
             secret,
-            notes: Notes::new(),
+            notes: SessionNotes::new(),
             device: continuation.device,
         })
     }
 
-    fn restart(&self, browser: &Browser, open: &OpenLogin) -> Option<Restart> {
-        restart::url(&browser.origin.issuer(&browser.realm.settings), open).map(Restart::At)
+    fn restart(&self, browser: &BrowserContext, open: &OpenLogin) -> Option<RestartOutcome> {
+        restart::url(&browser.origin.issuer(&browser.realm.settings), open).map(RestartOutcome::At)
     }
 
-    fn minimum_level(&self, browser: &Browser) -> Option<i64> {
+    fn minimum_level(&self, browser: &BrowserContext) -> Option<i64> {
         acr::minimum(&browser.realm.settings, &browser.client.client)
     }
 
@@ -125,7 +125,7 @@ impl Protocol for OpenIdConnect {
             .unwrap_or_default()
     }
 
-    fn organizations(&self, browser: &Browser, request: &LoginRequest) -> Vec<String> {
+    fn organizations(&self, browser: &BrowserContext, request: &LoginRequest) -> Vec<String> {
         let realm = &browser.realm;
         let scope = Continuation::from_bytes(&request.continuation)
             .map(|continuation| continuation.scope)
@@ -136,13 +136,13 @@ impl Protocol for OpenIdConnect {
         named.map(|(_, alias)| alias.to_owned()).collect()
     }
 
-    fn asks_for_one_organization(&self, browser: &Browser, request: &LoginRequest) -> bool {
+    fn asks_for_one_organization(&self, browser: &BrowserContext, request: &LoginRequest) -> bool {
         Continuation::from_bytes(&request.continuation).is_some_and(|continuation| {
             continuation.scope.split(' ').any(|word| is_open_choice(browser, word))
         })
     }
 
-    fn for_organization(&self, browser: &Browser, request: &LoginRequest, alias: &str) -> LoginRequest {
+    fn for_organization(&self, browser: &BrowserContext, request: &LoginRequest, alias: &str) -> LoginRequest {
         let chosen = Continuation::from_bytes(&request.continuation).and_then(|mut continuation| {
             let name = |word| {
                 if is_open_choice(browser, word) { format!("{word}:{alias}") } else { word.to_owned() }
@@ -154,7 +154,7 @@ impl Protocol for OpenIdConnect {
         LoginRequest { continuation: chosen.unwrap_or_default(), ..request.clone() }
     }
 
-    fn browser_flow(&self, browser: &Browser, request: &LoginRequest) -> Option<(String, Option<i64>)> {
+    fn browser_flow(&self, browser: &BrowserContext, request: &LoginRequest) -> Option<(String, Option<i64>)> {
         let continuation = Continuation::from_bytes(&request.continuation)?;
         if continuation.device.is_some() {
             return enforced_flow(&browser.realm, &browser.client.client, Some(&continuation.scope));
@@ -168,7 +168,7 @@ impl Protocol for OpenIdConnect {
             .unwrap_or_default()
     }
 
-    fn default_request(&self, browser: &Browser, page: Option<&str>) -> LoginRequest {
+    fn default_request(&self, browser: &BrowserContext, page: Option<&str>) -> LoginRequest {
         let scopes = GrantedScopes::of(&browser.realm, &browser.client, Some("openid"));
         let account = || format!("{}/account/", browser.origin.issuer(&browser.realm.settings));
         let continuation = Continuation::to_page(page.map_or_else(account, str::to_owned), scopes.all());
@@ -183,10 +183,10 @@ impl Protocol for OpenIdConnect {
 
     fn respond<'a>(
         &'a self,
-        browser: &'a Browser,
+        browser: &'a BrowserContext,
         request: &'a LoginRequest,
-        finished: &'a Finished,
-        granted: Granted<'a>,
+        finished: &'a FinishedLogin,
+        granted: GrantedSession<'a>,
     ) -> BoxFuture<'a, (Response, EventDetails)> {
         let Some(continuation) = Continuation::from_bytes(&request.continuation) else {
             return ready((Self::broken(browser), EventDetails::new())).boxed();
@@ -256,7 +256,7 @@ impl Protocol for OpenIdConnect {
 
     fn refuse<'a>(
         &'a self,
-        browser: &'a Browser,
+        browser: &'a BrowserContext,
         request: &'a LoginRequest,
         why: AbortReason,
     ) -> BoxFuture<'a, Response> {
@@ -295,10 +295,10 @@ impl OpenIdConnect {
     /// Issues the front-channel tokens, which accompany or replace the code.
     async fn tokens(
         &self,
-        browser: &Browser,
+        browser: &BrowserContext,
         continuation: &Continuation,
-        finished: &Finished,
-        granted: &Granted<'_>,
+        finished: &FinishedLogin,
+        granted: &GrantedSession<'_>,
     ) -> Result<Option<FrontChannelTokens>, Error> {
         let realm = &browser.realm;
         let wanted = FrontChannelRequest {
@@ -321,7 +321,7 @@ impl OpenIdConnect {
         if let Some(id_token) = tokens.as_mut().and_then(|tokens| tokens.id_token.as_mut()) {
             let recipient = self
                 .encryption_keys
-                .recipient(&self.core, &realm.id, &browser.client.client, Protected::IdToken)
+                .recipient(&self.core, &realm.id, &browser.client.client, ProtectedContent::IdToken)
                 .await
                 .map_err(|missing| Error::Unavailable(Box::new(missing)))?;
             *id_token = encryption::nest(recipient.as_ref(), std::mem::take(id_token))?;
@@ -332,7 +332,7 @@ impl OpenIdConnect {
     /// Sends the response to the client, signed if its mode requires it.
     async fn respond_sealed(
         &self,
-        browser: &Browser,
+        browser: &BrowserContext,
         request: &LoginRequest,
         answer: AuthorizationResponse,
     ) -> Response {
@@ -348,21 +348,21 @@ impl OpenIdConnect {
     }
 
     /// Shows the error for an unreadable continuation of an older version; the user must start again.
-    fn broken(browser: &Browser) -> Response {
+    fn broken(browser: &BrowserContext) -> Response {
         let sentence = ErrorMessage::bad_request(PageError::InvalidRequest);
         pages::error(&RealmRequest::of(browser), &Fields::default(), sentence)
     }
 }
 
 /// Redirects to one of our pages, or shows an error page.
-fn to_page(browser: &Browser, page: Result<String, Error>) -> Response {
+fn to_page(browser: &BrowserContext, page: Result<String, Error>) -> Response {
     match page {
         Ok(page) => redirect(StatusCode::FOUND, &page),
         Err(error) => failure(browser, &error),
     }
 }
 
-fn failure(browser: &Browser, error: &Error) -> Response {
+fn failure(browser: &BrowserContext, error: &Error) -> Response {
     pages::failure(&RealmRequest::of(browser), &Fields::default(), error)
 }
 
@@ -384,7 +384,7 @@ fn with_tokens(
 }
 
 /// Whether a scope value is an organization scope without an alias. A default scope was not asked for.
-fn is_open_choice(browser: &Browser, word: &str) -> bool {
+fn is_open_choice(browser: &BrowserContext, word: &str) -> bool {
     let (realm, defaults) = (&browser.realm, &browser.client.client.default_client_scopes);
     realm
         .scopes_of(&realm.organization_scopes)
@@ -401,14 +401,14 @@ fn client_session(
     let claims = claims.map(|claims| (notes::REQUESTED_CLAIMS.to_owned(), claims));
     NewClientSession {
         client: client.id.clone(),
-        limits: limits::of_client_session(realm, client, Kind::Online),
+        limits: limits::of_client_session(realm, client, SessionKind::Online),
         scope: continuation.scope.clone(),
         redirect_uri: Some(continuation.redirect_uri.clone()),
         notes: [(notes::ACR.to_owned(), acr)].into_iter().chain(claims).collect(),
     }
 }
 
-fn respond(browser: &Browser, request: &LoginRequest, answer: &AuthorizationResponse) -> Response {
+fn respond(browser: &BrowserContext, request: &LoginRequest, answer: &AuthorizationResponse) -> Response {
     let mut wishes = browser.locales.clone();
     wishes.client = wishes.client.or_else(|| request.ui_locales.clone());
     let t = keyraft_web::Messages::for_locale(&browser.realm.settings, &wishes)

@@ -1,7 +1,7 @@
 //! Decrypts request objects with the realm's encryption keys (OpenID Connect Core section 6.3.1).
 
 use keyraft_core::RealmView;
-use keyraft_crypto::{Error, jose::jwe::Encrypted};
+use keyraft_crypto::{Error, jose::jwe::EncryptedToken};
 use keyraft_model::{Client, client_attribute};
 
 use super::request_object::RequestObjectError;
@@ -12,7 +12,7 @@ pub(super) fn decrypt(
     client: &Client,
     object: &str,
 ) -> Result<String, RequestObjectError> {
-    let encrypted = Encrypted::parse(object).map_err(|error| match error {
+    let encrypted = EncryptedToken::parse(object).map_err(|error| match error {
         Error::AlgorithmUnknown(name) if name == "RSA1_5" => RequestObjectError::Pkcs1Encryption,
         _ => RequestObjectError::Decryption,
     })?;

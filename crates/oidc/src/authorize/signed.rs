@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use keyraft_core::{Core, Error, RealmView};
 use keyraft_model::{Client, DurationMs};
-use keyraft_realm::token_protection::Protected;
-use keyraft_wire::oidc::claims::{Claim, Claims, Object};
+use keyraft_realm::token_protection::ProtectedContent;
+use keyraft_wire::oidc::claims::{Claim, Claims, ClaimObject};
 
 use super::respond::AuthorizationResponse;
 use crate::{
@@ -42,12 +42,12 @@ pub(crate) async fn seal(
     if !answer.mode().is_signed() {
         return Ok(answer);
     }
-    let recipient = keys.recipient(core, &realm.id, client, Protected::AuthorizationResponse).await?;
+    let recipient = keys.recipient(core, &realm.id, client, ProtectedContent::AuthorizationResponse).await?;
     let algorithm = Use::AuthorizationResponse.algorithm(realm, client);
     let realm = core.with_signing_key(realm, algorithm).await?;
     let now = core.sessions.view().await?.now();
     let end = now.plus(DurationMs::from_secs(realm.access_code_lifespan));
-    let mut fields = Object::default();
+    let mut fields = ClaimObject::default();
     for (name, value) in answer.fields().filter(|(name, _)| *name != "iss") {
         fields.put(name, Claim::Text(value.into()));
     }

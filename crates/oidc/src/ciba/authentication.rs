@@ -10,17 +10,17 @@ use axum::{
 use http::StatusCode;
 use keyraft_cluster::{
     command::{DeviceDecision, StartDevice},
-    session::Notes,
+    session::SessionNotes,
 };
 use keyraft_core::{
     ClientView, Error, UserRecord,
-    auth::admission::{Evidence, Path},
+    auth::admission::{AdmissionEvidence, AdmissionPath},
     services::outbound::UrlSource,
 };
 use keyraft_model::{DurationMs, EventError, EventType, RefusalReason, UnixMs};
 use keyraft_realm::{
     ciba::CibaPolicy,
-    client_policies::{BackchannelRequest, Event, Parameters, SignedClaims, Violation},
+    client_policies::{BackchannelRequest, PolicyEvent, PolicyParameters, SignedClaims, PolicyViolation},
 };
 use keyraft_web::Form;
 use keyraft_wire::oauth::{ErrorCode, Params, scope};
@@ -66,7 +66,7 @@ enum Refusal {
     #[error(transparent)]
     Scope(#[from] InvalidScope),
     #[error(transparent)]
-    Policy(#[from] Violation),
+    Policy(#[from] PolicyViolation),
     #[error("Failed to send authentication request")]
     ChannelUnreachable,
     #[error("Unexpected response from authentication device")]
@@ -199,7 +199,7 @@ async fn find_user(
     let user = oidc.core.find_user(&req.realm, hint).await?.ok_or(ParameterError::User)?;
     let admitted = oidc
         .core
-        .admit(Path::CibaRequest, &req.realm, Some(client), &user.user.id, Evidence::default())
+        .admit(AdmissionPath::CibaRequest, &req.realm, Some(client), &user.user.id, AdmissionEvidence::default())
         .await?;
     if admitted.is_ok() { Ok(user) } else { Err(ParameterError::User.into()) }
 }
@@ -210,18 +210,18 @@ fn run_policies(
     options: &Options<'_>,
     scope: &str,
     now: UnixMs,
-) -> Result<(), Violation> {
+) -> Result<(), PolicyViolation> {
     let claims: Vec<_> = signed.into_iter().flat_map(|signed| signed.claims.iter()).collect();
     let request = BackchannelRequest {
         has_binding_message: options.binding_message.is_some(),
         signed: signed.map(|signed| SignedClaims {
-            all: Parameters(&claims),
+            all: PolicyParameters(&claims),
             exp: signed.times.exp,
             nbf: signed.times.nbf,
         }),
         now: now.secs(),
     };
-    check.run(Event::BackchannelAuthentication(&request), Some(scope))
+    check.run(PolicyEvent::BackchannelAuthentication(&request), Some(scope))
 }
 
 /// Returns the scope for the channel: the requested one, then the default scopes that a consent screen would show.
@@ -257,7 +257,7 @@ async fn start(
         return Err(Refusal::ChannelUnreachable);
     };
     let auth_req_id = ticket.seal(core, realm)?;
-    let mut notes = Notes::new();
+    let mut notes = SessionNotes::new();
     if let Some(token) = options.notification_token {
         let ping = Ping { auth_req_id: auth_req_id.clone(), token: token.to_owned() };
         notes.insert(PING_NOTE.to_owned(), ping.seal(core, realm)?);

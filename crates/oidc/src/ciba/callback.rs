@@ -8,7 +8,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use http::StatusCode;
-use keyraft_cluster::{command::DeviceDecision, session::Notes};
+use keyraft_cluster::{command::DeviceDecision, session::SessionNotes};
 use keyraft_core::{ClientView, Error, services::outbound::UrlSource};
 use keyraft_model::{Client, EventError, EventType, RefusalReason};
 use keyraft_realm::ciba::CibaPolicy;
@@ -100,7 +100,7 @@ enum Status {
 struct Pending {
     token: ChannelToken,
     client: Arc<ClientView>,
-    notes: Notes,
+    notes: SessionNotes,
 }
 
 /// Handles a callback.

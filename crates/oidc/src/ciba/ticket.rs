@@ -1,6 +1,6 @@
 //! The `auth_req_id` of a request, its keys in the replicated map, and the sealed data of its ping.
 
-use keyraft_cluster::{command::Hash, handle};
+use keyraft_cluster::{command::HandleHash, handle};
 use keyraft_core::{Core, Error};
 use keyraft_crypto::{digest, random};
 use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
@@ -52,18 +52,18 @@ impl Ticket {
     }
 
     /// Returns the key under which the client polls, in the place of a device code's hash.
-    pub(crate) fn poll_key(&self) -> Hash {
+    pub(crate) fn poll_key(&self) -> HandleHash {
         key(b"poll", &self.id)
     }
 }
 
 /// Returns the key under which the channel decides a request, in the place of a user code's hash.
-pub(super) fn decision_key(id: &str) -> Hash {
+pub(super) fn decision_key(id: &str) -> HandleHash {
     key(b"decide", id)
 }
 
 /// Prevents confusion with the device grant in every release: that hashes only text, and `0xff` never occurs in UTF-8.
-fn key(purpose: &[u8], id: &str) -> Hash {
+fn key(purpose: &[u8], id: &str) -> HandleHash {
     digest::sha256(&[b"\xffciba ".as_slice(), purpose, id.as_bytes()].concat())
 }
 

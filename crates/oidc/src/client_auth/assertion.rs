@@ -13,7 +13,7 @@ use keyraft_crypto::{
     keys::{Algorithm, VerifyingKey},
 };
 use keyraft_model::{Client, DurationMs, HasSettings as _, UnixMs, client_attribute};
-use keyraft_realm::client_secrets::{Generation, SecretError};
+use keyraft_realm::client_secrets::{SecretGeneration, SecretError};
 use keyraft_wire::oauth::{ErrorCode, Params};
 use serde_json::{Map, Value};
 
@@ -225,7 +225,7 @@ fn verify_by_secret(
     let algorithm = allowed(client, &SYMMETRIC).into_iter().find(|algorithm| algorithm.as_str() == named);
     let algorithm = algorithm.ok_or(AssertionError::SecretAlgorithm)?;
     client_keys::verify_by_secret(oidc, req, client, algorithm, assertion).map_err(|error| match error {
-        SecretError::Missing | SecretError::Expired(Generation::Current) => error.into(),
+        SecretError::Missing | SecretError::Expired(SecretGeneration::Current) => error.into(),
         _ => AssertionError::SecretSignature(error.reason()).into(),
     })
 }

@@ -2,7 +2,7 @@
 
 use keyraft_authz::pattern::Pattern;
 use keyraft_crypto::{
-    client_certificate::{ClientCertificate, DistinguishedName, Source},
+    client_certificate::{ClientCertificate, DistinguishedName, CertificateSource},
     keys::PublicKey,
 };
 use keyraft_model::{Client, HasSettings as _, client_attribute};
@@ -44,7 +44,7 @@ fn has_subject(client: &Client, certificate: &ClientCertificate) -> bool {
     }
     // As in Keycloak, the name is a pattern unless the client says otherwise, and its spelling depends on the source.
 
-    let text = if certificate.source() == Source::Handshake {
+    let text = if certificate.source() == CertificateSource::Handshake {
         subject.to_java()
     } else {
         subject.to_bouncy_castle()

@@ -2,7 +2,7 @@
 
 use keyraft_cluster::command::{OnceKey, OnceKind};
 use keyraft_core::broker::assertions::{AssertionRules, AssertionUse};
-use keyraft_crypto::{digest, jose::Unverified, keys::Algorithm};
+use keyraft_crypto::{digest, jose::UnverifiedJws, keys::Algorithm};
 use keyraft_model::{DurationMs, IdentityProvider, UnixMs};
 use serde_json::{Map, Value};
 
@@ -34,7 +34,7 @@ pub(crate) fn text<'c>(claims: &'c Map<String, Value>, name: &str) -> Option<&'c
 
 /// Requires an asymmetric algorithm that the provider allows.
 pub(crate) fn check_algorithm(
-    token: &Unverified<'_>,
+    token: &UnverifiedJws<'_>,
     rules: &AssertionRules<'_>,
 ) -> Result<(), AssertionError> {
     let used = token.header.alg();

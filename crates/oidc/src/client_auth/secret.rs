@@ -2,7 +2,7 @@
 
 use keyraft_crypto::{Secret, encoding};
 use keyraft_model::{Client, client_attribute};
-use keyraft_realm::client_secrets::{Generation, SecretError};
+use keyraft_realm::client_secrets::{SecretGeneration, SecretError};
 
 use super::{ClientAuthError, Presented};
 use crate::{Oidc, client_keys, realm_request::RealmRequest};
@@ -52,7 +52,7 @@ pub(super) fn verify(
     req: &RealmRequest,
     client: &Client,
     presented: &Presented<'_>,
-) -> Result<Generation, ClientAuthError> {
+) -> Result<SecretGeneration, ClientAuthError> {
     check_method(client, presented.method)?;
     let ((), generation) = client_keys::check_secret(oidc, req, client, |secret| {
         let mut spellings = presented.secret.into_iter().chain(presented.verbatim_secret);

@@ -14,7 +14,7 @@ use keyraft_model::{
     DurationMs, EventError, EventType, HasSettings as _, PageError, RefusalReason, Setting, client_attribute,
     realm_attribute,
 };
-use keyraft_realm::client_policies::{Event, Violation};
+use keyraft_realm::client_policies::{PolicyEvent, PolicyViolation};
 use keyraft_web::{Fields, Form, page::NO_STORE};
 use keyraft_wire::oauth::{AuthorizationRequest, ErrorCode, Params};
 use serde::Serialize;
@@ -60,7 +60,7 @@ enum DeviceError {
     #[error("{1:?}")]
     Proof(ErrorCode, Option<Cow<'static, str>>),
     #[error(transparent)]
-    Policy(#[from] Violation),
+    Policy(#[from] PolicyViolation),
     #[error("{}", RefusalReason::InternalError)]
     Failure(#[from] Error),
 }
@@ -187,7 +187,7 @@ async fn codes(
     let request_params = Params::new(par::request_params(params, client));
     let request =
         AuthorizationRequest::read(&request_params).map_err(|_| DeviceError::Parameter("max_age"))?;
-    PolicyCheck::new(req, &client.client, params).run(Event::DeviceAuthorization, None)?;
+    PolicyCheck::new(req, &client.client, params).run(PolicyEvent::DeviceAuthorization, None)?;
     start_authorization(oidc, req, client, request).await
 }
 

@@ -1,6 +1,6 @@
 //! The user code and the device code (RFC 8628 section 3.2).
 
-use keyraft_cluster::command::Hash;
+use keyraft_cluster::command::HandleHash;
 use keyraft_cluster::handle;
 use keyraft_crypto::{digest, encoding, random};
 use keyraft_model::{RealmId, UnixMs};
@@ -17,7 +17,7 @@ pub(super) fn new_user_code() -> String {
 }
 
 /// Returns the hash under which the cluster stores a user code, ignoring case and dashes.
-pub(super) fn user_code_hash(typed: &str) -> Hash {
+pub(super) fn user_code_hash(typed: &str) -> HandleHash {
     let letters = typed.chars().filter(char::is_ascii_alphanumeric).map(|letter| letter.to_ascii_uppercase());
     digest::sha256(letters.collect::<String>().as_bytes())
 }
@@ -31,21 +31,21 @@ pub(crate) struct DeviceCode {
     /// The slot of the cluster's state that holds the authorization.
     pub(crate) slot: u16,
     /// The hash under which the cluster stores it.
-    pub(crate) hash: Hash,
+    pub(crate) hash: HandleHash,
     /// The expiry time.
     pub(crate) expires: UnixMs,
     /// The hash that the PKCE verifier must have.
-    pub(crate) challenge: Option<Hash>,
+    pub(crate) challenge: Option<HandleHash>,
 }
 
 impl DeviceCode {
     /// Generates the device code for a user code.
     pub(super) fn generate(
         realm: &RealmId,
-        user_code: &Hash,
+        user_code: &HandleHash,
         expires: UnixMs,
-        challenge: Option<Hash>,
-    ) -> (String, Hash) {
+        challenge: Option<HandleHash>,
+    ) -> (String, HandleHash) {
         let mut text = format!("{}.{}", handle::new_device_code(realm, user_code), expires.secs());
         if let Some(challenge) = challenge {
             text.push('.');

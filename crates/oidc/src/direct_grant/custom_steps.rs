@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 use keyraft_login::custom_steps::{
-    Rejection,
+    StepRejection,
     script::{PendingScript, ScriptLogin, input::ScriptRequest},
 };
 use keyraft_model::EventError;
@@ -43,7 +43,7 @@ impl FlowRun<'_> {
 }
 
 /// Returns the token endpoint's response to a rejection.
-pub(crate) fn error_response(rejection: &Rejection) -> ErrorResponse {
+pub(crate) fn error_response(rejection: &StepRejection) -> ErrorResponse {
     if rejection.status == StatusCode::SERVICE_UNAVAILABLE {
         let description = "The login could not be checked";
         return ErrorResponse::new(rejection.status, ErrorCode::TemporarilyUnavailable, description);

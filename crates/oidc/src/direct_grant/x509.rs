@@ -3,7 +3,7 @@
 use http::StatusCode;
 use keyraft_core::{
     ClientView,
-    auth::x509::{self, Refusal},
+    auth::x509::{self, X509Refusal},
 };
 use keyraft_login::flow::{self, Flows, Prompt};
 use keyraft_model::EventError;
@@ -24,7 +24,7 @@ impl FlowRun<'_> {
             .origin
             .client_certificate
             .as_ref()
-            .ok_or(GrantError::UserCertificate(Refusal::Missing, None))?;
+            .ok_or(GrantError::UserCertificate(X509Refusal::Missing, None))?;
         let config = Flows::of(&req.realm).config_of(&prompt.execution);
         let user = match oidc.core.user_of_certificate(&req.realm, config, presented).await? {
             Ok(user) => user,
@@ -42,29 +42,29 @@ impl FlowRun<'_> {
             Ok(())
         } else {
             // Another user's certificate must not stand in for a factor.
-            Err(GrantError::UserCertificate(Refusal::OtherUser, None))
+            Err(GrantError::UserCertificate(X509Refusal::OtherUser, None))
         }
     }
 }
 
 /// Returns the response to a refusal, with Keycloak's status.
-pub(crate) fn error_response(refusal: &Refusal) -> ErrorResponse {
+pub(crate) fn error_response(refusal: &X509Refusal) -> ErrorResponse {
     let (status, code) = match refusal {
-        Refusal::NoUser | Refusal::OtherUser | Refusal::LockedOut | Refusal::Disabled => {
+        X509Refusal::NoUser | X509Refusal::OtherUser | X509Refusal::LockedOut | X509Refusal::Disabled => {
             (StatusCode::BAD_REQUEST, ErrorCode::InvalidGrant)
         }
-        Refusal::Missing
-        | Refusal::NotConfigured
-        | Refusal::Invalid(_)
-        | Refusal::NoIdentity
-        | Refusal::Ambiguous => (StatusCode::UNAUTHORIZED, ErrorCode::InvalidRequest),
+        X509Refusal::Missing
+        | X509Refusal::NotConfigured
+        | X509Refusal::Invalid(_)
+        | X509Refusal::NoIdentity
+        | X509Refusal::Ambiguous => (StatusCode::UNAUTHORIZED, ErrorCode::InvalidRequest),
     };
     ErrorResponse::new(status, code, refusal.to_string())
 }
 
 /// Returns the `error` of a refusal's event. Keycloak names an unknown user differently here than in a browser.
-pub(crate) fn event_error(refusal: &Refusal) -> EventError {
-    if *refusal == Refusal::NoUser { EventError::InvalidUserCredentials } else { refusal.event_error() }
+pub(crate) fn event_error(refusal: &X509Refusal) -> EventError {
+    if *refusal == X509Refusal::NoUser { EventError::InvalidUserCredentials } else { refusal.event_error() }
 }
 
 /// Returns the event details of the request's certificate, if the client's direct grant flow has this step.

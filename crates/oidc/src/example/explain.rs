@@ -7,7 +7,7 @@ use keyraft_core::{Error, auth::eligibility, services::external_mappers::MapperF
 use keyraft_model::{ProtocolMapper, ScopeId};
 use serde_json::Value;
 
-use super::{Example, ExampleRequest, Recipe, with_builder};
+use super::{ExampleKind, ExampleRequest, Recipe, with_builder};
 use crate::{
     Oidc,
     mappers::{External, Mapper, Target, catalog},
@@ -17,7 +17,7 @@ use crate::{
 
 /// An example with the origins of its claims.
 #[derive(Debug)]
-pub struct Explanation {
+pub struct ExplainedExample {
     /// The claims, as [`super::example`] returns them.
     pub token: Value,
     /// Each value that is not an object with fields, in the token's order.
@@ -37,7 +37,7 @@ pub struct ExplainedClaim {
     pub value: Value,
     /// Whether the server writes the value, or a part of it, without any mapper.
     pub is_built_in: bool,
-    /// The mappers that wrote it, as indexes into [`Explanation::mappers`].
+    /// The mappers that wrote it, as indexes into [`ExplainedExample::mappers`].
     pub mappers: Vec<usize>,
 }
 
@@ -51,12 +51,12 @@ pub struct ExplainedMapper {
     /// Its client scope; `None` for a mapper of the client.
     pub scope: Option<ScopeId>,
     /// Its effect on this example.
-    pub effect: Effect,
+    pub effect: MapperEffect,
 }
 
 /// The effect of a mapper on one example.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Effect {
+pub enum MapperEffect {
     /// It wrote at least one claim.
     Wrote,
     /// It adds or renames roles, which role mappers then write.
@@ -81,11 +81,11 @@ pub enum Effect {
 ///
 /// # Errors
 /// As [`super::example`].
-pub async fn explain(oidc: &Oidc, case: ExampleRequest<'_>, kind: Example) -> Result<Explanation, Error> {
+pub async fn explain(oidc: &Oidc, case: ExampleRequest<'_>, kind: ExampleKind) -> Result<ExplainedExample, Error> {
     let explained = with_builder(oidc, case, kind, attribute).await?;
     let access = oidc.core.check_client_access(case.realm, &case.client.client, case.user).await?;
     let refusal = refusal(case).or_else(|| access.err().map(|cause| cause.to_string()));
-    Ok(Explanation { refusal: refusal.or(explained.refusal), ..explained })
+    Ok(ExplainedExample { refusal: refusal.or(explained.refusal), ..explained })
 }
 
 fn refusal(case: ExampleRequest<'_>) -> Option<String> {
@@ -100,16 +100,16 @@ fn attribute(
     recipe: &Recipe<'_>,
     external: &External<'_>,
     token: Result<Value, Error>,
-) -> Result<Explanation, Error> {
+) -> Result<ExplainedExample, Error> {
     let context = &recipe.context;
     let build = |mappers: &[Mapper]| Value::Object(recipe.build(mappers).preview());
     let refusal = token.as_ref().err().and_then(MapperFailure::of).map(ToString::to_string);
     let token = if refusal.is_some() { build(context.mappers) } else { token? };
     let target = match recipe.kind {
-        Example::AccessToken if TokenBuilder::new(*context).is_lightweight => Target::LightweightAccessToken,
-        Example::AccessToken => Target::AccessToken,
-        Example::IdToken => Target::IdToken,
-        Example::UserInfo => Target::UserInfo,
+        ExampleKind::AccessToken if TokenBuilder::new(*context).is_lightweight => Target::LightweightAccessToken,
+        ExampleKind::AccessToken => Target::AccessToken,
+        ExampleKind::IdToken => Target::IdToken,
+        ExampleKind::UserInfo => Target::UserInfo,
     };
     let of_scopes = context.scopes.iter().map(|scope| (Some(&scope.id), &scope.protocol_mappers));
     let owners = of_scopes.chain([(None, &context.client.client.protocol_mappers)]);
@@ -128,15 +128,15 @@ fn attribute(
     for (index, (scope, mapper)) in stored.into_iter().enumerate() {
         let idle = catalog::idle_reason(context.realm, mapper);
         let effect = match compiled.iter().find(|(own, _)| idle.is_none() && std::ptr::eq(*own, mapper)) {
-            None => Effect::Idle(idle.unwrap_or_else(|| {
+            None => MapperEffect::Idle(idle.unwrap_or_else(|| {
                 "It needs an organization membership mapper in the same token.".to_owned()
             })),
-            Some((_, one)) if one.changes_roles() => Effect::ChangesRoles,
+            Some((_, one)) if one.changes_roles() => MapperEffect::ChangesRoles,
             Some((_, one)) if one.writes_to(target) && one.source(context.realm).is_some() => {
-                let mut effect = Effect::NoValue;
+                let mut effect = MapperEffect::NoValue;
                 for claim in claims.iter_mut().filter(|claim| external.wrote(&mapper.id, &claim.path)) {
                     claim.mappers.push(index);
-                    effect = Effect::Wrote;
+                    effect = MapperEffect::Wrote;
                 }
                 effect
             }
@@ -144,31 +144,31 @@ fn attribute(
                 let alone = build(std::slice::from_ref(one));
                 if alone == bare { without_value(one) } else { credit(&mut claims, index, &alone, &bare) }
             }
-            Some(_) if target == Target::LightweightAccessToken => Effect::NotLightweight,
-            Some(_) => Effect::OtherTarget,
+            Some(_) if target == Target::LightweightAccessToken => MapperEffect::NotLightweight,
+            Some(_) => MapperEffect::OtherTarget,
         };
         let (id, name) = (mapper.id.clone(), mapper.name.clone());
         mappers.push(ExplainedMapper { id, name, scope: scope.cloned(), effect });
     }
-    Ok(Explanation { token, claims, mappers, refusal })
+    Ok(ExplainedExample { token, claims, mappers, refusal })
 }
 
-fn without_value(mapper: &Mapper) -> Effect {
+fn without_value(mapper: &Mapper) -> MapperEffect {
     match (mapper.attribute(), mapper.session_note()) {
-        (Some(name), _) => Effect::NoAttribute(name.to_owned()),
-        (_, Some(name)) => Effect::NoSessionNote(name.to_owned()),
-        _ => Effect::NoValue,
+        (Some(name), _) => MapperEffect::NoAttribute(name.to_owned()),
+        (_, Some(name)) => MapperEffect::NoSessionNote(name.to_owned()),
+        _ => MapperEffect::NoValue,
     }
 }
 
 /// Records the mapper at `index` as an origin of the claims that keep something of what it writes `alone`.
-fn credit(claims: &mut [ExplainedClaim], index: usize, alone: &Value, bare: &Value) -> Effect {
-    let mut effect = Effect::Replaced;
+fn credit(claims: &mut [ExplainedClaim], index: usize, alone: &Value, bare: &Value) -> MapperEffect {
+    let mut effect = MapperEffect::Replaced;
     for claim in claims {
         let own = at(alone, &claim.path).filter(|own| Some(*own) != at(bare, &claim.path));
         if own.is_some_and(|own| overlaps(own, &claim.value)) {
             claim.mappers.push(index);
-            effect = Effect::Wrote;
+            effect = MapperEffect::Wrote;
         }
     }
     effect

@@ -7,7 +7,7 @@ use keyraft_crypto::{digest, encoding, random, seal::DataKeys};
 use keyraft_model::{Client, DurationMs, UnixMs};
 use keyraft_web::{
     CookieJar,
-    cookies::{Cookie, Lifetime, SameSite},
+    cookies::{Cookie, CookieLifetime, SameSite},
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -89,7 +89,7 @@ impl Cookies {
             self.jar.clear_part(PENDING, oldest);
         }
         let sealed = self.seal(SESSION, &self.part, ticket);
-        self.jar.set_part(SESSION, &self.part, &sealed, Lifetime::Browser);
+        self.jar.set_part(SESSION, &self.part, &sealed, CookieLifetime::Browser);
     }
 
     pub(super) fn clear_ticket(&mut self) {
@@ -117,7 +117,7 @@ impl Cookies {
             (seal(""), seal(&destination.target))
         };
         let sealed = self.seal(PENDING, &state, pending);
-        self.jar.set_part(PENDING, &state, &sealed, Lifetime::For(PENDING_FOR));
+        self.jar.set_part(PENDING, &state, &sealed, CookieLifetime::For(PENDING_FOR));
         (state, nonce)
     }
 

@@ -5,8 +5,8 @@
 
 use axum::response::Response;
 use http::StatusCode;
-use keyraft_cluster::Presented;
-use keyraft_core::auth::admission::Path;
+use keyraft_cluster::PresentedCode;
+use keyraft_core::auth::admission::AdmissionPath;
 use keyraft_crypto::{digest, random};
 use keyraft_model::{EventError, EventType};
 use keyraft_web::{Fields, extract::query_value, hostname::forward_auth::OriginalRequest, page};
@@ -22,7 +22,7 @@ use super::{
 use crate::{
     code::Code,
     events::{details, event},
-    local_client::{self, Redemption},
+    local_client::{self, CodeRedemption},
     logout::is_post_logout_uri,
     notes,
 };
@@ -100,7 +100,7 @@ impl Visit<'_> {
         let Some(code) = code.and_then(Code::parse).filter(|_| stated.target.is_empty()) else {
             return Ok(stated);
         };
-        let Presented::Fresh { notes, .. } =
+        let PresentedCode::Fresh { notes, .. } =
             self.oidc.core.sessions.presented(code.sid, &code.hash()).await?
         else {
             return Ok(stated);
@@ -126,7 +126,7 @@ impl Visit<'_> {
         let Some(pending) = pending else { return self.restart(destination) };
         let (oidc, client_id) = (self.oidc, self.client.client.client_id.as_str());
         let redemption =
-            Redemption { client_id, code, redirect_uri: &self.callback, verifier: &pending.verifier };
+            CodeRedemption { client_id, code, redirect_uri: &self.callback, verifier: &pending.verifier };
         let sid = match local_client::redeem_for_session(oidc, &self.req, redemption).await? {
             Ok(sid) => sid,
             Err(cause) => {
@@ -136,7 +136,7 @@ impl Visit<'_> {
         };
         let issued = oidc.core.sessions.view().await?.now();
         // A cookie that the next check refuses would cause a redirect loop.
-        if local_client::find(oidc, Path::ForwardAuth, &self.req.realm, client_id, &sid, issued)
+        if local_client::find(oidc, AdmissionPath::ForwardAuth, &self.req.realm, client_id, &sid, issued)
             .await?
             .is_err()
         {

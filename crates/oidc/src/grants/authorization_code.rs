@@ -5,17 +5,17 @@
 
 use futures::future::BoxFuture;
 use keyraft_cluster::{
-    Presented,
-    command::{RedeemCode, Redemption as Outcome},
-    session::Notes,
+    PresentedCode,
+    command::{RedeemCode, RedemptionOutcome},
+    session::SessionNotes,
 };
 use keyraft_core::{
     ClientView,
-    auth::admission::{Evidence, Path},
+    auth::admission::{AdmissionEvidence, AdmissionPath},
 };
 use keyraft_crypto::digest;
 use keyraft_model::{Attributes, EventType, RealmId, UserId};
-use keyraft_realm::client_policies::Event;
+use keyraft_realm::client_policies::PolicyEvent;
 use keyraft_wire::oauth::{pkce, token_request::GrantType};
 
 use super::{Grant, GrantContext, GrantError, PolicyEvents, permit::Permit};
@@ -36,9 +36,9 @@ impl Grant for AuthorizationCodeGrant {
 
     fn policy_events(&self) -> PolicyEvents {
         PolicyEvents {
-            before: Some(Event::PreCodeGrant),
-            redeemed: Some(Event::CodeGrant),
-            response: Some(Event::TokenResponse),
+            before: Some(PolicyEvent::PreCodeGrant),
+            redeemed: Some(PolicyEvent::CodeGrant),
+            response: Some(PolicyEvent::TokenResponse),
         }
     }
 
@@ -84,15 +84,15 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     let offline = prechecked.as_ref().and_then(|permit| permit.as_ref().ok()?.offline.clone());
     let outcome = cx.oidc.core.sessions.redeem(command, offline).await?;
     let (session, notes, now) = match outcome {
-        Outcome::Redeemed { session, notes, now, .. } => (session, notes, now),
-        Outcome::Unknown | Outcome::Reused { .. } => return Err(GrantError::CodeNotValid),
-        Outcome::OtherClient => return Err(GrantError::CodeOfOtherClient),
-        Outcome::RedirectMismatch => return Err(GrantError::RedirectUri),
-        Outcome::VerifierMissing => return Err(GrantError::VerifierMissing),
-        Outcome::VerifierUnexpected => return Err(GrantError::VerifierUnexpected),
-        Outcome::VerifierMismatch if is_malformed => return Err(GrantError::VerifierMalformed),
-        Outcome::VerifierMismatch => return Err(GrantError::VerifierMismatch),
-        Outcome::SessionEnded => return Err(GrantError::NoSession),
+        RedemptionOutcome::Redeemed { session, notes, now, .. } => (session, notes, now),
+        RedemptionOutcome::Unknown | RedemptionOutcome::Reused { .. } => return Err(GrantError::CodeNotValid),
+        RedemptionOutcome::OtherClient => return Err(GrantError::CodeOfOtherClient),
+        RedemptionOutcome::RedirectMismatch => return Err(GrantError::RedirectUri),
+        RedemptionOutcome::VerifierMissing => return Err(GrantError::VerifierMissing),
+        RedemptionOutcome::VerifierUnexpected => return Err(GrantError::VerifierUnexpected),
+        RedemptionOutcome::VerifierMismatch if is_malformed => return Err(GrantError::VerifierMalformed),
+        RedemptionOutcome::VerifierMismatch => return Err(GrantError::VerifierMismatch),
+        RedemptionOutcome::SessionEnded => return Err(GrantError::NoSession),
     };
     let permit = match prechecked {
         Some(permit) => permit?,
@@ -115,9 +115,9 @@ async fn precheck(
     code: &RedeemCode,
 ) -> Result<Option<Result<Permit, GrantError>>, GrantError> {
     match cx.oidc.core.sessions.presented(&code.sid, &code.hash).await? {
-        Presented::Unknown => Err(GrantError::CodeNotValid),
-        Presented::Spent => Ok(None),
-        Presented::Fresh { realm, user, notes, session_notes } => {
+        PresentedCode::Unknown => Err(GrantError::CodeNotValid),
+        PresentedCode::Spent => Ok(None),
+        PresentedCode::Fresh { realm, user, notes, session_notes } => {
             match permit(cx, &realm, &user, &notes, &session_notes).await {
                 Err(failure @ GrantError::Failure(_)) => Err(failure),
                 judged => Ok(Some(judged)),
@@ -131,8 +131,8 @@ async fn permit(
     cx: &GrantContext<'_>,
     realm: &RealmId,
     user: &UserId,
-    notes: &Notes,
-    session_notes: &Notes,
+    notes: &SessionNotes,
+    session_notes: &SessionNotes,
 ) -> Result<Permit, GrantError> {
     if *realm != cx.req.realm.id {
         return Err(GrantError::CodeNotValid);
@@ -147,7 +147,7 @@ async fn permit(
     }
     // Checked here too, so that a mismatch starts no offline session.
     resource::continued(cx, notes.get(notes::RESOURCE).map(String::as_str))?;
-    let evidence = Evidence::of_session(session_notes, notes::issued(notes, cx.req.origin.at));
-    let user = cx.admit(Path::CodeGrant, user, evidence).await?;
+    let evidence = AdmissionEvidence::of_session(session_notes, notes::issued(notes, cx.req.origin.at));
+    let user = cx.admit(AdmissionPath::CodeGrant, user, evidence).await?;
     Permit::of(cx, user, notes.get(notes::SCOPE).cloned().unwrap_or_default()).await
 }

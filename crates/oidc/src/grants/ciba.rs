@@ -3,19 +3,19 @@
 use axum::response::{IntoResponse as _, Response};
 use futures::future::BoxFuture;
 use keyraft_cluster::{
-    command::{Hash, NewClientSession, OnceKey, OnceKind, Polled, StartSession},
+    command::{HandleHash, NewClientSession, OnceKey, OnceKind, PollOutcome, StartSession},
     handle,
-    session::{Kind, Notes},
+    session::{SessionKind, SessionNotes},
 };
 use keyraft_core::{
     ClientView, Error, UserRecord,
     auth::{
-        admission::{self, Evidence, Path},
-        sessions::{Started, new_limits},
+        admission::{self, AdmissionEvidence, AdmissionPath},
+        sessions::{SessionStart, new_limits},
     },
 };
 use keyraft_model::{Attributes, DurationMs, EventError, EventType, ScopeId, UnixMs};
-use keyraft_realm::{ciba::CibaPolicy, client_policies::Event, features::Features, limits};
+use keyraft_realm::{ciba::CibaPolicy, client_policies::PolicyEvent, features::Features, limits};
 use keyraft_wire::oauth::{
     ErrorCode, Params,
     token_request::{GrantType, ParseError},
@@ -143,7 +143,7 @@ impl Grant for CibaGrant {
 /// Redeems the grant, always with a new session.
 async fn redeem(cx: GrantContext<'_>, check: &mut PolicyCheck<'_>) -> Result<Authorization, TokenError> {
     let ticket = ticket(&cx).map_err(GrantError::from)?;
-    check.run(Event::BackchannelGrant, Some(&ticket.scope)).map_err(|violation| {
+    check.run(PolicyEvent::BackchannelGrant, Some(&ticket.scope)).map_err(|violation| {
         // Keycloak answers `invalid_grant` to every violation, but checks no client assertion here.
         let is_of_client = violation.error == EventError::InvalidClient;
         let code = if is_of_client { ErrorCode::InvalidClient } else { ErrorCode::InvalidGrant };
@@ -163,18 +163,18 @@ fn ticket(cx: &GrantContext<'_>) -> Result<Ticket, CibaGrantError> {
 }
 
 /// Returns the notes of the approval and the cluster's time, without consuming the approval.
-async fn approval(cx: &GrantContext<'_>, ticket: &Ticket) -> Result<(Notes, UnixMs), GrantError> {
+async fn approval(cx: &GrantContext<'_>, ticket: &Ticket) -> Result<(SessionNotes, UnixMs), GrantError> {
     let (sessions, key) = (&cx.oidc.core.sessions, ticket.poll_key());
     let view = sessions.view().await?;
     if ticket.expires <= view.now() {
         return Err(CibaGrantError::Expired.into());
     }
     let error = match view.device_answer(ticket.slot, &key, &ticket.client) {
-        Polled::Approved { user, notes, .. } if user == ticket.user => return Ok((notes, view.now())),
-        Polled::Approved { .. } | Polled::Unknown | Polled::OtherClient => CibaGrantError::Unknown,
-        Polled::Denied => CibaGrantError::Denied,
+        PollOutcome::Approved { user, notes, .. } if user == ticket.user => return Ok((notes, view.now())),
+        PollOutcome::Approved { .. } | PollOutcome::Unknown | PollOutcome::OtherClient => CibaGrantError::Unknown,
+        PollOutcome::Denied => CibaGrantError::Denied,
         // The poll is recorded under a marker of its own. `PollDevice` would consume a decision that arrives meanwhile.
-        Polled::Pending | Polled::SlowDown => {
+        PollOutcome::Pending | PollOutcome::SlowDown => {
             if is_polling_allowed(cx, key).await? {
                 CibaGrantError::Pending
             } else {
@@ -186,7 +186,7 @@ async fn approval(cx: &GrantContext<'_>, ticket: &Ticket) -> Result<(Notes, Unix
 }
 
 /// Whether the polling interval has passed since the last poll that was allowed.
-async fn is_polling_allowed(cx: &GrantContext<'_>, id: Hash) -> Result<bool, Error> {
+async fn is_polling_allowed(cx: &GrantContext<'_>, id: HandleHash) -> Result<bool, Error> {
     let interval = CibaPolicy::of(&cx.req.realm.settings, &cx.client.client).interval;
     if interval == 0 {
         return Ok(true);
@@ -202,14 +202,14 @@ async fn sign_in(cx: GrantContext<'_>, ticket: &Ticket) -> Result<Authorization,
     cx.about.get_or_init(|| ticket.user.clone());
     let (settings, client) = (&cx.req.realm.settings, &cx.client.client);
     let (reached, acr) = acr::of_backchannel(settings, client, reported.get(ACR_NOTE).map(String::as_str));
-    let evidence = Evidence {
+    let evidence = AdmissionEvidence {
         issued: Some(notes::issued(&reported, now)),
-        level: Some(admission::Level { reached, required: acr::minimum(settings, client) }),
+        level: Some(admission::AuthenticationLevel { reached, required: acr::minimum(settings, client) }),
         second_factor: (reached > 1).into(),
-        ..Evidence::default()
+        ..AdmissionEvidence::default()
     };
     let login = super::GrantLogin { credentials: &[], scope: Some(&ticket.scope) };
-    let user = cx.admit_login(Path::CibaGrant, &ticket.user, evidence, login).await?;
+    let user = cx.admit_login(AdmissionPath::CibaGrant, &ticket.user, evidence, login).await?;
     let reloaded = cx.request_for(&user).await?;
     let cx = GrantContext { req: reloaded.as_deref().unwrap_or(cx.req), ..cx };
     let (core, realm, client) = (&cx.oidc.core, &cx.req.realm, &cx.client.client);
@@ -222,7 +222,7 @@ async fn sign_in(cx: GrantContext<'_>, ticket: &Ticket) -> Result<Authorization,
     }
     // The one command that makes an `auth_req_id` single-use in the cluster.
     let polled = core.sessions.poll_device(ticket.slot, ticket.poll_key(), &client.id).await?;
-    if !matches!(polled, Polled::Approved { .. }) {
+    if !matches!(polled, PollOutcome::Approved { .. }) {
         return Err(CibaGrantError::Unknown.into());
     }
     if client.consent_required {
@@ -232,10 +232,10 @@ async fn sign_in(cx: GrantContext<'_>, ticket: &Ticket) -> Result<Authorization,
     }
     let scope = scopes.all();
     let kind =
-        if scopes.is_offline() && uses_refresh_tokens(cx.client) { Kind::Offline } else { Kind::Online };
+        if scopes.is_offline() && uses_refresh_tokens(cx.client) { SessionKind::Offline } else { SessionKind::Online };
     let start = new_session(&cx, &user, scope.clone(), acr, kind, now);
     let (session, now) = match core.sessions.start_unauthenticated(&user, start, kind).await? {
-        Started::Started { session, now } => (*session, now),
+        SessionStart::Started { session, now } => (*session, now),
         other => return Err(Error::Internal(format!("failed to start a new session: {other:?}")).into()),
     };
     Ok(Authorization::new(GrantType::Ciba, user, scope, Some(session), now))
@@ -246,7 +246,7 @@ fn new_session(
     user: &UserRecord,
     scope: String,
     acr: String,
-    kind: Kind,
+    kind: SessionKind,
     now: UnixMs,
 ) -> StartSession {
     let (realm, client) = (&cx.req.realm, &cx.client.client);

@@ -4,17 +4,17 @@ use futures::future::BoxFuture;
 use keyraft_cluster::{
     command::{NewClientSession, StartSession},
     handle,
-    session::{Kind, Notes, UserSession},
+    session::{SessionKind, SessionNotes, UserSession},
 };
 use keyraft_core::{
     ClientView, Error,
     auth::{
-        admission::{Admitted, Evidence, Path},
-        sessions::{Started, new_limits},
+        admission::{Admitted, AdmissionEvidence, AdmissionPath},
+        sessions::{SessionStart, new_limits},
     },
 };
 use keyraft_model::{EventType, HasSettings as _, client_attribute};
-use keyraft_realm::{client_policies::Event, limits};
+use keyraft_realm::{client_policies::PolicyEvent, limits};
 use keyraft_wire::oauth::token_request::GrantType;
 
 use super::{Grant, GrantContext, GrantError, PolicyEvents};
@@ -37,9 +37,9 @@ impl Grant for ClientCredentialsGrant {
 
     fn policy_events(&self) -> PolicyEvents {
         PolicyEvents {
-            before: Some(Event::ClientCredentialsGrant),
+            before: Some(PolicyEvent::ClientCredentialsGrant),
             redeemed: None,
-            response: Some(Event::TokenResponse),
+            response: Some(PolicyEvent::TokenResponse),
         }
     }
 
@@ -89,7 +89,7 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
 /// Returns the client's admitted service account, the requested scopes and the notes that mappers read.
 pub(super) async fn service_account<'a>(
     cx: &GrantContext<'a>,
-) -> Result<(Admitted, GrantedScopes<'a>, Notes), GrantError> {
+) -> Result<(Admitted, GrantedScopes<'a>, SessionNotes), GrantError> {
     let client = &cx.client.client;
     if client.public_client {
         return Err(GrantError::PublicServiceAccount);
@@ -101,14 +101,14 @@ pub(super) async fn service_account<'a>(
     let user = cx.oidc.service_account(&cx.req.realm, &client.id).await?;
     let user = user.ok_or(GrantError::ServiceAccountGone)?;
     let user =
-        cx.admit(Path::ClientCredentials, &user.user.id, Evidence::default()).await.map_err(|error| {
+        cx.admit(AdmissionPath::ClientCredentials, &user.user.id, AdmissionEvidence::default()).await.map_err(|error| {
             match error {
                 GrantError::UserDisabled => GrantError::ServiceAccountDisabled(user.user.username.clone()),
                 other => other,
             }
         })?;
     let ip = cx.req.ip();
-    let notes: Notes = [
+    let notes: SessionNotes = [
         (notes::CLIENT_ID.to_owned(), client.client_id.clone()),
         (notes::CLIENT_HOST.to_owned(), ip.clone()),
         (notes::CLIENT_ADDRESS.to_owned(), ip),
@@ -122,7 +122,7 @@ async fn start(
     cx: &GrantContext<'_>,
     user: &Admitted,
     scope: &str,
-    notes: Notes,
+    notes: SessionNotes,
     ip_address: String,
 ) -> Result<(UserSession, keyraft_model::UnixMs), Error> {
     let (realm, client) = (&cx.req.realm, &cx.client.client);
@@ -130,13 +130,13 @@ async fn start(
         sid: handle::new_sid(&realm.id, &user.user.id),
         realm: realm.id.clone(),
         user: user.user.id.clone(),
-        limits: new_limits(realm, Kind::Online, false),
+        limits: new_limits(realm, SessionKind::Online, false),
         remember_me: false,
         ip_address,
         notes,
         client: Some(NewClientSession {
             client: client.id.clone(),
-            limits: limits::of_client_session(&realm.settings, client, Kind::Online),
+            limits: limits::of_client_session(&realm.settings, client, SessionKind::Online),
             scope: scope.to_owned(),
             redirect_uri: None,
             notes: [(notes::ACR.to_owned(), "1".to_owned())].into_iter().collect(),
@@ -145,7 +145,7 @@ async fn start(
         login: None,
     };
     match cx.oidc.core.sessions.start(user, start).await? {
-        Started::Started { session, now } => Ok((*session, now)),
+        SessionStart::Started { session, now } => Ok((*session, now)),
         other => Err(Error::Internal(format!("failed to start a new session: {other:?}"))),
     }
 }

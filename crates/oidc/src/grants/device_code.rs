@@ -2,19 +2,19 @@
 
 use futures::future::BoxFuture;
 use keyraft_cluster::{
-    command::Polled,
-    session::{Kind, UserSession},
+    command::PollOutcome,
+    session::{SessionKind, UserSession},
 };
 use keyraft_core::{
     ClientView,
     auth::{
-        admission::{Evidence, Path},
-        sessions::Started,
+        admission::{AdmissionEvidence, AdmissionPath},
+        sessions::SessionStart,
     },
 };
 use keyraft_crypto::digest;
 use keyraft_model::{Attributes, EventType, UnixMs};
-use keyraft_realm::client_policies::Event;
+use keyraft_realm::client_policies::PolicyEvent;
 use keyraft_wire::oauth::{pkce, token_request::GrantType};
 
 use super::{Grant, GrantContext, GrantError, PolicyEvents, permit::Permit};
@@ -36,8 +36,8 @@ impl Grant for DeviceCodeGrant {
     fn policy_events(&self) -> PolicyEvents {
         PolicyEvents {
             before: None,
-            redeemed: Some(Event::DeviceGrant),
-            response: Some(Event::PasswordOrDeviceResponse),
+            redeemed: Some(PolicyEvent::DeviceGrant),
+            response: Some(PolicyEvent::PasswordOrDeviceResponse),
         }
     }
 
@@ -94,7 +94,7 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
         ) => return Err(error),
         (Ok(approval), Some(grant)) => {
             match sessions.poll_offline(code.slot, code.hash, &client.id, grant).await? {
-                Some(Started::Started { session, now }) => Approval { session: *session, now, ..approval },
+                Some(SessionStart::Started { session, now }) => Approval { session: *session, now, ..approval },
                 Some(_) => return Err(GrantError::NoSession),
                 None => return Err(GrantError::DeviceCodeNotValid),
             }
@@ -113,20 +113,20 @@ struct Approval {
 }
 
 /// Evaluates the result of a poll, without writing anything.
-async fn evaluate(cx: &GrantContext<'_>, polled: Polled) -> Result<Approval, GrantError> {
+async fn evaluate(cx: &GrantContext<'_>, polled: PollOutcome) -> Result<Approval, GrantError> {
     let (sid, user, scope, notes, now) = match polled {
-        Polled::Approved { sid, user, scope, notes, now } => (sid, user, scope, notes, now),
-        Polled::Unknown => return Err(GrantError::DeviceCodeNotValid),
-        Polled::OtherClient => return Err(GrantError::DeviceCodeOfOtherClient),
-        Polled::Pending => return Err(GrantError::DevicePending),
-        Polled::SlowDown => return Err(GrantError::DeviceTooFast),
-        Polled::Denied => return Err(GrantError::DeviceDenied),
+        PollOutcome::Approved { sid, user, scope, notes, now } => (sid, user, scope, notes, now),
+        PollOutcome::Unknown => return Err(GrantError::DeviceCodeNotValid),
+        PollOutcome::OtherClient => return Err(GrantError::DeviceCodeOfOtherClient),
+        PollOutcome::Pending => return Err(GrantError::DevicePending),
+        PollOutcome::SlowDown => return Err(GrantError::DeviceTooFast),
+        PollOutcome::Denied => return Err(GrantError::DeviceDenied),
     };
-    let session = cx.oidc.core.sessions.find(&cx.req.realm, &sid, Kind::Online).await?;
+    let session = cx.oidc.core.sessions.find(&cx.req.realm, &sid, SessionKind::Online).await?;
     let session = session.filter(|session| session.user == user).ok_or(GrantError::NoSession)?;
     let nonce = notes.get(notes::NONCE).cloned();
     let approved = session.clients.get(&cx.client.client.id).ok_or(GrantError::NoSession)?.last_use;
-    let user = cx.admit(Path::DeviceGrant, &user, Evidence::of_session(&session.notes, approved)).await?;
+    let user = cx.admit(AdmissionPath::DeviceGrant, &user, AdmissionEvidence::of_session(&session.notes, approved)).await?;
     let permit = Permit::of(cx, user, scope).await?;
     Ok(Approval { permit, session: (*session).clone(), now, nonce })
 }

@@ -8,14 +8,14 @@ mod identity_assertion;
 use futures::future::BoxFuture;
 use keyraft_core::{
     ClientView, Error,
-    auth::admission::{Admitted, Evidence, Path},
+    auth::admission::{Admitted, AdmissionEvidence, AdmissionPath},
     broker::assertions::{AssertionRules, AssertionUse},
 };
 use keyraft_crypto::jose;
 use keyraft_model::{
     Attributes, Client, EventType, HasSettings as _, IdentityProvider, UnixMs, client_attribute,
 };
-use keyraft_realm::{client_policies::Event, features::Features};
+use keyraft_realm::{client_policies::PolicyEvent, features::Features};
 use keyraft_wire::oauth::token_request::{GrantType, ParseError};
 use serde::Deserialize;
 
@@ -147,7 +147,7 @@ async fn redeem(cx: GrantContext<'_>, check: &mut PolicyCheck<'_>) -> Result<Aut
         GrantError::Exchange(ExchangeError::Consent(client_id)) => GrantError::ConsentMissing(client_id),
         other => other,
     })?;
-    let event = Event::JwtGrant(&assertion.provider.alias);
+    let event = PolicyEvent::JwtGrant(&assertion.provider.alias);
     check.run(event, assertion.access.requested_scope(&cx)).map_err(policies::refused)?;
     assertion.access.confine(&mut check.effects, &scope);
     Ok(Authorization {
@@ -240,5 +240,5 @@ async fn linked_user(cx: &GrantContext<'_>, assertion: &Assertion) -> Result<Adm
         Err(error) => return Err(error.into()),
     };
     cx.about.get_or_init(|| user.user.id.clone());
-    cx.admit(Path::JwtGrant, &user.user.id, Evidence::of_provider(&cx.req.realm, &assertion.provider)).await
+    cx.admit(AdmissionPath::JwtGrant, &user.user.id, AdmissionEvidence::of_provider(&cx.req.realm, &assertion.provider)).await
 }

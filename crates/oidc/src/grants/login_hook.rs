@@ -2,9 +2,9 @@
 
 use keyraft_core::{
     UserRecord,
-    auth::admission::{Admitted, Evidence, Path, login_hook},
+    auth::admission::{Admitted, AdmissionEvidence, AdmissionPath, login_hook},
 };
-use keyraft_login::custom_steps::hook::{LoginDetails, Question};
+use keyraft_login::custom_steps::hook::{LoginDetails, HookQuestion};
 use keyraft_model::UserId;
 
 use super::{GrantContext, GrantError};
@@ -14,9 +14,9 @@ impl GrantContext<'_> {
     /// Asks the realm's login hook about a user whom every other rule admits, and admits them if it allows the login.
     pub(super) async fn admit_by_hook(
         &self,
-        path: Path,
+        path: AdmissionPath,
         user: &UserId,
-        evidence: Evidence<'_>,
+        evidence: AdmissionEvidence<'_>,
         login: GrantLogin<'_>,
     ) -> Result<Admitted, GrantError> {
         let (core, realm) = (&self.oidc.core, &self.req.realm);
@@ -26,20 +26,20 @@ impl GrantContext<'_> {
         let identity_provider = evidence.provider.map(|provider| provider.alias.as_str());
         let details = LoginDetails { identity_provider, ..self.login_details(path, login) };
         self.ask_login_hooks(&record, &hooks, details).await?;
-        let evidence = Evidence { allowed_by: &hooks, ..evidence };
+        let evidence = AdmissionEvidence { allowed_by: &hooks, ..evidence };
         let admitted = core.admit(path, realm, Some(self.client), user, evidence).await?;
         admitted.map_err(|refusal| self.refused(path, self.client, user, refusal))
     }
 
     /// Describes the login of this grant for a hook.
-    pub(crate) fn login_details<'l>(&self, path: Path, login: GrantLogin<'l>) -> LoginDetails<'l> {
+    pub(crate) fn login_details<'l>(&self, path: AdmissionPath, login: GrantLogin<'l>) -> LoginDetails<'l> {
         let scope = login.scope.or_else(|| self.params.standard("scope"));
         let scopes = GrantedScopes::of(&self.req.realm, self.client, scope);
         LoginDetails {
             flow: match path {
-                Path::PasswordGrant => "direct-grant",
-                Path::CibaGrant => "ciba",
-                Path::JwtGrant => "jwt-grant",
+                AdmissionPath::PasswordGrant => "direct-grant",
+                AdmissionPath::CibaGrant => "ciba",
+                AdmissionPath::JwtGrant => "jwt-grant",
                 _ => "token-exchange",
             },
             credentials: login.credentials.iter().copied().filter(|kind| !kind.is_empty()).collect(),
@@ -59,7 +59,7 @@ impl GrantContext<'_> {
         let req = reloaded.as_deref().unwrap_or(self.req);
         let client = &self.client.client;
         let question =
-            Question { realm: &req.realm, client, origin: &req.origin, user, is_new_user: false, login };
+            HookQuestion { realm: &req.realm, client, origin: &req.origin, user, is_new_user: false, login };
         match question.check_login(&self.oidc.core, hooks).await {
             Some(rejection) => Err(GrantError::Rejected(Box::new(rejection))),
             None => Ok(()),

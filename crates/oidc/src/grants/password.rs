@@ -7,17 +7,17 @@ use futures::future::BoxFuture;
 use keyraft_cluster::{
     command::{NewClientSession, SessionStep, StartSession},
     handle,
-    session::Kind,
+    session::SessionKind,
 };
 use keyraft_core::{
     ClientView, Error,
     auth::{
         attempts::{SuccessfulAttempt, has_failed_second_factor},
-        sessions::{Started, new_limits},
+        sessions::{SessionStart, new_limits},
     },
 };
 use keyraft_model::{Attributes, EventType};
-use keyraft_realm::{client_policies::Event, limits};
+use keyraft_realm::{client_policies::PolicyEvent, limits};
 use keyraft_wire::oauth::token_request::GrantType;
 
 use super::{Grant, GrantContext, GrantError, PolicyEvents};
@@ -39,9 +39,9 @@ impl Grant for PasswordGrant {
 
     fn policy_events(&self) -> PolicyEvents {
         PolicyEvents {
-            before: Some(Event::PasswordGrant),
+            before: Some(PolicyEvent::PasswordGrant),
             redeemed: None,
-            response: Some(Event::PasswordOrDeviceResponse),
+            response: Some(PolicyEvent::PasswordOrDeviceResponse),
         }
     }
 
@@ -124,7 +124,7 @@ async fn sign_in(cx: GrantContext<'_>, attempt: &mut SuccessfulAttempt) -> Resul
     let scope = scopes.all();
     // As in Keycloak, only an offline session is created, because no browser would use an online one.
     let is_offline = scopes.is_offline() && uses_refresh_tokens(cx.client);
-    let kind = if is_offline { Kind::Offline } else { Kind::Online };
+    let kind = if is_offline { SessionKind::Offline } else { SessionKind::Online };
     let (sessions, realm, user) = (&cx.oidc.core.sessions, &cx.req.realm, &authenticated.user);
     let start = new_session(&cx, &authenticated, &scope, kind);
     let started =
@@ -134,7 +134,7 @@ async fn sign_in(cx: GrantContext<'_>, attempt: &mut SuccessfulAttempt) -> Resul
             sessions.sign_in(realm, user, SessionStep::Start(start, kind), attempt).await?
         };
     let (session, now) = match started {
-        Started::Started { session, now } => (*session, now),
+        SessionStart::Started { session, now } => (*session, now),
         other => return Err(Error::Internal(format!("failed to start a new session: {other:?}")).into()),
     };
     authenticated.apply_session_limits(&cx, &session).await?;
@@ -145,7 +145,7 @@ fn new_session(
     cx: &GrantContext<'_>,
     authenticated: &Authenticated,
     scope: &str,
-    kind: Kind,
+    kind: SessionKind,
 ) -> StartSession {
     let (realm, client) = (&cx.req.realm, &cx.client.client);
     let user = &authenticated.user;

@@ -2,11 +2,11 @@
 
 use keyraft_cluster::{
     command::OfflineGrant,
-    session::{Kind, UserSession},
+    session::{SessionKind, UserSession},
 };
 use keyraft_core::{
     UserRecord,
-    auth::{admission::Admitted, consent_screen, sessions::Started},
+    auth::{admission::Admitted, consent_screen, sessions::SessionStart},
 };
 use keyraft_model::UnixMs;
 use keyraft_realm::limits;
@@ -33,8 +33,8 @@ impl Permit {
         let granted = GrantedScopes::of(realm, cx.client, Some(&scope));
         check_consent(cx, &user, &granted).await?;
         let offline = (granted.is_offline() && uses_refresh_tokens(cx.client)).then(|| OfflineGrant {
-            session_limits: limits::of_session(&realm.settings, Kind::Offline, false),
-            client_limits: limits::of_client_session(&realm.settings, &cx.client.client, Kind::Offline),
+            session_limits: limits::of_session(&realm.settings, SessionKind::Offline, false),
+            client_limits: limits::of_client_session(&realm.settings, &cx.client.client, SessionKind::Offline),
             scope: scope.clone(),
         });
         if offline.is_some() && !granted.permitted(realm, &user).is_offline() {
@@ -53,12 +53,12 @@ impl Permit {
         mut now: UnixMs,
         nonce: Option<String>,
     ) -> Result<Authorization, GrantError> {
-        if let Some(offline) = self.offline.filter(|_| session.kind == Kind::Online) {
+        if let Some(offline) = self.offline.filter(|_| session.kind == SessionKind::Online) {
             let (sessions, client) = (&cx.oidc.core.sessions, &cx.client.client.id);
             (session, now) = match sessions.start_offline(&session.sid, client, offline).await? {
-                Started::Started { session, now } => (*session, now),
+                SessionStart::Started { session, now } => (*session, now),
                 // The user signed out between two commands.
-                Started::NoSession | Started::LoginTaken | Started::OtherUser => {
+                SessionStart::NoSession | SessionStart::LoginTaken | SessionStart::OtherUser => {
                     return Err(GrantError::NoSession);
                 }
             };

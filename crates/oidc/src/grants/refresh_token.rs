@@ -4,17 +4,17 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use keyraft_cluster::{
-    command::{RotateRefresh, Rotation, Used},
-    session::{Kind, UserSession},
+    command::{RotateRefresh, RotationOutcome, SessionUse},
+    session::{SessionKind, UserSession},
 };
 use keyraft_core::{
     ClientView,
-    auth::admission::{Evidence, Path},
-    services::external_mappers::Source,
+    auth::admission::{AdmissionEvidence, AdmissionPath},
+    services::external_mappers::MapperSource,
 };
 use keyraft_crypto::{jose, random};
 use keyraft_model::{Attributes, DurationMs, EventType, UnixMs};
-use keyraft_realm::{client_policies::Event, limits};
+use keyraft_realm::{client_policies::PolicyEvent, limits};
 use keyraft_wire::oauth::{scope, token_request::GrantType};
 
 use super::{Grant, GrantContext, GrantError, PolicyEvents, permit::check_consent};
@@ -37,7 +37,7 @@ impl Grant for RefreshTokenGrant {
     }
 
     fn policy_events(&self) -> PolicyEvents {
-        PolicyEvents { before: Some(Event::Refresh), redeemed: None, response: Some(Event::RefreshResponse) }
+        PolicyEvents { before: Some(PolicyEvent::Refresh), redeemed: None, response: Some(PolicyEvent::RefreshResponse) }
     }
 
     fn checks_certificate(&self) -> bool {
@@ -104,10 +104,10 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     }
     let mut restrictions = Restrictions::stated_in(&cx.oidc.core, &token);
     resource::continued(&cx, restrictions.resource.as_deref())?;
-    let kind = if token.is_offline() { Kind::Offline } else { Kind::Online };
+    let kind = if token.is_offline() { SessionKind::Offline } else { SessionKind::Online };
     let session = find(&cx, &token, kind).await?;
-    let evidence = Evidence::of_session(&session.notes, UnixMs::from_secs(token.issued()));
-    let user = cx.admit(Path::Refresh, &session.user, evidence).await?;
+    let evidence = AdmissionEvidence::of_session(&session.notes, UnixMs::from_secs(token.issued()));
+    let user = cx.admit(AdmissionPath::Refresh, &session.user, evidence).await?;
     check_client_session(&cx, &session, &token, now)?;
     cx.admit_audiences(&restrictions, &user).await?;
     let scope = &*token.scope_in(&cx.req.realm, Some(&session), &cx.client.client.id);
@@ -116,7 +116,7 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
         return Err(GrantError::NotInOrganization);
     }
     check_consent(&cx, &user, &granted).await?;
-    if kind == Kind::Offline && !granted.permitted(&cx.req.realm, &user).is_offline() {
+    if kind == SessionKind::Offline && !granted.permitted(&cx.req.realm, &user).is_offline() {
         return Err(GrantError::OfflineNotGranted);
     }
     let (realm, client) = (&cx.req.realm, Some(&cx.client.client));
@@ -131,7 +131,7 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
         (Arc::unwrap_or_clone(session), pending_rotation.as_ref().map(|pending| pending.next.clone()), now)
     };
     // The scope of an offline token is not narrowed, as in Keycloak.
-    restrictions.scope = narrowed.filter(|_| kind == Kind::Online).map(str::to_owned);
+    restrictions.scope = narrowed.filter(|_| kind == SessionKind::Online).map(str::to_owned);
     Ok(Authorization {
         rotation,
         pending_rotation,
@@ -142,7 +142,7 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
 
 fn verify(cx: &GrantContext<'_>, presented: &str, now: UnixMs) -> Result<Arc<Token>, GrantError> {
     let GrantContext { oidc, req, client, .. } = cx;
-    let token = match oidc.signatures.verify(verify::Kind::Refresh, &req.realm, &req.issuer, presented, now) {
+    let token = match oidc.signatures.verify(verify::TokenKind::Refresh, &req.realm, &req.issuer, presented, now) {
         Ok(token) => token,
         Err(Invalid::NotActive) => return Err(GrantError::RefreshTokenExpired),
         Err(Invalid::Signature(_) | Invalid::Type | Invalid::Issuer) => {
@@ -155,13 +155,13 @@ fn verify(cx: &GrantContext<'_>, presented: &str, now: UnixMs) -> Result<Arc<Tok
     Ok(token)
 }
 
-async fn find(cx: &GrantContext<'_>, token: &Token, kind: Kind) -> Result<Arc<UserSession>, GrantError> {
+async fn find(cx: &GrantContext<'_>, token: &Token, kind: SessionKind) -> Result<Arc<UserSession>, GrantError> {
     let named = token.session().ok_or(GrantError::RefreshTokenInvalid)?;
-    let used = Used { client: cx.client.client.id.clone(), at: UnixMs::from_secs(token.issued()) };
+    let used = SessionUse { client: cx.client.client.id.clone(), at: UnixMs::from_secs(token.issued()) };
     let found = cx.oidc.core.sessions.find_used(&cx.req.realm, named, kind, used).await?;
     found.ok_or(match kind {
-        Kind::Online => GrantError::NoSession,
-        Kind::Offline => GrantError::NoOfflineSession,
+        SessionKind::Online => GrantError::NoSession,
+        SessionKind::Offline => GrantError::NoOfflineSession,
     })
 }
 
@@ -175,7 +175,7 @@ fn check_client_session(
 ) -> Result<(), GrantError> {
     let client = &cx.client.client;
     // An offline session without any client counts as ended.
-    let is_over = session.kind == Kind::Offline && session.clients.is_empty();
+    let is_over = session.kind == SessionKind::Offline && session.clients.is_empty();
     let held = session.clients.get(&client.id);
     let held =
         held.ok_or(if is_over { GrantError::NoOfflineSession } else { GrantError::NoClientSession })?;
@@ -209,7 +209,7 @@ impl PendingRotation {
             .scopes_of(&client.default_client_scopes)
             .chain(realm.scopes_of(&client.optional_client_scopes));
         let mut mappers = scopes.flat_map(|scope| &scope.protocol_mappers).chain(&client.protocol_mappers);
-        mappers.find(|mapper| Source::of(realm, mapper).is_some())?;
+        mappers.find(|mapper| MapperSource::of(realm, mapper).is_some())?;
         let chained = live::chained(token, session.clients.get(&client.id)?, epoch_began)?;
         (!chained.is_spent(max_reuse(&realm.settings))).then(|| {
             let next = Rotated { jti: chained.next_jti(), reuse_id: chained.reuse_id.to_owned() };
@@ -251,22 +251,22 @@ async fn rotate(
         lifespan: lifespan(session, realm),
     };
     match cx.oidc.core.sessions.rotate_from(token, command).await? {
-        Rotation::Rotated { session, reuse_id, now } => Ok((session, Some(Rotated { jti, reuse_id }), now)),
-        Rotation::Reused { session } => {
+        RotationOutcome::Rotated { session, reuse_id, now } => Ok((session, Some(Rotated { jti, reuse_id }), now)),
+        RotationOutcome::Reused { session } => {
             let last = session.clients.get(&client.id).and_then(|held| held.chains.get(chain));
             let is_overtaken = last.is_some_and(|last| last.jti != presented);
             Err(if is_overtaken { GrantError::RefreshTokenStale } else { GrantError::RefreshTokenReused })
         }
-        Rotation::NoSession => Err(GrantError::NoSession),
-        Rotation::NoClient => Err(GrantError::NoClientSession),
+        RotationOutcome::NoSession => Err(GrantError::NoSession),
+        RotationOutcome::NoClient => Err(GrantError::NoClientSession),
     }
 }
 
 /// Returns the time for which a chain is remembered: the maximum lifespan of a refresh token.
 fn lifespan(session: &UserSession, realm: &keyraft_model::Realm) -> DurationMs {
     match session.kind {
-        Kind::Online => realm.session_max(session.remember_me),
+        SessionKind::Online => realm.session_max(session.remember_me),
         // An offline token may never expire, and another chain may keep its session alive.
-        Kind::Offline => DurationMs(i64::MAX),
+        SessionKind::Offline => DurationMs(i64::MAX),
     }
 }

@@ -4,7 +4,7 @@ use axum::response::Response;
 use futures::future::BoxFuture;
 use keyraft_core::ClientView;
 use keyraft_model::{Attributes, EventType};
-use keyraft_realm::{client_policies::Event, features::Features};
+use keyraft_realm::{client_policies::PolicyEvent, features::Features};
 use keyraft_wire::oauth::{Params, scope, token_request::GrantType};
 
 use super::{GrantContext, GrantError};
@@ -106,9 +106,9 @@ pub(crate) trait Grant: Sync {
 /// The client policy events that the endpoint runs for a grant.
 #[derive(Default)]
 pub(crate) struct PolicyEvents {
-    pub(crate) before: Option<Event<'static>>,
-    pub(crate) redeemed: Option<Event<'static>>,
-    pub(crate) response: Option<Event<'static>>,
+    pub(crate) before: Option<PolicyEvent<'static>>,
+    pub(crate) redeemed: Option<PolicyEvent<'static>>,
+    pub(crate) response: Option<PolicyEvent<'static>>,
 }
 
 /// The implementation of a grant type.

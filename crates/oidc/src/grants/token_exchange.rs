@@ -12,20 +12,20 @@ use axum::response::Response;
 use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_cluster::{
-    View,
+    ClusterView,
     command::{AttachClient, NewClientSession},
-    session::{ClientSession, Kind, Notes, UserSession},
+    session::{ClientSession, SessionKind, SessionNotes, UserSession},
 };
 use keyraft_core::{
     ClientView, Error, UserRecord,
     auth::{
-        admission::{Admitted, Path},
+        admission::{Admitted, AdmissionPath},
         consent_screen,
-        sessions::Started,
+        sessions::SessionStart,
     },
 };
 use keyraft_model::{Attributes, Client, EventError, EventType, HasSettings as _, UnixMs, client_attribute};
-use keyraft_realm::{client_policies::Event, features::Features, limits};
+use keyraft_realm::{client_policies::PolicyEvent, features::Features, limits};
 use keyraft_wire::oauth::{ErrorCode, scope::OFFLINE_ACCESS, token_request::GrantType};
 
 use super::{Grant, GrantContext, GrantError, PolicyEvents};
@@ -145,7 +145,7 @@ impl Grant for TokenExchangeGrant {
     }
 
     fn policy_events(&self) -> PolicyEvents {
-        PolicyEvents { before: Some(Event::TokenExchange), redeemed: None, response: None }
+        PolicyEvents { before: Some(PolicyEvent::TokenExchange), redeemed: None, response: None }
     }
 
     fn disabled(&self, cx: &GrantContext<'_>) -> Option<GrantError> {
@@ -239,7 +239,7 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     check_holder(&client.client, &token)?;
     let inherited = Restrictions::inherited(&oidc.core, &req.realm, &token, &live, client);
     let mut restrictions = inherited.narrowed_to(audience(&cx).await?).map_err(ExchangeError::Audience)?;
-    let user = cx.admit(Path::TokenExchange, &live.user.user.id, live.user.evidence()).await?;
+    let user = cx.admit(AdmissionPath::TokenExchange, &live.user.user.id, live.user.evidence()).await?;
     cx.admit_audiences(&restrictions, &user).await?;
     let wanted = params.standard("scope");
     let held = live.session.as_ref().and_then(|session| session.clients.get(&client.client.id));
@@ -314,13 +314,13 @@ fn standard_subject<'a>(cx: &GrantContext<'a>) -> Result<&'a str, ExchangeError>
 fn access_token(cx: &GrantContext<'_>, presented: &str, now: UnixMs) -> Option<Arc<Token>> {
     let GrantContext { oidc, req, .. } = cx;
     let verify = |kind| oidc.signatures.verify(kind, &req.realm, &req.issuer, presented, now);
-    verify(verify::Kind::Access).or_else(|_| verify(verify::Kind::BoundAccess)).ok()
+    verify(verify::TokenKind::Access).or_else(|_| verify(verify::TokenKind::BoundAccess)).ok()
 }
 
 /// Returns the user, client and session of the subject token, if it is still valid.
 async fn check_subject_token(
     cx: &GrantContext<'_>,
-    view: &View,
+    view: &ClusterView,
     token: &Token,
 ) -> Result<live::ActiveToken, GrantError> {
     live::check(cx.oidc, &cx.req.realm, view, token).await.map_err(|inactive| match inactive {
@@ -330,7 +330,7 @@ async fn check_subject_token(
 }
 
 /// Validates `actor_token` (RFC 8693 section 2.1). As in Keycloak, it has no effect on the token that is issued.
-async fn check_actor(cx: &GrantContext<'_>, view: &View) -> Result<(), GrantError> {
+async fn check_actor(cx: &GrantContext<'_>, view: &ClusterView) -> Result<(), GrantError> {
     let Some(presented) = cx.params.standard("actor_token") else { return Ok(()) };
     let kind = cx.params.standard("actor_token_type").ok_or(ExchangeError::Missing("actor_token_type"))?;
     if Issued::named(kind) != Some(Issued::AccessToken) {
@@ -453,20 +453,20 @@ async fn join(
         sid: session.sid.clone(),
         realm: cx.req.realm.id.clone(),
         user: session.user.clone(),
-        client: client_session(cx, client, Kind::Online, scope),
+        client: client_session(cx, client, SessionKind::Online, scope),
         code: None,
         login: None,
-        notes: Notes::new(),
+        notes: SessionNotes::new(),
     };
     let sessions = &cx.oidc.core.sessions;
     match sessions.attach_exchange_client(user, command, &subject_client.id).await? {
-        Started::Started { session, now } => {
+        SessionStart::Started { session, now } => {
             // Checks again: a revocation between the first check and the command did not see this client.
             check_subject_token(cx, &sessions.view().await?, token).await?;
             Ok((*session, now))
         }
-        Started::NoSession | Started::OtherUser => Err(ExchangeError::Subject.into()),
-        other @ Started::LoginTaken => {
+        SessionStart::NoSession | SessionStart::OtherUser => Err(ExchangeError::Subject.into()),
+        other @ SessionStart::LoginTaken => {
             Err(Error::Internal(format!("failed to add the client to the session: {other:?}")).into())
         }
     }
@@ -503,7 +503,7 @@ fn with_guest(mut session: UserSession, client: &Client, scope: String, now: Uni
     session
 }
 
-fn client_session(cx: &GrantContext<'_>, client: &Client, kind: Kind, scope: String) -> NewClientSession {
+fn client_session(cx: &GrantContext<'_>, client: &Client, kind: SessionKind, scope: String) -> NewClientSession {
     NewClientSession {
         client: client.id.clone(),
         limits: limits::of_client_session(&cx.req.realm.settings, client, kind),
@@ -513,7 +513,7 @@ fn client_session(cx: &GrantContext<'_>, client: &Client, kind: Kind, scope: Str
     }
 }
 
-fn acr_note() -> Notes {
+fn acr_note() -> SessionNotes {
     [(notes::ACR.to_owned(), "1".to_owned())].into_iter().collect()
 }
 

@@ -15,12 +15,12 @@ use futures::future::BoxFuture;
 use http::{StatusCode, header};
 use keyraft_authz::{
     PolicySet, Requester,
-    evaluation::{self, Context, Requested, Scripts},
+    evaluation::{self, EvaluationContext, RequestedAccess, PolicyScripts},
 };
 use keyraft_core::{
     ClientView, Error,
-    auth::{admission::Path, eligibility},
-    authorization::{requester::Origin, requests::AccessRequest},
+    auth::{admission::AdmissionPath, eligibility},
+    authorization::{requester::RequesterOrigin, requests::AccessRequest},
 };
 use keyraft_model::{Attributes, Event, EventType, HasSettings as _, UnixMs, client_attribute};
 use keyraft_realm::features::Features;
@@ -146,7 +146,7 @@ async fn redeem(cx: GrantContext<'_>, caller: &Caller) -> Result<Granted, Refusa
     let ticket = ticket.transpose().map_err(Refusal::of_ticket)?;
     let claims = request::claims(params, ticket.as_ref())?;
     let (server, set) = resource_server(&cx, ticket.as_ref()).await?;
-    let user = &cx.admit(Path::UmaGrant, &user.user.id, user.evidence()).await?;
+    let user = &cx.admit(AdmissionPath::UmaGrant, &user.user.id, user.evidence()).await?;
     cx.admit_audience(&server, user).await?;
     let inherited =
         Restrictions::inherited(&oidc.core, &req.realm, &party.token, &party.live, &party.live.client);
@@ -154,10 +154,10 @@ async fn redeem(cx: GrantContext<'_>, caller: &Caller) -> Result<Granted, Refusa
         return Err(Refusal::denied("not_authorized"));
     }
     let user_agent = req.header(header::USER_AGENT).ok().flatten().map(str::to_owned);
-    let origin = Origin { ip: req.ip(), user_agent, claims };
+    let origin = RequesterOrigin { ip: req.ip(), user_agent, claims };
     let mut requester = oidc.core.requester_of_token(&req.realm, user, &party.token.claims, &origin).await?;
-    requester.scripts = Scripts::new(oidc.core.policy_scripts(&req.realm, &server.client.id).await?);
-    let request = evaluation::Request {
+    requester.scripts = PolicyScripts::new(oidc.core.policy_scripts(&req.realm, &server.client.id).await?);
+    let request = evaluation::UmaRequest {
         has_ticket: ticket.is_some(),
         previous: params.get("rpt").map(|_| previous.clone().unwrap_or_default()),
         claims: origin.claims,
@@ -169,7 +169,7 @@ async fn redeem(cx: GrantContext<'_>, caller: &Caller) -> Result<Granted, Refusa
         Some("permissions") => success(&granted, Attributes::default()),
         Some(_) => Err(Refusal::invalid_request("Invalid response_mode")),
         None => {
-            let is_kept = |earlier: &Requested| granted.iter().any(|permission| permission.keeps(earlier));
+            let is_kept = |earlier: &RequestedAccess| granted.iter().any(|permission| permission.keeps(earlier));
             let is_bound =
                 mtls::binds(&party.live.client.client) || mtls::bound(&party.token.claims).is_some();
             let rpt = Rpt {
@@ -220,15 +220,15 @@ async fn decide(
     set: &PolicySet,
     party: &Party,
     requester: &mut Requester,
-    request: &evaluation::Request,
+    request: &evaluation::UmaRequest,
     now: UnixMs,
 ) -> Result<Vec<Permission>, Refusal> {
     let realm = &*cx.req.realm;
-    let mut decision = evaluation::authorize(Context { set, realm, requester }, request)?;
+    let mut decision = evaluation::authorize(EvaluationContext { set, realm, requester }, request)?;
     if !decision.script_calls.is_empty() {
         let calls = std::mem::take(&mut decision.script_calls);
         scripts::run(cx, set, party, calls, requester).await;
-        decision = evaluation::authorize(Context { set, realm, requester }, request)?;
+        decision = evaluation::authorize(EvaluationContext { set, realm, requester }, request)?;
     }
     let with_names = request::flag(cx.params, "response_include_resource_name", true);
     let granted: Vec<_> = decision.granted.iter().map(|access| Permission::of(access, with_names)).collect();

@@ -1,11 +1,11 @@
 //! Performs the logout: one command ends the session, the cookies are cleared, and the clients are notified.
 
 use axum::response::{IntoResponse, Response};
-use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_core::auth::migrated::public_sid;
 use keyraft_login::{
     identity,
-    logout::{Initiator, Logout, Sequence},
+    logout::{LogoutInitiator, Logout, Sequence},
     pages::ClientFrame,
 };
 use keyraft_model::{Client, EventError, EventType, HasSettings as _, client_attribute};
@@ -30,13 +30,13 @@ impl LogoutContext<'_> {
                 .with_some("state", request.state.as_deref())
                 .to_url(uri, ResponseMode::Query)
         });
-        let mut sequence = Sequence::new(Initiator::Link {
+        let mut sequence = Sequence::new(LogoutInitiator::Link {
             client_id: request.client.as_ref().map(|client| client.client.client_id.clone()),
             next,
             initiating_idp: request.initiating_idp.clone(),
         });
         let session = match &sid {
-            Some(sid) => self.oidc.core.sessions.find(&self.req.realm, sid, Kind::Online).await?,
+            Some(sid) => self.oidc.core.sessions.find(&self.req.realm, sid, SessionKind::Online).await?,
             None => None,
         };
         let is_own = self.session.as_ref().is_some_and(|session| Some(&session.sid) == sid.as_ref());

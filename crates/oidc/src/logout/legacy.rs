@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use axum::response::{IntoResponse, Response};
 use http::{Method, StatusCode};
-use keyraft_cluster::session::{Kind as SessionKind, UserSession};
+use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_core::{ClientView, auth::migrated::public_sid};
 use keyraft_model::{Client, EventError, EventType, RefusalReason};
-use keyraft_realm::client_policies::{Event, Violation};
+use keyraft_realm::client_policies::{PolicyEvent, PolicyViolation};
 use keyraft_wire::oauth::{ErrorCode, Params};
 
 use super::uncached;
@@ -24,7 +24,7 @@ use crate::{
     events::{ErrorEvent, client_auth_method, details, event},
     mtls::{self, BindingError},
     realm_request::RealmRequest,
-    tokens::verify::Kind,
+    tokens::verify::TokenKind,
 };
 
 /// An error of the legacy logout.
@@ -47,7 +47,7 @@ enum LegacyError {
     #[error(transparent)]
     Binding(#[from] BindingError),
     #[error(transparent)]
-    Policy(#[from] Violation),
+    Policy(#[from] PolicyViolation),
     #[error("{}", RefusalReason::InternalError)]
     Failure(#[from] keyraft_core::Error),
 }
@@ -139,9 +139,9 @@ async fn end(
         return Err(LegacyError::BearerOnly);
     }
     let presented = params.standard("refresh_token").ok_or(LegacyError::NoToken)?;
-    PolicyCheck::new(req, &client.client, params).run(Event::Logout, None)?;
+    PolicyCheck::new(req, &client.client, params).run(PolicyEvent::Logout, None)?;
     let now = oidc.core.sessions.view().await?.now();
-    let token = oidc.signatures.verify(Kind::RefreshHint, &req.realm, &req.issuer, presented, now);
+    let token = oidc.signatures.verify(TokenKind::RefreshHint, &req.realm, &req.issuer, presented, now);
     let token = token.map_err(|_| LegacyError::Invalid)?;
     if token.text("azp") != Some(&client.client.client_id) {
         return Err(LegacyError::OtherClient);

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use keyraft_realm::protected_claims::SERVER_ONLY;
-use keyraft_wire::oidc::claims::{Claim, Claims, Text};
+use keyraft_wire::oidc::claims::{Claim, Claims, ClaimText};
 
 /// The placeholder for the client that owns a role.
 pub(super) const CLIENT_ID: &str = "${client_id}";
@@ -51,7 +51,7 @@ impl ClaimPath {
 
     /// Returns the second segment with `${client_id}` expanded, which names the roles' client if
     /// [`Self::is_client_roles`].
-    pub(super) fn owner<'a>(&'a self, client_id: Option<&'a str>) -> Text<'a> {
+    pub(super) fn owner<'a>(&'a self, client_id: Option<&'a str>) -> ClaimText<'a> {
         match (self.0.get(1).map_or(CLIENT_ID, String::as_str), client_id) {
             (CLIENT_ID, Some(client_id)) => client_id.into(),
             (segment, Some(client_id)) => filled(segment, client_id),

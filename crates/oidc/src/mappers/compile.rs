@@ -3,7 +3,7 @@
 use keyraft_model::{HasSettings as _, ProtocolMapper, Setting, setting::mapper_config as config};
 use keyraft_realm::{
     mappers::bounds::{self, MAX_DEPTH},
-    settings::mappers::{OidcMapper, Protocol, descriptor},
+    settings::mappers::{OidcMapper, MapperProtocol, descriptor},
 };
 
 use super::{
@@ -14,7 +14,7 @@ use super::{
 /// Returns the implementation of a mapper; `None` if its type is unknown or a required setting is empty.
 pub(super) fn rule(stored: &ProtocolMapper) -> Option<Box<dyn Rule>> {
     use OidcMapper as M;
-    let Protocol::OpenIdConnect { kind, .. } = Protocol::of(stored)? else { return None };
+    let MapperProtocol::OpenIdConnect { kind, .. } = MapperProtocol::of(stored)? else { return None };
     let text = |setting: Setting| stored.config(setting.key).map(str::to_owned);
     let role = |setting: Setting| stored.config(setting.key).map(roles::Name::parse);
     let scope_values = |attribute| ScopeValues { mapper_id: stored.id.clone(), attribute };
@@ -122,7 +122,7 @@ impl Targets {
     }
 
     fn read_with(stored: &ProtocolMapper, access_default: bool) -> Self {
-        let declared = Protocol::of(stored).map(Protocol::targets).unwrap_or_default();
+        let declared = MapperProtocol::of(stored).map(MapperProtocol::targets).unwrap_or_default();
         let is = |target: Setting<bool>, default| {
             declared.iter().any(|known| known.key == target.key)
                 && stored.setting(target.optional()).unwrap_or(default)

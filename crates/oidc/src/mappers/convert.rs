@@ -1,7 +1,7 @@
 //! The JSON type that a mapper gives its value (`jsonType.label`).
 
 use keyraft_realm::mappers::bounds::MAX_JSON;
-use keyraft_wire::oidc::claims::{Claim, Text};
+use keyraft_wire::oidc::claims::{Claim, ClaimText};
 use serde_json::Value;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -32,12 +32,12 @@ impl JsonType {
     }
 
     /// Like [`Self::convert`] for a string that may be owned.
-    pub(super) fn convert_text(self, text: Text<'_>) -> Option<Claim<'_>> {
+    pub(super) fn convert_text(self, text: ClaimText<'_>) -> Option<Claim<'_>> {
         if self == Self::Text { Some(Claim::Text(text)) } else { self.parsed(&text) }
     }
 
     /// Converts values to list elements. Those that do not parse become `null`.
-    pub(super) fn list<'a>(self, values: impl Iterator<Item = Text<'a>>) -> Vec<Claim<'a>> {
+    pub(super) fn list<'a>(self, values: impl Iterator<Item = ClaimText<'a>>) -> Vec<Claim<'a>> {
         values.map(|value| self.convert_text(value).unwrap_or(Claim::Json(Value::Null))).collect()
     }
 

@@ -7,13 +7,13 @@ use keyraft_cluster::session::UserSession;
 use keyraft_core::{
     Core, Error, RealmView,
     services::{
-        external_mappers::{ExternalCalls, MapperRequest, Purpose, Source, transient_session},
+        external_mappers::{ExternalCalls, MapperRequest, ClaimsPurpose, MapperSource, transient_session},
         scripts,
     },
 };
 use keyraft_model::{
     JsonObject, MultiAttributes, ProtocolMapper,
-    script::{Call, Request},
+    script::{ScriptInput, ScriptHttpRequest},
 };
 use keyraft_realm::{
     protected_claims::{fold_case, is_protected},
@@ -36,19 +36,19 @@ impl Rule for Remote {
 
 impl Mapper {
     /// Returns its stored form with its hook or script; `None` if it is built in, or its script is not deployed.
-    pub(crate) fn source(&self, realm: &RealmView) -> Option<(&ProtocolMapper, Source<'_>)> {
+    pub(crate) fn source(&self, realm: &RealmView) -> Option<(&ProtocolMapper, MapperSource<'_>)> {
         if !self.is_external {
             return None;
         }
         let Remote(stored) = self.rule::<Remote>()?;
-        Some((stored, Source::of(realm, stored)?))
+        Some((stored, MapperSource::of(realm, stored)?))
     }
 }
 
 /// The facts of a response that only scripts and hooks read.
 #[derive(Clone, Copy)]
 pub(crate) struct Occasion<'a> {
-    pub(crate) purpose: Purpose,
+    pub(crate) purpose: ClaimsPurpose,
     pub(crate) session: Option<&'a UserSession>,
     pub(crate) req: Option<&'a RealmRequest>,
     /// The parameters of a token request.
@@ -68,7 +68,7 @@ impl Occasion<'_> {
         for (name, value) in self.form.into_iter().flat_map(Params::iter) {
             form.entry(name.to_owned()).or_default().push(value.to_owned());
         }
-        let http = Request {
+        let http = ScriptHttpRequest {
             ip_address,
             method: self.form.map(|_| "POST".to_owned()),
             base_url: Some(context.base_url.to_owned()),
@@ -122,7 +122,7 @@ impl<'a> External<'a> {
                     continue;
                 }
                 let shown = standard().into_iter().chain(to_object(&fields)).collect();
-                for change in Box::pin(active.changes(mapper, Call::TokenResponse(shown))).await? {
+                for change in Box::pin(active.changes(mapper, ScriptInput::TokenResponse(shown))).await? {
                     change.write(&mut fields);
                 }
             }
@@ -143,7 +143,7 @@ impl Active<'_> {
             for mapper in self.mappers {
                 let found = mapper.source(self.realm).filter(|_| mapper.writes_to(mapped.target));
                 let Some((stored, _)) = found else { continue };
-                for change in self.changes(mapper, Call::Token(mapped.preview())).await? {
+                for change in self.changes(mapper, ScriptInput::Token(mapped.preview())).await? {
                     self.written.push((&stored.id, change.path.clone()));
                     change.write(&mut mapped.claims.other);
                 }
@@ -153,16 +153,16 @@ impl Active<'_> {
     }
 
     /// Asks a mapper's script or hook, and returns its changes if all of them are allowed.
-    async fn changes(&mut self, mapper: &Mapper, call: Call) -> Result<Vec<Change>, Error> {
+    async fn changes(&mut self, mapper: &Mapper, call: ScriptInput) -> Result<Vec<Change>, Error> {
         let Some((stored, source)) = mapper.source(self.realm) else { return Ok(Vec::new()) };
         let changes = match source {
-            Source::Hook(hook) => Ok(change::of_hook(self.calls.hook(&stored.name, hook).await?)),
-            Source::Script(script) => {
+            MapperSource::Hook(hook) => Ok(change::of_hook(self.calls.hook(&stored.name, hook).await?)),
+            MapperSource::Script(script) => {
                 change::of_script(mapper, stored, self.calls.script(&stored.name, script, &call).await?)
             }
         };
         let is_closed = |name: &str| match call {
-            Call::TokenResponse(_) => {
+            ScriptInput::TokenResponse(_) => {
                 let name = fold_case(name);
                 STANDARD_FIELDS.contains(&name.as_str()) || name == "issued_token_type"
             }

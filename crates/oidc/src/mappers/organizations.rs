@@ -3,7 +3,7 @@
 use keyraft_core::{RealmView, UserRecord};
 use keyraft_model::{HasSettings as _, Organization, ProtocolMapper, Role, setting::mapper_config};
 use keyraft_realm::user_values;
-use keyraft_wire::oidc::claims::{Claim, Object};
+use keyraft_wire::oidc::claims::{Claim, ClaimObject};
 
 use super::{Draft, Mapper, Phase, Reserved, Rule, list};
 
@@ -49,9 +49,9 @@ fn described<'a>(
     details: Memberships,
     email: Option<&str>,
 ) -> Option<Claim<'a>> {
-    let mut all = Object::default();
+    let mut all = ClaimObject::default();
     for one in memberships {
-        let mut members = Object::default();
+        let mut members = ClaimObject::default();
         for (name, values) in one.attributes.iter().filter(|_| details.attributes) {
             let values = values.iter().map(|value| Claim::Text(value.as_str().into()));
             members.put(name.as_str(), Claim::List(values.collect()));
@@ -106,13 +106,13 @@ impl Rule for Groups {
             return;
         }
         if memberships.is_empty() {
-            token.claims.other.put_at(claim.to_vec(), Claim::Object(Object::default()));
+            token.claims.other.put_at(claim.to_vec(), Claim::Object(ClaimObject::default()));
         }
         for one in memberships {
             let place = [claim, std::slice::from_ref(&one.alias)].concat();
             let mut members = match token.claims.other.get_at(&place) {
                 Some(Claim::Object(known)) => known.clone(),
-                _ => Object::default(),
+                _ => ClaimObject::default(),
             };
             let paths = user_values::organization_group_paths(context.realm, context.user, one).into_iter();
             members.put("groups", Claim::List(paths.map(|path| Claim::Text(path.into())).collect()));

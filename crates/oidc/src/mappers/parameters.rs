@@ -1,7 +1,7 @@
 //! The mappers that write the values of their own parameterized scope.
 
-use keyraft_realm::user_values::{self, Property};
-use keyraft_wire::oidc::claims::{Claim, Text};
+use keyraft_realm::user_values::{self, BuiltInProperty};
+use keyraft_wire::oidc::claims::{Claim, ClaimText};
 
 use super::{Draft, Rule};
 
@@ -15,7 +15,7 @@ pub(super) struct ScopeValues {
 impl Rule for ScopeValues {
     fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
         let (context, kind) = (token.context, token.mapper.json_type);
-        let (mut texts, mut is_list) = (Vec::<Text<'a>>::new(), false);
+        let (mut texts, mut is_list) = (Vec::<ClaimText<'a>>::new(), false);
         for value in context.scopes.values() {
             if value.scope.protocol_mappers.iter().all(|mapper| mapper.id != self.mapper_id) {
                 continue;
@@ -25,8 +25,8 @@ impl Rule for ScopeValues {
                 (None, _) => texts.push(value.text().into()),
                 (Some(name), Some(record)) => {
                     let before = texts.len();
-                    texts.extend(user_values::attribute(context.realm, record, name, false).map(Text::from));
-                    let field = Property::parse(name).and_then(|property| property.read(&record.user));
+                    texts.extend(user_values::attribute(context.realm, record, name, false).map(ClaimText::from));
+                    let field = BuiltInProperty::parse(name).and_then(|property| property.read(&record.user));
                     if let Some(field) = field.filter(|_| texts.len() == before) {
                         texts.push(field.into_text());
                     }

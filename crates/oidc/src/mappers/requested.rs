@@ -1,6 +1,6 @@
 //! The mappers that write the claims which a client requested in the `claims` parameter (OpenID Connect Core 5.5).
 
-use keyraft_wire::oidc::claims::{Claim, Text};
+use keyraft_wire::oidc::claims::{Claim, ClaimText};
 use keyraft_wire::oidc::claims_request::RequestedClaims;
 
 use super::{Draft, Rule, Target};
@@ -14,7 +14,7 @@ impl Rule for Profile {
             return;
         };
         let user = &token.context.user.user;
-        let profile: [(&'static str, Option<Text<'a>>); 5] = [
+        let profile: [(&'static str, Option<ClaimText<'a>>); 5] = [
             ("name", user.full_name().map(Into::into)),
             ("given_name", user.first_name.as_deref().map(Into::into)),
             ("family_name", user.last_name.as_deref().map(Into::into)),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use keyraft_model::{ClientUuid, Role};
 use keyraft_wire::oidc::claim_order;
-use keyraft_wire::oidc::claims::{Claim, Claims, Object, Text};
+use keyraft_wire::oidc::claims::{Claim, Claims, ClaimObject, ClaimText};
 use serde_json::Value;
 
 use super::{Draft, Mapper, Phase, Reserved, Rule, Target, added, claim_path::filled};
@@ -12,8 +12,8 @@ use super::{Draft, Mapper, Phase, Reserved, Rule, Target, added, claim_path::fil
 /// The roles of one token by their owner, in the order in which tokens list them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Access<'a> {
-    realm: Vec<Text<'a>>,
-    clients: Vec<(String, Vec<Text<'a>>)>,
+    realm: Vec<ClaimText<'a>>,
+    clients: Vec<(String, Vec<ClaimText<'a>>)>,
     /// The clients that the token must not name.
     withheld: Vec<String>,
 }
@@ -65,8 +65,8 @@ impl<'a> Access<'a> {
     }
 
     /// Writes the roles into an object as an access token has them.
-    pub(super) fn describe<'c>(&'c self, object: &mut Object<'c>) {
-        let list = |roles: &'c [Text<'_>]| Claim::List(prefixed(roles, "").map(Claim::Text).collect());
+    pub(super) fn describe<'c>(&'c self, object: &mut ClaimObject<'c>) {
+        let list = |roles: &'c [ClaimText<'_>]| Claim::List(prefixed(roles, "").map(Claim::Text).collect());
         if !self.realm.is_empty() {
             object.put_at(["realm_access", "roles"], list(&self.realm));
         }
@@ -75,7 +75,7 @@ impl<'a> Access<'a> {
         }
     }
 
-    fn roles_mut(&mut self, owner: Option<&str>) -> &mut Vec<Text<'a>> {
+    fn roles_mut(&mut self, owner: Option<&str>) -> &mut Vec<ClaimText<'a>> {
         let Some(owner) = owner else { return &mut self.realm };
         let at = self.clients.iter().position(|(client, _)| client == owner).unwrap_or_else(|| {
             self.clients.push((owner.to_owned(), Vec::new()));
@@ -84,7 +84,7 @@ impl<'a> Access<'a> {
         &mut self.clients[at].1
     }
 
-    fn add(&mut self, owner: Option<&str>, role: Text<'a>) {
+    fn add(&mut self, owner: Option<&str>, role: ClaimText<'a>) {
         add_once(self.roles_mut(owner), role);
     }
 
@@ -96,7 +96,7 @@ impl<'a> Access<'a> {
     }
 }
 
-fn add_once<'a>(roles: &mut Vec<Text<'a>>, role: Text<'a>) {
+fn add_once<'a>(roles: &mut Vec<ClaimText<'a>>, role: ClaimText<'a>) {
     if !roles.contains(&role) {
         roles.push(role);
     }
@@ -199,7 +199,7 @@ impl Mapper {
         &'a self,
         claims: &mut Claims<'a>,
         client: Option<&'a str>,
-        roles: &'a [Text<'_>],
+        roles: &'a [ClaimText<'_>],
         prefix: &str,
     ) -> bool {
         let roles = prefixed(roles, prefix);
@@ -218,7 +218,7 @@ impl Mapper {
     }
 
     /// Adds role names to a custom claim; several clients may write to the same one.
-    fn put_roles<'a>(&self, claims: &mut Claims<'a>, path: Vec<String>, roles: &'a [Text<'_>], prefix: &str) {
+    fn put_roles<'a>(&self, claims: &mut Claims<'a>, path: Vec<String>, roles: &'a [ClaimText<'_>], prefix: &str) {
         let mut names = prefixed(roles, prefix);
         match Reserved::of(&path) {
             Some(Reserved::Aud) => {
@@ -248,7 +248,7 @@ pub(super) fn adopt(claims: &mut Claims<'_>) {
     let written = |name| claims.other.get(name).and_then(|claim| serde_json::to_value(claim).ok());
     let roles = |of: &Value| {
         let names = of["roles"].as_array().into_iter().flatten().filter_map(Value::as_str);
-        names.map(|name| Text::from(name.to_owned())).collect::<Vec<_>>().into_iter()
+        names.map(|name| ClaimText::from(name.to_owned())).collect::<Vec<_>>().into_iter()
     };
     if !claims.realm_roles.is_empty()
         && let Some(realm) = written("realm_access")
@@ -272,13 +272,13 @@ const fn has_access_claims(token: &Draft<'_, '_>) -> bool {
     token.mapper.multivalued && !matches!(token.target, Target::IdToken | Target::UserInfo)
 }
 
-fn prefixed<'a>(roles: &'a [Text<'_>], prefix: &str) -> impl Iterator<Item = Text<'a>> {
+fn prefixed<'a>(roles: &'a [ClaimText<'_>], prefix: &str) -> impl Iterator<Item = ClaimText<'a>> {
     roles.iter().map(move |role| {
-        if prefix.is_empty() { Text::Borrowed(&**role) } else { format!("{prefix}{role}").into() }
+        if prefix.is_empty() { ClaimText::Borrowed(&**role) } else { format!("{prefix}{role}").into() }
     })
 }
 
-fn merge<'a>(known: &mut Vec<Text<'a>>, roles: impl Iterator<Item = Text<'a>>) {
+fn merge<'a>(known: &mut Vec<ClaimText<'a>>, roles: impl Iterator<Item = ClaimText<'a>>) {
     for role in roles {
         if !known.contains(&role) {
             known.push(role);

@@ -1,4 +1,4 @@
-use keyraft_cluster::session::Notes;
+use keyraft_cluster::session::SessionNotes;
 use keyraft_model::{ProtocolMapper, UnixMs};
 use keyraft_realm::authz;
 use serde_json::{Value, json};
@@ -29,7 +29,7 @@ fn tokens(mappers: Vec<ProtocolMapper>, change: impl Fn(&mut keyraft_model::Clie
     let access = Access::resolve(&granted, &plan.mappers, |id| {
         Some(if id.as_str() == "account" { "account" } else { "rolesapp" })
     });
-    let notes: Notes = [("AUTH_TIME".to_owned(), "43000".to_owned())].into_iter().collect();
+    let notes: SessionNotes = [("AUTH_TIME".to_owned(), "43000".to_owned())].into_iter().collect();
     let visible = scopes.visible();
     let all = scopes.all();
     let builder = TokenBuilder::new(TokenContext {
@@ -299,7 +299,7 @@ fn organizations(of: &[&str], config: &Value, requested: &str) -> Result<(String
     };
     let all = [("acme", true), ("beta", true), ("gone", false)].map(named).to_vec();
     let mut realm = std::sync::Arc::into_inner(realm()).unwrap();
-    realm.organizations = keyraft_realm::organization_index::Organizations::new(all);
+    realm.organizations = keyraft_realm::organization_index::OrganizationIndex::new(all);
     let settings = std::sync::Arc::get_mut(&mut realm.settings).unwrap();
     settings.extra.insert("organizationsEnabled".into(), json!(true));
     let mut own = json!({ "claim.name": "organization", "multivalued": "true", "jsonType.label": "String" });
@@ -321,7 +321,7 @@ fn organizations(of: &[&str], config: &Value, requested: &str) -> Result<(String
     let plan = Plan::new(&client, &scopes);
     let granted = authz::granted_roles(&realm, &client, &user, scopes.as_slice());
     let access = Access::resolve(&granted, &plan.mappers, |_| Some("account"));
-    let notes = Notes::new();
+    let notes = SessionNotes::new();
     let builder = TokenBuilder::new(TokenContext {
         realm: &realm,
         issuer: "http://id/realms/tok",

@@ -1,8 +1,8 @@
 //! The mappers that write a user's fields, attributes and groups.
 
 use keyraft_model::{ProtocolMapper, Setting, setting::mapper_config as config};
-use keyraft_realm::user_values::{Property, PropertyValue, attribute, group_names};
-use keyraft_wire::oidc::claims::{Claim, Object};
+use keyraft_realm::user_values::{BuiltInProperty, PropertyValue, attribute, group_names};
+use keyraft_wire::oidc::claims::{Claim, ClaimObject};
 
 use super::{Draft, JsonType, Rule, list};
 
@@ -24,13 +24,13 @@ impl Rule for Attribute {
 
 /// Returns the rule for the user's field with this name, or else for the attribute.
 pub(super) fn property(name: String) -> Box<dyn Rule> {
-    match Property::parse(&name) {
+    match BuiltInProperty::parse(&name) {
         Some(property) => Box::new(property),
         None => Box::new(Attribute { name, aggregate: false }),
     }
 }
 
-impl Rule for Property {
+impl Rule for BuiltInProperty {
     fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
         let Some(value) = self.read(&token.context.user.user) else { return };
         token.put(match (value, token.mapper.json_type) {
@@ -83,7 +83,7 @@ impl Address {
 
 impl Rule for Address {
     fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
-        let mut address = Object::default();
+        let mut address = ClaimObject::default();
         for (claim, name) in &self.0 {
             if let Some(text) = attribute(token.context.realm, token.context.user, name, false).next() {
                 address.put(*claim, Claim::Text(text.into()));

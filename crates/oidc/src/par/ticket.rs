@@ -3,11 +3,11 @@
 //! Every login that begins with the request carries a ticket in its sealed state. The first login to end takes a
 //! single-use marker in the Raft log. Tickets expire, so that the marker can expire too.
 
-use keyraft_cluster::View;
-use keyraft_cluster::command::{Hash, OnceKey, OnceKind};
+use keyraft_cluster::ClusterView;
+use keyraft_cluster::command::{HandleHash, OnceKey, OnceKind};
 use keyraft_core::{Core, Error};
 use keyraft_crypto::digest;
-use keyraft_login::protocol::Browser;
+use keyraft_login::protocol::BrowserContext;
 use keyraft_model::{ClientUuid, DurationMs, Realm, UnixMs};
 use serde::{Deserialize, Serialize};
 
@@ -20,7 +20,7 @@ const LOGIN_TIME_SECS: i64 = 2 * 3600;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Ticket {
     /// SHA-256 of the request's handle.
-    request: Hash,
+    request: HandleHash,
     /// The time at which the request was opened, by the cluster's clock.
     opened: UnixMs,
 }
@@ -31,7 +31,7 @@ impl Ticket {
     }
 
     /// Whether a login has ended with this request.
-    pub(super) fn is_consumed(&self, view: &View, realm: &Realm, client: &ClientUuid) -> bool {
+    pub(super) fn is_consumed(&self, view: &ClusterView, realm: &Realm, client: &ClientUuid) -> bool {
         view.is_taken(&self.key(realm, client))
     }
 
@@ -39,7 +39,7 @@ impl Ticket {
     ///
     /// # Errors
     /// [`Error::Busy`], [`Error::Unavailable`].
-    pub(crate) async fn consume(&self, core: &Core, browser: &Browser, now: UnixMs) -> Result<bool, Error> {
+    pub(crate) async fn consume(&self, core: &Core, browser: &BrowserContext, now: UnixMs) -> Result<bool, Error> {
         if self.is_expired(now) {
             return Ok(false);
         }

@@ -90,20 +90,20 @@ impl TestServer {
         let folder = std::env::temp_dir().join(format!("keyraft-oidc-{}-{number}", std::process::id()));
         std::fs::create_dir_all(&folder).unwrap();
         let master = MasterKeys::parse([encoding::base64(&random::bytes::<32>()).as_str()]).unwrap();
-        let settings = keyraft_store::Settings::new(format!("sqlite:{}", folder.join("db").display()));
+        let settings = keyraft_store::DbSettings::new(format!("sqlite:{}", folder.join("db").display()));
         let (store, keys) = seal::open_store(&settings, &master, "test").await.unwrap();
-        let cluster = Cluster::open(keyraft_cluster::Settings::new(folder.join("cluster"))).await.unwrap();
+        let cluster = Cluster::open(keyraft_cluster::ClusterSettings::new(folder.join("cluster"))).await.unwrap();
         let hasher = Hasher::with_threads(1).unwrap();
         let core = Core::new(store, cluster, hasher, keys, Outbound::new(true).unwrap());
         seed(&core).await;
         let login = Login::new(
             core.clone(),
-            keyraft_login::protocol::Protocols::new(Arc::new(OpenIdConnect::new(core.clone()))),
+            keyraft_login::protocol::LoginProtocols::new(Arc::new(OpenIdConnect::new(core.clone()))),
         );
         let router =
             crate::router(Oidc::new(core.clone(), login.clone())).merge(keyraft_login::router(login));
         let hostname = Hostname { follow_host: true, ..Hostname::default() };
-        let bodies = keyraft_web::body::Budget::new(64 << 20);
+        let bodies = keyraft_web::body::BodyBudget::new(64 << 20);
         let router = keyraft_web::layers(router, Arc::new(hostname), Realms(core.clone()), bodies);
         Self { router, core, folder }
     }

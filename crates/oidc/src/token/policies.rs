@@ -1,6 +1,6 @@
 //! The client policy events of each grant.
 
-use keyraft_realm::client_policies::Violation;
+use keyraft_realm::client_policies::PolicyViolation;
 use keyraft_wire::oauth::{ErrorCode, token_request::GrantType};
 
 use super::TokenError;
@@ -40,6 +40,6 @@ pub(crate) fn after_grant(
 }
 
 /// Returns the error for a violation, with its own error code.
-pub(crate) fn refused(violation: Violation) -> TokenError {
+pub(crate) fn refused(violation: PolicyViolation) -> TokenError {
     TokenError::Policy(error_code(&violation), violation)
 }

@@ -2,7 +2,7 @@
 
 use keyraft_core::ClientView;
 use keyraft_model::{HasSettings as _, UnixMs, client_attribute};
-use keyraft_wire::oidc::claims::{Claim, Claims, Object, Text};
+use keyraft_wire::oidc::claims::{Claim, Claims, ClaimObject, ClaimText};
 
 use super::TokenContext;
 use crate::mappers::{self, Mapped, Target};
@@ -70,7 +70,7 @@ impl<'a> TokenBuilder<'a> {
     fn confirmation(&self, with_key: bool) -> Option<Claim<'a>> {
         let key = self.key.filter(|_| with_key);
         key.or(self.certificate)?;
-        let mut cnf = Object::default();
+        let mut cnf = ClaimObject::default();
         if let Some(thumbprint) = self.certificate {
             cnf.put(crate::mtls::THUMBPRINT, Claim::Text(thumbprint.into()));
         }
@@ -148,7 +148,7 @@ impl<'a> TokenBuilder<'a> {
     }
 
     /// Returns the claims that all tokens share.
-    fn base(&self, typ: &'static str, jti: Text<'a>, end: UnixMs) -> Claims<'a> {
+    fn base(&self, typ: &'static str, jti: ClaimText<'a>, end: UnixMs) -> Claims<'a> {
         Claims {
             exp: Some(end.secs()),
             iat: Some(self.context.now.secs()),
@@ -169,8 +169,8 @@ impl<'a> TokenBuilder<'a> {
 }
 
 /// Returns the userinfo response: `sub` and the mapped claims, in no fixed order.
-pub fn userinfo_fields(claims: Claims<'_>) -> Object<'_> {
-    let mut object = Object::default();
+pub fn userinfo_fields(claims: Claims<'_>) -> ClaimObject<'_> {
+    let mut object = ClaimObject::default();
     object.put("sub", Claim::Text(claims.sub.unwrap_or_default()));
     if !claims.aud.is_empty() {
         object.put("aud", Claim::List(claims.aud.into_iter().map(Claim::Text).collect()));

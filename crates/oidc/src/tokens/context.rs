@@ -1,11 +1,11 @@
 //! The inputs of a token.
 
-use keyraft_cluster::session::Notes;
+use keyraft_cluster::session::SessionNotes;
 use keyraft_core::{ClientView, RealmView, UserRecord};
 use keyraft_model::{Organization, UnixMs};
 use keyraft_wire::oauth::{RedirectUris, redirect_uri};
 use keyraft_wire::oidc::claim_order;
-use keyraft_wire::oidc::claims::Text;
+use keyraft_wire::oidc::claims::ClaimText;
 
 use super::GrantedScopes;
 use crate::mappers::{Access, Mapper};
@@ -34,7 +34,7 @@ pub struct TokenContext<'a> {
     /// The session id; `None` for a token without a session.
     pub sid: Option<&'a str>,
     /// Notes of the user session.
-    pub session_notes: &'a Notes,
+    pub session_notes: &'a SessionNotes,
     /// The level of authentication at this client.
     pub acr: Option<&'a str>,
     /// `nonce` of the authorization request; only the first tokens after it carry it.
@@ -47,15 +47,15 @@ pub struct TokenContext<'a> {
 
 impl<'a> TokenContext<'a> {
     /// The origins whose scripts may call the client's endpoints.
-    pub fn web_origins(&self) -> Vec<Text<'a>> {
+    pub fn web_origins(&self) -> Vec<ClaimText<'a>> {
         web_origins(self.client, self.base_url)
     }
 }
 
 /// The web origins of a client; `+` stands for those of its redirect URIs.
-pub fn web_origins<'a>(client: &'a ClientView, base_url: &str) -> Vec<Text<'a>> {
+pub fn web_origins<'a>(client: &'a ClientView, base_url: &str) -> Vec<ClaimText<'a>> {
     let client = &client.client;
-    let mut origins: Vec<Text<'a>> = client
+    let mut origins: Vec<ClaimText<'a>> = client
         .web_origins
         .iter()
         .filter(|origin| *origin != "+" && !origin.trim().is_empty())

@@ -9,7 +9,7 @@ use keyraft_cluster::session::UserSession;
 use keyraft_core::{
     ClientView, Error, RealmView,
     auth::{admission::Admitted, migrated::public_sid},
-    services::external_mappers::Purpose,
+    services::external_mappers::ClaimsPurpose,
 };
 use keyraft_crypto::{jose, random};
 use keyraft_model::{HasSettings as _, UnixMs, client_attribute};
@@ -119,7 +119,7 @@ pub async fn issue(
             resource.restrict(claims);
         }
     });
-    let occasion = Occasion { purpose: Purpose::Token, session: Some(session), req: None, form: None };
+    let occasion = Occasion { purpose: ClaimsPurpose::Token, session: Some(session), req: None, form: None };
     let mut external = External::new(sources.core, &context, occasion);
     let access_token = if kind.token {
         Some(sign(Use::AccessToken, realm, &client.client, &external.complete(mapped).await?)?)

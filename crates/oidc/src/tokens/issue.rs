@@ -3,18 +3,18 @@
 
 use std::sync::Arc;
 
-use keyraft_cluster::session::{Kind, Notes, UserSession};
+use keyraft_cluster::session::{SessionKind, SessionNotes, UserSession};
 use keyraft_core::{
     ClientView, Core, Error, RealmView,
     auth::{
         admission::{Admitted, not_before},
         migrated::public_sid,
     },
-    services::external_mappers::Purpose,
+    services::external_mappers::ClaimsPurpose,
 };
 use keyraft_crypto::{jose, random};
 use keyraft_model::{HasSettings as _, JsonObject, RefusalReason, UnixMs, client_attribute};
-use keyraft_realm::{client_policies::Effects, limits};
+use keyraft_realm::{client_policies::PolicyEffects, limits};
 use keyraft_wire::{
     oauth::{Params, token_request::GrantType},
     oidc::claims::Claims,
@@ -47,7 +47,7 @@ pub struct Authorization {
     /// The session; `None` for a service account's tokens without one.
     pub session: Option<UserSession>,
     /// Notes that mappers read where there is no session.
-    pub notes: Notes,
+    pub notes: SessionNotes,
     /// `nonce` of the authorization request.
     pub nonce: Option<String>,
     /// The level of authentication, where no session holds it.
@@ -78,7 +78,7 @@ impl Authorization {
             user,
             scope,
             session,
-            notes: Notes::new(),
+            notes: SessionNotes::new(),
             nonce: None,
             acr: None,
             rotation: None,
@@ -245,7 +245,7 @@ pub async fn issue(
     form: &Params,
     client: &Arc<ClientView>,
     authorization: Authorization,
-    effects: &Effects,
+    effects: &PolicyEffects,
 ) -> Result<TokenSet, IssueError> {
     let restrictions = &authorization.restrictions;
     let (requester, client) = (client, authorization.target().unwrap_or(client));
@@ -303,7 +303,7 @@ pub async fn issue(
         omits_refresh_token: effects.omit_refresh_token,
         builder,
     };
-    let occasion = Occasion { purpose: Purpose::Token, session, req: Some(req), form: Some(form) };
+    let occasion = Occasion { purpose: ClaimsPurpose::Token, session, req: Some(req), form: Some(form) };
     let mut external = External::new(&oidc.core, &context, occasion);
     let Tokens { access_token, id_token, refresh_token, made } =
         tokens.make(&mut external, &visible, &all, &expiries).await?;
@@ -402,10 +402,10 @@ impl<'a> TokenFactory<'a> {
         let (session, restrictions) = (self.authorization.session.as_ref(), &self.authorization.restrictions);
         let kind = AccessTokenType {
             session: match session.map(|session| (session.kind, self.is_guest())) {
-                Some((Kind::Online, false)) => "on",
-                Some((Kind::Offline, false)) => "of",
-                Some((Kind::Online, true)) => "nt",
-                Some((Kind::Offline, true)) => "ft",
+                Some((SessionKind::Online, false)) => "on",
+                Some((SessionKind::Offline, false)) => "of",
+                Some((SessionKind::Online, true)) => "nt",
+                Some((SessionKind::Offline, true)) => "ft",
                 None => "tr",
             },
             grant: self.authorization.grant.short_code(),
@@ -426,7 +426,7 @@ impl<'a> TokenFactory<'a> {
         let mut made = IssuedDetails {
             access: claims.jti.as_deref().unwrap_or_default().to_owned(),
             refresh: None,
-            is_offline: session.is_some_and(|session| session.kind == Kind::Offline),
+            is_offline: session.is_some_and(|session| session.kind == SessionKind::Offline),
             username: self.authorization.user.user.username.clone(),
         };
         if self.issued() == Some(Issued::IdToken) {
@@ -442,7 +442,7 @@ impl<'a> TokenFactory<'a> {
             Some(session) if self.issues_refresh_tokens() && !self.omits_refresh_token => {
                 let (jti, reuse_id) = self.refresh_ids();
                 made.refresh = Some(jti.clone());
-                let is_offline = session.kind == Kind::Offline;
+                let is_offline = session.kind == SessionKind::Offline;
                 let refresh = RefreshClaims { jti, scope: all, is_offline, reuse_id };
                 let builder = self.builder.bound_to(restrictions.key.as_deref());
                 let mut claims = builder.refresh_token(self.requester, &claims, refresh, expiries.refresh);

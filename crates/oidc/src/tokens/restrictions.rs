@@ -4,7 +4,7 @@ use keyraft_cluster::session::UserSession;
 use keyraft_core::{ClientView, Core, RealmView};
 use keyraft_crypto::random;
 use keyraft_model::{Client, UnixMs};
-use keyraft_realm::client_policies::{Context, Event};
+use keyraft_realm::client_policies::{PolicyContext, PolicyEvent};
 use keyraft_wire::{
     oauth::scope,
     oidc::claims::{Claim, Claims},
@@ -225,8 +225,8 @@ pub(crate) fn has_requested_audience(token: &Token) -> bool {
 /// token that was derived from it would work with any key.
 pub(crate) fn hides_refresh_binding(realm: &RealmView, client: &Client, token: &Token) -> bool {
     let has_binding = |event| {
-        let cx = Context { scope: token.text("scope"), ..Context::new(realm, event, Some(client)) };
+        let cx = PolicyContext { scope: token.text("scope"), ..PolicyContext::new(realm, event, Some(client)) };
         realm.client_policies().effects(&cx).is_none_or(|effects| effects.bind_refresh_token_only)
     };
-    token.key().is_none() && [Event::CodeGrant, Event::Refresh].into_iter().any(has_binding)
+    token.key().is_none() && [PolicyEvent::CodeGrant, PolicyEvent::Refresh].into_iter().any(has_binding)
 }

@@ -5,11 +5,11 @@
 
 use std::{collections::HashSet, sync::Arc};
 
-use keyraft_cluster::session::{ClientSession, Kind, Notes, UserSession};
+use keyraft_cluster::session::{ClientSession, SessionKind, SessionNotes, UserSession};
 use keyraft_core::{
     ClientView, Error, RealmView,
     auth::{admission::not_before, migrated::public_sid},
-    services::external_mappers::Purpose,
+    services::external_mappers::ClaimsPurpose,
 };
 use keyraft_crypto::random;
 use keyraft_model::{Attributes, HasSettings as _, RoleId, UnixMs, client_attribute};
@@ -96,7 +96,7 @@ impl Rpt<'_> {
         let limits = AccessLimits { second_factor: user.evidence().second_factor, roles: Some(self.roles) };
         let subject =
             Subject::gather_within(oidc.sources(), realm, self.server, user, scopes, limits).await?;
-        let (none, held) = (Notes::new(), self.held_by(client));
+        let (none, held) = (SessionNotes::new(), self.held_by(client));
         let acr = self.held_by(self.server).or(held).and_then(|(_, held)| held.notes.get(notes::ACR));
         let lowered = crate::acr::lowered(&realm.settings, &self.server.client, acr, self.restrictions.level);
         let context = subject.context(RequestValues {
@@ -123,7 +123,7 @@ impl Rpt<'_> {
         let visible = subject.scopes().visible();
         let mapped = builder.access_token(self.kind(), &self.restrictions.token_id(), &visible, end);
         let occasion = Occasion {
-            purpose: Purpose::Token,
+            purpose: ClaimsPurpose::Token,
             session: session.as_deref(),
             req: Some(req),
             form: Some(form),
@@ -171,7 +171,7 @@ impl Rpt<'_> {
         let is_allowed = !is_narrowed
             && uses_refresh_tokens(client)
             && !hides_refresh_binding(realm, &client.client, self.token);
-        self.held_by(client).filter(|(session, _)| is_allowed && session.kind == Kind::Online)
+        self.held_by(client).filter(|(session, _)| is_allowed && session.kind == SessionKind::Online)
     }
 
     /// Adds a refresh token if the RPT can have one.
@@ -213,10 +213,10 @@ impl Rpt<'_> {
     /// Returns the prefix of `jti`, which makes the RPT depend on whatever the requesting party's token depends on.
     fn kind(&self) -> AccessTokenType {
         let session = match self.party.session.as_ref().map(|session| (session.kind, self.token.is_guest())) {
-            Some((Kind::Online, false)) => "on",
-            Some((Kind::Offline, false)) => "of",
-            Some((Kind::Online, true)) => "nt",
-            Some((Kind::Offline, true)) => "ft",
+            Some((SessionKind::Online, false)) => "on",
+            Some((SessionKind::Offline, false)) => "of",
+            Some((SessionKind::Online, true)) => "nt",
+            Some((SessionKind::Offline, true)) => "ft",
             None => "tr",
         };
         let grant = if self.token.is_exchanged() { GrantType::TokenExchange } else { GrantType::UmaTicket };

@@ -2,7 +2,7 @@
 
 use std::{collections::HashSet, sync::Arc};
 
-use keyraft_cluster::session::Notes;
+use keyraft_cluster::session::SessionNotes;
 use keyraft_core::{
     ClientView, Core, Error, RealmView, UserRecord,
     auth::admission::{Admitted, SecondFactor},
@@ -52,7 +52,7 @@ pub struct RequestValues<'a> {
     /// The session, if there is one.
     pub sid: Option<&'a str>,
     /// The session's notes.
-    pub session_notes: &'a Notes,
+    pub session_notes: &'a SessionNotes,
     /// The level of authentication at this client.
     pub acr: Option<&'a str>,
     /// The `nonce`, if these are the first tokens after its request.

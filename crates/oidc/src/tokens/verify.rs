@@ -10,7 +10,7 @@ use std::{
     sync::{Arc, Weak},
 };
 
-use keyraft_cluster::session::{Kind as SessionKind, UserSession};
+use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_core::{
     RealmView,
     auth::{
@@ -27,7 +27,7 @@ use serde_json::{Map, Value};
 
 /// The kind of token that is expected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum TokenKind {
     /// Bearer token at a resource of this server (RFC 6750).
     Access,
     /// A `DPoP`-bound access token (RFC 9449), valid only with a proof and never as a bearer token.
@@ -47,7 +47,7 @@ pub enum Kind {
 /// The `typ` claim of a permission ticket.
 pub(crate) const PERMISSION_TICKET: &str = "Permission-Ticket";
 
-impl Kind {
+impl TokenKind {
     /// The kind that a token claims to be. Only the inspector may ask: an endpoint knows the kind that it expects.
     pub(crate) fn named_by(token: &Token) -> Option<Self> {
         let typ = token.text("typ")?;
@@ -142,7 +142,7 @@ impl Signatures {
     /// See [`Invalid`].
     pub fn verify(
         &self,
-        kind: Kind,
+        kind: TokenKind,
         realm: &Arc<RealmView>,
         issuer: &str,
         token: &str,
@@ -158,10 +158,10 @@ impl Signatures {
         Ok(token)
     }
 
-    fn signed(&self, kind: Kind, realm: &Arc<RealmView>, token: &str) -> Result<Arc<Token>, Invalid> {
+    fn signed(&self, kind: TokenKind, realm: &Arc<RealmView>, token: &str) -> Result<Arc<Token>, Invalid> {
         // A refresh token or ticket is presented once. Caching it would cost as much as verifying it, and would
         // evict tokens that are reused.
-        if matches!(kind, Kind::Refresh | Kind::RefreshHint | Kind::PermissionTicket) {
+        if matches!(kind, TokenKind::Refresh | TokenKind::RefreshHint | TokenKind::PermissionTicket) {
             return check(kind, realm, token).map(Arc::new);
         }
         // The key includes the kind, because a token that is valid as one kind need not be valid as another.
@@ -177,21 +177,21 @@ impl Signatures {
     }
 }
 
-fn check(kind: Kind, realm: &RealmView, token: &str) -> Result<Token, Invalid> {
+fn check(kind: TokenKind, realm: &RealmView, token: &str) -> Result<Token, Invalid> {
     let current = |verified| InternalToken { verified, is_outdated: false };
     let signed = match kind {
-        Kind::Refresh | Kind::RefreshHint => migrated::verify_internal(realm, token),
-        Kind::PermissionTicket => {
+        TokenKind::Refresh | TokenKind::RefreshHint => migrated::verify_internal(realm, token),
+        TokenKind::PermissionTicket => {
             jose::verify(realm.keys.verifying(Algorithm::HS512), &[Algorithm::HS512], token).map(current)
         }
-        Kind::Access | Kind::BoundAccess | Kind::Id | Kind::IdHint => {
+        TokenKind::Access | TokenKind::BoundAccess | TokenKind::Id | TokenKind::IdHint => {
             jose::verify(realm.keys.all_verifying(), &Algorithm::ALL, token).map(current)
         }
     };
     let InternalToken { verified, is_outdated } = signed.map_err(Invalid::Signature)?;
     let mut token = Token::from(verified.claims);
     let is_unmarked = || {
-        matches!(kind, Kind::Access | Kind::BoundAccess)
+        matches!(kind, TokenKind::Access | TokenKind::BoundAccess)
             && token.text("jti").is_some_and(|jti| !jti.contains(':'))
     };
     token.origin = if is_outdated {
@@ -208,12 +208,12 @@ fn check(kind: Kind, realm: &RealmView, token: &str) -> Result<Token, Invalid> {
     let is_claim = token.text("typ").is_some_and(|typ| kind.types().contains(&typ));
     // Prevents widening the audience: Keycloak restricts what the refresh token of a credential wallet yields.
     let is_restricted =
-        kind == Kind::Refresh && token.text("prov").is_some_and(|provider| provider != "default");
+        kind == TokenKind::Refresh && token.text("prov").is_some_and(|provider| provider != "default");
     if !(is_header && is_claim) || is_restricted {
         return Err(Invalid::Type);
     }
     // Prevents the revival of a token that the key's previous server revoked. Its sessions do not exist here.
-    let is_foreign = matches!(kind, Kind::Access | Kind::BoundAccess)
+    let is_foreign = matches!(kind, TokenKind::Access | TokenKind::BoundAccess)
         && token.text("sid").is_none()
         && predates_key(realm, verified.header.kid(), token.issued());
     if is_foreign { Err(Invalid::NotActive) } else { Ok(token) }

@@ -1,6 +1,6 @@
 //! Permissions and pushed claims as they appear in tickets, RPTs and responses.
 
-use keyraft_authz::evaluation::{Access, Requested};
+use keyraft_authz::evaluation::{ResourceAccess, RequestedAccess};
 use keyraft_model::{JsonObject, MultiAttributes};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -27,7 +27,7 @@ pub(crate) struct Permission {
 
 impl Permission {
     /// Describes granted access.
-    pub(crate) fn of(access: &Access<'_>, with_name: bool) -> Self {
+    pub(crate) fn of(access: &ResourceAccess<'_>, with_name: bool) -> Self {
         Self {
             scopes: access.scopes.iter().map(|scope| scope.name.clone()).collect(),
             claims: access.claims.clone(),
@@ -37,14 +37,14 @@ impl Permission {
     }
 
     /// Whether it keeps an earlier permission: the resource is the same, and both have no scopes or share one.
-    pub(crate) fn keeps(&self, earlier: &Requested) -> bool {
+    pub(crate) fn keeps(&self, earlier: &RequestedAccess) -> bool {
         let has_no_scopes = self.scopes.is_empty() && earlier.scopes.is_empty();
         self.rsid == earlier.resource
             && (has_no_scopes || earlier.scopes.iter().any(|scope| self.scopes.contains(scope)))
     }
 }
 
-impl From<Permission> for Requested {
+impl From<Permission> for RequestedAccess {
     fn from(permission: Permission) -> Self {
         Self { resource: permission.rsid, scopes: permission.scopes, claims: permission.claims }
     }

@@ -23,7 +23,7 @@ use crate::{
     realm_request::RealmRequest,
     tokens::{
         Use, sign,
-        verify::{Invalid, Kind, PERMISSION_TICKET},
+        verify::{Invalid, TokenKind, PERMISSION_TICKET},
     },
 };
 
@@ -70,7 +70,7 @@ impl Ticket {
     ) -> Result<Self, UmaError> {
         let unverified =
             || UmaError::new(StatusCode::FORBIDDEN, "invalid_ticket", "Ticket verification failed");
-        match oidc.signatures.verify(Kind::PermissionTicket, &req.realm, &req.issuer, presented, now) {
+        match oidc.signatures.verify(TokenKind::PermissionTicket, &req.realm, &req.issuer, presented, now) {
             Ok(token) => {
                 serde_json::from_value(Value::Object(token.claims.clone())).map_err(|_| unverified())
             }

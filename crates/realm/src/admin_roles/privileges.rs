@@ -93,7 +93,7 @@ impl Privileges {
 /// The permissions of the latest callers from one version of a realm. In `master`, `admin` includes 21 roles per realm,
 /// which are too many to resolve for each request.
 #[derive(Debug, Default)]
-pub struct Recent(Mutex<VecDeque<Caller>>);
+pub struct PrivilegeCache(Mutex<VecDeque<Caller>>);
 
 #[derive(Debug)]
 struct Caller {
@@ -104,7 +104,7 @@ struct Caller {
     permissions: Privileges,
 }
 
-impl Recent {
+impl PrivilegeCache {
     /// The remembered permissions of a caller, or those that `resolve` finds.
     pub fn get_or(&self, principal: &Principal, resolve: impl FnOnce() -> Privileges) -> Privileges {
         let callers = || self.0.lock().unwrap_or_else(PoisonError::into_inner);

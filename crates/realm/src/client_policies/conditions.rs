@@ -17,7 +17,7 @@ pub(super) use client_access_type::access_type;
 use keyraft_model::Setting;
 
 use super::{
-    Context,
+    PolicyContext,
     provider::{Config, Parsed, Provider},
 };
 
@@ -26,7 +26,7 @@ const NEGATIVE_LOGIC: Setting<bool> = Setting::flag("is-negative-logic", "Negati
     .trimmed()
     .help("Turns a yes into a no, and a no into a yes.");
 
-pub(super) type Row = Provider<dyn Condition>;
+pub(super) type Row = Provider<dyn ParsedCondition>;
 
 pub(super) static REGISTRY: [Row; 14] = [
     acr::PROVIDER,
@@ -72,9 +72,9 @@ impl From<Option<bool>> for Vote {
 }
 
 /// Selects the requests to which a client policy applies.
-pub trait Condition: std::fmt::Debug + Send + Sync {
+pub trait ParsedCondition: std::fmt::Debug + Send + Sync {
     /// Evaluates the condition.
-    fn vote(&self, cx: &Context<'_>) -> Vote;
+    fn vote(&self, cx: &PolicyContext<'_>) -> Vote;
 
     /// The roles to look up for the caller who changes a client.
     fn roles(&self) -> &[String] {
@@ -90,7 +90,7 @@ pub trait Condition: std::fmt::Debug + Send + Sync {
 /// A condition with negative logic applied.
 #[derive(Debug)]
 pub(crate) struct Voter {
-    condition: Box<dyn Condition>,
+    condition: Box<dyn ParsedCondition>,
     is_negative: bool,
 }
 
@@ -99,11 +99,11 @@ impl Voter {
         Ok(Self { condition: (provider.detail)(config)?, is_negative: config.flag(NEGATIVE_LOGIC)? })
     }
 
-    pub(super) fn condition(&self) -> &(dyn Condition + 'static) {
+    pub(super) fn condition(&self) -> &(dyn ParsedCondition + 'static) {
         self.condition.as_ref()
     }
 
-    pub(super) fn vote(&self, cx: &Context<'_>) -> Vote {
+    pub(super) fn vote(&self, cx: &PolicyContext<'_>) -> Vote {
         match self.condition.vote(cx) {
             Vote::Yes if self.is_negative => Vote::No,
             Vote::No if self.is_negative => Vote::Yes,

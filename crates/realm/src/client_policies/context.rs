@@ -2,14 +2,14 @@
 
 use keyraft_model::Client;
 
-use super::{IntentCheck, Updater};
+use super::{IntentCheck, ClientUpdater};
 use crate::RealmView;
 
 /// Request parameters, or the claims of a request object as text.
 #[derive(Clone, Copy, Default)]
-pub struct Parameters<'a>(pub &'a [(&'a str, &'a str)]);
+pub struct PolicyParameters<'a>(pub &'a [(&'a str, &'a str)]);
 
-impl<'a> Parameters<'a> {
+impl<'a> PolicyParameters<'a> {
     pub(super) fn get(self, name: &str) -> Option<&'a str> {
         self.0.iter().find(|(key, _)| *key == name).map(|(_, value)| *value)
     }
@@ -20,7 +20,7 @@ impl<'a> Parameters<'a> {
 }
 
 /// Prints names only, because values may be secrets.
-impl std::fmt::Debug for Parameters<'_> {
+impl std::fmt::Debug for PolicyParameters<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_list().entries(self.names()).finish()
     }
@@ -39,11 +39,11 @@ pub struct ResponseType {
 
 /// An authorization request that has passed the endpoint's own checks.
 #[derive(Debug)]
-pub struct Authorization<'a> {
+pub struct CheckedAuthorization<'a> {
     /// The parameters in effect, after a pushed request or a request object was applied.
-    pub effective: Parameters<'a>,
+    pub effective: PolicyParameters<'a>,
     /// The claims of its request object.
-    pub request_object: Option<Parameters<'a>>,
+    pub request_object: Option<PolicyParameters<'a>>,
     /// Whether its request object was encrypted.
     pub is_encrypted: bool,
     /// The requested response type.
@@ -71,7 +71,7 @@ pub struct BackchannelRequest<'a> {
 #[derive(Clone, Copy, Debug)]
 pub struct SignedClaims<'a> {
     /// All claims, as text.
-    pub all: Parameters<'a>,
+    pub all: PolicyParameters<'a>,
     /// `exp` in Unix seconds.
     pub exp: Option<i64>,
     /// `nbf` in Unix seconds.
@@ -92,7 +92,7 @@ pub struct SamlAuthnRequest<'a> {
 /// A proposed creation or update of a client.
 #[derive(Debug)]
 pub struct ClientChange<'a> {
-    pub(super) updater: &'a Updater,
+    pub(super) updater: &'a ClientUpdater,
     /// The access type in the proposed representation.
     pub(super) access_type: &'static str,
     /// The protocol in the proposed representation.
@@ -101,27 +101,27 @@ pub struct ClientChange<'a> {
 
 /// The points at which Keycloak runs client policies.
 #[derive(Clone, Copy, Debug)]
-pub enum Event<'a> {
+pub enum PolicyEvent<'a> {
     /// A client is proposed.
     Register(&'a ClientChange<'a>),
     /// The new client as it will be stored.
-    Registered(&'a Updater),
+    Registered(&'a ClientUpdater),
     /// A change to a client is proposed.
     Update(&'a ClientChange<'a>),
     /// The changed client as it will be stored.
-    Updated(&'a Updater),
+    Updated(&'a ClientUpdater),
     /// A client is read.
     View,
     /// A client is deleted.
     Unregister,
     /// An authorization request before it is validated, with the pushed request that it refers to.
-    PreAuthorization(Option<Parameters<'a>>),
+    PreAuthorization(Option<PolicyParameters<'a>>),
     /// A validated authorization request.
-    Authorization(&'a Authorization<'a>),
+    Authorization(&'a CheckedAuthorization<'a>),
     /// Tokens are about to be returned from the authorization endpoint.
     ImplicitResponse,
     /// A pushed authorization request, with its parameters in effect.
-    PushedAuthorization(Parameters<'a>),
+    PushedAuthorization(PolicyParameters<'a>),
     /// A device authorization request.
     DeviceAuthorization,
     /// A validated CIBA authentication request.
@@ -171,11 +171,11 @@ pub enum Event<'a> {
 
 /// A request, as conditions and executors see it.
 #[derive(Clone, Copy, Debug)]
-pub struct Context<'a> {
+pub struct PolicyContext<'a> {
     /// The realm.
     pub realm: &'a RealmView,
     /// The event.
-    pub event: Event<'a>,
+    pub event: PolicyEvent<'a>,
     /// The client that the request is from or about; `None` while a client is only proposed.
     pub client: Option<&'a Client>,
     /// The scope of the request or of its client session.
@@ -183,7 +183,7 @@ pub struct Context<'a> {
     /// The realm's issuer.
     pub issuer: &'a str,
     /// The query or form parameters as they were received.
-    pub parameters: Parameters<'a>,
+    pub parameters: PolicyParameters<'a>,
     /// Whether the request has a `DPoP` header.
     pub has_dpop_proof: bool,
     /// The signature algorithm of that proof.
@@ -194,10 +194,10 @@ pub struct Context<'a> {
     pub token_certificate: Option<&'a str>,
 }
 
-impl<'a> Context<'a> {
+impl<'a> PolicyContext<'a> {
     /// A context without request parameters.
-    pub fn new(realm: &'a RealmView, event: Event<'a>, client: Option<&'a Client>) -> Self {
-        let parameters = Parameters::default();
+    pub fn new(realm: &'a RealmView, event: PolicyEvent<'a>, client: Option<&'a Client>) -> Self {
+        let parameters = PolicyParameters::default();
         Self {
             realm,
             event,
@@ -216,20 +216,20 @@ impl<'a> Context<'a> {
     pub(super) fn client_for_conditions(&self) -> Option<&'a Client> {
         let is_hidden = matches!(
             self.event,
-            Event::PreAuthorization(_)
-                | Event::ImplicitResponse
-                | Event::DeviceAuthorization
-                | Event::DeviceGrant
-                | Event::PasswordOrDeviceResponse
+            PolicyEvent::PreAuthorization(_)
+                | PolicyEvent::ImplicitResponse
+                | PolicyEvent::DeviceAuthorization
+                | PolicyEvent::DeviceGrant
+                | PolicyEvent::PasswordOrDeviceResponse
         );
         self.client.filter(|_| !is_hidden)
     }
 
     /// The caller of a client creation or update.
-    pub(super) fn updater(&self) -> Option<&'a Updater> {
+    pub(super) fn updater(&self) -> Option<&'a ClientUpdater> {
         match self.event {
-            Event::Register(change) | Event::Update(change) => Some(change.updater),
-            Event::Registered(updater) | Event::Updated(updater) => Some(updater),
+            PolicyEvent::Register(change) | PolicyEvent::Update(change) => Some(change.updater),
+            PolicyEvent::Registered(updater) | PolicyEvent::Updated(updater) => Some(updater),
             _ => None,
         }
     }
@@ -243,7 +243,7 @@ impl<'a> Context<'a> {
 /// The changes that executors make to the handling of this request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "each is set by a different executor")]
-pub struct Effects {
+pub struct PolicyEffects {
     /// Issue a lightweight access token.
     pub lightweight_access_token: bool,
     /// Return no refresh token.
@@ -257,7 +257,7 @@ pub struct Effects {
     /// Keep the registration access token valid instead of replacing it.
     pub keep_registration_token: bool,
     /// The periods by which the client's secret expires and is rotated.
-    pub secret_rotation: Option<crate::client_secrets::Rotation>,
+    pub secret_rotation: Option<crate::client_secrets::RotationPeriods>,
     /// The only client scopes that the tokens may have.
     pub allowed_scopes: Option<Vec<String>>,
 

@@ -9,8 +9,8 @@ use keyraft_model::{
 };
 
 use super::{
-    Context, Effects, Violation,
-    conditions::{self, Condition, Vote, Voter},
+    PolicyContext, PolicyEffects, PolicyViolation,
+    conditions::{self, ParsedCondition, Vote, Voter},
     executors::{self, DocumentRules, Executor},
     proposal::Proposal,
     provider::Config,
@@ -57,7 +57,7 @@ impl ClientPolicies {
         (!self.is_empty()).then_some(self.fingerprint)
     }
 
-    /// Whether there is nothing to run, so that the caller need not build a [`Context`].
+    /// Whether there is nothing to run, so that the caller need not build a [`PolicyContext`].
     pub fn is_empty(&self) -> bool {
         self.policies.as_ref().is_ok_and(Vec::is_empty)
     }
@@ -65,17 +65,17 @@ impl ClientPolicies {
     /// Runs the policies on an event and adds what their executors ask for to `effects`.
     ///
     /// # Errors
-    /// The first [`Violation`].
-    pub fn run(&self, cx: &Context<'_>, effects: &mut Effects) -> Result<(), Violation> {
+    /// The first [`PolicyViolation`].
+    pub fn run(&self, cx: &PolicyContext<'_>, effects: &mut PolicyEffects) -> Result<(), PolicyViolation> {
         self.for_each_executor(cx, |executor| executor.on_event(cx, effects))
     }
 
     /// As [`Self::run`], for the events that propose a client. Executors may change the proposal.
     pub(super) fn run_on_proposal(
         &self,
-        cx: &Context<'_>,
+        cx: &PolicyContext<'_>,
         proposal: &mut Proposal<'_>,
-        effects: &mut Effects,
+        effects: &mut PolicyEffects,
     ) -> Verdict {
         self.for_each_executor(cx, |executor| {
             executor.on_event(cx, effects)?;
@@ -84,7 +84,7 @@ impl ClientPolicies {
     }
 
     /// The rules for client ID metadata documents in the policies that apply to an authorization request.
-    pub fn document_rules(&self, cx: &Context<'_>) -> Result<Vec<DocumentRules>, Violation> {
+    pub fn document_rules(&self, cx: &PolicyContext<'_>) -> Result<Vec<DocumentRules>, PolicyViolation> {
         let mut rules = Vec::new();
         self.for_each_executor(cx, |executor| {
             rules.extend(executor.document_rules().cloned());
@@ -94,14 +94,14 @@ impl ClientPolicies {
     }
 
     /// The effects that an event would have if it violated nothing; `None` if a policy cannot be run.
-    pub fn effects(&self, cx: &Context<'_>) -> Option<Effects> {
-        let mut effects = Effects::default();
+    pub fn effects(&self, cx: &PolicyContext<'_>) -> Option<PolicyEffects> {
+        let mut effects = PolicyEffects::default();
         let run = self.for_each_executor(cx, |executor| executor.on_event(cx, &mut effects).or(Ok(())));
         run.ok().map(|()| effects)
     }
 
     /// The last browser flow, with its level, that a policy selects which applies or may apply.
-    pub(super) fn browser_flow(&self, cx: &Context<'_>) -> Option<(&str, Option<i64>)> {
+    pub(super) fn browser_flow(&self, cx: &PolicyContext<'_>) -> Option<(&str, Option<i64>)> {
         self.policies.iter().flatten().rev().find_map(|policy| {
             let executors = policy.profiles.iter().flat_map(|profile| &profile.executors).flatten();
             executors
@@ -112,13 +112,13 @@ impl ClientPolicies {
     }
 
     /// The conditions of all policies.
-    pub fn conditions(&self) -> impl Iterator<Item = &(dyn Condition + 'static)> {
+    pub fn conditions(&self) -> impl Iterator<Item = &(dyn ParsedCondition + 'static)> {
         let voters = self.policies.iter().flatten().flat_map(|policy| policy.conditions.iter().flatten());
         voters.map(Voter::condition)
     }
 
-    fn for_each_executor(&self, cx: &Context<'_>, mut run: impl FnMut(&dyn Executor) -> Verdict) -> Verdict {
-        let unreadable = |why: &String| Violation::request(format!("Client policies cannot be run: {why}"));
+    fn for_each_executor(&self, cx: &PolicyContext<'_>, mut run: impl FnMut(&dyn Executor) -> Verdict) -> Verdict {
+        let unreadable = |why: &String| PolicyViolation::request(format!("Client policies cannot be run: {why}"));
         for policy in self.policies.as_ref().map_err(unreadable)? {
             if !policy.applies(cx)? {
                 continue;
@@ -134,7 +134,7 @@ impl ClientPolicies {
 
 impl Policy {
     /// Counts the votes. A condition that cannot vote refuses the request, unless another one rules the policy out.
-    fn applies(&self, cx: &Context<'_>) -> Result<bool, Violation> {
+    fn applies(&self, cx: &PolicyContext<'_>) -> Result<bool, PolicyViolation> {
         let (mut applies, mut undecided) = (false, None);
         for condition in &self.conditions {
             match condition.as_ref().map(|voter| voter.vote(cx)) {
@@ -147,8 +147,8 @@ impl Policy {
         undecided.map_or(Ok(applies), Err)
     }
 
-    fn cannot_run(&self, why: &str) -> Violation {
-        Violation::request(format!("The client policy '{}' cannot be run: {why}", self.name))
+    fn cannot_run(&self, why: &str) -> PolicyViolation {
+        PolicyViolation::request(format!("The client policy '{}' cannot be run: {why}", self.name))
     }
 
     /// Everything in this policy that refuses requests instead of running.

@@ -35,7 +35,7 @@ pub use self::{
     auth_flow::{enforced_flow, selected_flows},
     intent::IntentCheck,
 };
-use super::{Context, Effects, Event, proposal::Proposal, provider::Provider, violation::Verdict};
+use super::{PolicyContext, PolicyEffects, PolicyEvent, proposal::Proposal, provider::Provider, violation::Verdict};
 
 /// The key that makes an executor correct a proposed client instead of refusing it.
 const AUTO_CONFIGURE: Setting<bool> = Setting::flag("auto-configure", "Configure automatically")
@@ -115,22 +115,22 @@ pub(super) trait Executor: std::fmt::Debug + Send + Sync {
     }
 
     /// Runs on every event, including those that propose a client.
-    fn on_event(&self, _cx: &Context<'_>, _effects: &mut Effects) -> Verdict {
+    fn on_event(&self, _cx: &PolicyContext<'_>, _effects: &mut PolicyEffects) -> Verdict {
         Ok(())
     }
 }
 
 /// Whether executors check how the client authenticated on this event. Keycloak's do not check CIBA requests.
-fn checks_client_authentication(event: Event<'_>) -> bool {
+fn checks_client_authentication(event: PolicyEvent<'_>) -> bool {
     matches!(
         event,
-        Event::CodeGrant
-            | Event::BackchannelAuthentication(_)
-            | Event::BackchannelGrant
-            | Event::ClientCredentialsGrant
-            | Event::Refresh
-            | Event::Revocation
-            | Event::Introspection
-            | Event::Logout
+        PolicyEvent::CodeGrant
+            | PolicyEvent::BackchannelAuthentication(_)
+            | PolicyEvent::BackchannelGrant
+            | PolicyEvent::ClientCredentialsGrant
+            | PolicyEvent::Refresh
+            | PolicyEvent::Revocation
+            | PolicyEvent::Introspection
+            | PolicyEvent::Logout
     )
 }

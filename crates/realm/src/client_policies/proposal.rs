@@ -3,7 +3,7 @@
 use keyraft_model::{Client, JsonObject};
 use serde_json::{Value, json};
 
-use super::{Updater, conditions::access_type};
+use super::{ClientUpdater, conditions::access_type};
 use crate::representation::merge;
 
 /// A proposed client. An absent field keeps its stored value in an update.
@@ -11,7 +11,7 @@ pub(super) struct Proposal<'a> {
     pub(super) fields: &'a mut JsonObject,
     /// The client that is updated; `None` for a new one.
     pub(super) stored: Option<&'a Client>,
-    pub(super) updater: &'a Updater,
+    pub(super) updater: &'a ClientUpdater,
 }
 
 keyraft_model::redacted_debug!(Proposal<'_>);

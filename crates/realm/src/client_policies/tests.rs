@@ -5,7 +5,7 @@ use keyraft_store::RealmParts;
 use serde_json::{Value, json};
 
 use super::{
-    Context, Effects, Event, conditions, executors, provider::Provider, stored::GLOBAL_PROFILES, unenforced,
+    PolicyContext, PolicyEffects, PolicyEvent, conditions, executors, provider::Provider, stored::GLOBAL_PROFILES, unenforced,
 };
 use crate::RealmView;
 
@@ -51,8 +51,8 @@ fn realm(policy: &Value, executor: &Value) -> Realm {
 /// The description with which a confidential client's password grant is refused.
 fn refusal(realm: Realm) -> Option<String> {
     let (view, client) = (RealmView::of(RealmParts { realm, ..RealmParts::default() }), Client::default());
-    let cx = Context::new(&view, Event::PasswordGrant, Some(&client));
-    view.client_policies().run(&cx, &mut Effects::default()).err().map(|violation| violation.description)
+    let cx = PolicyContext::new(&view, PolicyEvent::PasswordGrant, Some(&client));
+    view.client_policies().run(&cx, &mut PolicyEffects::default()).err().map(|violation| violation.description)
 }
 
 #[test]

@@ -3,13 +3,13 @@
 use keyraft_model::{Client, EventError, JsonObject};
 use serde_json::Value;
 
-use super::{ClientChange, Context, Effects, Event, Violation, proposal::Proposal};
+use super::{ClientChange, PolicyContext, PolicyEffects, PolicyEvent, PolicyViolation, proposal::Proposal};
 use crate::RealmView;
 
 /// The caller of a client creation or update, as conditions see it.
 #[derive(Debug, Default)]
-pub struct Updater {
-    /// Keycloak's name for the [`Source`].
+pub struct ClientUpdater {
+    /// Keycloak's name for the source of the change.
     pub source: &'static str,
     /// Whether the change comes through the admin API rather than client registration.
     pub is_admin_api: bool,
@@ -24,11 +24,11 @@ pub struct Updater {
 }
 
 /// Runs the policies before a client is read or deleted.
-pub fn check_access(realm: &RealmView, event: Event<'_>, client: &Client) -> Result<(), Violation> {
-    realm.client_policies().run(&Context::new(realm, event, Some(client)), &mut Effects::default())
+pub fn check_access(realm: &RealmView, event: PolicyEvent<'_>, client: &Client) -> Result<(), PolicyViolation> {
+    realm.client_policies().run(&PolicyContext::new(realm, event, Some(client)), &mut PolicyEffects::default())
 }
 
-impl Updater {
+impl ClientUpdater {
     /// Resolves a relative URI against a client's root URL, or the server's if the client has none.
     pub(super) fn absolute(&self, root: Option<&str>, uri: &str) -> String {
         if !uri.starts_with('/') {
@@ -43,13 +43,13 @@ impl Updater {
     /// Runs the policies on a representation that creates a client or updates `stored`, and lets them change it.
     ///
     /// # Errors
-    /// The first [`Violation`].
+    /// The first [`PolicyViolation`].
     pub fn check_proposal(
         &self,
         realm: &RealmView,
         stored: Option<&Client>,
         representation: &mut JsonObject,
-    ) -> Result<Effects, Violation> {
+    ) -> Result<PolicyEffects, PolicyViolation> {
         let mut proposal = Proposal { fields: representation, stored, updater: self };
         let protocol = proposal.text("protocol").map(str::to_owned);
         let change = ClientChange {
@@ -57,10 +57,10 @@ impl Updater {
             access_type: proposal.access_type(),
             protocol: protocol.as_deref(),
         };
-        let event = if stored.is_some() { Event::Update(&change) } else { Event::Register(&change) };
-        let mut effects = Effects::default();
+        let event = if stored.is_some() { PolicyEvent::Update(&change) } else { PolicyEvent::Register(&change) };
+        let mut effects = PolicyEffects::default();
         realm.client_policies().run_on_proposal(
-            &Context::new(realm, event, stored),
+            &PolicyContext::new(realm, event, stored),
             &mut proposal,
             &mut effects,
         )?;
@@ -70,16 +70,16 @@ impl Updater {
     /// Runs the policies before a client gets a new secret: an update that proposes the client as it is stored.
     ///
     /// # Errors
-    /// The first [`Violation`].
-    pub fn check_new_secret(&self, realm: &RealmView, client: &Client) -> Result<Effects, Violation> {
+    /// The first [`PolicyViolation`].
+    pub fn check_new_secret(&self, realm: &RealmView, client: &Client) -> Result<PolicyEffects, PolicyViolation> {
         let Ok(Value::Object(mut representation)) = serde_json::to_value(client) else {
-            return Err(Violation::new(EventError::ServerError, "The client cannot be serialized"));
+            return Err(PolicyViolation::new(EventError::ServerError, "The client cannot be serialized"));
         };
         self.check_proposal(realm, Some(client), &mut representation)?;
-        let updated = Context::new(realm, Event::Updated(self), Some(client));
+        let updated = PolicyContext::new(realm, PolicyEvent::Updated(self), Some(client));
         realm
             .client_policies()
             .effects(&updated)
-            .ok_or_else(|| Violation::request("Client policies cannot be run"))
+            .ok_or_else(|| PolicyViolation::request("Client policies cannot be run"))
     }
 }

@@ -3,19 +3,19 @@
 use keyraft_model::{EventError, RefusalReason};
 
 /// The result of a check by an executor.
-pub(super) type Verdict = Result<(), Violation>;
+pub(super) type Verdict = Result<(), PolicyViolation>;
 
 /// A request that a client policy refuses. Each endpoint chooses the status and the form of its response.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{description}")]
-pub struct Violation {
+pub struct PolicyViolation {
     /// Keycloak's error code.
     pub error: EventError,
     /// Keycloak's error description.
     pub description: String,
 }
 
-impl Violation {
+impl PolicyViolation {
     /// A violation with this error code.
     pub fn new(error: EventError, description: impl Into<String>) -> Self {
         Self { error, description: description.into() }
@@ -44,5 +44,5 @@ impl Violation {
 
 /// Passes if `holds`; otherwise refuses with this error code and description.
 pub fn require(holds: bool, error: EventError, description: &str) -> Verdict {
-    if holds { Ok(()) } else { Err(Violation::new(error, description)) }
+    if holds { Ok(()) } else { Err(PolicyViolation::new(error, description)) }
 }

@@ -6,7 +6,7 @@ use indexmap::IndexMap;
 use keyraft_model::{Attributes, Component, secrets::is_placeholder};
 
 use super::{
-    Endpoint, Hook, MAX_ENDPOINTS, Webhook,
+    SignedEndpoint, Hook, MAX_ENDPOINTS, Webhook,
     secrets::{EXPIRY, SECRET, new_secret},
 };
 use crate::{Error, provisioning, representation::merge::invalid};
@@ -33,7 +33,7 @@ pub fn export(components: &[Component], is_masked: bool) -> Attributes {
     attributes
 }
 
-fn export_type<E: Endpoint>(components: &[Component], is_masked: bool) -> Attributes {
+fn export_type<E: SignedEndpoint>(components: &[Component], is_masked: bool) -> Attributes {
     let mut attributes = Attributes::default();
     for mut endpoint in components.iter().filter_map(E::from_component) {
         if is_masked {
@@ -56,7 +56,7 @@ pub fn take_components(attributes: &mut Attributes) -> Result<Vec<Component>, Er
 ///
 /// # Errors
 /// [`Error::Invalid`] with the JSON path of an invalid attribute.
-pub fn take<E: Endpoint>(attributes: &mut Attributes) -> Result<Vec<E>, Error> {
+pub fn take<E: SignedEndpoint>(attributes: &mut Attributes) -> Result<Vec<E>, Error> {
     let mut found: IndexMap<String, Attributes> = IndexMap::new();
     for (name, value) in attributes.iter().filter(|(name, _)| name.starts_with(E::PREFIX)) {
         let (id, key) = name[E::PREFIX.len()..].split_once('.').unwrap_or_default();
@@ -81,7 +81,7 @@ pub fn take<E: Endpoint>(attributes: &mut Attributes) -> Result<Vec<E>, Error> {
     endpoints.collect()
 }
 
-fn read<E: Endpoint>(id: &str, settings: &Attributes) -> Result<E, Error> {
+fn read<E: SignedEndpoint>(id: &str, settings: &Attributes) -> Result<E, Error> {
     let mut endpoint = E::from_settings(id, settings)?;
     let secret = &mut endpoint.secrets_mut().current;
     if secret.is_empty() || is_placeholder(secret) {

@@ -2,29 +2,29 @@
 
 use keyraft_model::{
     Flow, ProviderDescriptor, Setting,
-    script::{self, Catalog},
+    script::{self, ScriptCatalog},
 };
 
-use super::providers::{AUTHENTICATORS, CLIENT_AUTHENTICATORS, EXTENSIONS, FORM_ACTIONS, Provider, SCRIPT};
+use super::providers::{AUTHENTICATORS, CLIENT_AUTHENTICATORS, EXTENSIONS, FORM_ACTIONS, FlowProvider, SCRIPT};
 use crate::settings::required_actions::ACTIONS;
 
 /// The provider with that id.
-pub fn find(id: &str) -> Option<&'static Provider> {
+pub fn find(id: &str) -> Option<&'static FlowProvider> {
     by_kind().into_iter().flatten().chain(EXTENSIONS).find(|provider| provider.id == id)
 }
 
 /// Like [`find`], with the deployed scripts.
-pub fn find_with(scripts: Catalog, id: &str) -> Option<Provider> {
+pub fn find_with(scripts: ScriptCatalog, id: &str) -> Option<FlowProvider> {
     find(id).copied().or_else(|| deployed(scripts).find(|provider| provider.id == id))
 }
 
 /// The deployed script authenticators.
-pub fn deployed(scripts: Catalog) -> impl Iterator<Item = Provider> {
-    scripts.of(script::Kind::Authenticator).map(|script| script.provider(&SCRIPT))
+pub fn deployed(scripts: ScriptCatalog) -> impl Iterator<Item = FlowProvider> {
+    scripts.of(script::ScriptKind::Authenticator).map(|script| script.provider(&SCRIPT))
 }
 
 /// The authenticators and conditions, followed by the deployed scripts.
-pub fn authenticators(scripts: Catalog) -> Vec<Provider> {
+pub fn authenticators(scripts: ScriptCatalog) -> Vec<FlowProvider> {
     AUTHENTICATORS.iter().copied().chain(deployed(scripts)).collect()
 }
 
@@ -32,8 +32,8 @@ pub fn authenticators(scripts: Catalog) -> Vec<Provider> {
 ///
 /// An extension's keys are as common as `auth`, so they count only if its provider is the configuration's `owner`.
 pub fn is_public(key: &str, owner: Option<&str>) -> bool {
-    let counts = |provider: &&Provider| {
-        owner == Some(provider.id) || Provider::find(EXTENSIONS, provider.id).is_none()
+    let counts = |provider: &&FlowProvider| {
+        owner == Some(provider.id) || FlowProvider::find(EXTENSIONS, provider.id).is_none()
     };
     let settings = super::providers::all().filter(counts).flat_map(|provider| provider.settings);
     let mut described = settings.filter(|setting| setting.key == key).peekable();
@@ -41,7 +41,7 @@ pub fn is_public(key: &str, owner: Option<&str>) -> bool {
 }
 
 /// The authenticators, the client authenticators and the form actions.
-pub fn by_kind() -> [&'static [Provider]; 3] {
+pub fn by_kind() -> [&'static [FlowProvider]; 3] {
     [AUTHENTICATORS, CLIENT_AUTHENTICATORS, FORM_ACTIONS]
 }
 
@@ -56,7 +56,7 @@ pub fn sub_flow_choices(flow: &Flow) -> &'static [&'static str] {
 }
 
 /// The providers that fit the type of a flow.
-pub fn for_flow(scripts: Catalog, flow: &Flow) -> Vec<Provider> {
+pub fn for_flow(scripts: ScriptCatalog, flow: &Flow) -> Vec<FlowProvider> {
     match flow.provider_id.as_str() {
         "client-flow" => CLIENT_AUTHENTICATORS.to_vec(),
         "form-flow" => FORM_ACTIONS.to_vec(),
@@ -65,7 +65,7 @@ pub fn for_flow(scripts: Catalog, flow: &Flow) -> Vec<Provider> {
 }
 
 /// The provider with that id, if it fits the type of the flow.
-pub fn fitting(scripts: Catalog, flow: &Flow, id: &str) -> Option<Provider> {
+pub fn fitting(scripts: ScriptCatalog, flow: &Flow, id: &str) -> Option<FlowProvider> {
     let takes_steps = !matches!(flow.provider_id.as_str(), "client-flow" | "form-flow");
     for_flow(scripts, flow)
         .into_iter()

@@ -5,7 +5,7 @@ use keyraft_model::{
     setting::{InvalidNumber, flow_config},
 };
 
-use crate::flows::providers::Config;
+use crate::flows::providers::ExecutionConfig;
 
 const MAX_GUESSES: u8 = 5;
 
@@ -27,7 +27,7 @@ impl CodeOptions {
     ///
     /// # Errors
     /// A sentence that names the invalid key and its range.
-    pub fn of_email(config: Config<'_>) -> Result<Self, String> {
+    pub fn of_email(config: ExecutionConfig<'_>) -> Result<Self, String> {
         let settings =
             [flow_config::EMAIL_LIFESPAN, flow_config::EMAIL_CODE_LENGTH, flow_config::EMAIL_RESEND_COOLDOWN];
         Self::read(&config, &settings).map_err(|wrong| wrong.to_string())
@@ -56,7 +56,7 @@ mod tests {
     fn read(key: &str, value: &str) -> Result<CodeOptions, String> {
         let mut config = AuthenticatorConfig::default();
         config.config.insert(key.to_owned(), value.to_owned());
-        CodeOptions::of_email(Config(Some(&config)))
+        CodeOptions::of_email(ExecutionConfig(Some(&config)))
     }
 
     #[test]
@@ -80,7 +80,7 @@ mod tests {
             for setting in catalog::find(id).unwrap().settings {
                 assert_eq!(
                     read(setting.key, &setting.initial.unwrap().text()),
-                    CodeOptions::of_email(Config(None))
+                    CodeOptions::of_email(ExecutionConfig(None))
                 );
             }
         }

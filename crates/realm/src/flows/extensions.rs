@@ -8,7 +8,7 @@ use keyraft_model::{
     setting::{extension_config as key, flow_config, is_true},
 };
 
-use super::{code_options::CodeOptions, providers::Config};
+use super::{code_options::CodeOptions, providers::ExecutionConfig};
 
 pub(super) const RESTRICT_CLIENT: &str = "restrict-client-auth-authenticator";
 pub(super) const HOME_DISCOVERY: &str = "home-idp-discovery";
@@ -29,7 +29,7 @@ const MAX_CODE_LENGTH: i64 = 10;
 const MAX_TRUST_DAYS: i64 = 365;
 
 /// The reason why a step cannot run with its configuration, which restricts access in a way that Keyraft does not.
-pub fn refusal(id: &str, config: Config<'_>) -> Option<&'static str> {
+pub fn refusal(id: &str, config: ExecutionConfig<'_>) -> Option<&'static str> {
     match id {
         RESTRICT_CLIENT
             if config
@@ -55,7 +55,7 @@ pub fn refusal(id: &str, config: Config<'_>) -> Option<&'static str> {
 /// probably changed there, and running with the default would open every restricted client.
 pub fn unknown_role<'a>(
     id: &str,
-    config: Config<'_>,
+    config: ExecutionConfig<'_>,
     mut roles: impl Iterator<Item = &'a Role>,
 ) -> Option<&'static str> {
     let is_unknown = id == RESTRICT_CLIENT
@@ -66,12 +66,12 @@ pub fn unknown_role<'a>(
 }
 
 /// The name of the client role that restricts its client.
-pub fn restricting_role(config: Config<'_>) -> &str {
+pub fn restricting_role(config: ExecutionConfig<'_>) -> &str {
     config.filled(key::ACCESS_ROLE.key).map_or(DEFAULT_ROLE, str::trim)
 }
 
 /// The ways in which a step that runs differs from the extension's, as users will notice them.
-pub fn differences(id: &str, config: Config<'_>) -> Vec<&'static str> {
+pub fn differences(id: &str, config: ExecutionConfig<'_>) -> Vec<&'static str> {
     let is_link = matches!(id, MAGIC_LINK | MAGIC_CONTINUATION);
     let is_email = is_link || matches!(id, EMAIL_OTP | EMAIL_CODE | CONDITIONAL_EMAIL_CODE);
     let creates_users = config.setting(key::CREATES_USER.optional()).unwrap_or(id == MAGIC_LINK);
@@ -108,7 +108,7 @@ pub fn spare_credential(kind: &str) -> Option<&'static str> {
 ///
 /// # Errors
 /// As [`CodeOptions::of_email`].
-pub fn email_options(id: &str, config: Config<'_>) -> Result<CodeOptions, String> {
+pub fn email_options(id: &str, config: ExecutionConfig<'_>) -> Result<CodeOptions, String> {
     let own = CodeOptions::of_email(config)?;
     let lifespan = |secs: i64| DurationMs::from_secs(secs.clamp(0, MAX_LIFESPAN_SECS));
     let small = |setting| u8::try_from(config.setting::<i64>(setting)).unwrap_or(u8::MAX);
@@ -128,7 +128,7 @@ pub fn email_options(id: &str, config: Config<'_>) -> Result<CodeOptions, String
 }
 
 /// The whole days for which any step trusts a device; `None` if its configuration is invalid.
-pub fn trust_days(id: &str, config: Config<'_>) -> Option<i64> {
+pub fn trust_days(id: &str, config: ExecutionConfig<'_>) -> Option<i64> {
     if id != TRUST_DEVICE {
         return config.checked(flow_config::DAYS).ok();
     }
@@ -139,7 +139,7 @@ pub fn trust_days(id: &str, config: Config<'_>) -> Option<i64> {
 }
 
 /// The types of credentials that a condition asks for.
-pub fn credential_types(config: Config<'_>) -> impl Iterator<Item = &str> {
+pub fn credential_types(config: ExecutionConfig<'_>) -> impl Iterator<Item = &str> {
     config
         .get(key::CREDENTIAL_TYPES.key)
         .unwrap_or_default()
@@ -173,7 +173,7 @@ mod tests {
             ("P1M", None),
             ("30", None),
         ] {
-            assert_eq!(trust_days(TRUST_DEVICE, Config(Some(&with("duration", text)))), days, "{text}");
+            assert_eq!(trust_days(TRUST_DEVICE, ExecutionConfig(Some(&with("duration", text)))), days, "{text}");
         }
     }
 
@@ -190,7 +190,7 @@ mod tests {
             (EMAIL_CODE, "maxAttempts", "999", (300, 6, 5)),
             ("keyraft-email-code", "ttl", "9999", (300, 6, 5)),
         ] {
-            let read = email_options(id, Config(Some(&with(key, value)))).unwrap();
+            let read = email_options(id, ExecutionConfig(Some(&with(key, value)))).unwrap();
             assert_eq!(
                 (read.lifespan, read.code_length, read.guesses),
                 (DurationMs::from_secs(secs), digits, guesses),

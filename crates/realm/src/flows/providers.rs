@@ -8,7 +8,7 @@ mod registry;
 
 use keyraft_model::{
     AuthenticatorConfig, ProviderDescriptor,
-    script::{self, Catalog},
+    script::{self, ScriptCatalog},
 };
 
 pub use self::of_extensions::EXTENSIONS;
@@ -63,8 +63,8 @@ pub enum Authenticator {
 
 impl Authenticator {
     /// Its row of the registry.
-    pub fn descriptor(self) -> Option<&'static Provider> {
-        all().find(|provider| provider.kind == Kind::Authenticator(self))
+    pub fn descriptor(self) -> Option<&'static FlowProvider> {
+        all().find(|provider| provider.kind == FlowProviderKind::Authenticator(self))
     }
 
     /// See [`Behavior::verifies`].
@@ -98,7 +98,7 @@ impl DirectStep {
 /// A condition of a conditional sub-flow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[expect(missing_docs, reason = "the registry gives each variant's provider id")]
-pub enum Condition {
+pub enum FlowCondition {
     ClientScope,
     Credential,
     CredentialConfigured,
@@ -124,11 +124,11 @@ pub enum FormAction {
 
 /// The code behind a provider id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum FlowProviderKind {
     /// A step of a browser, direct grant, reset, registration or broker login flow.
     Authenticator(Authenticator),
     /// A condition.
-    Condition(Condition),
+    Condition(FlowCondition),
     /// A part of the registration form.
     FormAction(FormAction),
     /// A method of client authentication.
@@ -139,7 +139,7 @@ pub enum Kind {
 
 /// The condition under which a step counts as set up for a user (Keycloak's `configuredFor`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Configured {
+pub enum ConfiguredFor {
     /// For every user.
     Always,
     /// For no user.
@@ -153,13 +153,13 @@ pub enum Configured {
 }
 
 /// One row of the registry.
-pub type Provider = ProviderDescriptor<Behavior>;
+pub type FlowProvider = ProviderDescriptor<Behavior>;
 
 /// The properties of a provider that the flow interpreter and the flow editor ask for.
 #[derive(Clone, Copy, Debug)]
 pub struct Behavior {
     /// The code behind it.
-    pub kind: Kind,
+    pub kind: FlowProviderKind,
     /// The requirements that its executions can have.
     pub choices: &'static [&'static str],
     /// Whether a client authenticator uses the client secret.
@@ -167,7 +167,7 @@ pub struct Behavior {
     /// Whether an earlier step must have identified the user.
     pub requires_user: bool,
     /// The condition under which it counts as set up.
-    pub configured: Configured,
+    pub configured: ConfiguredFor,
     /// The type of stored credential that it works on. Alternatives are offered in the order of the user's credentials.
     pub credential: Option<&'static str>,
     /// The required action that enrols a user who lacks the credential, if the step is required.
@@ -195,13 +195,13 @@ pub const NEW_ACCOUNT: &str = "new-account";
 const ON_OR_OFF: &[&str] = &["REQUIRED", "DISABLED"];
 
 impl Behavior {
-    const fn new(kind: Kind) -> Self {
+    const fn new(kind: FlowProviderKind) -> Self {
         Self {
             kind,
             choices: &["REQUIRED", "ALTERNATIVE", "DISABLED"],
             supports_secret: None,
             requires_user: false,
-            configured: Configured::Always,
+            configured: ConfiguredFor::Always,
             credential: None,
             enrolment: None,
             verifies: None,
@@ -222,7 +222,7 @@ impl Behavior {
     }
 
     const fn on(self, credential: &'static str) -> Self {
-        Self { credential: Some(credential), configured: Configured::WithCredential, ..self }
+        Self { credential: Some(credential), configured: ConfiguredFor::WithCredential, ..self }
     }
 
     const fn verifying(self, what: &'static str) -> Self {
@@ -238,33 +238,33 @@ impl Behavior {
         Self { enrolment: Some(action), ..self }
     }
 
-    const fn configured(self, configured: Configured) -> Self {
+    const fn configured(self, configured: ConfiguredFor) -> Self {
         Self { configured, ..self }
     }
 }
 
 const fn step(authenticator: Authenticator) -> Behavior {
-    Behavior::new(Kind::Authenticator(authenticator))
+    Behavior::new(FlowProviderKind::Authenticator(authenticator))
 }
 
-const fn condition(condition: Condition) -> Behavior {
-    Behavior::new(Kind::Condition(condition)).choices(ON_OR_OFF)
+const fn condition(condition: FlowCondition) -> Behavior {
+    Behavior::new(FlowProviderKind::Condition(condition)).choices(ON_OR_OFF)
 }
 
 const fn form_action(action: FormAction) -> Behavior {
-    Behavior::new(Kind::FormAction(action)).choices(ON_OR_OFF)
+    Behavior::new(FlowProviderKind::FormAction(action)).choices(ON_OR_OFF)
 }
 
 const fn client(supports_secret: bool) -> Behavior {
-    Behavior { supports_secret: Some(supports_secret), ..Behavior::new(Kind::ClientAuthenticator) }
+    Behavior { supports_secret: Some(supports_secret), ..Behavior::new(FlowProviderKind::ClientAuthenticator) }
 }
 
 const fn not_built() -> Behavior {
-    Behavior::new(Kind::NotBuilt)
+    Behavior::new(FlowProviderKind::NotBuilt)
 }
 
 /// Every provider that Keycloak has, Keyraft's own, and those of the extensions that run.
-pub fn all() -> impl Iterator<Item = &'static Provider> {
+pub fn all() -> impl Iterator<Item = &'static FlowProvider> {
     [AUTHENTICATORS, CLIENT_AUTHENTICATORS, FORM_ACTIONS, FORMS, registry::UNLISTED, EXTENSIONS]
         .into_iter()
         .flatten()
@@ -274,13 +274,13 @@ pub fn all() -> impl Iterator<Item = &'static Provider> {
 pub const COMPLETED_NOTE: &str = "authenticator-completed:";
 
 /// The row of a provider id; `None` for an unknown one.
-pub fn find(id: &str) -> Option<&'static Provider> {
+pub fn find(id: &str) -> Option<&'static FlowProvider> {
     all().find(|provider| provider.id == id)
 }
 
 /// Like [`find`], with [`SCRIPT`] for a deployed script. One that is not deployed is a third-party provider.
-pub fn find_with(scripts: Catalog, id: &str) -> Option<&'static Provider> {
-    find(id).or_else(|| scripts.find(script::Kind::Authenticator, id).map(|_| &SCRIPT))
+pub fn find_with(scripts: ScriptCatalog, id: &str) -> Option<&'static FlowProvider> {
+    find(id).or_else(|| scripts.find(script::ScriptKind::Authenticator, id).map(|_| &SCRIPT))
 }
 
 /// The provider id of an authenticator.
@@ -290,9 +290,9 @@ pub fn id_of(authenticator: Authenticator) -> &'static str {
 
 /// The configuration of one execution, which may have none.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Config<'a>(pub Option<&'a AuthenticatorConfig>);
+pub struct ExecutionConfig<'a>(pub Option<&'a AuthenticatorConfig>);
 
-impl<'a> Config<'a> {
+impl<'a> ExecutionConfig<'a> {
     /// The value of a key.
     pub fn get(self, key: &str) -> Option<&'a str> {
         self.0?.config.get(key).map(String::as_str)
@@ -304,7 +304,7 @@ impl<'a> Config<'a> {
     }
 }
 
-impl keyraft_model::HasSettings for Config<'_> {
+impl keyraft_model::HasSettings for ExecutionConfig<'_> {
     fn stored(&self, key: &str) -> Option<&str> {
         self.get(key)
     }

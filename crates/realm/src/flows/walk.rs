@@ -11,7 +11,7 @@ const MAX_STEPS: usize = 10_000;
 
 /// An execution with its position in the flow.
 #[derive(Clone, Copy, Debug)]
-pub struct Step<'a> {
+pub struct FlowStep<'a> {
     /// The execution.
     pub execution: &'a Execution,
     /// Its sub-flow, if it has one.
@@ -23,7 +23,7 @@ pub struct Step<'a> {
 }
 
 /// Returns all executions of a flow in order, each sub-flow before its contents.
-pub fn walk<'a>(realm: &'a RealmView, flow: &'a Flow) -> Vec<Step<'a>> {
+pub fn walk<'a>(realm: &'a RealmView, flow: &'a Flow) -> Vec<FlowStep<'a>> {
     let mut steps = Vec::new();
     descend(&realm.flows, flow, 0, &mut steps);
     steps
@@ -35,14 +35,14 @@ pub fn endless(flows: &[Flow]) -> Option<&Flow> {
 }
 
 /// Returns whether the traversal reached the end of the flow.
-fn descend<'a>(flows: &'a [Flow], flow: &'a Flow, level: usize, steps: &mut Vec<Step<'a>>) -> bool {
+fn descend<'a>(flows: &'a [Flow], flow: &'a Flow, level: usize, steps: &mut Vec<FlowStep<'a>>) -> bool {
     if level > MAX_DEPTH || steps.len() > MAX_STEPS {
         return false;
     }
     flow.executions.iter().enumerate().all(|(index, execution)| {
         let below = execution.flow.as_ref();
         let below = below.and_then(|id| flows.iter().find(|flow| flow.id == *id));
-        steps.push(Step { execution, flow: below, level, index });
+        steps.push(FlowStep { execution, flow: below, level, index });
         below.is_none_or(|below| descend(flows, below, level + 1, steps))
     })
 }

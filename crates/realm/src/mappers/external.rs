@@ -1,6 +1,6 @@
 //! The settings with which a script mapper or a hook mapper refuses the requests that it applies to.
 
-use keyraft_model::{ProtocolMapper, claim_path, script::Catalog, setting::mapper_config};
+use keyraft_model::{ProtocolMapper, claim_path, script::ScriptCatalog, setting::mapper_config};
 
 use crate::{
     protected_claims::is_protected,
@@ -8,7 +8,7 @@ use crate::{
 };
 
 /// Explains why a mapper would fail: its hook is missing, or its script's result is meant for a protected claim.
-pub fn defect(scripts: Catalog, mapper: &ProtocolMapper, has_hook: impl Fn(&str) -> bool) -> Option<String> {
+pub fn defect(scripts: ScriptCatalog, mapper: &ProtocolMapper, has_hook: impl Fn(&str) -> bool) -> Option<String> {
     if is_hook(&mapper.protocol_mapper) {
         let name = mapper.config(mapper_config::CLAIMS_HOOK).unwrap_or_default();
         return (!has_hook(name)).then(|| format!("there is no claims hook {name:?}"));

@@ -3,7 +3,7 @@
 use keyraft_model::{ProtocolMapper, setting::mapper_config};
 
 use super::bounds;
-use crate::settings::mappers::{Protocol, SamlMapper, descriptor};
+use crate::settings::mappers::{MapperProtocol, SamlMapper, descriptor};
 
 /// Explains why a mapper does not run: it exceeds a limit or lacks a required setting.
 pub fn defect(mapper: &ProtocolMapper) -> Option<String> {
@@ -12,7 +12,7 @@ pub fn defect(mapper: &ProtocolMapper) -> Option<String> {
 
 fn missing_key(mapper: &ProtocolMapper) -> Option<&'static str> {
     let descriptor = descriptor(mapper)?;
-    let Protocol::Saml { kind, .. } = descriptor.detail else { return None };
+    let MapperProtocol::Saml { kind, .. } = descriptor.detail else { return None };
     // Prevents impersonation: if this mapper were skipped, the user would get a name from another source.
     // A hook mapper without a hook refuses.
     if matches!(kind, SamlMapper::NameId | SamlMapper::Hook) {
@@ -40,6 +40,6 @@ pub fn friendly_name(mapper: &ProtocolMapper) -> Option<&str> {
 /// As in Keycloak, a role name mapper without a new name leaves the role's name as it is.
 pub fn blocks_assertions(mapper: &ProtocolMapper) -> bool {
     mapper.protocol == "saml"
-        && matches!(Protocol::of(mapper), Some(Protocol::Saml { kind: SamlMapper::RoleName, .. }))
+        && matches!(MapperProtocol::of(mapper), Some(MapperProtocol::Saml { kind: SamlMapper::RoleName, .. }))
         && bounds::excess(mapper).is_some()
 }

@@ -7,9 +7,9 @@ use keyraft_model::{
     AuthenticatorConfig, Client, ClientScope, Component, Group, Hashing, Organization, Realm, RequiredAction,
     Role, workflow,
 };
-use keyraft_store::{RealmParts, Source, clients};
+use keyraft_store::{RealmParts, ReadSource, clients};
 
-use super::{Holder, MAX_NAME, MAX_UNKNOWN, NAMESPACE, intended, is_declared, resembles_own};
+use super::{SettingHolder, MAX_NAME, MAX_UNKNOWN, NAMESPACE, intended, is_declared, resembles_own};
 use crate::{Error, RealmView};
 
 /// The most names that are reported for one realm.
@@ -21,7 +21,7 @@ const MARKER: &str = "raft";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnknownSetting {
     /// The kind of entity.
-    pub holder: Holder,
+    pub holder: SettingHolder,
     /// The name of the entity; for a mapper, that of its client, client scope or identity provider.
     pub entity: String,
     /// The name of the attribute or configuration entry.
@@ -39,19 +39,19 @@ impl UnknownSetting {
 impl fmt::Display for UnknownSetting {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let holder = match self.holder {
-            Holder::Realm => "The realm",
-            Holder::Client => "The client",
-            Holder::ClientMapper => "A mapper of the client",
-            Holder::ClientScope => "The client scope",
-            Holder::ScopeMapper => "A mapper of the client scope",
-            Holder::IdentityProvider => "The identity provider",
-            Holder::ProviderMapper => "A mapper of the identity provider",
-            Holder::FlowStep => "The flow step configuration",
-            Holder::RequiredAction => "The required action",
-            Holder::Component => "The component",
-            Holder::Role => "The role",
-            Holder::Group => "The group",
-            Holder::Organization => "The organization",
+            SettingHolder::Realm => "The realm",
+            SettingHolder::Client => "The client",
+            SettingHolder::ClientMapper => "A mapper of the client",
+            SettingHolder::ClientScope => "The client scope",
+            SettingHolder::ScopeMapper => "A mapper of the client scope",
+            SettingHolder::IdentityProvider => "The identity provider",
+            SettingHolder::ProviderMapper => "A mapper of the identity provider",
+            SettingHolder::FlowStep => "The flow step configuration",
+            SettingHolder::RequiredAction => "The required action",
+            SettingHolder::Component => "The component",
+            SettingHolder::Role => "The role",
+            SettingHolder::Group => "The group",
+            SettingHolder::Organization => "The organization",
         };
         let reason = if is_declared(&self.key) { "has no effect there" } else { "is not a setting" };
         write!(
@@ -65,7 +65,7 @@ impl fmt::Display for UnknownSetting {
 }
 
 /// The entities of a realm that have attributes or a configuration, other than clients and users.
-pub struct Contents<'a> {
+pub struct ConfiguredEntities<'a> {
     realm: &'a Realm,
     configs: &'a [AuthenticatorConfig],
     actions: &'a [RequiredAction],
@@ -76,7 +76,7 @@ pub struct Contents<'a> {
     organizations: Vec<&'a Organization>,
 }
 
-impl<'a> Contents<'a> {
+impl<'a> ConfiguredEntities<'a> {
     /// Those of a loaded realm.
     pub fn of_view(view: &'a RealmView) -> Self {
         Self {
@@ -109,7 +109,7 @@ impl<'a> Contents<'a> {
     ///
     /// # Errors
     /// [`Error::Unavailable`].
-    pub async fn unknown_settings(&self, on: &impl Source) -> Result<Vec<UnknownSetting>, Error> {
+    pub async fn unknown_settings(&self, on: &impl ReadSource) -> Result<Vec<UnknownSetting>, Error> {
         Ok(self.unknown_settings_with(&clients::containing(on, &self.realm.id, MARKER).await?))
     }
 
@@ -119,41 +119,41 @@ impl<'a> Contents<'a> {
         clients: impl IntoIterator<Item = &'c Client>,
     ) -> Vec<UnknownSetting> {
         let mut found = Found::default();
-        found.add(Holder::Realm, &self.realm.name, [&self.realm.attributes]);
+        found.add(SettingHolder::Realm, &self.realm.name, [&self.realm.attributes]);
         for Client { client_id, attributes, protocol_mappers, .. } in clients {
-            found.add(Holder::Client, client_id, [attributes]);
-            found.add(Holder::ClientMapper, client_id, protocol_mappers.iter().map(|mapper| &mapper.config));
+            found.add(SettingHolder::Client, client_id, [attributes]);
+            found.add(SettingHolder::ClientMapper, client_id, protocol_mappers.iter().map(|mapper| &mapper.config));
         }
         for ClientScope { name, attributes, protocol_mappers, .. } in &self.scopes {
-            found.add(Holder::ClientScope, name, [attributes]);
-            found.add(Holder::ScopeMapper, name, protocol_mappers.iter().map(|mapper| &mapper.config));
+            found.add(SettingHolder::ClientScope, name, [attributes]);
+            found.add(SettingHolder::ScopeMapper, name, protocol_mappers.iter().map(|mapper| &mapper.config));
         }
         for provider in self.realm.identity_providers.iter() {
-            found.add(Holder::IdentityProvider, &provider.alias, &provider.config);
+            found.add(SettingHolder::IdentityProvider, &provider.alias, &provider.config);
         }
         for mapper in self.realm.identity_provider_mappers.iter() {
             let alias = mapper.identity_provider_alias.as_deref().unwrap_or_default();
-            found.add(Holder::ProviderMapper, alias, &mapper.config);
+            found.add(SettingHolder::ProviderMapper, alias, &mapper.config);
         }
         for config in self.configs {
-            found.add(Holder::FlowStep, &config.alias, [&config.config]);
+            found.add(SettingHolder::FlowStep, &config.alias, [&config.config]);
         }
         for action in self.actions {
-            found.add(Holder::RequiredAction, &action.alias, [&action.config]);
+            found.add(SettingHolder::RequiredAction, &action.alias, [&action.config]);
         }
         // The keys of a workflow's step can be those of user attributes.
         for component in self.components.iter().filter(|one| one.provider_type != workflow::STEP_PROVIDER) {
             let name = component.name.as_deref().unwrap_or(&component.provider_id);
-            found.add(Holder::Component, name, [&component.config]);
+            found.add(SettingHolder::Component, name, [&component.config]);
         }
         for role in &self.roles {
-            found.add(Holder::Role, &role.name, [&role.attributes]);
+            found.add(SettingHolder::Role, &role.name, [&role.attributes]);
         }
         for group in &self.groups {
-            found.add(Holder::Group, &group.name, [&group.attributes]);
+            found.add(SettingHolder::Group, &group.name, [&group.attributes]);
         }
         for organization in &self.organizations {
-            found.add(Holder::Organization, &organization.name, [&organization.attributes]);
+            found.add(SettingHolder::Organization, &organization.name, [&organization.attributes]);
         }
         found.near_misses.into_iter().chain(found.others).take(MAX_REPORTED).collect()
     }
@@ -169,13 +169,13 @@ struct Found {
 impl Found {
     fn add<'a, V: Default + PartialEq + 'a>(
         &mut self,
-        holder: Holder,
+        holder: SettingHolder,
         entity: &str,
         maps: impl IntoIterator<Item = &'a IndexMap<String, V, Hashing>>,
     ) {
         let set = maps.into_iter().flatten().filter(|(_, value)| **value != V::default());
         for (key, _) in set.filter(|(key, _)| resembles_own(key) && !holder.reads(key)).take(MAX_UNKNOWN) {
-            let intended = if Holder::WITH_SETTINGS.contains(&holder) { intended(key) } else { None };
+            let intended = if SettingHolder::WITH_SETTINGS.contains(&holder) { intended(key) } else { None };
             let list = match intended {
                 Some(_) => &mut self.near_misses,
                 None if key.split_once('.').is_some_and(|(first, _)| first == NAMESPACE) => &mut self.others,

@@ -20,7 +20,7 @@ pub struct PasswordPolicy {
 
 /// The user data that a new password is compared with.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Subject<'a> {
+pub struct PasswordSubject<'a> {
     /// The username.
     pub username: &'a str,
     /// The email address.
@@ -30,7 +30,7 @@ pub struct Subject<'a> {
 /// A policy that a password breaks, as a message key with its arguments.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{}", self.sentence())]
-pub struct Violation {
+pub struct PasswordViolation {
     /// Keycloak's message key, such as `invalidPasswordMinLengthMessage`.
     pub key: &'static str,
     /// The value for `{0}`.
@@ -134,7 +134,7 @@ impl PasswordPolicy {
     ///
     /// # Errors
     /// The first violated policy.
-    pub async fn check(&self, password: &str, subject: Subject<'_>) -> Result<(), Violation> {
+    pub async fn check(&self, password: &str, subject: PasswordSubject<'_>) -> Result<(), PasswordViolation> {
         for (_, rule) in &self.rules {
             rule.check(password, subject).await?;
         }
@@ -216,7 +216,7 @@ impl PasswordPolicy {
     }
 }
 
-impl Violation {
+impl PasswordViolation {
     fn new(key: &'static str, argument: Option<i64>) -> Self {
         Self { key, argument }
     }
@@ -255,7 +255,7 @@ impl Violation {
 }
 
 impl Rule {
-    async fn check(&self, password: &str, subject: Subject<'_>) -> Result<(), Violation> {
+    async fn check(&self, password: &str, subject: PasswordSubject<'_>) -> Result<(), PasswordViolation> {
         let least = |is: fn(char) -> bool, least: i64| {
             i64::try_from(password.chars().filter(|c| is(*c)).count()).unwrap_or(i64::MAX) >= least
         };
@@ -294,7 +294,7 @@ impl Rule {
             Self::Setting(_) | Self::HashAlgorithm(_) => (true, "", None),
             Self::Unenforceable => (false, "invalidPasswordGenericMessage", None),
         };
-        if kept { Ok(()) } else { Err(Violation::new(key, argument)) }
+        if kept { Ok(()) } else { Err(PasswordViolation::new(key, argument)) }
     }
 }
 

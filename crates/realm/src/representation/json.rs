@@ -12,11 +12,11 @@ pub mod shape;
 use serde_json::{Map, Value};
 
 /// A JSON object that was read against a class.
-pub type Object = Map<String, Value>;
+pub type ClassObject = Map<String, Value>;
 
 /// The reason why a body was rejected.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Fault {
+pub enum JsonFault {
     /// A field that its class does not have. Columns count bytes from 1, as in Jackson.
     #[error("unknown member {field:?} of {class} at line {line} column {column}")]
     Unrecognized {
@@ -43,7 +43,7 @@ pub enum Fault {
     Empty,
 }
 
-impl Fault {
+impl JsonFault {
     /// Returns `error` and `error_description` of Keycloak's 400 response.
     pub fn response_fields(&self) -> (String, Option<&'static str>) {
         let cannot_parse = |error: &str| (error.to_owned(), Some("Cannot parse the JSON"));
@@ -68,11 +68,11 @@ impl Fault {
 ///
 /// # Errors
 /// The first fault in reading order.
-pub fn object(bytes: &[u8], class: &str) -> Result<Object, Fault> {
+pub fn object(bytes: &[u8], class: &str) -> Result<ClassObject, JsonFault> {
     match read(bytes, class)? {
         Value::Object(fields) => Ok(fields),
-        Value::Null => Err(Fault::Empty),
-        _ => Err(Fault::Mismatch),
+        Value::Null => Err(JsonFault::Empty),
+        _ => Err(JsonFault::Mismatch),
     }
 }
 
@@ -80,11 +80,11 @@ pub fn object(bytes: &[u8], class: &str) -> Result<Object, Fault> {
 ///
 /// # Errors
 /// The first fault in reading order.
-pub fn list(bytes: &[u8], element: &str) -> Result<Vec<Value>, Fault> {
+pub fn list(bytes: &[u8], element: &str) -> Result<Vec<Value>, JsonFault> {
     match read(bytes, &format!("[{element}]"))? {
         Value::Array(elements) => Ok(elements),
-        Value::Null => Err(Fault::Empty),
-        _ => Err(Fault::Mismatch),
+        Value::Null => Err(JsonFault::Empty),
+        _ => Err(JsonFault::Mismatch),
     }
 }
 
@@ -93,11 +93,11 @@ pub fn list(bytes: &[u8], element: &str) -> Result<Vec<Value>, Fault> {
 ///
 /// # Errors
 /// The first fault in reading order.
-pub fn lenient_object(bytes: &[u8], class: &str) -> Result<Object, Fault> {
-    match scan::Scanner::lenient(bytes).document(&shape::parse(class).ok_or(Fault::Mismatch)?)? {
+pub fn lenient_object(bytes: &[u8], class: &str) -> Result<ClassObject, JsonFault> {
+    match scan::Scanner::lenient(bytes).document(&shape::parse(class).ok_or(JsonFault::Mismatch)?)? {
         Value::Object(fields) => Ok(fields),
-        Value::Null => Err(Fault::Empty),
-        _ => Err(Fault::Mismatch),
+        Value::Null => Err(JsonFault::Empty),
+        _ => Err(JsonFault::Mismatch),
     }
 }
 
@@ -105,12 +105,12 @@ pub fn lenient_object(bytes: &[u8], class: &str) -> Result<Object, Fault> {
 ///
 /// # Errors
 /// The first fault in reading order.
-pub fn value(bytes: &[u8], shape: &str) -> Result<Value, Fault> {
+pub fn value(bytes: &[u8], shape: &str) -> Result<Value, JsonFault> {
     read(bytes, shape)
 }
 
-fn read(bytes: &[u8], shape: &str) -> Result<Value, Fault> {
-    scan::Scanner::strict(bytes).document(&shape::parse(shape).ok_or(Fault::Mismatch)?)
+fn read(bytes: &[u8], shape: &str) -> Result<Value, JsonFault> {
+    scan::Scanner::strict(bytes).document(&shape::parse(shape).ok_or(JsonFault::Mismatch)?)
 }
 
 /// Returns a body with its fields in the order of its class and without nulls. `change` is called with each object's
@@ -120,7 +120,7 @@ pub fn ordered(body: &Value, class: &str, change: &mut dyn FnMut(&str, &mut Map<
 }
 
 /// Removes every `null` from an object, at any depth and from lists too.
-pub fn strip_nulls(object: &mut Object) {
+pub fn strip_nulls(object: &mut ClassObject) {
     object.retain(|_, value| keep_without_nulls(value));
 }
 
@@ -142,8 +142,8 @@ pub fn without_bom(json: &[u8]) -> &[u8] {
 mod tests {
     use super::*;
 
-    fn unrecognized(class: &str, field: &str, column: usize) -> Fault {
-        Fault::Unrecognized { class: class.to_owned(), field: field.to_owned(), line: 1, column }
+    fn unrecognized(class: &str, field: &str, column: usize) -> JsonFault {
+        JsonFault::Unrecognized { class: class.to_owned(), field: field.to_owned(), line: 1, column }
     }
 
     #[test]
@@ -168,7 +168,7 @@ mod tests {
         let fault = object(body, "UserRepresentation");
 
         assert!(
-            matches!(fault, Err(Fault::Unrecognized { class, .. }) if class == "CredentialRepresentation")
+            matches!(fault, Err(JsonFault::Unrecognized { class, .. }) if class == "CredentialRepresentation")
         );
     }
 
@@ -176,16 +176,16 @@ mod tests {
     fn wrong_types_are_distinguished_from_syntax_errors() {
         let read = |body: &str| object(body.as_bytes(), "UserRepresentation");
 
-        assert_eq!(read(r#"{"username": "unk", "enabled": "maybe"}"#), Err(Fault::Mismatch));
-        assert_eq!(read(r#"{"username": {"a": 1}}"#), Err(Fault::Mismatch));
-        assert_eq!(read(r#"{"notBefore": 2147483648}"#), Err(Fault::TooLarge));
-        assert_eq!(read(r#"{"notBefore": "2147483648"}"#), Err(Fault::Mismatch));
+        assert_eq!(read(r#"{"username": "unk", "enabled": "maybe"}"#), Err(JsonFault::Mismatch));
+        assert_eq!(read(r#"{"username": {"a": 1}}"#), Err(JsonFault::Mismatch));
+        assert_eq!(read(r#"{"notBefore": 2147483648}"#), Err(JsonFault::TooLarge));
+        assert_eq!(read(r#"{"notBefore": "2147483648"}"#), Err(JsonFault::Mismatch));
         assert!(read(r#"{"createdTimestamp": 2147483648}"#).is_ok(), "it has 64 bits");
-        assert_eq!(read("[]"), Err(Fault::Mismatch));
-        assert_eq!(read("null"), Err(Fault::Empty));
-        assert_eq!(read(""), Err(Fault::Empty));
-        assert_eq!(read(r#"{"username":"#), Err(Fault::Broken));
-        assert_eq!(read("{"), Err(Fault::Broken));
+        assert_eq!(read("[]"), Err(JsonFault::Mismatch));
+        assert_eq!(read("null"), Err(JsonFault::Empty));
+        assert_eq!(read(""), Err(JsonFault::Empty));
+        assert_eq!(read(r#"{"username":"#), Err(JsonFault::Broken));
+        assert_eq!(read("{"), Err(JsonFault::Broken));
         assert!(read(r#"{"username":"a"} x"#).is_ok(), "what stands behind the value is not looked at");
     }
 
@@ -214,7 +214,7 @@ mod tests {
     fn json_nesting_is_limited() {
         let body = format!("{{\"annotations\":{{\"a\":{}1{}}}}}", "[".repeat(5000), "]".repeat(5000));
 
-        assert_eq!(object(body.as_bytes(), "UPAttribute"), Err(Fault::Broken));
+        assert_eq!(object(body.as_bytes(), "UPAttribute"), Err(JsonFault::Broken));
     }
 
     #[test]
@@ -224,6 +224,6 @@ mod tests {
         let user = object(body, "UserRepresentation").expect("it reads");
 
         assert_eq!(user["username"], "ü😀\n\"/");
-        assert_eq!(object(br#"{"username":"\ud83d"}"#, "UserRepresentation"), Err(Fault::Broken));
+        assert_eq!(object(br#"{"username":"\ud83d"}"#, "UserRepresentation"), Err(JsonFault::Broken));
     }
 }

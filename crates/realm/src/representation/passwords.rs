@@ -3,7 +3,7 @@
 //! Exports have masks, nulls and hashes there. Taken as a password, such a text would admit everybody who can guess it
 //! or has seen the file.
 
-use keyraft_crypto::password::{Hash, is_hash_text, may_be_hash_text};
+use keyraft_crypto::password::{PasswordHash, is_hash_text, may_be_hash_text};
 use keyraft_model::{JsonObject, credential_type::PASSWORD, secrets::is_placeholder};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -49,7 +49,7 @@ impl PasswordKind {
         {
             Self::Placeholder
         } else if is_hash_text(text) {
-            Hash::from_text(text).map_or(Self::UnsupportedHash, |_| Self::Hash)
+            PasswordHash::from_text(text).map_or(Self::UnsupportedHash, |_| Self::Hash)
         } else {
             Self::Plain
         }
@@ -77,7 +77,7 @@ impl PasswordKind {
             Some(Self::Placeholder)
         } else if !["", PASSWORD].contains(&field(credential, "type").as_str()) {
             None
-        } else if Hash::from_keycloak(&field(credential, "credentialData"), &data).is_ok() {
+        } else if PasswordHash::from_keycloak(&field(credential, "credentialData"), &data).is_ok() {
             Some(Self::Hash)
         } else {
             is_hash_text(&secret_in(&data)).then_some(Self::UnsupportedHash)
@@ -144,7 +144,7 @@ pub fn is_left_out(credential: &JsonObject) -> bool {
 
 /// Moves a verifiable hash from `value` to the fields that are meant for one.
 pub fn move_hash(credential: &mut JsonObject) {
-    let Some(hash) = plain_text(credential).and_then(Hash::from_text) else { return };
+    let Some(hash) = plain_text(credential).and_then(PasswordHash::from_text) else { return };
     credential.shift_remove("value");
     credential.insert("type".into(), PASSWORD.into());
     credential.insert("credentialData".into(), hash.credential_data().into());

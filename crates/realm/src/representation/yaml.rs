@@ -12,7 +12,7 @@ pub use self::write::document;
 
 /// The origin of a text, which decides its limits.
 #[derive(Clone, Copy, Debug)]
-pub enum Source {
+pub enum YamlSource {
     /// The operator's realm file.
     File,
     /// A request body: at most 16 levels, 20,000 nodes, 100 aliases and 1 MiB of text, with its aliases expanded.
@@ -29,7 +29,7 @@ pub struct Fault {
 }
 
 /// Converts each document that is not empty, and returns it with its first line. The JSON has trailing commas.
-pub fn to_json(bytes: &[u8], source: Source) -> Result<Vec<(usize, String)>, Fault> {
+pub fn to_json(bytes: &[u8], source: YamlSource) -> Result<Vec<(usize, String)>, Fault> {
     let yaml = std::str::from_utf8(bytes).map_err(|error| Fault {
         line: Some(bytes[..error.valid_up_to()].split(|byte| *byte == b'\n').count() as u64),
         cause: "expected text in UTF-8; save the file in that encoding".to_owned(),
@@ -49,16 +49,16 @@ pub fn to_json(bytes: &[u8], source: Source) -> Result<Vec<(usize, String)>, Fau
     Ok(converted.collect())
 }
 
-fn options(source: Source) -> Options {
+fn options(source: YamlSource) -> Options {
     // The limits on aliases and depth, which have defaults, stop "billion laughs" and stack exhaustion.
     let mut budget = Budget::default();
     match source {
-        Source::File => {
+        YamlSource::File => {
             (budget.max_nodes, budget.max_events) = (4_000_000, 8_000_000);
             // One anchor that every user refers to is ordinary in a realm.
             budget.enforce_alias_anchor_ratio = false;
         }
-        Source::Request => {
+        YamlSource::Request => {
             (budget.max_depth, budget.max_nodes, budget.max_aliases) = (16, 20_000, 100);
             budget.max_total_scalar_bytes = 1 << 20;
         }

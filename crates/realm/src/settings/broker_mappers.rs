@@ -2,7 +2,7 @@
 
 use keyraft_model::{
     ProviderDescriptor,
-    setting::{Kind, broker_mapper_config as config},
+    setting::{SettingKind, broker_mapper_config as config},
     settings,
 };
 
@@ -94,7 +94,7 @@ pub const BROKER_MAPPERS: &[MapperType] = &[
     mapper("hardcoded-user-session-attribute-idp-mapper", M::HardcodedNote, "Attribute Importer")
         .name("Hardcoded User Session Attribute")
         .settings(settings![
-            config::ATTRIBUTE.label("User Session Attribute").kind(Kind::String),
+            config::ATTRIBUTE.label("User Session Attribute").kind(SettingKind::String),
             config::ATTRIBUTE_VALUE.label("User Session Attribute Value")
         ]),
     social("instagram-user-attribute-mapper"),

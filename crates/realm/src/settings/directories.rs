@@ -2,7 +2,7 @@
 
 use keyraft_model::{
     ProviderDescriptor,
-    setting::{Kind, directory_config as config, ldap_mapper_config as mapper, user_store_config as store},
+    setting::{SettingKind, directory_config as config, ldap_mapper_config as mapper, user_store_config as store},
     settings,
 };
 
@@ -20,7 +20,7 @@ pub const DIRECTORIES: &[ProviderDescriptor] = &[
         config::UPDATE_PROFILE_FIRST_LOGIN
     ]),
     ProviderDescriptor::new("ldap").settings(settings![
-        config::EDIT_MODE.kind(Kind::String),
+        config::EDIT_MODE.kind(SettingKind::String),
         config::IMPORT_ENABLED,
         config::SYNC_REGISTRATIONS,
         config::VENDOR,

@@ -2,12 +2,12 @@
 
 use keyraft_model::{
     ProviderDescriptor, Setting,
-    setting::{Kind, broker_config as config},
+    setting::{SettingKind, broker_config as config},
     settings,
 };
 
 /// A type of identity provider.
-pub type Provider = ProviderDescriptor<Capabilities>;
+pub type IdentityProviderType = ProviderDescriptor<Capabilities>;
 
 /// The uses, mappers and shared settings of a type of identity provider.
 #[derive(Clone, Copy, Debug)]
@@ -134,14 +134,14 @@ const SKEW: &[Setting] = settings![config::ALLOWED_CLOCK_SKEW];
 const SYNC_MODE: &[Setting] = settings![config::SYNC_MODE];
 
 /// The types whose service has closed. Their providers can be stored and edited, but the types are not offered.
-pub const RETIRED: &[Provider] = &[ProviderDescriptor::with(
+pub const RETIRED: &[IdentityProviderType] = &[ProviderDescriptor::with(
     "instagram",
     social(&["instagram-user-attribute-mapper", "oidc-username-idp-mapper"]),
 )
 .name("Instagram")];
 
 /// The types, sorted by id.
-pub const IDENTITY_PROVIDERS: &[Provider] = &[
+pub const IDENTITY_PROVIDERS: &[IdentityProviderType] = &[
     ProviderDescriptor::with(
         "apple",
         Capabilities {
@@ -185,7 +185,7 @@ pub const IDENTITY_PROVIDERS: &[Provider] = &[
         config::JWT_AUTHORIZATION_GRANT_ENABLED.label("JWT Authorization Grant"),
         config::JWT_AUTHORIZATION_GRANT_MAX_ALLOWED_ASSERTION_EXPIRATION
             .label("Max allowed assertion expiration")
-            .kind(Kind::Number)
+            .kind(SettingKind::Number)
             .initial("3600")
     ]),
     ProviderDescriptor::with(

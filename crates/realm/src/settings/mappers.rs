@@ -6,19 +6,19 @@
 
 use keyraft_model::{
     ProtocolMapper, ProviderDescriptor, Setting,
-    script::{self, Catalog, Script},
+    script::{self, ScriptCatalog, Script},
     setting::mapper_config as config,
     settings,
 };
 
 use self::{
     OidcMapper as O,
-    Protocol::{OpenIdConnect, Saml},
+    MapperProtocol::{OpenIdConnect, Saml},
     SamlMapper as S,
 };
 
 /// A type of protocol mapper.
-pub type MapperType = ProviderDescriptor<Protocol>;
+pub type MapperType = ProviderDescriptor<MapperProtocol>;
 
 /// A mapper that the `oidc` crate implements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,7 +78,7 @@ pub enum SamlMapper {
 
 /// The protocol of a mapper.
 #[derive(Clone, Copy, Debug)]
-pub enum Protocol {
+pub enum MapperProtocol {
     /// OpenID Connect.
     OpenIdConnect {
         /// The implementation.
@@ -99,7 +99,7 @@ pub enum Protocol {
     Docker,
 }
 
-impl Protocol {
+impl MapperProtocol {
     /// Looks up the type of a stored mapper.
     pub fn of(mapper: &ProtocolMapper) -> Option<Self> {
         descriptor(mapper).map(|kind| kind.detail)
@@ -126,14 +126,14 @@ pub fn descriptor(mapper: &ProtocolMapper) -> Option<&'static MapperType> {
 }
 
 /// Returns the built-in types and those of the deployed scripts.
-pub fn available(scripts: Catalog) -> impl Iterator<Item = MapperType> {
-    let of_tokens = scripts.of(script::Kind::OidcMapper).map(|script| script.provider(&OIDC_SCRIPT));
-    let of_assertions = scripts.of(script::Kind::SamlMapper).map(|script| script.provider(&SAML_SCRIPT));
+pub fn available(scripts: ScriptCatalog) -> impl Iterator<Item = MapperType> {
+    let of_tokens = scripts.of(script::ScriptKind::OidcMapper).map(|script| script.provider(&OIDC_SCRIPT));
+    let of_assertions = scripts.of(script::ScriptKind::SamlMapper).map(|script| script.provider(&SAML_SCRIPT));
     MAPPERS.iter().copied().chain(of_tokens).chain(of_assertions)
 }
 
 /// Returns a mapper's type, if it is one of those that are [`available`].
-pub fn type_of(scripts: Catalog, mapper: &ProtocolMapper) -> Option<MapperType> {
+pub fn type_of(scripts: ScriptCatalog, mapper: &ProtocolMapper) -> Option<MapperType> {
     match script_type(mapper) {
         Some((_, template)) => Some(script_of(scripts, mapper)?.provider(template)),
         None => descriptor(mapper).copied(),
@@ -141,7 +141,7 @@ pub fn type_of(scripts: Catalog, mapper: &ProtocolMapper) -> Option<MapperType> 
 }
 
 /// Returns the deployed script that a mapper runs.
-pub fn script_of(scripts: Catalog, mapper: &ProtocolMapper) -> Option<&'static Script> {
+pub fn script_of(scripts: ScriptCatalog, mapper: &ProtocolMapper) -> Option<&'static Script> {
     scripts.find(script_type(mapper)?.0, &mapper.protocol_mapper)
 }
 
@@ -150,11 +150,11 @@ pub fn is_hook(id: &str) -> bool {
     [OIDC_HOOK, SAML_HOOK].contains(&id)
 }
 
-fn script_type(mapper: &ProtocolMapper) -> Option<(script::Kind, &'static MapperType)> {
+fn script_type(mapper: &ProtocolMapper) -> Option<(script::ScriptKind, &'static MapperType)> {
     match mapper.protocol.as_str() {
         _ if !mapper.protocol_mapper.starts_with(script::ID_PREFIX) => None,
-        "openid-connect" => Some((script::Kind::OidcMapper, &OIDC_SCRIPT)),
-        "saml" => Some((script::Kind::SamlMapper, &SAML_SCRIPT)),
+        "openid-connect" => Some((script::ScriptKind::OidcMapper, &OIDC_SCRIPT)),
+        "saml" => Some((script::ScriptKind::SamlMapper, &SAML_SCRIPT)),
         _ => None,
     }
 }
@@ -471,5 +471,5 @@ pub const MAPPERS: &[MapperType] = &[
         .name("Claims hook")
         .help("Writes the claims that your HTTP service returns, each as an attribute.")
         .settings(settings![config::CLAIMS_HOOK, config::ATTRIBUTE_NAMEFORMAT]),
-    ProviderDescriptor::with("docker-v2-allow-all-mapper", Protocol::Docker).not_built(),
+    ProviderDescriptor::with("docker-v2-allow-all-mapper", MapperProtocol::Docker).not_built(),
 ];

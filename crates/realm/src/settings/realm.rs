@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use super::{
     IF_SET,
     Reported::{IfTrue, Never, Unless},
-    Settings,
+    UnsupportedSettings,
 };
 
 const DISPLAY_NAME_HTML: &str = "pages show displayName as plain text";
@@ -16,32 +16,32 @@ const OBSOLETE: &str = "Keycloak no longer uses it";
 const MASTER_HTML: &str = "<div class=\"kc-logo-text\"><span>Keycloak</span></div>";
 
 /// The fields that do not run.
-pub const FIELDS: &[Settings] = &[
-    Settings::refuses(&["federatedUsers"], IF_SET, "those of other providers than LDAP cannot sign in"),
-    Settings::harmless(
+pub const FIELDS: &[UnsupportedSettings] = &[
+    UnsupportedSettings::refuses(&["federatedUsers"], IF_SET, "those of other providers than LDAP cannot sign in"),
+    UnsupportedSettings::harmless(
         &["userFederationMappers"],
         Never,
         "those of LDAP providers become components, and the others have no provider that runs",
     ),
-    Settings::harmless(
+    UnsupportedSettings::harmless(
         &["dockerAuthenticationFlow"],
         Never,
         "applies only to Docker clients, which are refused",
     ),
-    Settings::harmless(
+    UnsupportedSettings::harmless(
         &["adminTheme"],
         Unless(&["keycloak", "keycloak.v2", "keycloak.v3"]),
         "the admin console uses Keyraft's own design",
     ),
-    Settings::harmless(&["displayNameHtml"], Unless(&[MASTER_HTML]), DISPLAY_NAME_HTML),
-    Settings::harmless(&["verifiableCredentialsEnabled"], IfTrue, NO_ENDPOINTS),
-    Settings::harmless(
+    UnsupportedSettings::harmless(&["displayNameHtml"], Unless(&[MASTER_HTML]), DISPLAY_NAME_HTML),
+    UnsupportedSettings::harmless(&["verifiableCredentialsEnabled"], IfTrue, NO_ENDPOINTS),
+    UnsupportedSettings::harmless(
         &["otpSupportedApplications", "publicKey"],
         Never,
         "it is derived from other settings",
     ),
-    Settings::harmless(&["requiredCredentials"], IF_SET, "the flows decide which credentials a login needs"),
-    Settings::harmless(
+    UnsupportedSettings::harmless(&["requiredCredentials"], IF_SET, "the flows decide which credentials a login needs"),
+    UnsupportedSettings::harmless(
         &[
             "passwordCredentialGrantAllowed",
             "userCacheEnabled",
@@ -58,21 +58,21 @@ pub const FIELDS: &[Settings] = &[
 ];
 
 /// The attributes that do not run. An attribute that Keycloak does not read is stored and has no effect, as in Keycloak.
-pub const ATTRIBUTES: &[Settings] = &[
-    Settings::harmless(
+pub const ATTRIBUTES: &[UnsupportedSettings] = &[
+    UnsupportedSettings::harmless(
         &["actionTokenGeneratedByUserLifespan.execute-actions"],
         Never,
         "as in Keycloak, these links last for actionTokenGeneratedByAdminLifespan or as long as the request says",
     ),
-    Settings::harmless(&["darkMode"], Unless(&["true"]), "pages follow the browser's colour scheme"),
-    Settings::harmless(&["displayNameHtml"], Unless(&[MASTER_HTML]), DISPLAY_NAME_HTML),
-    Settings::harmless(&["verifiableCredentialsEnabled"], IfTrue, NO_ENDPOINTS),
-    Settings::harmless(
+    UnsupportedSettings::harmless(&["darkMode"], Unless(&["true"]), "pages follow the browser's colour scheme"),
+    UnsupportedSettings::harmless(&["displayNameHtml"], Unless(&[MASTER_HTML]), DISPLAY_NAME_HTML),
+    UnsupportedSettings::harmless(&["verifiableCredentialsEnabled"], IfTrue, NO_ENDPOINTS),
+    UnsupportedSettings::harmless(
         &["client-types"],
         IF_SET,
         "as in Keycloak without its experimental client-types feature, each client keeps its own settings",
     ),
-    Settings::harmless(
+    UnsupportedSettings::harmless(
         &[
             "credentialOfferLifespanS",
             "vc.c-nonce-lifetime-seconds",

@@ -2,25 +2,25 @@
 
 use keyraft_model::user_attribute::EMAIL;
 
-use super::{Change, Fault, UserProfile, is_email};
+use super::{ProfileChange, ProfileFault, UserProfile, is_email};
 
 /// The maximum length of an email address in characters.
 const MAX_EMAIL: usize = 255;
 
 impl UserProfile {
     /// Returns the violations of the submitted email address. Permissions and other attributes are not checked.
-    pub fn email_faults(&self, change: &Change<'_>) -> Vec<Fault> {
+    pub fn email_faults(&self, change: &ProfileChange<'_>) -> Vec<ProfileFault> {
         if self.defect.is_some() {
-            return vec![Fault::new(EMAIL, "error-user-profile-unreadable", vec![])];
+            return vec![ProfileFault::new(EMAIL, "error-user-profile-unreadable", vec![])];
         }
         let value = change.submitted.get(EMAIL).map(Vec::as_slice).unwrap_or_default();
         if value.iter().any(|address| address.chars().count() > MAX_EMAIL) {
-            return vec![Fault::new(EMAIL, "error-invalid-length", vec![0.into(), MAX_EMAIL.into()])];
+            return vec![ProfileFault::new(EMAIL, "error-invalid-length", vec![0.into(), MAX_EMAIL.into()])];
         }
         let faults = self.faults_of(EMAIL, change.stored.and_then(|stored| stored.get(EMAIL)), value, change);
         // The address becomes a recipient, even if the profile has no validator for it.
         if faults.is_empty() && !value.iter().all(|address| is_email(address)) {
-            return vec![Fault::new(EMAIL, "invalidEmailMessage", vec![])];
+            return vec![ProfileFault::new(EMAIL, "invalidEmailMessage", vec![])];
         }
         faults
     }

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use keyraft_model::{HasSettings as _, User, setting::ldap_mapper_config, user_attribute::LOCALE};
 use serde_json::json;
 
-use super::{Attribute, Editor, Permissions, ROOT, UserProfile, is_internal, is_read_only};
+use super::{Attribute, ProfileEditor, Permissions, ROOT, UserProfile, is_internal, is_read_only};
 use crate::{
     RealmView,
     federation::{self, EditMode, MAX_MAPPED},
@@ -52,7 +52,7 @@ impl UserProfile {
         if is_own || self.attribute(name).is_some() {
             return;
         }
-        let admin = vec![Editor::Admin.role().to_owned()];
+        let admin = vec![ProfileEditor::Admin.role().to_owned()];
         let length = [("max".to_owned(), json!(MAX_MAPPED))].into_iter().collect();
         self.attributes.get_or_insert_default().push(Attribute {
             name: name.to_owned(),
@@ -66,7 +66,7 @@ impl UserProfile {
 
 impl Attribute {
     fn lock(&mut self) {
-        let viewers = [Editor::Admin, Editor::User].into_iter().filter(|editor| self.may_view(*editor));
+        let viewers = [ProfileEditor::Admin, ProfileEditor::User].into_iter().filter(|editor| self.may_view(*editor));
         let view = viewers.map(|editor| editor.role().to_owned()).collect();
         self.permissions = Some(Permissions { view, edit: Vec::new() });
     }

@@ -8,7 +8,7 @@ use indexmap::IndexMap;
 use keyraft_model::JsonObject;
 use serde::{Deserialize, Serialize};
 
-use super::Unmanaged;
+use super::UnmanagedPolicy;
 use crate::representation::input::Input;
 
 /// Keycloak's `UPConfig`.
@@ -17,7 +17,7 @@ use crate::representation::input::Input;
 pub struct UserProfileInput {
     pub attributes: Option<Vec<Option<AttributeInput>>>,
     pub groups: Option<Vec<Option<AttributeGroupInput>>>,
-    pub unmanaged_attribute_policy: Option<Unmanaged>,
+    pub unmanaged_attribute_policy: Option<UnmanagedPolicy>,
 }
 
 impl Input for UserProfileInput {

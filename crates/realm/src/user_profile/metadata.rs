@@ -3,12 +3,12 @@
 use keyraft_model::user_attribute;
 use serde_json::{Map, Value, json};
 
-use super::{Attribute, Editor, LOCALE, UserProfile};
+use super::{Attribute, ProfileEditor, LOCALE, UserProfile};
 
 impl UserProfile {
     /// Returns the attributes that `editor` may view, with their rules. `username_editable` is false if the username
     /// may not change.
-    pub fn metadata(&self, editor: Editor, username_editable: bool) -> Value {
+    pub fn metadata(&self, editor: ProfileEditor, username_editable: bool) -> Value {
         let seen = self.attributes().filter(|attribute| self.may_view(&attribute.name, editor));
         let seen = seen.map(|attribute| attribute_metadata(attribute, editor, username_editable));
         let language = (self.internationalized && self.attribute(LOCALE).is_none()).then(|| {
@@ -23,7 +23,7 @@ impl UserProfile {
     }
 }
 
-fn attribute_metadata(attribute: &Attribute, editor: Editor, username_editable: bool) -> Value {
+fn attribute_metadata(attribute: &Attribute, editor: ProfileEditor, username_editable: bool) -> Value {
     let read_only =
         !attribute.may_edit(editor) || (attribute.name == user_attribute::USERNAME && !username_editable);
     let mut shown = Map::new();

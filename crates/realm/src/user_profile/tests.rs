@@ -11,9 +11,9 @@ fn attributes(values: &[(&str, &[&str])]) -> MultiAttributes {
         .collect()
 }
 
-fn admin_change<'a>(submitted: &'a MultiAttributes, stored: Option<&'a MultiAttributes>) -> Change<'a> {
-    Change {
-        editor: Editor::Admin,
+fn admin_change<'a>(submitted: &'a MultiAttributes, stored: Option<&'a MultiAttributes>) -> ProfileChange<'a> {
+    ProfileChange {
+        editor: ProfileEditor::Admin,
         stored,
         submitted,
         username_editable: false,
@@ -185,7 +185,7 @@ fn some_validators_report_every_value_and_some_a_missing_one() {
 fn locale_attribute_exists_only_with_internationalization() {
     let submitted = attributes(&[("username", &["upx"]), ("locale", &["de"])]);
     for (internationalized, policy) in
-        [(true, None), (true, Some(Unmanaged::Enabled)), (false, None), (false, Some(Unmanaged::Enabled))]
+        [(true, None), (true, Some(UnmanagedPolicy::Enabled)), (false, None), (false, Some(UnmanagedPolicy::Enabled))]
     {
         let mut profile = UserProfile::standard();
         (profile.internationalized, profile.unmanaged_attribute_policy) = (internationalized, policy);
@@ -193,7 +193,7 @@ fn locale_attribute_exists_only_with_internationalization() {
         let kept = profile.check(&admin_change(&submitted, None)).expect("nothing is wrong");
 
         assert_eq!(kept.contains_key("locale"), internationalized, "{policy:?}");
-        assert_eq!(profile.may_view("locale", Editor::User), internationalized, "{policy:?}");
+        assert_eq!(profile.may_view("locale", ProfileEditor::User), internationalized, "{policy:?}");
     }
 }
 
@@ -207,7 +207,7 @@ fn non_editable_attribute_keeps_its_value() {
 
     let changed = attributes(&[("username", &["upx"]), ("x", &["c"])]);
     let faults = profile.check(&admin_change(&changed, Some(&stored))).expect_err("it is read-only");
-    assert_eq!(faults, [Fault::new("x", "error-user-attribute-read-only", vec![])]);
+    assert_eq!(faults, [ProfileFault::new("x", "error-user-attribute-read-only", vec![])]);
 }
 
 #[test]
@@ -217,7 +217,7 @@ fn username_changes_only_if_editable() {
         (attributes(&[("username", &["min"])]), attributes(&[("username", &["Renamed"])]));
 
     let faults = standard.check(&admin_change(&renamed, Some(&stored))).expect_err("it may not");
-    assert_eq!(faults, [Fault::new("username", "error-user-attribute-read-only", vec![])]);
+    assert_eq!(faults, [ProfileFault::new("username", "error-user-attribute-read-only", vec![])]);
 
     let short = attributes(&[("username", &["u1"])]);
     let faults =
@@ -225,7 +225,7 @@ fn username_changes_only_if_editable() {
     let said: Vec<&str> = faults.iter().map(|fault| fault.message.as_str()).collect();
     assert_eq!(said, ["error-user-attribute-read-only", "error-invalid-length"]);
 
-    let may = Change { username_editable: true, ..admin_change(&renamed, Some(&stored)) };
+    let may = ProfileChange { username_editable: true, ..admin_change(&renamed, Some(&stored)) };
     assert_eq!(standard.check(&may), Ok(attributes(&[("username", &["renamed"])])));
 }
 
@@ -236,9 +236,9 @@ fn unmanaged_attributes_follow_the_policy() {
 
     assert_eq!(profile.check(&admin_change(&submitted, None)), Ok(attributes(&[("username", &["upx"])])));
 
-    profile.unmanaged_attribute_policy = Some(Unmanaged::AdminEdit);
+    profile.unmanaged_attribute_policy = Some(UnmanagedPolicy::AdminEdit);
     let faults = profile.check(&admin_change(&submitted, None)).expect_err("a directory's attribute");
-    assert_eq!(faults, [Fault::new("LDAP_ID", "updateReadOnlyAttributesRejectedMessage", vec![])]);
+    assert_eq!(faults, [ProfileFault::new("LDAP_ID", "updateReadOnlyAttributesRejectedMessage", vec![])]);
     let submitted = attributes(&[("username", &["upx"]), ("y", &["1", ""])]);
     assert_eq!(
         profile.check(&admin_change(&submitted, None)),
@@ -247,7 +247,7 @@ fn unmanaged_attributes_follow_the_policy() {
     let names: [(&str, &[&str]); 4] =
         [("username", &["upx"]), ("email", &["u@x.y"]), ("firstName", &["U"]), ("lastName", &["X"])];
     let submitted = attributes(&[&names[..], &[("y", &["1"])]].concat());
-    let own = Change { editor: Editor::User, ..admin_change(&submitted, None) };
+    let own = ProfileChange { editor: ProfileEditor::User, ..admin_change(&submitted, None) };
     assert_eq!(profile.check(&own), Ok(attributes(&names)));
 }
 
@@ -265,13 +265,13 @@ fn a_new_user_gets_default_values() {
 fn email_as_username_replaces_the_submitted_username() {
     let standard = UserProfile::standard();
     let submitted = attributes(&[("username", &["aa1"]), ("email", &["EU@x.y"])]);
-    let named_by_email = |submitted| Change { email_as_username: true, ..admin_change(submitted, None) };
+    let named_by_email = |submitted| ProfileChange { email_as_username: true, ..admin_change(submitted, None) };
 
     let expected = attributes(&[("username", &["eu@x.y"]), ("email", &["eu@x.y"])]);
     assert_eq!(standard.check(&named_by_email(&submitted)), Ok(expected));
     let nameless = attributes(&[("username", &["upx"])]);
     let faults = standard.check(&named_by_email(&nameless)).expect_err("no address");
-    assert_eq!(faults, [Fault::new("email", "error-user-attribute-required", vec![])]);
+    assert_eq!(faults, [ProfileFault::new("email", "error-user-attribute-required", vec![])]);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use keyraft_authz::pattern::Pattern;
 use keyraft_model::{JsonObject, ProviderDescriptor, Setting, setting::validator_config, user_attribute};
 use serde_json::Value;
 
-use super::{Attribute, Fault, email};
+use super::{Attribute, ProfileFault, email};
 use crate::settings::validators::{INTERNAL, VALIDATORS};
 
 /// Whether a validator of this id runs for this attribute.
@@ -22,8 +22,8 @@ pub(super) fn faults(
     required: bool,
     values: &[String],
     email_as_username: bool,
-) -> Vec<Fault> {
-    let mut faults: Vec<Fault> = count(attribute, required, values).into_iter().collect();
+) -> Vec<ProfileFault> {
+    let mut faults: Vec<ProfileFault> = count(attribute, required, values).into_iter().collect();
     let is_address = email_as_username
         && attribute.name == user_attribute::USERNAME
         && values.iter().all(|value| email::is_email_within(value, usize::MAX));
@@ -37,7 +37,7 @@ pub(super) fn faults(
         faults.extend(wrong.take(most).chain(missing(name, values)).map(|(message, params)| {
             let configured =
                 rules.get("error-message").and_then(Value::as_str).filter(|text| !text.is_empty());
-            Fault {
+            ProfileFault {
                 field: attribute.name.clone(),
                 message: configured.map_or(message, str::to_owned),
                 params,
@@ -47,7 +47,7 @@ pub(super) fn faults(
     faults
 }
 
-fn count(attribute: &Attribute, required: bool, values: &[String]) -> Option<Fault> {
+fn count(attribute: &Attribute, required: bool, values: &[String]) -> Option<ProfileFault> {
     let rules = attribute.validations.get("multivalued");
     let bound = |setting| number(rules?, setting);
     let (least, most) = if attribute.multivalued {
@@ -62,7 +62,7 @@ fn count(attribute: &Attribute, required: bool, values: &[String]) -> Option<Fau
     let count = u32::try_from(values.len()).unwrap_or(u32::MAX);
     let fits = (least..=most).contains(&f64::from(count));
     (!fits).then(|| {
-        Fault::new(&attribute.name, "error-invalid-multivalued-size", vec![plain(least), plain(most)])
+        ProfileFault::new(&attribute.name, "error-invalid-multivalued-size", vec![plain(least), plain(most)])
     })
 }
 

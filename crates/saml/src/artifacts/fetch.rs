@@ -3,16 +3,16 @@
 use keyraft_crypto::encoding;
 use keyraft_model::{Client, EventError, PageError, UnixMs, saml_attribute};
 use keyraft_wire::saml::{
-    Document, Error,
+    SamlDocument, Error,
     artifact::Artifact,
-    binding::{Binding, Received},
-    message::{ArtifactResolve, Header, ResponseKind, StatusResponse},
+    binding::{Binding, ReceivedMessage},
+    message::{ArtifactResolve, MessageHeader, ResponseKind, StatusResponse},
     soap,
 };
 
 use crate::{
     client,
-    incoming::{self, Accepted, Endpoint, Failure, Kind, Refusal, Step},
+    incoming::{self, Accepted, Endpoint, SamlFailure, Kind, Refusal, Step},
 };
 
 /// Fetches the message of an artifact from its client, and runs all checks on it.
@@ -23,7 +23,7 @@ pub(crate) async fn accept(
     artifact: &str,
     binding: Binding,
     relay_state: Option<&str>,
-) -> Result<(Accepted, Step), Failure> {
+) -> Result<(Accepted, Step), SamlFailure> {
     let invalid = |reason: String| Refusal::invalid(EventError::InvalidArtifact, reason);
     let source =
         encoding::base64(&Artifact::parse(artifact).map_err(|error| invalid(error.to_string()))?.source_id);
@@ -66,11 +66,11 @@ async fn call(
     client: &Client,
     artifact: &str,
     now: UnixMs,
-) -> Result<(String, Document), Refusal> {
+) -> Result<(String, SamlDocument), Refusal> {
     let url = client.attribute(saml_attribute::ARTIFACT_RESOLUTION_URL).map(str::trim);
     let url = url.ok_or_else(|| failed(client, "the client has no artifact resolution service"))?;
     let request = ArtifactResolve {
-        header: Header::new(endpoint.issuer, Some(url), now),
+        header: MessageHeader::new(endpoint.issuer, Some(url), now),
         artifact: artifact.to_owned(),
     };
     let envelope = write(endpoint, client, &request).map_err(|error| failed(client, error))?;
@@ -86,8 +86,8 @@ fn write(endpoint: Endpoint<'_>, client: &Client, request: &ArtifactResolve) -> 
     Ok(soap::envelope(client::sign_document(endpoint.realm, client, request.to_element())?))
 }
 
-fn enveloped(document: Document) -> Received {
-    Received::from_document(Binding::Artifact, document, None)
+fn enveloped(document: SamlDocument) -> ReceivedMessage {
+    ReceivedMessage::from_document(Binding::Artifact, document, None)
 }
 
 fn failed(client: &Client, cause: impl std::fmt::Display) -> Refusal {

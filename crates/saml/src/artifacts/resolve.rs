@@ -8,8 +8,8 @@ use keyraft_login::realm_request::RealmRequest;
 use keyraft_model::{EventError, EventType};
 use keyraft_wire::saml::{
     artifact::Artifact,
-    binding::Received,
-    message::{ArtifactResolve, Header, ResponseKind, Status, StatusResponse},
+    binding::ReceivedMessage,
+    message::{ArtifactResolve, MessageHeader, ResponseKind, SamlStatus, StatusResponse},
     uri,
     xml::SAMLP,
 };
@@ -17,7 +17,7 @@ use keyraft_wire::saml::{
 use super::Mailbox;
 use crate::{
     Saml,
-    incoming::{Endpoint, Failure, Refusal, unreadable},
+    incoming::{Endpoint, SamlFailure, Refusal, unreadable},
     soap,
 };
 
@@ -33,23 +33,23 @@ pub(crate) async fn post(State(saml): State<Saml>, req: RealmRequest, request: R
     answered.unwrap_or_else(|failure| soap::fault(&saml.core, &req, EventType::Login, failure))
 }
 
-async fn answer(saml: &Saml, req: &RealmRequest, received: &Received) -> Result<Response, Failure> {
+async fn answer(saml: &Saml, req: &RealmRequest, received: &ReceivedMessage) -> Result<Response, SamlFailure> {
     let endpoint = Endpoint::open(&saml.core, req)?;
     if !received.document.is(SAMLP, "ArtifactResolve") {
         return Ok(soap::wrong_message());
     }
     // Only the `ID` is used before the signature is verified, so that a refusal can name it too.
-    let id = Header::read(&received.document.accept_unsigned()).map_err(|error| unreadable(&error))?.id;
-    let header = Header::new(&req.issuer, None, endpoint.now().await?);
+    let id = MessageHeader::read(&received.document.accept_unsigned()).map_err(|error| unreadable(&error))?.id;
+    let header = MessageHeader::new(&req.issuer, None, endpoint.now().await?);
     let response = |status| {
         StatusResponse { header, in_response_to: Some(id), status }.to_element(ResponseKind::Artifact)
     };
     let emit = |refusal: Refusal| refusal.emit(&saml.core, req, EventType::Login);
-    let denied = Status { code: uri::STATUS_REQUEST_DENIED.to_owned(), ..Status::default() };
+    let denied = SamlStatus { code: uri::STATUS_REQUEST_DENIED.to_owned(), ..SamlStatus::default() };
 
     let view = match endpoint.sender(&received.document).await {
         Ok(view) => view,
-        Err(Failure::Refused(refusal)) => {
+        Err(SamlFailure::Refused(refusal)) => {
             emit(refusal);
             return Ok(soap::unsigned(response(denied)));
         }
@@ -61,7 +61,7 @@ async fn answer(saml: &Saml, req: &RealmRequest, received: &Received) -> Result<
         Ok(message) => message,
         Err(refusal) => {
             emit(refusal);
-            return soap::signed(&req.realm, client, response(Status::success()));
+            return soap::signed(&req.realm, client, response(SamlStatus::success()));
         }
     };
     let (status, reason) =
@@ -69,9 +69,9 @@ async fn answer(saml: &Saml, req: &RealmRequest, received: &Received) -> Result<
             Ok(artifact) => {
                 let mailbox = Mailbox { core: &saml.core, realm: &req.realm, client };
                 if let Some(message) = mailbox.take(&artifact).await? {
-                    return soap::signed(&req.realm, client, response(Status::success()).with_child(message));
+                    return soap::signed(&req.realm, client, response(SamlStatus::success()).with_child(message));
                 }
-                (Status::success(), GONE.to_owned())
+                (SamlStatus::success(), GONE.to_owned())
             }
             Err(error) => (denied, error.to_string()),
         };

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use keyraft_model::{HasSettings as _, ProtocolMapper, Role, setting::mapper_config as config};
 use keyraft_realm::{
     mappers::saml,
-    user_values::{self, Property},
+    user_values::{self, BuiltInProperty},
 };
 use keyraft_wire::saml::{assertion::Attribute, uri};
 
@@ -20,7 +20,7 @@ pub(super) fn user_attribute(mapper: &ProtocolMapper, draft: &mut Draft<'_>) {
 }
 
 pub(super) fn user_property(mapper: &ProtocolMapper, draft: &mut Draft<'_>) {
-    let property = mapper.config(config::USER_ATTRIBUTE.key).and_then(Property::parse);
+    let property = mapper.config(config::USER_ATTRIBUTE.key).and_then(BuiltInProperty::parse);
     let value = property.and_then(|property| property.read(&draft.login.user.user));
     draft.attributes.extend(value.map(|value| configured(mapper, vec![value.into_text().into_owned()])));
 }

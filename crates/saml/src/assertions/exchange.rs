@@ -1,32 +1,32 @@
 //! Issues an assertion for version 1 of token exchange, as if the realm had started a login to the client.
 
-use keyraft_cluster::{command::NewClientSession, session::Kind};
+use keyraft_cluster::{command::NewClientSession, session::SessionKind};
 use keyraft_core::{
     Core, Error,
-    services::external_mappers::{Purpose, transient_session},
+    services::external_mappers::{ClaimsPurpose, transient_session},
 };
 use keyraft_crypto::keys::Algorithm;
-use keyraft_login::protocol::{AssertionRequest, Exchanged};
+use keyraft_login::protocol::{AssertionRequest, ExchangeOutcome};
 use keyraft_realm::limits;
 
 use super::{Authentication, lifespan, name_id, name_id_notes, protected, requested_scopes};
 use crate::{consumer::Consumer, protocol::BINDING_NOTE};
 
 /// Returns the assertion, or the reason why there is none.
-pub(crate) async fn assertion(core: &Core, request: AssertionRequest<'_>) -> Result<Exchanged, Error> {
+pub(crate) async fn assertion(core: &Core, request: AssertionRequest<'_>) -> Result<ExchangeOutcome, Error> {
     match issue(core, request).await {
-        Err(Error::Invalid { rule, .. }) => Ok(Exchanged::Refused(rule)),
+        Err(Error::Invalid { rule, .. }) => Ok(ExchangeOutcome::Refused(rule)),
         other => other,
     }
 }
 
-async fn issue(core: &Core, request: AssertionRequest<'_>) -> Result<Exchanged, Error> {
+async fn issue(core: &Core, request: AssertionRequest<'_>) -> Result<ExchangeOutcome, Error> {
     let AssertionRequest { issuer, client, user, now, .. } = request;
     let settings = &client.client;
-    let Ok(consumer) = Consumer::unsolicited(settings, issuer) else { return Ok(Exchanged::NoRecipient) };
+    let Ok(consumer) = Consumer::unsolicited(settings, issuer) else { return Ok(ExchangeOutcome::NoRecipient) };
     let realm = &*core.with_signing_key(request.realm, Algorithm::RS256).await?;
     let Some(name_id) = name_id(core, realm, client, user, None).await? else {
-        return Ok(Exchanged::Refused("the user has no name in the client's NameID format".to_owned()));
+        return Ok(ExchangeOutcome::Refused("the user has no name in the client's NameID format".to_owned()));
     };
     let transient = transient_session(realm, user, now);
     let session = request.session.unwrap_or(&transient);
@@ -44,17 +44,17 @@ async fn issue(core: &Core, request: AssertionRequest<'_>) -> Result<Exchanged, 
         in_response_to: None,
         class_ref: None,
         level: None,
-        purpose: Purpose::Assertion,
+        purpose: ClaimsPurpose::Assertion,
         now,
     };
     let mut notes = name_id_notes(&name_id);
     notes.insert(BINDING_NOTE.to_owned(), consumer.binding_name().to_owned());
-    Ok(Exchanged::Issued {
+    Ok(ExchangeOutcome::Issued {
         xml: protected(core, authentication).await?.to_xml(),
         lifespan: lifespan(settings, realm.access_code_lifespan),
         client: NewClientSession {
             client: settings.id.clone(),
-            limits: limits::of_client_session(&realm.settings, settings, Kind::Online),
+            limits: limits::of_client_session(&realm.settings, settings, SessionKind::Online),
             scope: String::new(),
             redirect_uri: Some(consumer.url.clone()),
             notes,

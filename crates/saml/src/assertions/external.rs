@@ -2,16 +2,16 @@
 
 use keyraft_core::{
     Core, Error,
-    services::external_mappers::{ExternalCalls, MapperRequest, Source},
+    services::external_mappers::{ExternalCalls, MapperRequest, MapperSource},
 };
 use keyraft_model::{
     HasSettings as _, ProtocolMapper,
-    script::{Call, Output, Request},
+    script::{ScriptInput, Output, ScriptHttpRequest},
     setting::mapper_config::SINGLE,
 };
 use keyraft_realm::{
     mappers::saml::attribute_name,
-    settings::mappers::{Protocol, SamlMapper},
+    settings::mappers::{MapperProtocol, SamlMapper},
 };
 use keyraft_wire::saml::{assertion::Attribute, xml};
 use serde_json::Value;
@@ -35,12 +35,12 @@ pub(super) async fn gather<'a>(
     let running: Vec<_> = mappers.running().collect();
     let mut results = Vec::new();
     for &mapper in &running {
-        let Some(source) = Source::of(login.realm, mapper) else { continue };
+        let Some(source) = MapperSource::of(login.realm, mapper) else { continue };
         let attributes = match source {
-            Source::Script(script) => {
-                of_script(mapper, calls.script(&mapper.name, script, &Call::Saml).await?)
+            MapperSource::Script(script) => {
+                of_script(mapper, calls.script(&mapper.name, script, &ScriptInput::Saml).await?)
             }
-            Source::Hook(hook) => {
+            MapperSource::Hook(hook) => {
                 let claims = calls.hook(&mapper.name, hook).await?.into_iter();
                 Ok(claims
                     .map(|(name, value)| Attribute { name, ..configured(mapper, texts(value)) })
@@ -67,7 +67,7 @@ fn request<'a>(login: &Authentication<'a>, mappers: &Mappers<'_>) -> MapperReque
     let Authentication { realm, client, user, session, purpose, .. } = *login;
     let scope = mappers.scopes.iter().map(|scope| scope.name.as_str()).collect::<Vec<_>>().join(" ");
     let ip_address = Some(session.ip_address.clone()).filter(|address| !address.is_empty());
-    let http = Request { ip_address, ..Request::default() };
+    let http = ScriptHttpRequest { ip_address, ..ScriptHttpRequest::default() };
     MapperRequest { realm, client: &client.client, user, session: session.clone(), purpose, scope, http }
 }
 
@@ -98,7 +98,7 @@ fn check(attribute: &Attribute, running: &[&ProtocolMapper]) -> Result<(), Strin
     }
     // Prevents privilege escalation: service providers take these values for roles that the realm has granted.
     let is_role_list = running.iter().any(|mapper| {
-        matches!(Protocol::of(mapper), Some(Protocol::Saml { kind: SamlMapper::RoleList, .. }))
+        matches!(MapperProtocol::of(mapper), Some(MapperProtocol::Saml { kind: SamlMapper::RoleList, .. }))
             && attribute_name(mapper).is_some_and(|own| own.eq_ignore_ascii_case(name.trim()))
     });
     if is_role_list { Err(format!("it writes {name}, the attribute of the role list")) } else { Ok(()) }

@@ -3,7 +3,7 @@
 //! A mapper of an unknown type is skipped, as Keycloak skips one whose provider is not deployed.
 
 use keyraft_core::{
-    ClientView, Core, Error, RealmView, UserRecord, services::external_mappers::Source,
+    ClientView, Core, Error, RealmView, UserRecord, services::external_mappers::MapperSource,
     storage::role_owners::RoleOwners,
 };
 use keyraft_model::{
@@ -12,7 +12,7 @@ use keyraft_model::{
 use keyraft_realm::{
     authz,
     mappers::saml::{blocks_assertions, defect},
-    settings::mappers::{Protocol, SamlMapper},
+    settings::mappers::{MapperProtocol, SamlMapper},
     user_values,
 };
 use keyraft_wire::{oidc::claim_order, saml::assertion::Attribute};
@@ -47,7 +47,7 @@ impl<F: for<'a> Fn(&'a ProtocolMapper, &mut Draft<'a>) + Sync> Rule for F {
 
 /// Returns the implementation of a mapper; `None` if its type is unknown.
 fn rule(mapper: &ProtocolMapper) -> Option<&'static dyn Rule> {
-    let Protocol::Saml { kind, .. } = Protocol::of(mapper)? else { return None };
+    let MapperProtocol::Saml { kind, .. } = MapperProtocol::of(mapper)? else { return None };
     Some(match kind {
         SamlMapper::Audience => &audience,
         SamlMapper::AudienceResolve => &resolve_audience,
@@ -150,7 +150,7 @@ impl<'a> Mappers<'a> {
 
 /// Returns the texts by which a mapper may name a client: as an audience, or as the owner of a role that it writes.
 fn named_clients(mapper: &ProtocolMapper) -> Vec<&str> {
-    let Some(Protocol::Saml { kind, .. }) = Protocol::of(mapper) else { return Vec::new() };
+    let Some(MapperProtocol::Saml { kind, .. }) = MapperProtocol::of(mapper) else { return Vec::new() };
     let role = match kind {
         SamlMapper::Audience => return included_audience(mapper).into_iter().collect(),
         SamlMapper::HardcodedRole => mapper.config(mapper_config::ROLE.key),
@@ -247,7 +247,7 @@ impl<'a> Subject<'a> {
         for (_, roles) in &mut organizations {
             roles.retain(|role| is_included(role));
         }
-        let external = if mappers.running().any(|mapper| Source::of(realm, mapper).is_some()) {
+        let external = if mappers.running().any(|mapper| MapperSource::of(realm, mapper).is_some()) {
             Box::pin(external::gather(core, authentication, mappers)).await?
         } else {
             Vec::new()

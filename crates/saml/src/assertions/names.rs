@@ -1,6 +1,6 @@
 //! Chooses the format and the value of a user's name identifier.
 
-use keyraft_cluster::session::{ClientSession, Notes};
+use keyraft_cluster::session::{ClientSession, SessionNotes};
 use keyraft_core::{ClientView, Core, Error, RealmView, UserRecord, auth::persistent_names};
 use keyraft_model::{
     Client, HasSettings as _, ProtocolMapper, saml_attribute as attribute, setting::mapper_config,
@@ -109,8 +109,8 @@ fn checked(value: String, format: &str) -> Option<NameId> {
 }
 
 /// Returns the notes in which a client session keeps the name that its client was given.
-pub(crate) fn name_id_notes(name_id: &NameId) -> Notes {
-    let mut notes = Notes::new();
+pub(crate) fn name_id_notes(name_id: &NameId) -> SessionNotes {
+    let mut notes = SessionNotes::new();
     notes.insert(NAME_NOTE.into(), name_id.value.clone());
     if let Some(format) = &name_id.format {
         notes.insert(FORMAT_NOTE.into(), format.clone());

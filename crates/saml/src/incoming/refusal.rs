@@ -70,14 +70,14 @@ impl Refusal {
 
 /// A refusal or a failure of this server.
 #[derive(Debug)]
-pub enum Failure {
+pub enum SamlFailure {
     /// The message is at fault.
     Refused(Refusal),
     /// The server is.
     Server(keyraft_core::Error),
 }
 
-impl Failure {
+impl SamlFailure {
     /// Renders the error page, and emits an error event for a refusal.
     pub(crate) fn into_page(self, core: &Core, req: &RealmRequest, event: EventType) -> Response {
         match self {
@@ -87,13 +87,13 @@ impl Failure {
     }
 }
 
-impl From<Refusal> for Failure {
+impl From<Refusal> for SamlFailure {
     fn from(refusal: Refusal) -> Self {
         Self::Refused(refusal)
     }
 }
 
-impl From<keyraft_core::Error> for Failure {
+impl From<keyraft_core::Error> for SamlFailure {
     fn from(error: keyraft_core::Error) -> Self {
         Self::Server(error)
     }

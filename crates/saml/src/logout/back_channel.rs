@@ -3,7 +3,7 @@
 use http::{Request, Response, StatusCode, header};
 use keyraft_cluster::{
     command::LogoutNotification,
-    session::{ClientSession, Notes},
+    session::{ClientSession, SessionNotes},
 };
 use keyraft_core::{
     ClientView, Core, Error, RealmView,
@@ -16,8 +16,8 @@ use keyraft_core::{
 use keyraft_model::{Client, UnixMs};
 use keyraft_wire::saml::{
     assertion::NameId,
-    binding::{Outgoing, Parameter},
-    message::{Header, ResponseKind, StatusResponse},
+    binding::{OutgoingMessage, MessageParameter},
+    message::{MessageHeader, ResponseKind, StatusResponse},
     soap, uri,
 };
 
@@ -42,7 +42,7 @@ pub(crate) async fn notify(
     now: UnixMs,
 ) -> Result<(), Error> {
     let (settings, sid) = (&client.client, notification.sid.as_str());
-    let kept: Option<Notes> = core.kept_name(&realm.id, sid, &settings.id).await?;
+    let kept: Option<SessionNotes> = core.kept_name(&realm.id, sid, &settings.id).await?;
     let is_kept = kept.is_some();
     if let Some(channel) = back_channel(settings) {
         let name_id = match kept
@@ -52,11 +52,11 @@ pub(crate) async fn notify(
             None => current_name(core, realm, client, notification).await?,
         };
         let (BackChannel::Form(url) | BackChannel::Soap(url)) = &channel;
-        let header = Header::new(&notification.issuer, Some(url), now);
+        let header = MessageHeader::new(&notification.issuer, Some(url), now);
         let (id, message) = (header.id.clone(), logout_request(settings, header, sid, name_id));
         let signer = document_signer(realm, settings).map_err(unwritable)?;
         let outgoing =
-            Outgoing { parameter: Parameter::Request, message, relay_state: None, signer: signer.as_ref() };
+            OutgoingMessage { parameter: MessageParameter::Request, message, relay_state: None, signer: signer.as_ref() };
         match &channel {
             BackChannel::Form(url) => by_form(core, settings, url, outgoing).await?,
             BackChannel::Soap(url) => by_soap(core, settings, url, outgoing, &id).await?,
@@ -86,7 +86,7 @@ async fn current_name(
     }))
 }
 
-async fn by_form(core: &Core, client: &Client, url: &str, outgoing: Outgoing<'_>) -> Result<(), Error> {
+async fn by_form(core: &Core, client: &Client, url: &str, outgoing: OutgoingMessage<'_>) -> Result<(), Error> {
     let fields = outgoing.into_fields().map_err(unwritable)?;
     let body = url::form_urlencoded::Serializer::new(String::new())
         .extend_pairs(fields)
@@ -105,7 +105,7 @@ async fn by_soap(
     core: &Core,
     client: &Client,
     url: &str,
-    outgoing: Outgoing<'_>,
+    outgoing: OutgoingMessage<'_>,
     id: &str,
 ) -> Result<(), Error> {
     let message = match outgoing.signer {

@@ -13,8 +13,8 @@ use keyraft_wire::{
     oauth::redirect_uri,
     saml::{
         assertion::NameId,
-        binding::{Binding, Parameter},
-        message::{Header, LogoutRequest, ResponseKind, StatusResponse},
+        binding::{Binding, MessageParameter},
+        message::{MessageHeader, LogoutRequest, ResponseKind, StatusResponse},
         xml::Element,
     },
 };
@@ -116,7 +116,7 @@ pub(super) fn url(req: &RealmRequest, client: &Client, binding: Binding) -> Opti
 }
 
 /// Writes the `LogoutRequest` for a client's part in the session `sid`.
-pub(super) fn logout_request(client: &Client, header: Header, sid: &str, name_id: NameId) -> Element {
+pub(super) fn logout_request(client: &Client, header: MessageHeader, sid: &str, name_id: NameId) -> Element {
     let session_indexes = vec![session_index(sid, &client.id)];
     LogoutRequest { header, not_on_or_after: None, name_id, session_indexes }.to_element()
 }
@@ -134,8 +134,8 @@ pub(crate) async fn send(
         LogoutMessage::Request { id, state } => {
             let Visit { sid, name_id, binding } = Visit::deserialize(state).map_err(unreadable)?;
             let Some(url) = url(req, client, binding) else { return Ok(None) };
-            let header = Header { id: id.to_owned(), ..header(req, client, binding, &url, now)? };
-            (Parameter::Request, binding, url, None, logout_request(client, header, &sid, name_id))
+            let header = MessageHeader { id: id.to_owned(), ..header(req, client, binding, &url, now)? };
+            (MessageParameter::Request, binding, url, None, logout_request(client, header, &sid, name_id))
         }
         LogoutMessage::Response { state, is_partial } => {
             let reply = Reply::deserialize(state).map_err(unreadable)?;
@@ -146,7 +146,7 @@ pub(crate) async fn send(
                 in_response_to: Some(reply.request_id),
                 status: status(reply.is_unknown, is_partial),
             };
-            (Parameter::Response, binding, url, reply.relay_state, response.to_element(ResponseKind::Logout))
+            (MessageParameter::Response, binding, url, reply.relay_state, response.to_element(ResponseKind::Logout))
         }
     };
     let locales = Locales::read(&req.headers, &Fields::default());
@@ -167,12 +167,12 @@ fn header(
     binding: Binding,
     url: &str,
     now: UnixMs,
-) -> Result<Header, Error> {
+) -> Result<MessageHeader, Error> {
     let wants_hint = binding == Binding::Redirect && client.setting(saml_attribute::KEY_INFO_EXTENSION);
     let signer = if wants_hint { document_signer(&req.realm, client).map_err(unwritable)? } else { None };
-    Ok(Header {
+    Ok(MessageHeader {
         key_hint: signer.and_then(|signer| signer.key_name()),
-        ..Header::new(&req.issuer, Some(url), now)
+        ..MessageHeader::new(&req.issuer, Some(url), now)
     })
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use keyraft_cluster::{
     backing::SessionOwner,
-    session::{Kind, UserSession},
+    session::{SessionKind, UserSession},
 };
 use keyraft_core::{Core, Error, RealmView};
 use keyraft_model::ClientUuid;
@@ -47,7 +47,7 @@ impl Selection {
                 selection.refusal = Some(FOREIGN_INDEX);
                 continue;
             };
-            let session = core.sessions.find(realm, sid, Kind::Online).await?;
+            let session = core.sessions.find(realm, sid, SessionKind::Online).await?;
             let Some(session) = session.filter(|session| session.clients.contains_key(client)) else {
                 continue;
             };
@@ -86,12 +86,12 @@ impl Selection {
         request: &LogoutRequest,
     ) -> Result<Self, Error> {
         let owner = SessionOwner::Client(realm.id.clone(), client.clone());
-        let all = core.sessions.page(&owner, Kind::Online, 0, MAX_SEARCHED + 1).await?;
+        let all = core.sessions.page(&owner, SessionKind::Online, 0, MAX_SEARCHED + 1).await?;
         let mut selection =
             Self { sessions: Vec::new(), refusal: (all.len() > MAX_SEARCHED).then_some(TOO_MANY) };
         for listed in all {
             if has_name(&listed, client, request) {
-                selection.sessions.extend(core.sessions.find(realm, &listed.sid, Kind::Online).await?);
+                selection.sessions.extend(core.sessions.find(realm, &listed.sid, SessionKind::Online).await?);
             }
         }
         Ok(selection)

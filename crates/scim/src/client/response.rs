@@ -1,6 +1,6 @@
 //! Reads an application's responses.
 
-use keyraft_core::provisioning::{Answer, Call, Remote, Subject};
+use keyraft_core::provisioning::{ProvisioningAnswer, ProvisioningCall, RemoteResource, ProvisioningSubject};
 use serde::{Deserialize, de::IgnoredAny};
 use serde_json::Value;
 
@@ -38,17 +38,17 @@ struct Problem {
     detail: Option<String>,
 }
 
-pub(super) fn read(subject: &Subject, call: Call<'_>, status: u16, body: &[u8]) -> Result<Answer, String> {
+pub(super) fn read(subject: &ProvisioningSubject, call: ProvisioningCall<'_>, status: u16, body: &[u8]) -> Result<ProvisioningAnswer, String> {
     if !(200..300).contains(&status) {
         return refusal(call, status, body);
     }
     let answer = match call {
-        Call::Find(name) => {
+        ProvisioningCall::Find(name) => {
             serde_json::from_slice(body).or(Err(NOT_SCIM)).and_then(|list| only_match(subject, name, list))
         }
-        Call::Create(_) => serde_json::from_slice(body).or(Err(NOT_SCIM)).and_then(found),
+        ProvisioningCall::Create(_) => serde_json::from_slice(body).or(Err(NOT_SCIM)).and_then(found),
         _ if body.trim_ascii().is_empty() || serde_json::from_slice::<IgnoredAny>(body).is_ok() => {
-            Ok(Answer::Done)
+            Ok(ProvisioningAnswer::Done)
         }
         // A maintenance page must not pass for a deactivation.
         _ => Err(NOT_SCIM),
@@ -56,17 +56,17 @@ pub(super) fn read(subject: &Subject, call: Call<'_>, status: u16, body: &[u8]) 
     answer.map_err(str::to_owned)
 }
 
-fn refusal(call: Call<'_>, status: u16, body: &[u8]) -> Result<Answer, String> {
+fn refusal(call: ProvisioningCall<'_>, status: u16, body: &[u8]) -> Result<ProvisioningAnswer, String> {
     // Only a SCIM error is quoted, so that the log does not reveal the responses of other internal services.
     let problem = serde_json::from_slice::<Problem>(body)
         .ok()
         .filter(|it| it.schemas.iter().any(|schema| schema == urn::ERROR));
     let Problem { scim_type, detail, .. } = problem.unwrap_or_default();
     match (call, status, scim_type.as_deref()) {
-        (Call::AddMember(..), 409, Some("uniqueness")) | (Call::RemoveMember(..), 400, Some("noTarget")) => {
-            Ok(Answer::Done)
+        (ProvisioningCall::AddMember(..), 409, Some("uniqueness")) | (ProvisioningCall::RemoveMember(..), 400, Some("noTarget")) => {
+            Ok(ProvisioningAnswer::Done)
         }
-        (_, 404, _) if !matches!(call, Call::Find(_) | Call::Create(_)) => Ok(Answer::Missing),
+        (_, 404, _) if !matches!(call, ProvisioningCall::Find(_) | ProvisioningCall::Create(_)) => Ok(ProvisioningAnswer::Missing),
         _ => {
             let reason = detail.as_deref().unwrap_or("the application refused the request");
             Err(reason.chars().filter(|letter| !letter.is_control()).take(MAX_DETAIL).collect())
@@ -74,17 +74,17 @@ fn refusal(call: Call<'_>, status: u16, body: &[u8]) -> Result<Answer, String> {
     }
 }
 
-fn only_match(subject: &Subject, name: &str, list: List) -> Result<Answer, &'static str> {
+fn only_match(subject: &ProvisioningSubject, name: &str, list: List) -> Result<ProvisioningAnswer, &'static str> {
     let mut resources = list.resources.unwrap_or_default();
     if list.total_results.max(resources.len()) > 1 {
         return Err("the search for one name returned several results");
     }
     let Some(resource) = resources.pop() else {
-        return if list.total_results == 0 { Ok(Answer::Missing) } else { Err(NOT_SCIM) };
+        return if list.total_results == 0 { Ok(ProvisioningAnswer::Missing) } else { Err(NOT_SCIM) };
     };
     let own = match subject {
-        Subject::User(_) => &resource.user_name,
-        Subject::Group(_) => &resource.display_name,
+        ProvisioningSubject::User(_) => &resource.user_name,
+        ProvisioningSubject::Group(_) => &resource.display_name,
     };
     // A server that ignores the filter would otherwise have a stranger's account adopted.
     if own.as_ref().is_none_or(|own| own.to_lowercase() != name.to_lowercase()) {
@@ -93,7 +93,7 @@ fn only_match(subject: &Subject, name: &str, list: List) -> Result<Answer, &'sta
     found(resource)
 }
 
-fn found(resource: Resource) -> Result<Answer, &'static str> {
+fn found(resource: Resource) -> Result<ProvisioningAnswer, &'static str> {
     let id = match resource.id {
         Value::String(id) => id,
         Value::Number(id) => id.to_string(),
@@ -103,7 +103,7 @@ fn found(resource: Resource) -> Result<Answer, &'static str> {
     if matches!(id.as_str(), "" | "." | "..") || id.len() > MAX_ID || id.contains(char::is_control) {
         return Err("the answer has no usable id");
     }
-    Ok(Answer::Found(Remote { id, external_id: resource.external_id.filter(|id| !id.is_empty()) }))
+    Ok(ProvisioningAnswer::Found(RemoteResource { id, external_id: resource.external_id.filter(|id| !id.is_empty()) }))
 }
 
 #[cfg(test)]
@@ -119,26 +119,26 @@ mod tests {
         };
         let problem =
             json!({"schemas": [urn::ERROR], "scimType": "noTarget", "detail": "no\nne"}).to_string();
-        let (find, remove) = (Call::Find("ann"), Call::Remove("7"));
+        let (find, remove) = (ProvisioningCall::Find("ann"), ProvisioningCall::Remove("7"));
         for (call, status, body, expected) in [
             (
                 find,
                 200,
                 list(json!(7), "Ann"),
-                Ok(Answer::Found(Remote { id: "7".into(), external_id: None })),
+                Ok(ProvisioningAnswer::Found(RemoteResource { id: "7".into(), external_id: None })),
             ),
             (find, 200, list(json!("7"), "bob"), Err("the search for a name returned another one")),
             (find, 200, list(json!(".."), "ann"), Err("the answer has no usable id")),
-            (find, 200, r#"{"totalResults": 0}"#.into(), Ok(Answer::Missing)),
+            (find, 200, r#"{"totalResults": 0}"#.into(), Ok(ProvisioningAnswer::Missing)),
             (find, 200, "{}".into(), Err(NOT_SCIM)),
             (find, 404, r#"{"detail": "internal"}"#.into(), Err("the application refused the request")),
-            (remove, 204, String::new(), Ok(Answer::Done)),
+            (remove, 204, String::new(), Ok(ProvisioningAnswer::Done)),
             (remove, 200, "<html>".into(), Err(NOT_SCIM)),
-            (remove, 404, String::new(), Ok(Answer::Missing)),
+            (remove, 404, String::new(), Ok(ProvisioningAnswer::Missing)),
             (remove, 400, problem.clone(), Err("none")),
-            (Call::RemoveMember("1", "7"), 400, problem, Ok(Answer::Done)),
+            (ProvisioningCall::RemoveMember("1", "7"), 400, problem, Ok(ProvisioningAnswer::Done)),
         ] {
-            let answer = read(&Subject::User("u".into()), call, status, body.as_bytes());
+            let answer = read(&ProvisioningSubject::User("u".into()), call, status, body.as_bytes());
 
             assert_eq!(answer, expected.map_err(str::to_owned), "{status} {body}");
         }

@@ -9,19 +9,19 @@ use super::Term;
 use crate::{
     error::Error,
     json,
-    mapping::{GROUP_NAME, Kind, Mapping},
+    mapping::{GROUP_NAME, Kind, ScimMapping},
 };
 
 /// A translated filter; `None` if it depends on an unknown attribute.
 type Translated<C> = Result<Option<Filter<C>>, Error>;
 
 /// Translates a filter on users.
-pub(crate) fn of_users(mapping: &Mapping, filter: &Filter<Term>) -> Result<Filter<UserCondition>, Error> {
+pub(crate) fn of_users(mapping: &ScimMapping, filter: &Filter<Term>) -> Result<Filter<UserCondition>, Error> {
     Ok(translate(filter, &|term| of_user(mapping, term))?.unwrap_or_else(Filter::nothing))
 }
 
 /// Translates a filter on groups.
-pub(crate) fn of_groups(mapping: &Mapping, filter: &Filter<Term>) -> Result<Filter<GroupCondition>, Error> {
+pub(crate) fn of_groups(mapping: &ScimMapping, filter: &Filter<Term>) -> Result<Filter<GroupCondition>, Error> {
     Ok(translate(filter, &|term| of_group(mapping, term))?.unwrap_or_else(Filter::nothing))
 }
 
@@ -41,7 +41,7 @@ fn translate<C>(filter: &Filter<Term>, of_term: &dyn Fn(&Term) -> Translated<C>)
     })
 }
 
-fn of_user(mapping: &Mapping, term: &Term) -> Translated<UserCondition> {
+fn of_user(mapping: &ScimMapping, term: &Term) -> Translated<UserCondition> {
     let Some((field, sub)) = mapping.find_value(&term.path) else { return Ok(None) };
     let test = term.test.clone();
     let condition = match (field.kind, sub.unwrap_or("value")) {
@@ -71,7 +71,7 @@ fn of_user(mapping: &Mapping, term: &Term) -> Translated<UserCondition> {
     Ok(Some(Filter::Is(condition)))
 }
 
-fn of_group(mapping: &Mapping, term: &Term) -> Translated<GroupCondition> {
+fn of_group(mapping: &ScimMapping, term: &Term) -> Translated<GroupCondition> {
     let Some((field, None | Some("value"))) = mapping.find(&term.path) else { return Ok(None) };
     let test = term.test.clone();
     Ok(Some(Filter::Is(match field.kind {

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use keyraft_model::{JsonObject, MultiAttributes};
 use serde_json::Value;
 
-use super::{Field, Kind, Mapping, lists::is_primary};
+use super::{Field, Kind, ScimMapping, lists::is_primary};
 use crate::{
     error::Error,
     filter::{Path, Selector},
@@ -64,7 +64,7 @@ pub(crate) struct Changes<'a> {
 impl<'a> Changes<'a> {
     /// Reads the body of a POST, or of a PUT to the resource with that `id`.
     pub(crate) fn of_resource(
-        mapping: &'a Mapping,
+        mapping: &'a ScimMapping,
         body: &'a JsonObject,
         id: Option<&str>,
     ) -> Result<Self, Error> {
@@ -85,7 +85,7 @@ impl<'a> Changes<'a> {
     }
 
     /// Reads the body of a PATCH (RFC 7644 section 3.5.2).
-    pub(crate) fn of_patch(mapping: &'a Mapping, body: &'a JsonObject) -> Result<Self, Error> {
+    pub(crate) fn of_patch(mapping: &'a ScimMapping, body: &'a JsonObject) -> Result<Self, Error> {
         if json::field(body, "schemas")
             .is_some_and(|sent| !json::elements(sent).iter().any(|one| one == urn::PATCH))
         {
@@ -113,7 +113,7 @@ impl<'a> Changes<'a> {
         self
     }
 
-    fn read_operation(&mut self, mapping: &'a Mapping, operation: &'a Value) -> Result<(), Error> {
+    fn read_operation(&mut self, mapping: &'a ScimMapping, operation: &'a Value) -> Result<(), Error> {
         let part = |name| operation.as_object().and_then(|operation| json::field(operation, name));
         let name = part("op").and_then(Value::as_str).unwrap_or_default();
         let op = match name.to_ascii_lowercase().as_str() {
@@ -139,7 +139,7 @@ impl<'a> Changes<'a> {
     }
 
     /// Treats each field's name as a path, as Entra ID does with `name.givenName`.
-    fn expand_fields(&mut self, mapping: &'a Mapping, op: Op, prefix: &str, fields: &'a JsonObject) {
+    fn expand_fields(&mut self, mapping: &'a ScimMapping, op: Op, prefix: &str, fields: &'a JsonObject) {
         for (name, value) in fields {
             if let Ok(path) = Path::parse(&format!("{prefix}{name}")) {
                 let read = self.expand(mapping, op, path, value);
@@ -148,7 +148,7 @@ impl<'a> Changes<'a> {
         }
     }
 
-    fn expand(&mut self, mapping: &'a Mapping, op: Op, path: Path, value: &'a Value) -> Result<(), Error> {
+    fn expand(&mut self, mapping: &'a ScimMapping, op: Op, path: Path, value: &'a Value) -> Result<(), Error> {
         let Path { attribute: path, selector } = path;
         if let Some((field, sub)) = mapping.find(&path) {
             return self.push(Edit { op, field, selector, sub, value });

@@ -3,7 +3,7 @@
 use keyraft_model::{JsonObject, MultiAttributes};
 use serde_json::{Value, json};
 
-use super::{Field, Kind, Mapping, edit::first};
+use super::{Field, Kind, ScimMapping, edit::first};
 
 /// The paths in `attributes` and `excludedAttributes`.
 #[derive(Clone, Debug, Default)]
@@ -21,7 +21,7 @@ impl Projection {
     }
 
     /// Whether the request asks for memberships.
-    pub(crate) fn requests_memberships(&self, mapping: &Mapping) -> bool {
+    pub(crate) fn requests_memberships(&self, mapping: &ScimMapping) -> bool {
         let is_shown = |field: &Field| field.kind.subs().iter().any(|sub| self.shows(field, Some(sub)));
         !self.included.is_empty()
             && mapping.fields.iter().any(|field| field.kind == Kind::Memberships && is_shown(field))
@@ -41,7 +41,7 @@ pub(crate) struct Contents {
     pub(crate) memberships: Vec<JsonObject>,
 }
 
-impl Mapping {
+impl ScimMapping {
     /// Renders a resource without `id` and `meta`. Attributes without a value are left out.
     pub(crate) fn render(&self, mut contents: Contents, projection: &Projection) -> JsonObject {
         let mut resource = JsonObject::new();

@@ -8,11 +8,11 @@ use keyraft_model::{
 };
 use keyraft_realm::{
     representation::input::{List, MultiAttributesInput},
-    user_profile::{self, Editor, UserProfile},
+    user_profile::{self, ProfileEditor, UserProfile},
 };
 
 use super::{
-    Mapping,
+    ScimMapping,
     edit::{Changes, first, set},
     render::{Contents, Projection},
 };
@@ -42,7 +42,7 @@ pub(crate) fn to_input(values: MultiAttributes) -> MultiAttributesInput {
     MultiAttributesInput(values.into_iter().map(|(name, values)| (name, Some(List(values)))).collect())
 }
 
-impl Mapping {
+impl ScimMapping {
     /// Renders a user without `id`, `meta` and `groups`.
     pub fn render_user(&self, user: &User) -> JsonObject {
         self.render(self.contents_of(user), &Projection::default())
@@ -77,7 +77,7 @@ impl Mapping {
         // The profile would silently drop such a value of a new user.
         let is_changed = |name: &str| name != USERNAME && values.get(name) != before.get(name);
         if let Some(locked) =
-            profile.attributes().find(|it| is_changed(&it.name) && !it.may_edit(Editor::Admin))
+            profile.attributes().find(|it| is_changed(&it.name) && !it.may_edit(ProfileEditor::Admin))
         {
             let detail = format!("The user profile does not let administrators edit {}", locked.name);
             return Err(Error::bad_request("mutability", detail));

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use http::Method;
 use keyraft_core::{
     Core, RealmView, UserRecord,
-    directory::Purpose,
-    identity::actor::{Actor, Resource},
+    directory::ReadPurpose,
+    identity::actor::{Actor, AdminResource},
 };
-use keyraft_model::{Group, GroupId, JsonObject, filter::Times};
+use keyraft_model::{Group, GroupId, JsonObject, filter::EntityTimes};
 use keyraft_realm::{admin_roles::Permission, authz};
 use keyraft_web::extract::segment;
 use serde_json::{Value, json};
@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use super::search::Search;
 use crate::{
     error::Error,
-    mapping::{Mapping, edit::Changes},
+    mapping::{ScimMapping, edit::Changes},
 };
 
 #[derive(Clone)]
@@ -32,11 +32,11 @@ pub(super) struct Context {
 }
 
 impl Context {
-    pub(super) fn may(&self, permission: Permission, resource: Resource<'_>) -> bool {
+    pub(super) fn may(&self, permission: Permission, resource: AdminResource<'_>) -> bool {
         self.actor.may(&self.realm, permission, resource)
     }
 
-    pub(super) fn require(&self, permission: Permission, resource: Resource<'_>) -> Result<(), Error> {
+    pub(super) fn require(&self, permission: Permission, resource: AdminResource<'_>) -> Result<(), Error> {
         Ok(self.actor.require(&self.realm, permission, resource)?)
     }
 
@@ -48,7 +48,7 @@ impl Context {
     }
 
     /// Reads the body of a PUT or PATCH.
-    pub(super) fn changes<'a>(&'a self, mapping: &'a Mapping, id: &str) -> Result<Changes<'a>, Error> {
+    pub(super) fn changes<'a>(&'a self, mapping: &'a ScimMapping, id: &str) -> Result<Changes<'a>, Error> {
         if self.method == Method::PATCH {
             Changes::of_patch(mapping, &self.body)
         } else if self.body.is_empty() {
@@ -60,11 +60,11 @@ impl Context {
 
     /// Finds a user. Service accounts do not exist here, nor do outsiders for an organization's token.
     pub(super) async fn user(&self, id: &str) -> Result<Option<Arc<UserRecord>>, Error> {
-        let found = self.core.current_user(&self.realm, &id.into(), Purpose::Administration).await?;
+        let found = self.core.current_user(&self.realm, &id.into(), ReadPurpose::Administration).await?;
         Ok(found.filter(|record| {
             record.user.service_account_client.is_none()
                 && (self.actor.organization().is_none()
-                    || self.may(Permission::ViewUsers, Resource::UserRecord(record)))
+                    || self.may(Permission::ViewUsers, AdminResource::UserRecord(record)))
         }))
     }
 
@@ -77,7 +77,7 @@ impl Context {
     }
 
     pub(super) fn may_view_group(&self, group: &Group) -> bool {
-        self.may(Permission::ViewGroups, Resource::Group(&group.id))
+        self.may(Permission::ViewGroups, AdminResource::Group(&group.id))
     }
 
     /// Whether a user holds an admin role. As in Keycloak, SCIM shows only their name and cannot change them.
@@ -109,7 +109,7 @@ impl Context {
         mut resource: JsonObject,
         resource_type: &str,
         id: &str,
-        times: Times,
+        times: EntityTimes,
     ) -> Value {
         let mut meta = json!({"resourceType": resource_type});
         for (name, time) in [("created", times.created), ("lastModified", times.modified)] {

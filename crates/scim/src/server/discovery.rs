@@ -1,7 +1,7 @@
 //! `/ServiceProviderConfig`, `/ResourceTypes` and `/Schemas` (RFC 7643 sections 5 to 7), derived from the realm's mapping.
 
-use keyraft_core::identity::actor::Resource;
-use keyraft_model::filter::Page;
+use keyraft_core::identity::actor::AdminResource;
+use keyraft_model::filter::FilterPage;
 use keyraft_realm::admin_roles::Permission;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::{Context, search};
 use crate::{
     error::Error,
-    mapping::{Field, Kind, Mapping},
+    mapping::{Field, Kind, ScimMapping},
     urn,
 };
 
@@ -81,7 +81,7 @@ impl<'a> Definition<'a> {
     }
 }
 
-fn definitions<'a>(mapping: &'a Mapping, schema: &str) -> Vec<Definition<'a>> {
+fn definitions<'a>(mapping: &'a ScimMapping, schema: &str) -> Vec<Definition<'a>> {
     let mut all: Vec<Definition<'a>> = Vec::new();
     for field in mapping.fields.iter().filter(|field| field.schema == schema) {
         let Some((parent, name)) = field.path.split_once('.') else {
@@ -108,8 +108,8 @@ fn labels(schema: &str) -> (&str, &str) {
 }
 
 fn require_permission(cx: &Context) -> Result<(), Error> {
-    cx.require(Permission::QueryUsers, Resource::AllUsers)
-        .or_else(|_| cx.require(Permission::QueryGroups, Resource::AllGroups))
+    cx.require(Permission::QueryUsers, AdminResource::AllUsers)
+        .or_else(|_| cx.require(Permission::QueryGroups, AdminResource::AllGroups))
 }
 
 /// Adds `schemas` and `meta`.
@@ -142,7 +142,7 @@ pub(super) fn service_provider_config(cx: &Context) -> Result<Value, Error> {
 
 pub(super) fn resource_types(cx: &Context) -> Result<Vec<Value>, Error> {
     require_permission(cx)?;
-    let describe = |mapping: Mapping| {
+    let describe = |mapping: ScimMapping| {
         let (name, description) = labels(mapping.schema);
         let extensions =
             mapping.schemas().into_iter().skip(1).map(|id| json!({"schema": id, "required": false}));
@@ -156,13 +156,13 @@ pub(super) fn resource_types(cx: &Context) -> Result<Vec<Value>, Error> {
         });
         document(cx, "ResourceType", body)
     };
-    Ok([Mapping::of_users(&cx.realm), Mapping::of_groups()].map(describe).into())
+    Ok([ScimMapping::of_users(&cx.realm), ScimMapping::of_groups()].map(describe).into())
 }
 
 pub(super) fn schemas(cx: &Context) -> Result<Vec<Value>, Error> {
     require_permission(cx)?;
     let mut all = Vec::new();
-    for mapping in [Mapping::of_users(&cx.realm), Mapping::of_groups()] {
+    for mapping in [ScimMapping::of_users(&cx.realm), ScimMapping::of_groups()] {
         for id in mapping.schemas() {
             let ((name, description), attributes) = (labels(id), definitions(&mapping, id));
             let body = json!({"id": id, "name": name, "description": description, "attributes": attributes});
@@ -175,7 +175,7 @@ pub(super) fn schemas(cx: &Context) -> Result<Vec<Value>, Error> {
 /// Returns the document whose id is the rest of the path, or a list of all if the path ends here.
 pub(super) fn select(items: Vec<Value>, rest: &[&str]) -> Result<Value, Error> {
     if rest.is_empty() {
-        return Ok(search::list(0, Page { total: items.len(), items }));
+        return Ok(search::list(0, FilterPage { total: items.len(), items }));
     }
     let id = rest.join("/");
     items.into_iter().find(|item| item["id"] == id).ok_or_else(|| Error::not_found(&id))

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use http::Method;
-use keyraft_core::{UserRecord, identity::actor::Resource};
+use keyraft_core::{UserRecord, identity::actor::AdminResource};
 use keyraft_management::{
     AdministrationExt as _,
     groups::{GroupInput, MembershipChange},
 };
 use keyraft_model::{
     Group, MultiAttributes, User,
-    filter::{Filter, Page, TextTest, Times, UserCondition},
+    filter::{Filter, FilterPage, TextTest, EntityTimes, UserCondition},
 };
 use keyraft_realm::admin_roles::Permission;
 use serde_json::Value;
@@ -20,7 +20,7 @@ use crate::{
     error::Error,
     filter::conditions,
     mapping::{
-        GROUP_EXTERNAL_ID, GROUP_NAME, Mapping,
+        GROUP_EXTERNAL_ID, GROUP_NAME, ScimMapping,
         edit::{Changes, MAX_MEMBERSHIPS, Memberships, first, set},
         render::{Contents, Projection},
         user::to_input,
@@ -33,8 +33,8 @@ const MAX_EXTERNAL_ID: usize = 1024;
 /// Users whose membership changes, and whether each joins.
 type Movers = Vec<(Arc<UserRecord>, bool)>;
 
-pub(super) async fn list(cx: &Context, skipped: usize, count: usize) -> Result<Page<Value>, Error> {
-    let (admin, mapping) = (cx.core.admin(), Mapping::of_groups());
+pub(super) async fn list(cx: &Context, skipped: usize, count: usize) -> Result<FilterPage<Value>, Error> {
+    let (admin, mapping) = (cx.core.admin(), ScimMapping::of_groups());
     let filter = conditions::of_groups(&mapping, &cx.search.filter()?)?;
     let found =
         admin.filter_groups(&cx.actor, &cx.realm, &filter, skipped, count).await.map_err(Error::of_search)?;
@@ -48,7 +48,7 @@ pub(super) async fn list(cx: &Context, skipped: usize, count: usize) -> Result<P
         }
         items.push(render(cx, group, &shown, times));
     }
-    Ok(Page { items, total: found.total })
+    Ok(FilterPage { items, total: found.total })
 }
 
 pub(super) async fn get(cx: &Context, id: &str) -> Result<Value, Error> {
@@ -58,7 +58,7 @@ pub(super) async fn get(cx: &Context, id: &str) -> Result<Value, Error> {
 }
 
 pub(super) async fn create(cx: &Context) -> Result<Value, Error> {
-    let (admin, mapping, empty) = (cx.core.admin(), Mapping::of_groups(), Group::default());
+    let (admin, mapping, empty) = (cx.core.admin(), ScimMapping::of_groups(), Group::default());
     let changes = Changes::of_resource(&mapping, &cx.body, None)?;
     let input = input_of(&edited(&empty, &changes)?);
     let movers = named_movers(cx, &empty, &changes.memberships).await?;
@@ -80,7 +80,7 @@ pub(super) async fn create(cx: &Context) -> Result<Value, Error> {
 
 /// PUT and PATCH.
 pub(super) async fn update(cx: &Context, id: &str) -> Result<Value, Error> {
-    let mapping = Mapping::of_groups();
+    let mapping = ScimMapping::of_groups();
     let group = manageable(cx, id)?;
     let changes = cx.changes(&mapping, id)?;
     match Box::pin(apply(cx, group, &changes)).await {
@@ -104,7 +104,7 @@ async fn leavers(cx: &Context, group: &Group, wanted: &Memberships) -> Result<Mo
         if !joins
             && let Some(record) = cx.user(id).await?
             && record.groups.contains(&group.id)
-            && cx.may(Permission::ViewUsers, Resource::UserRecord(&record))
+            && cx.may(Permission::ViewUsers, AdminResource::UserRecord(&record))
             && leaving::may_remove(cx, &record)
         {
             leavers.push((record, false));
@@ -157,7 +157,7 @@ fn viewable<'a>(cx: &'a Context, id: &str) -> Result<&'a Group, Error> {
 
 fn manageable<'a>(cx: &'a Context, id: &str) -> Result<&'a Group, Error> {
     let group = viewable(cx, id)?;
-    cx.require(Permission::ManageUsers, Resource::Group(&group.id))?;
+    cx.require(Permission::ManageUsers, AdminResource::Group(&group.id))?;
     if cx.is_admin_group(group) { Err(Error::forbidden()) } else { Ok(group) }
 }
 
@@ -198,7 +198,7 @@ async fn named_movers(cx: &Context, group: &Group, wanted: &Memberships) -> Resu
     for (id, &joins) in &wanted.named {
         let unknown = || Error::syntax(format!("User with id {id} not found"));
         match cx.user(id).await? {
-            Some(record) if !cx.may(Permission::ViewUsers, Resource::UserRecord(&record)) => {
+            Some(record) if !cx.may(Permission::ViewUsers, AdminResource::UserRecord(&record)) => {
                 return Err(unknown());
             }
             Some(record) if record.groups.contains(&group.id) != joins => movers.push((record, joins)),
@@ -221,7 +221,7 @@ async fn replaceable(cx: &Context, group: &Group, movers: Movers) -> Result<Move
     let mut kept = Vec::new();
     for (record, joins) in movers {
         let may = if joins || cx.actor.has_all_permissions_of_user(&cx.realm, &record) {
-            cx.may(Permission::ManageGroupMembership, Resource::UserRecord(&record))
+            cx.may(Permission::ManageGroupMembership, AdminResource::UserRecord(&record))
         } else {
             leaving::is_accepted(
                 Box::pin(admin.check_leave_group(&cx.actor, &cx.realm, &record, group)).await,
@@ -244,8 +244,8 @@ async fn replaceable(cx: &Context, group: &Group, movers: Movers) -> Result<Move
 
 /// Returns the members who leave when the list is replaced.
 async fn unnamed_members(cx: &Context, group: &Group, wanted: &Memberships) -> Result<Movers, Error> {
-    cx.require(Permission::ViewUsers, Resource::Group(&group.id))?;
-    cx.require(Permission::ManageGroupMembership, Resource::Group(&group.id))?;
+    cx.require(Permission::ViewUsers, AdminResource::Group(&group.id))?;
+    cx.require(Permission::ManageGroupMembership, AdminResource::Group(&group.id))?;
     let mut users = members(cx, group, MAX_MEMBERSHIPS).await?.ok_or_else(too_many_members)?;
     users.retain(|user| !wanted.named.contains_key(user.id.as_str()));
     let records = cx.core.admin().user_records(&cx.actor, &cx.realm, users).await?;
@@ -259,7 +259,7 @@ fn membership_changes<'a>(group: &'a Group, movers: &'a Movers) -> Vec<Membershi
 
 /// Returns the members whom the caller may view; `None` if there are more than `max`.
 async fn members(cx: &Context, group: &Group, max: usize) -> Result<Option<Vec<User>>, Error> {
-    if !cx.may(Permission::QueryUsers, Resource::AllUsers) || cx.is_admin_group(group) {
+    if !cx.may(Permission::QueryUsers, AdminResource::AllUsers) || cx.is_admin_group(group) {
         return Ok(Some(Vec::new()));
     }
     let filter = Filter::Is(UserCondition::Group(TextTest::equals(group.id.as_str())));
@@ -276,8 +276,8 @@ fn too_many_members() -> Error {
 }
 
 /// Renders a single group. Okta expects its members without asking for them, except after a PATCH.
-async fn respond(cx: &Context, group: &Group, times: Times) -> Result<Value, Error> {
-    let (mapping, projection) = (Mapping::of_groups(), &cx.search.projection);
+async fn respond(cx: &Context, group: &Group, times: EntityTimes) -> Result<Value, Error> {
+    let (mapping, projection) = (ScimMapping::of_groups(), &cx.search.projection);
     let is_requested = projection.requests_memberships(&mapping);
     let mut shown = None;
     if is_requested || (cx.method != Method::PATCH && projection.is_empty()) {
@@ -289,12 +289,12 @@ async fn respond(cx: &Context, group: &Group, times: Times) -> Result<Value, Err
     Ok(render(cx, group, &shown.unwrap_or_default(), times))
 }
 
-fn render(cx: &Context, group: &Group, members: &[User], times: Times) -> Value {
-    let (mapping, id) = (Mapping::of_groups(), group.id.as_str());
+fn render(cx: &Context, group: &Group, members: &[User], times: EntityTimes) -> Value {
+    let (mapping, id) = (ScimMapping::of_groups(), group.id.as_str());
     let mut contents = Contents { values: values_of(group), ..Contents::default() };
     if cx.is_admin_group(group) {
         contents.values.retain(|name, _| name == GROUP_NAME);
-        return cx.with_meta(mapping.render(contents, &Projection::default()), "Group", id, Times::default());
+        return cx.with_meta(mapping.render(contents, &Projection::default()), "Group", id, EntityTimes::default());
     }
     let member = |user: &User| cx.reference("User", user.id.as_str(), &user.username, "User");
     contents.memberships = members.iter().map(member).collect();

@@ -3,7 +3,7 @@
 //! RFC 7644 makes a request atomic, which would let one invalid surname keep a leaver's account open. See
 //! `docs/internals/decisions/0067-leaving-always-works.md`.
 
-use keyraft_core::{UserRecord, identity::actor::Resource};
+use keyraft_core::{UserRecord, identity::actor::AdminResource};
 use keyraft_management::{AdministrationExt as _, groups::MembershipChange, users::Disabling};
 use keyraft_realm::admin_roles::Permission;
 
@@ -61,7 +61,7 @@ pub(super) async fn deactivate(cx: &Context, record: &UserRecord) -> Result<Deac
 
 /// Whether the caller may end memberships of this user, in the groups that it manages.
 pub(super) fn may_remove(cx: &Context, record: &UserRecord) -> bool {
-    cx.may(Permission::ManageGroupMembership, Resource::UserRecord(record))
+    cx.may(Permission::ManageGroupMembership, AdminResource::UserRecord(record))
         || cx.actor.may_offboard(&cx.realm, &record.user)
 }
 

@@ -2,7 +2,7 @@
 
 use keyraft_model::{
     JsonObject,
-    filter::{Filter, Page},
+    filter::{Filter, FilterPage},
 };
 use keyraft_web::Fields;
 use serde_json::{Value, json};
@@ -82,7 +82,7 @@ pub(super) async fn all_types(cx: &Context) -> Result<Value, Error> {
 }
 
 /// Builds the response for a page that follows `first` resources.
-pub(super) fn list(first: usize, page: Page<Value>) -> Value {
+pub(super) fn list(first: usize, page: FilterPage<Value>) -> Value {
     let mut list = json!({
         "schemas": [urn::LIST],
         "totalResults": page.total,

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use http::StatusCode;
-use keyraft_core::{UserRecord, identity::actor::Resource};
+use keyraft_core::{UserRecord, identity::actor::AdminResource};
 use keyraft_management::{
     AdministrationExt as _,
     groups::MembershipChange,
@@ -11,7 +11,7 @@ use keyraft_management::{
 };
 use keyraft_model::{
     Group, JsonObject, User,
-    filter::{Page, Times},
+    filter::{FilterPage, EntityTimes},
     user_attribute::USERNAME,
 };
 use keyraft_realm::{admin_roles::Permission, federation, representation::input::List};
@@ -25,14 +25,14 @@ use crate::{
     error::Error,
     filter::conditions,
     mapping::{
-        Mapping,
+        ScimMapping,
         edit::{Changes, Memberships, set},
         render::{Contents, Projection},
     },
 };
 
-pub(super) async fn list(cx: &Context) -> Result<Page<Value>, Error> {
-    let (admin, mapping) = (cx.core.admin(), Mapping::of_users(&cx.realm));
+pub(super) async fn list(cx: &Context) -> Result<FilterPage<Value>, Error> {
+    let (admin, mapping) = (cx.core.admin(), ScimMapping::of_users(&cx.realm));
     let filter = conditions::of_users(&mapping, &cx.search.filter()?)?;
     let found = admin.filter_users(&cx.actor, &cx.realm, &filter, cx.search.first, cx.search.count).await;
     let found = found.map_err(Error::of_search)?;
@@ -41,17 +41,17 @@ pub(super) async fn list(cx: &Context) -> Result<Page<Value>, Error> {
     let times = admin.user_times(&cx.actor, &cx.realm, &users).await?;
     let items =
         records.iter().zip(times).map(|(record, times)| render(cx, &mapping, record, times)).collect();
-    Ok(Page { items, total: found.total })
+    Ok(FilterPage { items, total: found.total })
 }
 
 pub(super) async fn get(cx: &Context, id: &str) -> Result<Value, Error> {
     let record = viewable(cx, id).await?;
     let mut times = cx.core.admin().user_times(&cx.actor, &cx.realm, &[&record.user]).await?;
-    Ok(render(cx, &Mapping::of_users(&cx.realm), &record, times.pop().unwrap_or_default()))
+    Ok(render(cx, &ScimMapping::of_users(&cx.realm), &record, times.pop().unwrap_or_default()))
 }
 
 pub(super) async fn create(cx: &Context) -> Result<Value, Error> {
-    let (realm, mapping) = (&*cx.realm, Mapping::of_users(&cx.realm));
+    let (realm, mapping) = (&*cx.realm, ScimMapping::of_users(&cx.realm));
     let changes = Changes::of_resource(&mapping, &cx.body, None)?;
     let mut input = input_of(cx, &mapping, &User::default(), &changes)?;
     let mut groups = Vec::new();
@@ -68,12 +68,12 @@ pub(super) async fn create(cx: &Context) -> Result<Value, Error> {
     let user = cx.core.admin().create_user(&cx.actor, realm, &input).await?;
     let created = Some(user.created_timestamp);
     let record = UserRecord { user, groups, ..UserRecord::default() };
-    Ok(render(cx, &mapping, &record, Times { created, modified: created }))
+    Ok(render(cx, &mapping, &record, EntityTimes { created, modified: created }))
 }
 
 /// PUT and PATCH.
 pub(super) async fn update(cx: &Context, id: &str) -> Result<Value, Error> {
-    let mapping = Mapping::of_users(&cx.realm);
+    let mapping = ScimMapping::of_users(&cx.realm);
     let record = viewable(cx, id).await?;
     let mut changes = match cx.changes(&mapping, id) {
         Ok(changes) => changes,
@@ -109,14 +109,14 @@ pub(super) async fn update(cx: &Context, id: &str) -> Result<Value, Error> {
 
 fn input_of(
     cx: &Context,
-    mapping: &Mapping,
+    mapping: &ScimMapping,
     stored: &User,
     changes: &Changes<'_>,
 ) -> Result<UserInput, Error> {
     mapping.user_input(cx.realm.profile(), stored, changes, Disabling::by_scim(&cx.actor).by)
 }
 
-fn only_deactivates(cx: &Context, mapping: &Mapping, record: &UserRecord, changes: &Changes<'_>) -> bool {
+fn only_deactivates(cx: &Context, mapping: &ScimMapping, record: &UserRecord, changes: &Changes<'_>) -> bool {
     input_of(cx, mapping, &record.user, changes).is_ok_and(|input| input.keeps_profile)
         && membership_changes(cx, record, &changes.memberships).is_ok_and(|moves| moves.is_empty())
 }
@@ -124,7 +124,7 @@ fn only_deactivates(cx: &Context, mapping: &Mapping, record: &UserRecord, change
 /// Applies a whole request in one transaction.
 async fn apply(
     cx: &Context,
-    mapping: &Mapping,
+    mapping: &ScimMapping,
     record: &UserRecord,
     changes: &Changes<'_>,
 ) -> Result<(), Error> {
@@ -167,12 +167,12 @@ pub(super) async fn delete(cx: &Context, id: &str) -> Result<(), Error> {
 
 async fn viewable(cx: &Context, id: &str) -> Result<Arc<UserRecord>, Error> {
     let record = cx.user(id).await?.ok_or_else(|| Error::not_found(id))?;
-    cx.require(Permission::ViewUsers, Resource::UserRecord(&record))?;
+    cx.require(Permission::ViewUsers, AdminResource::UserRecord(&record))?;
     Ok(record)
 }
 
 fn require_manageable(cx: &Context, record: &UserRecord) -> Result<(), Error> {
-    cx.require(Permission::ManageUsers, Resource::UserRecord(record))?;
+    cx.require(Permission::ManageUsers, AdminResource::UserRecord(record))?;
     if cx.is_admin(record) { Err(Error::forbidden()) } else { Ok(()) }
 }
 
@@ -222,13 +222,13 @@ fn groups(cx: &Context, record: &UserRecord) -> Vec<JsonObject> {
     sorted.into_values().collect()
 }
 
-fn render(cx: &Context, mapping: &Mapping, record: &UserRecord, times: Times) -> Value {
+fn render(cx: &Context, mapping: &ScimMapping, record: &UserRecord, times: EntityTimes) -> Value {
     let (id, projection) = (record.user.id.as_str(), &cx.search.projection);
     if cx.is_admin(record) {
         let active = cx.actor.may_offboard(&cx.realm, &record.user).then_some(record.user.enabled);
         let mut name = Contents { active, ..Contents::default() };
         set(&mut name.values, USERNAME, [record.user.username.clone()]);
-        return cx.with_meta(mapping.render(name, &Projection::default()), "User", id, Times::default());
+        return cx.with_meta(mapping.render(name, &Projection::default()), "User", id, EntityTimes::default());
     }
     let mut contents = mapping.contents_of(&record.user);
     if projection.requests_memberships(mapping) {

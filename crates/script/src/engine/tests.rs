@@ -24,7 +24,7 @@ fn run_within(time: Duration, call: &Value, source: &str) -> Result<Output, Faul
         "request": {"headers": {"cookie": [], "x-plan": ["gold"]}},
         "call": call,
     });
-    let limits = Limits { time, memory_bytes: 4 << 20 };
+    let limits = CallLimits { time, memory_bytes: 4 << 20 };
     Engine::new(Rc::new(EmptyRealm)).unwrap().run(&to_standard(source), &input.to_string(), limits)
 }
 
@@ -93,7 +93,7 @@ fn errors_name_their_line() {
     ] {
         let fault = mapper(&format!("// One\nvar two;\n{source}")).unwrap_err();
 
-        assert_eq!((fault.cause, fault.line), (Cause::Exception, Some(3)), "{source}: {fault:?}");
+        assert_eq!((fault.cause, fault.line), (ScriptFailureCause::Exception, Some(3)), "{source}: {fault:?}");
     }
 }
 
@@ -101,10 +101,10 @@ fn errors_name_their_line() {
 fn limits_stop_a_script() {
     let saml = json!({"kind": "saml"});
     for source in ["for (;;) try { for (;;); } catch (e) {}", "/(a+)+b/.test('a'.repeat(99))"] {
-        assert_eq!(run_within(Duration::from_millis(50), &saml, source).unwrap_err().cause, Cause::Timeout);
+        assert_eq!(run_within(Duration::from_millis(50), &saml, source).unwrap_err().cause, ScriptFailureCause::Timeout);
     }
     for source in ["for (var all = [];;) all.push({})", "'a'.repeat(1e8)"] {
-        assert_eq!(mapper(source).unwrap_err().cause, Cause::Memory, "{source}");
+        assert_eq!(mapper(source).unwrap_err().cause, ScriptFailureCause::Memory, "{source}");
         assert!(mapper(&format!("try {{ {source} }} catch (e) {{ all = null }}")).is_err(), "{source}");
     }
     assert!(mapper("function f() { f() } try { f() } catch {}").is_err());

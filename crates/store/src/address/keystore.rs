@@ -1,7 +1,7 @@
 //! The interface through which the caller decodes keystores, because this crate does not depend on `crypto`.
 
 /// The content of a file; `None` if it is of another kind; or the reason, without secrets, why it cannot be read.
-pub type Decoded<T> = Result<Option<T>, String>;
+pub type DecodedKeystore<T> = Result<Option<T>, String>;
 
 /// A decrypted client key.
 #[derive(Clone)]
@@ -17,12 +17,12 @@ pub trait KeystoreDecoder: Send + Sync {
     /// Returns the DER of a trust store's certificates.
     ///
     /// # Errors
-    /// See [`Decoded`].
-    fn roots(&self, file: &[u8]) -> Decoded<Vec<Vec<u8>>>;
+    /// See [`DecodedKeystore`].
+    fn roots(&self, file: &[u8]) -> DecodedKeystore<Vec<Vec<u8>>>;
 
     /// Decrypts a keystore or a key. `password` is the URL's `sslpassword`.
     ///
     /// # Errors
-    /// See [`Decoded`].
-    fn client_key(&self, file: &[u8], password: Option<&str>) -> Decoded<ClientKey>;
+    /// See [`DecodedKeystore`].
+    fn client_key(&self, file: &[u8], password: Option<&str>) -> DecodedKeystore<ClientKey>;
 }

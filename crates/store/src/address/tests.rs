@@ -3,7 +3,7 @@ use sqlx::{ConnectOptions as _, postgres::PgSslMode};
 use super::*;
 
 fn address(url: &str) -> Address {
-    Address::parse(&Settings::new(url)).unwrap_or_else(|error| panic!("{url}: {error}"))
+    Address::parse(&DbSettings::new(url)).unwrap_or_else(|error| panic!("{url}: {error}"))
 }
 
 fn parsed(url: &str) -> PostgresUrl {
@@ -11,7 +11,7 @@ fn parsed(url: &str) -> PostgresUrl {
 }
 
 fn refusal(url: &str) -> String {
-    match Address::parse(&Settings::new(url)) {
+    match Address::parse(&DbSettings::new(url)) {
         Err(Error::Refused(reason)) => reason,
         _ => panic!("{url} is not refused"),
     }

@@ -12,7 +12,7 @@ use rustls::{
 use sqlx::postgres::{PgConnectOptions, PgSslMode};
 
 use super::{KeystoreDecoder, PostgresUrl, parameters::Parameters};
-use crate::Settings;
+use crate::DbSettings;
 
 /// The value of `sslrootcert` that means the operating system's CAs.
 pub(super) const SYSTEM: &str = "system";
@@ -83,7 +83,7 @@ pub(super) struct Tls {
 
 impl Tls {
     /// Reads the files that the hosts' modes need.
-    pub(super) fn load(url: &PostgresUrl, settings: &Settings) -> Result<Self, String> {
+    pub(super) fn load(url: &PostgresUrl, settings: &DbSettings) -> Result<Self, String> {
         let (extra_roots, keystores) = (settings.root_certificates.as_deref(), settings.keystores.as_deref());
         let parameters = &url.parameters;
         let strongest = url.hosts.iter().map(|host| url.ssl_mode_of(host)).max().unwrap_or(SslMode::Disable);

@@ -6,7 +6,7 @@ use keyraft_model::{Client, ClientUuid, RealmId, RoleId, UserId};
 
 use super::from_row;
 use crate::{
-    Error, Source, Sql, Versioned,
+    Error, ReadSource, Sql, Versioned,
     source::{Row, args},
     sql::statements,
 };
@@ -64,7 +64,7 @@ pub struct Page {
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn find(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     id: &ClientUuid,
 ) -> Result<Option<Versioned<ClientRecord>>, Error> {
@@ -77,7 +77,7 @@ pub async fn find(
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn find_by_client_id(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     client_id: &str,
 ) -> Result<Option<Versioned<ClientRecord>>, Error> {
@@ -90,7 +90,7 @@ pub async fn find_by_client_id(
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn find_many(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     ids: &[&ClientUuid],
 ) -> Result<Vec<Versioned<ClientRecord>>, Error> {
@@ -109,12 +109,12 @@ pub async fn find_many(
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn page(on: &impl Source, realm: &RealmId, after: &ClientUuid) -> Result<Page, Error> {
+pub async fn page(on: &impl ReadSource, realm: &RealmId, after: &ClientUuid) -> Result<Page, Error> {
     let rows = on.rows(PAGE, args![realm.as_str(), after.as_str(), i64::from(PAGE_SIZE)]).await?;
     assemble(on, realm, PAGE, &rows)
 }
 
-fn assemble(on: &impl Source, realm: &RealmId, sql: Sql, rows: &[Row]) -> Result<Page, Error> {
+fn assemble(on: &impl ReadSource, realm: &RealmId, sql: Sql, rows: &[Row]) -> Result<Page, Error> {
     let (mut page, mut clients) = (Page::default(), Vec::new());
     let mut mappings: HashMap<ClientUuid, Vec<RoleId>> = HashMap::new();
     for row in rows {

@@ -7,7 +7,7 @@ use keyraft_model::{
     text,
 };
 
-use super::{Scope, composer::Composer};
+use super::{FilterScope, composer::Composer};
 use crate::users::search::{key, value_key};
 
 /// Users whom an index finds, from the usually smallest set to the largest.
@@ -19,17 +19,17 @@ pub(super) enum Lookup<'a> {
     Attribute(&'a str, &'a str),
     Group(&'a str),
     Organization(&'a str),
-    /// The allowed users of [`Scope::Granted`].
+    /// The allowed users of [`FilterScope::Granted`].
     Allowed,
 }
 
 impl<'a> Lookup<'a> {
     /// Returns lookups that together find every match; none if the realm has to be read.
-    pub(super) fn covering(scope: &'a Scope, filter: &'a Filter<UserCondition>) -> Vec<Self> {
+    pub(super) fn covering(scope: &'a FilterScope, filter: &'a Filter<UserCondition>) -> Vec<Self> {
         Self::of(filter).unwrap_or_else(|| match scope {
-            Scope::ManagedBy(id) => vec![Self::Organization(id.as_str())],
-            Scope::Granted { allowed: Some(_), .. } => vec![Self::Allowed],
-            Scope::Realm | Scope::Granted { .. } => Vec::new(),
+            FilterScope::ManagedBy(id) => vec![Self::Organization(id.as_str())],
+            FilterScope::Granted { allowed: Some(_), .. } => vec![Self::Allowed],
+            FilterScope::Realm | FilterScope::Granted { .. } => Vec::new(),
         })
     }
 

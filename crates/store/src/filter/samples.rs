@@ -7,7 +7,7 @@ use keyraft_model::{
     filter::{Comparison, Filter, TextTest, TimeTest, UserCondition as Condition},
 };
 
-use super::{Scope, selection};
+use super::{FilterScope, selection};
 use crate::{Sql, users::search::IdSets};
 
 /// Returns the samples. Those named `FIND_…` must cost the same in a realm of any size.
@@ -32,9 +32,9 @@ fn compose() -> Vec<Sql> {
         ("SCAN", every_condition()),
     ];
     let scopes = [
-        ("REALM", Scope::Realm),
-        ("MANAGED", Scope::ManagedBy("x".into())),
-        ("GRANTED", Scope::Granted { allowed: Some(IdSets::default()), denied: IdSets::default() }),
+        ("REALM", FilterScope::Realm),
+        ("MANAGED", FilterScope::ManagedBy("x".into())),
+        ("GRANTED", FilterScope::Granted { allowed: Some(IdSets::default()), denied: IdSets::default() }),
     ];
     let mut all =
         vec![("SCAN_MEMBERSHIPS".to_owned(), selection::groups_with_member(&realm, &TextTest::Present))];

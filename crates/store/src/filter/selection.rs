@@ -7,9 +7,9 @@ use keyraft_model::{
     filter::{Comparison, Filter, TextTest, UserCondition},
 };
 
-use super::{Scope, composer::Composer, lookup::Lookup};
+use super::{FilterScope, composer::Composer, lookup::Lookup};
 use crate::users::search::{
-    Restriction, key,
+    SearchRestriction, key,
     restricted::{ENTRIES, IS_ALLOWED, IS_DENIED},
     value_key,
 };
@@ -31,7 +31,7 @@ pub(super) fn is_decided(condition: &UserCondition) -> bool {
 /// Selects the documents of a page of users.
 pub(super) fn page(
     realm: &RealmId,
-    scope: &Scope,
+    scope: &FilterScope,
     filter: &Filter<UserCondition>,
     first: usize,
     max: usize,
@@ -46,7 +46,7 @@ pub(super) fn page(
     sql
 }
 
-pub(super) fn count(realm: &RealmId, scope: &Scope, filter: &Filter<UserCondition>) -> Composer {
+pub(super) fn count(realm: &RealmId, scope: &FilterScope, filter: &Filter<UserCondition>) -> Composer {
     select("SELECT count(*)", realm, scope, filter, &Lookup::covering(scope, filter))
 }
 
@@ -62,13 +62,13 @@ pub(super) fn groups_with_member(realm: &RealmId, test: &TextTest) -> Composer {
 fn select(
     columns: &'static str,
     realm: &RealmId,
-    scope: &Scope,
+    scope: &FilterScope,
     filter: &Filter<UserCondition>,
     lookups: &[Lookup<'_>],
 ) -> Composer {
     let mut sql = Composer::new(realm);
-    if let Scope::Granted { allowed, denied } = scope {
-        let restriction = Restriction { allowed: allowed.clone(), denied: denied.clone(), among: None };
+    if let FilterScope::Granted { allowed, denied } = scope {
+        let restriction = SearchRestriction { allowed: allowed.clone(), denied: denied.clone(), among: None };
         sql.push_bound(ENTRIES, restriction.entry_args());
     }
     sql.push(columns).push(" FROM usr WHERE realm_id = $1 AND service_client_id = ''");
@@ -80,12 +80,12 @@ fn select(
         sql.push(")");
     }
     match scope {
-        Scope::Realm => {}
-        Scope::ManagedBy(id) => {
+        FilterScope::Realm => {}
+        FilterScope::ManagedBy(id) => {
             sql.push(" AND EXISTS (SELECT 1 FROM usr_org o WHERE o.realm_id = $1 AND o.usr_id = usr.id");
             sql.push(" AND o.managed AND o.org_id = ").bind(id.as_str()).push(") IS TRUE");
         }
-        Scope::Granted { allowed, .. } => {
+        FilterScope::Granted { allowed, .. } => {
             if allowed.is_some() {
                 sql.push(" AND ").push(IS_ALLOWED);
             }

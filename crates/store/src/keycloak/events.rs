@@ -2,10 +2,10 @@
 
 use keyraft_model::{AdminEvent, Attributes, Event, JsonObject, RealmId, UnixMs};
 
-use super::{Snapshot, Version};
+use super::{KeycloakSnapshot, KeycloakRelease};
 use crate::{
     Error, doc,
-    events::Stored,
+    events::StoredEvent,
     source::{Arg, Row, args},
     sql::statements,
 };
@@ -36,20 +36,20 @@ statements! {
 }
 
 /// The first release whose admin events have details.
-const ADMIN_DETAILS_SINCE: Version = Version(26, 1);
+const ADMIN_DETAILS_SINCE: KeycloakRelease = KeycloakRelease(26, 1);
 
 /// Returns the page of user events after a time and id.
 ///
 /// # Errors
 /// [`Error::Refused`].
 pub async fn user(
-    snapshot: &Snapshot,
+    snapshot: &KeycloakSnapshot,
     realm: &RealmId,
     after: Option<(UnixMs, &str)>,
-) -> Result<Vec<Stored>, Error> {
+) -> Result<Vec<StoredEvent>, Error> {
     let read = |row: &Row| {
         let event = Event { details: details(&row.text(USER, 1)?), ..doc::read(USER, row, 0)? };
-        Ok(Stored { id: row.text(USER, 2)?, event })
+        Ok(StoredEvent { id: row.text(USER, 2)?, event })
     };
     snapshot.rows(USER, page_args(realm, after)).await?.iter().map(read).collect()
 }
@@ -59,7 +59,7 @@ pub async fn user(
 /// # Errors
 /// [`Error::Refused`].
 pub async fn admin(
-    snapshot: &Snapshot,
+    snapshot: &KeycloakSnapshot,
     realm: &RealmId,
     after: Option<(UnixMs, &str)>,
 ) -> Result<Vec<AdminEvent>, Error> {

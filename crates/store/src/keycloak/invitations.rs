@@ -2,7 +2,7 @@
 
 use keyraft_model::{Invitation, RealmId};
 
-use super::{Snapshot, Version};
+use super::{KeycloakSnapshot, KeycloakRelease};
 use crate::{Error, doc, source::args, sql::statements};
 
 statements! {
@@ -14,7 +14,7 @@ statements! {
 }
 
 /// The first release that stores invitations.
-const SINCE: Version = Version(26, 5);
+const SINCE: KeycloakRelease = KeycloakRelease(26, 5);
 /// The most invitations of a realm. They are held in memory.
 const MAX_INVITATIONS: usize = 500_000;
 
@@ -22,7 +22,7 @@ const MAX_INVITATIONS: usize = 500_000;
 ///
 /// # Errors
 /// [`Error::Refused`], also if there are more than 500,000.
-pub async fn list(snapshot: &Snapshot, realm: &RealmId) -> Result<Option<Vec<Invitation>>, Error> {
+pub async fn list(snapshot: &KeycloakSnapshot, realm: &RealmId) -> Result<Option<Vec<Invitation>>, Error> {
     if snapshot.version() < SINCE {
         return Ok(None);
     }

@@ -2,7 +2,7 @@
 
 use keyraft_model::RealmId;
 
-use super::Snapshot;
+use super::KeycloakSnapshot;
 use crate::{Error, Sql, source::args, sql::statements};
 
 statements! {
@@ -29,7 +29,7 @@ const TABLES: [(&str, Sql, &str); 6] = [
 ///
 /// # Errors
 /// [`Error::Refused`].
-pub async fn count(snapshot: &Snapshot, realm: &RealmId) -> Result<Vec<(&'static str, usize)>, Error> {
+pub async fn count(snapshot: &KeycloakSnapshot, realm: &RealmId) -> Result<Vec<(&'static str, usize)>, Error> {
     let mut counts = Vec::new();
     for (table, sql, what) in TABLES {
         if let Some(row) = snapshot.rows(HAS_TABLE, args![table]).await?.pop()

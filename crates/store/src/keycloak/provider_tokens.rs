@@ -2,8 +2,8 @@
 
 use keyraft_model::RealmId;
 
-use super::Snapshot;
-use crate::{Error, broker_tokens::Link, source::args, sql::statements};
+use super::KeycloakSnapshot;
+use crate::{Error, broker_tokens::BrokerLink, source::args, sql::statements};
 
 macro_rules! page {
     ($table:literal, $subject:literal) => {
@@ -26,7 +26,7 @@ statements! {
 
 /// The users whose links are read.
 #[derive(Clone, Copy, Debug)]
-pub enum Users {
+pub enum LinkedUsers {
     /// Those with a row in Keycloak's database.
     Stored,
     /// Those of a directory that does not import them.
@@ -38,16 +38,16 @@ pub enum Users {
 /// # Errors
 /// [`Error::Refused`].
 pub async fn page(
-    snapshot: &Snapshot,
+    snapshot: &KeycloakSnapshot,
     realm: &RealmId,
-    users: Users,
-    after: Option<&Link>,
-) -> Result<Vec<(Link, String)>, Error> {
+    users: LinkedUsers,
+    after: Option<&BrokerLink>,
+) -> Result<Vec<(BrokerLink, String)>, Error> {
     let sql = match users {
-        Users::Stored => OF_STORED_USERS,
-        Users::Federated => OF_FEDERATED_USERS,
+        LinkedUsers::Stored => OF_STORED_USERS,
+        LinkedUsers::Federated => OF_FEDERATED_USERS,
     };
     let (alias, user) = after.map_or(("", ""), |link| (link.alias.as_str(), link.user.as_str()));
     let rows = snapshot.rows(sql, args![realm.as_str(), alias, user]).await?;
-    rows.iter().map(|row| Ok((Link::read(realm, sql, row)?, row.text(sql, 3)?))).collect()
+    rows.iter().map(|row| Ok((BrokerLink::read(realm, sql, row)?, row.text(sql, 3)?))).collect()
 }

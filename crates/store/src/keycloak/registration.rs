@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use keyraft_model::{ClientUuid, InitialAccess, RealmId, UnixMs};
 
-use super::Snapshot;
+use super::KeycloakSnapshot;
 use crate::{Error, doc, source::args, sql::statements};
 
 statements! {
@@ -21,7 +21,7 @@ statements! {
 /// # Errors
 /// [`Error::Refused`].
 pub async fn token_ids(
-    snapshot: &Snapshot,
+    snapshot: &KeycloakSnapshot,
     realm: &RealmId,
     clients: &[String],
 ) -> Result<HashMap<ClientUuid, String>, Error> {
@@ -34,7 +34,7 @@ pub async fn token_ids(
 /// # Errors
 /// [`Error::Refused`], also if there are more than `most`.
 pub async fn initial_access(
-    snapshot: &Snapshot,
+    snapshot: &KeycloakSnapshot,
     realm: &RealmId,
     now: UnixMs,
     most: usize,

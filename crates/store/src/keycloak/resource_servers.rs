@@ -8,7 +8,7 @@ use keyraft_model::{
 };
 use serde::de::DeserializeOwned;
 
-use super::Snapshot;
+use super::KeycloakSnapshot;
 use crate::{Error, Sql, doc, source::args, sql::statements};
 
 statements! {
@@ -49,7 +49,7 @@ const MAX_PARTS: usize = 5_000_000;
 
 /// A resource server as Keycloak stores it.
 #[derive(Debug)]
-pub struct Contents {
+pub struct KeycloakResourceServer {
     /// Its settings.
     pub server: ResourceServer,
     /// Its scopes.
@@ -66,7 +66,7 @@ pub struct Contents {
 ///
 /// # Errors
 /// [`Error::Refused`], also if it is too large.
-pub async fn read(snapshot: &Snapshot, client: &ClientUuid) -> Result<Option<Contents>, Error> {
+pub async fn read(snapshot: &KeycloakSnapshot, client: &ClientUuid) -> Result<Option<KeycloakResourceServer>, Error> {
     let Some(server) = entities(snapshot, SERVER, client).await?.pop() else { return Ok(None) };
     let mut resources: Vec<Resource> = entities(snapshot, RESOURCES, client).await?;
     let mut found = parts(snapshot, RESOURCE_PARTS, client).await?;
@@ -93,11 +93,11 @@ pub async fn read(snapshot: &Snapshot, client: &ClientUuid) -> Result<Option<Con
     }
     let scopes = entities(snapshot, SCOPES, client).await?;
     let tickets = entities(snapshot, TICKETS, client).await?;
-    Ok(Some(Contents { server, scopes, resources, policies, tickets }))
+    Ok(Some(KeycloakResourceServer { server, scopes, resources, policies, tickets }))
 }
 
 async fn entities<T: DeserializeOwned>(
-    snapshot: &Snapshot,
+    snapshot: &KeycloakSnapshot,
     sql: Sql,
     client: &ClientUuid,
 ) -> Result<Vec<T>, Error> {
@@ -109,7 +109,7 @@ async fn entities<T: DeserializeOwned>(
 
 /// Returns the kind, name and value of each part, by the id of its entity.
 async fn parts(
-    snapshot: &Snapshot,
+    snapshot: &KeycloakSnapshot,
     sql: Sql,
     client: &ClientUuid,
 ) -> Result<HashMap<String, Vec<[String; 3]>>, Error> {

@@ -2,7 +2,7 @@
 
 use keyraft_model::UnixMs;
 
-use super::Snapshot;
+use super::KeycloakSnapshot;
 use crate::{Error, source::args, sql::statements};
 
 statements! {
@@ -14,7 +14,7 @@ statements! {
 /// # Errors
 /// [`Error::Refused`].
 pub async fn page(
-    snapshot: &Snapshot,
+    snapshot: &KeycloakSnapshot,
     after: &str,
     now: UnixMs,
     limit: i64,

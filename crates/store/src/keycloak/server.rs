@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::{Snapshot, refused};
+use super::{KeycloakSnapshot, refused};
 use crate::{Error, source::args, sql::statements};
 
 statements! {
@@ -17,9 +17,9 @@ statements! {
 
 /// The major and minor number of a Keycloak release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Version(pub u32, pub u32);
+pub struct KeycloakRelease(pub u32, pub u32);
 
-impl Version {
+impl KeycloakRelease {
     /// The oldest release whose schema is read.
     pub const OLDEST: Self = Self(26, 0);
     /// The newest release whose schema is read.
@@ -36,14 +36,14 @@ impl Version {
     }
 }
 
-impl fmt::Display for Version {
+impl fmt::Display for KeycloakRelease {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{}", self.0, self.1)
     }
 }
 
 /// Returns the version of the schema, and refuses one that is not supported.
-pub(super) async fn version(snapshot: &Snapshot) -> Result<Version, Error> {
+pub(super) async fn version(snapshot: &KeycloakSnapshot) -> Result<KeycloakRelease, Error> {
     let found = snapshot.rows(HAS_TABLES, args![]).await?;
     if !found.first().map_or(Ok(false), |row| row.bool(HAS_TABLES, 0))? {
         return Err(refused(
@@ -56,10 +56,10 @@ pub(super) async fn version(snapshot: &Snapshot) -> Result<Version, Error> {
 }
 
 /// Picks the schema's version from those of all upgrades.
-fn supported<'a>(history: impl Iterator<Item = &'a str>) -> Result<Version, String> {
-    let newest = history.filter_map(|text| Some((Version::parse(text)?, text))).max();
+fn supported<'a>(history: impl Iterator<Item = &'a str>) -> Result<KeycloakRelease, String> {
+    let newest = history.filter_map(|text| Some((KeycloakRelease::parse(text)?, text))).max();
     let (version, text) = newest.ok_or("the table migration_model names no schema version")?;
-    let (oldest, newest) = (Version::OLDEST, Version::NEWEST);
+    let (oldest, newest) = (KeycloakRelease::OLDEST, KeycloakRelease::NEWEST);
     if (oldest..=newest).contains(&version) {
         return Ok(version);
     }
@@ -74,7 +74,7 @@ fn supported<'a>(history: impl Iterator<Item = &'a str>) -> Result<Version, Stri
 ///
 /// # Errors
 /// [`Error::Refused`].
-pub async fn realms(snapshot: &Snapshot) -> Result<Vec<String>, Error> {
+pub async fn realms(snapshot: &KeycloakSnapshot) -> Result<Vec<String>, Error> {
     let rows = snapshot.rows(REALMS, args![]).await?;
     rows.iter().map(|row| row.text(REALMS, 0)).collect()
 }
@@ -84,7 +84,7 @@ pub async fn realms(snapshot: &Snapshot) -> Result<Vec<String>, Error> {
 ///
 /// # Errors
 /// [`Error::Refused`].
-pub async fn connections(snapshot: &Snapshot) -> Result<i64, Error> {
+pub async fn connections(snapshot: &KeycloakSnapshot) -> Result<i64, Error> {
     snapshot.rows(CONNECTIONS, args![]).await?.first().map_or(Ok(0), |row| row.int(CONNECTIONS, 0))
 }
 
@@ -95,8 +95,8 @@ mod tests {
     #[test]
     fn the_highest_version_decides_and_must_be_supported() {
         for (history, expected) in [
-            ("26.7.3", Some(Version(26, 7))),
-            ("9.0.3 26.0.10.redhat-00001 25.0.6", Some(Version(26, 0))),
+            ("26.7.3", Some(KeycloakRelease(26, 7))),
+            ("9.0.3 26.0.10.redhat-00001 25.0.6", Some(KeycloakRelease(26, 0))),
             ("25.0.6", None),
             ("26.7.3 26.10.0", None),
             ("26.7.3 999.0.0", None),

@@ -4,7 +4,7 @@ use std::{collections::HashMap, fmt};
 
 use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
 
-use super::Snapshot;
+use super::KeycloakSnapshot;
 use crate::{
     Error, Sql,
     source::{Row, args},
@@ -46,17 +46,17 @@ const OFFLINE_FLAG: &str = "1";
 
 /// The JSON of a session, which can hold credentials. Empty if it is missing or larger than 256 KiB.
 #[derive(Clone, Default)]
-pub struct Data(pub String);
+pub struct KeycloakSessionData(pub String);
 
-impl fmt::Debug for Data {
+impl fmt::Debug for KeycloakSessionData {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Data")
+        f.write_str("KeycloakSessionData")
     }
 }
 
 /// A user session.
 #[derive(Clone, Debug)]
-pub struct Session {
+pub struct KeycloakSession {
     /// Its id, which an online and an offline session can share.
     pub id: String,
     /// Whether it is an offline session.
@@ -68,7 +68,7 @@ pub struct Session {
     /// The time of the last use.
     pub last_use: UnixMs,
     /// Its state and notes.
-    pub data: Data,
+    pub data: KeycloakSessionData,
     /// Its client sessions, in no particular order.
     pub clients: Vec<ClientSession>,
 }
@@ -81,12 +81,12 @@ pub struct ClientSession {
     /// The time of the last use.
     pub last_use: UnixMs,
     /// Its state and notes.
-    pub data: Data,
+    pub data: KeycloakSessionData,
 }
 
 /// An execution of an authenticator. Sessions name it by its id, which exports omit.
 #[derive(Clone, Debug)]
-pub struct Execution {
+pub struct KeycloakExecution {
     /// Its id.
     pub id: String,
     /// The alias of its flow.
@@ -102,10 +102,10 @@ pub struct Execution {
 /// # Errors
 /// [`Error::Refused`].
 pub async fn page(
-    snapshot: &Snapshot,
+    snapshot: &KeycloakSnapshot,
     realm: &RealmId,
-    after: Option<&Session>,
-) -> Result<Vec<Session>, Error> {
+    after: Option<&KeycloakSession>,
+) -> Result<Vec<KeycloakSession>, Error> {
     let (id, flag) = after
         .map_or(("", ""), |last| (last.id.as_str(), if last.offline { OFFLINE_FLAG } else { ONLINE_FLAG }));
     let rows = snapshot.rows(PAGE, args![realm.as_str(), MAX_DATA, id, flag, PAGE_SIZE]).await?;
@@ -117,10 +117,10 @@ pub async fn page(
 /// # Errors
 /// [`Error::Refused`].
 pub async fn online_among(
-    snapshot: &Snapshot,
+    snapshot: &KeycloakSnapshot,
     realm: &RealmId,
     ids: &[String],
-) -> Result<Vec<Session>, Error> {
+) -> Result<Vec<KeycloakSession>, Error> {
     let rows = snapshot.rows_among(ONLINE, args![realm.as_str(), MAX_DATA], ids).await?;
     with_clients(snapshot, ONLINE, rows).await
 }
@@ -129,7 +129,7 @@ pub async fn online_among(
 ///
 /// # Errors
 /// [`Error::Refused`].
-pub async fn has_online(snapshot: &Snapshot) -> Result<bool, Error> {
+pub async fn has_online(snapshot: &KeycloakSnapshot) -> Result<bool, Error> {
     Ok(!snapshot.rows(ANY_ONLINE, Vec::new()).await?.is_empty())
 }
 
@@ -138,7 +138,7 @@ pub async fn has_online(snapshot: &Snapshot) -> Result<bool, Error> {
 ///
 /// # Errors
 /// [`Error::Refused`].
-pub async fn issuers(snapshot: &Snapshot, realm: &RealmId) -> Result<Vec<(String, i64)>, Error> {
+pub async fn issuers(snapshot: &KeycloakSnapshot, realm: &RealmId) -> Result<Vec<(String, i64)>, Error> {
     let rows = snapshot.rows(ISSUERS, args![realm.as_str(), ISSUER_SAMPLE]).await?;
     rows.iter().map(|row| Ok((row.text(ISSUERS, 0)?, row.int(ISSUERS, 1)?))).collect()
 }
@@ -147,11 +147,11 @@ pub async fn issuers(snapshot: &Snapshot, realm: &RealmId) -> Result<Vec<(String
 ///
 /// # Errors
 /// [`Error::Refused`].
-pub async fn executions(snapshot: &Snapshot, realm: &RealmId) -> Result<Vec<Execution>, Error> {
+pub async fn executions(snapshot: &KeycloakSnapshot, realm: &RealmId) -> Result<Vec<KeycloakExecution>, Error> {
     let rows = snapshot.rows(EXECUTIONS, args![realm.as_str()]).await?;
     let execution = |row: &Row| {
         let text = |column| row.text(EXECUTIONS, column);
-        Ok(Execution {
+        Ok(KeycloakExecution {
             id: text(0)?,
             flow: text(1)?,
             authenticator: text(2)?,
@@ -161,26 +161,26 @@ pub async fn executions(snapshot: &Snapshot, realm: &RealmId) -> Result<Vec<Exec
     rows.iter().map(execution).collect()
 }
 
-async fn with_clients(snapshot: &Snapshot, sql: Sql, rows: Vec<Row>) -> Result<Vec<Session>, Error> {
+async fn with_clients(snapshot: &KeycloakSnapshot, sql: Sql, rows: Vec<Row>) -> Result<Vec<KeycloakSession>, Error> {
     let ids = rows.iter().map(|row| row.text(sql, 0)).collect::<Result<Vec<_>, _>>()?;
     let mut clients: HashMap<_, Vec<_>> = HashMap::new();
     for row in snapshot.rows_among(CLIENTS, args![MAX_DATA], &ids).await? {
         clients.entry(key(CLIENTS, &row)?).or_default().push(ClientSession {
             client: row.id(CLIENTS, 2)?,
             last_use: UnixMs::from_secs(row.int(CLIENTS, 3)?),
-            data: Data(row.text(CLIENTS, 4)?),
+            data: KeycloakSessionData(row.text(CLIENTS, 4)?),
         });
     }
     let session = |row: Row| {
         let key = key(sql, &row)?;
-        Ok(Session {
+        Ok(KeycloakSession {
             clients: clients.remove(&key).unwrap_or_default(),
             id: key.0,
             offline: key.1,
             user: row.id(sql, 2)?,
             started: UnixMs::from_secs(row.int(sql, 3)?),
             last_use: UnixMs::from_secs(row.int(sql, 4)?),
-            data: Data(row.text(sql, 5)?),
+            data: KeycloakSessionData(row.text(sql, 5)?),
         })
     };
     rows.into_iter().map(session).collect()

@@ -2,7 +2,7 @@
 
 use keyraft_model::RealmId;
 
-use super::Snapshot;
+use super::KeycloakSnapshot;
 use crate::{Error, source::args, sql::statements};
 
 // Each statement returns an entity's name, a field and a value.
@@ -80,7 +80,7 @@ statements! {
 
 /// A kind of entity whose settings are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum KeycloakEntityKind {
     /// The realm, named by its id.
     Realm,
     /// A client.
@@ -103,7 +103,7 @@ pub enum Kind {
 
 /// One value of an entity. It has no `Debug`, because the value may be a secret.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-pub struct Fact {
+pub struct KeycloakSetting {
     /// The entity's name.
     pub entity: String,
     /// The name of the field, attribute or configuration key in an export.
@@ -116,20 +116,20 @@ pub struct Fact {
 ///
 /// # Errors
 /// [`Error::Refused`].
-pub async fn facts(snapshot: &Snapshot, realm: &RealmId, kind: Kind) -> Result<Vec<Fact>, Error> {
+pub async fn facts(snapshot: &KeycloakSnapshot, realm: &RealmId, kind: KeycloakEntityKind) -> Result<Vec<KeycloakSetting>, Error> {
     let sql = match kind {
-        Kind::Realm => REALM,
-        Kind::Client => CLIENTS,
-        Kind::ClientScope => CLIENT_SCOPES,
-        Kind::Role => ROLES,
-        Kind::Group => GROUPS,
-        Kind::Organization => ORGANIZATIONS,
-        Kind::Component => COMPONENTS,
-        Kind::IdentityProvider => PROVIDERS,
-        Kind::Flow => FLOWS,
+        KeycloakEntityKind::Realm => REALM,
+        KeycloakEntityKind::Client => CLIENTS,
+        KeycloakEntityKind::ClientScope => CLIENT_SCOPES,
+        KeycloakEntityKind::Role => ROLES,
+        KeycloakEntityKind::Group => GROUPS,
+        KeycloakEntityKind::Organization => ORGANIZATIONS,
+        KeycloakEntityKind::Component => COMPONENTS,
+        KeycloakEntityKind::IdentityProvider => PROVIDERS,
+        KeycloakEntityKind::Flow => FLOWS,
     };
     let rows = snapshot.rows(sql, args![realm.as_str()]).await?;
     rows.iter()
-        .map(|row| Ok(Fact { entity: row.text(sql, 0)?, field: row.text(sql, 1)?, value: row.text(sql, 2)? }))
+        .map(|row| Ok(KeycloakSetting { entity: row.text(sql, 0)?, field: row.text(sql, 1)?, value: row.text(sql, 2)? }))
         .collect()
 }

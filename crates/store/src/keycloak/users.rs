@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use keyraft_model::{ClientUuid, GroupId, OrganizationId, RealmId, RoleId, ScopeId};
 use serde::Serialize;
 
-use super::{Snapshot, Version};
+use super::{KeycloakSnapshot, KeycloakRelease};
 use crate::{
     Error, Sql,
     source::{Row, args},
@@ -84,20 +84,20 @@ statements! {
 }
 
 /// The release that added a scope's parameter to consents.
-const SCOPE_PARAMETERS: Version = Version(26, 7);
+const SCOPE_PARAMETERS: KeycloakRelease = KeycloakRelease(26, 7);
 /// The attribute in which the federated storage keeps a user's not-before time.
 const FEDERATED_NOT_BEFORE: &str = "fedNotBefore";
 
 /// The set of tables that holds a user.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Storage {
+pub enum UserTables {
     /// Keycloak's own users, and those imported from a directory.
     Local,
     /// Users who are not imported.
     Federated,
 }
 
-impl Storage {
+impl UserTables {
     /// Both sets.
     pub const ALL: [Self; 2] = [Self::Local, Self::Federated];
 
@@ -114,7 +114,7 @@ impl Storage {
 /// A user with their rows, which are sorted so that equal users serialize alike. NULL is an empty text or 0.
 #[derive(Default, Serialize)]
 #[expect(missing_docs, reason = "the fields are Keycloak's columns and tables by name")]
-pub struct User {
+pub struct KeycloakUser {
     pub id: String,
     pub username: String,
     pub email: String,
@@ -167,9 +167,9 @@ pub struct Consent {
 /// # Errors
 /// [`Error::Refused`].
 pub async fn ids(
-    snapshot: &Snapshot,
+    snapshot: &KeycloakSnapshot,
     realm: &RealmId,
-    storage: Storage,
+    storage: UserTables,
     after: &str,
     limit: i64,
 ) -> Result<Vec<String>, Error> {
@@ -186,16 +186,16 @@ pub async fn ids(
 ///
 /// # Errors
 /// [`Error::Refused`].
-pub async fn load(snapshot: &Snapshot, realm: &RealmId, ids: &[String]) -> Result<Vec<User>, Error> {
+pub async fn load(snapshot: &KeycloakSnapshot, realm: &RealmId, ids: &[String]) -> Result<Vec<KeycloakUser>, Error> {
     let mut users = HashMap::with_capacity(ids.len());
-    for storage in Storage::ALL {
-        let ids: Vec<String> = ids.iter().filter(|id| Storage::of(id) == storage).cloned().collect();
+    for storage in UserTables::ALL {
+        let ids: Vec<String> = ids.iter().filter(|id| UserTables::of(id) == storage).cloned().collect();
         if ids.is_empty() {
             continue;
         }
         let sql = storage.pick(USERS, FEDERATED_USERS);
         for row in snapshot.rows_among(sql, args![realm.as_str()], &ids).await? {
-            users.insert(row.text(sql, 0)?, User::from_row(sql, &row)?);
+            users.insert(row.text(sql, 0)?, KeycloakUser::from_row(sql, &row)?);
         }
         for (sql, add) in parts(storage, snapshot.version()) {
             for row in snapshot.rows_among(sql, args![], &ids).await? {
@@ -209,26 +209,26 @@ pub async fn load(snapshot: &Snapshot, realm: &RealmId, ids: &[String]) -> Resul
 }
 
 /// Adds a row to its user.
-type Add = fn(&mut User, Sql, &Row) -> Result<(), Error>;
+type Add = fn(&mut KeycloakUser, Sql, &Row) -> Result<(), Error>;
 
-fn parts(storage: Storage, version: Version) -> [(Sql, Add); 7] {
+fn parts(storage: UserTables, version: KeycloakRelease) -> [(Sql, Add); 7] {
     let consents = if version >= SCOPE_PARAMETERS {
         storage.pick(CONSENTS, FEDERATED_CONSENTS)
     } else {
         storage.pick(OLDER_CONSENTS, OLDER_FEDERATED_CONSENTS)
     };
     [
-        (storage.pick(ATTRIBUTES, FEDERATED_ATTRIBUTES), User::add_attribute),
-        (storage.pick(CREDENTIALS, FEDERATED_CREDENTIALS), User::add_credential),
-        (storage.pick(ACTIONS, FEDERATED_ACTIONS), User::add_action),
-        (storage.pick(ROLES, FEDERATED_ROLES), User::add_role),
-        (storage.pick(GROUPS, FEDERATED_GROUPS), User::add_group),
-        (storage.pick(LINKS, FEDERATED_LINKS), User::add_link),
-        (consents, User::add_consent),
+        (storage.pick(ATTRIBUTES, FEDERATED_ATTRIBUTES), KeycloakUser::add_attribute),
+        (storage.pick(CREDENTIALS, FEDERATED_CREDENTIALS), KeycloakUser::add_credential),
+        (storage.pick(ACTIONS, FEDERATED_ACTIONS), KeycloakUser::add_action),
+        (storage.pick(ROLES, FEDERATED_ROLES), KeycloakUser::add_role),
+        (storage.pick(GROUPS, FEDERATED_GROUPS), KeycloakUser::add_group),
+        (storage.pick(LINKS, FEDERATED_LINKS), KeycloakUser::add_link),
+        (consents, KeycloakUser::add_consent),
     ]
 }
 
-impl User {
+impl KeycloakUser {
     fn from_row(sql: Sql, row: &Row) -> Result<Self, Error> {
         Ok(Self {
             id: row.text(sql, 0)?,
@@ -248,7 +248,7 @@ impl User {
 
     fn add_attribute(&mut self, sql: Sql, row: &Row) -> Result<(), Error> {
         let (name, value) = (row.text(sql, 1)?, row.text(sql, 2)?);
-        if name == FEDERATED_NOT_BEFORE && Storage::of(&self.id) == Storage::Federated {
+        if name == FEDERATED_NOT_BEFORE && UserTables::of(&self.id) == UserTables::Federated {
             self.not_before = value.parse().unwrap_or(self.not_before);
         }
         self.attributes.entry(name).or_default().push(value);

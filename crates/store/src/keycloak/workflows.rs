@@ -2,7 +2,7 @@
 
 use keyraft_model::{ComponentId, RealmId, UnixMs};
 
-use super::{Snapshot, Version};
+use super::{KeycloakSnapshot, KeycloakRelease};
 use crate::{Error, source::args, sql::statements};
 
 statements! {
@@ -13,7 +13,7 @@ statements! {
 }
 
 /// The first release that has workflows.
-const SINCE: Version = Version(26, 4);
+const SINCE: KeycloakRelease = KeycloakRelease(26, 4);
 /// The most scheduled steps of a realm. They are held in memory.
 const MAX_STEPS: usize = 5_000_000;
 
@@ -34,7 +34,7 @@ pub struct ScheduledStep {
 ///
 /// # Errors
 /// [`Error::Refused`], also if there are more than 5,000,000.
-pub async fn list(snapshot: &Snapshot, realm: &RealmId) -> Result<Vec<ScheduledStep>, Error> {
+pub async fn list(snapshot: &KeycloakSnapshot, realm: &RealmId) -> Result<Vec<ScheduledStep>, Error> {
     if snapshot.version() < SINCE {
         return Ok(Vec::new());
     }

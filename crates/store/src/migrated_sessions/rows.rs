@@ -9,8 +9,8 @@ use serde::Deserialize;
 
 use super::lists::among;
 use crate::{
-    Db, Error, Flavor, Isolation, Source as _, Sql, Tx,
-    broker_sessions::Key,
+    Db, Error, DbFlavor, Isolation, ReadSource as _, Sql, Tx,
+    broker_sessions::BrokerSessionKey,
     bulk, doc, realms,
     sessions::{self, SessionRow},
     source::{Arg, Row, args},
@@ -60,9 +60,9 @@ const KEYS_PAGE: i64 = 2_000;
 
 /// A row of [`crate::broker_sessions`] with its tokens.
 #[derive(Clone, Debug)]
-pub struct Brokered {
+pub struct BrokeredSessionRow {
     /// Its key.
-    pub key: Key,
+    pub key: BrokerSessionKey,
     /// The user's id at the provider.
     pub subject: String,
     /// The session's id at the provider, or an empty string.
@@ -164,12 +164,12 @@ pub async fn delete_delivery(tx: &Tx, id: &str) -> Result<(), Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn brokered(db: &Db, realm: &RealmId, keys: &[&Key]) -> Result<Vec<Brokered>, Error> {
+pub async fn brokered(db: &Db, realm: &RealmId, keys: &[&BrokerSessionKey]) -> Result<Vec<BrokeredSessionRow>, Error> {
     let keys: Vec<_> = keys.iter().map(|key| [key.user.as_str(), key.sid.as_str()]).collect();
     let rows = read(db, among(BROKERED, &[realm.as_str().into()], &keys)).await?;
     let brokered = |row: &Row| {
         let (key, text) = (brokered_key(BROKERED, row)?, |column| row.text(BROKERED, column));
-        Ok(Brokered { key, subject: text(4)?, upstream_sid: text(5)?, id_token: text(6)?, tokens: text(7)? })
+        Ok(BrokeredSessionRow { key, subject: text(4)?, upstream_sid: text(5)?, id_token: text(6)?, tokens: text(7)? })
     };
     rows.iter().map(brokered).collect()
 }
@@ -178,7 +178,7 @@ pub async fn brokered(db: &Db, realm: &RealmId, keys: &[&Key]) -> Result<Vec<Bro
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn put_brokered(tx: &Tx, realm: &RealmId, rows: &[(Brokered, UnixMs)]) -> Result<(), Error> {
+pub async fn put_brokered(tx: &Tx, realm: &RealmId, rows: &[(BrokeredSessionRow, UnixMs)]) -> Result<(), Error> {
     let (mut keys, mut sessions, mut tokens) = (Vec::new(), Vec::new(), Vec::new());
     for (row, check) in rows {
         let key = args![realm.as_str(), row.key.user.as_str(), &row.key.sid, &row.key.alias];
@@ -197,7 +197,7 @@ pub async fn put_brokered(tx: &Tx, realm: &RealmId, rows: &[(Brokered, UnixMs)])
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn brokered_keys(db: &Db, realm: &RealmId, after: Option<&Key>) -> Result<Vec<Key>, Error> {
+pub async fn brokered_keys(db: &Db, realm: &RealmId, after: Option<&BrokerSessionKey>) -> Result<Vec<BrokerSessionKey>, Error> {
     let [user, sid, alias] = after.map_or([""; 3], |key| [key.user.as_str(), &key.sid, &key.alias]);
     let rows = db.rows(BROKERED_KEYS.uncached(), args![realm.as_str(), user, sid, alias, KEYS_PAGE]).await?;
     rows.iter().map(|row| brokered_key(BROKERED_KEYS, row)).collect()
@@ -207,7 +207,7 @@ pub async fn brokered_keys(db: &Db, realm: &RealmId, after: Option<&Key>) -> Res
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn delete_brokered(tx: &Tx, realm: &RealmId, keys: &[&Key]) -> Result<(), Error> {
+pub async fn delete_brokered(tx: &Tx, realm: &RealmId, keys: &[&BrokerSessionKey]) -> Result<(), Error> {
     let mut by_alias: HashMap<&str, Vec<_>> = HashMap::new();
     for key in keys {
         by_alias.entry(&key.alias).or_default().push([key.user.as_str(), key.sid.as_str()]);
@@ -223,14 +223,14 @@ pub async fn delete_brokered(tx: &Tx, realm: &RealmId, keys: &[&Key]) -> Result<
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn refresh_statistics(db: &Db) -> Result<(), Error> {
-    if db.flavor() != Flavor::Postgres {
+    if db.flavor() != DbFlavor::Postgres {
         return Ok(());
     }
     db.write_long(Isolation::Serializable, async |tx| tx.exec(ANALYZE, Vec::new()).await.map(drop)).await
 }
 
-fn brokered_key(sql: Sql, row: &Row) -> Result<Key, Error> {
-    Ok(Key {
+fn brokered_key(sql: Sql, row: &Row) -> Result<BrokerSessionKey, Error> {
+    Ok(BrokerSessionKey {
         realm: row.id(sql, 0)?,
         user: row.id(sql, 1)?,
         sid: row.text(sql, 2)?,

@@ -6,7 +6,7 @@
 use keyraft_model::{OrganizationId, RealmId};
 
 use crate::{
-    Db, Error, Source, Tx,
+    Db, Error, ReadSource, Tx,
     dependents::{BATCH, Rows},
     doc,
     source::args,

@@ -6,7 +6,7 @@
 use keyraft_model::{ClientUuid, RealmId, ScopeId, UserId};
 use serde::{Deserialize, Serialize};
 
-use crate::{Error, Source as _, Tx, doc, source::args, sql::statements, users::search::substring_pattern};
+use crate::{Error, ReadSource as _, Tx, doc, source::args, sql::statements, users::search::substring_pattern};
 
 statements! {
     /// Up to `$4` resource servers after `$3` with a resource or ticket of the subject `$2`.
@@ -28,7 +28,7 @@ const PAGE: u16 = 500;
 /// An entity of the realm that was deleted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub enum Deleted {
+pub enum DeletedEntity {
     /// A user, who may own resources and have tickets.
     User(UserId),
     /// A client, which policies may name.
@@ -38,11 +38,11 @@ pub enum Deleted {
 }
 
 /// Adds a cleanup to each resource server that may refer to a deleted entity.
-pub(crate) async fn record(tx: &Tx, realm: &RealmId, deleted: &Deleted) -> Result<(), Error> {
+pub(crate) async fn record(tx: &Tx, realm: &RealmId, deleted: &DeletedEntity) -> Result<(), Error> {
     let (sql, subject, mentioned) = match deleted {
-        Deleted::User(id) => (SERVERS_OF_SUBJECT, id.as_str(), None),
-        Deleted::Client(id) => (SERVERS_OF_POLICY, "client", Some(doc::write(id)?)),
-        Deleted::ClientScope(id) => (SERVERS_OF_POLICY, "client-scope", Some(doc::write(id)?)),
+        DeletedEntity::User(id) => (SERVERS_OF_SUBJECT, id.as_str(), None),
+        DeletedEntity::Client(id) => (SERVERS_OF_POLICY, "client", Some(doc::write(id)?)),
+        DeletedEntity::ClientScope(id) => (SERVERS_OF_POLICY, "client-scope", Some(doc::write(id)?)),
     };
     let mut after = Some(ClientUuid::default());
     while let Some(from) = after.take() {
@@ -68,7 +68,7 @@ pub(crate) async fn record(tx: &Tx, realm: &RealmId, deleted: &Deleted) -> Resul
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Corrupt`].
-pub async fn pending(tx: &Tx, realm: &RealmId, client: &ClientUuid) -> Result<Vec<Deleted>, Error> {
+pub async fn pending(tx: &Tx, realm: &RealmId, client: &ClientUuid) -> Result<Vec<DeletedEntity>, Error> {
     let (mut all, mut after) = (Vec::new(), 0_i64);
     loop {
         let rows = tx.rows(PENDING, args![realm.as_str(), client.as_str(), after, i64::from(PAGE)]).await?;

@@ -2,12 +2,12 @@
 
 use keyraft_model::{
     ClientUuid, RealmId,
-    authorization::{Entity, EntityId},
+    authorization::{AuthorizationEntity, EntityId},
 };
 
 use super::KEPT_REVS;
 use crate::{
-    Error, Source as _, Sql, Tx, bulk, doc,
+    Error, ReadSource as _, Sql, Tx, bulk, doc,
     source::{Row, args},
     sql::statements,
 };
@@ -87,14 +87,14 @@ pub async fn written_since(
     realm: &RealmId,
     client: &ClientUuid,
     since: i64,
-    each: &mut (dyn FnMut(Entity) + Send),
+    each: &mut (dyn FnMut(AuthorizationEntity) + Send),
 ) -> Result<(), Error> {
-    type Reader = fn(Sql, &Row) -> Result<Entity, Error>;
+    type Reader = fn(Sql, &Row) -> Result<AuthorizationEntity, Error>;
     let tables: [(Sql, Reader); 4] = [
-        (PAGE_OF_SCOPES, |sql, row| doc::read(sql, row, 0).map(Entity::Scope)),
-        (PAGE_OF_RESOURCES, |sql, row| doc::read(sql, row, 0).map(Entity::Resource)),
-        (PAGE_OF_POLICIES, |sql, row| doc::read(sql, row, 0).map(Entity::Policy)),
-        (PAGE_OF_TICKETS, |sql, row| doc::read(sql, row, 0).map(Entity::Ticket)),
+        (PAGE_OF_SCOPES, |sql, row| doc::read(sql, row, 0).map(AuthorizationEntity::Scope)),
+        (PAGE_OF_RESOURCES, |sql, row| doc::read(sql, row, 0).map(AuthorizationEntity::Resource)),
+        (PAGE_OF_POLICIES, |sql, row| doc::read(sql, row, 0).map(AuthorizationEntity::Policy)),
+        (PAGE_OF_TICKETS, |sql, row| doc::read(sql, row, 0).map(AuthorizationEntity::Ticket)),
     ];
     for (sql, read) in tables {
         let mut after = Some((since + 1, String::new()));
@@ -115,7 +115,7 @@ pub async fn written_since(
 
 /// Returns the entities that were removed after revision `since`, which the current one must [follow].
 ///
-/// [follow]: super::Head::follows
+/// [follow]: super::ResourceServerHead::follows
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Corrupt`].
@@ -137,22 +137,22 @@ pub(super) async fn put(
     realm: &RealmId,
     client: &ClientUuid,
     rev: i64,
-    all: &[Entity],
+    all: &[AuthorizationEntity],
 ) -> Result<(), Error> {
     for some in all.chunks(PAGE.into()) {
         let [mut scopes, mut resources, mut policies, mut tickets] = [const { Vec::new() }; 4];
         for entity in some {
             let (rows, id, subject, doc) = match entity {
-                Entity::Scope(scope) => (&mut scopes, scope.id.as_str(), "", doc::write(scope)?),
-                Entity::Resource(resource) => {
+                AuthorizationEntity::Scope(scope) => (&mut scopes, scope.id.as_str(), "", doc::write(scope)?),
+                AuthorizationEntity::Resource(resource) => {
                     let subject =
                         resource.owner.as_ref().map_or(resource.name.as_str(), |owner| owner.as_str());
                     (&mut resources, resource.id.as_str(), subject, doc::write(resource)?)
                 }
-                Entity::Policy(policy) => {
+                AuthorizationEntity::Policy(policy) => {
                     (&mut policies, policy.id.as_str(), policy.rule.type_name(), doc::write(policy)?)
                 }
-                Entity::Ticket(ticket) => {
+                AuthorizationEntity::Ticket(ticket) => {
                     (&mut tickets, ticket.id.as_str(), ticket.requester.as_str(), doc::write(ticket)?)
                 }
             };

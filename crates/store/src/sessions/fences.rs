@@ -3,7 +3,7 @@
 use keyraft_model::{RealmId, UnixMs, UserId};
 
 use super::{FenceRow, version};
-use crate::{Error, Source, Tx, source::args, sql::statements};
+use crate::{Error, ReadSource, Tx, source::args, sql::statements};
 
 statements! {
     PUT = "INSERT INTO session_fence (realm_id, user_id, client_id, offline, at_ms, epoch, idx) \
@@ -31,7 +31,7 @@ pub(super) async fn put(tx: &Tx, fence: &FenceRow) -> Result<(), Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn fences_over(on: &impl Source, realm: &RealmId, user: &UserId) -> Result<Vec<FenceRow>, Error> {
+pub async fn fences_over(on: &impl ReadSource, realm: &RealmId, user: &UserId) -> Result<Vec<FenceRow>, Error> {
     let rows = on.rows(FIND_OVER, args![realm.as_str(), user.as_str()]).await?;
     let some = |text: String| (!text.is_empty()).then_some(text);
     rows.iter()

@@ -4,9 +4,9 @@ use std::{borrow::Cow, sync::LazyLock};
 
 use keyraft_model::RealmId;
 
-use super::{BUCKETS, DeliveryRow, FenceRow, SessionRow, SignIn, Version, bucket, fences, sign_ins};
+use super::{BUCKETS, DeliveryRow, FenceRow, SessionRow, SignIn, RowVersion, bucket, fences, sign_ins};
 use crate::{
-    Db, Error, Source, Sql, Tx, realm_migrations,
+    Db, Error, ReadSource, Sql, Tx, realm_migrations,
     source::{Arg, args},
     sql::statements,
 };
@@ -41,7 +41,7 @@ const COLUMNS: usize = 11;
 
 /// The rows that one flush writes.
 #[derive(Clone, Debug, Default)]
-pub struct Batch {
+pub struct FlushBatch {
     /// Fences. They are written first, so that a reader of a session row finds the fence that ended it.
     pub fences: Vec<FenceRow>,
     /// Live and ended sessions, at most one per `sid` and kind.
@@ -51,29 +51,29 @@ pub struct Batch {
     /// Logout notifications.
     pub deliveries: Vec<DeliveryRow>,
     /// The log position that this batch flushes up to, as known to its writer.
-    pub position: Version,
+    pub position: RowVersion,
     /// The position that the log has recorded as flushed. A database that is behind it has lost rows.
-    pub flushed: Version,
+    pub flushed: RowVersion,
 }
 
 /// The outcome of a flush.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Flushed {
+pub enum FlushOutcome {
     /// Every row was written, unless a later version was already stored or a migration superseded it.
     Done,
     /// Nothing was written: the database is behind the last flush, so an older backup was restored.
-    Behind(Version),
+    Behind(RowVersion),
 }
 
 /// Writes a batch in one transaction.
 ///
 /// # Errors
 /// [`Error::Unavailable`]; [`Error::OutcomeUnknown`], after which it is safe to retry.
-pub async fn flush(db: &Db, batch: &Batch) -> Result<Flushed, Error> {
+pub async fn flush(db: &Db, batch: &FlushBatch) -> Result<FlushOutcome, Error> {
     db.write(async |tx| {
         let found = super::position(&tx).await?.unwrap_or_default();
         if found < batch.flushed {
-            return Ok(Flushed::Behind(found));
+            return Ok(FlushOutcome::Behind(found));
         }
         let kept = without_superseded(&tx, batch).await?;
         let batch = kept.as_ref();
@@ -86,15 +86,15 @@ pub async fn flush(db: &Db, batch: &Batch) -> Result<Flushed, Error> {
         for delivery in &batch.deliveries {
             put_delivery(&tx, delivery).await?;
         }
-        let Version { epoch, index } = batch.position;
+        let RowVersion { epoch, index } = batch.position;
         tx.exec(PUT_POSITION, args![POSITION, epoch, index]).await?;
-        Ok::<_, Error>(Flushed::Done)
+        Ok::<_, Error>(FlushOutcome::Done)
     })
     .await
 }
 
 /// Drops the rows that do not exceed their realm's [floor](realm_migrations).
-async fn without_superseded<'a>(tx: &Tx, batch: &'a Batch) -> Result<Cow<'a, Batch>, Error> {
+async fn without_superseded<'a>(tx: &Tx, batch: &'a FlushBatch) -> Result<Cow<'a, FlushBatch>, Error> {
     let lowest =
         batch.sessions.iter().map(|row| row.version).chain(batch.fences.iter().map(|row| row.version)).min();
     let Some(lowest) = lowest else { return Ok(Cow::Borrowed(batch)) };
@@ -102,7 +102,7 @@ async fn without_superseded<'a>(tx: &Tx, batch: &'a Batch) -> Result<Cow<'a, Bat
     if floors.is_empty() {
         return Ok(Cow::Borrowed(batch));
     }
-    let is_later = |realm: &RealmId, version: Version| floors.get(realm).is_none_or(|floor| version > *floor);
+    let is_later = |realm: &RealmId, version: RowVersion| floors.get(realm).is_none_or(|floor| version > *floor);
     let mut kept = batch.clone();
     kept.sessions.retain(|row| is_later(&row.realm, row.version));
     kept.fences.retain(|row| is_later(&row.realm, row.version));
@@ -115,7 +115,7 @@ pub(crate) async fn exclude_flushes(tx: &Tx) -> Result<(), Error> {
     tx.exec(LOCK_POSITION, args![POSITION]).await.map(drop)
 }
 
-pub(super) async fn find_position(on: &impl Source) -> Result<Option<Version>, Error> {
+pub(super) async fn find_position(on: &impl ReadSource) -> Result<Option<RowVersion>, Error> {
     let row = on.row(FIND_POSITION, args![POSITION]).await?;
     row.map(|row| super::version(FIND_POSITION, &row, 0)).transpose()
 }
@@ -196,7 +196,7 @@ async fn put_clients(tx: &Tx, sessions: &[SessionRow]) -> Result<(), Error> {
 
 async fn put_delivery(tx: &Tx, row: &DeliveryRow) -> Result<(), Error> {
     let doc = row.doc.as_deref().unwrap_or_default();
-    let Version { epoch, index } = row.version;
+    let RowVersion { epoch, index } = row.version;
     tx.exec(PUT_DELIVERY, args![&row.id, row.doc.is_none(), row.expires.0, doc, epoch, index]).await?;
     Ok(())
 }

@@ -2,9 +2,9 @@
 
 use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
 
-use super::{DeliveryRow, SessionRow, Version, flush, version};
+use super::{DeliveryRow, SessionRow, RowVersion, flush, version};
 use crate::{
-    Error, Source, Sql,
+    Error, ReadSource, Sql,
     source::{Row, args},
     sql::statements,
 };
@@ -32,7 +32,7 @@ statements! {
 
 /// The start and size of a page.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Page {
+pub struct LoadPage {
     /// The user and `sid` of the last row seen; empty for the first page. A client's pages use only the `sid`.
     pub after: (String, String),
     /// The maximum number of rows.
@@ -43,7 +43,7 @@ pub struct Page {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn find(on: &impl Source, sid: &str, offline: bool) -> Result<Option<SessionRow>, Error> {
+pub async fn find(on: &impl ReadSource, sid: &str, offline: bool) -> Result<Option<SessionRow>, Error> {
     let row = on.row(FIND, args![sid, offline]).await?;
     row.map(|row| from_row(FIND, &row)).transpose()
 }
@@ -53,7 +53,7 @@ pub async fn find(on: &impl Source, sid: &str, offline: bool) -> Result<Option<S
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn list_of_user(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     user: &UserId,
     offline: bool,
@@ -71,11 +71,11 @@ pub async fn list_of_user(
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn list_of_realm(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     offline: bool,
     now: UnixMs,
-    page: &Page,
+    page: &LoadPage,
 ) -> Result<Vec<SessionRow>, Error> {
     let (user, sid) = &page.after;
     let rows = on.rows(LIST_OF_REALM, args![realm.as_str(), offline, user, sid, now.0, page.limit]).await?;
@@ -87,12 +87,12 @@ pub async fn list_of_realm(
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn list_of_client(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     client: &ClientUuid,
     offline: bool,
     now: UnixMs,
-    page: &Page,
+    page: &LoadPage,
 ) -> Result<Vec<SessionRow>, Error> {
     let (realm, client) = (realm.as_str(), client.as_str());
     let rows =
@@ -104,7 +104,7 @@ pub async fn list_of_client(
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn list_deliveries(on: &impl Source, after: &str, limit: i64) -> Result<Vec<DeliveryRow>, Error> {
+pub async fn list_deliveries(on: &impl ReadSource, after: &str, limit: i64) -> Result<Vec<DeliveryRow>, Error> {
     let rows = on.rows(LIST_DELIVERIES, args![after, limit]).await?;
     let delivery = |row: &Row| {
         Ok(DeliveryRow {
@@ -121,7 +121,7 @@ pub async fn list_deliveries(on: &impl Source, after: &str, limit: i64) -> Resul
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn position(on: &impl Source) -> Result<Option<Version>, Error> {
+pub async fn position(on: &impl ReadSource) -> Result<Option<RowVersion>, Error> {
     flush::find_position(on).await
 }
 
@@ -131,11 +131,11 @@ pub async fn position(on: &impl Source) -> Result<Option<Version>, Error> {
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn versions(
-    on: &impl Source,
+    on: &impl ReadSource,
     after: &(String, bool),
     now: UnixMs,
     limit: i64,
-) -> Result<Vec<((String, bool), Version)>, Error> {
+) -> Result<Vec<((String, bool), RowVersion)>, Error> {
     let rows = on.rows(VERSIONS, args![&after.0, after.1, now.0, limit]).await?;
     rows.iter()
         .map(|row| Ok(((row.text(VERSIONS, 0)?, row.bool(VERSIONS, 1)?), version(VERSIONS, row, 2)?)))

@@ -17,8 +17,8 @@ pub(crate) use self::flush::exclude_flushes;
 pub(crate) use self::flush::session_args;
 pub use self::{
     fences::fences_over,
-    flush::{Batch, Flushed, flush},
-    load::{Page, find, list_deliveries, list_of_client, list_of_realm, list_of_user, position, versions},
+    flush::{FlushBatch, FlushOutcome, flush},
+    load::{LoadPage, find, list_deliveries, list_of_client, list_of_realm, list_of_user, position, versions},
     reap::{Reaped, latest_expiry, reap},
     sign_ins::{SignIn, last_sign_ins},
 };
@@ -26,7 +26,7 @@ use crate::{Error, Sql, source::Row};
 
 /// A position in the log across all its epochs. A later version replaces an earlier one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Version {
+pub struct RowVersion {
     /// The epoch, which increases when a new cluster forms on an existing database.
     pub epoch: i64,
     /// The index in that epoch's log.
@@ -53,7 +53,7 @@ pub struct SessionRow {
     /// The clients that have a client session in it. Written for the index, and never read back.
     pub clients: Vec<ClientUuid>,
     /// The log position of its last change.
-    pub version: Version,
+    pub version: RowVersion,
 }
 
 /// A fence, which ends all sessions in a scope that started at or before a time.
@@ -70,7 +70,7 @@ pub struct FenceRow {
     /// Sessions that started at or before this time have ended.
     pub at: UnixMs,
     /// The log position at which it was set.
-    pub version: Version,
+    pub version: RowVersion,
 }
 
 /// A logout notification as a row.
@@ -83,7 +83,7 @@ pub struct DeliveryRow {
     /// The notification as its writer encodes it; `None` once it is settled.
     pub doc: Option<String>,
     /// The log position of its last change.
-    pub version: Version,
+    pub version: RowVersion,
 }
 
 pub(crate) const ALL: [&[Sql]; 4] = [fences::ALL, flush::ALL, load::ALL, reap::ALL];
@@ -108,6 +108,6 @@ fn bucket(sid: &str) -> i64 {
     i64::from(sid.bytes().next_back().unwrap_or_default()) % BUCKETS
 }
 
-fn version(sql: Sql, row: &Row, column: usize) -> Result<Version, Error> {
-    Ok(Version { epoch: row.int(sql, column)?, index: row.int(sql, column + 1)? })
+fn version(sql: Sql, row: &Row, column: usize) -> Result<RowVersion, Error> {
+    Ok(RowVersion { epoch: row.int(sql, column)?, index: row.int(sql, column + 1)? })
 }

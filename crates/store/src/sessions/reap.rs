@@ -4,7 +4,7 @@ use keyraft_model::{DurationMs, UnixMs};
 
 use super::BUCKETS;
 use crate::{
-    Db, Error, Source, Sql,
+    Db, Error, ReadSource, Sql,
     source::{Row, args},
     sql::statements,
 };
@@ -77,7 +77,7 @@ pub async fn reap(db: &Db, now: UnixMs, limit: i64) -> Result<Reaped, Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn latest_expiry(on: &impl Source) -> Result<UnixMs, Error> {
+pub async fn latest_expiry(on: &impl ReadSource) -> Result<UnixMs, Error> {
     let mut latest = 0;
     for bucket in 0..BUCKETS {
         if let Some(row) = on.row(LAST_DUE, args![bucket]).await? {

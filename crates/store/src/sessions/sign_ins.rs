@@ -10,9 +10,9 @@ use std::{
 
 use keyraft_model::{RealmId, UnixMs, UserId};
 
-use super::{Batch, flush::repeated};
+use super::{FlushBatch, flush::repeated};
 use crate::{
-    Error, Source, Sql, Tx,
+    Error, ReadSource, Sql, Tx,
     source::{Arg, args},
     sql::statements,
 };
@@ -48,7 +48,7 @@ pub struct SignIn {
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn last_sign_ins(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     users: &[UserId],
 ) -> Result<HashMap<UserId, UnixMs>, Error> {
@@ -67,7 +67,7 @@ pub(crate) async fn delete(tx: &Tx, realm: &RealmId, user: &UserId) -> Result<()
 }
 
 /// Writes the sign-ins of a batch; a time never moves back. Must run before the batch's sessions are written.
-pub(super) async fn put(tx: &Tx, batch: &Batch) -> Result<(), Error> {
+pub(super) async fn put(tx: &Tx, batch: &FlushBatch) -> Result<(), Error> {
     let brief = of_brief_sessions(tx, batch).await?;
     // One statement must not update a row twice.
     let mut latest = BTreeMap::new();
@@ -88,7 +88,7 @@ pub(super) async fn put(tx: &Tx, batch: &Batch) -> Result<(), Error> {
 }
 
 /// Returns the start times of sessions that ended before their first flush, and so never arrived as a [`SignIn`].
-async fn of_brief_sessions(tx: &Tx, batch: &Batch) -> Result<Vec<SignIn>, Error> {
+async fn of_brief_sessions(tx: &Tx, batch: &FlushBatch) -> Result<Vec<SignIn>, Error> {
     let ended: Vec<_> = batch.sessions.iter().filter(|row| row.doc.is_none()).collect();
     let mut stored = HashSet::new();
     for rows in ended.chunks(ROWS) {

@@ -1,7 +1,7 @@
 //! Stores the input and the results of a user job. The input can hold passwords, so it is sealed.
 
-use super::Key;
-use crate::{Db, Error, Source, Sql, Tx, bulk, source::args, sql::statements};
+use super::UserJobKey;
+use crate::{Db, Error, ReadSource, Sql, Tx, bulk, source::args, sql::statements};
 
 statements! {
     INSERT_INPUT = "INSERT INTO user_job_input (realm_id, job_id, n, doc) VALUES ($1, $2, $3, $4)";
@@ -33,7 +33,7 @@ pub struct StoredResult {
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
-pub async fn insert_input(tx: &Tx, key: &Key, parts: &[(u32, String)]) -> Result<(), Error> {
+pub async fn insert_input(tx: &Tx, key: &UserJobKey, parts: &[(u32, String)]) -> Result<(), Error> {
     let mut rows = Vec::with_capacity(parts.len());
     for (number, part) in parts {
         let sealed = tx.sealer().seal(INPUT, &format!("{key}/{number}"), "doc", part).map_err(Error::Seal)?;
@@ -46,7 +46,7 @@ pub async fn insert_input(tx: &Tx, key: &Key, parts: &[(u32, String)]) -> Result
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
-pub async fn find_input(on: &impl Source, key: &Key, number: u32) -> Result<Option<String>, Error> {
+pub async fn find_input(on: &impl ReadSource, key: &UserJobKey, number: u32) -> Result<Option<String>, Error> {
     let Some(row) = on.row(FIND_INPUT, args![key.realm.as_str(), &key.id, i64::from(number)]).await? else {
         return Ok(None);
     };
@@ -58,12 +58,12 @@ pub async fn find_input(on: &impl Source, key: &Key, number: u32) -> Result<Opti
 ///
 /// # Errors
 /// [`Error::Unavailable`]; the next call deletes the remaining parts.
-pub async fn delete_input(db: &Db, key: &Key) -> Result<(), Error> {
+pub async fn delete_input(db: &Db, key: &UserJobKey) -> Result<(), Error> {
     delete_in_batches(db, DELETE_INPUT, key, 50).await
 }
 
 /// Stores results in place of those of a dry run.
-pub(super) async fn put_results(tx: &Tx, key: &Key, results: &[StoredResult]) -> Result<(), Error> {
+pub(super) async fn put_results(tx: &Tx, key: &UserJobKey, results: &[StoredResult]) -> Result<(), Error> {
     let row = |result: &StoredResult| {
         args![key.realm.as_str(), &key.id, i64::from(result.position), result.outcome, &result.doc]
     };
@@ -75,8 +75,8 @@ pub(super) async fn put_results(tx: &Tx, key: &Key, results: &[StoredResult]) ->
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn results(
-    on: &impl Source,
-    key: &Key,
+    on: &impl ReadSource,
+    key: &UserJobKey,
     processed: u32,
     outcome: Option<&str>,
     first: i64,
@@ -95,12 +95,12 @@ pub async fn results(
     on.rows(RESULTS.uncached(), args).await?.iter().map(|row| row.text(RESULTS, 0)).collect()
 }
 
-pub(super) async fn delete_results(db: &Db, key: &Key) -> Result<(), Error> {
+pub(super) async fn delete_results(db: &Db, key: &UserJobKey) -> Result<(), Error> {
     delete_in_batches(db, DELETE_RESULTS, key, 500).await
 }
 
 /// Each batch starts after the last one, so that it does not step over deleted index entries.
-async fn delete_in_batches(db: &Db, sql: Sql, key: &Key, batch: u16) -> Result<(), Error> {
+async fn delete_in_batches(db: &Db, sql: Sql, key: &UserJobKey, batch: u16) -> Result<(), Error> {
     let mut from = 0;
     loop {
         let args = args![key.realm.as_str(), &key.id, from, i64::from(batch)];

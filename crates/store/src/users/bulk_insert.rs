@@ -7,8 +7,8 @@ use super::{
     name_changes, row,
 };
 use crate::{
-    Error, Flavor, Sql, Tx, bulk,
-    changes::Kind,
+    Error, DbFlavor, Sql, Tx, bulk,
+    changes::ChangeKind,
     consents, credentials, organizations, role_lists,
     source::{Arg, args},
     workflows,
@@ -44,7 +44,7 @@ const ANALYZE: Sql =
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn refresh_statistics(tx: &Tx) -> Result<(), Error> {
-    if tx.flavor() == Flavor::Postgres {
+    if tx.flavor() == DbFlavor::Postgres {
         tx.exec(ANALYZE, Vec::new()).await?;
     }
     Ok(())
@@ -62,7 +62,7 @@ pub async fn insert_all(
 ) -> Result<(), Error> {
     let ver = insert_rows(tx, realm, users, unique_email).await?;
     for new in users {
-        tx.changed(Kind::User, realm.as_str(), new.user.id.as_str(), Some(ver));
+        tx.changed(ChangeKind::User, realm.as_str(), new.user.id.as_str(), Some(ver));
     }
     Ok(())
 }
@@ -83,7 +83,7 @@ pub async fn insert_generated(
     let ver = insert_rows(tx, realm, users, unique_email).await?;
     let derived = users.iter().filter(|new| new.user.id.split_external().is_some());
     for new in derived.chain(users.first()) {
-        tx.changed(Kind::User, realm.as_str(), new.user.id.as_str(), Some(ver));
+        tx.changed(ChangeKind::User, realm.as_str(), new.user.id.as_str(), Some(ver));
     }
     Ok(())
 }

@@ -2,7 +2,7 @@
 
 use keyraft_model::{RealmId, User, UserId, workflow::EventKind};
 
-use crate::{Error, Source, Tx, source::args, sql::statements, workflows};
+use crate::{Error, ReadSource, Tx, source::args, sql::statements, workflows};
 
 statements! {
     INSERT = "INSERT INTO usr_link (realm_id, usr_id, alias, subject) VALUES ($1, $2, $3, $4) \
@@ -48,7 +48,7 @@ pub(super) async fn replace(tx: &Tx, realm: &RealmId, user: &User, is_new: bool)
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn linked(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     alias: &str,
     subject: &str,

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use keyraft_model::{Consent, Credential, GroupId, RealmId, RoleId, User, UserId};
 
 use crate::{
-    Error, Source, UserRecord, credentials, doc,
+    Error, ReadSource, UserRecord, credentials, doc,
     source::{Arg, Row},
     sql::{Sql, statements},
 };
@@ -68,7 +68,7 @@ pub struct Holdings {
 ///
 /// # Errors
 /// [`Error::Unavailable`], [`Error::Seal`].
-pub async fn all(on: &impl Source, realm: &RealmId, users: &[User]) -> Result<Vec<Holdings>, Error> {
+pub async fn all(on: &impl ReadSource, realm: &RealmId, users: &[User]) -> Result<Vec<Holdings>, Error> {
     let credential = |user: &User, row: &Row| Ok(credentials::from_row(on, realm, &user.id, row)?.value);
     let credentials = by_user(on, CREDENTIALS, 3, realm, users, credential).await?;
     let roles = roles(on, realm, users).await?;
@@ -84,7 +84,7 @@ pub async fn all(on: &impl Source, realm: &RealmId, users: &[User]) -> Result<Ve
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn groups(on: &impl Source, realm: &RealmId, users: &[User]) -> Result<Vec<Vec<GroupId>>, Error> {
+pub async fn groups(on: &impl ReadSource, realm: &RealmId, users: &[User]) -> Result<Vec<Vec<GroupId>>, Error> {
     by_user(on, GROUPS, 1, realm, users, |_, row| row.id(GROUPS, 0)).await
 }
 
@@ -92,7 +92,7 @@ pub async fn groups(on: &impl Source, realm: &RealmId, users: &[User]) -> Result
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn roles(on: &impl Source, realm: &RealmId, users: &[User]) -> Result<Vec<Vec<RoleId>>, Error> {
+pub async fn roles(on: &impl ReadSource, realm: &RealmId, users: &[User]) -> Result<Vec<Vec<RoleId>>, Error> {
     by_user(on, ROLES, 1, realm, users, |_, row| row.id(ROLES, 0)).await
 }
 
@@ -100,7 +100,7 @@ pub async fn roles(on: &impl Source, realm: &RealmId, users: &[User]) -> Result<
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn with_ldap_ids(on: &impl Source, realm: &RealmId, ids: &[&str]) -> Result<Vec<User>, Error> {
+pub async fn with_ldap_ids(on: &impl ReadSource, realm: &RealmId, ids: &[&str]) -> Result<Vec<User>, Error> {
     let keys: Vec<_> = ids.iter().map(|id| super::search::value_key(id)).collect();
     let owners = with_keys(on, OF_LDAP_IDS, realm, &keys).await?;
     let owners = owners.iter().map(|row| row.text(OF_LDAP_IDS, 0)).collect::<Result<Vec<_>, _>>()?;
@@ -112,7 +112,7 @@ pub async fn with_ldap_ids(on: &impl Source, realm: &RealmId, ids: &[&str]) -> R
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn records_by_id(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     ids: &[UserId],
 ) -> Result<Vec<UserRecord>, Error> {
@@ -126,7 +126,7 @@ pub async fn records_by_id(
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn records(on: &impl Source, realm: &RealmId, users: Vec<User>) -> Result<Vec<UserRecord>, Error> {
+pub async fn records(on: &impl ReadSource, realm: &RealmId, users: Vec<User>) -> Result<Vec<UserRecord>, Error> {
     let (roles, groups) = (roles(on, realm, &users).await?, groups(on, realm, &users).await?);
     let zipped = users.into_iter().zip(roles).zip(groups);
     Ok(zipped
@@ -136,7 +136,7 @@ pub async fn records(on: &impl Source, realm: &RealmId, users: Vec<User>) -> Res
 
 /// Runs a statement with `keys!` for any number of keys.
 pub(crate) async fn with_keys(
-    on: &impl Source,
+    on: &impl ReadSource,
     sql: Sql,
     realm: &RealmId,
     keys: &[String],
@@ -152,7 +152,7 @@ pub(crate) async fn with_keys(
 
 /// Runs a statement whose column `owner` is the user's id, and groups its rows by user.
 async fn by_user<T>(
-    on: &impl Source,
+    on: &impl ReadSource,
     sql: Sql,
     owner: usize,
     realm: &RealmId,

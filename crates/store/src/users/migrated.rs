@@ -14,7 +14,7 @@ use super::{
     name_changes,
 };
 use crate::{
-    Error, Source, Sql, Tx, bulk,
+    Error, ReadSource, Sql, Tx, bulk,
     sessions::sign_ins,
     source::{Arg, Row, args},
     sql::statements,
@@ -57,7 +57,7 @@ pub struct Stored {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn page(on: &impl Source, realm: &RealmId, after: &str, limit: i64) -> Result<Vec<Stored>, Error> {
+pub async fn page(on: &impl ReadSource, realm: &RealmId, after: &str, limit: i64) -> Result<Vec<Stored>, Error> {
     let users = on.rows(PAGE.uncached(), args![realm.as_str(), after, limit]).await?;
     let Some(last) = users.last() else { return Ok(Vec::new()) };
     let range = args![realm.as_str(), after, last.text(PAGE, 0)?];
@@ -85,7 +85,7 @@ pub async fn page(on: &impl Source, realm: &RealmId, after: &str, limit: i64) ->
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn present(on: &impl Source, realm: &RealmId, ids: &[String]) -> Result<HashSet<String>, Error> {
+pub async fn present(on: &impl ReadSource, realm: &RealmId, ids: &[String]) -> Result<HashSet<String>, Error> {
     among(on, PRESENT, realm, ids).await?.iter().map(|row| row.text(PRESENT, 0)).collect()
 }
 
@@ -136,13 +136,13 @@ pub async fn delete(tx: &Tx, realm: &RealmId, changed: &[String], ended: &[Strin
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn refresh_statistics(tx: &Tx) -> Result<(), Error> {
-    if tx.flavor() == crate::Flavor::Postgres {
+    if tx.flavor() == crate::DbFlavor::Postgres {
         tx.exec(ANALYZE, Vec::new()).await?;
     }
     Ok(())
 }
 
-async fn among(on: &impl Source, sql: Sql, realm: &RealmId, ids: &[String]) -> Result<Vec<Row>, Error> {
+async fn among(on: &impl ReadSource, sql: Sql, realm: &RealmId, ids: &[String]) -> Result<Vec<Row>, Error> {
     let mut rows = Vec::new();
     for some in ids.chunks(USERS_PER_QUERY) {
         let mut args = args![realm.as_str()];

@@ -11,7 +11,7 @@ use keyraft_model::RealmId;
 
 use super::{ranges::upper_bound, search::prefixes::has_at_least};
 use crate::{
-    Db, Error, Isolation, Source as _, Sql, doc, leases,
+    Db, Error, Isolation, ReadSource as _, Sql, doc, leases,
     source::{Arg, args},
     sql::statements,
 };

@@ -10,7 +10,7 @@
 use keyraft_model::{RealmId, User, text};
 
 use crate::{
-    Error, Source, Versioned,
+    Error, ReadSource, Versioned,
     source::{Arg, args},
     sql::{Sql, statements},
 };
@@ -48,7 +48,7 @@ pub struct UserQuery {
     /// Whether the user must have a password, here or in a directory, and no second factor.
     pub password_only: bool,
     /// The only users that may be found.
-    pub restriction: Option<Box<Restriction>>,
+    pub restriction: Option<Box<SearchRestriction>>,
 }
 
 /// An account at an identity provider.
@@ -86,7 +86,7 @@ pub(crate) mod post_filter;
 pub(crate) mod prefixes;
 
 pub use post_filter::matches;
-pub use restricted::{Among, IdSets, Restriction};
+pub use restricted::{SearchBase, IdSets, SearchRestriction};
 
 macro_rules! has_attribute {
     ($name:literal, $value:literal, $pattern:literal) => {
@@ -155,7 +155,7 @@ const NOTHING: &str = "\u{1}";
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn search(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     query: &UserQuery,
     first: i64,
@@ -169,7 +169,7 @@ pub async fn search(
 
 /// Returns a page of the results of one statement.
 async fn page(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     query: &UserQuery,
     first: i64,
@@ -190,7 +190,7 @@ async fn page(
     read(on, sql, args).await
 }
 
-async fn read(on: &impl Source, sql: Sql, args: Vec<Arg>) -> Result<Vec<Versioned<User>>, Error> {
+async fn read(on: &impl ReadSource, sql: Sql, args: Vec<Arg>) -> Result<Vec<Versioned<User>>, Error> {
     on.rows(sql, args).await?.iter().map(|row| super::from_row(sql, row)).collect()
 }
 
@@ -198,7 +198,7 @@ async fn read(on: &impl Source, sql: Sql, args: Vec<Arg>) -> Result<Vec<Versione
 ///
 /// # Errors
 /// As [`search`].
-pub async fn count(on: &impl Source, realm: &RealmId, query: &UserQuery) -> Result<i64, Error> {
+pub async fn count(on: &impl ReadSource, realm: &RealmId, query: &UserQuery) -> Result<i64, Error> {
     if query.needs_post_filter() {
         return post_filter::count(on, realm, query).await;
     }
@@ -216,12 +216,12 @@ pub async fn count(on: &impl Source, realm: &RealmId, query: &UserQuery) -> Resu
 }
 
 /// Returns the number of users in the realm, excluding service accounts.
-pub(super) async fn count_all(on: &impl Source, realm: &RealmId) -> Result<i64, Error> {
+pub(super) async fn count_all(on: &impl ReadSource, realm: &RealmId) -> Result<i64, Error> {
     number(on, COUNT, args![realm.as_str()]).await
 }
 
 /// Runs a statement that returns one number.
-async fn number(on: &impl Source, sql: Sql, args: Vec<Arg>) -> Result<i64, Error> {
+async fn number(on: &impl ReadSource, sql: Sql, args: Vec<Arg>) -> Result<i64, Error> {
     on.row(sql, args).await?.map_or(Ok(0), |row| row.int(sql, 0))
 }
 
@@ -233,7 +233,7 @@ impl UserQuery {
 
     fn restricted_plan(&self, realm: &RealmId) -> Option<Plan> {
         self.is_restricted()
-            .then(|| self.restriction.as_deref().unwrap_or(&Restriction::default()).plan(realm, self))
+            .then(|| self.restriction.as_deref().unwrap_or(&SearchRestriction::default()).plan(realm, self))
     }
 
     /// Whether the query has more conditions than one statement can take.

@@ -3,7 +3,7 @@
 //! The planner expects one row in such a realm, so every index that starts with the realm looks equally good. A read by key
 //! or the check of a foreign key may then read all its users. Autovacuum ends this only after a tenth of the table has changed.
 
-use crate::{Db, Error, Flavor, Isolation, Source as _, Sql, source::args};
+use crate::{Db, Error, DbFlavor, Isolation, ReadSource as _, Sql, source::args};
 
 /// The number of rows from which reading a whole realm is noticeable.
 const MANY: i64 = 500;
@@ -48,7 +48,7 @@ const TABLES: &[Table] =
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn refresh_outdated(db: &Db) -> Result<usize, Error> {
-    if db.flavor() != Flavor::Postgres {
+    if db.flavor() != DbFlavor::Postgres {
         return Ok(0);
     }
     let names: Vec<_> = TABLES.iter().map(|table| table.name).collect();

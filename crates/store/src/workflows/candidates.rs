@@ -5,7 +5,7 @@ use keyraft_model::{
     workflow::{ResourceKind, Workflow},
 };
 
-use crate::{Error, Source, doc, source::args, sql::statements};
+use crate::{Error, ReadSource, doc, source::args, sql::statements};
 
 statements! {
     USERS = "SELECT u.id, u.username, (SELECT count(*) FROM workflow_run x \
@@ -18,7 +18,7 @@ statements! {
 
 /// A user or a client.
 #[derive(Clone, Debug)]
-pub struct Candidate {
+pub struct WorkflowCandidate {
     /// The id.
     pub id: String,
     /// The username or client id.
@@ -34,16 +34,16 @@ pub struct Candidate {
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn after(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     workflow: &Workflow,
     name: &str,
-) -> Result<Vec<Candidate>, Error> {
+) -> Result<Vec<WorkflowCandidate>, Error> {
     let is_of_users = workflow.supports == ResourceKind::Users;
     let sql = if is_of_users { USERS } else { CLIENTS };
     let mut page = Vec::new();
     for row in on.rows(sql, args![realm.as_str(), workflow.id.as_str(), name]).await? {
-        page.push(Candidate {
+        page.push(WorkflowCandidate {
             id: row.text(sql, 0)?,
             name: row.text(sql, 1)?,
             is_in_progress: row.int(sql, 2)? > 0,

@@ -1,7 +1,7 @@
 //! Queues events for workflows, in the transaction of the change.
 //!
 //! The statements that grant a role, join a group, link an account or create a client record their own events, so every
-//! source of such a change is covered. A [`Watcher`] spares them all work in a realm whose workflows do not listen.
+//! source of such a change is covered. An [`EventWatcher`] spares them all work in a realm whose workflows do not listen.
 
 use std::sync::{
     Arc, OnceLock,
@@ -13,7 +13,7 @@ use keyraft_model::{
     workflow::{EventKind, Workflow},
 };
 
-use crate::{Error, Source, Tx, source::args, sql::statements};
+use crate::{Error, ReadSource, Tx, source::args, sql::statements};
 
 statements! {
     PUT = "INSERT INTO workflow_event (realm_id, resource_id, kind, subject, at_ms, n, workflow_id, chain) \
@@ -32,7 +32,7 @@ statements! {
 static RECORDED: AtomicI64 = AtomicI64::new(0);
 
 /// The part of the server that runs workflows.
-pub trait Watcher: Send + Sync {
+pub trait EventWatcher: Send + Sync {
     /// The workflows of a realm; `None` if it is not in memory.
     fn workflows(&self, realm: &RealmId) -> Option<Arc<[Workflow]>>;
 
@@ -45,7 +45,7 @@ pub trait Watcher: Send + Sync {
 
 /// The step that caused an event.
 #[derive(Clone, Debug, Default)]
-pub struct Cause {
+pub struct CausingStep {
     /// Its workflow; empty if no step caused the event.
     pub workflow: ComponentId,
     /// The number of runs that led to the event.
@@ -54,7 +54,7 @@ pub struct Cause {
 
 /// An event of a user or client.
 #[derive(Clone, Debug)]
-pub struct Event {
+pub struct WorkflowEvent {
     /// Its kind.
     pub kind: EventKind,
     /// The id of its role or group, the alias of its identity provider, the `client_id` of a sign-in, or empty.
@@ -62,21 +62,21 @@ pub struct Event {
     /// Its time.
     pub at: UnixMs,
     /// The step that caused it.
-    pub cause: Cause,
+    pub cause: CausingStep,
 }
 
 /// The state of one transaction's events.
 #[derive(Default)]
 pub(crate) struct Watch {
-    watcher: Option<Arc<dyn Watcher>>,
-    cause: OnceLock<Cause>,
+    watcher: Option<Arc<dyn EventWatcher>>,
+    cause: OnceLock<CausingStep>,
     /// Whether the first realm that was asked about has a saved workflow.
     known: OnceLock<(RealmId, bool)>,
     has_recorded: AtomicBool,
 }
 
 impl Watch {
-    pub(crate) fn new(watcher: Option<Arc<dyn Watcher>>) -> Self {
+    pub(crate) fn new(watcher: Option<Arc<dyn EventWatcher>>) -> Self {
         Self { watcher, ..Self::default() }
     }
 
@@ -98,7 +98,7 @@ impl Watch {
 }
 
 /// Attributes the transaction's events to a step.
-pub fn set_cause(tx: &Tx, cause: Cause) {
+pub fn set_cause(tx: &Tx, cause: CausingStep) {
     tx.watch().cause.get_or_init(|| cause);
 }
 
@@ -116,7 +116,7 @@ pub(crate) async fn is_watched(tx: &Tx, realm: &RealmId, kind: EventKind) -> Res
     Ok(answer)
 }
 
-/// Records an event of a user or client, if a workflow may listen to it. See [`Event::subject`].
+/// Records an event of a user or client, if a workflow may listen to it. See [`WorkflowEvent::subject`].
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -131,7 +131,7 @@ pub async fn record(
     if let Some(watcher) = &watch.watcher
         && is_watched(tx, realm, kind).await?
     {
-        let Cause { workflow, chain } = watch.cause.get().cloned().unwrap_or_default();
+        let CausingStep { workflow, chain } = watch.cause.get().cloned().unwrap_or_default();
         let (at, n) = (watcher.now().0, RECORDED.fetch_add(1, Ordering::Relaxed));
         tx.exec(
             PUT,
@@ -147,7 +147,7 @@ pub async fn record(
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn waiting_resources(on: &impl Source, realm: &RealmId) -> Result<Vec<String>, Error> {
+pub async fn waiting_resources(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<String>, Error> {
     let rows = on.rows(OLDEST, args![realm.as_str()]).await?;
     let mut resources = rows.iter().map(|row| row.text(OLDEST, 0)).collect::<Result<Vec<_>, _>>()?;
     resources.dedup();
@@ -158,7 +158,7 @@ pub async fn waiting_resources(on: &impl Source, realm: &RealmId) -> Result<Vec<
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn exist(on: &impl Source, realm: &RealmId, resource: &str) -> Result<bool, Error> {
+pub async fn exist(on: &impl ReadSource, realm: &RealmId, resource: &str) -> Result<bool, Error> {
     Ok(on.row(ANY, args![realm.as_str(), resource]).await?.is_some())
 }
 
@@ -166,12 +166,12 @@ pub async fn exist(on: &impl Source, realm: &RealmId, resource: &str) -> Result<
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn take(tx: &Tx, realm: &RealmId, resource: &str) -> Result<Vec<Event>, Error> {
+pub async fn take(tx: &Tx, realm: &RealmId, resource: &str) -> Result<Vec<WorkflowEvent>, Error> {
     let mut events = Vec::new();
     for row in tx.rows(TAKE, args![realm.as_str(), resource]).await? {
         let Some(kind) = EventKind::from_name(&row.text(TAKE, 0)?) else { continue };
-        let cause = Cause { workflow: row.id(TAKE, 4)?, chain: row.int(TAKE, 5)? };
-        let event = Event { kind, subject: row.text(TAKE, 1)?, at: UnixMs(row.int(TAKE, 2)?), cause };
+        let cause = CausingStep { workflow: row.id(TAKE, 4)?, chain: row.int(TAKE, 5)? };
+        let event = WorkflowEvent { kind, subject: row.text(TAKE, 1)?, at: UnixMs(row.int(TAKE, 2)?), cause };
         events.push((event, row.int(TAKE, 3)?));
     }
     events.sort_by_key(|(event, n)| (event.at, *n));

@@ -3,7 +3,7 @@
 use keyraft_model::{ComponentId, RealmId, UnixMs};
 
 use crate::{
-    Error, Source, Sql, Tx, bulk,
+    Error, ReadSource, Sql, Tx, bulk,
     source::{Arg, args},
     sql::statements,
 };
@@ -42,7 +42,7 @@ statements! {
 
 /// The place of a user or client in a workflow.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Run {
+pub struct WorkflowRun {
     /// The workflow.
     pub workflow: ComponentId,
     /// The id of the user or client.
@@ -65,7 +65,7 @@ pub struct Run {
     pub fence: i64,
 }
 
-impl Run {
+impl WorkflowRun {
     /// A run that starts at `now` and waits for a step.
     pub fn waiting(
         workflow: ComponentId,
@@ -104,10 +104,10 @@ pub struct StepCount {
     pub failing: i64,
 }
 
-async fn select(on: &impl Source, sql: Sql, args: Vec<Arg>) -> Result<Vec<Run>, Error> {
+async fn select(on: &impl ReadSource, sql: Sql, args: Vec<Arg>) -> Result<Vec<WorkflowRun>, Error> {
     let mut runs = Vec::new();
     for row in on.rows(sql, args).await? {
-        runs.push(Run {
+        runs.push(WorkflowRun {
             workflow: row.id(sql, 0)?,
             resource: row.text(sql, 1)?,
             step: row.id(sql, 2)?,
@@ -127,7 +127,7 @@ async fn select(on: &impl Source, sql: Sql, args: Vec<Arg>) -> Result<Vec<Run>, 
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn of_resource(on: &impl Source, realm: &RealmId, resource: &str) -> Result<Vec<Run>, Error> {
+pub async fn of_resource(on: &impl ReadSource, realm: &RealmId, resource: &str) -> Result<Vec<WorkflowRun>, Error> {
     select(on, OF_RESOURCE, args![realm.as_str(), resource]).await
 }
 
@@ -136,13 +136,13 @@ pub async fn of_resource(on: &impl Source, realm: &RealmId, resource: &str) -> R
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn due_by(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     workflow: &ComponentId,
     time: UnixMs,
     first: i64,
     max: i64,
-) -> Result<Vec<Run>, Error> {
+) -> Result<Vec<WorkflowRun>, Error> {
     select(on, SOONEST, args![realm.as_str(), workflow.as_str(), time.0, max, first]).await
 }
 
@@ -151,12 +151,12 @@ pub async fn due_by(
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn at_step(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     workflow: &ComponentId,
     step: &ComponentId,
     after: &str,
-) -> Result<Vec<Run>, Error> {
+) -> Result<Vec<WorkflowRun>, Error> {
     select(on, AT_STEP, args![realm.as_str(), workflow.as_str(), step.as_str(), after]).await
 }
 
@@ -164,7 +164,7 @@ pub async fn at_step(
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn exist(on: &impl Source, realm: &RealmId, workflow: &ComponentId) -> Result<bool, Error> {
+pub async fn exist(on: &impl ReadSource, realm: &RealmId, workflow: &ComponentId) -> Result<bool, Error> {
     Ok(!due_by(on, realm, workflow, super::NEVER, 0, 1).await?.is_empty())
 }
 
@@ -173,7 +173,7 @@ pub async fn exist(on: &impl Source, realm: &RealmId, workflow: &ComponentId) ->
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn count(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     workflow: &ComponentId,
 ) -> Result<Vec<StepCount>, Error> {
@@ -193,7 +193,7 @@ pub async fn count(
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn insert(tx: &Tx, realm: &RealmId, runs: &[Run]) -> Result<(), Error> {
+pub async fn insert(tx: &Tx, realm: &RealmId, runs: &[WorkflowRun]) -> Result<(), Error> {
     let rows = runs.iter().map(|run| run.columns(realm)).collect();
     bulk::insert(tx, INSERT, rows).await
 }
@@ -202,7 +202,7 @@ pub async fn insert(tx: &Tx, realm: &RealmId, runs: &[Run]) -> Result<(), Error>
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn put(tx: &Tx, realm: &RealmId, run: &Run) -> Result<(), Error> {
+pub async fn put(tx: &Tx, realm: &RealmId, run: &WorkflowRun) -> Result<(), Error> {
     delete(tx, realm, &run.workflow, &run.resource).await?;
     insert(tx, realm, std::slice::from_ref(run)).await
 }
@@ -211,7 +211,7 @@ pub async fn put(tx: &Tx, realm: &RealmId, run: &Run) -> Result<(), Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn claim(tx: &Tx, realm: &RealmId, run: &Run) -> Result<bool, Error> {
+pub async fn claim(tx: &Tx, realm: &RealmId, run: &WorkflowRun) -> Result<bool, Error> {
     Ok(tx.exec(CLAIM, args![realm.as_str(), run.workflow.as_str(), &run.resource, run.fence]).await? > 0)
 }
 

@@ -2,10 +2,10 @@
 
 use keyraft_model::{Client, Group, Organization, Realm, RealmId, Role, UnixMs, User};
 use keyraft_store::{
-    Db, Error, Source as _, admin_events,
-    changes::{self, Kind},
+    Db, Error, ReadSource as _, admin_events,
+    changes::{self, ChangeKind},
     clients,
-    dependents::{self, BATCH, Cursor, Owner},
+    dependents::{self, BATCH, DependentsCursor, DependentsOwner},
     events, groups, organizations, realms, roles, statements,
     users::{self, NewUser},
 };
@@ -46,10 +46,10 @@ async fn realm(db: &Db, id: &str, number: usize) -> RealmId {
 
 /// Takes the pending changes and returns whether one drops all cached users.
 async fn drops_cached_users(db: &Db) -> bool {
-    let (all, _) = changes::list(db, &changes::Cursor::default(), 1_000).await.expect("reads");
+    let (all, _) = changes::list(db, &changes::ChangeCursor::default(), 1_000).await.expect("reads");
     let all: Vec<_> = all.into_iter().map(|row| row.change).collect();
     changes::delete(db, &all).await.expect("deletes");
-    all.iter().any(|change| change.kind == Kind::Whole)
+    all.iter().any(|change| change.kind == ChangeKind::Whole)
 }
 
 #[tokio::test]
@@ -76,18 +76,18 @@ async fn dependent_rows_go_in_batches_that_invalidate_caches_and_can_start_over(
         let (role, group, organization) = ("x".into(), "g".into(), "o".into());
 
         for (owner, table, columns) in [
-            (Owner::Role(&role), "usr_role", "u, 'x'"),
-            (Owner::Group(&group), "usr_grp", "u, CASE WHEN n < 500 THEN 'g' ELSE 'child' END"),
-            (Owner::Client(&client.id), "consent", "u, 'c', '{}', 1"),
-            (Owner::Client(&client.id), "usr_role", "u, 'of-c'"),
-            (Owner::Organization(&organization), "usr_grp", "u, 'of-o'"),
-            (Owner::Organization(&organization), "org_invitation", "u, 'o', u, '', '', 1, '{}'"),
+            (DependentsOwner::Role(&role), "usr_role", "u, 'x'"),
+            (DependentsOwner::Group(&group), "usr_grp", "u, CASE WHEN n < 500 THEN 'g' ELSE 'child' END"),
+            (DependentsOwner::Client(&client.id), "consent", "u, 'c', '{}', 1"),
+            (DependentsOwner::Client(&client.id), "usr_role", "u, 'of-c'"),
+            (DependentsOwner::Organization(&organization), "usr_grp", "u, 'of-o'"),
+            (DependentsOwner::Organization(&organization), "org_invitation", "u, 'o', u, '', '', 1, '{}'"),
         ] {
             insert(db, table, USERS, &format!("'r', {columns}")).await;
             insert(db, table, 3, &format!("'other', {columns}")).await;
             drops_cached_users(db).await;
             let elsewhere = count(db, table, "other").await;
-            let start = &Cursor::default();
+            let start = &DependentsCursor::default();
             let batch =
                 async || db.write(async |tx| dependents::delete_batch(&tx, id, owner, start).await).await;
 
@@ -226,7 +226,7 @@ async fn events_are_counted_by_hour_found_by_id_and_filtered_by_failure() {
             (HOUR + 7, "LOGIN_ERROR"),
             (HOUR + 8, "LOGOUT"),
         ];
-        let stored = kinds.map(|(time, kind)| events::Stored {
+        let stored = kinds.map(|(time, kind)| events::StoredEvent {
             id: time.to_string(),
             event: keyraft_model::Event {
                 time: UnixMs(time),
@@ -252,8 +252,8 @@ async fn events_are_counted_by_hour_found_by_id_and_filtered_by_failure() {
 
         assert_eq!(events::find(db, realm, "7").await.expect("reads").as_ref(), Some(&stored[1]));
         assert_eq!(events::find(db, &"other".into(), "7").await.expect("reads"), None);
-        let filter = events::Filter { only_failures: true, ..Default::default() };
-        let failed = events::list(db, realm, &filter, &events::Cursor::start(false), 9).await.expect("lists");
+        let filter = events::EventFilter { only_failures: true, ..Default::default() };
+        let failed = events::list(db, realm, &filter, &events::EventCursor::start(false), 9).await.expect("lists");
         assert_eq!(failed.0, stored[3..4]);
     }
 }

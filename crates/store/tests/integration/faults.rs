@@ -14,7 +14,7 @@ use std::{
 
 use keyraft_model::{Realm, RealmId, User};
 use keyraft_store::{
-    Db, Error, Isolation, Settings, Tx, UserQuery, data_keys, migrate, realms, server_state, users,
+    Db, Error, Isolation, DbSettings, Tx, UserQuery, data_keys, migrate, realms, server_state, users,
 };
 use sqlx::{Connection as _, PgConnection};
 use tokio::task::JoinSet;
@@ -44,7 +44,7 @@ impl Fixture {
         let (upstream, user, name) = parse_url(&direct.url);
         let proxy = FaultProxy::start(upstream).await.expect("listens");
         let url = format!("postgres://{user}@127.0.0.1:{}/{name}?sslmode=disable", proxy.port());
-        let settings = Settings { max_connections: CONNECTIONS, ..Settings::new(url) };
+        let settings = DbSettings { max_connections: CONNECTIONS, ..DbSettings::new(url) };
         let db = Db::open(&settings, Arc::new(support::Marker)).await.expect("opens");
         Some(Self { db, direct, proxy, realm: realm.id, runs: AtomicUsize::new(0) })
     }
@@ -503,7 +503,7 @@ async fn another_host_takes_over_from_one_that_hangs_or_drains() {
     let (upstream, user, name) = parse_url(&fixture.direct.url);
     let proxies = [&fixture.proxy, &FaultProxy::start(upstream).await.expect("listens")];
     let hosts = proxies.map(|proxy| format!("127.0.0.1:{}", proxy.port())).join(",");
-    let settings = Settings::new(format!("postgres://{user}@{hosts}/{name}?sslmode=disable"));
+    let settings = DbSettings::new(format!("postgres://{user}@{hosts}/{name}?sslmode=disable"));
     let db = Db::open(&settings, Arc::new(support::Marker)).await.expect("opens");
 
     for (round, weather) in [Condition::Silent, Condition::Silent, Condition::Draining, Condition::Draining]

@@ -3,7 +3,7 @@
 use keyraft_model::{RealmId, UnixMs};
 use keyraft_store::{
     migrated_sessions::{self, CHECK_INTERVAL, rows},
-    sessions::{SessionRow, Version},
+    sessions::{SessionRow, RowVersion},
 };
 
 use crate::support;
@@ -21,7 +21,7 @@ async fn keycloaks_id_is_kept_for_one_interval_after_its_session() {
             expires: UnixMs(1),
             doc: Some("doc".into()),
             clients: Vec::new(),
-            version: Version::default(),
+            version: RowVersion::default(),
         }];
         let ids = &[("live", "a"), ("gone", "b"), ("alice", "shared"), ("bob", "shared")];
         db.write(async |tx| rows::put(&tx, live).await).await.expect("writes");

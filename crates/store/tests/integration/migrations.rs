@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use keyraft_store::{Db, Flavor, leases, migrate};
+use keyraft_store::{Db, DbFlavor, leases, migrate};
 use sqlx::{Connection as _, PgConnection};
 
 use crate::fault_proxy::{Condition, FaultProxy};
@@ -49,7 +49,7 @@ async fn migration_works_with_schema_locked_tables() {
     let Some(url) = support::empty_postgres(support::CODE_POINT).await else { return };
     let (db, _proxy) = behind_proxy(&url, Condition::Cockroach).await;
 
-    assert_eq!(db.flavor(), Flavor::Cockroach);
+    assert_eq!(db.flavor(), DbFlavor::Cockroach);
     assert_eq!(migrate::run(&db, "test").await.expect("migrates"), migrate::steps().len());
 }
 

@@ -12,7 +12,7 @@ use std::{
 
 use keyraft_model::RealmId;
 use keyraft_store::{
-    Db, Settings, Source as _, UserQuery, credentials, groups, role_lists, role_lists::RolesOf, roles,
+    Db, DbSettings, ReadSource as _, UserQuery, credentials, groups, role_lists, role_lists::RolesOf, roles,
     statements, users,
 };
 use sqlx::{
@@ -39,7 +39,7 @@ const EXEMPT: [&str; 10] = [
 ];
 
 async fn open(url: &str) -> Db {
-    Db::open(&Settings::new(url), Arc::new(support::Marker)).await.expect("the database opens")
+    Db::open(&DbSettings::new(url), Arc::new(support::Marker)).await.expect("the database opens")
 }
 
 fn user_count() -> i64 {

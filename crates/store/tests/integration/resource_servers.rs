@@ -2,13 +2,13 @@
 
 use keyraft_model::{
     Client, ClientUuid, Realm, RealmId, User,
-    authorization::{Entity, EntityId, Policy, Resource, ResourceServer, Rule},
+    authorization::{AuthorizationEntity, EntityId, Policy, Resource, ResourceServer, Rule},
 };
 use keyraft_store::{
     Db, Error, clients, realms,
     resource_servers::{
-        self as rows, FIRST_REV, Head, Update,
-        cleanups::{self, Deleted},
+        self as rows, FIRST_REV, ResourceServerHead, ResourceServerUpdate,
+        cleanups::{self, DeletedEntity},
         entities,
     },
     users,
@@ -21,8 +21,8 @@ fn ids() -> (RealmId, ClientUuid) {
     ("r".into(), "api".into())
 }
 
-fn resource(id: &str, owner: Option<&str>) -> Entity {
-    Entity::Resource(Resource {
+fn resource(id: &str, owner: Option<&str>) -> AuthorizationEntity {
+    AuthorizationEntity::Resource(Resource {
         id: id.into(),
         name: id.into(),
         owner: owner.map(Into::into),
@@ -31,22 +31,22 @@ fn resource(id: &str, owner: Option<&str>) -> Entity {
 }
 
 /// Inserts the client `api` with a resource server.
-async fn create(db: &Db, epoch: &str, contents: &[Entity]) -> Head {
+async fn create(db: &Db, epoch: &str, contents: &[AuthorizationEntity]) -> ResourceServerHead {
     let (realm, id) = ids();
     let server = ResourceServer { id: id.clone(), ..ResourceServer::default() };
-    let head = Head { server, epoch: epoch.into(), rev: FIRST_REV, is_converted: true };
+    let head = ResourceServerHead { server, epoch: epoch.into(), rev: FIRST_REV, is_converted: true };
     let client = Client { id, client_id: "api".into(), ..Client::default() };
     db.write(async |tx| clients::insert(&tx, &realm, &client).await).await.expect("inserts the client");
     db.write(async |tx| rows::replace(&tx, &realm, &head, contents).await).await.expect("inserts");
     head
 }
 
-async fn update(db: &Db, head: &Head, put: &[Entity], removed: &[EntityId]) -> Result<Head, Error> {
-    let (realm, update) = (ids().0, Update { server: &head.server, put, removed });
+async fn update(db: &Db, head: &ResourceServerHead, put: &[AuthorizationEntity], removed: &[EntityId]) -> Result<ResourceServerHead, Error> {
+    let (realm, update) = (ids().0, ResourceServerUpdate { server: &head.server, put, removed });
     db.write(async |tx| rows::update(&tx, &realm, head, update).await).await
 }
 
-async fn since(db: &Db, rev: i64) -> (Vec<Entity>, Vec<EntityId>) {
+async fn since(db: &Db, rev: i64) -> (Vec<AuthorizationEntity>, Vec<EntityId>) {
     let (realm, client) = ids();
     let read = db.read(async |tx| {
         let mut written = Vec::new();
@@ -82,7 +82,7 @@ async fn deleted_user_and_client_become_cleanups_and_rows_go_with_the_realm() {
     for fresh in support::each().await {
         let (db, (realm, client)) = (&fresh.db, ids());
         let rule = Rule::Client { clients: vec!["named".into()] };
-        let policy = Entity::Policy(Box::new(Policy { id: "p".into(), rule, ..Policy::default() }));
+        let policy = AuthorizationEntity::Policy(Box::new(Policy { id: "p".into(), rule, ..Policy::default() }));
         let head = create(db, "one", &[resource("album", Some("alice")), policy]).await;
         for name in ["alice", "bob"] {
             let user = User { id: name.into(), username: name.into(), ..User::default() };
@@ -94,7 +94,7 @@ async fn deleted_user_and_client_become_cleanups_and_rows_go_with_the_realm() {
         }
 
         let pending = db.read(async |tx| cleanups::pending(&tx, &realm, &client).await).await.expect("reads");
-        assert_eq!(pending, [Deleted::User("alice".into()), Deleted::Client("named".into())]);
+        assert_eq!(pending, [DeletedEntity::User("alice".into()), DeletedEntity::Client("named".into())]);
         assert!(update(db, &head, &[], &[]).await.is_err(), "a writer must apply them first");
 
         let settings = Realm { id: realm.clone(), name: "r".into(), ..Realm::default() };

@@ -375,8 +375,8 @@ async fn deleted_realm_disappears_at_once_and_its_id_is_free_after_the_sweep() {
 }
 
 /// Returns all change rows, read two at a time.
-async fn change_rows(db: &Db) -> Vec<changes::Change> {
-    let (mut found, mut cursor) = (Vec::new(), Some(changes::Cursor::default()));
+async fn change_rows(db: &Db) -> Vec<changes::EntityChange> {
+    let (mut found, mut cursor) = (Vec::new(), Some(changes::ChangeCursor::default()));
     while let Some(after) = cursor {
         let (page, end) = changes::list(db, &after, 2).await.expect("reads");
         found.extend(page.into_iter().map(|row| row.change));
@@ -448,7 +448,7 @@ async fn conflicting_transactions_both_commit() {
 #[tokio::test]
 async fn write_waits_behind_a_long_write() {
     for fresh in support::each().await {
-        let settings = keyraft_store::Settings::new(fresh.url.clone());
+        let settings = keyraft_store::DbSettings::new(fresh.url.clone());
         let db = Db::open(&settings, std::sync::Arc::new(support::Marker)).await.expect("opens");
         let long = || {
             db.write(async |_| {

@@ -4,10 +4,10 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use keyraft_model::UnixMs;
 use keyraft_store::{
-    Db, Error, Settings,
-    realm_migrations::{self, Phase, Run},
+    Db, Error, DbSettings,
+    realm_migrations::{self, MigrationPhase, MigrationRun},
     realms,
-    sessions::{self, Batch, DeliveryRow, FenceRow, Flushed, Page, Reaped, SessionRow, Version},
+    sessions::{self, FlushBatch, DeliveryRow, FenceRow, FlushOutcome, LoadPage, Reaped, SessionRow, RowVersion},
 };
 
 use crate::support;
@@ -15,8 +15,8 @@ use crate::support;
 const NOON: UnixMs = UnixMs(1_800_000_000_000);
 const HOUR: i64 = 3_600_000;
 
-fn at(index: i64) -> Version {
-    Version { epoch: 1, index }
+fn at(index: i64) -> RowVersion {
+    RowVersion { epoch: 1, index }
 }
 
 fn alices(sid: &str, index: i64) -> SessionRow {
@@ -37,9 +37,9 @@ fn ended(sid: &str, index: i64) -> SessionRow {
     SessionRow { doc: None, ..alices(sid, index) }
 }
 
-async fn put(db: &Db, rows: &[SessionRow]) -> Flushed {
+async fn put(db: &Db, rows: &[SessionRow]) -> FlushOutcome {
     let position = rows.iter().map(|row| row.version).max().unwrap_or_default();
-    let batch = Batch { sessions: rows.to_vec(), position, ..Batch::default() };
+    let batch = FlushBatch { sessions: rows.to_vec(), position, ..FlushBatch::default() };
     sessions::flush(db, &batch).await.expect("flushes")
 }
 
@@ -57,7 +57,7 @@ async fn only_a_later_version_replaces_a_row() {
         assert_eq!(doc_of(db, "a").await.as_deref(), Some("a@5"));
         put(db, &[alices("a", 6)]).await;
         assert_eq!(doc_of(db, "a").await.as_deref(), Some("a@6"));
-        put(db, &[SessionRow { version: Version { epoch: 2, index: 1 }, ..alices("a", 1) }]).await;
+        put(db, &[SessionRow { version: RowVersion { epoch: 2, index: 1 }, ..alices("a", 1) }]).await;
         assert_eq!(
             doc_of(db, "a").await.as_deref(),
             Some("a@1"),
@@ -73,10 +73,10 @@ async fn late_write_of_a_deposed_leader_does_not_revive_a_session() {
         put(db, &[alices("a", 5)]).await;
         put(db, &[ended("a", 7)]).await;
 
-        let deposed = Db::open(&Settings::new(&fresh.url), Arc::new(support::Marker)).await.expect("opens");
+        let deposed = Db::open(&DbSettings::new(&fresh.url), Arc::new(support::Marker)).await.expect("opens");
         let late = put(&deposed, &[alices("a", 6)]).await;
 
-        assert_eq!(late, Flushed::Done, "the late leader learns nothing");
+        assert_eq!(late, FlushOutcome::Done, "the late leader learns nothing");
         assert_eq!(doc_of(db, "a").await, None);
         assert_eq!(
             sessions::position(db).await.expect("reads"),
@@ -96,7 +96,7 @@ async fn batch_of_any_size_is_written_completely() {
             put(db, &rows).await;
         }
 
-        let page = Page { after: (String::new(), "500/".into()), limit: 1_000 };
+        let page = LoadPage { after: (String::new(), "500/".into()), limit: 1_000 };
         let found = sessions::list_of_client(db, &"lab".into(), &"shop".into(), false, NOON, &page)
             .await
             .expect("reads");
@@ -121,10 +121,10 @@ async fn flush_detects_a_database_that_is_behind_before_writing() {
         put(db, &[alices("a", 5)]).await;
 
         let batch =
-            Batch { sessions: vec![alices("b", 10)], position: at(10), flushed: at(9), ..Batch::default() };
+            FlushBatch { sessions: vec![alices("b", 10)], position: at(10), flushed: at(9), ..FlushBatch::default() };
         let flushed = sessions::flush(db, &batch).await.expect("runs");
 
-        assert_eq!(flushed, Flushed::Behind(at(5)));
+        assert_eq!(flushed, FlushOutcome::Behind(at(5)));
         assert_eq!(sessions::find(db, "b", false).await.expect("reads"), None);
         assert_eq!(sessions::position(db).await.expect("reads"), Some(at(5)));
     }
@@ -141,12 +141,12 @@ async fn session_lists_contain_live_sessions_and_resume_after_a_page() {
         let (lab, alice) = ("lab".into(), "alice".into());
 
         let of_alice = sessions::list_of_user(db, &lab, &alice, false, NOON, "", 10).await.expect("reads");
-        let first = Page { limit: 2, ..Page::default() };
+        let first = LoadPage { limit: 2, ..LoadPage::default() };
         let of_realm = sessions::list_of_realm(db, &lab, false, NOON, &first).await.expect("reads");
         let last = of_realm.last().expect("is full");
-        let next = Page { after: (last.user.to_string(), last.sid.clone()), limit: 2 };
+        let next = LoadPage { after: (last.user.to_string(), last.sid.clone()), limit: 2 };
         let rest = sessions::list_of_realm(db, &lab, false, NOON, &next).await.expect("reads");
-        let first = Page { limit: 9, ..Page::default() };
+        let first = LoadPage { limit: 9, ..LoadPage::default() };
         let at_blog =
             sessions::list_of_client(db, &lab, &"blog".into(), false, NOON, &first).await.expect("reads");
 
@@ -170,7 +170,7 @@ async fn reaper_keeps_extended_rows_and_waits_a_minute() {
 
         assert_eq!((early.sessions, late.sessions), (0, 2));
         assert!(sessions::find(db, "used", false).await.expect("reads").is_some());
-        let first = Page { limit: 9, ..Page::default() };
+        let first = LoadPage { limit: 9, ..LoadPage::default() };
         let at_shop = sessions::list_of_client(db, &"lab".into(), &"shop".into(), false, NOON, &first)
             .await
             .expect("reads");
@@ -190,11 +190,11 @@ async fn fence_is_kept_while_it_applies_to_a_row() {
             at: UnixMs(NOON.0 + index),
             version: at(index),
         };
-        let batch = Batch {
+        let batch = FlushBatch {
             fences: vec![fence(Some("alice"), 2), fence(Some("bob"), 3), fence(None, 4)],
             sessions: vec![alices("a", 1)],
             position: at(4),
-            ..Batch::default()
+            ..FlushBatch::default()
         };
         sessions::flush(db, &batch).await.expect("flushes");
         let (lab, alice) = ("lab".into(), "alice".into());
@@ -224,7 +224,7 @@ async fn logout_notification_is_listed_until_it_is_settled() {
             doc: doc.map(Into::into),
             version: at(index),
         };
-        let batch = |deliveries: Vec<DeliveryRow>| Batch { deliveries, position: at(9), ..Batch::default() };
+        let batch = |deliveries: Vec<DeliveryRow>| FlushBatch { deliveries, position: at(9), ..FlushBatch::default() };
         let both = batch(vec![notice("1", Some("x"), 1), notice("2", Some("y"), 2)]);
         sessions::flush(db, &both).await.expect("flushes");
         sessions::flush(db, &batch(vec![notice("1", None, 3)])).await.expect("flushes");
@@ -262,7 +262,7 @@ async fn last_sign_in_only_moves_forward_and_is_deleted_with_its_realm() {
             all("lab", earlier),
             all("lab/2", NOON),
         ] {
-            sessions::flush(db, &Batch { sign_ins, ..Batch::default() }).await.expect("flushes");
+            sessions::flush(db, &FlushBatch { sign_ins, ..FlushBatch::default() }).await.expect("flushes");
         }
         assert_eq!(times("lab").await, [later; 31]);
 
@@ -292,8 +292,8 @@ async fn ended_session_counts_as_a_sign_in_only_if_it_was_never_flushed() {
     }
 }
 
-fn run(id: &str) -> Run {
-    Run { id: id.into(), realm: "lab".into(), name: "lab".into(), is_final: false }
+fn run(id: &str) -> MigrationRun {
+    MigrationRun { id: id.into(), realm: "lab".into(), name: "lab".into(), is_final: false }
 }
 
 #[tokio::test]
@@ -311,8 +311,8 @@ async fn migration_drops_flushed_rows_up_to_the_reload_of_its_realm() {
             };
             let rows = vec![alices("a", index), SessionRow { realm: "other".into(), ..alices("b", index) }];
             let batch =
-                Batch { fences: vec![fence], sessions: rows, position: at(index), ..Batch::default() };
-            assert_eq!(sessions::flush(db, &batch).await.expect("flushes"), Flushed::Done);
+                FlushBatch { fences: vec![fence], sessions: rows, position: at(index), ..FlushBatch::default() };
+            assert_eq!(sessions::flush(db, &batch).await.expect("flushes"), FlushOutcome::Done);
             assert_eq!(doc_of(db, "b").await, Some(format!("b@{index}")));
             let fences = sessions::fences_over(db, &run.realm, &"alice".into()).await.expect("reads");
             (sessions::find(db, "a", false).await.expect("reads").is_some(), fences.len())
@@ -352,24 +352,24 @@ async fn migration_drops_the_rows_of_a_flush_that_was_under_way() {
 #[tokio::test]
 async fn migration_state_follows_only_the_last_run_and_goes_with_its_realm() {
     for fresh in support::each().await {
-        let (db, old, new) = (&fresh.db, &run("old"), &Run { is_final: true, ..run("new") });
+        let (db, old, new) = (&fresh.db, &run("old"), &MigrationRun { is_final: true, ..run("new") });
         let state = async || {
             let found = realm_migrations::find(db, &new.realm).await.expect("reads");
             found.map(|found| (found.phase, found.is_complete()))
         };
         let open =
-            async |run: &Run| realm_migrations::open(db, &run.realm, &run.id, at(7)).await.expect("answers");
+            async |run: &MigrationRun| realm_migrations::open(db, &run.realm, &run.id, at(7)).await.expect("answers");
         realm_migrations::begin(db, old).await.expect("begins");
         realm_migrations::begin(db, new).await.expect("begins");
 
         assert!(matches!(realm_migrations::finish(db, old).await, Err(Error::Conflict { .. })));
         open(new).await;
-        assert_eq!(state().await, Some((Phase::Writing, false)));
+        assert_eq!(state().await, Some((MigrationPhase::Writing, false)));
         realm_migrations::finish(db, new).await.expect("finishes");
         open(old).await;
-        assert_eq!(state().await, Some((Phase::Written, true)));
+        assert_eq!(state().await, Some((MigrationPhase::Written, true)));
         open(new).await;
-        assert_eq!(state().await, Some((Phase::Open { epoch: 1 }, true)));
+        assert_eq!(state().await, Some((MigrationPhase::Open { epoch: 1 }, true)));
 
         db.write(async |tx| realms::delete(&tx, &new.realm).await).await.expect("deletes");
         assert_eq!(state().await, None);

@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use keyraft_store::{Db, SealError, Sealer, Settings, migrate};
+use keyraft_store::{Db, SealError, Sealer, DbSettings, migrate};
 use sqlx::{Connection, PgConnection};
 
 /// A sealer that labels values with their location instead of encrypting them, so that tests can see both.
@@ -115,7 +115,7 @@ async fn create_database(url: &str, options: &str) -> String {
 
 /// Connects without migrating.
 pub(crate) async fn connect(url: &str) -> Db {
-    let mut settings = Settings::new(url);
+    let mut settings = DbSettings::new(url);
     settings.acquire_timeout = Duration::from_secs(20);
     Db::open(&settings, Arc::new(Marker)).await.expect("the database opens")
 }

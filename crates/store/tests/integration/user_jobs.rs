@@ -3,35 +3,35 @@
 use keyraft_model::UnixMs;
 use keyraft_store::{
     Db,
-    user_jobs::{self, JobState, Key, Lease, Record, rows},
+    user_jobs::{self, JobState, UserJobKey, UserJobLease, UserJobRecord, rows},
 };
 
 use crate::support;
 
-async fn running(db: &Db, id: &str) -> Key {
+async fn running(db: &Db, id: &str) -> UserJobKey {
     let (key, (author, time, due, doc, progress)) =
-        (Key { realm: "r".into(), id: id.into() }, Default::default());
-    let record = Record { key, state: Some(JobState::Running), author, time, due, doc, progress };
+        (UserJobKey { realm: "r".into(), id: id.into() }, Default::default());
+    let record = UserJobRecord { key, state: Some(JobState::Running), author, time, due, doc, progress };
     db.write(async |tx| user_jobs::put(&tx, &record).await).await.expect("inserts");
     record.key
 }
 
 /// Claims a job for 10 ms.
-async fn claim(db: &Db, key: &Key, now: i64) -> Option<Lease> {
-    let lease = Lease { key: key.clone(), holder: format!("since {now}") };
+async fn claim(db: &Db, key: &UserJobKey, now: i64) -> Option<UserJobLease> {
+    let lease = UserJobLease { key: key.clone(), holder: format!("since {now}") };
     let claimed =
         db.write(async |tx| user_jobs::claim(&tx, &lease, UnixMs(now), UnixMs(now + 10)).await).await;
     claimed.expect("claims").map(|_| lease)
 }
 
 /// Stores results that name their holder.
-async fn advance(db: &Db, lease: &Lease, number: u32) -> bool {
+async fn advance(db: &Db, lease: &UserJobLease, number: u32) -> bool {
     let result = |position| rows::StoredResult { position, outcome: "done", doc: lease.holder.clone() };
     let results: Vec<_> = (0..number).map(result).collect();
     db.write(async |tx| user_jobs::advance(&tx, lease, "", &results).await).await.expect("writes")
 }
 
-async fn results(db: &Db, key: &Key) -> Vec<String> {
+async fn results(db: &Db, key: &UserJobKey) -> Vec<String> {
     rows::results(db, key, u32::MAX, None, 0, 10_000).await.expect("reads")
 }
 

@@ -3,7 +3,7 @@
 use keyraft_model::{RealmId, UnixMs};
 use keyraft_store::{
     Error,
-    workflows::runs::{self, Run},
+    workflows::runs::{self, WorkflowRun},
 };
 
 use crate::support;
@@ -12,7 +12,7 @@ use crate::support;
 async fn workflow_run_is_claimed_by_one_of_several_transactions() {
     for fresh in support::each().await {
         let (db, realm) = (&fresh.db, &RealmId::from("r"));
-        let run = &Run::waiting("w".into(), "ada".into(), "s".into(), UnixMs(2), UnixMs(1));
+        let run = &WorkflowRun::waiting("w".into(), "ada".into(), "s".into(), UnixMs(2), UnixMs(1));
         let next = &[run.renewed()];
         db.write(async |tx| runs::put(&tx, realm, run).await).await.expect("inserts");
         let advance = async || {

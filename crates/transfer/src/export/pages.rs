@@ -16,7 +16,7 @@ const PAGE: i64 = 500;
 
 /// A cursor over one list of a realm's representation.
 #[derive(Debug)]
-pub struct Pages<'a> {
+pub struct ExportPages<'a> {
     realm: &'a RealmId,
     labels: Labels<'a>,
     /// The organization whose members are read; `None` for the realm's users.
@@ -25,7 +25,7 @@ pub struct Pages<'a> {
     after: String,
 }
 
-impl<'a> Pages<'a> {
+impl<'a> ExportPages<'a> {
     /// A cursor over the users of a realm, ordered by username.
     pub fn of(data: &'a RealmData) -> Self {
         Self {

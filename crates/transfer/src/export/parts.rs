@@ -22,7 +22,7 @@ use keyraft_realm::{
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::{Labels, Options, Secrets, object};
+use super::{Labels, ExportOptions, Secrets, object};
 use crate::realm_data::RealmData;
 
 /// The configuration keys that are derived from a generated key.
@@ -31,7 +31,7 @@ const KEY_DERIVED: [&str; 3] = ["certificate", "kid", "keyUse"];
 /// Deeper trees are truncated, so that a corrupt row cannot cause an endless loop.
 const MAX_DEPTH: usize = 64;
 
-pub(super) fn settings(data: &RealmData, options: Options) -> Result<JsonObject, Error> {
+pub(super) fn settings(data: &RealmData, options: ExportOptions) -> Result<JsonObject, Error> {
     let mut realm = data.parts.realm.clone();
     let clients = data.clients.iter().map(|entry| &entry.client).filter(|_| options.clients);
     let used = keyraft_realm::branding::used_images(&data.parts.realm, clients.clone());

@@ -10,7 +10,7 @@ use keyraft_model::{
     setting::{broker_config, directory_config, key_config},
 };
 use keyraft_realm::{
-    endpoints::{Endpoint as _, attributes::prefix_of},
+    endpoints::{SignedEndpoint as _, attributes::prefix_of},
     hooks::Hook,
     provisioning,
     webhooks::Webhook,

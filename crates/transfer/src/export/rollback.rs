@@ -15,14 +15,14 @@ use keyraft_store::Db;
 use serde_json::Value;
 
 use super::{
-    Options,
+    ExportOptions,
     protections::{Configured, is_own_protection, report},
 };
 use crate::{import::few, realm_data::RealmData};
 
 /// A release to roll back to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Release {
+pub enum RollbackRelease {
     /// Release 0.2.0.
     Previous,
     /// A release with storage format 6. Those with the formats 7 and 8 lose no more than it does.
@@ -66,7 +66,7 @@ const ADDED_BY_PREVIOUS: &[&str] = &[
     "keyraft.userStore.hook",
 ];
 
-impl Release {
+impl RollbackRelease {
     fn knows(self, name: &str) -> bool {
         let added = if self == Self::Previous { ADDED_BY_PREVIOUS } else { &[] };
         let mut known = KNOWN_TO_OLDER.iter().chain(added);
@@ -78,9 +78,9 @@ impl Release {
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn lost_protections(store: &Db, realm: &str, release: Release) -> Result<Vec<String>, Error> {
+pub async fn lost_protections(store: &Db, realm: &str, release: RollbackRelease) -> Result<Vec<String>, Error> {
     let Some(data) = super::read_without_users(store, realm).await? else { return Ok(Vec::new()) };
-    let realm = super::representation(&data, Options { users: false, ..Options::BACKUP })?;
+    let realm = super::representation(&data, ExportOptions { users: false, ..ExportOptions::BACKUP })?;
     let mut lost = report(&realm, &|part| match part {
         Configured::Setting(END_SESSIONS) => Some(format!("ignores {END_SESSIONS} in a workflow's step")),
         // A waiver protects nothing.
@@ -108,7 +108,7 @@ pub async fn lost_protections(store: &Db, realm: &str, release: Release) -> Resu
         _ => None,
     });
     lost.extend(without_a_new_key(&data));
-    if release == Release::Older {
+    if release == RollbackRelease::Older {
         lost.extend(literal_secrets(&realm));
     }
     Ok(lost)

@@ -5,7 +5,7 @@ use keyraft_model::{Consent, Credential, credential_type};
 use keyraft_realm::representation::user::{ExportedConsent, ExportedUserDetails, UserRepresentation};
 use serde_json::{Value, json};
 
-use super::{Labels, Options, object};
+use super::{Labels, ExportOptions, object};
 use crate::realm_data::{RealmData, UserData};
 
 pub(super) fn user(data: &UserData, labels: &Labels<'_>) -> Result<Value, Error> {
@@ -15,7 +15,7 @@ pub(super) fn user(data: &UserData, labels: &Labels<'_>) -> Result<Value, Error>
 }
 
 /// Returns the service accounts if clients are exported, with roles and groups only if those are exported too.
-pub(super) fn accounts(data: &RealmData, labels: &Labels<'_>, options: Options) -> Vec<Value> {
+pub(super) fn accounts(data: &RealmData, labels: &Labels<'_>, options: ExportOptions) -> Vec<Value> {
     let is_account = |person: &&UserData| options.clients && person.user.service_account_client.is_some();
     let accounts = data.users.iter().filter(is_account).map(|person| {
         let mut shown = without_credentials(person, labels);

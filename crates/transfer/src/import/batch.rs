@@ -7,34 +7,34 @@ use keyraft_realm::admin_roles::MASTER;
 use keyraft_store::{Db, Isolation, realms};
 
 use super::{
-    IfRealmExists, Prepared, Progress, Report, files::Source, prepare, purge_deleted_realm, users, write,
+    IfRealmExists, Prepared, TransferProgress, ImportReport, files::ImportSource, prepare, purge_deleted_realm, users, write,
 };
 use crate::realm_data::RealmData;
 
 /// Realms that are checked and built, apart from their streamed users, and of which nothing is written yet.
 #[derive(Debug)]
-pub struct Batch<'a> {
+pub struct ImportBatch<'a> {
     /// The hasher for the passwords of streamed users.
     hasher: &'a Hasher,
     /// Each realm, or the report that it is skipped.
-    realms: Vec<Result<Prepared, Report>>,
+    realms: Vec<Result<Prepared, ImportReport>>,
     /// A new `master` to write first, if there is none and the batch brings none.
     pub(crate) fresh_master: Option<RealmData>,
-    /// The value for [`Imported::has_first_admin`].
+    /// The value for [`ImportedBatch::has_first_admin`].
     pub(crate) has_first_admin: bool,
     if_exists: IfRealmExists,
 }
 
 /// The result of a batch.
 #[derive(Debug)]
-pub struct Imported {
+pub struct ImportedBatch {
     /// One report per realm, in input order.
-    pub reports: Vec<Report>,
+    pub reports: Vec<ImportReport>,
     /// Whether `master` was written for the bootstrap administrator, even if none is configured.
     pub has_first_admin: bool,
 }
 
-impl<'a> Batch<'a> {
+impl<'a> ImportBatch<'a> {
     /// Builds the realms that are to be written.
     ///
     /// # Errors
@@ -42,17 +42,17 @@ impl<'a> Batch<'a> {
     pub async fn prepare(
         store: &Db,
         hasher: &'a Hasher,
-        representation: Vec<impl Into<Source>>,
+        representation: Vec<impl Into<ImportSource>>,
         if_exists: IfRealmExists,
         now: UnixMs,
-        progress: &Progress,
+        progress: &TransferProgress,
     ) -> Result<Self, Error> {
         let mut realms = Vec::with_capacity(representation.len());
         for source in representation {
-            let mut source: Source = source.into();
+            let mut source: ImportSource = source.into();
             let name = source.name().unwrap_or_default();
             match (exists(store, name).await?, if_exists) {
-                (true, IfRealmExists::Skip) => realms.push(Err(Report::skipped(name))),
+                (true, IfRealmExists::Skip) => realms.push(Err(ImportReport::skipped(name))),
                 (true, IfRealmExists::Refuse) => {
                     return Err(Error::Conflict { what: Conflict::Realm, name: name.to_owned() });
                 }
@@ -83,13 +83,13 @@ impl<'a> Batch<'a> {
     /// # Errors
     /// [`Error::Conflict`] if an id or a name is taken; [`Error::Invalid`] for an invalid streamed user;
     /// [`Error::Unavailable`].
-    pub async fn write(mut self, store: &Db, progress: &Progress) -> Result<Imported, Error> {
+    pub async fn write(mut self, store: &Db, progress: &TransferProgress) -> Result<ImportedBatch, Error> {
         for prepared in self.realms.iter().flatten() {
             purge_deleted_realm(store, prepared).await?;
         }
         loop {
             match self.write_once(store, progress).await {
-                Ok(reports) => return Ok(Imported { reports, has_first_admin: self.has_first_admin }),
+                Ok(reports) => return Ok(ImportedBatch { reports, has_first_admin: self.has_first_admin }),
                 Err(Error::Conflict { .. }) => {}
                 Err(error) => return Err(error),
             }
@@ -101,7 +101,7 @@ impl<'a> Batch<'a> {
         }
     }
 
-    async fn write_once(&self, store: &Db, progress: &Progress) -> Result<Vec<Report>, Error> {
+    async fn write_once(&self, store: &Db, progress: &TransferProgress) -> Result<Vec<ImportReport>, Error> {
         // Concurrent writes to a realm that is being replaced must not survive in the new one.
         let isolation = if self.if_exists == IfRealmExists::Replace {
             Isolation::Serializable
@@ -112,7 +112,7 @@ impl<'a> Batch<'a> {
             .write_long(isolation, async |tx| {
                 progress.begin_writing();
                 if let Some(master) = &self.fresh_master {
-                    master.insert(&tx, &Progress::default()).await?;
+                    master.insert(&tx, &TransferProgress::default()).await?;
                 }
                 let mut reports = Vec::new();
                 for realm in &self.realms {
@@ -120,7 +120,7 @@ impl<'a> Batch<'a> {
                         Err(skipped) => skipped.clone(),
                         Ok(prepared) => {
                             let outcome = write(&tx, prepared, self.if_exists, progress).await?;
-                            let mut report = Report { outcome, ..prepared.report.clone() };
+                            let mut report = ImportReport { outcome, ..prepared.report.clone() };
                             if let Some(stream) = &prepared.stream {
                                 let findings =
                                     stream.write(&tx, &prepared.data, self.hasher, progress).await?;
@@ -152,7 +152,7 @@ impl<'a> Batch<'a> {
                 && exists(store, &report.realm).await?
             {
                 self.has_first_admin &= report.realm != MASTER;
-                *realm = Err(Report::skipped(&report.realm));
+                *realm = Err(ImportReport::skipped(&report.realm));
                 skipped_any = true;
             }
         }

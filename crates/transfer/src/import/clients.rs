@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     Error,
-    identity::new_client::{Origin, RealmScopes, new_client},
+    identity::new_client::{ClientOrigin, RealmScopes, new_client},
 };
 use keyraft_management::clients::{access, authorization, check_imported_urls, saml};
 use keyraft_model::{Client, ClientUuid, HasSettings as _, JsonObject, UnixMs, client_attribute};
@@ -77,7 +77,7 @@ fn client(
         }
     }
     resolve_flow_overrides(&mut representation, path, names);
-    let mut client = new_client(Origin::Import, representation, realm, now, |mut fields| {
+    let mut client = new_client(ClientOrigin::Import, representation, realm, now, |mut fields| {
         let default_client_scopes = take_named(&mut fields, DEFAULT_SCOPES, path, names)?;
         let optional_client_scopes = take_named(&mut fields, OPTIONAL_SCOPES, path, names)?;
         Ok(Client { default_client_scopes, optional_client_scopes, ..entity(fields, path)? })

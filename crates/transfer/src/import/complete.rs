@@ -22,7 +22,7 @@ mod version;
 
 pub(super) use legacy::action_name;
 pub(super) use migrations::is_old_admin_client;
-pub use version::{NotAVersion, Version};
+pub use version::{NotAVersion, KeycloakVersion};
 
 /// The findings of [`realm`].
 #[derive(Debug, Default)]
@@ -47,7 +47,7 @@ pub fn realm(representation: &mut Representation) -> Result<Completion, Error> {
     let mut completion =
         Completion { contradicting: aliases::apply(representation, None)?, ..Completion::default() };
     let stated = edit::text(representation, "keycloakVersion");
-    let version = stated.and_then(|stated| stated.parse::<Version>().ok());
+    let version = stated.and_then(|stated| stated.parse::<KeycloakVersion>().ok());
     if let (Some(stated), None) = (stated, version) {
         completion.ignored.push(format!("keycloakVersion {stated:?} is not a version; nothing was migrated"));
     }
@@ -56,7 +56,7 @@ pub fn realm(representation: &mut Representation) -> Result<Completion, Error> {
     components::realm_key(representation);
     completion.lacks_keys = realm_defaults::lacks_keys(representation);
     // An export of this release must import unchanged, and what it omits means the same.
-    let is_older = version.is_none_or(|version| version < Version::current());
+    let is_older = version.is_none_or(|version| version < KeycloakVersion::current());
     if is_older {
         implied::before_completion(representation);
     }
@@ -79,7 +79,7 @@ pub fn realm(representation: &mut Representation) -> Result<Completion, Error> {
 /// Migrates the export of a realm that was stored unmigrated, and returns a line for each change.
 ///
 /// Without a version, the migrations run whose effect is missing from the realm.
-pub(super) fn stored_realm(export: &mut Representation, version: Option<Version>) -> Vec<String> {
+pub(super) fn stored_realm(export: &mut Representation, version: Option<KeycloakVersion>) -> Vec<String> {
     let mut migrated = convert_stored(export);
     migrated.extend(migrations::of_stored_realm(export, version));
     migrated

@@ -31,13 +31,13 @@ use self::{
     input::{Input, of_file},
     split::Document,
 };
-use super::{Progress, shape::invalid_at};
+use super::{TransferProgress, shape::invalid_at};
 use crate::realm_data::Representation;
 
 pub(super) use authors::{Author, is_export};
 pub(super) use placeholders::is_variable;
 pub use placeholders::{Placeholders, escape_placeholders};
-pub use source::Source;
+pub use source::ImportSource;
 pub(super) use source::{Item, Section};
 
 pub use keyraft_realm::representation::json::without_bom;
@@ -55,8 +55,8 @@ const PRELOADED: (usize, u64) = (2_000, 4 << 20);
 /// # Errors
 /// [`Error::Invalid`] with the file, line, JSON path and cause.
 pub fn read(path: &Path, placeholders: Option<&Placeholders>) -> Result<Vec<Representation>, Error> {
-    let whole = |mut source: Source| source.load_all(false).map(|()| source.representation);
-    sources(path, placeholders, &Progress::default())?.into_iter().map(whole).collect()
+    let whole = |mut source: ImportSource| source.load_all(false).map(|()| source.representation);
+    sources(path, placeholders, &TransferProgress::default())?.into_iter().map(whole).collect()
 }
 
 /// As [`read`], but leaves the users of large realms in their files, from which the import streams them.
@@ -66,8 +66,8 @@ pub fn read(path: &Path, placeholders: Option<&Placeholders>) -> Result<Vec<Repr
 pub fn open(
     path: &Path,
     placeholders: Option<&Placeholders>,
-    progress: &Progress,
-) -> Result<Vec<Source>, Error> {
+    progress: &TransferProgress,
+) -> Result<Vec<ImportSource>, Error> {
     let mut sources = sources(path, placeholders, progress)?;
     let mut room = PRELOADED;
     for source in &mut sources {
@@ -85,8 +85,8 @@ pub fn open(
 fn sources(
     path: &Path,
     placeholders: Option<&Placeholders>,
-    progress: &Progress,
-) -> Result<Vec<Source>, Error> {
+    progress: &TransferProgress,
+) -> Result<Vec<ImportSource>, Error> {
     let is_folder = path.is_dir();
     let paths = if is_folder { list(path)? } else { vec![path.to_owned()] };
     let (users_files, realm_files): (Vec<_>, Vec<_>) =
@@ -94,7 +94,7 @@ fn sources(
     let placeholders = placeholders.cloned().map(Arc::new);
     let mut sources = realms(&realm_files, is_folder, placeholders.as_ref(), progress)?;
     let mut seen = HashSet::new();
-    for name in sources.iter().filter_map(Source::name) {
+    for name in sources.iter().filter_map(ImportSource::name) {
         // Only the file name distinguishes it from a realm with nothing but users, which would replace the existing
         // realm.
         if realm_of_users(path) == Some(name) {
@@ -124,8 +124,8 @@ fn realms(
     paths: &[PathBuf],
     in_folder: bool,
     placeholders: Option<&Arc<Placeholders>>,
-    progress: &Progress,
-) -> Result<Vec<Source>, Error> {
+    progress: &TransferProgress,
+) -> Result<Vec<ImportSource>, Error> {
     let (mut sources, mut manifests) = (Vec::new(), Vec::new());
     for path in paths {
         for document in documents(path, progress)?.into_iter().map(Arc::new) {
@@ -136,7 +136,7 @@ fn realms(
                 let place = document.input.place(document.line(0), &document.root);
                 tracing::warn!("{place}: skipped, because it has no field \"realm\"");
             } else {
-                sources.push(Source::read(&document, String::new(), placeholders)?);
+                sources.push(ImportSource::read(&document, String::new(), placeholders)?);
             }
         }
     }
@@ -152,7 +152,7 @@ fn realms(
                 return Err(invalid_at(&place, "expected a realm"));
             }
             let own = placeholders.map(|values| Arc::new(kubernetes::placeholders(values, import, &secrets)));
-            sources.push(Source::read(document, inner, own.as_ref())?);
+            sources.push(ImportSource::read(document, inner, own.as_ref())?);
         }
     }
     Ok(sources)
@@ -160,20 +160,20 @@ fn realms(
 
 /// Reads a document as it is written, to find out what kind it is.
 fn outline(document: &Document) -> Result<Value, Error> {
-    file::read(&document.text, 0, &Shape::Any, file::Dialect::default()).map_err(|fault| {
+    file::read(&document.text, 0, &Shape::Any, file::JsonDialect::default()).map_err(|fault| {
         let path = file::path(&document.root, &fault.path);
         invalid_at(&document.input.place(document.line(fault.at), &path), &fault.cause)
     })
 }
 
-fn documents(path: &Path, progress: &Progress) -> Result<Vec<Document>, Error> {
+fn documents(path: &Path, progress: &TransferProgress) -> Result<Vec<Document>, Error> {
     let input = Arc::new(Input::new(path)?);
     if !is_yaml(&input).map_err(|error| input.failed(&error))? {
         return split::documents(&input, 1, progress);
     }
     let text = input.open(0).and_then(|reader| input::read_at_most(reader, MAX_YAML_SIZE));
     let mut documents = Vec::new();
-    let converted = yaml::to_json(&text.map_err(|error| input.failed(&error))?, yaml::Source::File);
+    let converted = yaml::to_json(&text.map_err(|error| input.failed(&error))?, yaml::YamlSource::File);
     let converted = converted.map_err(|fault| match fault.line {
         Some(line) => invalid_at(&format!("{}, line {line}", path.display()), &fault.cause),
         None => of_file(path, &fault.cause),

@@ -1,7 +1,7 @@
 //! Finds the `${NAME}` placeholders that were not substituted, for the report.
 
 use keyraft_model::JsonObject;
-use keyraft_realm::representation::json::file::{self, Step};
+use keyraft_realm::representation::json::file::{self, PathStep};
 use serde_json::Value;
 
 use super::files::{Author, is_export, is_variable};
@@ -16,19 +16,19 @@ pub(super) fn in_user(user: &JsonObject, root: &str, of_export: bool) -> Vec<Str
     remaining(user, root, |path| !of_export || Author::in_user(user, path).is_trusted())
 }
 
-fn remaining(object: &JsonObject, root: &str, is_listed: impl Fn(&[Step]) -> bool) -> Vec<String> {
+fn remaining(object: &JsonObject, root: &str, is_listed: impl Fn(&[PathStep]) -> bool) -> Vec<String> {
     let listed = in_fields(object).into_iter().filter(|(path, _)| is_listed(path));
     listed.map(|(path, name)| format!("{}: ${{{name}}}", file::path(root, &path))).collect()
 }
 
 /// Paths, each with the name of its first variable.
-type Found<'a> = Vec<(Vec<Step>, &'a str)>;
+type Found<'a> = Vec<(Vec<PathStep>, &'a str)>;
 
 fn in_fields(object: &JsonObject) -> Found<'_> {
-    object.iter().flat_map(|(name, value)| below(value, || Step::Field(name.clone()))).collect()
+    object.iter().flat_map(|(name, value)| below(value, || PathStep::Field(name.clone()))).collect()
 }
 
-fn below(value: &Value, step: impl Fn() -> Step) -> Found<'_> {
+fn below(value: &Value, step: impl Fn() -> PathStep) -> Found<'_> {
     let mut found = in_value(value);
     for (path, _) in &mut found {
         path.insert(0, step());
@@ -44,7 +44,7 @@ fn in_value(value: &Value) -> Found<'_> {
             names.find(|name| is_variable(name)).map(|name| (Vec::new(), name)).into_iter().collect()
         }
         Value::Array(items) => {
-            items.iter().enumerate().flat_map(|(index, item)| below(item, || Step::Index(index))).collect()
+            items.iter().enumerate().flat_map(|(index, item)| below(item, || PathStep::Index(index))).collect()
         }
         Value::Object(object) => in_fields(object),
         _ => Vec::new(),

@@ -11,10 +11,10 @@ mod write;
 
 use keyraft_core::{
     Error, RealmView,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
 use keyraft_model::{
-    Client, ClientUuid, Conflict, Group, IdentityProvider, IdentityProviderMapper, JsonObject, Operation,
+    Client, ClientUuid, Conflict, Group, IdentityProvider, IdentityProviderMapper, JsonObject, OperationType,
     ResourceType, Role, RoleId, UserId, secrets::MASKED,
 };
 use keyraft_realm::{
@@ -24,7 +24,7 @@ use keyraft_realm::{
 };
 use serde_json::Value;
 
-use super::{Progress, hash_passwords, masked};
+use super::{TransferProgress, hash_passwords, masked};
 use crate::{Transfer, realm_data::UserData};
 
 /// A `PartialImportRepresentation`: clients, roles, groups, users and identity providers, as in an export file.
@@ -38,7 +38,7 @@ impl PartialImport {
     ///
     /// # Errors
     /// The first fault. Its position does not refer to `bytes`.
-    pub fn read(bytes: &[u8]) -> Result<Self, json::Fault> {
+    pub fn read(bytes: &[u8]) -> Result<Self, json::JsonFault> {
         let read = json::object(bytes, "{*}")?;
         let mut representation = JsonObject::new();
         for (name, class) in [
@@ -52,7 +52,7 @@ impl PartialImport {
         ] {
             let Some(value) = read.get(name).filter(|value| !value.is_null()) else { continue };
             let fits = json::value(value.to_string().as_bytes(), class).map_err(|fault| match fault {
-                json::Fault::Broken | json::Fault::Empty => json::Fault::Mismatch,
+                json::JsonFault::Broken | json::JsonFault::Empty => json::JsonFault::Mismatch,
                 other => other,
             })?;
             representation.insert(name.to_owned(), fits);
@@ -86,7 +86,7 @@ impl IfExists {
 
 /// The action taken for one entity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Action {
+pub enum ImportAction {
     /// It was created.
     Added,
     /// It was replaced.
@@ -99,7 +99,7 @@ pub enum Action {
 #[derive(Clone)]
 pub struct ImportResult {
     /// The action taken.
-    pub action: Action,
+    pub action: ImportAction,
     /// Keycloak's resource type, such as `USER`.
     pub kind: &'static str,
     /// Its name.
@@ -173,7 +173,7 @@ impl Transfer<'_> {
         document: &PartialImport,
         if_exists: IfExists,
     ) -> Result<Vec<ImportResult>, Error> {
-        actor.require(view, Permission::ManageRealm, Resource::Realm)?;
+        actor.require(view, Permission::ManageRealm, AdminResource::Realm)?;
         let now = self.sessions.view().await?.now();
         let all_clients = keyraft_store::clients::list(&self.store, &view.id, None, 0, None).await?;
         let client_id_of: Vec<(String, ClientUuid)> =
@@ -192,12 +192,12 @@ impl Transfer<'_> {
         self.check_grants(view, &built, &client_id_of, actor).await?;
         self.check_setting_names(view, &built).await?;
         let policy = view.password_policy.as_deref();
-        hash_passwords(&self.hasher, policy, &mut built.users, now, &Progress::default()).await?;
+        hash_passwords(&self.hasher, policy, &mut built.users, now, &TransferProgress::default()).await?;
         let chosen_ids =
             plan.users.iter().filter_map(|planned| text(&planned.input, "id")).map(UserId::from).collect();
         self.end_orphaned_sessions(view, chosen_ids).await?;
         let done = results(&plan, &built, &client_id_of);
-        let audit = actor.audit(view, Operation::Create, ResourceType::Realm, "partialImport");
+        let audit = actor.audit(view, OperationType::Create, ResourceType::Realm, "partialImport");
         let audit = audit.for_each(done.iter().filter_map(admin_event));
         let written = self.write_audited(&audit, async |tx| write::all(&tx, view, &plan, &built).await).await;
         let problems = written.map_err(|error: Error| match error {
@@ -234,10 +234,10 @@ impl Transfer<'_> {
 fn results(plan: &Plan, built: &Built, client_id_of: &[(String, ClientUuid)]) -> Vec<ImportResult> {
     let mut all = Vec::new();
     let mut add_result = |replaced: bool, kind, name: &str, id: String, input: &JsonObject| {
-        let action = if replaced { Action::Overwritten } else { Action::Added };
+        let action = if replaced { ImportAction::Overwritten } else { ImportAction::Added };
         if replaced && matches!(kind, "REALM_ROLE" | "CLIENT_ROLE") {
             let again = ImportResult {
-                action: Action::Added,
+                action: ImportAction::Added,
                 kind,
                 name: name.to_owned(),
                 id: id.clone(),
@@ -312,11 +312,11 @@ fn client_uuid<'a>(
 }
 
 /// The operation type, path and representation of the admin event for an imported resource.
-fn admin_event(done: &ImportResult) -> Option<(Operation, String, Value)> {
+fn admin_event(done: &ImportResult) -> Option<(OperationType, String, Value)> {
     let operation = match done.action {
-        Action::Added => Operation::Create,
-        Action::Overwritten => Operation::Update,
-        Action::Skipped => return None,
+        ImportAction::Added => OperationType::Create,
+        ImportAction::Overwritten => OperationType::Update,
+        ImportAction::Skipped => return None,
     };
     let at = match done.kind {
         "USER" => "users",

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use keyraft_core::{
     Error,
-    auth::cut_off::{CutOff, Revocations, Route, keys::brings_key},
+    auth::cut_off::{CutOff, Revocations, ArrivalRoute, keys::brings_key},
     services::keystores::{Keystores, load_imported},
 };
 use keyraft_crypto::password::Hasher;
@@ -12,14 +12,14 @@ use keyraft_management::{realms::check::check_own_attributes, workflow_runs::app
 use keyraft_model::UnixMs;
 use keyraft_realm::{
     branding, key_providers,
-    own_settings::{Contents, check_booleans},
+    own_settings::{ConfiguredEntities, check_booleans},
     policies::password::PasswordPolicy,
     representation::{json, merge::invalid},
 };
 
 use super::{
-    Progress, Report, build, complete,
-    files::{Section, Source, is_export},
+    TransferProgress, ImportReport, build, complete,
+    files::{Section, ImportSource, is_export},
     hash_passwords, literals, masked,
     members::Members,
     report::{Findings, remedy},
@@ -32,7 +32,7 @@ use crate::{realm_data::RealmData, realm_defaults};
 pub(super) struct Prepared {
     pub(super) data: RealmData,
     /// The report on the image. Streamed users are added to it when they are written.
-    pub(super) report: Report,
+    pub(super) report: ImportReport,
     /// The users that are not in the image.
     pub(super) stream: Option<Arc<UserStream>>,
     /// Whether a server wrote the representation.
@@ -52,7 +52,7 @@ impl Prepared {
     /// Voids what the realm's keys have signed so far, because a file does not say what was spent or revoked.
     pub(super) fn with_cut_off(mut self, at: UnixMs) -> Self {
         if self.has_foreign_keys {
-            let route = if self.is_export { Route::Export } else { Route::File };
+            let route = if self.is_export { ArrivalRoute::Export } else { ArrivalRoute::File };
             CutOff { at, route, revocations: Revocations::Missing }.store_in(&mut self.data.parts.realm);
             self.report.has_cut_off = true;
         }
@@ -66,11 +66,11 @@ impl Prepared {
 /// [`Error::Invalid`] with the JSON path of an invalid value; [`Error::Busy`].
 pub(super) async fn prepare(
     hasher: &Hasher,
-    source: Source,
+    source: ImportSource,
     now: UnixMs,
-    progress: &Progress,
+    progress: &TransferProgress,
 ) -> Result<Prepared, Error> {
-    let Source { mut representation, users: sections, members: unread, masked_secrets, vault, .. } = source;
+    let ImportSource { mut representation, users: sections, members: unread, masked_secrets, vault, .. } = source;
     let keystores = vault.clone().map(|vault| Keystores { folder: source.keystores_folder, vault });
     json::strip_nulls(&mut representation);
     let is_export = is_export(&representation);
@@ -124,7 +124,7 @@ pub(super) async fn prepare(
     hash_passwords(hasher, policy.as_deref(), &mut data.users, now, progress).await?;
 
     findings.literals.extend(literals);
-    let mut report = Report::of(&data, findings, completion);
+    let mut report = ImportReport::of(&data, findings, completion);
     report.masked = masked;
     report.unknown_settings = unknown_settings;
     // In an export, such text is more likely a stored value.
@@ -156,7 +156,7 @@ fn unknown_settings(data: &RealmData, is_export: bool) -> Result<Vec<String>, Er
         check_booleans(None, &data.parts.realm.attributes)?;
         clients.clone().try_for_each(|client| check_booleans(None, &client.attributes))?;
     }
-    let unknown = Contents::of_parts(&data.parts).unknown_settings_with(clients);
+    let unknown = ConfiguredEntities::of_parts(&data.parts).unknown_settings_with(clients);
     match unknown.iter().find(|setting| setting.intended.is_some()) {
         Some(near_miss) if !is_export => Err(invalid(&near_miss.key, near_miss.to_string())),
         _ => Ok(unknown.iter().map(ToString::to_string).collect()),

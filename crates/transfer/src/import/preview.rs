@@ -8,7 +8,7 @@ use keyraft_core::{
 };
 use keyraft_crypto::{Secret, password::Hasher};
 use keyraft_management::{clients, identity_providers};
-use keyraft_model::{JsonObject, UnixMs, User, component::KEY_PROVIDER, script::Catalog};
+use keyraft_model::{JsonObject, UnixMs, User, component::KEY_PROVIDER, script::ScriptCatalog};
 use keyraft_realm::{
     policies::password::PasswordPolicy,
     representation::{
@@ -18,17 +18,17 @@ use keyraft_realm::{
 };
 use serde_json::{Value, json};
 
-use super::{MaskedSecrets, Prepared, Progress, Report, files::Source, prepare, report::remedy};
+use super::{MaskedSecrets, Prepared, TransferProgress, ImportReport, files::ImportSource, prepare, report::remedy};
 use crate::{realm_data::Representation, realm_defaults};
 
 /// The realm that an import would make of a representation, without its RSA keys and clear-text passwords.
-pub struct Preview {
+pub struct ImportPreview {
     /// The report that the import would print.
-    pub report: Report,
+    pub report: ImportReport,
     pub(crate) view: RealmView,
 }
 
-impl Preview {
+impl ImportPreview {
     /// Builds the realm in memory, for a server with these scripts. Clear-text passwords are left to [`check_passwords`].
     ///
     /// # Errors
@@ -36,13 +36,13 @@ impl Preview {
     pub async fn of(
         hasher: &Hasher,
         mut representation: Representation,
-        scripts: Catalog,
+        scripts: ScriptCatalog,
         now: UnixMs,
     ) -> Result<Self, Error> {
         skip_costly_parts(&mut representation);
-        let source = Source { masked_secrets: MaskedSecrets::Keep, scripts, ..representation.into() };
+        let source = ImportSource { masked_secrets: MaskedSecrets::Keep, scripts, ..representation.into() };
         let Prepared { data, report, .. } =
-            Box::pin(prepare(hasher, source, now, &Progress::default())).await?;
+            Box::pin(prepare(hasher, source, now, &TransferProgress::default())).await?;
         let mut view = RealmView::of(data.parts);
         view.scripts = scripts;
         Ok(Self { report, view })
@@ -52,10 +52,10 @@ impl Preview {
     ///
     /// # Errors
     /// As [`Self::of`].
-    pub async fn of_export(hasher: &Hasher, mut source: Source, now: UnixMs) -> Result<Self, Error> {
+    pub async fn of_export(hasher: &Hasher, mut source: ImportSource, now: UnixMs) -> Result<Self, Error> {
         skip_costly_parts(&mut source.representation);
         let Prepared { data, mut report, stream, .. } =
-            Box::pin(prepare(hasher, source, now, &Progress::default())).await?;
+            Box::pin(prepare(hasher, source, now, &TransferProgress::default())).await?;
         if let Some(stream) = stream {
             report.add_streamed(&data, stream.findings().await?);
         }

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 /// Counters that an import or export advances while it runs.
 #[derive(Debug, Default)]
-pub struct Progress {
+pub struct TransferProgress {
     found: AtomicUsize,
     users: AtomicUsize,
     to_hash: AtomicUsize,
@@ -12,7 +12,7 @@ pub struct Progress {
     written: AtomicUsize,
 }
 
-impl Progress {
+impl TransferProgress {
     /// Counts a user that the first pass over the files has found.
     pub(super) fn found_user(&self) {
         self.found.fetch_add(1, Relaxed);
@@ -64,7 +64,7 @@ mod tests {
 
     #[test]
     fn the_line_follows_reading_hashing_and_writing() {
-        let progress = Progress::default();
+        let progress = TransferProgress::default();
         assert_eq!(progress.line(), None);
 
         progress.found_user();

@@ -12,10 +12,10 @@ use serde_json::Value;
 
 use super::{
     build,
-    complete::{self, Version},
+    complete::{self, KeycloakVersion},
 };
 use crate::{
-    export::{self, Options},
+    export::{self, ExportOptions},
     realm_data::{RealmData, Representation},
     realm_defaults::{clients::ADMIN_CLI, edit, flows},
 };
@@ -27,9 +27,9 @@ const PAGE: i64 = 500;
 
 /// The options of [`realm`].
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Repair {
+pub struct RepairOptions {
     /// The version of Keycloak that wrote the imported file. Without it, the realm's contents decide.
-    pub from: Option<Version>,
+    pub from: Option<KeycloakVersion>,
     /// Whether to only list the changes.
     pub dry_run: bool,
 }
@@ -39,9 +39,9 @@ pub struct Repair {
 /// # Errors
 /// [`Error::NotFound`]; [`Error::Conflict`] if the realm was changed meanwhile; [`Error::Invalid`] if the migrated realm
 /// would not import; [`Error::Unavailable`].
-pub async fn realm(store: &Db, name: &str, repair: Repair, now: UnixMs) -> Result<Vec<String>, Error> {
+pub async fn realm(store: &Db, name: &str, repair: RepairOptions, now: UnixMs) -> Result<Vec<String>, Error> {
     let stored = export::read_without_users(store, name).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
-    let before = export::representation(&stored, Options { users: false, ..Options::BACKUP })?;
+    let before = export::representation(&stored, ExportOptions { users: false, ..ExportOptions::BACKUP })?;
     let mut after = before.clone();
     let mut changes = complete::stored_realm(&mut after, repair.from);
     let mut with_ids = stored.parts.realm.clone();

@@ -73,7 +73,7 @@ pub(super) struct Findings {
 
 /// The outcome for one realm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum ImportOutcome {
     /// It was created.
     Created,
     /// It already existed and is unchanged.
@@ -84,11 +84,11 @@ pub enum Outcome {
 
 /// The outcome and findings of importing one realm.
 #[derive(Clone, Debug)]
-pub struct Report {
+pub struct ImportReport {
     /// The realm's name.
     pub realm: String,
     /// The outcome.
-    pub outcome: Outcome,
+    pub outcome: ImportOutcome,
     /// Policies that are configured but not supported in this release, by JSON path or name. They fail closed: requests
     /// that depend on one are refused.
     pub unbuilt: Vec<String>,
@@ -122,14 +122,14 @@ pub struct Report {
     pub provisioned: Vec<String>,
 }
 
-impl Report {
+impl ImportReport {
     /// The effect of importing keys.
     pub const CUT_OFF: &str = "Emailed links and service account tokens from before this import are refused, because \
                                a file does not say which were used or revoked.";
 
     pub(super) fn of(data: &RealmData, findings: Findings, completion: Completion) -> Self {
         let mut report = Self::skipped(&data.parts.realm.name);
-        (report.outcome, report.clients) = (Outcome::Created, data.clients.len());
+        (report.outcome, report.clients) = (ImportOutcome::Created, data.clients.len());
         findings.users.report_linked(data, &mut report);
         integrations::keys_and_listeners(data, &mut report.ignored);
         settings::client_attributes(data, &mut report.unbuilt, &mut report.ignored);
@@ -212,7 +212,7 @@ impl Report {
     pub(super) fn skipped(realm: &str) -> Self {
         Self {
             realm: realm.to_owned(),
-            outcome: Outcome::Skipped,
+            outcome: ImportOutcome::Skipped,
             unbuilt: Vec::new(),
             remedies: Vec::new(),
             ignored: Vec::new(),
@@ -232,14 +232,14 @@ impl Report {
     }
 }
 
-impl fmt::Display for Report {
+impl fmt::Display for ImportReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.outcome {
-            Outcome::Skipped => {
+            ImportOutcome::Skipped => {
                 return writeln!(f, "realm {:?}: already exists, left unchanged", self.realm);
             }
-            Outcome::Created => write!(f, "realm {:?}: imported", self.realm)?,
-            Outcome::Replaced => write!(f, "realm {:?}: replaced", self.realm)?,
+            ImportOutcome::Created => write!(f, "realm {:?}: imported", self.realm)?,
+            ImportOutcome::Replaced => write!(f, "realm {:?}: replaced", self.realm)?,
         }
         writeln!(f, " with {} clients and {} users", self.clients, self.users)?;
         let literals = if self.expects_variables {

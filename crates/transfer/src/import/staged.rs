@@ -10,8 +10,8 @@ use serde_json::Value;
 use tokio::{sync::mpsc, task::JoinHandle};
 
 use super::{
-    IfRealmExists, Prepared, Progress, Report, federated_users,
-    files::Source,
+    IfRealmExists, Prepared, TransferProgress, ImportReport, federated_users,
+    files::ImportSource,
     names::Names,
     prepare,
     report::Findings,
@@ -21,7 +21,7 @@ use super::{
 };
 use crate::realm_data::{RealmData, Representation, UserData};
 
-impl Source {
+impl ImportSource {
     /// Returns the realm as its file has it.
     pub(crate) fn as_exported(&self) -> &Representation {
         &self.representation
@@ -60,9 +60,9 @@ pub(crate) struct Staged {
 
 impl Staged {
     /// Builds a realm. An error names the file and line.
-    pub(crate) async fn new(hasher: &Hasher, mut source: Source, now: UnixMs) -> Result<Self, Error> {
+    pub(crate) async fn new(hasher: &Hasher, mut source: ImportSource, now: UnixMs) -> Result<Self, Error> {
         let origin = source.origin.take();
-        let prepared = prepare(hasher, source, now, &Progress::default()).await;
+        let prepared = prepare(hasher, source, now, &TransferProgress::default()).await;
         let mut prepared = prepared.map_err(|error| match &origin {
             Some(origin) => origin.locate(error),
             None => error,
@@ -81,7 +81,7 @@ impl Staged {
     }
 
     /// Returns the report, with the findings about all users so far.
-    pub(crate) fn report(&mut self) -> &mut Report {
+    pub(crate) fn report(&mut self) -> &mut ImportReport {
         let Prepared { data, report, .. } = &mut self.prepared;
         report.add_streamed(data, std::mem::take(&mut self.names.findings));
         report
@@ -89,7 +89,7 @@ impl Staged {
 
     /// Inserts the realm without users and resource servers, and links it to `master`.
     pub(crate) async fn insert_settings(&self, tx: &Tx) -> Result<(), Error> {
-        write(tx, &self.prepared, IfRealmExists::Refuse, &Progress::default()).await?;
+        write(tx, &self.prepared, IfRealmExists::Refuse, &TransferProgress::default()).await?;
         Ok(())
     }
 

@@ -12,7 +12,7 @@ use keyraft_store::{Tx, roles as role_rows, users as user_rows};
 use tokio::sync::mpsc;
 
 use super::{
-    MaskedSecrets, Progress,
+    MaskedSecrets, TransferProgress,
     duplicates::Duplicates,
     files::{Item, Section},
     hash_passwords, literals, masked,
@@ -61,7 +61,7 @@ impl UserStream {
         tx: &Tx,
         data: &RealmData,
         hasher: &Hasher,
-        progress: &Progress,
+        progress: &TransferProgress,
     ) -> Result<Findings, Error> {
         let realm = &data.parts.realm;
         let (sender, mut batches) = mpsc::channel(1);

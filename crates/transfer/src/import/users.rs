@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use keyraft_core::{Error, authorization::PROTECTION};
-use keyraft_crypto::{Secret, password::Hash};
+use keyraft_crypto::{Secret, password::PasswordHash};
 use keyraft_model::{
     Consent, Credential, GroupId, JsonObject, RoleId, ScopeId, UnixMs, User, action_id, credential_type,
     text::lower,
@@ -290,7 +290,7 @@ fn credentials(
 /// Reports a password hash that this release cannot verify, so that its owner cannot sign in with it.
 fn check_hash(credential: &Credential, username: &str, path: &str, names: &mut Names) {
     if matches!(credential.kind.as_str(), credential_type::PASSWORD | credential_type::PASSWORD_HISTORY)
-        && let Err(error) = Hash::from_keycloak(&credential.credential_data, &credential.secret_data)
+        && let Err(error) = PasswordHash::from_keycloak(&credential.credential_data, &credential.secret_data)
     {
         names
             .findings

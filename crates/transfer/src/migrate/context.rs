@@ -10,23 +10,23 @@ use keyraft_core::Error;
 use keyraft_crypto::seal::DataKeys;
 use keyraft_model::{Client, ClientUuid, UnixMs};
 use keyraft_realm::view::RealmView;
-use keyraft_store::{Db, keycloak::Snapshot};
+use keyraft_store::{Db, keycloak::KeycloakSnapshot};
 use serde::Serialize;
 
-use super::Progress;
+use super::MigrationProgress;
 
 /// The maximum number of notes on one realm.
 const MAX_NOTES: usize = 200;
 
 /// One realm in one run of a migration.
 #[derive(Debug)]
-pub struct Context<'a> {
+pub struct MigrationContext<'a> {
     /// Keyraft's database.
     pub db: &'a Db,
     /// Its data keys.
     pub keys: &'a DataKeys,
     /// Keycloak's database, if the run reads it.
-    pub snapshot: Option<&'a Snapshot>,
+    pub snapshot: Option<&'a KeycloakSnapshot>,
     /// The realm as the export has it. Its id is Keycloak's.
     pub realm: RealmView,
     /// Its clients, by their internal ids, which are Keycloak's.
@@ -38,12 +38,12 @@ pub struct Context<'a> {
     /// The start of the run.
     pub now: UnixMs,
     /// The progress of the current step.
-    pub progress: &'a Progress,
+    pub progress: &'a MigrationProgress,
     /// The notes for the report.
     pub notes: Mutex<Vec<String>>,
 }
 
-impl Context<'_> {
+impl MigrationContext<'_> {
     /// Adds a sentence to the realm's report, unless it is there already.
     pub fn note(&self, text: impl Into<String>) {
         let mut notes = self.notes.lock().unwrap_or_else(PoisonError::into_inner);

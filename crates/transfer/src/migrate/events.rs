@@ -5,10 +5,10 @@
 use keyraft_core::Error;
 use keyraft_store::{admin_events, events, keycloak};
 
-use super::{Context, Counts};
+use super::{MigrationContext, Counts};
 
 /// Adds the user events that the realm lacks.
-pub(super) async fn sync_user(cx: &Context<'_>) -> Result<Counts, Error> {
+pub(super) async fn sync_user(cx: &MigrationContext<'_>) -> Result<Counts, Error> {
     let mut counts = Counts::default();
     let Some(snapshot) = cx.snapshot else { return Ok(counts) };
     let mut page = keycloak::events::user(snapshot, &cx.realm.id, None).await?;
@@ -22,7 +22,7 @@ pub(super) async fn sync_user(cx: &Context<'_>) -> Result<Counts, Error> {
 }
 
 /// Adds the admin events that the realm lacks.
-pub(super) async fn sync_admin(cx: &Context<'_>) -> Result<Counts, Error> {
+pub(super) async fn sync_admin(cx: &MigrationContext<'_>) -> Result<Counts, Error> {
     let mut counts = Counts::default();
     let Some(snapshot) = cx.snapshot else { return Ok(counts) };
     let mut page = keycloak::events::admin(snapshot, &cx.realm.id, None).await?;
@@ -35,7 +35,7 @@ pub(super) async fn sync_admin(cx: &Context<'_>) -> Result<Counts, Error> {
     Ok(counts)
 }
 
-fn tally(cx: &Context<'_>, read: usize, added: u64) -> Counts {
+fn tally(cx: &MigrationContext<'_>, read: usize, added: u64) -> Counts {
     cx.progress.advance(read);
     let written = usize::try_from(added).unwrap_or(read);
     Counts { written, unchanged: read - written, ..Counts::default() }

@@ -1,10 +1,10 @@
 //! Hands the written realms over to the cluster, and records the run in each.
 
 use keyraft_core::Error;
-use keyraft_model::{AdminEvent, AuthDetails, Operation, ResourceType};
+use keyraft_model::{AdminEvent, AuthDetails, OperationType, ResourceType};
 use keyraft_store::{
     Db, Isolation, admin_events,
-    realm_migrations::{self, Origin, Run},
+    realm_migrations::{self, MigrationOrigin, MigrationRun},
 };
 use serde_json::json;
 
@@ -14,7 +14,7 @@ use super::RealmReport;
 pub const EVENT_PATH: &str = "keycloak-migration";
 
 /// Finishes all runs or none. `reports` has the same order.
-pub(super) async fn all(db: &Db, runs: &[(Run, Origin)], reports: &[RealmReport]) -> Result<(), Error> {
+pub(super) async fn all(db: &Db, runs: &[(MigrationRun, MigrationOrigin)], reports: &[RealmReport]) -> Result<(), Error> {
     let finished = db.write_long(Isolation::Serializable, |tx| async move {
         for ((run, origin), report) in runs.iter().zip(reports) {
             realm_migrations::finish_in(&tx, run).await?;
@@ -27,7 +27,7 @@ pub(super) async fn all(db: &Db, runs: &[(Run, Origin)], reports: &[RealmReport]
     finished.await
 }
 
-fn event(run: &Run, origin: &Origin, report: &RealmReport) -> AdminEvent {
+fn event(run: &MigrationRun, origin: &MigrationOrigin, report: &RealmReport) -> AdminEvent {
     let kind = if run.is_final { "final" } else { "rehearsal" };
     let details = [("run", kind), ("keycloak_version", origin.version.as_str())];
     AdminEvent {
@@ -35,7 +35,7 @@ fn event(run: &Run, origin: &Origin, report: &RealmReport) -> AdminEvent {
         time: origin.read_at,
         realm_id: run.realm.clone(),
         auth_details: AuthDetails { realm_id: run.realm.clone(), ..AuthDetails::default() },
-        operation_type: Operation::Action.to_string(),
+        operation_type: OperationType::Action.to_string(),
         resource_type: ResourceType::Realm.to_string(),
         resource_path: Some(EVENT_PATH.to_owned()),
         representation: Some(json!(report.steps).to_string()),

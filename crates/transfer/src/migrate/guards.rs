@@ -7,23 +7,23 @@ use keyraft_model::{Client, Realm, User, component::KEY_PROVIDER, secrets::MASKE
 use keyraft_realm::{admin_roles::MASTER, representation::merge::invalid};
 use keyraft_store::{
     Db, clients,
-    keycloak::{Snapshot, server},
+    keycloak::{KeycloakSnapshot, server},
     realms, users,
 };
 use serde_json::Value;
 
-use super::{Context, context::refusal};
-use crate::{import::files::Source, realm_defaults};
+use super::{MigrationContext, context::refusal};
+use crate::{import::files::ImportSource, realm_defaults};
 
 /// A `master` with this many users is in use, even if all are temporary administrators.
 const MANY_ADMINS: u8 = 10;
 
 /// Returns the wanted realms of an export, or all of them.
 pub(super) fn select(
-    mut sources: Vec<Source>,
+    mut sources: Vec<ImportSource>,
     wanted: &[String],
     needs_users: bool,
-) -> Result<Vec<Source>, Error> {
+) -> Result<Vec<ImportSource>, Error> {
     if sources.is_empty() {
         return Err(invalid("--export", "there is no realm in it"));
     }
@@ -32,7 +32,7 @@ pub(super) fn select(
         return Err(refusal(name, "the export does not have it"));
     }
     // Such a run would delete every user that an earlier one moved.
-    if needs_users && !sources.iter().any(Source::lists_users) {
+    if needs_users && !sources.iter().any(ImportSource::lists_users) {
         return Err(invalid("--export", "it has no users; export them too, or add --keycloak-db"));
     }
     sources.retain(|one| wanted.is_empty() || wanted.iter().any(|name| one.name() == Some(name.as_str())));
@@ -51,7 +51,7 @@ pub(super) fn select(
 ///
 /// # Errors
 /// [`Error::Invalid`] with the reason.
-pub fn check_export(source: &Source) -> Result<(), Error> {
+pub fn check_export(source: &ImportSource) -> Result<(), Error> {
     let (name, realm) = (source.name().unwrap_or_default(), source.as_exported());
     if !realm.contains_key("id") || !realm.contains_key("keycloakVersion") {
         return Err(refusal(
@@ -74,7 +74,7 @@ pub fn check_export(source: &Source) -> Result<(), Error> {
 }
 
 /// Refuses an export for whose secrets the import report has these lines.
-pub(super) fn check_unmasked(cx: &Context<'_>, masked: &[String]) -> Result<(), Error> {
+pub(super) fn check_unmasked(cx: &MigrationContext<'_>, masked: &[String]) -> Result<(), Error> {
     let Some(line) = masked.first() else { return Ok(()) };
     let path = line.rsplit_once(": ").map_or(line.as_str(), |(path, _)| path);
     Err(cx.refusal(format!(
@@ -83,7 +83,7 @@ pub(super) fn check_unmasked(cx: &Context<'_>, masked: &[String]) -> Result<(), 
 }
 
 /// Refuses a final run while Keycloak is connected, because a later logout or password change would be undone.
-pub(super) async fn check_stopped(snapshot: &Snapshot) -> Result<(), Error> {
+pub(super) async fn check_stopped(snapshot: &KeycloakSnapshot) -> Result<(), Error> {
     match server::connections(snapshot).await? {
         0 => Ok(()),
         count => Err(invalid(
@@ -97,7 +97,7 @@ pub(super) async fn check_stopped(snapshot: &Snapshot) -> Result<(), Error> {
 }
 
 /// Refuses to overwrite a realm that may hold what Keycloak lacks. Returns whether any realm is overwritten.
-pub(super) async fn check_target(cx: &Context<'_>, replace: bool) -> Result<bool, Error> {
+pub(super) async fn check_target(cx: &MigrationContext<'_>, replace: bool) -> Result<bool, Error> {
     let found =
         [realms::find(cx.db, &cx.realm.id).await?, realms::find_by_name(cx.db, &cx.realm.name).await?];
     let stored: Vec<Realm> = found.into_iter().flatten().map(|found| found.value).collect();

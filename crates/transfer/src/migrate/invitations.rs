@@ -6,13 +6,13 @@ use keyraft_core::Error;
 use keyraft_model::{Invitation, InvitationId, text};
 use keyraft_store::{invitations, keycloak};
 
-use super::{Context, Counts};
+use super::{MigrationContext, Counts};
 
 /// The number of invitations that one transaction inserts.
 const BATCH: usize = 200;
 
 /// Makes the realm's invitations equal to Keycloak's. Expired ones move too, because they can be sent again.
-pub(super) async fn sync(cx: &Context<'_>) -> Result<Counts, Error> {
+pub(super) async fn sync(cx: &MigrationContext<'_>) -> Result<Counts, Error> {
     let (realm, mut counts) = (&cx.realm.id, Counts::default());
     let mut missing = read(cx, &mut counts).await?;
     // Deletions come first, because an email address has only one invitation to an organization.
@@ -53,7 +53,7 @@ pub(super) async fn sync(cx: &Context<'_>) -> Result<Counts, Error> {
 }
 
 /// Returns Keycloak's invitations that can move, and counts the others.
-async fn read(cx: &Context<'_>, counts: &mut Counts) -> Result<HashMap<InvitationId, Invitation>, Error> {
+async fn read(cx: &MigrationContext<'_>, counts: &mut Counts) -> Result<HashMap<InvitationId, Invitation>, Error> {
     let (mut found, mut invited) = (HashMap::new(), HashSet::new());
     let Some(snapshot) = cx.snapshot else { return Ok(found) };
     let listed = keycloak::invitations::list(snapshot, &cx.realm.id).await?;

@@ -3,10 +3,10 @@
 use keyraft_core::Error;
 use keyraft_store::keycloak::left_behind;
 
-use super::{Context, Counts};
+use super::{MigrationContext, Counts};
 
 /// Counts as skipped the rows for which Keyraft has no place.
-pub(super) async fn count(cx: &Context<'_>) -> Result<Counts, Error> {
+pub(super) async fn count(cx: &MigrationContext<'_>) -> Result<Counts, Error> {
     let mut counts = Counts::default();
     let Some(snapshot) = cx.snapshot else {
         cx.note(

@@ -5,20 +5,20 @@ use std::sync::{Mutex, PoisonError};
 use futures::future::BoxFuture;
 use indexmap::IndexMap;
 use keyraft_core::{Error, RealmView, authorization::resource_servers::settings::without_json};
-use keyraft_store::keycloak::Snapshot;
+use keyraft_store::keycloak::KeycloakSnapshot;
 
 use super::{
-    Context, Counts, Migration, RealmReport, events, guards, invitations, left_behind, provider_tokens,
+    MigrationContext, Counts, MigrationOptions, RealmReport, events, guards, invitations, left_behind, provider_tokens,
     registration, resource_servers, revocations, sessions, settings, staleness, users, workflows,
 };
-use crate::import::{files::Source, staged::Staged};
+use crate::import::{files::ImportSource, staged::Staged};
 
 /// A step with its name in the report.
 type Step<'a> = (&'static str, BoxFuture<'a, Result<Counts, Error>>);
 
 /// A realm that has passed all checks.
 pub(super) struct Plan<'a> {
-    pub(super) cx: Context<'a>,
+    pub(super) cx: MigrationContext<'a>,
     /// Whether Keyraft has the realm already.
     pub(super) overwrites: bool,
     /// The version of the Keycloak that wrote the export.
@@ -30,11 +30,11 @@ pub(super) struct Plan<'a> {
 impl<'a> Plan<'a> {
     /// Builds and checks a realm, and writes nothing.
     pub(super) async fn check(
-        options: &Migration<'a>,
-        snapshot: Option<&'a Snapshot>,
-        mut source: Source,
+        options: &MigrationOptions<'a>,
+        snapshot: Option<&'a KeycloakSnapshot>,
+        mut source: ImportSource,
     ) -> Result<Self, Error> {
-        let Migration { db, keys, is_final, now, progress, .. } = *options;
+        let MigrationOptions { db, keys, is_final, now, progress, .. } = *options;
         let name = source.name().unwrap_or_default().to_owned();
         let version = source.as_exported().get("keycloakVersion").and_then(|version| version.as_str());
         let version = version.unwrap_or_default().to_owned();
@@ -53,7 +53,7 @@ impl<'a> Plan<'a> {
             .map(|entry| (entry.client.id.clone(), without_json(&entry.client).into_owned()))
             .collect();
         let issuer = (options.issuer)(&realm);
-        let cx = Context {
+        let cx = MigrationContext {
             db,
             keys,
             snapshot,
@@ -79,7 +79,7 @@ impl<'a> Plan<'a> {
     }
 
     /// Writes the realm, which must be closed.
-    pub(super) async fn write(mut self, options: &Migration<'_>) -> Result<RealmReport, Error> {
+    pub(super) async fn write(mut self, options: &MigrationOptions<'_>) -> Result<RealmReport, Error> {
         let (cx, staged) = (&self.cx, &mut self.staged);
         cx.progress.begin(&cx.realm.name, "settings");
         settings::replace(cx, staged).await?;
@@ -103,7 +103,7 @@ impl<'a> Plan<'a> {
     }
 }
 
-fn steps_after_users<'a>(cx: &'a Context<'_>, options: &'a Migration<'_>) -> Vec<Step<'a>> {
+fn steps_after_users<'a>(cx: &'a MigrationContext<'_>, options: &'a MigrationOptions<'_>) -> Vec<Step<'a>> {
     let listed = options.admin_api.map(|api| api.sessions(cx));
     let mut steps: Vec<Step<'a>> = vec![
         ("sessions", Box::pin(sessions::sync(cx, listed))),

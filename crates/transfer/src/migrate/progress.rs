@@ -4,9 +4,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The current step of a migration, and the number of items that it has read.
 #[derive(Debug, Default)]
-pub struct Progress(Mutex<Option<(String, usize)>>);
+pub struct MigrationProgress(Mutex<Option<(String, usize)>>);
 
-impl Progress {
+impl MigrationProgress {
     /// Starts a step.
     pub fn begin(&self, realm: &str, step: &str) {
         *self.lock() = Some((format!("{realm}: {step}"), 0));
@@ -36,7 +36,7 @@ mod tests {
 
     #[test]
     fn the_line_counts_each_step_from_zero() {
-        let progress = Progress::default();
+        let progress = MigrationProgress::default();
         assert_eq!(progress.line(), None);
 
         progress.begin("shop", "users");

@@ -4,22 +4,22 @@
 
 use std::collections::HashSet;
 
-use keyraft_core::{Error, broker::tokens::Row};
+use keyraft_core::{Error, broker::tokens::StoredTokensKey};
 use keyraft_crypto::digest;
 use keyraft_federation::{identity::Tokens, saml};
 use keyraft_store::{
-    broker_tokens::{self, Link},
-    keycloak::provider_tokens::{self, Users},
+    broker_tokens::{self, BrokerLink},
+    keycloak::provider_tokens::{self, LinkedUsers},
 };
 use serde_json::json;
 
-use super::{Context, Counts};
+use super::{MigrationContext, Counts};
 
 /// Identifies a link together with its tokens.
 type Digest = [u8; 16];
 
 /// Makes the realm's stored tokens equal to Keycloak's. The users must have been written.
-pub(super) async fn sync(cx: &Context<'_>) -> Result<Counts, Error> {
+pub(super) async fn sync(cx: &MigrationContext<'_>) -> Result<Counts, Error> {
     let (mut unmatched, mut counts) = (HashSet::new(), Counts::default());
     let mut page = stored_page(cx, None).await?;
     while let Some((last, _)) = page.last() {
@@ -27,7 +27,7 @@ pub(super) async fn sync(cx: &Context<'_>) -> Result<Counts, Error> {
         page = stored_page(cx, Some(last)).await?;
     }
     if let Some(snapshot) = cx.snapshot {
-        for users in [Users::Stored, Users::Federated] {
+        for users in [LinkedUsers::Stored, LinkedUsers::Federated] {
             let mut page = provider_tokens::page(snapshot, &cx.realm.id, users, None).await?;
             while let Some((last, _)) = page.last() {
                 counts += write(cx, &page, &mut unmatched).await?;
@@ -41,9 +41,9 @@ pub(super) async fn sync(cx: &Context<'_>) -> Result<Counts, Error> {
     Ok(counts)
 }
 
-async fn stored_page(cx: &Context<'_>, after: Option<&Link>) -> Result<Vec<(Link, Digest)>, Error> {
-    let digested = |(link, sealed): (Link, String)| {
-        let digest = digest_of(&link, Row::Link(link.clone()).open(cx.keys, &sealed).as_ref());
+async fn stored_page(cx: &MigrationContext<'_>, after: Option<&BrokerLink>) -> Result<Vec<(BrokerLink, Digest)>, Error> {
+    let digested = |(link, sealed): (BrokerLink, String)| {
+        let digest = digest_of(&link, StoredTokensKey::Link(link.clone()).open(cx.keys, &sealed).as_ref());
         (link, digest)
     };
     Ok(broker_tokens::page(cx.db, &cx.realm.id, after).await?.into_iter().map(digested).collect())
@@ -51,8 +51,8 @@ async fn stored_page(cx: &Context<'_>, after: Option<&Link>) -> Result<Vec<(Link
 
 /// Writes the rows of a page that differ, and takes the others out of `unmatched`.
 async fn write(
-    cx: &Context<'_>,
-    page: &[(Link, String)],
+    cx: &MigrationContext<'_>,
+    page: &[(BrokerLink, String)],
     unmatched: &mut HashSet<Digest>,
 ) -> Result<Counts, Error> {
     cx.progress.advance(page.len());
@@ -69,7 +69,7 @@ async fn write(
         if unmatched.remove(&digest_of(link, Some(&tokens))) {
             counts.unchanged += 1;
         } else {
-            changed.push((link, Row::Link(link.clone()).seal(cx.keys, tokens)));
+            changed.push((link, StoredTokensKey::Link(link.clone()).seal(cx.keys, tokens)));
         }
     }
     if !changed.is_empty() {
@@ -91,7 +91,7 @@ async fn write(
 }
 
 /// Deletes the rows that still have one of these digests, and returns their number.
-async fn remove(cx: &Context<'_>, unmatched: &HashSet<Digest>) -> Result<usize, Error> {
+async fn remove(cx: &MigrationContext<'_>, unmatched: &HashSet<Digest>) -> Result<usize, Error> {
     let (mut page, mut removed) = (stored_page(cx, None).await?, 0);
     while let Some((last, _)) = page.last() {
         let ended: &Vec<_> = &page.iter().filter(|(_, digest)| unmatched.contains(digest)).collect();
@@ -107,7 +107,7 @@ async fn remove(cx: &Context<'_>, unmatched: &HashSet<Digest>) -> Result<usize, 
     Ok(removed)
 }
 
-fn digest_of(link: &Link, tokens: Option<&Tokens>) -> Digest {
+fn digest_of(link: &BrokerLink, tokens: Option<&Tokens>) -> Digest {
     let whole = digest::sha256(json!([link.user, link.alias, link.subject, tokens]).to_string().as_bytes());
     std::array::from_fn(|at| whole[at])
 }

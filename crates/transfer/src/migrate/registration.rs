@@ -7,10 +7,10 @@ use keyraft_management::initial_access::MAX_TOKENS;
 use keyraft_model::{EntityKind, InitialAccess};
 use keyraft_store::{clients, keycloak::registration, realms};
 
-use super::{Context, Counts};
+use super::{MigrationContext, Counts};
 
 /// Gives each client the id of the registration access token that it has in Keycloak.
-pub(super) async fn sync_tokens(cx: &Context<'_>) -> Result<Counts, Error> {
+pub(super) async fn sync_tokens(cx: &MigrationContext<'_>) -> Result<Counts, Error> {
     let (realm, mut counts) = (&cx.realm.id, Counts::default());
     let ids: Vec<_> = cx.clients.keys().map(ToString::to_string).collect();
     let mut tokens = match cx.snapshot {
@@ -44,7 +44,7 @@ pub(super) async fn sync_tokens(cx: &Context<'_>) -> Result<Counts, Error> {
 }
 
 /// Gives the realm Keycloak's initial access tokens, with their remaining uses.
-pub(super) async fn sync_initial_access(cx: &Context<'_>) -> Result<Counts, Error> {
+pub(super) async fn sync_initial_access(cx: &MigrationContext<'_>) -> Result<Counts, Error> {
     let wanted = &match cx.snapshot {
         Some(snapshot) => registration::initial_access(snapshot, &cx.realm.id, cx.now, MAX_TOKENS).await?,
         None => Vec::new(),

@@ -5,34 +5,34 @@
 
 use std::collections::BTreeMap;
 
-use keyraft_authz::{Edit, PolicySet};
+use keyraft_authz::{PolicySetEdit, PolicySet};
 use keyraft_core::{
     Error, RealmView,
     authorization::{
         representation::{
-            self, ImportMode, Names, PolicyInput, Problem, RequirementInput, ResourceServerInput,
+            self, ImportMode, SubjectNames, PolicyInput, AuthorizationImportProblem, RequirementInput, ResourceServerInput,
         },
         resource_servers::settings::is_enabled,
     },
 };
-use keyraft_model::authorization::{Entity, EntityId, Policy, ResourceServer};
+use keyraft_model::authorization::{AuthorizationEntity, EntityId, Policy, ResourceServer};
 use keyraft_realm::representation::input::{AttributesInput, List};
 use keyraft_store::{
     Isolation,
-    keycloak::resource_servers::{self as source, Contents},
-    resource_servers::{self as rows, FIRST_REV, Head, Update, cleanups, entities},
+    keycloak::resource_servers::{self as source, KeycloakResourceServer},
+    resource_servers::{self as rows, FIRST_REV, ResourceServerHead, ResourceServerUpdate, cleanups, entities},
 };
 use serde_json::json;
 
-use super::{Context, Counts};
+use super::{MigrationContext, Counts};
 
 /// The number of entities that one transaction writes or removes.
 const BATCH: usize = 500;
 
-type Entities = BTreeMap<EntityId, Entity>;
+type Entities = BTreeMap<EntityId, AuthorizationEntity>;
 
 /// Makes the scopes, resources, policies and tickets of each resource server equal to Keycloak's.
-pub(super) async fn sync(cx: &Context<'_>) -> Result<Counts, Error> {
+pub(super) async fn sync(cx: &MigrationContext<'_>) -> Result<Counts, Error> {
     let mut counts = Counts::default();
     let Some(snapshot) = cx.snapshot else { return Ok(counts) };
     for client in cx.clients.values() {
@@ -60,9 +60,9 @@ pub(super) async fn sync(cx: &Context<'_>) -> Result<Counts, Error> {
 }
 
 /// Validates a resource server as an import does: a policy that cannot be resolved or evaluated denies.
-fn convert(cx: &Context<'_>, contents: Contents) -> Result<(Entities, Vec<Problem>), Error> {
-    let Contents { server, scopes, resources, policies, tickets } = contents;
-    let mut edit = Edit::of(&PolicySet::new(server));
+fn convert(cx: &MigrationContext<'_>, contents: KeycloakResourceServer) -> Result<(Entities, Vec<AuthorizationImportProblem>), Error> {
+    let KeycloakResourceServer { server, scopes, resources, policies, tickets } = contents;
+    let mut edit = PolicySetEdit::of(&PolicySet::new(server));
     scopes.into_iter().try_for_each(|scope| edit.put_scope(scope))?;
     resources.into_iter().try_for_each(|resource| edit.put_resource(resource))?;
     let input = ResourceServerInput {
@@ -70,7 +70,7 @@ fn convert(cx: &Context<'_>, contents: Contents) -> Result<(Entities, Vec<Proble
         ..ResourceServerInput::default()
     };
     // Users and clients are named by id, and one that was deleted matches no request.
-    let (mentioned, mut names) = (representation::mentioned(&cx.realm, &input), Names::default());
+    let (mentioned, mut names) = (representation::mentioned(&cx.realm, &input), SubjectNames::default());
     for id in &mentioned.users {
         names.add_user(&id.as_str().into(), id);
     }
@@ -78,15 +78,15 @@ fn convert(cx: &Context<'_>, contents: Contents) -> Result<(Entities, Vec<Proble
         names.add_client(&id.as_str().into(), id);
     }
     let problems = representation::import(&mut edit, &cx.realm, &names, &input, ImportMode::Lenient)?;
-    let all = edit.finish().1.put.into_iter().chain(tickets.into_iter().map(Entity::Ticket));
+    let all = edit.finish().1.put.into_iter().chain(tickets.into_iter().map(AuthorizationEntity::Ticket));
     let mut converted: Entities = all.map(|entity| (entity.id(), entity)).collect();
     for Policy { id, owner, .. } in policies {
-        if let Some(Entity::Policy(policy)) = converted.get_mut(&EntityId::Policy(id)) {
+        if let Some(AuthorizationEntity::Policy(policy)) = converted.get_mut(&EntityId::Policy(id)) {
             policy.owner = owner;
         }
     }
-    if converted.len() > Edit::MAX_ENTITIES {
-        let rule = format!("it has more than {} scopes, resources, policies and tickets", Edit::MAX_ENTITIES);
+    if converted.len() > PolicySetEdit::MAX_ENTITIES {
+        let rule = format!("it has more than {} scopes, resources, policies and tickets", PolicySetEdit::MAX_ENTITIES);
         return Err(Error::Invalid { field: "resourceServer".into(), rule });
     }
     Ok((converted, problems))
@@ -124,7 +124,7 @@ fn without_deleted_roles(realm: &RealmView, json: &str) -> Option<String> {
 }
 
 /// Writes the entities that differ.
-async fn write(cx: &Context<'_>, server: &ResourceServer, mut wanted: Entities) -> Result<Counts, Error> {
+async fn write(cx: &MigrationContext<'_>, server: &ResourceServer, mut wanted: Entities) -> Result<Counts, Error> {
     let (mut head, stored) = open(cx, server).await?;
     let (mut removed, mut unchanged) = (Vec::new(), 0);
     for entity in stored {
@@ -137,9 +137,9 @@ async fn write(cx: &Context<'_>, server: &ResourceServer, mut wanted: Entities) 
         }
     }
     let put: Vec<_> = wanted.into_values().collect();
-    let removals = removed.chunks(BATCH).map(|removed| Update { server, put: &[], removed });
+    let removals = removed.chunks(BATCH).map(|removed| ResourceServerUpdate { server, put: &[], removed });
     let updates: Vec<_> =
-        removals.chain(put.chunks(BATCH).map(|put| Update { server, put, removed: &[] })).collect();
+        removals.chain(put.chunks(BATCH).map(|put| ResourceServerUpdate { server, put, removed: &[] })).collect();
     for update in &updates {
         let current = &head;
         head = cx.db.write(async |tx| rows::update(&tx, &cx.realm.id, current, *update).await).await?;
@@ -149,7 +149,7 @@ async fn write(cx: &Context<'_>, server: &ResourceServer, mut wanted: Entities) 
 
 /// Returns the stored resource server. It begins anew if its settings differ, or if a pending cleanup would remove the
 /// resources of a user who exists again.
-async fn open(cx: &Context<'_>, server: &ResourceServer) -> Result<(Head, Vec<Entity>), Error> {
+async fn open(cx: &MigrationContext<'_>, server: &ResourceServer) -> Result<(ResourceServerHead, Vec<AuthorizationEntity>), Error> {
     let (realm, client) = (&cx.realm.id, &server.id);
     let opened = cx.db.write_long(Isolation::Serializable, async |tx| {
         let mut stored = Vec::new();
@@ -162,7 +162,7 @@ async fn open(cx: &Context<'_>, server: &ResourceServer) -> Result<(Head, Vec<En
             return Ok((found.value, stored));
         }
         let epoch = keyraft_crypto::random::uuid();
-        let head = Head { server: server.clone(), epoch, rev: FIRST_REV, is_converted: true };
+        let head = ResourceServerHead { server: server.clone(), epoch, rev: FIRST_REV, is_converted: true };
         rows::replace(&tx, realm, &head, &[]).await?;
         Ok((head, stored))
     });

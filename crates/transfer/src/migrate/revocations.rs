@@ -2,26 +2,26 @@
 
 use keyraft_core::{
     Error,
-    auth::cut_off::{CutOff, Revocations, Route, revocation_id},
+    auth::cut_off::{CutOff, Revocations, ArrivalRoute, revocation_id},
 };
 use keyraft_model::EntityKind;
 use keyraft_store::{
-    keycloak::{Snapshot, Version, revocations},
+    keycloak::{KeycloakSnapshot, KeycloakRelease, revocations},
     migrated_revocations, realms,
 };
 
-use super::context::{Context, Counts};
+use super::context::{MigrationContext, Counts};
 
 /// The number of revocations in one transaction.
 const PAGE: i64 = 1_024;
 
 /// The first release that stores a used link in its database. Earlier ones keep that in Infinispan.
-const STORES_USED_LINKS: Version = Version(26, 6);
+const STORES_USED_LINKS: KeycloakRelease = KeycloakRelease(26, 6);
 
 /// Copies the revocations if the run reads Keycloak's database, and records in the realm which ones it has.
 ///
 /// They name no realm, so each realm's counts are those of all realms.
-pub(super) async fn sync(cx: &Context<'_>) -> Result<Counts, Error> {
+pub(super) async fn sync(cx: &MigrationContext<'_>) -> Result<Counts, Error> {
     let (counts, revocations) = match cx.snapshot {
         Some(snapshot) if snapshot.version() >= STORES_USED_LINKS => {
             (copy(cx, snapshot).await?, Revocations::TokensAndLinks)
@@ -41,7 +41,7 @@ pub(super) async fn sync(cx: &Context<'_>) -> Result<Counts, Error> {
             (Counts::default(), Revocations::Missing)
         }
     };
-    let route = if cx.is_final { Route::FinalRun } else { Route::Rehearsal };
+    let route = if cx.is_final { ArrivalRoute::FinalRun } else { ArrivalRoute::Rehearsal };
     let (cut_off, id) = (CutOff { at: cx.now, route, revocations }, &cx.realm.id);
     cx.db
         .write(async |tx| {
@@ -53,7 +53,7 @@ pub(super) async fn sync(cx: &Context<'_>) -> Result<Counts, Error> {
     Ok(counts)
 }
 
-async fn copy(cx: &Context<'_>, snapshot: &Snapshot) -> Result<Counts, Error> {
+async fn copy(cx: &MigrationContext<'_>, snapshot: &KeycloakSnapshot) -> Result<Counts, Error> {
     let stored = migrated_revocations::count(cx.db, cx.now).await?;
     let (mut after, mut read) = (String::new(), 0);
     loop {

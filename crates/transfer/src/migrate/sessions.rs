@@ -17,12 +17,12 @@ use futures::{
     future::{BoxFuture, try_join},
     stream::BoxStream,
 };
-use keyraft_cluster::session::Kind;
+use keyraft_cluster::session::SessionKind;
 use keyraft_core::Error;
-use keyraft_store::keycloak::{Snapshot, sessions as keycloak};
+use keyraft_store::keycloak::{KeycloakSnapshot, sessions as keycloak};
 
 use self::{leftovers::KeySet, writer::Writer};
-use super::context::{Context, Counts};
+use super::context::{MigrationContext, Counts};
 
 pub use self::{
     issuer::{check, check_issuer},
@@ -43,7 +43,7 @@ const LISTED_BATCH: usize = 500;
 /// # Errors
 /// The error of a database or of `listed`. No session is removed before all of Keycloak's have been read.
 pub fn sync<'a>(
-    cx: &'a Context<'_>,
+    cx: &'a MigrationContext<'_>,
     listed: Option<ListedPages<'a>>,
 ) -> BoxFuture<'a, Result<Counts, Error>> {
     Box::pin(async move {
@@ -74,8 +74,8 @@ pub fn sync<'a>(
 }
 
 async fn move_stored(
-    cx: &Context<'_>,
-    snapshot: &Snapshot,
+    cx: &MigrationContext<'_>,
+    snapshot: &KeycloakSnapshot,
     only_offline: bool,
     is_volatile: bool,
     writer: &mut Writer<'_>,
@@ -93,7 +93,7 @@ async fn move_stored(
 }
 
 /// Completes the rows of a Keycloak without `persistent-user-sessions`, whose refreshes update no client session's row.
-fn complete_volatile(cx: &Context<'_>, page: &mut [keycloak::Session]) {
+fn complete_volatile(cx: &MigrationContext<'_>, page: &mut [keycloak::KeycloakSession]) {
     for session in page.iter_mut().filter(|session| session.offline) {
         // Keycloak does the same when it loads them.
         for client in &mut session.clients {
@@ -110,14 +110,14 @@ fn complete_volatile(cx: &Context<'_>, page: &mut [keycloak::Session]) {
 
 /// Returns whether a listed session had no row.
 async fn move_listed(
-    cx: &Context<'_>,
+    cx: &MigrationContext<'_>,
     mut pages: ListedPages<'_>,
     writer: &mut Writer<'_>,
 ) -> Result<bool, Error> {
     let (mut seen, mut without_row) = (KeySet::default(), 0);
     while let Some(mut page) = pages.try_next().await? {
         page.retain(|one| {
-            (one.kind == Kind::Online || cx.snapshot.is_none()) && seen.insert((&one.id, one.kind))
+            (one.kind == SessionKind::Online || cx.snapshot.is_none()) && seen.insert((&one.id, one.kind))
         });
         for batch in page.chunks(LISTED_BATCH) {
             let ids: Vec<_> = batch.iter().map(|one| one.id.clone()).collect();

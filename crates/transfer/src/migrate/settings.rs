@@ -7,7 +7,7 @@ use keyraft_crypto::digest::name_uuid;
 use keyraft_model::Flow;
 use keyraft_store::{Isolation, clients, realms, resource_servers};
 
-use super::Context;
+use super::MigrationContext;
 use crate::{import::staged::Staged, realm_data::RealmData};
 
 /// Gives executions, which have no ids in an export, the same ids in every run. Sessions refer to them.
@@ -20,7 +20,7 @@ pub(super) fn derive_execution_ids(flows: &mut [Flow]) {
 }
 
 /// Writes everything but users and resource servers in one transaction. Another realm of that name is deleted.
-pub(super) async fn replace(cx: &Context<'_>, staged: &mut Staged) -> Result<(), Error> {
+pub(super) async fn replace(cx: &MigrationContext<'_>, staged: &mut Staged) -> Result<(), Error> {
     if cx.snapshot.is_some() {
         keep_registration_tokens(cx, staged.data_mut()).await?;
     }
@@ -43,7 +43,7 @@ pub(super) async fn replace(cx: &Context<'_>, staged: &mut Staged) -> Result<(),
 }
 
 /// Carries over the tokens that no export has, so that their own steps find what changed.
-async fn keep_registration_tokens(cx: &Context<'_>, data: &mut RealmData) -> Result<(), Error> {
+async fn keep_registration_tokens(cx: &MigrationContext<'_>, data: &mut RealmData) -> Result<(), Error> {
     let Some(stored) = realms::find(cx.db, &cx.realm.id).await? else { return Ok(()) };
     let initial = stored.value.initial_access_tokens();
     if !initial.is_empty() {
@@ -59,7 +59,7 @@ async fn keep_registration_tokens(cx: &Context<'_>, data: &mut RealmData) -> Res
 }
 
 /// Writes the export's resource servers. Their policies and resources name users, who must be there.
-pub(super) async fn install_resource_servers(cx: &Context<'_>, staged: &mut Staged) -> Result<(), Error> {
+pub(super) async fn install_resource_servers(cx: &MigrationContext<'_>, staged: &mut Staged) -> Result<(), Error> {
     let (realm, clients) = (&cx.realm.id, staged.data().clients.as_slice());
     let scripts = staged.data().scripts;
     let problems = cx

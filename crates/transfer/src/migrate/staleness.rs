@@ -9,8 +9,8 @@ use keyraft_core::Error;
 use keyraft_model::{RealmId, component::KEY_PROVIDER};
 use keyraft_realm::federation::USER_STORAGE;
 use keyraft_store::keycloak::{
-    Snapshot,
-    settings::{self, Fact, Kind},
+    KeycloakSnapshot,
+    settings::{self, KeycloakSetting, KeycloakEntityKind},
 };
 use serde_json::Value;
 
@@ -24,8 +24,8 @@ const OFFLINE_ACCESS: &str = "offline_access";
 
 /// Each kind of entity, with its name in messages and the fields, attributes and configuration keys that are compared.
 #[rustfmt::skip]
-const COMPARED: [(Kind, &str, &[&str]); 9] = [
-    (Kind::Realm, "realm", &[
+const COMPARED: [(KeycloakEntityKind, &str, &[&str]); 9] = [
+    (KeycloakEntityKind::Realm, "realm", &[
         "realm", "enabled", "notBefore", "passwordPolicy", "registrationAllowed", "resetPasswordAllowed", "verifyEmail",
         "duplicateEmailsAllowed", "revokeRefreshToken", "accessTokenLifespan", "ssoSessionIdleTimeout",
         "ssoSessionMaxLifespan", "offlineSessionIdleTimeout", "browserFlow", "directGrantFlow", "rememberMe",
@@ -33,31 +33,31 @@ const COMPARED: [(Kind, &str, &[&str]); 9] = [
         "bruteForceProtected", "offlineSessionMaxLifespanEnabled", "offlineSessionMaxLifespan",
         "clientSessionIdleTimeout", "clientSessionMaxLifespan",
     ]),
-    (Kind::Client, "client", &[
+    (KeycloakEntityKind::Client, "client", &[
         "id", "enabled", "secret", "notBefore", "publicClient", "fullScopeAllowed", "consentRequired",
         "directAccessGrantsEnabled", "redirectUris", "client.secret.rotated", "jwt.credential.certificate",
         "jwt.credential.public.key", "jwks.url", "jwks.string", "saml.signing.certificate", OFFLINE_ACCESS,
     ]),
-    (Kind::ClientScope, "client scope", &["id"]),
-    (Kind::Role, "role", &["id", "composites"]),
-    (Kind::Group, "group", &["id", "parent", "roles"]),
-    (Kind::Organization, "organization", &["id", "enabled"]),
-    (Kind::Component, "provider", &[
+    (KeycloakEntityKind::ClientScope, "client scope", &["id"]),
+    (KeycloakEntityKind::Role, "role", &["id", "composites"]),
+    (KeycloakEntityKind::Group, "group", &["id", "parent", "roles"]),
+    (KeycloakEntityKind::Organization, "organization", &["id", "enabled"]),
+    (KeycloakEntityKind::Component, "provider", &[
         "id", "enabled", "active", "priority", "secret", "privateKey", "ecdsaPrivateKey", "eddsaPrivateKey",
         "connectionUrl", "bindCredential",
     ]),
-    (Kind::IdentityProvider, "identity provider", &["internalId", "enabled", "clientSecret", "signingCertificate"]),
-    (Kind::Flow, "flow", &["executions"]),
+    (KeycloakEntityKind::IdentityProvider, "identity provider", &["internalId", "enabled", "clientSecret", "signingCertificate"]),
+    (KeycloakEntityKind::Flow, "flow", &["executions"]),
 ];
 
 /// Compares an exported realm with the database. The error names entities and fields, never values.
-pub(super) async fn check(snapshot: &Snapshot, name: &str, export: &Representation) -> Result<(), Error> {
+pub(super) async fn check(snapshot: &KeycloakSnapshot, name: &str, export: &Representation) -> Result<(), Error> {
     let export = Value::Object(export.clone());
     let id = RealmId::from(text(&export["id"]));
     let mut differences = Vec::new();
     for (kind, label, fields) in COMPARED {
         let stored = settings::facts(snapshot, &id, kind).await?;
-        if kind == Kind::Realm && stored.is_empty() {
+        if kind == KeycloakEntityKind::Realm && stored.is_empty() {
             let reason =
                 format!("Keycloak's database has no realm with the id {id}; export from that database");
             return Err(refusal(name, reason));
@@ -65,7 +65,7 @@ pub(super) async fn check(snapshot: &Snapshot, name: &str, export: &Representati
         let mut exported = Exported { fields, facts: Vec::new() };
         exported.read(kind, &export);
         let [stored, exported] = [stored, exported.facts].map(|facts| {
-            let is_compared = |fact: &Fact| !fact.value.is_empty() && fields.contains(&fact.field.as_str());
+            let is_compared = |fact: &KeycloakSetting| !fact.value.is_empty() && fields.contains(&fact.field.as_str());
             facts.into_iter().filter(is_compared).collect::<BTreeSet<_>>()
         });
         differences.extend(describe(label, &stored, &exported));
@@ -84,10 +84,10 @@ pub(super) async fn check(snapshot: &Snapshot, name: &str, export: &Representati
     ))
 }
 
-fn describe(label: &str, stored: &BTreeSet<Fact>, exported: &BTreeSet<Fact>) -> Vec<String> {
+fn describe(label: &str, stored: &BTreeSet<KeycloakSetting>, exported: &BTreeSet<KeycloakSetting>) -> Vec<String> {
     let [in_database, in_export] =
         [stored, exported].map(|facts| facts.iter().map(|fact| &fact.entity).collect::<BTreeSet<_>>());
-    let line = |Fact { entity, field, .. }: &Fact| match (
+    let line = |KeycloakSetting { entity, field, .. }: &KeycloakSetting| match (
         in_database.contains(entity),
         in_export.contains(entity),
     ) {
@@ -100,17 +100,17 @@ fn describe(label: &str, stored: &BTreeSet<Fact>, exported: &BTreeSet<Fact>) -> 
     lines
 }
 
-/// The facts of an export about one kind of entity, in the form that [`Kind`] describes.
+/// The facts of an export about one kind of entity, in the form that [`KeycloakEntityKind`] describes.
 struct Exported {
     fields: &'static [&'static str],
-    facts: Vec<Fact>,
+    facts: Vec<KeycloakSetting>,
 }
 
 impl Exported {
-    fn read(&mut self, kind: Kind, realm: &Value) {
+    fn read(&mut self, kind: KeycloakEntityKind, realm: &Value) {
         match kind {
-            Kind::Realm => self.add_fields(&text(&realm["id"]), realm),
-            Kind::Client => {
+            KeycloakEntityKind::Realm => self.add_fields(&text(&realm["id"]), realm),
+            KeycloakEntityKind::Client => {
                 self.add_list(&realm["clients"], "clientId", Some("attributes"));
                 for client in items(&realm["clients"]) {
                     let mut scopes = items(&client["defaultClientScopes"])
@@ -121,28 +121,28 @@ impl Exported {
                     }
                 }
             }
-            Kind::ClientScope => self.add_list(&realm["clientScopes"], "name", None),
-            Kind::Organization => self.add_list(&realm["organizations"], "name", None),
-            Kind::IdentityProvider => self.add_list(&realm["identityProviders"], "alias", Some("config")),
-            Kind::Component => {
+            KeycloakEntityKind::ClientScope => self.add_list(&realm["clientScopes"], "name", None),
+            KeycloakEntityKind::Organization => self.add_list(&realm["organizations"], "name", None),
+            KeycloakEntityKind::IdentityProvider => self.add_list(&realm["identityProviders"], "alias", Some("config")),
+            KeycloakEntityKind::Component => {
                 for provider in [KEY_PROVIDER, USER_STORAGE] {
                     self.add_list(&realm["components"][provider], "name", Some("config"));
                 }
             }
-            Kind::Role => {
+            KeycloakEntityKind::Role => {
                 for (prefix, role) in by_client(&realm["roles"]["realm"], &realm["roles"]["client"]) {
                     let (name, composites) = (prefix + &text(&role["name"]), &role["composites"]);
                     self.add(&name, "id", text(&role["id"]));
                     self.add_roles(&name, "composites", &composites["realm"], &composites["client"]);
                 }
             }
-            Kind::Group => {
+            KeycloakEntityKind::Group => {
                 self.add_groups(&realm["groups"], Some(""));
                 for organization in items(&realm["organizations"]) {
                     self.add_groups(&organization["groups"], None);
                 }
             }
-            Kind::Flow => {
+            KeycloakEntityKind::Flow => {
                 for flow in items(&realm["authenticationFlows"]) {
                     for step in items(&flow["authenticationExecutions"]) {
                         let name = step.get("flowAlias").unwrap_or(&step["authenticator"]);
@@ -155,7 +155,7 @@ impl Exported {
     }
 
     fn add(&mut self, entity: &str, field: &str, value: String) {
-        self.facts.push(Fact { entity: entity.to_owned(), field: field.to_owned(), value });
+        self.facts.push(KeycloakSetting { entity: entity.to_owned(), field: field.to_owned(), value });
     }
 
     fn add_fields(&mut self, entity: &str, object: &Value) {

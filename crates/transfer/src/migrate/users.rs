@@ -12,11 +12,11 @@ use std::collections::HashMap;
 
 use keyraft_core::Error;
 use keyraft_crypto::{encoding, password::Hasher, seal::DataKey};
-use keyraft_store::{Isolation, keycloak::Snapshot, users::migrated};
+use keyraft_store::{Isolation, keycloak::KeycloakSnapshot, users::migrated};
 use serde::Serialize;
 
 use self::writer::Writer;
-use super::{Context, Counts};
+use super::{MigrationContext, Counts};
 use crate::{import::staged::Staged, realm_data::UserData};
 
 /// The number of users that are compared at a time.
@@ -26,7 +26,7 @@ type Digest = [u8; 16];
 
 /// The source of a realm's users.
 pub(super) enum Origin<'a> {
-    Database(&'a Snapshot),
+    Database(&'a KeycloakSnapshot),
     Export(export::Index),
 }
 
@@ -46,7 +46,7 @@ impl Entry {
 struct Digester(DataKey);
 
 impl Digester {
-    fn new(cx: &Context<'_>) -> Self {
+    fn new(cx: &MigrationContext<'_>) -> Self {
         // Both change the rows that the same user becomes.
         let context = format!("{} {}", env!("CARGO_PKG_VERSION"), cx.realm.duplicate_emails_allowed);
         Self(cx.keys.current().derive("migrated-user", &context))
@@ -61,7 +61,7 @@ impl Digester {
 
 impl<'a> Origin<'a> {
     /// Chooses the source. Reads an export's users once, so that an invalid one is refused before the first write.
-    pub(super) async fn open(cx: &Context<'a>, staged: &mut Staged) -> Result<Self, Error> {
+    pub(super) async fn open(cx: &MigrationContext<'a>, staged: &mut Staged) -> Result<Self, Error> {
         match cx.snapshot {
             Some(snapshot) => Ok(Self::Database(snapshot)),
             None => export::Index::read(cx, staged).await.map(Self::Export),
@@ -69,7 +69,7 @@ impl<'a> Origin<'a> {
     }
 
     /// Returns the digests of those of these users that Keycloak has.
-    async fn digests(&self, cx: &Context<'_>, ids: &[String]) -> Result<HashMap<String, Digest>, Error> {
+    async fn digests(&self, cx: &MigrationContext<'_>, ids: &[String]) -> Result<HashMap<String, Digest>, Error> {
         match self {
             Self::Database(snapshot) => database::digests(cx, snapshot, ids).await,
             Self::Export(index) => Ok(index.digests(ids)),
@@ -79,7 +79,7 @@ impl<'a> Origin<'a> {
 
 /// Runs both passes.
 pub(super) async fn sync(
-    cx: &Context<'_>,
+    cx: &MigrationContext<'_>,
     origin: &Origin<'_>,
     staged: &mut Staged,
     hasher: &Hasher,
@@ -98,7 +98,7 @@ pub(super) async fn sync(
     Ok(counts)
 }
 
-async fn delete_outdated(cx: &Context<'_>, origin: &Origin<'_>) -> Result<Counts, Error> {
+async fn delete_outdated(cx: &MigrationContext<'_>, origin: &Origin<'_>) -> Result<Counts, Error> {
     let (realm, mut counts) = (&cx.realm.id, Counts::default());
     let mut page = migrated::page(cx.db, realm, "", PAGE).await?;
     loop {

@@ -4,16 +4,16 @@ use keyraft_core::Error;
 use keyraft_management::workflow_runs::approve_imported;
 use keyraft_store::{
     keycloak,
-    workflows::runs::{self, Run},
+    workflows::runs::{self, WorkflowRun},
 };
 
-use super::{Context, Counts};
+use super::{MigrationContext, Counts};
 
 /// The number of steps that one transaction inserts.
 const BATCH: usize = 500;
 
 /// Inserts Keycloak's scheduled steps. Those of an earlier run were deleted with the realm's settings.
-pub(super) async fn copy(cx: &Context<'_>) -> Result<Counts, Error> {
+pub(super) async fn copy(cx: &MigrationContext<'_>) -> Result<Counts, Error> {
     let (realm, mut counts, mut valid) = (&cx.realm.id, Counts::default(), Vec::new());
     // Until the final run, Keycloak performs the steps.
     if cx.is_final {
@@ -24,7 +24,7 @@ pub(super) async fn copy(cx: &Context<'_>) -> Result<Counts, Error> {
     let Some(snapshot) = cx.snapshot else { return Ok(counts) };
     for row in keycloak::workflows::list(snapshot, realm).await? {
         if cx.realm.workflow(&row.workflow).and_then(|workflow| workflow.step(&row.step)).is_some() {
-            valid.push(Run::waiting(row.workflow, row.resource, row.step, row.due, cx.now));
+            valid.push(WorkflowRun::waiting(row.workflow, row.resource, row.step, row.due, cx.now));
         } else {
             counts.skip("invalid workflow or unknown step");
         }

@@ -4,31 +4,31 @@ use std::time::Duration;
 
 use keyraft_core::{
     Core,
-    auth::cut_off::{CutOff, Revocations, Route, Signed, Void, revocation_id},
+    auth::cut_off::{CutOff, Revocations, ArrivalRoute, SignedItem, CutOffReason, revocation_id},
 };
 use keyraft_model::UnixMs;
 use keyraft_store::{
     Db, migrated_revocations,
-    realm_migrations::{self, Run},
+    realm_migrations::{self, MigrationRun},
     realms,
 };
 
 use crate::support::{Folder, TestDatabase, fill, node, stop, store, within};
 
 async fn migrate(db: &Db, id: &str) {
-    let run = Run { id: id.into(), realm: "lab".into(), name: "lab".into(), is_final: true };
+    let run = MigrationRun { id: id.into(), realm: "lab".into(), name: "lab".into(), is_final: true };
     realm_migrations::begin(db, &run).await.expect("begins");
     let revoked = [(revocation_id("revoked"), UnixMs(i64::MAX))];
     migrated_revocations::insert_missing(db, &revoked).await.expect("inserts");
     let mut realm = realms::find(db, &run.realm).await.expect("reads").expect("exists");
-    CutOff { at: UnixMs(100_000), route: Route::FinalRun, revocations: Revocations::Tokens }
+    CutOff { at: UnixMs(100_000), route: ArrivalRoute::FinalRun, revocations: Revocations::Tokens }
         .store_in(&mut realm.value);
     db.write(async |tx| realms::update(&tx, &realm.value, realm.ver).await).await.expect("updates");
     realm_migrations::finish(db, &run).await.expect("finishes");
 }
 
 /// The verdicts on a valid and a revoked token of Keycloak.
-async fn verdicts(core: &Core) -> [Option<Void>; 2] {
+async fn verdicts(core: &Core) -> [Option<CutOffReason>; 2] {
     within(Duration::from_secs(30), "the realm opens", async || {
         core.sessions.view().await.is_ok()
             && matches!(core.realm("lab").await, Ok(Some(realm)) if !realm.is_closed())
@@ -37,7 +37,7 @@ async fn verdicts(core: &Core) -> [Option<Void>; 2] {
     let realm = core.realm("lab").await.expect("reads").expect("exists");
     let view = core.sessions.view().await.expect("views");
     let verdict =
-        |jti| core.void_reason(&realm, &view, Signed::AccessToken { jti, iat: 99, has_session: false });
+        |jti| core.void_reason(&realm, &view, SignedItem::AccessToken { jti, iat: 99, has_session: false });
     [verdict("valid").await.expect("reads"), verdict("revoked").await.expect("reads")]
 }
 
@@ -49,9 +49,9 @@ async fn migrated_tokens_survive_a_new_log_unless_an_earlier_one_served_them() {
         fill(&db).await;
         // Each start has an empty data folder.
         for (start, is_after_run, expected) in [
-            ("first", true, [None, Some(Void::Revoked)]),
-            ("after a lost log", false, [Some(Void::LostEpoch); 2]),
-            ("after another run", true, [None, Some(Void::Revoked)]),
+            ("first", true, [None, Some(CutOffReason::Revoked)]),
+            ("after a lost log", false, [Some(CutOffReason::LostEpoch); 2]),
+            ("after another run", true, [None, Some(CutOffReason::Revoked)]),
         ] {
             if is_after_run {
                 migrate(&db, start).await;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use keyraft_model::{
     Setting,
     client_policy::PolicyList,
-    setting::{DECLARED, Kind},
+    setting::{DECLARED, SettingKind},
     user_attribute,
 };
 use keyraft_realm::{client_policies, own_settings};
@@ -112,8 +112,8 @@ fn every_setting_that_names_an_entity_declares_its_reference() {
     let entity =
         Regex::new(r"(?i)role|group|scope|flow|hook|organization|client.?id|clients?$").expect("a pattern");
     let names_entity = |setting: &Setting| match setting.kind {
-        Kind::Role | Kind::Group | Kind::ClientList => true,
-        Kind::Boolean | Kind::Duration | Kind::Integer | Kind::Number => false,
+        SettingKind::Role | SettingKind::Group | SettingKind::ClientList => true,
+        SettingKind::Boolean | SettingKind::Duration | SettingKind::Integer | SettingKind::Number => false,
         _ => setting.options.is_empty() && (entity.is_match(setting.key) || entity.is_match(setting.label)),
     };
     let policies = [PolicyList::Policies, PolicyList::Profiles].map(client_policies::descriptions);

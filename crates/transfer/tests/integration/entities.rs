@@ -6,7 +6,7 @@ use std::time::Duration;
 use keyraft_cluster::Cluster;
 use keyraft_core::{Core, Error, identity::actor::Actor};
 use keyraft_crypto::password::{self, HashParameters};
-use keyraft_management::{AdministrationExt as _, realms::Cache};
+use keyraft_management::{AdministrationExt as _, realms::CacheKind};
 use keyraft_model::{Credential, User, UserId};
 use keyraft_store::{Db, changes, clients, realms, users};
 
@@ -57,7 +57,7 @@ async fn clearing_a_realm_cache_affects_every_node() {
         let again = there.realm("lab").await.expect("reads").expect("is");
         assert!(std::sync::Arc::ptr_eq(&known, &again), "it is served from memory");
 
-        here.admin().clear_cache(&Actor::system(), &realm, Cache::Realm).await.expect("tells");
+        here.admin().clear_cache(&Actor::system(), &realm, CacheKind::Realm).await.expect("tells");
 
         assert!(shared.change_of("whole", &realm.id, "lab").is_some());
         let fresh = there.realm("lab").await.expect("reads").expect("is");
@@ -178,7 +178,7 @@ async fn unpublished_change_is_visible_everywhere_within_two_seconds() {
         let published = shared.changes_seq();
         tokio::time::sleep(Duration::from_millis(2_500)).await;
         assert_eq!(shared.changes_seq(), published, "what was told is not told again");
-        let (left, _) = changes::list(&beside, &changes::Cursor::default(), 10).await.expect("reads");
+        let (left, _) = changes::list(&beside, &changes::ChangeCursor::default(), 10).await.expect("reads");
         assert!(!left.is_empty(), "the row tells a node that lost the answer to its COMMIT");
         there.store.close().await;
         stop(here).await;

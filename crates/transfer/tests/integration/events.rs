@@ -2,7 +2,7 @@
 
 use keyraft_core::identity::actor::Actor;
 use keyraft_management::{AdministrationExt as _, events::refusals::MAX_SCANNED};
-use keyraft_store::events::{self, Filter, Stored};
+use keyraft_store::events::{self, EventFilter, StoredEvent};
 use serde_json::json;
 
 use crate::support::{Folder, TestDatabase, fill, node, stop};
@@ -16,13 +16,13 @@ async fn filter_by_entered_name_reads_a_limited_number_of_events() {
     let failure = |time: i64| {
         let details = json!({"username": if time < 2 { "lena" } else { "other" }});
         let event = json!({"time": time, "type": "LOGIN_ERROR", "realmId": "lab", "details": details});
-        Stored { id: time.to_string(), event: serde_json::from_value(event).expect("is an event") }
+        StoredEvent { id: time.to_string(), event: serde_json::from_value(event).expect("is an event") }
     };
     let failures: Vec<_> = (0..=MAX_SCANNED).map(failure).collect();
     events::insert(&core.store, &failures, &[]).await.expect("inserts");
 
     for (to, expected) in [(MAX_SCANNED, &["1"][..]), (MAX_SCANNED - 1, &["1", "0"])] {
-        let filter = Filter { entered_name: "Lena".into(), to, ..Filter::default() };
+        let filter = EventFilter { entered_name: "Lena".into(), to, ..EventFilter::default() };
         let found =
             core.admin().list_events(&Actor::system(), &realm, filter, &[], 0, 10).await.expect("lists");
         assert_eq!(found.iter().map(|stored| stored.id.as_str()).collect::<Vec<_>>(), expected);

@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use keyraft_core::storage::seal;
 use keyraft_crypto::{Secret, password::Hasher, seal::MasterKeys};
 use keyraft_model::{JsonObject, UnixMs};
-use keyraft_store::{Db, Settings};
+use keyraft_store::{Db, DbSettings};
 use keyraft_transfer::{
     bootstrap::{self, BootstrapAdmin},
-    export::{self, Options, Secrets},
-    import::{self, IfRealmExists, Progress},
+    export::{self, ExportOptions, Secrets},
+    import::{self, IfRealmExists, TransferProgress},
 };
 use serde_json::{Value, json};
 
@@ -27,7 +27,7 @@ impl Fixture {
     pub(crate) async fn open() -> Self {
         let folder = std::env::temp_dir().join(format!("keyraft-exports-{}", keyraft_crypto::random::uuid()));
         let masters = MasterKeys::parse(["a passphrase of more than 32 characters"]).expect("is long enough");
-        let settings = Settings::new(format!("sqlite:{}", folder.join("k.db").display()));
+        let settings = DbSettings::new(format!("sqlite:{}", folder.join("k.db").display()));
         let (store, _) = seal::open_store(&settings, &masters, "test").await.expect("opens");
         let server = Self { store, hasher: Hasher::with_threads(1).expect("starts"), folder };
         let password = Some(Secret::new("admin"));
@@ -36,7 +36,7 @@ impl Fixture {
         server
     }
 
-    pub(crate) async fn import(&self, representation: Value) -> import::Report {
+    pub(crate) async fn import(&self, representation: Value) -> import::ImportReport {
         let representation = vec![representation.as_object().expect("an object").clone()];
         let reports = import::import(
             &self.store,
@@ -44,13 +44,13 @@ impl Fixture {
             representation,
             IfRealmExists::Refuse,
             NOW,
-            &Progress::default(),
+            &TransferProgress::default(),
         )
         .await;
         reports.expect("imports").pop().expect("one realm")
     }
 
-    async fn export(&self, realm: &str, options: Options) -> Value {
+    async fn export(&self, realm: &str, options: ExportOptions) -> Value {
         let data = export::read(&self.store, realm).await.expect("reads").expect("is there");
         Value::Object(export::representation(&data, options).expect("exports"))
     }
@@ -78,7 +78,7 @@ async fn organizations_round_trip_with_their_members_and_identity_providers() {
 
     server.import(representation.clone()).await;
 
-    let found = differences(&representation, &server.export("orgs", Options::BACKUP).await, &|_, _, _| false);
+    let found = differences(&representation, &server.export("orgs", ExportOptions::BACKUP).await, &|_, _, _| false);
     assert!(found.is_empty(), "{}", found.join("\n"));
     let mut unknown = representation;
     unknown["realm"] = json!("others");
@@ -95,7 +95,7 @@ async fn imported_realm_is_exported_unchanged() {
 
     let report = server.import(representation.clone()).await;
 
-    let found = differences(&representation, &server.export("rich", Options::BACKUP).await, &|_, _, _| false);
+    let found = differences(&representation, &server.export("rich", ExportOptions::BACKUP).await, &|_, _, _| false);
     assert!(found.is_empty(), "{}", found.join("\n"));
     assert!(report.unbuilt.iter().all(|line| !line.contains("samlsp")), "{report}");
     assert!(report.unbuilt.iter().all(|line| !line.contains("identity provider \"corp\"")), "{report}");
@@ -148,7 +148,7 @@ async fn new_realm_export_matches_keycloak() {
                     .any(|name| path.contains(&format!(".config.{name}[")));
             left.contains("{{") || is_key
         };
-        let found = differences(&fixture(file), &server.export(realm, Options::BACKUP).await, &random);
+        let found = differences(&fixture(file), &server.export(realm, ExportOptions::BACKUP).await, &random);
         assert!(found.is_empty(), "{realm}:\n{}", found.join("\n"));
     }
 }
@@ -158,7 +158,7 @@ async fn admin_api_export_contains_no_secret() {
     let server = Fixture::open().await;
     server.import(fixture(RICH)).await;
 
-    let masked = Options { users: false, secrets: Secrets::Masked, ..Options::BACKUP };
+    let masked = ExportOptions { users: false, secrets: Secrets::Masked, ..ExportOptions::BACKUP };
     let text = server.export("rich", masked).await.to_string();
 
     for secret in ["shop-secret", "mail-pass", "corp-secret", "privateKey", "secretData"] {
@@ -171,11 +171,11 @@ async fn admin_api_export_contains_no_secret() {
 async fn export_can_be_imported_on_another_server() {
     let (server, other) = (Fixture::open().await, Fixture::open().await);
     server.import(fixture(RICH)).await;
-    let moved = server.export("rich", Options::BACKUP).await;
+    let moved = server.export("rich", ExportOptions::BACKUP).await;
 
     other.import(moved.clone()).await;
 
-    let found = differences(&moved, &other.export("rich", Options::BACKUP).await, &|_, _, _| false);
+    let found = differences(&moved, &other.export("rich", ExportOptions::BACKUP).await, &|_, _, _| false);
     assert!(found.is_empty(), "{}", found.join("\n"));
 }
 
@@ -201,7 +201,7 @@ async fn old_hand_written_export_is_migrated_and_completed() {
 
     server.import(Value::Object(representation)).await;
 
-    let out = server.export("old", Options::BACKUP).await;
+    let out = server.export("old", ExportOptions::BACKUP).await;
     let client = out["clients"].as_array().expect("a list").iter().find(|client| client["clientId"] == "app");
     let client = client.expect("is there");
     assert_eq!(client["webOrigins"], json!(["https://app.example.com"]));
@@ -240,7 +240,7 @@ async fn unknown_fields_round_trip_at_every_depth_and_are_reported() {
     });
 
     let report = server.import(representation).await;
-    let out = server.export("r", Options::BACKUP).await.to_string();
+    let out = server.export("r", ExportOptions::BACKUP).await.to_string();
 
     for database in [
         "$.roles.realm[\"buyer\"].new1",
@@ -390,7 +390,7 @@ async fn import_reports_policies_that_deny_and_keeps_settings_that_do_not_conver
     ];
     assert_eq!(report.unbuilt.len(), expected.len(), "{report}");
     assert!(report.unbuilt.iter().zip(expected).all(|(line, start)| line.starts_with(start)), "{report}");
-    let export = server.export("authz", Options::BACKUP).await;
+    let export = server.export("authz", ExportOptions::BACKUP).await;
     let kept = export["clients"].as_array().expect("a list").iter().find(|client| client["clientId"] == "b");
     assert_eq!(kept.expect("is exported")["authorizationSettings"], broken);
 }

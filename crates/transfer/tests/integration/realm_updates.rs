@@ -7,14 +7,14 @@ use keyraft_core::{
     storage::disk_cache,
 };
 use keyraft_crypto::password::Hasher;
-use keyraft_management::{AdministrationExt as _, realms::Cache, role_lists::RoleList};
+use keyraft_management::{AdministrationExt as _, realms::CacheKind, role_lists::RoleList};
 use keyraft_model::{ClientScope, ClientUuid, Group, GroupId, ListKey, RealmId, Role, UnixMs};
 use keyraft_store::{
-    RolesOf, Source as _, client_scopes, groups, realm_journal, realm_lists, realm_parts, realms, roles,
+    RolesOf, ReadSource as _, client_scopes, groups, realm_journal, realm_lists, realm_parts, realms, roles,
 };
 use keyraft_transfer::{
     bootstrap::{self, BootstrapAdmin},
-    import::{self, IfRealmExists, Progress},
+    import::{self, IfRealmExists, TransferProgress},
 };
 use serde_json::{Value, json};
 
@@ -135,7 +135,7 @@ async fn operate(core: &Core, realm: &RealmView, kind: usize, random: &mut Rando
         }
         19 | 20 => admin.delete_role(by, realm, role?).await,
         21 => admin.set_default_group(by, realm, &group?.id, true).await,
-        _ => admin.clear_cache(by, realm, Cache::Realm).await,
+        _ => admin.clear_cache(by, realm, CacheKind::Realm).await,
     };
     assert!(!matches!(result, Err(Error::Unavailable(_))), "{result:?}");
     result.ok()
@@ -417,7 +417,7 @@ async fn master_follows_new_replaced_and_deleted_realms_without_reading_the_othe
         let lagging = node(&database, &folder.join("lagging"), Some(here.cluster.clone())).await;
         bootstrap::run(&here.store, &hasher, &BootstrapAdmin::default(), now).await.expect("creates");
         let put = async |name: &str| {
-            let (all, progress) = (vec![input(&json!({"realm": name}))], Progress::default());
+            let (all, progress) = (vec![input(&json!({"realm": name}))], TransferProgress::default());
             Box::pin(import::import(&here.store, &hasher, all, IfRealmExists::Replace, now, &progress))
                 .await
                 .expect("imports");

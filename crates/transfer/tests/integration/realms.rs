@@ -6,11 +6,11 @@ use keyraft_core::storage::seal;
 use keyraft_crypto::{Secret, password::Hasher, seal::MasterKeys};
 use keyraft_model::{Conflict, JsonObject, RealmId, UnixMs};
 use keyraft_store::{
-    Db, RealmParts, RolesOf, Settings, clients, credentials, realm_parts, realms, role_lists, roles, users,
+    Db, RealmParts, RolesOf, DbSettings, clients, credentials, realm_parts, realms, role_lists, roles, users,
 };
 use keyraft_transfer::{
     bootstrap::{self, BootstrapAdmin},
-    import::{self, IfRealmExists, Outcome, Progress},
+    import::{self, IfRealmExists, ImportOutcome, TransferProgress},
 };
 use serde_json::{Value, json};
 
@@ -26,7 +26,7 @@ impl Fixture {
     async fn open() -> Self {
         let folder = std::env::temp_dir().join(format!("keyraft-core-{}", keyraft_crypto::random::uuid()));
         let masters = MasterKeys::parse(["a passphrase of more than 32 characters"]).expect("is long enough");
-        let settings = Settings::new(format!("sqlite:{}", folder.join("k.db").display()));
+        let settings = DbSettings::new(format!("sqlite:{}", folder.join("k.db").display()));
         let (store, _) = seal::open_store(&settings, &masters, "test").await.expect("opens");
         Self { store, hasher: Hasher::with_threads(1).expect("starts"), folder }
     }
@@ -127,11 +127,11 @@ async fn a_taken_name_is_a_conflict_and_changes_nothing() {
 #[tokio::test]
 async fn concurrent_first_starts_import_the_same_file_once() {
     let fixture = Fixture::open().await;
-    let (store, hasher, progress) = (&fixture.store, &fixture.hasher, Progress::default());
+    let (store, hasher, progress) = (&fixture.store, &fixture.hasher, TransferProgress::default());
     let prepare = async || {
         let representation = vec![object(json!({"realm": "shop"}))];
         let batch =
-            import::Batch::prepare(store, hasher, representation, IfRealmExists::Skip, NOW, &progress).await;
+            import::ImportBatch::prepare(store, hasher, representation, IfRealmExists::Skip, NOW, &progress).await;
         let mut batch = batch.expect("fits");
         bootstrap::ensure_master(&mut batch, store, hasher, &BootstrapAdmin::default(), NOW)
             .await
@@ -143,8 +143,8 @@ async fn concurrent_first_starts_import_the_same_file_once() {
     let first = one.write(store, &progress).await.expect("writes");
     let later = other.write(store, &progress).await.expect("gives way");
 
-    assert_eq!((first.has_first_admin, first.reports[0].outcome), (true, Outcome::Created));
-    assert_eq!((later.has_first_admin, later.reports[0].outcome), (false, Outcome::Skipped));
+    assert_eq!((first.has_first_admin, first.reports[0].outcome), (true, ImportOutcome::Created));
+    assert_eq!((later.has_first_admin, later.reports[0].outcome), (false, ImportOutcome::Skipped));
 }
 
 #[tokio::test]
@@ -160,7 +160,7 @@ async fn import_is_atomic_and_names_the_failing_path() {
         vec![good, bad],
         IfRealmExists::Skip,
         NOW,
-        &Progress::default(),
+        &TransferProgress::default(),
     )
     .await;
 
@@ -182,16 +182,16 @@ async fn existing_realm_is_skipped_or_replaced_whole() {
             representation(title),
             if_exists,
             NOW,
-            &Progress::default(),
+            &TransferProgress::default(),
         )
         .await
         .map(|reports| reports[0].outcome)
     };
 
-    assert_eq!(import("one", IfRealmExists::Skip).await.expect("imports"), Outcome::Created);
-    assert_eq!(import("two", IfRealmExists::Skip).await.expect("imports"), Outcome::Skipped);
+    assert_eq!(import("one", IfRealmExists::Skip).await.expect("imports"), ImportOutcome::Created);
+    assert_eq!(import("two", IfRealmExists::Skip).await.expect("imports"), ImportOutcome::Skipped);
     assert!(import("two", IfRealmExists::Refuse).await.is_err());
-    assert_eq!(import("three", IfRealmExists::Replace).await.expect("imports"), Outcome::Replaced);
+    assert_eq!(import("three", IfRealmExists::Replace).await.expect("imports"), ImportOutcome::Replaced);
     assert_eq!(fixture.parts("demo").await.realm.display_name.as_deref(), Some("three"));
 }
 

@@ -4,7 +4,7 @@ use keyraft_core::identity::actor::Actor;
 use keyraft_management::{
     AdministrationExt as _,
     groups::GroupInput,
-    revisions::{Number, Revision},
+    revisions::{RevisionNumber, Revision},
 };
 use keyraft_model::UnixMs;
 
@@ -22,7 +22,7 @@ async fn change_and_revision_commit_together_and_a_number_is_taken_once() {
         // The second repeats a name, the third a number. The fourth shows that the third left no group.
         let mut outcomes = Vec::new();
         for (name, value) in [("a", 1), ("a", 2), ("b", 1), ("b", 2)] {
-            let number = Some(Number { object: "groups".into(), value });
+            let number = Some(RevisionNumber { object: "groups".into(), value });
             let (id, path) = (format!("{name}{value}"), "groups/new".into());
             actor.stage_revision(Revision { id, path, number, ..Revision::default() });
             let input = GroupInput { name: Some(name.into()), ..GroupInput::default() };

@@ -8,10 +8,10 @@ use keyraft_cluster::{
     Cluster,
     backing::{Backing, SessionOwner},
     command::{
-        AttachClient, Command, NewClientSession, NewCode, Outcome, RedeemCode, Redemption, StartSession,
+        AttachClient, Command, NewClientSession, NewCode, CommandOutcome, RedeemCode, RedemptionOutcome, StartSession,
     },
     handle,
-    session::{Kind, Limits, Notes, UserSession},
+    session::{SessionKind, SessionTimeouts, SessionNotes, UserSession},
 };
 use keyraft_core::{Core, storage::database_backing::DatabaseBacking};
 use keyraft_model::{Client, DurationMs, RealmId, UnixMs};
@@ -25,17 +25,17 @@ fn lab() -> RealmId {
     "lab".into()
 }
 
-fn limits() -> Limits {
-    Limits { max: Some(DurationMs(10 * HOUR)), idle: Some(DurationMs(HOUR)) }
+fn limits() -> SessionTimeouts {
+    SessionTimeouts { max: Some(DurationMs(10 * HOUR)), idle: Some(DurationMs(HOUR)) }
 }
 
 fn client_session(client: &str) -> NewClientSession {
     NewClientSession {
         client: client.into(),
-        limits: Limits::default(),
+        limits: SessionTimeouts::default(),
         scope: "openid".into(),
         redirect_uri: None,
-        notes: Notes::new(),
+        notes: SessionNotes::new(),
     }
 }
 
@@ -53,7 +53,7 @@ fn code(number: u16) -> NewCode {
         client: "shop".into(),
         redirect_uri: None,
         challenge: None,
-        notes: Notes::new(),
+        notes: SessionNotes::new(),
     }
 }
 
@@ -65,7 +65,7 @@ fn new_session(user: &str, with: Option<NewCode>) -> StartSession {
         limits: limits(),
         remember_me: false,
         ip_address: "192.0.2.1".into(),
-        notes: Notes::new(),
+        notes: SessionNotes::new(),
         client: Some(client_session("shop")),
         code: with,
         login: None,
@@ -79,8 +79,8 @@ async fn sign_in(core: &Core, user: &str, with: Option<NewCode>) -> UserSession 
 /// Writes the command itself, because most of these users do not exist and would not be admitted.
 async fn start(core: &Core, user: &str, with: Option<NewCode>) -> Result<UserSession, keyraft_core::Error> {
     match core.cluster.write(Command::StartSession(new_session(user, with))).await? {
-        Outcome::Started { session, .. } => Ok(session),
-        Outcome::Full => Err(keyraft_core::Error::Busy),
+        CommandOutcome::Started { session, .. } => Ok(session),
+        CommandOutcome::Full => Err(keyraft_core::Error::Busy),
         other => panic!("{other:?}"),
     }
 }
@@ -98,7 +98,7 @@ async fn when_capacity_allows<T>(mut ask: impl AsyncFnMut() -> Result<T, keyraft
     }
 }
 
-async fn redeem(core: &Core, sid: &str, number: u16) -> Redemption {
+async fn redeem(core: &Core, sid: &str, number: u16) -> RedemptionOutcome {
     let redeem = RedeemCode {
         hash: hash(number),
         sid: sid.into(),
@@ -117,11 +117,11 @@ async fn is_flushed(core: &Core) -> bool {
 async fn both(core: &Core) -> (Vec<UserSession>, Vec<UserSession>) {
     let view = core.sessions.view().await.expect("views");
     let mut memory: Vec<_> =
-        view.sessions_of_realm(&lab(), Kind::Online).into_iter().map(Arc::unwrap_or_clone).collect();
+        view.sessions_of_realm(&lab(), SessionKind::Online).into_iter().map(Arc::unwrap_or_clone).collect();
     memory.sort_by(|a, b| a.sid.cmp(&b.sid));
     let rows = DatabaseBacking::new(core.store.clone());
     let found =
-        rows.list(SessionOwner::Realm(lab()), Kind::Online, view.now(), None, 10_000).await.expect("reads");
+        rows.list(SessionOwner::Realm(lab()), SessionKind::Online, view.now(), None, 10_000).await.expect("reads");
     let mut stored: Vec<_> = found.rows.iter().map(|found| found.row.session().expect("decodes")).collect();
     stored.sort_by(|a, b| a.sid.cmp(&b.sid));
     (memory, stored)
@@ -138,15 +138,15 @@ async fn sessions_but_not_codes_survive_the_loss_of_all_disks() {
         let kept = sign_in(&core, "alice", Some(code(1))).await;
         let ended = sign_in(&core, "alice", None).await;
         let fenced = sign_in(&core, "bob", Some(code(2))).await;
-        assert!(matches!(redeem(&core, &kept.sid, 1).await, Redemption::Redeemed { .. }));
-        core.sessions.end(&ended.sid, Kind::Online).await.expect("ends");
+        assert!(matches!(redeem(&core, &kept.sid, 1).await, RedemptionOutcome::Redeemed { .. }));
+        core.sessions.end(&ended.sid, SessionKind::Online).await.expect("ends");
         core.sessions.end_of_user(&lab(), &"bob".into(), None).await.expect("ends");
         within(Duration::from_secs(5), "all is flushed", async || is_flushed(&core).await).await;
         stop(core).await;
         std::fs::remove_dir_all(home.join("cluster")).expect("the disk is lost");
 
         let core = node(&database, &home, None).await;
-        let find = async |sid: &str| core.sessions.find(&realm, sid, Kind::Online).await;
+        let find = async |sid: &str| core.sessions.find(&realm, sid, SessionKind::Online).await;
         within(Duration::from_secs(5), "the rows are asked", async || {
             find(&kept.sid).await.is_ok_and(|found| found.is_some())
         })
@@ -160,10 +160,10 @@ async fn sessions_but_not_codes_survive_the_loss_of_all_disks() {
             "{}: signed out by a fence",
             database.name()
         );
-        assert!(matches!(redeem(&core, &kept.sid, 1).await, Redemption::Unknown), "a used code");
+        assert!(matches!(redeem(&core, &kept.sid, 1).await, RedemptionOutcome::Unknown), "a used code");
         assert!(core.sessions.view().await.expect("views").epoch_began().is_some());
         // Changes in the new epoch overwrite the old rows.
-        core.sessions.end(&kept.sid, Kind::Online).await.expect("ends");
+        core.sessions.end(&kept.sid, SessionKind::Online).await.expect("ends");
         within(Duration::from_secs(5), "the end is flushed", async || is_flushed(&core).await).await;
         let row = sessions::find(&core.store, &kept.sid, false).await.expect("reads").expect("is");
         assert_eq!((row.doc, row.version.epoch > 0), (None, true));
@@ -191,18 +191,18 @@ async fn the_stored_end_of_a_session_never_moves_into_the_past() {
             client: client_session("blog"),
             code: None,
             login: None,
-            notes: Notes::new(),
+            notes: SessionNotes::new(),
         };
         core.cluster.write(Command::AttachClient(attach)).await.expect("attaches");
         ends.push(stored_end(&core, &session.sid).await);
         for client in [Some(&blog), None] {
             let view = core.sessions.view().await.expect("views");
-            let stands = view.session(&session.sid, Kind::Online).expect("lives");
+            let stands = view.session(&session.sid, SessionKind::Online).expect("lives");
             let later = stands.last_use.plus(DurationMs(90_000));
             core.sessions.touch(&realm, &stands, client, later).await.expect("touches");
             ends.push(stored_end(&core, &session.sid).await);
         }
-        core.sessions.end_client(&session.sid, Kind::Online, &"blog".into(), false).await.expect("ends");
+        core.sessions.end_client(&session.sid, SessionKind::Online, &"blog".into(), false).await.expect("ends");
         ends.push(stored_end(&core, &session.sid).await);
 
         let now = core.sessions.view().await.expect("views").now();
@@ -234,12 +234,12 @@ async fn sessions_work_during_a_database_outage_and_are_flushed_afterwards() {
     let began = std::time::Instant::now();
     for number in 0..300 {
         let session = sign_in(&core, &format!("user{number}"), Some(code(number))).await;
-        assert!(matches!(redeem(&core, &session.sid, number).await, Redemption::Redeemed { .. }));
+        assert!(matches!(redeem(&core, &session.sid, number).await, RedemptionOutcome::Redeemed { .. }));
         if number % 3 == 0 {
-            core.sessions.end(&session.sid, Kind::Online).await.expect("ends");
+            core.sessions.end(&session.sid, SessionKind::Online).await.expect("ends");
         }
     }
-    core.sessions.end(&early.sid, Kind::Online).await.expect("ends");
+    core.sessions.end(&early.sid, SessionKind::Online).await.expect("ends");
     let took = began.elapsed();
     assert!(took < Duration::from_secs(20), "701 steps without a database took {took:?}");
     assert!(!is_flushed(&core).await);
@@ -267,7 +267,7 @@ async fn restored_older_database_is_detected_and_rewritten() {
     std::fs::copy(folder.join("k.db"), folder.join("backup.db")).expect("is saved");
     let core = node(&database, &home, None).await;
     let new = sign_in(&core, "bob", None).await;
-    core.sessions.end(&old.sid, Kind::Online).await.expect("ends");
+    core.sessions.end(&old.sid, SessionKind::Online).await.expect("ends");
     within(Duration::from_secs(5), "all is flushed", async || is_flushed(&core).await).await;
     stop(core).await;
 
@@ -284,8 +284,8 @@ async fn restored_older_database_is_detected_and_rewritten() {
     })
     .await;
     let realm = core.realm("lab").await.expect("reads").expect("is");
-    assert!(core.sessions.find(&realm, &old.sid, Kind::Online).await.expect("reads").is_none());
-    assert!(core.sessions.find(&realm, &new.sid, Kind::Online).await.expect("reads").is_some());
+    assert!(core.sessions.find(&realm, &old.sid, SessionKind::Online).await.expect("reads").is_none());
+    assert!(core.sessions.find(&realm, &new.sid, SessionKind::Online).await.expect("reads").is_some());
     stop(core).await;
 }
 
@@ -298,7 +298,7 @@ async fn row_that_the_database_rejects_blocks_no_other() {
     // No database accepts a NUL. Try it in a session, an ended session, and an online and an offline fence.
     sign_in(&core, "a\0", None).await;
     let ended = sign_in(&core, "b\0", None).await;
-    core.sessions.end(&ended.sid, Kind::Online).await.expect("ends");
+    core.sessions.end(&ended.sid, SessionKind::Online).await.expect("ends");
     core.sessions.end_of_user(&lab(), &"c\0".into(), None).await.expect("ends");
     let only_they_wait = async || {
         let view = core.sessions.view().await.expect("views");
@@ -335,16 +335,16 @@ async fn session_only_in_the_database_is_unavailable_not_missing_during_an_outag
 
     server.stop();
     let began = std::time::Instant::now();
-    let found = core.sessions.find(&realm, &session.sid, Kind::Online).await;
+    let found = core.sessions.find(&realm, &session.sid, SessionKind::Online).await;
     assert!(matches!(found, Err(keyraft_core::Error::Unavailable(_))), "{found:?}");
     assert!(began.elapsed() < Duration::from_secs(2));
     assert!(
-        core.sessions.end(&session.sid, Kind::Online).await.is_err(),
+        core.sessions.end(&session.sid, SessionKind::Online).await.is_err(),
         "an end that may not have happened"
     );
 
     server.resume();
-    let find = async || core.sessions.find(&realm, &session.sid, Kind::Online).await;
+    let find = async || core.sessions.find(&realm, &session.sid, SessionKind::Online).await;
     within(Duration::from_secs(10), "it is found", async || find().await.is_ok_and(|found| found.is_some()))
         .await;
     stop(core).await;
@@ -358,13 +358,13 @@ async fn sessions_beyond_capacity_are_evicted_to_rows_and_markers_are_kept() {
         let beside = store(&database).await;
         fill(&beside).await;
         let home = folder.join(database.name());
-        let mut settings = keyraft_cluster::Settings::new(home.join("cluster"));
+        let mut settings = keyraft_cluster::ClusterSettings::new(home.join("cluster"));
         settings.backing = Some(Arc::new(DatabaseBacking::new(beside)));
         settings.max_state_bytes = BOUND;
         let core = node(&database, &home, Some(Cluster::open(settings).await.expect("opens"))).await;
         let realm = core.realm("lab").await.expect("reads").expect("is");
         let early = sign_in(&core, "alice", Some(code(1))).await;
-        assert!(matches!(redeem(&core, &early.sid, 1).await, Redemption::Redeemed { .. }));
+        assert!(matches!(redeem(&core, &early.sid, 1).await, RedemptionOutcome::Redeemed { .. }));
 
         // A single realm may use half of the capacity, which is less than these sessions need.
         let mut sids = vec![early.sid.clone()];
@@ -375,9 +375,9 @@ async fn sessions_beyond_capacity_are_evicted_to_rows_and_markers_are_kept() {
         }
 
         let view = core.sessions.view().await.expect("views");
-        let evicted: Vec<_> = sids.iter().filter(|sid| view.session(sid, Kind::Online).is_none()).collect();
+        let evicted: Vec<_> = sids.iter().filter(|sid| view.session(sid, SessionKind::Online).is_none()).collect();
         assert!(evicted.contains(&&early.sid), "{}: {} of {}", database.name(), evicted.len(), sids.len());
-        let find = async |sid: &String| core.sessions.find(&realm, sid, Kind::Online).await;
+        let find = async |sid: &String| core.sessions.find(&realm, sid, SessionKind::Online).await;
         if let TestDatabase::Server(server) = &database {
             server.stop();
             let found = find(&early.sid).await;
@@ -393,7 +393,7 @@ async fn sessions_beyond_capacity_are_evicted_to_rows_and_markers_are_kept() {
             );
         }
         let again = redeem(&core, &early.sid, 1).await;
-        assert!(matches!(again, Redemption::Reused { .. }), "{}: {again:?}", database.name());
+        assert!(matches!(again, RedemptionOutcome::Reused { .. }), "{}: {again:?}", database.name());
         stop(core).await;
     }
 }
@@ -410,7 +410,7 @@ async fn session_counts_include_sessions_only_in_the_database() {
             sids.push(sign_in(&core, &format!("user-{}", number % 5), None).await.sid);
         }
         // An ended session that remains only as a row is not counted.
-        core.sessions.end(&sids[11], Kind::Online).await.expect("ends");
+        core.sessions.end(&sids[11], SessionKind::Online).await.expect("ends");
         within(Duration::from_secs(5), "all is flushed", async || is_flushed(&core).await).await;
         stop(core).await;
         std::fs::remove_dir_all(home.join("cluster")).expect("the disk is lost");
@@ -418,19 +418,19 @@ async fn session_counts_include_sessions_only_in_the_database() {
         let core = node(&database, &home, None).await;
         let realm = core.realm("lab").await.expect("reads").expect("is");
         let shop = "shop".into();
-        let count = async || core.sessions.count_of_client(&lab(), &shop, Kind::Online).await;
+        let count = async || core.sessions.count_of_client(&lab(), &shop, SessionKind::Online).await;
         within(Duration::from_secs(5), "the rows are asked", async || count().await.is_ok()).await;
         let in_memory =
-            async || core.sessions.view().await.expect("views").count_of_realm(&lab(), Kind::Online);
+            async || core.sessions.view().await.expect("views").count_of_realm(&lab(), SessionKind::Online);
         assert_eq!((count().await.expect("counts"), in_memory().await), (11, 0), "all are rows");
 
         // Some are reloaded by being used, two of those end, and one is new.
         for sid in &sids[..5] {
-            assert!(core.sessions.find(&realm, sid, Kind::Online).await.expect("reads").is_some());
+            assert!(core.sessions.find(&realm, sid, SessionKind::Online).await.expect("reads").is_some());
         }
         assert_eq!((count().await.expect("counts"), in_memory().await), (11, 5), "half of them");
         for sid in &sids[..2] {
-            core.sessions.end(sid, Kind::Online).await.expect("ends");
+            core.sessions.end(sid, SessionKind::Online).await.expect("ends");
         }
         sign_in(&core, "user-0", None).await;
 

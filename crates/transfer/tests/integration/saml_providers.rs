@@ -1,10 +1,10 @@
 //! The examination of a pasted SAML response, and the connection test of a SAML provider.
 
-use keyraft_core::{broker::saml::Check, identity::actor::Actor};
+use keyraft_core::{broker::saml::SamlCheck, identity::actor::Actor};
 use keyraft_crypto::encoding;
 use keyraft_management::{
     AdministrationExt as _,
-    identity_providers::{IdentityProviderInput, connection::Outcome},
+    identity_providers::{IdentityProviderInput, connection::UpstreamTestOutcome},
 };
 use serde_json::json;
 
@@ -43,14 +43,14 @@ async fn pasted_saml_response_is_explained_with_every_failed_check() {
             .expect("examines");
         let checks: Vec<_> = found.refusals.iter().map(|refusal| refusal.check).collect();
 
-        assert_eq!(checks, [Check::Destination, Check::Confirmation, Check::Conditions]);
+        assert_eq!(checks, [SamlCheck::Destination, SamlCheck::Confirmation, SamlCheck::Conditions]);
         assert_eq!(found.identity.expect("names a user").username, "ann");
     }
     let broken =
         core.examine_saml_response(&actor, &realm, "up", ISSUER, ENDPOINT, "<a").await.expect("examines");
-    assert_eq!((broken.xml, broken.refusals[0].check), (None, Check::Document));
+    assert_eq!((broken.xml, broken.refusals[0].check), (None, SamlCheck::Document));
 
     let findings = core.admin().test_identity_provider(&actor, &realm, "up", ENDPOINT).await.expect("tests");
-    assert_eq!([findings[0].outcome, findings[2].outcome], [Outcome::Passed, Outcome::Doubtful]);
+    assert_eq!([findings[0].outcome, findings[2].outcome], [UpstreamTestOutcome::Passed, UpstreamTestOutcome::Doubtful]);
     stop(core).await;
 }

@@ -8,10 +8,10 @@ use std::{
 
 use keyraft_model::{ProviderDescriptor, Setting, Support};
 use keyraft_realm::{
-    required_actions::Action,
+    required_actions::BuiltInAction,
     settings::{
-        Settings, client,
-        mappers::{MAPPERS, Protocol},
+        UnsupportedSettings, client,
+        mappers::{MAPPERS, MapperProtocol},
         realm,
         registration_policies::POLICIES,
         required_actions::ACTIONS,
@@ -38,7 +38,7 @@ fn providers() -> [(&'static str, Running, &'static [&'static str]); 4] {
         ("validators", keys(VALIDATORS, |()| &[]), &["realm/src/user_profile"]),
         (
             "mappers",
-            keys(MAPPERS, Protocol::targets),
+            keys(MAPPERS, MapperProtocol::targets),
             &[
                 "oidc/src/mappers",
                 "realm/src/mappers/pairwise.rs",
@@ -63,7 +63,7 @@ fn providers() -> [(&'static str, Running, &'static [&'static str]); 4] {
 
 /// Provider ids, with the keys of those that run.
 type Running = BTreeMap<&'static str, Option<Vec<&'static str>>>;
-const SETTINGS: [(&str, &[Settings]); 4] = [
+const SETTINGS: [(&str, &[UnsupportedSettings]); 4] = [
     ("realmFields", realm::FIELDS),
     ("realmAttributes", realm::ATTRIBUTES),
     ("clientAttributes", client::ATTRIBUTES),
@@ -100,7 +100,7 @@ fn settings_that_do_not_run_are_keycloaks_and_listed_once() {
     for (kind, registry) in SETTINGS {
         let mut declared: Vec<_> = registry.iter().flat_map(|group| group.names).copied().collect();
         declared.sort_unstable();
-        let listed = names(&keycloak[kind]).filter(|name| Settings::find(registry, name).is_some());
+        let listed = names(&keycloak[kind]).filter(|name| UnsupportedSettings::find(registry, name).is_some());
         assert_eq!(declared, listed.collect::<Vec<_>>(), "{kind}");
     }
 }
@@ -108,7 +108,7 @@ fn settings_that_do_not_run_are_keycloaks_and_listed_once() {
 #[test]
 fn settings_registries_agree_with_the_code_that_refuses() {
     for provider in ACTIONS {
-        assert_eq!(provider.support == Support::Run, Action::parse(provider.id).is_some(), "{}", provider.id);
+        assert_eq!(provider.support == Support::Run, BuiltInAction::parse(provider.id).is_some(), "{}", provider.id);
     }
 }
 
@@ -209,7 +209,7 @@ fn settings_that_are_declared_to_run_occur_in_the_source() {
     ]);
     let keycloak: Value = serde_json::from_str(KEYCLOAK_SETTINGS).expect("JSON");
     for (kind, not_running) in SETTINGS {
-        let running = names(&keycloak[kind]).filter(|name| Settings::find(not_running, name).is_none());
+        let running = names(&keycloak[kind]).filter(|name| UnsupportedSettings::find(not_running, name).is_none());
         missing.extend(running.filter(|name| !is_read(&code, name)));
     }
 

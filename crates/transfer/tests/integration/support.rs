@@ -18,13 +18,13 @@ use keyraft_core::{
         changes,
         database_backing::DatabaseBacking,
         disk_cache::DiskCache,
-        seal::{self, Opened},
+        seal::{self, OpenedStore},
     },
 };
 use keyraft_crypto::{password::Hasher, seal::MasterKeys};
 use keyraft_model::{Client, Realm, Role, User};
 use keyraft_realm::admin_roles::Principal;
-use keyraft_store::{Db, RolesOf, Settings, clients, realms, role_lists, roles, users};
+use keyraft_store::{Db, RolesOf, DbSettings, clients, realms, role_lists, roles, users};
 
 /// A temporary folder that is deleted on drop.
 pub(crate) struct Folder(pub(crate) PathBuf);
@@ -79,11 +79,11 @@ impl TestDatabase {
         }
     }
 
-    pub(crate) fn settings(&self) -> Settings {
+    pub(crate) fn settings(&self) -> DbSettings {
         match self {
-            Self::File(path) => Settings::new(format!("sqlite:{}", path.display())),
+            Self::File(path) => DbSettings::new(format!("sqlite:{}", path.display())),
             Self::Server(server) => {
-                let mut settings = Settings::new(server.url());
+                let mut settings = DbSettings::new(server.url());
                 settings.acquire_timeout = Duration::from_secs(1);
                 settings
             }
@@ -102,7 +102,7 @@ pub(crate) async fn store(database: &TestDatabase) -> Db {
 
 /// Opens a node's replicated maps in a folder, backed by that store.
 pub(crate) async fn cluster(folder: &Path, store: &Db) -> Cluster {
-    let mut settings = keyraft_cluster::Settings::new(folder);
+    let mut settings = keyraft_cluster::ClusterSettings::new(folder);
     settings.backing = Some(Arc::new(DatabaseBacking::new(store.clone())));
     Cluster::open(settings).await.expect("opens")
 }
@@ -112,7 +112,7 @@ pub(crate) async fn node(database: &TestDatabase, folder: &Path, shared: Option<
     let kept = folder.join("data.keys");
     let opened =
         seal::open_store_or_saved_keys(&database.settings(), &masters(), "node", &kept).await.expect("opens");
-    let Opened { store, keys, is_unavailable } = opened;
+    let OpenedStore { store, keys, is_unavailable } = opened;
     let cluster = match shared {
         Some(cluster) => cluster,
         None => cluster(&folder.join("cluster"), &store).await,
@@ -162,7 +162,7 @@ pub(crate) async fn fill(store: &Db) {
     let alice = User { id: "alice".into(), username: "alice".into(), enabled: true, ..User::default() };
     store.write(async |tx| users::insert(&tx, &realm.id, &alice, true).await).await.expect("inserts");
     // A node would publish these change rows within a second of its start, and drop its caches in the middle of a test.
-    let cursor = keyraft_store::changes::Cursor::default();
+    let cursor = keyraft_store::changes::ChangeCursor::default();
     let (rows, _) = keyraft_store::changes::list(store, &cursor, 100).await.expect("reads");
     let unpublished: Vec<_> = rows.into_iter().map(|row| row.change).collect();
     keyraft_store::changes::delete(store, &unpublished).await.expect("deletes");

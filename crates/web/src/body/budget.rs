@@ -32,7 +32,7 @@ tokio::task_local! {
 
 /// A node's memory for request bodies and for the values that are parsed from them.
 #[derive(Debug)]
-pub struct Budget {
+pub struct BodyBudget {
     pool_size: usize,
     pool_used: AtomicUsize,
     exclusive_size: usize,
@@ -41,7 +41,7 @@ pub struct Budget {
     shortages: AtomicU64,
 }
 
-impl Budget {
+impl BodyBudget {
     /// Creates a budget of that many bytes.
     pub fn new(bytes: usize) -> Arc<Self> {
         let pool_size = MAX_POOL.min(bytes / 4);
@@ -62,7 +62,7 @@ impl Budget {
 
 /// The memory that one request holds.
 pub(super) struct Reservation {
-    budget: Arc<Budget>,
+    budget: Arc<BodyBudget>,
     held: Mutex<Held>,
 }
 
@@ -77,13 +77,13 @@ struct Held {
 }
 
 impl Reservation {
-    fn new(budget: Arc<Budget>) -> Arc<Self> {
+    fn new(budget: Arc<BodyBudget>) -> Arc<Self> {
         Arc::new(Self { budget, held: Mutex::default() })
     }
 
     /// Returns that of the current request. A handler without the middleware, as in a test, gets a budget of its own.
     pub(super) fn current() -> Arc<Self> {
-        CURRENT.try_with(Arc::clone).unwrap_or_else(|_| Self::new(Budget::new(MAX_POOL)))
+        CURRENT.try_with(Arc::clone).unwrap_or_else(|_| Self::new(BodyBudget::new(MAX_POOL)))
     }
 
     fn held(&self) -> MutexGuard<'_, Held> {
@@ -171,7 +171,7 @@ mod tests {
 
     #[tokio::test]
     async fn body_budget_admits_a_pool_of_requests_and_one_beyond_it() {
-        let budget = Budget::new(16 * MIB);
+        let budget = BodyBudget::new(16 * MIB);
         // The second round finds everything released.
         for _ in 0..2 {
             let mut requests = Vec::new();

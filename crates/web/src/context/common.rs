@@ -3,10 +3,10 @@
 use keyraft_model::{Client, Realm};
 use serde_json::{Value, json};
 
-use super::{Context, ContextSource};
+use super::{PageContext, ContextSource};
 use crate::{Frame, Html, Messages, extract::segment, messages::autonym};
 
-pub(super) fn describe(frame: &Frame<'_>, context: &mut Context) {
+pub(super) fn describe(frame: &Frame<'_>, context: &mut PageContext) {
     context.add(json!({
         "themeType": "login",
         "url": {},
@@ -63,7 +63,7 @@ fn locale(frame: &Frame<'_>) -> Value {
 }
 
 impl ContextSource for Client {
-    fn describe(&self, t: &Messages, context: &mut Context) {
+    fn describe(&self, t: &Messages, context: &mut PageContext) {
         context.add(json!({ "client": { "clientId": self.client_id, "name": t.resolve(self.title()) } }));
     }
 }

@@ -23,7 +23,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use keyraft_jar::Source;
+use keyraft_jar::JarSource;
 use keyraft_model::branding::ThemeKind;
 
 use self::{brand::Brand, cascade::Cascade};
@@ -37,7 +37,7 @@ use crate::messages::properties;
 
 /// A new theme, which includes everything that the old one inherited.
 #[derive(Debug, Default)]
-pub struct Converted {
+pub struct ConvertedTheme {
     /// The files by their relative path in the theme's folder.
     pub files: BTreeMap<String, Bytes>,
     /// The converted parts and the remaining tasks.
@@ -64,7 +64,7 @@ struct Draft {
 /// # Errors
 ///
 /// Fails if a source cannot be read or lacks the theme, or if the theme needs no conversion.
-pub fn convert(source: &Path, name: Option<&str>, others: &[PathBuf]) -> Result<Converted, String> {
+pub fn convert(source: &Path, name: Option<&str>, others: &[PathBuf]) -> Result<ConvertedTheme, String> {
     let mut library = Library::new();
     add(&mut library, source)?;
     let names: Vec<_> = library.keys().map(String::as_str).collect();
@@ -92,11 +92,11 @@ pub fn convert(source: &Path, name: Option<&str>, others: &[PathBuf]) -> Result<
 fn add(library: &mut Library, path: &Path) -> Result<(), String> {
     add_source(
         library,
-        &Source::open(path).map_err(|error| format!("cannot read {}: {error}", path.display()))?,
+        &JarSource::open(path).map_err(|error| format!("cannot read {}: {error}", path.display()))?,
     )
 }
 
-fn add_source(library: &mut Library, source: &Source) -> Result<(), String> {
+fn add_source(library: &mut Library, source: &JarSource) -> Result<(), String> {
     let found = folder::read(source, true, library)
         .map_err(|error| format!("cannot read {}: {error}", source.name()))?;
     for (name, package) in found {
@@ -105,8 +105,8 @@ fn add_source(library: &mut Library, source: &Source) -> Result<(), String> {
     Ok(())
 }
 
-fn of_library(library: &Library, name: &str) -> Result<Converted, String> {
-    let mut converted = Converted::default();
+fn of_library(library: &Library, name: &str) -> Result<ConvertedTheme, String> {
+    let mut converted = ConvertedTheme::default();
     for kind in ThemeKind::ALL {
         let Some(chain) = Chain::of(library, kind, name) else { continue };
         if chain.files().get("login.ftl").is_some_and(|page| keycloakify::is_page(page)) {

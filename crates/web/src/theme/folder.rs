@@ -3,14 +3,14 @@
 use std::{collections::BTreeMap, io, path::PathBuf};
 
 use bytes::Bytes;
-use keyraft_jar::{Limits, Source, Version};
+use keyraft_jar::{JarLimits, JarSource, JarVersion};
 use keyraft_model::branding::{ThemeKind, is_built_in_theme};
 use serde::Deserialize;
 
 use crate::messages::properties;
 
 /// The limits on one folder or JAR. The total size also limits all themes together.
-const LIMITS: Limits = Limits { file_bytes: 16 << 20, total_bytes: 256 << 20, entries: 20_000, depth: 16 };
+const LIMITS: JarLimits = JarLimits { file_bytes: 16 << 20, total_bytes: 256 << 20, entries: 20_000, depth: 16 };
 
 /// The file that lists the themes of a JAR. Each is in `theme/NAME`.
 const MANIFEST: &str = "META-INF/keycloak-themes.json";
@@ -35,7 +35,7 @@ pub(super) struct Package {
 
 /// The places where themes are installed.
 #[derive(Clone, Debug)]
-pub struct Folders {
+pub struct ThemeFolders {
     /// A folder of themes, and of JARs with themes.
     pub themes: Option<PathBuf>,
     /// A folder of JARs, packed or unpacked.
@@ -136,21 +136,21 @@ fn is_wanted(path: &str) -> bool {
     is_wanted_in_jar(path) || is_wanted_in_theme(path)
 }
 
-impl Folders {
+impl ThemeFolders {
     /// Lists each folder, and says whether it is the themes folder. As in Keycloak, later sources take precedence.
-    fn list(&self) -> impl Iterator<Item = (&PathBuf, bool, io::Result<Vec<Source>>)> {
+    fn list(&self) -> impl Iterator<Item = (&PathBuf, bool, io::Result<Vec<JarSource>>)> {
         [(&self.providers, false), (&self.themes, true)].into_iter().filter_map(|(folder, is_themes)| {
             let folder = folder.as_ref()?;
             let mut sources = keyraft_jar::list(folder);
             if let Ok(sources) = &mut sources {
-                sources.sort_by_key(Source::is_folder);
+                sources.sort_by_key(JarSource::is_folder);
             }
             Some((folder, is_themes, sources))
         })
     }
 
     /// Returns a value that changes when a theme is added, edited or removed.
-    pub(super) fn version(&self) -> Vec<Version> {
+    pub(super) fn version(&self) -> Vec<JarVersion> {
         let sources = self.list().flat_map(|(_, _, sources)| sources.unwrap_or_default());
         sources.map(|source| source.version(LIMITS, is_wanted)).collect()
     }
@@ -195,10 +195,10 @@ fn add(library: &mut Library, found: Library, source: &str) {
 /// Reads the themes that a source's manifest lists. Without one, a folder that `may_be_theme` is one theme.
 ///
 /// The files of `earlier` count towards the total size.
-pub(super) fn read(source: &Source, may_be_theme: bool, earlier: &Library) -> Result<Library, String> {
+pub(super) fn read(source: &JarSource, may_be_theme: bool, earlier: &Library) -> Result<Library, String> {
     let files = earlier.values().flat_map(|package| package.kinds.values()).flat_map(Files::values);
     let total_bytes = LIMITS.total_bytes.saturating_sub(files.map(|file| file.len() as u64).sum());
-    let contents = source.read(Limits { total_bytes, ..LIMITS }, is_wanted).map_err(|error| match error {
+    let contents = source.read(JarLimits { total_bytes, ..LIMITS }, is_wanted).map_err(|error| match error {
         keyraft_jar::Error::TooLarge(_) => {
             format!("all themes together may have {} MiB", LIMITS.total_bytes >> 20)
         }

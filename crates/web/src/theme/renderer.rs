@@ -12,7 +12,7 @@ use super::{
     keycloakify::{self, Document},
     templates::Templates,
 };
-use crate::{Context, LoginPage, Messages, mail::RenderedEmail};
+use crate::{PageContext, LoginPage, Messages, mail::RenderedEmail};
 
 /// The markup that a theme has of its own.
 #[derive(Debug, Default)]
@@ -50,7 +50,7 @@ impl Appearance {
     pub(crate) fn keycloakify_page(&self, page: &impl LoginPage) -> Option<String> {
         let (theme, root) = (self.theme.as_deref()?, page.frame().root);
         let document = theme.renderer.keycloakify.get(page.page_id())?;
-        let mut context = with_theme(Context::of(page).into_markup_value(), theme, root);
+        let mut context = with_theme(PageContext::of(page).into_markup_value(), theme, root);
         // These take precedence over the texts in the theme's scripts, so the theme's own must keep their markup.
         for (key, text) in context["x-keycloakify"]["messages"].as_object_mut().into_iter().flatten() {
             if let Some(markup) = page.frame().t.markup_of_theme(key) {
@@ -63,7 +63,7 @@ impl Appearance {
     /// Applies the theme's templates to the `built_in` markup of a page; `None` if none applies, or if one fails.
     pub(crate) fn overridden_page(&self, page: &impl LoginPage, built_in: &str) -> Option<String> {
         let (theme, templates) = self.templates()?;
-        let context = || with_theme(Context::of(page).into_value(), theme, page.frame().root);
+        let context = || with_theme(PageContext::of(page).into_value(), theme, page.frame().root);
         templates.page(page.page_id(), page.frame(), built_in, &context)
     }
 

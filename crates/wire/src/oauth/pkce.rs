@@ -2,7 +2,7 @@
 
 /// A `code_challenge_method`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Method {
+pub enum PkceMethod {
     /// The challenge is the verifier.
     #[default]
     Plain,
@@ -10,7 +10,7 @@ pub enum Method {
     S256,
 }
 
-impl Method {
+impl PkceMethod {
     /// Parses a method.
     pub fn parse(text: &str) -> Option<Self> {
         match text {
@@ -38,6 +38,6 @@ mod tests {
         for bad in ["x".repeat(42), "x".repeat(129), "x".repeat(43) + "$", "ü".repeat(43)] {
             assert!(!is_well_formed(&bad), "{bad}");
         }
-        assert_eq!((Method::parse("S256"), Method::parse("s256")), (Some(Method::S256), None));
+        assert_eq!((PkceMethod::parse("S256"), PkceMethod::parse("s256")), (Some(PkceMethod::S256), None));
     }
 }

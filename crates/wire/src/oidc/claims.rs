@@ -10,7 +10,7 @@ use serde::{Serialize, Serializer, ser::SerializeMap, ser::SerializeSeq};
 use super::claim_order;
 
 /// A string that is usually borrowed.
-pub type Text<'a> = Cow<'a, str>;
+pub type ClaimText<'a> = Cow<'a, str>;
 
 /// The claims of an access, ID, refresh or logout token, or of an introspection response. Absent claims are omitted.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -19,38 +19,38 @@ pub struct Claims<'a> {
     pub exp: Option<i64>,
     pub iat: Option<i64>,
     pub auth_time: Option<i64>,
-    pub jti: Option<Text<'a>>,
-    pub iss: Option<Text<'a>>,
-    pub aud: Vec<Text<'a>>,
-    pub sub: Option<Text<'a>>,
-    pub typ: Option<Text<'a>>,
-    pub azp: Option<Text<'a>>,
-    pub nonce: Option<Text<'a>>,
-    pub sid: Option<Text<'a>>,
-    pub at_hash: Option<Text<'a>>,
-    pub c_hash: Option<Text<'a>>,
-    pub acr: Option<Text<'a>>,
-    pub s_hash: Option<Text<'a>>,
-    pub allowed_origins: Option<Vec<Text<'a>>>,
+    pub jti: Option<ClaimText<'a>>,
+    pub iss: Option<ClaimText<'a>>,
+    pub aud: Vec<ClaimText<'a>>,
+    pub sub: Option<ClaimText<'a>>,
+    pub typ: Option<ClaimText<'a>>,
+    pub azp: Option<ClaimText<'a>>,
+    pub nonce: Option<ClaimText<'a>>,
+    pub sid: Option<ClaimText<'a>>,
+    pub at_hash: Option<ClaimText<'a>>,
+    pub c_hash: Option<ClaimText<'a>>,
+    pub acr: Option<ClaimText<'a>>,
+    pub s_hash: Option<ClaimText<'a>>,
+    pub allowed_origins: Option<Vec<ClaimText<'a>>>,
     /// `realm_access.roles`.
-    pub realm_roles: Vec<Text<'a>>,
+    pub realm_roles: Vec<ClaimText<'a>>,
     /// `resource_access`: the roles of each client.
-    pub client_roles: Vec<(Text<'a>, Vec<Text<'a>>)>,
+    pub client_roles: Vec<(ClaimText<'a>, Vec<ClaimText<'a>>)>,
     /// The permissions of a requesting party token (RPT) and of its refresh token.
     pub authorization: Option<Claim<'a>>,
     /// The key that the token is bound to (RFC 7800).
     pub cnf: Option<Claim<'a>>,
-    pub scope: Option<Text<'a>>,
+    pub scope: Option<ClaimText<'a>>,
     /// The custom claims that mappers add.
-    pub other: Object<'a>,
+    pub other: ClaimObject<'a>,
     /// `aud_x` of refresh tokens: the access token's audience.
-    pub aud_x: Vec<Text<'a>>,
-    pub prov: Option<Text<'a>>,
+    pub aud_x: Vec<ClaimText<'a>>,
+    pub prov: Option<ClaimText<'a>>,
     /// `req-aud` of refresh tokens: the audience that a token exchange requested.
-    pub req_aud: Vec<Text<'a>>,
-    pub reuse_id: Option<Text<'a>>,
+    pub req_aud: Vec<ClaimText<'a>>,
+    pub reuse_id: Option<ClaimText<'a>>,
     /// `events` of logout tokens.
-    pub events: Option<Object<'a>>,
+    pub events: Option<ClaimObject<'a>>,
     /// The additional fields of an introspection response, in order.
     pub tail: Vec<(&'static str, Claim<'a>)>,
 }
@@ -59,7 +59,7 @@ pub struct Claims<'a> {
 #[derive(Clone, Debug, PartialEq)]
 pub enum Claim<'a> {
     /// A string.
-    Text(Text<'a>),
+    Text(ClaimText<'a>),
     /// An integer.
     Number(i64),
     /// `true` or `false`.
@@ -67,16 +67,16 @@ pub enum Claim<'a> {
     /// An array.
     List(Vec<Claim<'a>>),
     /// An object.
-    Object(Object<'a>),
+    Object(ClaimObject<'a>),
     /// Any JSON value.
     Json(serde_json::Value),
 }
 
 /// Claims with unique names, written in [`claim_order`].
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Object<'a>(Vec<(Text<'a>, Claim<'a>)>);
+pub struct ClaimObject<'a>(Vec<(ClaimText<'a>, Claim<'a>)>);
 
-impl<'a> Object<'a> {
+impl<'a> ClaimObject<'a> {
     /// Converts each field of a JSON object.
     pub fn from_json(
         fields: serde_json::Map<String, serde_json::Value>,
@@ -86,7 +86,7 @@ impl<'a> Object<'a> {
     }
 
     /// Sets a field, replacing one of the same name.
-    pub fn put(&mut self, name: impl Into<Text<'a>>, claim: Claim<'a>) {
+    pub fn put(&mut self, name: impl Into<ClaimText<'a>>, claim: Claim<'a>) {
         let name = name.into();
         match self.0.iter_mut().find(|(known, _)| *known == name) {
             Some((_, known)) => *known = claim,
@@ -95,7 +95,7 @@ impl<'a> Object<'a> {
     }
 
     /// Sets a field at a path of nested objects. Intermediate values that are not objects are replaced.
-    pub fn put_at(&mut self, path: impl IntoIterator<Item = impl Into<Text<'a>>>, claim: Claim<'a>) {
+    pub fn put_at(&mut self, path: impl IntoIterator<Item = impl Into<ClaimText<'a>>>, claim: Claim<'a>) {
         let mut path = path.into_iter().map(Into::into).peekable();
         let mut object = self;
         while let Some(name) = path.next() {
@@ -108,14 +108,14 @@ impl<'a> Object<'a> {
     }
 
     /// Returns a field as an object, creating or replacing it if necessary.
-    fn object(&mut self, name: Text<'a>) -> &mut Self {
+    fn object(&mut self, name: ClaimText<'a>) -> &mut Self {
         let at = self.0.iter().position(|(known, _)| *known == name).unwrap_or_else(|| {
-            self.0.push((name, Claim::Object(Object::default())));
+            self.0.push((name, Claim::Object(ClaimObject::default())));
             self.0.len() - 1
         });
         let member = &mut self.0[at].1;
         if !matches!(member, Claim::Object(_)) {
-            *member = Claim::Object(Object::default());
+            *member = Claim::Object(ClaimObject::default());
         }
         match member {
             Claim::Object(inner) => inner,
@@ -163,7 +163,7 @@ impl<'a> Object<'a> {
     }
 }
 
-impl Serialize for Object<'_> {
+impl Serialize for ClaimObject<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut map = serializer.serialize_map(None)?;
         self.write(&mut map, |_| false)?;
@@ -185,7 +185,7 @@ impl Serialize for Claim<'_> {
 }
 
 /// One audience is written as a string, several as an array.
-struct Audience<'a>(&'a [Text<'a>]);
+struct Audience<'a>(&'a [ClaimText<'a>]);
 
 impl Serialize for Audience<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -197,7 +197,7 @@ impl Serialize for Audience<'_> {
 }
 
 /// Role names of one owner, in [`claim_order`].
-struct Roles<'a>(&'a [Text<'a>]);
+struct Roles<'a>(&'a [ClaimText<'a>]);
 
 impl Serialize for Roles<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -207,7 +207,7 @@ impl Serialize for Roles<'_> {
     }
 }
 
-struct Names<'a>(&'a [Text<'a>]);
+struct Names<'a>(&'a [ClaimText<'a>]);
 
 impl Serialize for Names<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -219,7 +219,7 @@ impl Serialize for Names<'_> {
     }
 }
 
-struct RolesOfClients<'a>(&'a [(Text<'a>, Vec<Text<'a>>)]);
+struct RolesOfClients<'a>(&'a [(ClaimText<'a>, Vec<ClaimText<'a>>)]);
 
 impl Serialize for RolesOfClients<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -297,7 +297,7 @@ mod tests {
 
     #[test]
     fn claims_are_written_in_one_order() {
-        let mut other = Object::default();
+        let mut other = ClaimObject::default();
         other.put("email", Claim::Text("a@b.c".into()));
         other.put("email_verified", Claim::Bool(true));
         let claims = Claims {
@@ -341,7 +341,7 @@ mod tests {
 
     #[test]
     fn claim_path_creates_objects_and_replaces_other_values() {
-        let mut object = Object::default();
+        let mut object = ClaimObject::default();
         object.put_at(["a"], Claim::Number(1));
         object.put_at(["a", "b"], Claim::Number(2));
         object.put_at(["a", "b"], Claim::Number(3));

@@ -41,7 +41,7 @@ pub struct RealmMetadata<'a> {
 #[derive(Clone, Debug, Serialize)]
 #[expect(missing_docs, reason = "the fields are the metadata names of the specifications")]
 #[expect(clippy::struct_excessive_bools, reason = "the specifications define this many booleans")]
-pub struct Discovery<'a> {
+pub struct DiscoveryDocument<'a> {
     pub issuer: &'a str,
     pub authorization_endpoint: String,
     pub token_endpoint: String,
@@ -160,7 +160,7 @@ const CLAIMS: [&str; 14] = [
     "nonce",
 ];
 
-impl<'a> Discovery<'a> {
+impl<'a> DiscoveryDocument<'a> {
     /// Builds the document of a realm.
     pub fn new(metadata: &RealmMetadata<'a>) -> Self {
         let browser = |path: &str| format!("{}/protocol/openid-connect/{path}", metadata.frontend);
@@ -255,7 +255,7 @@ mod tests {
             registration: true,
         };
 
-        let document = serde_json::to_value(Discovery::new(&metadata)).unwrap();
+        let document = serde_json::to_value(DiscoveryDocument::new(&metadata)).unwrap();
 
         assert_eq!(
             document["authorization_endpoint"],

@@ -5,7 +5,7 @@ use keyraft_model::UnixMs;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Error, Trusted, encryption,
+    Error, TrustedElement, encryption,
     values::{self, format_time, invalid, text_element},
     xml::{Element, SAML, XS, XSI},
 };
@@ -27,7 +27,7 @@ pub struct NameId {
 
 /// A `SubjectConfirmation` with its data.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Confirmation {
+pub struct SubjectConfirmation {
     /// `Method`.
     pub method: String,
     /// `InResponseTo`.
@@ -94,7 +94,7 @@ pub struct Assertion {
     /// The subject's name.
     pub name_id: Option<NameId>,
     /// The subject's confirmations.
-    pub confirmations: Vec<Confirmation>,
+    pub confirmations: Vec<SubjectConfirmation>,
     /// `Conditions`.
     pub conditions: Option<Conditions>,
     /// The authentication statements.
@@ -108,7 +108,7 @@ impl Assertion {
     ///
     /// # Errors
     /// [`Error::Invalid`].
-    pub fn read(trusted: &Trusted, keys: &[&KeyMaterial]) -> Result<Self, Error> {
+    pub fn read(trusted: &TrustedElement, keys: &[&KeyMaterial]) -> Result<Self, Error> {
         let element = trusted.element();
         values::expect(element, SAML, "Assertion")?;
         let subject = child(trusted, "Subject")?;
@@ -119,7 +119,7 @@ impl Assertion {
             issue_instant: values::required_time(element, "IssueInstant")?,
             issuer: values::text(element.required(SAML, "Issuer")?),
             name_id: subject.as_ref().map(|subject| NameId::read_from(subject, keys)).transpose()?.flatten(),
-            confirmations: confirmations.map(Confirmation::read).collect::<Result<_, _>>()?,
+            confirmations: confirmations.map(SubjectConfirmation::read).collect::<Result<_, _>>()?,
             conditions: element.optional(SAML, "Conditions")?.map(Conditions::read).transpose()?,
             authn_statements: element
                 .all(SAML, "AuthnStatement")
@@ -133,7 +133,7 @@ impl Assertion {
     pub fn to_element(&self) -> Element {
         let subject = Element::new(SAML, "Subject")
             .with_children(self.name_id.as_ref().map(NameId::to_element))
-            .with_children(self.confirmations.iter().map(Confirmation::to_element));
+            .with_children(self.confirmations.iter().map(SubjectConfirmation::to_element));
         let attributes = Element::new(SAML, "AttributeStatement")
             .with_children(self.attributes.iter().map(Attribute::to_element));
         Element::new(SAML, "Assertion")
@@ -152,14 +152,14 @@ impl Assertion {
 const MAX_ENCRYPTED_ATTRIBUTES: usize = 32;
 
 /// Returns the only child of a name in the assertion namespace.
-pub(super) fn child(parent: &Trusted, name: &str) -> Result<Option<Trusted>, Error> {
+pub(super) fn child(parent: &TrustedElement, name: &str) -> Result<Option<TrustedElement>, Error> {
     let is_present = parent.element().optional(SAML, name)?.is_some();
     Ok(is_present
         .then(|| parent.children().into_iter().find(|child| child.element().is(SAML, name)))
         .flatten())
 }
 
-fn read_attributes(assertion: &Trusted, keys: &[&KeyMaterial]) -> Result<Vec<Attribute>, Error> {
+fn read_attributes(assertion: &TrustedElement, keys: &[&KeyMaterial]) -> Result<Vec<Attribute>, Error> {
     let (mut attributes, mut encrypted) = (Vec::new(), 0);
     for statement in
         assertion.children().iter().filter(|child| child.element().is(SAML, "AttributeStatement"))
@@ -184,7 +184,7 @@ fn read_attributes(assertion: &Trusted, keys: &[&KeyMaterial]) -> Result<Vec<Att
 
 impl NameId {
     /// Reads the `NameID` or `EncryptedID` in a subject or request.
-    pub(super) fn read_from(parent: &Trusted, keys: &[&KeyMaterial]) -> Result<Option<Self>, Error> {
+    pub(super) fn read_from(parent: &TrustedElement, keys: &[&KeyMaterial]) -> Result<Option<Self>, Error> {
         match (parent.element().optional(SAML, "NameID")?, child(parent, "EncryptedID")?) {
             (Some(_), Some(_)) => Err(invalid("there is both a NameID and an EncryptedID")),
             (plain, None) => plain.map(Self::read).transpose(),
@@ -219,7 +219,7 @@ impl NameId {
     }
 }
 
-impl Confirmation {
+impl SubjectConfirmation {
     fn read(element: &Element) -> Result<Self, Error> {
         let method = values::required(element, "Method")?;
         let Some(data) = element.optional(SAML, "SubjectConfirmationData")? else {

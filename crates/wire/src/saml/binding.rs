@@ -8,8 +8,8 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_perc
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Document, Error, Trusted,
-    signature::{Certificate, SignatureMethod, Signer},
+    SamlDocument, Error, TrustedElement,
+    signature::{PeerCertificate, SignatureMethod, SamlSigner},
     uri,
     xml::Element,
 };
@@ -56,7 +56,7 @@ impl Binding {
 
 /// The parameter that carries a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Parameter {
+pub enum MessageParameter {
     /// `SAMLRequest`.
     Request,
     /// `SAMLResponse`.
@@ -65,11 +65,11 @@ pub enum Parameter {
 
 /// A decoded message whose signature has not been checked.
 #[derive(Clone, Debug)]
-pub struct Received {
+pub struct ReceivedMessage {
     /// The binding by which it came.
     pub binding: Binding,
     /// The message.
-    pub document: Document,
+    pub document: SamlDocument,
     /// `RelayState`.
     pub relay_state: Option<String>,
     query_signature: Option<QuerySignature>,
@@ -83,7 +83,7 @@ struct QuerySignature {
     value: String,
 }
 
-impl Received {
+impl ReceivedMessage {
     /// Decodes a query exactly as it was sent; `None` if it has neither `SAMLRequest` nor `SAMLResponse`.
     ///
     /// # Errors
@@ -92,7 +92,7 @@ impl Received {
         let pairs = raw_query.split('&').map(|pair| pair.split_once('=').unwrap_or((pair, "")));
         let Some(raw) = Parameters::find(pairs)? else { return Ok(None) };
         let deflated = decode_base64(&unescape(raw.message)?)?;
-        let document = raw.parameter.check(Document::parse(&inflate(&deflated)?)?)?;
+        let document = raw.parameter.check(SamlDocument::parse(&inflate(&deflated)?)?)?;
         let relay_state = raw.relay_state.map(|state| unescape(&state.replace('+', " "))).transpose()?;
         let query_signature = match (raw.algorithm, raw.signature) {
             (Some(algorithm), Some(value)) => Some(QuerySignature {
@@ -116,7 +116,7 @@ impl Received {
     /// As [`Self::from_query`].
     pub fn from_form<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<Option<Self>, Error> {
         let Some(form) = Parameters::find(pairs)? else { return Ok(None) };
-        let document = form.parameter.check(Document::parse(&decode_base64(form.message)?)?)?;
+        let document = form.parameter.check(SamlDocument::parse(&decode_base64(form.message)?)?)?;
         Ok(Some(Self::from_document(
             Binding::Post,
             document,
@@ -125,7 +125,7 @@ impl Received {
     }
 
     /// Wraps a message that came in a SOAP envelope or for an artifact.
-    pub fn from_document(binding: Binding, document: Document, relay_state: Option<String>) -> Self {
+    pub fn from_document(binding: Binding, document: SamlDocument, relay_state: Option<String>) -> Self {
         Self { binding, document, relay_state, query_signature: None }
     }
 
@@ -137,8 +137,8 @@ impl Received {
     /// Verifies the signature that the binding prescribes: that of the query for a redirect, or else the enveloped one.
     ///
     /// # Errors
-    /// As [`Document::verify`].
-    pub fn verify(&self, certificates: &[Certificate]) -> Result<Trusted, Error> {
+    /// As [`SamlDocument::verify`].
+    pub fn verify(&self, certificates: &[PeerCertificate]) -> Result<TrustedElement, Error> {
         if self.binding != Binding::Redirect {
             return self.document.verify(certificates);
         }
@@ -156,22 +156,22 @@ impl Received {
 
 /// An unsigned message on its way to a browser.
 #[derive(Clone, Debug)]
-pub struct Outgoing<'a> {
+pub struct OutgoingMessage<'a> {
     /// The parameter that carries it.
-    pub parameter: Parameter,
+    pub parameter: MessageParameter,
     /// The message.
     pub message: Element,
     /// `RelayState`.
     pub relay_state: Option<&'a str>,
     /// The signer, if it is to be signed.
-    pub signer: Option<&'a Signer>,
+    pub signer: Option<&'a SamlSigner>,
 }
 
-impl Outgoing<'_> {
+impl OutgoingMessage<'_> {
     /// Returns the URL of the redirect binding, with the signature in the query.
     ///
     /// # Errors
-    /// As [`Signer::sign`].
+    /// As [`SamlSigner::sign`].
     pub fn into_url(self, endpoint: &str) -> Result<String, Error> {
         let message = escape(&base64(&deflate(self.message.to_xml().as_bytes())));
         let relay_state = self.relay_state.filter(|state| !state.is_empty()).map(escape);
@@ -187,7 +187,7 @@ impl Outgoing<'_> {
     /// Returns the form fields of the POST binding, with an enveloped signature.
     ///
     /// # Errors
-    /// As [`Signer::sign`].
+    /// As [`SamlSigner::sign`].
     pub fn into_fields(self) -> Result<Vec<(&'static str, String)>, Error> {
         let message = match self.signer {
             Some(signer) => signer.sign(self.message)?,
@@ -201,7 +201,7 @@ impl Outgoing<'_> {
     }
 }
 
-impl Parameter {
+impl MessageParameter {
     /// The parameter's name.
     pub fn name(self) -> &'static str {
         match self {
@@ -211,7 +211,7 @@ impl Parameter {
     }
 
     /// Refuses a response that came as a request, and the reverse.
-    fn check(self, document: Document) -> Result<Document, Error> {
+    fn check(self, document: SamlDocument) -> Result<SamlDocument, Error> {
         if document.name().ends_with("Response") == (self == Self::Response) {
             Ok(document)
         } else {
@@ -222,7 +222,7 @@ impl Parameter {
 
 /// The parameters of a binding, still encoded.
 struct Parameters<'a> {
-    parameter: Parameter,
+    parameter: MessageParameter,
     message: &'a str,
     relay_state: Option<&'a str>,
     algorithm: Option<&'a str>,
@@ -243,8 +243,8 @@ impl<'a> Parameters<'a> {
         }
         let [request, response, relay_state, algorithm, signature] = found;
         let (parameter, message) = match (request, response) {
-            (Some(request), None) => (Parameter::Request, request),
-            (None, Some(response)) => (Parameter::Response, response),
+            (Some(request), None) => (MessageParameter::Request, request),
+            (None, Some(response)) => (MessageParameter::Response, response),
             (None, None) => return Ok(None),
             (Some(_), Some(_)) => return Err(malformed("there is both a SAMLRequest and a SAMLResponse")),
         };
@@ -254,7 +254,7 @@ impl<'a> Parameters<'a> {
 
 /// Joins encoded values in the order in which they are signed (SAML Bindings, section 3.4.4.1).
 fn signed_query(
-    parameter: Parameter,
+    parameter: MessageParameter,
     message: &str,
     relay_state: Option<&str>,
     algorithm: Option<&str>,

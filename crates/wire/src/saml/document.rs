@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::{
     Error,
-    signature::{self, Certificate},
+    signature::{self, PeerCertificate},
     xml::{
         DSIG, Element, Namespace, SAML, Scope,
         limits::{self, Limits},
@@ -14,14 +14,14 @@ use super::{
 
 /// Parsed XML whose signature has not been checked.
 #[derive(Clone, Debug)]
-pub struct Document {
+pub struct SamlDocument {
     root: Arc<Element>,
     /// The surroundings of `root`, if it is a part of a larger document.
     scope: Arc<Scope>,
     limits: Limits,
 }
 
-impl Document {
+impl SamlDocument {
     /// Parses a protocol message within the limits on size, depth, nodes and attributes. A DTD is refused.
     ///
     /// # Errors
@@ -85,31 +85,31 @@ impl Document {
     ///
     /// # Errors
     /// [`Error::Unsigned`]; [`Error::Signature`]; [`Error::Unsupported`].
-    pub fn verify(&self, certificates: &[Certificate]) -> Result<Trusted, Error> {
+    pub fn verify(&self, certificates: &[PeerCertificate]) -> Result<TrustedElement, Error> {
         let signed = signature::signed_bytes(&self.root, &self.scope, self.limits, certificates)?;
         let root = Arc::new(parse::canonical(&signed, self.limits)?);
-        Ok(Trusted { document: Self { root, scope: Arc::default(), limits: self.limits }, is_signed: true })
+        Ok(TrustedElement { document: Self { root, scope: Arc::default(), limits: self.limits }, is_signed: true })
     }
 
     /// Makes the document readable without a signature check. The caller's settings must allow that.
-    pub fn accept_unsigned(&self) -> Trusted {
-        Trusted { document: self.clone(), is_signed: false }
+    pub fn accept_unsigned(&self) -> TrustedElement {
+        TrustedElement { document: self.clone(), is_signed: false }
     }
 
     /// Makes the document readable after a signature over all of its bytes was verified, as in the redirect binding.
-    pub(super) fn signed_as_a_whole(&self) -> Trusted {
-        Trusted { document: self.clone(), is_signed: true }
+    pub(super) fn signed_as_a_whole(&self) -> TrustedElement {
+        TrustedElement { document: self.clone(), is_signed: true }
     }
 }
 
 /// An element that may be read.
 #[derive(Clone, Debug)]
-pub struct Trusted {
-    document: Document,
+pub struct TrustedElement {
+    document: SamlDocument,
     is_signed: bool,
 }
 
-impl Trusted {
+impl TrustedElement {
     /// The element.
     pub fn element(&self) -> &Element {
         &self.document.root

@@ -8,8 +8,8 @@ use keyraft_crypto::{cipher, digest::DigestAlgorithm, encoding::base64, keys::Ke
 use self::algorithm::{Cipher, KeyTransport, XENC11};
 pub(super) use self::decrypt::Encrypted;
 use super::{
-    Error, Trusted,
-    signature::{Certificate, configured, digest_from_uri, digest_uri, key_error},
+    Error, TrustedElement,
+    signature::{PeerCertificate, configured, digest_from_uri, digest_uri, key_error},
     xml::{DSIG, Element, Namespace, SAML, XENC},
 };
 
@@ -60,7 +60,7 @@ impl Encryption {
         self,
         element: &Element,
         wrapper: &str,
-        recipient: &Certificate,
+        recipient: &PeerCertificate,
     ) -> Result<Element, Error> {
         let key = cipher::generate_key(self.cipher.key_bytes);
         let encrypted_key =
@@ -97,6 +97,6 @@ fn cipher_data(bytes: &[u8]) -> Element {
 ///
 /// # Errors
 /// [`Error::Decryption`]; [`Error::UnsupportedEncryption`].
-pub fn decrypt(wrapper: &Trusted, keys: &[&KeyMaterial]) -> Result<Trusted, Error> {
+pub fn decrypt(wrapper: &TrustedElement, keys: &[&KeyMaterial]) -> Result<TrustedElement, Error> {
     wrapper.parse_plaintext(&Encrypted::read(wrapper.element())?.decrypt(keys)?)
 }

@@ -4,7 +4,7 @@ use keyraft_crypto::keys::KeyMaterial;
 use keyraft_model::UnixMs;
 
 use super::{
-    Error, Trusted,
+    Error, TrustedElement,
     assertion::NameId,
     uri,
     values::{self, format_time, invalid, text_element},
@@ -18,7 +18,7 @@ const MAX_SESSION_INDEXES: usize = 100;
 
 /// The parts that all requests and responses share. `Version` is always 2.0.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Header {
+pub struct MessageHeader {
     /// `ID`.
     pub id: String,
     /// `IssueInstant`.
@@ -31,7 +31,7 @@ pub struct Header {
     pub key_hint: Option<String>,
 }
 
-impl Header {
+impl MessageHeader {
     /// Starts an outgoing message with a new `ID`.
     pub fn new(issuer: &str, destination: Option<&str>, now: UnixMs) -> Self {
         Self {
@@ -47,7 +47,7 @@ impl Header {
     ///
     /// # Errors
     /// [`Error::Invalid`].
-    pub fn read(trusted: &Trusted) -> Result<Self, Error> {
+    pub fn read(trusted: &TrustedElement) -> Result<Self, Error> {
         let element = trusted.element();
         Ok(Self {
             id: values::versioned_id(element)?,
@@ -58,7 +58,7 @@ impl Header {
         })
     }
 
-    fn read_of(trusted: &Trusted, name: &str) -> Result<Self, Error> {
+    fn read_of(trusted: &TrustedElement, name: &str) -> Result<Self, Error> {
         values::expect(trusted.element(), SAMLP, name)?;
         Self::read(trusted)
     }
@@ -86,7 +86,7 @@ pub fn new_id() -> String {
 
 /// The status of a response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Status {
+pub struct SamlStatus {
     /// The top-level code.
     pub code: String,
     /// The second-level code.
@@ -95,7 +95,7 @@ pub struct Status {
     pub message: Option<String>,
 }
 
-impl Status {
+impl SamlStatus {
     /// `Success`.
     pub fn success() -> Self {
         Self { code: uri::STATUS_SUCCESS.to_owned(), ..Self::default() }
@@ -154,7 +154,7 @@ pub struct RequestedContext {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AuthnRequest {
     /// The common parts.
-    pub header: Header,
+    pub header: MessageHeader,
     /// `AssertionConsumerServiceURL`.
     pub consumer_url: Option<String>,
     /// `AssertionConsumerServiceIndex`.
@@ -180,9 +180,9 @@ impl AuthnRequest {
     ///
     /// # Errors
     /// [`Error::Invalid`].
-    pub fn read(trusted: &Trusted) -> Result<Self, Error> {
+    pub fn read(trusted: &TrustedElement) -> Result<Self, Error> {
         let element = trusted.element();
-        let header = Header::read_of(trusted, "AuthnRequest")?;
+        let header = MessageHeader::read_of(trusted, "AuthnRequest")?;
         let subject = element.optional(SAML, "Subject")?.map(|subject| subject.optional(SAML, "NameID"));
         Ok(Self {
             header,
@@ -226,7 +226,7 @@ impl AuthnRequest {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LogoutRequest {
     /// The common parts.
-    pub header: Header,
+    pub header: MessageHeader,
     /// `NotOnOrAfter`.
     pub not_on_or_after: Option<UnixMs>,
     /// The user's name.
@@ -240,9 +240,9 @@ impl LogoutRequest {
     ///
     /// # Errors
     /// [`Error::Invalid`].
-    pub fn read(trusted: &Trusted, keys: &[&KeyMaterial]) -> Result<Self, Error> {
+    pub fn read(trusted: &TrustedElement, keys: &[&KeyMaterial]) -> Result<Self, Error> {
         let element = trusted.element();
-        let header = Header::read_of(trusted, "LogoutRequest")?;
+        let header = MessageHeader::read_of(trusted, "LogoutRequest")?;
         let session_indexes = values::texts(element, SAMLP, "SessionIndex");
         if session_indexes.len() > MAX_SESSION_INDEXES {
             return Err(Error::TooLarge("100 session indexes"));
@@ -272,7 +272,7 @@ impl LogoutRequest {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ArtifactResolve {
     /// The common parts.
-    pub header: Header,
+    pub header: MessageHeader,
     /// The artifact in base64.
     pub artifact: String,
 }
@@ -282,8 +282,8 @@ impl ArtifactResolve {
     ///
     /// # Errors
     /// [`Error::Invalid`].
-    pub fn read(trusted: &Trusted) -> Result<Self, Error> {
-        let header = Header::read_of(trusted, "ArtifactResolve")?;
+    pub fn read(trusted: &TrustedElement) -> Result<Self, Error> {
+        let header = MessageHeader::read_of(trusted, "ArtifactResolve")?;
         Ok(Self { header, artifact: values::text(trusted.element().required(SAMLP, "Artifact")?) })
     }
 
@@ -308,11 +308,11 @@ pub enum ResponseKind {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StatusResponse {
     /// The common parts.
-    pub header: Header,
+    pub header: MessageHeader,
     /// `InResponseTo`.
     pub in_response_to: Option<String>,
     /// `Status`.
-    pub status: Status,
+    pub status: SamlStatus,
 }
 
 impl StatusResponse {
@@ -320,11 +320,11 @@ impl StatusResponse {
     ///
     /// # Errors
     /// [`Error::Invalid`].
-    pub fn read(trusted: &Trusted, kind: ResponseKind) -> Result<Self, Error> {
+    pub fn read(trusted: &TrustedElement, kind: ResponseKind) -> Result<Self, Error> {
         Ok(Self {
-            header: Header::read_of(trusted, kind.name())?,
+            header: MessageHeader::read_of(trusted, kind.name())?,
             in_response_to: values::id(trusted.element(), "InResponseTo")?,
-            status: Status::read(trusted.element().required(SAMLP, "Status")?)?,
+            status: SamlStatus::read(trusted.element().required(SAMLP, "Status")?)?,
         })
     }
 

@@ -7,19 +7,19 @@ use keyraft_crypto::encoding::base64;
 use keyraft_model::UnixMs;
 
 use super::{
-    Document, Error, Trusted,
+    SamlDocument, Error, TrustedElement,
     artifact::Artifact,
     assertion::Assertion,
-    binding::{Outgoing, Parameter, Received},
-    message::{AuthnRequest, Header},
+    binding::{OutgoingMessage, MessageParameter, ReceivedMessage},
+    message::{AuthnRequest, MessageHeader},
     metadata, soap,
 };
 
 const NAMESPACES: &str =
     r#"xmlns="urn:oasis:names:tc:SAML:2.0:assertion" xmlns:p="urn:oasis:names:tc:SAML:2.0:protocol""#;
 
-fn trusted(xml: &str) -> Trusted {
-    Document::parse(xml.as_bytes()).expect("well-formed").accept_unsigned()
+fn trusted(xml: &str) -> TrustedElement {
+    SamlDocument::parse(xml.as_bytes()).expect("well-formed").accept_unsigned()
 }
 
 fn request(attributes: &str) -> Result<AuthnRequest, Error> {
@@ -99,9 +99,9 @@ fn an_assertion_survives_writing_and_reports_unknown_conditions() {
 
 #[test]
 fn a_redirect_keeps_the_query_of_its_endpoint_and_refuses_repeated_parameters() {
-    let sent = AuthnRequest { header: Header::new("sp", None, UnixMs(1)), ..AuthnRequest::default() };
-    let outgoing = Outgoing {
-        parameter: Parameter::Request,
+    let sent = AuthnRequest { header: MessageHeader::new("sp", None, UnixMs(1)), ..AuthnRequest::default() };
+    let outgoing = OutgoingMessage {
+        parameter: MessageParameter::Request,
         message: sent.to_element(),
         relay_state: Some("a b+c&é"),
         signer: None,
@@ -111,14 +111,14 @@ fn a_redirect_keeps_the_query_of_its_endpoint_and_refuses_repeated_parameters() 
         .strip_prefix("https://idp.example/sso?tenant=1&")
         .and_then(|rest| rest.strip_suffix("#top"))
         .expect("in place");
-    let received = Received::from_query(query).expect("valid").expect("present");
+    let received = ReceivedMessage::from_query(query).expect("valid").expect("present");
     assert_eq!(received.relay_state.as_deref(), Some("a b+c&é"));
     assert_eq!(AuthnRequest::read(&received.document.accept_unsigned()), Ok(sent));
     assert_eq!(received.verify(&[]).map(drop), Err(Error::Unsigned("query")));
     for more in ["RelayState=x", "SAMLRequest=x", "SAMLResponse=x"] {
-        assert!(Received::from_query(&format!("{query}&{more}")).is_err(), "{more}");
+        assert!(ReceivedMessage::from_query(&format!("{query}&{more}")).is_err(), "{more}");
     }
-    assert!(Received::from_query(&query.replace("SAMLRequest", "SAMLResponse")).is_err());
+    assert!(ReceivedMessage::from_query(&query.replace("SAMLRequest", "SAMLResponse")).is_err());
 }
 
 #[test]
@@ -126,7 +126,7 @@ fn inflation_is_limited() {
     let mut encoder = DeflateEncoder::new(Vec::new(), Compression::fast());
     encoder.write_all(&vec![b' '; 129 * 1024]).expect("in memory");
     let query = format!("SAMLRequest={}", base64(&encoder.finish().expect("in memory")));
-    assert!(matches!(Received::from_query(&query), Err(Error::TooLarge(_))));
+    assert!(matches!(ReceivedMessage::from_query(&query), Err(Error::TooLarge(_))));
 }
 
 #[test]

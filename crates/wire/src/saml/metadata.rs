@@ -4,7 +4,7 @@ use keyraft_crypto::encoding::base64;
 use keyraft_model::UnixMs;
 
 use super::{
-    Document, Error,
+    SamlDocument, Error,
     assertion::Attribute,
     binding::Binding,
     values::{self, invalid, text_element},
@@ -19,7 +19,7 @@ const UI: Namespace = Namespace { prefix: "mdui", uri: "urn:oasis:names:tc:SAML:
 
 /// A service of an entity.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Endpoint {
+pub struct ServiceEndpoint {
     /// `Binding`.
     pub binding: String,
     /// `Location`.
@@ -45,17 +45,17 @@ pub struct Key {
 
 /// An `IDPSSODescriptor` or `SPSSODescriptor`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Role {
+pub struct SsoDescriptor {
     /// The keys.
     pub keys: Vec<Key>,
     /// The `NameIDFormat` values.
     pub name_id_formats: Vec<String>,
     /// `SingleSignOnService` of an identity provider, or `AssertionConsumerService` of a service provider.
-    pub sign_on_services: Vec<Endpoint>,
+    pub sign_on_services: Vec<ServiceEndpoint>,
     /// `SingleLogoutService`.
-    pub logout_services: Vec<Endpoint>,
+    pub logout_services: Vec<ServiceEndpoint>,
     /// `ArtifactResolutionService`.
-    pub artifact_services: Vec<Endpoint>,
+    pub artifact_services: Vec<ServiceEndpoint>,
     /// `WantAuthnRequestsSigned` of an identity provider, or `AuthnRequestsSigned` of a service provider.
     pub signed_requests: Option<bool>,
     /// `WantAssertionsSigned`.
@@ -70,7 +70,7 @@ pub struct Role {
 
 /// An `EntityDescriptor`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Entity {
+pub struct EntityDescriptor {
     /// `entityID`.
     pub entity_id: String,
     /// The earliest `validUntil` of the entity and the groups around it.
@@ -80,12 +80,12 @@ pub struct Entity {
     /// The `EntityAttributes` extension.
     pub attributes: Vec<Attribute>,
     /// The first SAML 2.0 `IDPSSODescriptor`.
-    pub identity_provider: Option<Role>,
+    pub identity_provider: Option<SsoDescriptor>,
     /// The first SAML 2.0 `SPSSODescriptor`.
-    pub service_provider: Option<Role>,
+    pub service_provider: Option<SsoDescriptor>,
 }
 
-impl Role {
+impl SsoDescriptor {
     /// The certificates for a `use`, including those that name none.
     pub fn certificates<'a>(&'a self, usage: &'a str) -> impl Iterator<Item = &'a str> {
         self.keys
@@ -98,9 +98,9 @@ impl Role {
 /// Reads an `EntityDescriptor`, or all of those in an `EntitiesDescriptor`. A signature on it is not checked.
 ///
 /// # Errors
-/// As [`Document::parse_metadata`]; [`Error::Invalid`].
-pub fn read(bytes: &[u8]) -> Result<Vec<Entity>, Error> {
-    let root = Document::parse_metadata(bytes)?.accept_unsigned();
+/// As [`SamlDocument::parse_metadata`]; [`Error::Invalid`].
+pub fn read(bytes: &[u8]) -> Result<Vec<EntityDescriptor>, Error> {
+    let root = SamlDocument::parse_metadata(bytes)?.accept_unsigned();
     let mut entities = Vec::new();
     if !collect(root.element(), Validity::default(), &mut entities)? {
         return Err(invalid("it is neither an EntityDescriptor nor an EntitiesDescriptor"));
@@ -143,7 +143,7 @@ impl Validity {
 }
 
 /// Appends the entities of an element. Returns whether it is an entity or a group of them.
-fn collect(element: &Element, around: Validity, entities: &mut Vec<Entity>) -> Result<bool, Error> {
+fn collect(element: &Element, around: Validity, entities: &mut Vec<EntityDescriptor>) -> Result<bool, Error> {
     if element.is(MD, "EntityDescriptor") {
         entities.push(read_entity(element, around.within(element)?)?);
     } else if element.is(MD, "EntitiesDescriptor") {
@@ -157,7 +157,7 @@ fn collect(element: &Element, around: Validity, entities: &mut Vec<Entity>) -> R
     Ok(true)
 }
 
-fn read_entity(element: &Element, mut validity: Validity) -> Result<Entity, Error> {
+fn read_entity(element: &Element, mut validity: Validity) -> Result<EntityDescriptor, Error> {
     let role = |name: &'static str| element.all(MD, name).find(|role| supports_saml2(role));
     let (identity_provider, service_provider) = (role("IDPSSODescriptor"), role("SPSSODescriptor"));
     for role in identity_provider.into_iter().chain(service_provider) {
@@ -167,7 +167,7 @@ fn read_entity(element: &Element, mut validity: Validity) -> Result<Entity, Erro
         .all(MD, "Extensions")
         .flat_map(|extensions| extensions.all(ENTITY_ATTRIBUTES, "EntityAttributes"))
         .flat_map(|attributes| attributes.all(SAML, "Attribute"));
-    Ok(Entity {
+    Ok(EntityDescriptor {
         entity_id: values::required(element, "entityID")?,
         valid_until: validity.until,
         cache_seconds: validity.cache_seconds,
@@ -186,7 +186,7 @@ fn supports_saml2(role: &Element) -> bool {
         .is_none_or(|all| all.split_ascii_whitespace().any(|one| one == SAMLP.uri))
 }
 
-fn read_role(role: &Element, sign_on_service: &str, signed_requests: &str) -> Result<Role, Error> {
+fn read_role(role: &Element, sign_on_service: &str, signed_requests: &str) -> Result<SsoDescriptor, Error> {
     // Some peers list a service that they do not have, with an empty location.
     let is_offered = |service: &&Element| service.attribute("Location").map(values::trim) != Some("");
     let endpoints =
@@ -200,7 +200,7 @@ fn read_role(role: &Element, sign_on_service: &str, signed_requests: &str) -> Re
     let statement =
         interface("PrivacyStatementURL").min_by_key(|url| url.qualified_attribute(XML, "lang") != Some("en"));
     let text = |element: &Element| element.text().trim().to_owned();
-    Ok(Role {
+    Ok(SsoDescriptor {
         keys: role.all(MD, "KeyDescriptor").filter_map(read_key).collect(),
         name_id_formats: values::texts(role, MD, "NameIDFormat"),
         sign_on_services: endpoints(sign_on_service)?,
@@ -214,8 +214,8 @@ fn read_role(role: &Element, sign_on_service: &str, signed_requests: &str) -> Re
     })
 }
 
-fn read_endpoint(element: &Element) -> Result<Endpoint, Error> {
-    Ok(Endpoint {
+fn read_endpoint(element: &Element) -> Result<ServiceEndpoint, Error> {
+    Ok(ServiceEndpoint {
         binding: values::required(element, "Binding")?,
         location: values::required(element, "Location")?,
         response_location: values::optional(element, "ResponseLocation"),

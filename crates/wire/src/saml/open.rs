@@ -3,17 +3,17 @@
 use keyraft_crypto::keys::KeyMaterial;
 
 use super::{
-    Document, Error, Trusted,
+    SamlDocument, Error, TrustedElement,
     encryption::Encrypted,
-    signature::Certificate,
+    signature::PeerCertificate,
     xml::{Namespace, SAML, SAMLP},
 };
 
 /// The protection that a response must have.
 #[derive(Clone, Copy, Debug)]
-pub struct Protection<'a> {
+pub struct RequiredProtection<'a> {
     /// The sender's certificates; `None` if signatures are not validated.
-    pub certificates: Option<&'a [Certificate]>,
+    pub certificates: Option<&'a [PeerCertificate]>,
     /// Whether the assertion needs a signature of its own. Without `certificates` it need only be present.
     pub needs_signed_assertion: bool,
     /// Whether the assertion must be encrypted.
@@ -24,11 +24,11 @@ pub struct Protection<'a> {
 
 /// The readable parts of a response.
 #[derive(Clone, Debug)]
-pub struct Opened {
+pub struct OpenedResponse {
     /// The response. It may be unsigned if its assertion is signed, or if it has none.
-    pub response: Trusted,
+    pub response: TrustedElement,
     /// The only assertion, if there is one. It is signed, by itself or as a part, if signatures are validated.
-    pub assertion: Option<Trusted>,
+    pub assertion: Option<TrustedElement>,
 }
 
 /// Opens a response. `signed` is the same response if a signature around it was verified: that of the query in the
@@ -37,10 +37,10 @@ pub struct Opened {
 /// # Errors
 /// Any signature that is present and wrong, several assertions, or less protection than required.
 pub fn response(
-    document: &Document,
-    signed: Option<Trusted>,
-    protection: Protection<'_>,
-) -> Result<Opened, Error> {
+    document: &SamlDocument,
+    signed: Option<TrustedElement>,
+    protection: RequiredProtection<'_>,
+) -> Result<OpenedResponse, Error> {
     if !document.is(SAMLP, "Response") {
         return Err(Error::Invalid(format!("{} is not a Response", document.name())));
     }
@@ -51,7 +51,7 @@ pub fn response(
     };
     // An assertion's own signature is checked as it was received: the response's canonical form can lack namespaces
     // that the assertion's prefix list names.
-    let received = only_assertion(document.children(), Document::is)?;
+    let received = only_assertion(document.children(), SamlDocument::is)?;
     let covered =
         only_assertion(response.children(), |child, namespace, name| child.element().is(namespace, name))?;
     let assertion = match (received, covered) {
@@ -61,7 +61,7 @@ pub fn response(
         }
         _ => return Err(Error::Invalid("the signed response is another one".to_owned())),
     };
-    Ok(Opened { response, assertion })
+    Ok(OpenedResponse { response, assertion })
 }
 
 /// The only child that is an assertion, encrypted or not. Assertions further down are never read.
@@ -75,9 +75,9 @@ fn only_assertion<T>(children: Vec<T>, is: impl Fn(&T, Namespace, &str) -> bool)
     }
 }
 
-impl Protection<'_> {
+impl RequiredProtection<'_> {
     /// Opens an assertion, given as it was received and as a part of the readable response.
-    fn open(self, received: &Document, covered: Trusted) -> Result<Trusted, Error> {
+    fn open(self, received: &SamlDocument, covered: TrustedElement) -> Result<TrustedElement, Error> {
         if received.is(SAML, "Assertion") {
             return if self.needs_encrypted_assertion {
                 Err(Error::NotEncrypted)
@@ -104,14 +104,14 @@ impl Protection<'_> {
     /// Verifies an assertion's own signature. Without one, it is `covered`: a part of the response.
     fn check(
         self,
-        received: &Document,
-        covered: impl FnOnce() -> Result<Trusted, Error>,
-    ) -> Result<Trusted, Error> {
+        received: &SamlDocument,
+        covered: impl FnOnce() -> Result<TrustedElement, Error>,
+    ) -> Result<TrustedElement, Error> {
         const UNSIGNED: Error = Error::Unsigned("assertion");
         match (self.certificates, received.has_signature()) {
             (_, false) if self.needs_signed_assertion => Err(UNSIGNED),
             (Some(certificates), true) => received.verify(certificates),
-            (Some(_), false) => Some(covered()?).filter(Trusted::is_signed).ok_or(UNSIGNED),
+            (Some(_), false) => Some(covered()?).filter(TrustedElement::is_signed).ok_or(UNSIGNED),
             (None, _) => covered(),
         }
     }

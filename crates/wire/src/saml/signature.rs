@@ -10,7 +10,7 @@ use keyraft_crypto::x509;
 
 pub use self::{
     algorithm::SignatureMethod,
-    sign::{KeyName, Signer},
+    sign::{KeyName, SamlSigner},
 };
 pub(super) use self::{
     algorithm::{digest_from_uri, digest_uri},
@@ -20,9 +20,9 @@ use super::Error;
 
 /// A peer's public key, from configuration or metadata. Its validity period is not checked.
 #[derive(Clone, Debug)]
-pub struct Certificate(pub(super) x509::Certificate);
+pub struct PeerCertificate(pub(super) x509::Certificate);
 
-impl Certificate {
+impl PeerCertificate {
     /// Reads an X.509 certificate from base64 or PEM.
     ///
     /// # Errors

@@ -1,7 +1,7 @@
 //! The SOAP 1.1 binding (SAML Bindings, section 3.2).
 
 use super::{
-    Document, Error,
+    SamlDocument, Error,
     values::{invalid, text_element},
     xml::{Element, NONE, Namespace},
 };
@@ -11,9 +11,9 @@ const SOAP: Namespace = Namespace { prefix: "SOAP-ENV", uri: "http://schemas.xml
 /// Returns the only message in an envelope.
 ///
 /// # Errors
-/// As [`Document::parse`]; [`Error::Invalid`] for anything but an envelope with one message, also for a fault.
-pub fn open(bytes: &[u8]) -> Result<Document, Error> {
-    let envelope = Document::parse(bytes)?;
+/// As [`SamlDocument::parse`]; [`Error::Invalid`] for anything but an envelope with one message, also for a fault.
+pub fn open(bytes: &[u8]) -> Result<SamlDocument, Error> {
+    let envelope = SamlDocument::parse(bytes)?;
     if !envelope.is(SOAP, "Envelope") {
         return Err(invalid("it is not a SOAP 1.1 envelope"));
     }
@@ -42,6 +42,6 @@ pub fn fault(code: &str, reason: &str, detail: Option<&str>) -> String {
     envelope(fault)
 }
 
-fn only(mut documents: impl Iterator<Item = Document>) -> Option<Document> {
+fn only(mut documents: impl Iterator<Item = SamlDocument>) -> Option<SamlDocument> {
     documents.next().filter(|_| documents.next().is_none())
 }

@@ -12,9 +12,9 @@ use std::sync::LazyLock;
 use keyraft_crypto::keys::{Algorithm, KeyMaterial, RsaBits};
 
 use super::{
-    Document, Error, Trusted,
-    open::{self, Opened, Protection},
-    signature::{Certificate, KeyName, SignatureMethod, Signer},
+    SamlDocument, Error, TrustedElement,
+    open::{self, OpenedResponse, RequiredProtection},
+    signature::{PeerCertificate, KeyName, SignatureMethod, SamlSigner},
     xml::{Element, SAML, SAMLP},
 };
 
@@ -33,12 +33,12 @@ static KEY: LazyLock<KeyMaterial> = LazyLock::new(|| {
 static OTHER_KEY: LazyLock<KeyMaterial> =
     LazyLock::new(|| KeyMaterial::generate_rsa(RsaBits::B2048, "other", 1_700_000_000).unwrap());
 
-fn certificate() -> Certificate {
-    Certificate::parse(CERTIFICATE).unwrap()
+fn certificate() -> PeerCertificate {
+    PeerCertificate::parse(CERTIFICATE).unwrap()
 }
 
-fn signer_with(key: &KeyMaterial, method: SignatureMethod) -> Signer {
-    Signer::new(&key.signing_key(Algorithm::RS256).unwrap(), method, KeyName::KeyId).unwrap()
+fn signer_with(key: &KeyMaterial, method: SignatureMethod) -> SamlSigner {
+    SamlSigner::new(&key.signing_key(Algorithm::RS256).unwrap(), method, KeyName::KeyId).unwrap()
 }
 
 fn sign(element: Element) -> Element {
@@ -60,20 +60,20 @@ fn response(id: &str, children: impl IntoIterator<Item = Element>) -> Element {
         .with_children(children)
 }
 
-fn parse(xml: &str) -> Document {
-    Document::parse(xml.as_bytes()).unwrap()
+fn parse(xml: &str) -> SamlDocument {
+    SamlDocument::parse(xml.as_bytes()).unwrap()
 }
 
 /// Opens a response with signature validation, after `adjust` has changed the requirements.
-fn open_with(xml: &str, adjust: impl FnOnce(&mut Protection<'_>)) -> Result<Opened, Error> {
-    let mut protection = Protection {
+fn open_with(xml: &str, adjust: impl FnOnce(&mut RequiredProtection<'_>)) -> Result<OpenedResponse, Error> {
+    let mut protection = RequiredProtection {
         certificates: Some(&[certificate()]),
         needs_signed_assertion: false,
         needs_encrypted_assertion: false,
         keys: &[&KEY],
     };
     adjust(&mut protection);
-    open::response(&Document::parse(xml.as_bytes())?, None, protection)
+    open::response(&SamlDocument::parse(xml.as_bytes())?, None, protection)
 }
 
 /// The name that a response with validated signatures logs in.
@@ -83,7 +83,7 @@ fn login(xml: &str) -> Result<String, Error> {
     Ok(name_in(&assertion))
 }
 
-fn name_in(assertion: &Trusted) -> String {
+fn name_in(assertion: &TrustedElement) -> String {
     assertion.element().required(SAML, "Subject").unwrap().required(SAML, "NameID").unwrap().text()
 }
 

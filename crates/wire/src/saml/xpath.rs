@@ -11,7 +11,7 @@ use std::collections::HashMap;
 
 use roxmltree::Node;
 
-use super::{Document, Error};
+use super::{SamlDocument, Error};
 
 /// The maximum length of an expression, in bytes.
 const MAX_EXPRESSION: usize = 512;
@@ -80,7 +80,7 @@ impl XPath {
     /// A value that is no XML within the limits of a message has none.
     pub fn text_in(&self, value: &str) -> Option<String> {
         let xml = format!("<root>{value}</root>");
-        Document::parse(xml.as_bytes()).ok()?;
+        SamlDocument::parse(xml.as_bytes()).ok()?;
         let document = roxmltree::Document::parse(&xml).ok()?;
         let declared = document.descendants().flat_map(|node| node.namespaces());
         let prefixes: Prefixes<'_> = declared.filter_map(|one| Some((one.name()?, one.uri()))).collect();

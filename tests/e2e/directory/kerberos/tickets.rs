@@ -7,7 +7,7 @@ use jiff::{SignedDuration, Timestamp};
 use keyraft_crypto::{
     der::{element, unsigned},
     encoding,
-    kerberos::{EncryptionType, Key},
+    kerberos::{EncryptionType, KerberosKey},
     random,
 };
 use keyraft_harness::{
@@ -111,6 +111,6 @@ fn time(secs_from_now: i64) -> Vec<u8> {
 }
 
 fn encrypted(key: &[u8], usage: u32, plaintext: &[u8]) -> Result<Vec<u8>> {
-    let cipher = Key::new(KIND, key).context("a key has 32 bytes")?.encrypt(usage, plaintext)?;
+    let cipher = KerberosKey::new(KIND, key).context("a key has 32 bytes")?.encrypt(usage, plaintext)?;
     Ok(sequence(&[(0, number(KIND.number())), (2, element(4, &[&cipher]))]))
 }

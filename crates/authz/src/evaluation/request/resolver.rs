@@ -8,7 +8,7 @@ use keyraft_model::{
 };
 
 use super::{add_scope, has_scope, shared};
-use crate::evaluation::{Access, Error, Request, Requested, policies::Evaluator};
+use crate::evaluation::{ResourceAccess, Error, UmaRequest, RequestedAccess, policies::Evaluator};
 
 /// The most resources of one name that are searched for tickets. With more, the requester's tickets are searched.
 const FEW: usize = 16;
@@ -22,13 +22,13 @@ pub(super) struct Entry<'r> {
 
 pub(super) struct Resolver<'a, 'r, 'e> {
     evaluator: &'e mut Evaluator<'a>,
-    request: &'r Request,
+    request: &'r UmaRequest,
     claims: &'r MultiAttributes,
-    asked: Vec<Access<'a>>,
+    asked: Vec<ResourceAccess<'a>>,
     /// The position of each resource in `asked`.
     positions: HashMap<&'a ResourceId, usize, Hashing>,
     /// The scopes that were added to a shared resource. Its owner has not granted them, so they are evaluated.
-    unshared: Vec<Access<'a>>,
+    unshared: Vec<ResourceAccess<'a>>,
     /// The scopes in `asked` that have no resource.
     lone_scopes: Vec<&'a Scope>,
 }
@@ -36,7 +36,7 @@ pub(super) struct Resolver<'a, 'r, 'e> {
 impl<'a: 'r, 'r, 'e> Resolver<'a, 'r, 'e> {
     pub(super) fn new(
         evaluator: &'e mut Evaluator<'a>,
-        request: &'r Request,
+        request: &'r UmaRequest,
         claims: &'r MultiAttributes,
     ) -> Self {
         let (asked, unshared, lone_scopes) = (Vec::new(), Vec::new(), Vec::new());
@@ -44,7 +44,7 @@ impl<'a: 'r, 'r, 'e> Resolver<'a, 'r, 'e> {
     }
 
     /// Returns what to decide on, and the entries of the request.
-    pub(super) fn resolve(mut self) -> Result<(Vec<Access<'a>>, Vec<Entry<'r>>), Error> {
+    pub(super) fn resolve(mut self) -> Result<(Vec<ResourceAccess<'a>>, Vec<Entry<'r>>), Error> {
         let (set, request) = (self.evaluator.context.set, self.request);
         let mut entries = entries(request);
         for entry in &mut entries {
@@ -76,7 +76,7 @@ impl<'a: 'r, 'r, 'e> Resolver<'a, 'r, 'e> {
         self.request.limit.is_some_and(|limit| self.asked.len() >= limit)
     }
 
-    fn push(&mut self, mut access: Access<'a>, claims: &MultiAttributes) -> Result<usize, Error> {
+    fn push(&mut self, mut access: ResourceAccess<'a>, claims: &MultiAttributes) -> Result<usize, Error> {
         access.claims = self.evaluator.budget.copy(claims)?;
         let at = self.asked.len();
         self.positions.extend(access.resource.map(|resource| (&resource.id, at)));
@@ -108,7 +108,7 @@ impl<'a: 'r, 'r, 'e> Resolver<'a, 'r, 'e> {
             }
         } else if !missing.is_empty() {
             // Prevents privilege escalation: Keycloak grants these scopes with the shared ones, without evaluating them.
-            self.unshared.push(Access { resource: access.resource, scopes: missing, ..Access::default() });
+            self.unshared.push(ResourceAccess { resource: access.resource, scopes: missing, ..ResourceAccess::default() });
         }
         Ok(())
     }
@@ -192,7 +192,7 @@ impl<'a: 'r, 'r, 'e> Resolver<'a, 'r, 'e> {
             for &scope in scopes {
                 if !self.is_full() && !has_scope(&self.lone_scopes, scope) {
                     self.lone_scopes.push(scope);
-                    self.push(Access { scopes: vec![scope], ..Access::default() }, self.claims)?;
+                    self.push(ResourceAccess { scopes: vec![scope], ..ResourceAccess::default() }, self.claims)?;
                 }
             }
         }
@@ -210,7 +210,7 @@ impl<'a: 'r, 'r, 'e> Resolver<'a, 'r, 'e> {
     }
 
     /// Adds an entry of the earlier RPT, which is evaluated again.
-    fn add_previous(&mut self, previous: &Requested) -> Result<(), Error> {
+    fn add_previous(&mut self, previous: &RequestedAccess) -> Result<(), Error> {
         let set = self.evaluator.context.set;
         let Some(resource) = previous.resource.as_deref().and_then(|id| set.resource(&id.into())) else {
             return Ok(());
@@ -225,14 +225,14 @@ impl<'a: 'r, 'r, 'e> Resolver<'a, 'r, 'e> {
             }
             at
         } else {
-            self.push(Access { resource: Some(resource), ..Access::default() }, &previous.claims)?
+            self.push(ResourceAccess { resource: Some(resource), ..ResourceAccess::default() }, &previous.claims)?
         };
         self.widen(at, previous.scopes.iter().filter_map(|name| set.scope_by_name(name)))
     }
 }
 
 /// Returns the entries of a request. The `permission` parameters for one resource are one entry.
-fn entries(request: &Request) -> Vec<Entry<'_>> {
+fn entries(request: &UmaRequest) -> Vec<Entry<'_>> {
     let mut positions = HashMap::<_, _, Hashing>::default();
     let mut entries: Vec<Entry<'_>> = Vec::new();
     for requested in &request.permissions {

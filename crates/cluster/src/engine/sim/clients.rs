@@ -16,13 +16,13 @@ use tokio::time::Instant;
 
 use super::world::{Running, World};
 use crate::{
-    Error, View,
-    command::{Command, OnceKey, OnceKind, Outcome, Reload, Reloading, StartSession},
+    Error, ClusterView,
+    command::{Command, OnceKey, OnceKind, CommandOutcome, Reload, Reloading, StartSession},
     engine::leader_contact::CONTACT_TIMEOUT,
     handle,
     machine::Body,
-    row::Version,
-    session::{Kind, Limits, Notes},
+    row::LogVersion,
+    session::{SessionKind, SessionTimeouts, SessionNotes},
     versions,
 };
 
@@ -49,7 +49,7 @@ struct Facts {
     /// Sessions whose end was acknowledged, with the time.
     ended: BTreeMap<String, Instant>,
     /// The version at which each migrated realm was reloaded.
-    reloads: BTreeMap<RealmId, Version>,
+    reloads: BTreeMap<RealmId, LogVersion>,
     violation: Option<String>,
 }
 
@@ -128,13 +128,13 @@ pub(super) async fn run(world: Arc<World>, history: Arc<History>) {
     }
 }
 
-async fn ask(world: &World, history: &History, node: &Running, command: Command) -> Option<Outcome> {
+async fn ask(world: &World, history: &History, node: &Running, command: Command) -> Option<CommandOutcome> {
     let (id, what) = (node.proposer.id, name(&command));
     world.note(&format!("{id} is asked to {what}"));
     let answer = node.proposer.propose(Body::Command(Box::new(command))).await;
     world.note(&format!("{id} was asked to {what}: {}", answer.as_ref().map_or("not known", describe)));
     match answer {
-        Ok(Outcome::Failed) => {
+        Ok(CommandOutcome::Failed) => {
             history.report_violation(format!("a command failed: {what}"));
             None
         }
@@ -163,11 +163,11 @@ fn name(command: &Command) -> String {
 }
 
 /// Describes an outcome for the history.
-fn describe(outcome: &Outcome) -> &'static str {
+fn describe(outcome: &CommandOutcome) -> &'static str {
     match outcome {
-        Outcome::Taken(true) => "taken",
-        Outcome::Taken(false) => "refused",
-        Outcome::Failed => "failed",
+        CommandOutcome::Taken(true) => "taken",
+        CommandOutcome::Taken(false) => "refused",
+        CommandOutcome::Failed => "failed",
         _ => "done",
     }
 }
@@ -182,7 +182,7 @@ async fn take(world: &World, history: &History, node: &Running) {
     let times = {
         let mut facts = history.lock();
         let known = facts.things.entry(thing).or_default();
-        known.grants += u64::from(answer == Some(Outcome::Taken(true)));
+        known.grants += u64::from(answer == Some(CommandOutcome::Taken(true)));
         known.is_unsure |= answer.is_none();
         known.grants
     };
@@ -198,15 +198,15 @@ async fn start(world: &World, history: &History, node: &Running) {
         sid: sid.clone(),
         realm,
         user,
-        limits: Limits { max: Some(DurationMs(36_000_000)), idle: Some(DurationMs(3_600_000)) },
+        limits: SessionTimeouts { max: Some(DurationMs(36_000_000)), idle: Some(DurationMs(3_600_000)) },
         remember_me: false,
         ip_address: "192.0.2.1".into(),
-        notes: Notes::new(),
+        notes: SessionNotes::new(),
         client: None,
         code: None,
         login: None,
     };
-    if let Some(Outcome::Started { .. }) = ask(world, history, node, Command::StartSession(start)).await {
+    if let Some(CommandOutcome::Started { .. }) = ask(world, history, node, Command::StartSession(start)).await {
         history.lock().live.insert(sid, Instant::now());
     }
 }
@@ -220,8 +220,8 @@ async fn end(world: &World, history: &History, node: &Running) {
         facts.live.remove(&sid);
         sid
     };
-    let command = Command::EndSession { sid: sid.clone(), kind: Kind::Online };
-    if let Some(Outcome::Ended { .. }) = ask(world, history, node, command).await {
+    let command = Command::EndSession { sid: sid.clone(), kind: SessionKind::Online };
+    if let Some(CommandOutcome::Ended { .. }) = ask(world, history, node, command).await {
         history.lock().ended.insert(sid, Instant::now());
     }
 }
@@ -237,9 +237,9 @@ async fn reload(world: &World, history: &History, node: &Running) {
         realm: realm.clone(),
         run: "final".into(),
         stored_until: UnixMs(0),
-        read_at: Version::default(),
+        read_at: LogVersion::default(),
     };
-    if let Some(Outcome::Reloaded(Reloading::Done(version))) =
+    if let Some(CommandOutcome::Reloaded(Reloading::Done(version))) =
         ask(world, history, node, Command::Reload(reload)).await
     {
         let first = *history.lock().reloads.entry(realm).or_insert(version);
@@ -272,14 +272,14 @@ async fn read_locally(history: &History, node: &Running) {
 }
 
 fn compare(history: &History, node: &Running, facts: &Sessions) {
-    let view = View::new(Arc::clone(&node.shared));
-    if let Some(sid) = facts.ended.keys().find(|sid| view.session(sid, Kind::Online).is_some()) {
+    let view = ClusterView::new(Arc::clone(&node.shared));
+    if let Some(sid) = facts.ended.keys().find(|sid| view.session(sid, SessionKind::Online).is_some()) {
         history.report_violation(format!(
             "tombstones win: {sid} was seen at node {} after its end",
             node.proposer.id
         ));
     }
-    let lost = facts.live.keys().find(|sid| view.session(sid, Kind::Online).is_none());
+    let lost = facts.live.keys().find(|sid| view.session(sid, SessionKind::Online).is_none());
     // A client may have requested its end in the meantime.
     if let Some(sid) = lost.filter(|sid| history.lock().live.contains_key(*sid)) {
         history

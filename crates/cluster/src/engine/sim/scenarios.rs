@@ -11,7 +11,7 @@ use super::{
     world::World,
 };
 use crate::{
-    Member, Timing,
+    Member, RaftTiming,
     engine::{leader_contact::LeaderContact, network::Routes, types::Vote},
     net::Net,
 };
@@ -27,7 +27,7 @@ async fn a_leader_votes_for_its_successor_during_its_lease() {
         world.running().into_iter().map(|node| node.proposer).partition(|node| node.leads());
 
     leaders[0].raft.trigger().transfer_leader(followers[0].id).await.unwrap();
-    sleep(Timing::default().election_min / 2).await;
+    sleep(RaftTiming::default().election_min / 2).await;
 
     assert!(followers[0].leads());
 }
@@ -36,7 +36,7 @@ async fn a_leader_votes_for_its_successor_during_its_lease() {
 async fn an_unanswered_heartbeat_ends_within_the_lease() {
     let network = SimNetwork::new(SimRng::new(0));
     network.set_faults(NetworkFaults { delay: 1 << 30, ..NetworkFaults::default() });
-    let timing = Timing::default();
+    let timing = RaftTiming::default();
     let mut routes = Routes {
         net: Net::new(Arc::new(SimTransport { id: 1, network })),
         leader_contact: Arc::new(LeaderContact::new(1, || 0)),

@@ -17,7 +17,7 @@ use super::{
     rng::SimRng,
 };
 use crate::{
-    Member, NetworkSettings, Timing,
+    Member, NetworkSettings, RaftTiming,
     engine::{
         NodeParts,
         applier::Applier,
@@ -34,7 +34,7 @@ use crate::{
         types::SnapshotMeta,
     },
     machine::{State, skips::Skips},
-    net::{Formation, Net, Tls},
+    net::{Formation, Net, PeerTls},
     shared::Shared,
     time::{LeaderTime, System},
 };
@@ -200,7 +200,7 @@ impl World {
             member_identity,
             boot,
             net,
-            timing: Timing::default(),
+            timing: RaftTiming::default(),
             kept_entries: 20,
             clock: sim_us,
         };
@@ -218,7 +218,7 @@ impl World {
             name: self.members[&id].name.clone(),
             listen: ([127, 0, 0, 1], 0).into(),
             advertise: "sim".to_owned(),
-            tls: Tls::Derived(Vec::new()),
+            tls: PeerTls::Derived(Vec::new()),
             formation: Formation::Fixed { id, members: self.members.clone() },
         };
         let identity = DiskIdentity {

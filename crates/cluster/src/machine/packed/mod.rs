@@ -18,15 +18,15 @@ pub(crate) use text::Compact;
 use crate::{
     handle::Sid,
     machine::names::Names,
-    row::Version,
-    session::{Kind, UserSession},
+    row::LogVersion,
+    session::{SessionKind, UserSession},
 };
 
 /// The status of a session's row in the database.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RowMark {
     /// The version that the row has, or is to get.
-    pub(crate) version: Version,
+    pub(crate) version: LogVersion,
     /// Whether the database may not have that version yet.
     pub(crate) is_dirty: bool,
     /// Whether the session has a later use that the row need not reflect yet.
@@ -73,7 +73,7 @@ impl Packed {
     }
 
     /// Unpacks the session.
-    pub(crate) fn session(&self, sid: Sid, kind: Kind, names: &Names) -> UserSession {
+    pub(crate) fn session(&self, sid: Sid, kind: SessionKind, names: &Names) -> UserSession {
         read::session(self, sid, kind, names)
     }
 

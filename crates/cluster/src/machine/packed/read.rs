@@ -13,7 +13,7 @@ use super::{
 use crate::{
     handle::Sid,
     machine::names::Names,
-    session::{Chain, ClientSession, Kind, Limits, Notes, UserSession},
+    session::{RefreshChain, ClientSession, SessionKind, SessionTimeouts, SessionNotes, UserSession},
 };
 
 struct Reader<'a> {
@@ -22,7 +22,7 @@ struct Reader<'a> {
 }
 
 /// Unpacks a session.
-pub(super) fn session(packed: &Packed, sid: Sid, kind: Kind, names: &Names) -> UserSession {
+pub(super) fn session(packed: &Packed, sid: Sid, kind: SessionKind, names: &Names) -> UserSession {
     let mut from = Reader { bytes: &packed.body, names };
     let clients: Vec<_> = (0..from.number()).map(|_| from.shared().into()).collect();
     let remember_me = from.byte() != 0;
@@ -70,20 +70,20 @@ impl Reader<'_> {
         ClientSession { started, last_use, expires, limits, scope, redirect_uri, notes, chains }
     }
 
-    fn chain(&mut self, packed: &Packed) -> Chain {
+    fn chain(&mut self, packed: &Packed) -> RefreshChain {
         let jti = self.text();
         let uses = u32::try_from(self.number()).unwrap_or(u32::MAX);
         let issued = (0..self.number()).map(|_| self.text()).collect();
-        Chain { jti, uses, issued, expires: self.distance(packed.started) }
+        RefreshChain { jti, uses, issued, expires: self.distance(packed.started) }
     }
 
-    fn notes(&mut self) -> Notes {
+    fn notes(&mut self) -> SessionNotes {
         (0..self.number()).map(|_| (self.shared(), self.text())).collect()
     }
 
-    fn limits(&mut self) -> Limits {
+    fn limits(&mut self) -> SessionTimeouts {
         let mut limit = || self.number().checked_sub(1).map(|number| DurationMs(unzigzag(number)));
-        Limits { max: limit(), idle: limit() }
+        SessionTimeouts { max: limit(), idle: limit() }
     }
 
     fn text(&mut self) -> String {

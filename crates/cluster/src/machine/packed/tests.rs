@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::session::{Chain, ClientSession, Limits, Notes};
+use crate::session::{RefreshChain, ClientSession, SessionTimeouts, SessionNotes};
 use keyraft_model::DurationMs;
 
 const SID: &str = "zYABAgMEBQYHCAkKCwwNDg8Q";
@@ -36,19 +36,19 @@ fn at() -> impl Strategy<Value = UnixMs> {
     ]
 }
 
-fn limits() -> impl Strategy<Value = Limits> {
+fn limits() -> impl Strategy<Value = SessionTimeouts> {
     let limit = || prop::option::of(prop_oneof![Just(0_i64), 1_i64..100_000_000].prop_map(DurationMs));
-    (limit(), limit()).prop_map(|(max, idle)| Limits { max, idle })
+    (limit(), limit()).prop_map(|(max, idle)| SessionTimeouts { max, idle })
 }
 
-fn notes() -> impl Strategy<Value = Notes> {
+fn notes() -> impl Strategy<Value = SessionNotes> {
     prop::collection::vec((text(), text()), 0..4).prop_map(|notes| notes.into_iter().collect())
 }
 
-fn chain() -> impl Strategy<Value = (String, Chain)> {
+fn chain() -> impl Strategy<Value = (String, RefreshChain)> {
     let issued = prop::collection::vec(text(), 0..3);
     (text(), text(), any::<u32>(), issued, at())
-        .prop_map(|(id, jti, uses, issued, expires)| (id, Chain { jti, uses, issued, expires }))
+        .prop_map(|(id, jti, uses, issued, expires)| (id, RefreshChain { jti, uses, issued, expires }))
 }
 
 fn client() -> impl Strategy<Value = ClientSession> {
@@ -81,7 +81,7 @@ fn session() -> impl Strategy<Value = UserSession> {
         )| {
             UserSession {
                 sid: SID.into(),
-                kind: if offline { Kind::Offline } else { Kind::Online },
+                kind: if offline { SessionKind::Offline } else { SessionKind::Online },
                 realm: realm.into(),
                 user: user.into(),
                 started,

@@ -8,7 +8,7 @@ use keyraft_model::UnixMs;
 use super::text::{Form, form, form_of_id};
 use crate::{
     machine::names::Names,
-    session::{ClientSession, Limits, Notes, UserSession},
+    session::{ClientSession, SessionTimeouts, SessionNotes, UserSession},
 };
 
 /// The tags of a string's form.
@@ -68,7 +68,7 @@ impl Writer<'_> {
         }
     }
 
-    fn notes(&mut self, notes: &Notes) {
+    fn notes(&mut self, notes: &SessionNotes) {
         self.number(notes.len() as u64);
         for (name, value) in notes {
             self.shared(name);
@@ -76,7 +76,7 @@ impl Writer<'_> {
         }
     }
 
-    fn limits(&mut self, limits: Limits) {
+    fn limits(&mut self, limits: SessionTimeouts) {
         for limit in [limits.max, limits.idle] {
             // A limit of zero differs from no limit.
             self.number(limit.map_or(0, |span| zigzag(span.0).saturating_add(1)));

@@ -5,16 +5,16 @@ use keyraft_model::{DurationMs, UnixMs};
 use super::kit::*;
 use crate::{
     command::{
-        Attempt, AttemptOutcome, AttemptPolicy, Command, Lockout, LoginFailures, Outcome, SessionStep, SignIn,
+        AttemptReservation, AttemptOutcome, AttemptPolicy, Command, Lockout, LoginFailures, CommandOutcome, SessionStep, SignIn,
     },
     maps::login_failures,
-    session::Kind,
+    session::SessionKind,
 };
 
-fn reserve(machine: &mut TestMachine, after: i64, attempt: u64, policy: AttemptPolicy) -> Attempt {
+fn reserve(machine: &mut TestMachine, after: i64, attempt: u64, policy: AttemptPolicy) -> AttemptReservation {
     let command = Command::ReserveAttempt { realm: lab(), user: alice(), attempt, policy };
     match machine.at(after, command) {
-        Outcome::Attempt(attempt) => attempt,
+        CommandOutcome::Attempt(attempt) => attempt,
         other => panic!("{other:?}"),
     }
 }
@@ -30,7 +30,7 @@ fn settle(
     let command =
         Command::SettleAttempt { realm: lab(), user: alice(), attempt, outcome, policy, ip_address };
     match machine.at(after, command) {
-        Outcome::Settled(lockout) => lockout,
+        CommandOutcome::Settled(lockout) => lockout,
         other => panic!("{other:?}"),
     }
 }
@@ -41,7 +41,7 @@ const RIGHT: AttemptOutcome = AttemptOutcome::Success { clears: true };
 /// Reserves and immediately settles one failed attempt.
 fn fail(machine: &mut TestMachine, after: i64, policy: AttemptPolicy) -> Lockout {
     let attempt = u64::try_from(after).unwrap();
-    assert_eq!(reserve(machine, after, attempt, policy), Attempt::Reserved, "at {after}");
+    assert_eq!(reserve(machine, after, attempt, policy), AttemptReservation::Reserved, "at {after}");
     settle(machine, after, attempt, WRONG, policy)
 }
 
@@ -64,7 +64,7 @@ fn lockout_starts_at_the_limit_and_ignores_attempts_while_locked() {
     assert_eq!(fail(&mut machine, 2, policy), Lockout::None);
     assert_eq!(fail(&mut machine, 3, policy), Lockout::Temporary { until: until(MINUTE) });
 
-    let locked = Attempt::Locked { until: Some(until(MINUTE)) };
+    let locked = AttemptReservation::Locked { until: Some(until(MINUTE)) };
     assert_eq!(reserve(&mut machine, 4, 4, policy), locked);
     let counted = failures(&machine, 4);
     assert_eq!((counted.failures, counted.temporary_lockouts), (3, 1));
@@ -145,9 +145,9 @@ fn a_permanent_lockout_comes_at_the_limit_without_temporary_ones() {
 
     let counted = failures(&machine, 900 * HOUR);
     assert_eq!((counted.failures, counted.temporary_lockouts, counted.not_before), (3, 0, UnixMs(i64::MAX)));
-    assert_eq!(reserve(&mut machine, 4, 4, policy), Attempt::Locked { until: None });
+    assert_eq!(reserve(&mut machine, 4, 4, policy), AttemptReservation::Locked { until: None });
     machine.at(5, Command::ClearFailures { realm: lab(), user: Some(alice()) });
-    assert_eq!(reserve(&mut machine, 6, 6, policy), Attempt::Reserved);
+    assert_eq!(reserve(&mut machine, 6, 6, policy), AttemptReservation::Reserved);
 }
 
 #[test]
@@ -181,12 +181,12 @@ fn no_more_attempts_are_in_flight_than_failures_are_left() {
 
     let answers: Vec<_> = (0..200).map(|attempt| reserve(&mut machine, 0, attempt, policy)).collect();
 
-    assert_eq!(answers.iter().filter(|answer| **answer == Attempt::Reserved).count(), 5);
-    assert_eq!(answers.iter().filter(|answer| **answer == Attempt::Wait).count(), 195);
+    assert_eq!(answers.iter().filter(|answer| **answer == AttemptReservation::Reserved).count(), 5);
+    assert_eq!(answers.iter().filter(|answer| **answer == AttemptReservation::Wait).count(), 195);
     for attempt in 0..5 {
         settle(&mut machine, 1, attempt, WRONG, policy);
     }
-    assert!(matches!(reserve(&mut machine, 2, 300, policy), Attempt::Locked { .. }));
+    assert!(matches!(reserve(&mut machine, 2, 300, policy), AttemptReservation::Locked { .. }));
 }
 
 #[test]
@@ -196,8 +196,8 @@ fn only_one_attempt_is_in_flight_after_a_lockout() {
         fail(&mut machine, at, policy);
     }
 
-    assert_eq!(reserve(&mut machine, 2 * MINUTE, 10, policy), Attempt::Reserved);
-    assert_eq!(reserve(&mut machine, 2 * MINUTE, 11, policy), Attempt::Wait);
+    assert_eq!(reserve(&mut machine, 2 * MINUTE, 10, policy), AttemptReservation::Reserved);
+    assert_eq!(reserve(&mut machine, 2 * MINUTE, 11, policy), AttemptReservation::Wait);
 }
 
 #[test]
@@ -211,7 +211,7 @@ fn successful_attempts_free_reservations_for_waiting_ones() {
         let reserved: Vec<_> = waiting
             .iter()
             .copied()
-            .filter(|at| reserve(&mut machine, rounds, *at, policy) == Attempt::Reserved)
+            .filter(|at| reserve(&mut machine, rounds, *at, policy) == AttemptReservation::Reserved)
             .collect();
         for attempt in &reserved {
             assert_eq!(settle(&mut machine, rounds, *attempt, RIGHT, policy), Lockout::None);
@@ -273,10 +273,10 @@ fn successful_sign_in_clears_failures_and_settles_only_its_own_attempt() {
     let before = failures(&machine, 3);
 
     let refused = machine.at(4, sign_in(SessionStep::Attach(attach(&fixed_sid(&alice(), 1), shop()))));
-    assert_eq!((refused, failures(&machine, 4)), (Outcome::NoSession, before));
+    assert_eq!((refused, failures(&machine, 4)), (CommandOutcome::NoSession, before));
 
-    let started = machine.at(5, sign_in(SessionStep::Start(start(&alice()), Kind::Online)));
-    assert!(matches!(started, Outcome::Started { .. }), "{started:?}");
+    let started = machine.at(5, sign_in(SessionStep::Start(start(&alice()), SessionKind::Online)));
+    assert!(matches!(started, CommandOutcome::Started { .. }), "{started:?}");
     assert_eq!(
         failures(&machine, 5),
         LoginFailures { reserved: vec![(8, until(3))], ..LoginFailures::default() }

@@ -4,11 +4,11 @@ use keyraft_model::{DurationMs, RealmId};
 
 use super::kit::*;
 use crate::{
-    command::{Command, OnceKey, OnceKind, Outcome, PushRequest, StartSession},
+    command::{Command, OnceKey, OnceKind, CommandOutcome, PushRequest, StartSession},
     handle::{new_request_handle, new_sid},
     machine::Body,
     maps::capacity,
-    session::Kind,
+    session::SessionKind,
 };
 
 const BOUND: u64 = 200_000;
@@ -44,7 +44,7 @@ fn filled_when_refused(command: impl Fn(&RealmId, u32) -> Command) -> u64 {
     for number in 0..10_000_u32 {
         // Each realm is small, so that none reaches its own limit.
         let realm: RealmId = format!("realm-{}", number / 4).into();
-        if machine.at(0, command(&realm, number)) == Outcome::Full {
+        if machine.at(0, command(&realm, number)) == CommandOutcome::Full {
             return machine.state.bytes() * 100 / BOUND;
         }
     }
@@ -65,17 +65,17 @@ fn existing_objects_are_never_rejected_at_capacity() {
     machine.apply(0, Body::Bound(machine.state.bytes() / 2));
     assert!(capacity::is_under_memory_pressure(&machine.state));
 
-    assert_eq!(machine.at(1, sign_in(&lab())), Outcome::Full);
-    assert!(matches!(machine.at(1, Command::AttachClient(attach(&sid, blog()))), Outcome::Started { .. }));
-    assert!(matches!(machine.at(2 * MINUTE, touch(&sid)), Outcome::Done { .. }));
+    assert_eq!(machine.at(1, sign_in(&lab())), CommandOutcome::Full);
+    assert!(matches!(machine.at(1, Command::AttachClient(attach(&sid, blog()))), CommandOutcome::Started { .. }));
+    assert!(matches!(machine.at(2 * MINUTE, touch(&sid)), CommandOutcome::Done { .. }));
     assert!(matches!(
         machine.at(2 * MINUTE, Command::RotateRefresh(rotate(&sid, "a", "b"))),
-        Outcome::Rotated(_)
+        CommandOutcome::Rotated(_)
     ));
     let revoke = Command::Revoke { realm: lab(), jti: "jti".into(), lifespan: DurationMs(MINUTE) };
-    assert!(matches!(machine.at(2 * MINUTE, revoke), Outcome::Done { .. }));
-    let end = Command::EndSession { sid, kind: Kind::Online };
-    assert!(matches!(machine.at(3 * MINUTE, end), Outcome::Ended { sessions, .. } if sessions.len() == 1));
+    assert!(matches!(machine.at(2 * MINUTE, revoke), CommandOutcome::Done { .. }));
+    let end = Command::EndSession { sid, kind: SessionKind::Online };
+    assert!(matches!(machine.at(3 * MINUTE, end), CommandOutcome::Ended { sessions, .. } if sessions.len() == 1));
 }
 
 #[test]
@@ -84,7 +84,7 @@ fn one_realm_holds_half_of_what_the_others_leave() {
     machine.apply(0, Body::Bound(BOUND));
     for realm in ["greedy", "second", "third"] {
         let realm: RealmId = realm.into();
-        while machine.at(0, sign_in(&realm)) != Outcome::Full {}
+        while machine.at(0, sign_in(&realm)) != CommandOutcome::Full {}
         let held = machine.state.bytes_of_realm(&realm);
         let others = machine.state.bytes() - held;
         let share = (BOUND - others) / 2;
@@ -97,14 +97,14 @@ fn one_realm_holds_half_of_what_the_others_leave() {
 fn pending_requests_of_a_realm_are_limited_to_five_percent() {
     let mut machine = TestMachine::default();
     machine.apply(0, Body::Bound(BOUND));
-    while machine.at(0, push(&lab())) != Outcome::Full {}
+    while machine.at(0, push(&lab())) != CommandOutcome::Full {}
     assert!((5..=6).contains(&(machine.state.bytes() * 100 / BOUND)));
 
     assert!(
-        matches!(machine.at(0, sign_in(&lab())), Outcome::Started { .. }),
+        matches!(machine.at(0, sign_in(&lab())), CommandOutcome::Started { .. }),
         "its sessions are not refused"
     );
     machine.tick(MINUTE);
 
-    assert!(matches!(machine.at(MINUTE, push(&lab())), Outcome::Done { .. }));
+    assert!(matches!(machine.at(MINUTE, push(&lab())), CommandOutcome::Done { .. }));
 }

@@ -5,11 +5,11 @@ use keyraft_model::{DurationMs, UnixMs};
 use super::kit::*;
 use crate::{
     command::{
-        Command, FenceScope, LoginTaken, OnceKey, OnceKind, Outcome, RedeemCode, Redemption, RotateRefresh,
-        Rotation, SessionStep,
+        Command, FenceScope, LoginTaken, OnceKey, OnceKind, CommandOutcome, RedeemCode, RedemptionOutcome, RotateRefresh,
+        RotationOutcome, SessionStep,
     },
     machine::Body,
-    session::{Kind, Limits},
+    session::{SessionKind, SessionTimeouts},
 };
 
 #[test]
@@ -21,10 +21,10 @@ fn a_code_redeems_once_and_its_reuse_ends_the_client_session() {
     let first = machine.redeem(SECOND, redeem(&sid));
     let again = machine.redeem(2 * SECOND, redeem(&sid));
 
-    assert!(matches!(first, Redemption::Redeemed { notes, .. } if notes["nonce"] == "n"));
-    let Redemption::Reused { session: Some(stood) } = again else { panic!("{again:?}") };
+    assert!(matches!(first, RedemptionOutcome::Redeemed { notes, .. } if notes["nonce"] == "n"));
+    let RedemptionOutcome::Reused { session: Some(stood) } = again else { panic!("{again:?}") };
     assert!(stood.clients.contains_key(&shop()), "shown as it stood");
-    let left = machine.alive(2 * SECOND, &sid, Kind::Online).unwrap();
+    let left = machine.alive(2 * SECOND, &sid, SessionKind::Online).unwrap();
     assert_eq!(left.clients.keys().collect::<Vec<_>>(), [&blog()]);
 }
 
@@ -37,17 +37,17 @@ fn code_reuse_ends_the_offline_session_that_it_created() {
 
     machine.redeem(2 * SECOND, redeem(&sid));
 
-    assert_eq!(machine.alive(2 * SECOND, &sid, Kind::Offline), None);
+    assert_eq!(machine.alive(2 * SECOND, &sid, SessionKind::Offline), None);
 }
 
 #[test]
 fn every_failed_redemption_invalidates_the_code() {
     let right = redeem("");
-    let tries: [(RedeemCode, Redemption); 4] = [
-        (RedeemCode { client: blog(), ..right.clone() }, Redemption::OtherClient),
-        (RedeemCode { redirect_uri: None, ..right.clone() }, Redemption::RedirectMismatch),
-        (RedeemCode { verifier: None, ..right.clone() }, Redemption::VerifierMissing),
-        (RedeemCode { verifier: Some([9; 32]), ..right.clone() }, Redemption::VerifierMismatch),
+    let tries: [(RedeemCode, RedemptionOutcome); 4] = [
+        (RedeemCode { client: blog(), ..right.clone() }, RedemptionOutcome::OtherClient),
+        (RedeemCode { redirect_uri: None, ..right.clone() }, RedemptionOutcome::RedirectMismatch),
+        (RedeemCode { verifier: None, ..right.clone() }, RedemptionOutcome::VerifierMissing),
+        (RedeemCode { verifier: Some([9; 32]), ..right.clone() }, RedemptionOutcome::VerifierMismatch),
     ];
     for (wrong, expected) in tries {
         let mut machine = TestMachine::default();
@@ -56,8 +56,8 @@ fn every_failed_redemption_invalidates_the_code() {
         let refused = machine.redeem(SECOND, RedeemCode { sid: sid.clone(), ..wrong });
 
         assert_eq!(refused, expected);
-        assert_eq!(machine.redeem(2 * SECOND, redeem(&sid)), Redemption::Unknown);
-        assert!(machine.alive(0, &sid, Kind::Online).unwrap().clients.contains_key(&shop()));
+        assert_eq!(machine.redeem(2 * SECOND, redeem(&sid)), RedemptionOutcome::Unknown);
+        assert!(machine.alive(0, &sid, SessionKind::Online).unwrap().clients.contains_key(&shop()));
     }
 }
 
@@ -69,7 +69,7 @@ fn a_verifier_without_a_challenge_is_refused() {
     start.code = Some(crate::command::NewCode { challenge: None, ..code() });
     machine.at(0, Command::StartSession(start));
 
-    assert_eq!(machine.redeem(SECOND, redeem(&sid)), Redemption::VerifierUnexpected);
+    assert_eq!(machine.redeem(SECOND, redeem(&sid)), RedemptionOutcome::VerifierUnexpected);
 }
 
 #[test]
@@ -78,19 +78,19 @@ fn a_code_is_unknown_once_expired_or_under_another_session() {
     let sid = machine.sign_in(0);
     let other = machine.sign_in(0);
 
-    assert_eq!(machine.redeem(SECOND, redeem(&other)), Redemption::Unknown);
-    assert_eq!(machine.redeem(SECOND, redeem("none")), Redemption::Unknown);
-    assert_eq!(machine.redeem(MINUTE, redeem(&sid)), Redemption::Unknown);
+    assert_eq!(machine.redeem(SECOND, redeem(&other)), RedemptionOutcome::Unknown);
+    assert_eq!(machine.redeem(SECOND, redeem("none")), RedemptionOutcome::Unknown);
+    assert_eq!(machine.redeem(MINUTE, redeem(&sid)), RedemptionOutcome::Unknown);
 }
 
 #[test]
 fn code_of_an_ended_session_reports_that_once() {
     let mut machine = TestMachine::default();
     let sid = machine.sign_in(0);
-    machine.at(SECOND, Command::EndSession { sid: sid.clone(), kind: Kind::Online });
+    machine.at(SECOND, Command::EndSession { sid: sid.clone(), kind: SessionKind::Online });
 
-    assert_eq!(machine.redeem(SECOND, redeem(&sid)), Redemption::SessionEnded);
-    assert_eq!(machine.redeem(SECOND, redeem(&sid)), Redemption::Unknown);
+    assert_eq!(machine.redeem(SECOND, redeem(&sid)), RedemptionOutcome::SessionEnded);
+    assert_eq!(machine.redeem(SECOND, redeem(&sid)), RedemptionOutcome::Unknown);
 }
 
 #[test]
@@ -99,28 +99,28 @@ fn ended_session_is_not_revived_by_late_commands() {
     let begun = start(&alice());
     let sid = begun.sid.clone();
     machine.at(0, Command::StartSession(begun.clone()));
-    machine.at(SECOND, Command::EndSession { sid: sid.clone(), kind: Kind::Online });
+    machine.at(SECOND, Command::EndSession { sid: sid.clone(), kind: SessionKind::Online });
 
     for late in [
         Command::AttachClient(attach(&sid, blog())),
         touch(&sid),
         start_offline(&sid),
-        Command::SetNotes { sid: sid.clone(), kind: Kind::Online, notes: vec![] },
+        Command::SetNotes { sid: sid.clone(), kind: SessionKind::Online, notes: vec![] },
         Command::StartSession(begun),
     ] {
-        assert_eq!(machine.at(2 * SECOND, late), Outcome::NoSession);
+        assert_eq!(machine.at(2 * SECOND, late), CommandOutcome::NoSession);
     }
     let rotation = machine.rotate(2 * SECOND, rotate(&sid, "a", "b"));
-    assert_eq!(rotation, Rotation::NoSession);
-    assert_eq!(machine.alive(2 * SECOND, &sid, Kind::Online), None);
+    assert_eq!(rotation, RotationOutcome::NoSession);
+    assert_eq!(machine.alive(2 * SECOND, &sid, SessionKind::Online), None);
 }
 
 fn start_offline(sid: &str) -> Command {
     Command::StartOffline {
         sid: sid.into(),
         client: shop(),
-        session_limits: Limits { max: None, idle: Some(DurationMs(30 * 24 * HOUR)) },
-        client_limits: Limits::default(),
+        session_limits: SessionTimeouts { max: None, idle: Some(DurationMs(30 * 24 * HOUR)) },
+        client_limits: SessionTimeouts::default(),
         scope: "openid offline_access".into(),
     }
 }
@@ -131,13 +131,13 @@ fn an_offline_session_outlives_the_online_one() {
     let sid = machine.sign_in(0);
 
     let outcome = machine.at(SECOND, start_offline(&sid));
-    machine.at(2 * SECOND, Command::EndSession { sid: sid.clone(), kind: Kind::Online });
+    machine.at(2 * SECOND, Command::EndSession { sid: sid.clone(), kind: SessionKind::Online });
 
-    let Outcome::Started { session, .. } = outcome else { panic!("{outcome:?}") };
-    assert_eq!((session.kind, session.started), (Kind::Offline, UnixMs(NOON.0 + SECOND)));
-    let alive = machine.alive(24 * HOUR, &sid, Kind::Offline).unwrap();
+    let CommandOutcome::Started { session, .. } = outcome else { panic!("{outcome:?}") };
+    assert_eq!((session.kind, session.started), (SessionKind::Offline, UnixMs(NOON.0 + SECOND)));
+    let alive = machine.alive(24 * HOUR, &sid, SessionKind::Offline).unwrap();
     assert_eq!(alive.clients[&shop()].scope, "openid offline_access");
-    assert_eq!(machine.alive(2 * SECOND, &sid, Kind::Online), None);
+    assert_eq!(machine.alive(2 * SECOND, &sid, SessionKind::Online), None);
 }
 
 #[test]
@@ -147,14 +147,14 @@ fn code_redemption_and_offline_session_are_atomic() {
     let (command, room) = (Command::RedeemOffline(redeem(&sid), offline()), machine.state.bound);
 
     machine.apply(1, Body::Bound(1));
-    assert_eq!(machine.at(2, command.clone()), Outcome::Full);
+    assert_eq!(machine.at(2, command.clone()), CommandOutcome::Full);
 
     machine.apply(3, Body::Bound(room));
     machine.at(4, command.clone());
-    assert!(machine.alive(4, &sid, Kind::Offline).is_some(), "the code was still fresh");
+    assert!(machine.alive(4, &sid, SessionKind::Offline).is_some(), "the code was still fresh");
 
     machine.at(5, command);
-    assert_eq!(machine.alive(5, &sid, Kind::Offline), None, "its reuse ends what it made");
+    assert_eq!(machine.alive(5, &sid, SessionKind::Offline), None, "its reuse ends what it made");
 }
 
 #[test]
@@ -163,7 +163,7 @@ fn another_user_is_not_attached_to_a_session() {
     let sid = machine.sign_in(0);
     let mallory = crate::command::AttachClient { user: "mallory".into(), ..attach(&sid, blog()) };
 
-    assert_eq!(machine.at(SECOND, Command::AttachClient(mallory)), Outcome::OtherUser);
+    assert_eq!(machine.at(SECOND, Command::AttachClient(mallory)), CommandOutcome::OtherUser);
 }
 
 #[test]
@@ -177,29 +177,29 @@ fn login_in_progress_starts_only_one_session() {
         Command::StartSession(start)
     };
 
-    assert!(matches!(machine.at(0, with_login()), Outcome::Started { .. }));
-    assert_eq!(machine.at(SECOND, with_login()), Outcome::LoginTaken);
+    assert!(matches!(machine.at(0, with_login()), CommandOutcome::Started { .. }));
+    assert_eq!(machine.at(SECOND, with_login()), CommandOutcome::LoginTaken);
     let sid = machine.sign_in(2 * SECOND);
     let mut attach = attach(&sid, blog());
     attach.login = Some(login);
-    assert_eq!(machine.at(2 * SECOND, Command::AttachClient(attach)), Outcome::LoginTaken);
+    assert_eq!(machine.at(2 * SECOND, Command::AttachClient(attach)), CommandOutcome::LoginTaken);
 }
 
 #[test]
 fn login_authenticated_before_a_user_wide_logout_is_rejected() {
     let mut machine = TestMachine::default();
     let fence = FenceScope::User(lab(), alice());
-    machine.at(SECOND, Command::EndBefore { scope: fence, kinds: vec![Kind::Online] });
+    machine.at(SECOND, Command::EndBefore { scope: fence, kinds: vec![SessionKind::Online] });
     let with_login = |proven| {
         let mut start = start(&alice());
         start.login = Some(LoginTaken { id: "login".into(), proven, lifespan: DurationMs(HOUR) });
         Command::StartSession(start)
     };
 
-    assert_eq!(machine.at(2 * SECOND, with_login(NOON)), Outcome::LoginTaken);
+    assert_eq!(machine.at(2 * SECOND, with_login(NOON)), CommandOutcome::LoginTaken);
     assert!(matches!(
         machine.at(3 * SECOND, with_login(UnixMs(NOON.0 + 2 * SECOND))),
-        Outcome::Started { .. }
+        CommandOutcome::Started { .. }
     ));
 }
 
@@ -209,13 +209,13 @@ fn removing_the_last_client_ends_the_session_only_if_requested() {
         let mut machine = TestMachine::default();
         let sid = machine.sign_in(0);
         let end =
-            Command::EndClientSession { sid: sid.clone(), kind: Kind::Online, client: shop(), or_session };
+            Command::EndClientSession { sid: sid.clone(), kind: SessionKind::Online, client: shop(), or_session };
 
-        let Outcome::Ended { sessions, .. } = machine.at(SECOND, end.clone()) else { panic!() };
+        let CommandOutcome::Ended { sessions, .. } = machine.at(SECOND, end.clone()) else { panic!() };
 
         assert_eq!(sessions.len(), 1);
-        assert_eq!(machine.alive(SECOND, &sid, Kind::Online).is_none(), or_session);
-        assert!(matches!(machine.at(SECOND, end), Outcome::Ended { sessions, .. } if sessions.is_empty()));
+        assert_eq!(machine.alive(SECOND, &sid, SessionKind::Online).is_none(), or_session);
+        assert!(matches!(machine.at(SECOND, end), CommandOutcome::Ended { sessions, .. } if sessions.is_empty()));
     }
 }
 
@@ -226,14 +226,14 @@ fn a_refresh_token_used_twice_ends_its_client_session() {
     machine.at(0, Command::AttachClient(attach(&sid, blog())));
 
     assert!(
-        matches!(machine.rotate(1, rotate(&sid, "a", "b")), Rotation::Rotated { reuse_id, .. } if reuse_id == "c")
+        matches!(machine.rotate(1, rotate(&sid, "a", "b")), RotationOutcome::Rotated { reuse_id, .. } if reuse_id == "c")
     );
-    assert!(matches!(machine.rotate(2, rotate(&sid, "b", "c")), Rotation::Rotated { .. }));
+    assert!(matches!(machine.rotate(2, rotate(&sid, "b", "c")), RotationOutcome::Rotated { .. }));
     let reused = machine.rotate(3, rotate(&sid, "a", "x"));
 
-    assert!(matches!(reused, Rotation::Reused { .. }), "{reused:?}");
-    assert_eq!(machine.rotate(4, rotate(&sid, "c", "d")), Rotation::NoClient);
-    assert!(machine.alive(4, &sid, Kind::Online).unwrap().clients.contains_key(&blog()));
+    assert!(matches!(reused, RotationOutcome::Reused { .. }), "{reused:?}");
+    assert_eq!(machine.rotate(4, rotate(&sid, "c", "d")), RotationOutcome::NoClient);
+    assert!(machine.alive(4, &sid, SessionKind::Online).unwrap().clients.contains_key(&blog()));
 }
 
 #[test]
@@ -242,14 +242,14 @@ fn refresh_with_one_reuse_allowed_ends_the_client_session_on_the_third_use() {
     let sid = machine.sign_in(0);
     let once_more = |presented, next| RotateRefresh { max_reuse: 1, ..rotate(&sid, presented, next) };
 
-    assert!(matches!(machine.rotate(1, once_more("a", "b")), Rotation::Rotated { .. }));
-    assert!(matches!(machine.rotate(2, once_more("a", "c")), Rotation::Rotated { .. }));
+    assert!(matches!(machine.rotate(1, once_more("a", "b")), RotationOutcome::Rotated { .. }));
+    assert!(matches!(machine.rotate(2, once_more("a", "c")), RotationOutcome::Rotated { .. }));
     let both = [machine.state.clone(), machine.state.clone()];
     for (state, answer) in both.into_iter().zip(["b", "c"]) {
         let mut branch = TestMachine::from(state, 100);
-        assert!(matches!(branch.rotate(3, once_more(answer, "d")), Rotation::Rotated { .. }), "{answer}");
+        assert!(matches!(branch.rotate(3, once_more(answer, "d")), RotationOutcome::Rotated { .. }), "{answer}");
     }
-    assert!(matches!(machine.rotate(4, once_more("a", "e")), Rotation::Reused { .. }));
+    assert!(matches!(machine.rotate(4, once_more("a", "e")), RotationOutcome::Reused { .. }));
 }
 
 #[test]
@@ -258,7 +258,7 @@ fn a_token_without_a_chain_starts_one() {
     let sid = machine.sign_in(0);
     let first = RotateRefresh { reuse_id: None, ..rotate(&sid, "a", "b") };
 
-    assert!(matches!(machine.rotate(1, first), Rotation::Rotated { reuse_id, .. } if reuse_id == "fresh"));
+    assert!(matches!(machine.rotate(1, first), RotationOutcome::Rotated { reuse_id, .. } if reuse_id == "fresh"));
 }
 
 #[test]
@@ -269,7 +269,7 @@ fn single_sign_on_does_not_revive_used_refresh_tokens() {
 
     machine.at(2, Command::AttachClient(attach(&sid, shop())));
 
-    assert!(matches!(machine.rotate(3, rotate(&sid, "a", "x")), Rotation::Reused { .. }));
+    assert!(matches!(machine.rotate(3, rotate(&sid, "a", "x")), RotationOutcome::Reused { .. }));
 }
 
 #[test]
@@ -278,17 +278,17 @@ fn single_use_value_is_consumed_once_per_key_space() {
     let key = OnceKey { kind: OnceKind::OtpStep, realm: lab(), owner: "alice".into(), id: [1; 32] };
     let take = |key: &OnceKey| Command::TakeOnce { key: key.clone(), lifespan: DurationMs(MINUTE) };
 
-    assert_eq!(machine.at(0, take(&key)), Outcome::Taken(true));
-    assert_eq!(machine.at(1, take(&key)), Outcome::Taken(false));
+    assert_eq!(machine.at(0, take(&key)), CommandOutcome::Taken(true));
+    assert_eq!(machine.at(1, take(&key)), CommandOutcome::Taken(false));
     for other in [
         OnceKey { kind: OnceKind::ActionToken, ..key.clone() },
         OnceKey { realm: "other".into(), ..key.clone() },
         OnceKey { owner: "bob".into(), ..key.clone() },
         OnceKey { id: [2; 32], ..key.clone() },
     ] {
-        assert_eq!(machine.at(2, take(&other)), Outcome::Taken(true), "{other:?}");
+        assert_eq!(machine.at(2, take(&other)), CommandOutcome::Taken(true), "{other:?}");
     }
-    assert_eq!(machine.at(MINUTE, take(&key)), Outcome::Taken(true), "forgotten in time");
+    assert_eq!(machine.at(MINUTE, take(&key)), CommandOutcome::Taken(true), "forgotten in time");
 }
 
 #[test]
@@ -301,19 +301,19 @@ fn size_limit_rejects_new_objects_but_not_existing_ones() {
         start.code = None;
         sids.push(start.sid.clone());
         match machine.at(0, Command::StartSession(start)) {
-            Outcome::Started { .. } => {}
+            CommandOutcome::Started { .. } => {}
             other => break other,
         }
     };
 
-    assert_eq!(refused, Outcome::Full);
-    assert!(matches!(machine.rotate(1, rotate(&sids[0], "a", "b")), Rotation::Rotated { .. }));
-    assert!(matches!(machine.at(2 * MINUTE, touch(&sids[0])), Outcome::Done { .. }));
+    assert_eq!(refused, CommandOutcome::Full);
+    assert!(matches!(machine.rotate(1, rotate(&sids[0], "a", "b")), RotationOutcome::Rotated { .. }));
+    assert!(matches!(machine.at(2 * MINUTE, touch(&sids[0])), CommandOutcome::Done { .. }));
     assert!(machine.state.bytes() < 100_000 * 6 / 10, "one realm holds half at most");
-    machine.at(3 * MINUTE, Command::EndSession { sid: sids[0].clone(), kind: Kind::Online });
+    machine.at(3 * MINUTE, Command::EndSession { sid: sids[0].clone(), kind: SessionKind::Online });
     let mut start = start(&alice());
     start.code = None;
-    assert!(matches!(machine.at(3 * MINUTE, Command::StartSession(start)), Outcome::Started { .. }));
+    assert!(matches!(machine.at(3 * MINUTE, Command::StartSession(start)), CommandOutcome::Started { .. }));
 }
 
 #[test]
@@ -322,7 +322,7 @@ fn panicking_command_fails_and_changes_nothing() {
 
     let decision = guarded(|| panic!("a bug"));
 
-    assert!(matches!(decision, Decision { outcome: Outcome::Failed, changes } if changes.is_empty()));
+    assert!(matches!(decision, Decision { outcome: CommandOutcome::Failed, changes } if changes.is_empty()));
 }
 
 #[test]
@@ -333,21 +333,21 @@ fn retried_command_returns_the_first_outcome_and_changes_nothing() {
     let mut first = TestMachine::entry(0, 5, take);
     first.oldest = 4;
 
-    assert_eq!(*machine.state.apply(9, &first).unwrap(), Outcome::Taken(true));
-    assert_eq!(*machine.state.apply(9, &first).unwrap(), Outcome::Taken(true), "the same command again");
+    assert_eq!(*machine.state.apply(9, &first).unwrap(), CommandOutcome::Taken(true));
+    assert_eq!(*machine.state.apply(9, &first).unwrap(), CommandOutcome::Taken(true), "the same command again");
 
     let later = TestMachine::entry(1, 9, Body::Tick);
     machine.state.apply(9, &later).unwrap();
     assert_eq!(
         *machine.state.apply(9, &first).unwrap(),
-        Outcome::Failed,
+        CommandOutcome::Failed,
         "a stale duplicate, after its response was acknowledged"
     );
     let mut restarted = first.clone();
     restarted.boot = 2;
     assert_eq!(
         *machine.state.apply(9, &restarted).unwrap(),
-        Outcome::Taken(false),
+        CommandOutcome::Taken(false),
         "another command of a later start"
     );
 }
@@ -359,10 +359,10 @@ fn otp_step_and_session_start_are_atomic() {
     let sid = second.sid.clone();
 
     let gone = machine.at(0, sign_in_with_otp(1, SessionStep::Attach(attach(&sid, blog()))));
-    let once = machine.at(1, sign_in_with_otp(1, SessionStep::Start(first, Kind::Online)));
-    let again = machine.at(2, sign_in_with_otp(1, SessionStep::Start(second, Kind::Online)));
+    let once = machine.at(1, sign_in_with_otp(1, SessionStep::Start(first, SessionKind::Online)));
+    let again = machine.at(2, sign_in_with_otp(1, SessionStep::Start(second, SessionKind::Online)));
 
-    assert_eq!((gone, again), (Outcome::NoSession, Outcome::Taken(false)));
-    assert!(matches!(once, Outcome::Started { .. }));
-    assert!(machine.alive(2, &sid, Kind::Online).is_none());
+    assert_eq!((gone, again), (CommandOutcome::NoSession, CommandOutcome::Taken(false)));
+    assert!(matches!(once, CommandOutcome::Started { .. }));
+    assert!(machine.alive(2, &sid, SessionKind::Online).is_none());
 }

@@ -12,12 +12,12 @@ use crate::{
     command::{
         AttemptOutcome, ChangedEntity, Command, DeviceDecision, Durability, EndAndNotify, EndUser,
         FenceScope, Load, LoginTaken, MarkPersisted, MoveForward, NewNotification, NotificationTargets,
-        OnceKey, OnceKind, Outcome, PendingKind, PushRequest, PutPending, Reload, RevokeGrant, RevokedToken,
-        RotateRefresh, SessionStep, Settled, SignIn, StartDevice, StartSession, Used,
+        OnceKey, OnceKind, CommandOutcome, PendingKind, PushRequest, PutPending, Reload, RevokeGrant, RevokedToken,
+        RotateRefresh, SessionStep, NotificationOutcome, SignIn, StartDevice, StartSession, SessionUse,
     },
     machine::image::{Globals, SlotImage},
-    row::{LoadRow, Row, RowKey, Version},
-    session::{Kind, Notes},
+    row::{LoadRow, BackingRow, RowKey, LogVersion},
+    session::{SessionKind, SessionNotes},
 };
 
 const SID: &str = "zYABAgMEBQYHCAkKCwwNDg8Q";
@@ -54,13 +54,13 @@ fn commands_match_golden_bytes() {
         Command::StartSession(first_start()),
         Command::AttachClient(attach(SID, blog())),
         Command::RedeemCode(redeem(SID)),
-        Command::RotateRefresh(RotateRefresh { kind: Kind::Offline, ..rotate(SID, "a", "b") }),
+        Command::RotateRefresh(RotateRefresh { kind: SessionKind::Offline, ..rotate(SID, "a", "b") }),
         touch(SID),
-        Command::EndClientSession { sid: SID.into(), kind: Kind::Online, client: shop(), or_session: true },
-        Command::EndSession { sid: SID.into(), kind: Kind::Offline },
+        Command::EndClientSession { sid: SID.into(), kind: SessionKind::Online, client: shop(), or_session: true },
+        Command::EndSession { sid: SID.into(), kind: SessionKind::Offline },
         Command::EndBefore {
             scope: FenceScope::ClientAtUser(lab(), alice(), shop()),
-            kinds: vec![Kind::Online, Kind::Offline],
+            kinds: vec![SessionKind::Online, SessionKind::Offline],
         },
         Command::ReserveAttempt { realm: realm.clone(), user: user.clone(), attempt: 9, policy },
         Command::SettleAttempt {
@@ -83,7 +83,7 @@ fn commands_match_golden_bytes() {
         },
         Command::SetNotes {
             sid: SID.into(),
-            kind: Kind::Online,
+            kind: SessionKind::Online,
             notes: vec![("a".into(), Some("b".into())), ("c".into(), None)],
         },
     ];
@@ -94,15 +94,15 @@ fn commands_match_golden_bytes() {
     }
 }
 
-fn a_row() -> Row {
-    Row {
-        key: RowKey::Session { sid: SID.into(), kind: Kind::Online },
+fn a_row() -> BackingRow {
+    BackingRow {
+        key: RowKey::Session { sid: SID.into(), kind: SessionKind::Online },
         realm: lab(),
         user: Some(alice()),
         clients: vec![shop()],
         created: NOON,
         expires: NOON.plus(DurationMs(HOUR)),
-        version: Version { epoch: 1, index: 300 },
+        version: LogVersion { epoch: 1, index: 300 },
         ended: false,
         payload: vec![1, 2, 3],
     }
@@ -110,10 +110,10 @@ fn a_row() -> Row {
 
 /// Returns the commands for database rows, in enum order.
 fn rows() -> [Command; 8] {
-    let version = Version { epoch: 1, index: 300 };
-    let key = RowKey::Session { sid: SID.into(), kind: Kind::Online };
+    let version = LogVersion { epoch: 1, index: 300 };
+    let key = RowKey::Session { sid: SID.into(), kind: SessionKind::Online };
     let fence = FenceScope::User(lab(), alice());
-    let used = Used { client: shop(), at: NOON };
+    let used = SessionUse { client: shop(), at: NOON };
     let once = OnceKey { kind: OnceKind::DpopProof, realm: lab(), owner: "key".into(), id: [1; 32] };
     [
         Command::Durable(Durability { online: true, offline: true, outbox: false }),
@@ -121,14 +121,14 @@ fn rows() -> [Command; 8] {
             rows: vec![
                 (key.clone(), version),
                 (RowKey::Outbox { id: 9 }, version),
-                (RowKey::Fence { scope: fence.clone(), kind: Kind::Offline }, version),
+                (RowKey::Fence { scope: fence.clone(), kind: SessionKind::Offline }, version),
             ],
             position: version,
         }),
         Command::Evict { keys: vec![key] },
         Command::Load(Load {
             rows: vec![LoadRow { row: a_row(), fences: vec![(fence, NOON)] }],
-            absent: vec![(SID.into(), Kind::Offline)],
+            absent: vec![(SID.into(), SessionKind::Offline)],
             read_at: 299,
             used: Some(used.clone()),
         }),
@@ -136,7 +136,7 @@ fn rows() -> [Command; 8] {
         Command::NewEpoch { epoch: 2, over_rows: true },
         Command::MoveForward(MoveForward {
             sid: SID.into(),
-            kind: Kind::Online,
+            kind: SessionKind::Online,
             used,
             chain: Some(("c".into(), "jti".into())),
         }),
@@ -154,7 +154,7 @@ fn others() -> [Command; 14] {
         sid: SID.into(),
         user: alice(),
         scope: "openid".into(),
-        notes: Notes::from([("acr".into(), "1".into())]),
+        notes: SessionNotes::from([("acr".into(), "1".into())]),
     };
     [
         Command::PutPending(PutPending {
@@ -171,7 +171,7 @@ fn others() -> [Command; 14] {
             device_code: [4; 32],
             client: shop(),
             scope: "openid".into(),
-            notes: Notes::new(),
+            notes: SessionNotes::new(),
             lifespan: DurationMs(10 * MINUTE),
             interval: DurationMs(5 * SECOND),
         }),
@@ -187,7 +187,7 @@ fn others() -> [Command; 14] {
         Command::TakePushed { realm: lab(), handle: SID.into(), client: shop() },
         Command::EndAndNotify(EndAndNotify {
             sid: SID.into(),
-            kind: Kind::Online,
+            kind: SessionKind::Online,
             client: Some(shop()),
             or_session: true,
             notify,
@@ -198,16 +198,16 @@ fn others() -> [Command; 14] {
                 realm,
                 user: alice(),
                 sid: SID.into(),
-                kind: Kind::Online,
+                kind: SessionKind::Online,
                 clients: vec![shop()],
             }],
         },
         Command::TakeNotifications { max: 5, lifespan: DurationMs(MINUTE) },
         Command::SettleNotifications {
             settled: vec![
-                (1, Settled::Delivered),
-                (2, Settled::Retry { clients: vec![shop()], after: DurationMs(MINUTE) }),
-                (3, Settled::GivenUp),
+                (1, NotificationOutcome::Delivered),
+                (2, NotificationOutcome::Retry { clients: vec![shop()], after: DurationMs(MINUTE) }),
+                (3, NotificationOutcome::GivenUp),
             ],
         },
         Command::TakeLease { job: job.clone(), holder: holder.clone(), lifespan: DurationMs(MINUTE) },
@@ -229,7 +229,7 @@ fn latest() -> [Command; 11] {
     [
         Command::EndUser(EndUser { realm: lab(), user: alice(), notify: notify.clone() }),
         Command::SignIn(SignIn {
-            session: SessionStep::Start(first_start(), Kind::Offline),
+            session: SessionStep::Start(first_start(), SessionKind::Offline),
             attempt: Some(7),
             is_counted: true,
         }),
@@ -243,7 +243,7 @@ fn latest() -> [Command; 11] {
             client: shop(),
             token: RevokedToken::Access(lab(), "jti".into(), DurationMs(MINUTE)),
         }),
-        Command::EndSessions { sessions: vec![(SID.into(), Kind::Offline)], notify },
+        Command::EndSessions { sessions: vec![(SID.into(), SessionKind::Offline)], notify },
         Command::ApproveDevice(
             Box::new(SignIn {
                 session: SessionStep::Attach(attach(SID, blog())),
@@ -257,7 +257,7 @@ fn latest() -> [Command; 11] {
 }
 
 fn reload() -> Command {
-    let read_at = Version { epoch: 1, index: 300 };
+    let read_at = LogVersion { epoch: 1, index: 300 };
     Command::Reload(Reload { realm: lab(), run: "run".into(), stored_until: NOON, read_at })
 }
 
@@ -278,9 +278,9 @@ fn row_payload_matches_golden_bytes() {
     begun.user = user_of_slot();
     machine.at(0, Command::StartSession(begun));
     machine.at(2, Command::RotateRefresh(rotate(SID, "a", "b")));
-    let session = machine.alive(2, SID, Kind::Online).unwrap();
+    let session = machine.alive(2, SID, SessionKind::Online).unwrap();
 
-    let row = Row::of_session(&session, Version { epoch: 1, index: 2 }, NOON);
+    let row = BackingRow::of_session(&session, LogVersion { epoch: 1, index: 2 }, NOON);
     check("row-session.bin", &row);
 
     assert_eq!(row.session(), Ok(session));
@@ -299,8 +299,8 @@ fn snapshots_match_golden_bytes() {
     machine.at(3, Command::Revoke { realm: lab(), jti: "jti".into(), lifespan: DurationMs(MINUTE) });
     machine
         .at(4, Command::ReserveAttempt { realm: lab(), user: alice(), attempt: 9, policy: three_attempts() });
-    let ended = machine.at(5, Command::EndSession { sid: SID.into(), kind: Kind::Online });
-    machine.at(6, Command::EndBefore { scope: FenceScope::Realm(lab()), kinds: vec![Kind::Offline] });
+    let ended = machine.at(5, Command::EndSession { sid: SID.into(), kind: SessionKind::Online });
+    machine.at(6, Command::EndBefore { scope: FenceScope::Realm(lab()), kinds: vec![SessionKind::Offline] });
     machine.at(7, Command::Durable(Durability { online: true, offline: false, outbox: true }));
     let begun = StartSession { sid: fixed_sid(&alice(), 5), ..start(&alice()) };
     machine.at(8, Command::StartSession(begun));
@@ -311,7 +311,7 @@ fn snapshots_match_golden_bytes() {
     let image = machine.state.image();
     check::<Globals>("snapshot-globals.bin", &image.globals);
     check::<Vec<SlotImage>>("snapshot-slots.bin", &image.into_slots().collect());
-    assert!(matches!(ended, Outcome::Ended { sessions, .. } if sessions.len() == 1));
+    assert!(matches!(ended, CommandOutcome::Ended { sessions, .. } if sessions.len() == 1));
 }
 
 /// Finds a user whose slot is that of the session ID above.

@@ -4,22 +4,22 @@ use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 
 use crate::{
     command::{
-        AfterStep, AttachClient, AttemptPolicy, Challenge, Command, Hash, NewClientSession, NewCode,
-        OfflineGrant, OnceKey, OnceKind, Outcome, RedeemCode, Redemption, RotateRefresh, Rotation,
+        AfterStep, AttachClient, AttemptPolicy, PkceChallenge, Command, HandleHash, NewClientSession, NewCode,
+        OfflineGrant, OnceKey, OnceKind, CommandOutcome, RedeemCode, RedemptionOutcome, RotateRefresh, RotationOutcome,
         SessionStep, SignIn, StartSession, TakeStep, Touch,
     },
     handle::Sid,
     machine::{Body, Entry, State},
     maps::user_sessions,
-    session::{Kind, Limits, Notes, UserSession},
+    session::{SessionKind, SessionTimeouts, SessionNotes, UserSession},
 };
 
 pub(super) const NOON: UnixMs = UnixMs(1_764_000_000_000);
 pub(super) const SECOND: i64 = 1_000;
 pub(super) const MINUTE: i64 = 60 * SECOND;
 pub(super) const HOUR: i64 = 60 * MINUTE;
-pub(super) const CODE: Hash = [7; 32];
-pub(super) const VERIFIER: Hash = [8; 32];
+pub(super) const CODE: HandleHash = [7; 32];
+pub(super) const VERIFIER: HandleHash = [8; 32];
 
 /// A state and a log of one origin.
 #[derive(Debug, Default)]
@@ -30,7 +30,7 @@ pub(super) struct TestMachine {
 
 impl TestMachine {
     /// Applies a command at `NOON + after` milliseconds.
-    pub(super) fn at(&mut self, after: i64, command: Command) -> Outcome {
+    pub(super) fn at(&mut self, after: i64, command: Command) -> CommandOutcome {
         self.apply(after, Body::Command(Box::new(command)))
     }
 
@@ -39,10 +39,10 @@ impl TestMachine {
         self.apply(after, Body::Tick);
     }
 
-    pub(super) fn apply(&mut self, after: i64, body: Body) -> Outcome {
+    pub(super) fn apply(&mut self, after: i64, body: Body) -> CommandOutcome {
         self.sequence += 1;
         let entry = Self::entry(after, self.sequence, body);
-        Outcome::clone(&self.state.apply(self.sequence, &entry).unwrap())
+        CommandOutcome::clone(&self.state.apply(self.sequence, &entry).unwrap())
     }
 
     /// Continues from a state, with sequence numbers that it has not seen.
@@ -55,7 +55,7 @@ impl TestMachine {
     }
 
     /// Returns Alice's session if it is live at `NOON + after`.
-    pub(super) fn alive(&self, after: i64, sid: &str, kind: Kind) -> Option<UserSession> {
+    pub(super) fn alive(&self, after: i64, sid: &str, kind: SessionKind) -> Option<UserSession> {
         let now = UnixMs(NOON.0 + after).max(self.state.clock);
         user_sessions::live(&self.state, Sid::parse(sid)?, kind, now)
     }
@@ -64,7 +64,7 @@ impl TestMachine {
     pub(super) fn sign_in(&mut self, after: i64) -> String {
         let start = start(&alice());
         let sid = start.sid.clone();
-        assert!(matches!(self.at(after, Command::StartSession(start)), Outcome::Started { .. }));
+        assert!(matches!(self.at(after, Command::StartSession(start)), CommandOutcome::Started { .. }));
         sid
     }
 
@@ -72,19 +72,19 @@ impl TestMachine {
     pub(super) fn count_of_client(&self, client: &ClientUuid) -> u64 {
         let find = |text| self.state.names.find(text);
         let numbers = find(lab().as_str()).zip(find(client.as_str()));
-        numbers.map_or(0, |(realm, client)| self.state.counters.of_client(realm, client, Kind::Online))
+        numbers.map_or(0, |(realm, client)| self.state.counters.of_client(realm, client, SessionKind::Online))
     }
 
-    pub(super) fn redeem(&mut self, after: i64, redeem: RedeemCode) -> Redemption {
+    pub(super) fn redeem(&mut self, after: i64, redeem: RedeemCode) -> RedemptionOutcome {
         match self.at(after, Command::RedeemCode(redeem)) {
-            Outcome::Redeemed(redemption) => *redemption,
+            CommandOutcome::Redeemed(redemption) => *redemption,
             other => panic!("{other:?}"),
         }
     }
 
-    pub(super) fn rotate(&mut self, after: i64, rotate: RotateRefresh) -> Rotation {
+    pub(super) fn rotate(&mut self, after: i64, rotate: RotateRefresh) -> RotationOutcome {
         match self.at(after, Command::RotateRefresh(rotate)) {
-            Outcome::Rotated(rotation) => rotation,
+            CommandOutcome::Rotated(rotation) => rotation,
             other => panic!("{other:?}"),
         }
     }
@@ -107,8 +107,8 @@ pub(super) fn blog() -> ClientUuid {
 }
 
 /// Returns a maximum lifespan of ten hours and an idle timeout of one.
-pub(super) fn limits() -> Limits {
-    Limits { max: Some(DurationMs(10 * HOUR)), idle: Some(DurationMs(HOUR)) }
+pub(super) fn limits() -> SessionTimeouts {
+    SessionTimeouts { max: Some(DurationMs(10 * HOUR)), idle: Some(DurationMs(HOUR)) }
 }
 
 pub(super) fn start(user: &UserId) -> StartSession {
@@ -119,7 +119,7 @@ pub(super) fn start(user: &UserId) -> StartSession {
         limits: limits(),
         remember_me: false,
         ip_address: "192.0.2.1".into(),
-        notes: Notes::from([("AUTH_TIME".into(), "1".into())]),
+        notes: SessionNotes::from([("AUTH_TIME".into(), "1".into())]),
         client: Some(part(shop())),
         code: Some(code()),
         login: None,
@@ -129,10 +129,10 @@ pub(super) fn start(user: &UserId) -> StartSession {
 pub(super) fn part(client: ClientUuid) -> NewClientSession {
     NewClientSession {
         client,
-        limits: Limits::default(),
+        limits: SessionTimeouts::default(),
         scope: "openid".into(),
         redirect_uri: Some("https://shop.test/cb".into()),
-        notes: Notes::new(),
+        notes: SessionNotes::new(),
     }
 }
 
@@ -144,7 +144,7 @@ pub(super) fn attach(sid: &str, client: ClientUuid) -> AttachClient {
         client: part(client),
         code: None,
         login: None,
-        notes: Notes::new(),
+        notes: SessionNotes::new(),
     }
 }
 
@@ -154,8 +154,8 @@ pub(super) fn code() -> NewCode {
         lifespan: DurationMs(MINUTE),
         client: shop(),
         redirect_uri: Some("https://shop.test/cb".into()),
-        challenge: Some(Challenge(Some(VERIFIER))),
-        notes: Notes::from([("nonce".into(), "n".into())]),
+        challenge: Some(PkceChallenge(Some(VERIFIER))),
+        notes: SessionNotes::from([("nonce".into(), "n".into())]),
     }
 }
 
@@ -171,8 +171,8 @@ pub(super) fn redeem(sid: &str) -> RedeemCode {
 
 pub(super) fn offline() -> OfflineGrant {
     OfflineGrant {
-        session_limits: Limits { max: None, idle: Some(DurationMs(30 * 24 * HOUR)) },
-        client_limits: Limits::default(),
+        session_limits: SessionTimeouts { max: None, idle: Some(DurationMs(30 * 24 * HOUR)) },
+        client_limits: SessionTimeouts::default(),
         scope: "openid offline_access".into(),
     }
 }
@@ -180,10 +180,10 @@ pub(super) fn offline() -> OfflineGrant {
 pub(super) fn touch(sid: &str) -> Command {
     Command::Touch(Touch {
         sid: sid.into(),
-        kind: Kind::Online,
+        kind: SessionKind::Online,
         client: Some(shop()),
         limits: limits(),
-        client_limits: Limits::default(),
+        client_limits: SessionTimeouts::default(),
     })
 }
 
@@ -191,7 +191,7 @@ pub(super) fn touch(sid: &str) -> Command {
 pub(super) fn rotate(sid: &str, presented: &str, next: &str) -> RotateRefresh {
     RotateRefresh {
         sid: sid.into(),
-        kind: Kind::Online,
+        kind: SessionKind::Online,
         client: shop(),
         reuse_id: Some("c".into()),
         presented: presented.into(),

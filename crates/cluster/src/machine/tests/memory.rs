@@ -10,10 +10,10 @@ use keyraft_model::{ClientUuid, DurationMs, RealmId, UserId};
 
 use super::kit::*;
 use crate::{
-    command::{AttachClient, Command, NewClientSession, Outcome, StartSession},
+    command::{AttachClient, Command, NewClientSession, CommandOutcome, StartSession},
     handle::new_sid,
     machine::{Body, slot::Slot, usage::Map},
-    session::{Limits, Notes},
+    session::{SessionTimeouts, SessionNotes},
 };
 
 const SESSIONS: u64 = 100_000;
@@ -109,10 +109,10 @@ impl SampleRealm {
             sid: sid.clone(),
             realm: self.realm.clone(),
             user: user.clone(),
-            limits: Limits { max: Some(DurationMs(10 * HOUR)), idle: Some(DurationMs(HOUR / 2)) },
+            limits: SessionTimeouts { max: Some(DurationMs(10 * HOUR)), idle: Some(DurationMs(HOUR / 2)) },
             remember_me: number.is_multiple_of(5),
             ip_address: format!("198.51.{}.{}", number / 256 % 256, number % 256),
-            notes: Notes::from([
+            notes: SessionNotes::from([
                 ("AUTH_TIME".into(), secs.to_string()),
                 ("device".into(), devices[place % devices.len()].into()),
             ]),
@@ -127,11 +127,11 @@ impl SampleRealm {
             client: self.part(place + 1),
             code: None,
             login: None,
-            notes: Notes::new(),
+            notes: SessionNotes::new(),
         };
         for command in [Command::StartSession(start), Command::AttachClient(attach)] {
             let outcome = machine.apply(after, Body::Command(Box::new(command)));
-            assert!(matches!(outcome, Outcome::Started { .. }));
+            assert!(matches!(outcome, CommandOutcome::Started { .. }));
         }
     }
 
@@ -139,10 +139,10 @@ impl SampleRealm {
         let client = place % self.clients.len();
         NewClientSession {
             client: self.clients[client].clone(),
-            limits: Limits::default(),
+            limits: SessionTimeouts::default(),
             scope: "openid profile email".into(),
             redirect_uri: Some(format!("https://app-{client}.example.test/oauth2/callback")),
-            notes: Notes::from([("acr".into(), "1".into())]),
+            notes: SessionNotes::from([("acr".into(), "1".into())]),
         }
     }
 }

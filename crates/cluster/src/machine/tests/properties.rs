@@ -12,12 +12,12 @@ use crate::{
         AttemptOutcome, ChangedEntity, Command, DeviceDecision, Durability, EndAndNotify, EndUser,
         FenceScope, Load, MarkPersisted, MoveForward, NewNotification, NotificationTargets, OnceKey,
         OnceKind, PendingKind, PushRequest, PutPending, Reload, RevokeGrant, RevokedToken, RotateRefresh,
-        SessionStep, Settled, SignIn, StartDevice, Used,
+        SessionStep, NotificationOutcome, SignIn, StartDevice, SessionUse,
     },
     handle::SLOTS,
     machine::{Body, Entry, State, image::Image, usage::Map},
-    row::{LoadRow, RowKey, Version},
-    session::{Kind, Limits, Notes},
+    row::{LoadRow, RowKey, LogVersion},
+    session::{SessionKind, SessionTimeouts, SessionNotes},
     versions,
 };
 
@@ -51,7 +51,7 @@ fn user(number: u8) -> UserId {
 }
 
 fn command() -> impl Strategy<Value = Command> {
-    let kinds = prop_oneof![Just(Kind::Online), Just(Kind::Offline)];
+    let kinds = prop_oneof![Just(SessionKind::Online), Just(SessionKind::Offline)];
     let clients = prop_oneof![Just(shop()), Just(blog())];
     (0_u8..44, 0_u8..6, kinds, clients, 0_u8..4).prop_map(
         |(which, number, kind, client, small)| match which {
@@ -62,7 +62,7 @@ fn command() -> impl Strategy<Value = Command> {
     )
 }
 
-fn of_session(which: u8, number: u8, kind: Kind, client: ClientUuid, small: u8) -> Command {
+fn of_session(which: u8, number: u8, kind: SessionKind, client: ClientUuid, small: u8) -> Command {
     let (user, sid) = (user(number), fixed_sid(&user(number), number));
     match which {
         0 => {
@@ -86,8 +86,8 @@ fn of_session(which: u8, number: u8, kind: Kind, client: ClientUuid, small: u8) 
         2 => {
             let code = crate::command::RedeemCode { hash: [number; 32], client, ..redeem(&sid) };
             match kind {
-                Kind::Online => Command::RedeemCode(code),
-                Kind::Offline => Command::RedeemOffline(code, offline()),
+                SessionKind::Online => Command::RedeemCode(code),
+                SessionKind::Offline => Command::RedeemOffline(code, offline()),
             }
         }
         3 => {
@@ -106,7 +106,7 @@ fn of_session(which: u8, number: u8, kind: Kind, client: ClientUuid, small: u8) 
         6 if small > 1 => {
             let notify =
                 NotificationTargets { issuer: "https://id.test/lab".into(), clients: Some(vec![client]) };
-            Command::EndSessions { sessions: vec![(sid.clone(), Kind::Online), (sid, Kind::Offline)], notify }
+            Command::EndSessions { sessions: vec![(sid.clone(), SessionKind::Online), (sid, SessionKind::Offline)], notify }
         }
         6 => Command::EndSession { sid, kind },
         7 => {
@@ -121,8 +121,8 @@ fn of_session(which: u8, number: u8, kind: Kind, client: ClientUuid, small: u8) 
         8 => Command::StartOffline {
             sid,
             client,
-            session_limits: Limits { max: None, idle: Some(DurationMs(24 * HOUR)) },
-            client_limits: Limits::default(),
+            session_limits: SessionTimeouts { max: None, idle: Some(DurationMs(24 * HOUR)) },
+            client_limits: SessionTimeouts::default(),
             scope: "offline_access".into(),
         },
         9 => Command::SetNotes { sid, kind, notes: vec![("AUTH_TIME".into(), Some(number.to_string()))] },
@@ -140,10 +140,10 @@ fn of_session(which: u8, number: u8, kind: Kind, client: ClientUuid, small: u8) 
     }
 }
 
-fn of_rows(which: u8, number: u8, kind: Kind, client: ClientUuid, small: u8) -> Command {
+fn of_rows(which: u8, number: u8, kind: SessionKind, client: ClientUuid, small: u8) -> Command {
     let sid = fixed_sid(&user(number), number);
     let key = RowKey::Session { sid: sid.clone(), kind };
-    let version = Version { epoch: 1, index: u64::from(small) * 40 };
+    let version = LogVersion { epoch: 1, index: u64::from(small) * 40 };
     match which {
         0 => Command::Durable(Durability { online: small > 0, offline: small > 1, outbox: small > 2 }),
         1..=3 => {
@@ -157,7 +157,7 @@ fn of_rows(which: u8, number: u8, kind: Kind, client: ClientUuid, small: u8) -> 
         }
         4 if small > 1 => {
             let (run, stored_until) = (number.to_string(), UnixMs(NOON.0 + HOUR));
-            let read_at = Version { epoch: 1, index: u64::from(number) * 20 };
+            let read_at = LogVersion { epoch: 1, index: u64::from(number) * 20 };
             Command::Reload(Reload { realm: lab(), run, stored_until, read_at })
         }
         4 | 5 => Command::Evict { keys: vec![key] },
@@ -173,27 +173,27 @@ fn of_rows(which: u8, number: u8, kind: Kind, client: ClientUuid, small: u8) -> 
                 limits: limits(),
                 remember_me: false,
                 ip_address: String::new(),
-                notes: Notes::new(),
+                notes: SessionNotes::new(),
                 clients: crate::SmallMap::new(),
             };
-            let row = crate::row::Row::of_session(&session, Version { epoch: 1, index: 0 }, NOON);
-            let used = (small == 3).then_some(Used { client, at: NOON });
+            let row = crate::row::BackingRow::of_session(&session, LogVersion { epoch: 1, index: 0 }, NOON);
+            let used = (small == 3).then_some(SessionUse { client, at: NOON });
             let absent = vec![(sid, kind)];
             let load = LoadRow { row, fences: Vec::new() };
             Command::Load(Load { rows: vec![load], absent, read_at: u64::from(small) * 40, used })
         }
-        8 => Command::Restored { position: Version { epoch: 1, index: u64::from(number) } },
+        8 => Command::Restored { position: LogVersion { epoch: 1, index: u64::from(number) } },
         9 => Command::NewEpoch { epoch: u64::from(small), over_rows: number > 3 },
         10 => {
-            let used = Used { client, at: UnixMs(NOON.0 + i64::from(small) * MINUTE) };
+            let used = SessionUse { client, at: UnixMs(NOON.0 + i64::from(small) * MINUTE) };
             Command::MoveForward(MoveForward { sid, kind, used, chain: Some(("c".into(), "a".into())) })
         }
         _ => {
             let settled = vec![
-                (u64::from(number) << 8 | 1 << 52, Settled::Delivered),
+                (u64::from(number) << 8 | 1 << 52, NotificationOutcome::Delivered),
                 (
                     u64::from(small) << 8 | 1 << 52,
-                    Settled::Retry { clients: vec![client], after: DurationMs(5) },
+                    NotificationOutcome::Retry { clients: vec![client], after: DurationMs(5) },
                 ),
             ];
             Command::SettleNotifications { settled }
@@ -234,13 +234,13 @@ fn of_others(which: u8, number: u8, client: ClientUuid, small: u8) -> Command {
             device_code: [number; 32],
             client,
             scope: "openid".into(),
-            notes: Notes::new(),
+            notes: SessionNotes::new(),
             lifespan: DurationMs(10 * MINUTE),
             interval: DurationMs(5 * SECOND),
         }),
         7 if small == 3 => {
             let start = crate::command::StartSession { sid: fixed_sid(&user, number), ..start(&user) };
-            let session = SessionStep::Start(start, Kind::Online);
+            let session = SessionStep::Start(start, SessionKind::Online);
             Command::ApproveDevice(Box::new(SignIn { session, attempt: None, is_counted: true }), user_code)
         }
         7 => {
@@ -250,7 +250,7 @@ fn of_others(which: u8, number: u8, client: ClientUuid, small: u8) -> Command {
                     sid: fixed_sid(&user, number),
                     user,
                     scope: "openid".into(),
-                    notes: Notes::new(),
+                    notes: SessionNotes::new(),
                 },
             };
             Command::DecideDevice { realm, user_code, decision }
@@ -282,7 +282,7 @@ fn of_others(which: u8, number: u8, client: ClientUuid, small: u8) -> Command {
                 let issuer = "https://id.test/lab".to_owned();
                 let sid = fixed_sid(&user, number);
                 let notification =
-                    NewNotification { issuer, realm, user, sid, kind: Kind::Online, clients: vec![client] };
+                    NewNotification { issuer, realm, user, sid, kind: SessionKind::Online, clients: vec![client] };
                 Command::Notify { notifications: vec![notification] }
             }
             _ => Command::TakeLease {
@@ -413,8 +413,8 @@ proptest! {
                     prop_assert!(!has_moved || session.expires >= before.clock.max(entry.time));
                     prop_assert!(whole.limits.max.is_none_or(|max| session.expires <= session.started.plus(max).max(state.clock)));
                     // An ended session never returns, except as an offline session that started later.
-                    let ended = before.slot(slot).tombstones.get(key).filter(|_| key.1 == Kind::Online);
-                    prop_assert!(ended.is_none_or(|ended| ended.version == Version::default()));
+                    let ended = before.slot(slot).tombstones.get(key).filter(|_| key.1 == SessionKind::Online);
+                    prop_assert!(ended.is_none_or(|ended| ended.version == LogVersion::default()));
                 }
             }
         }

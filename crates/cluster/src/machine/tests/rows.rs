@@ -9,11 +9,11 @@ use super::kit::*;
 use crate::{
     command::{
         Command, Durability, FenceScope, Load, Loading, LoginTaken, MarkPersisted, MoveForward, OnceKey,
-        OnceKind, Outcome, Redemption, RotateRefresh, Rotation, StartSession, Touch, Used,
+        OnceKind, CommandOutcome, RedemptionOutcome, RotateRefresh, RotationOutcome, StartSession, Touch, SessionUse,
     },
     machine::{packed::RowMark, usage::Map},
-    row::{LoadRow, Row, RowError, RowKey, Version},
-    session::{Kind, Limits, UserSession},
+    row::{LoadRow, BackingRow, RowError, RowKey, LogVersion},
+    session::{SessionKind, SessionTimeouts, UserSession},
 };
 
 /// Creates a state machine whose sessions are persisted.
@@ -31,18 +31,18 @@ fn durable() -> TestMachine {
 }
 
 fn key(sid: &str) -> RowKey {
-    RowKey::Session { sid: sid.into(), kind: Kind::Online }
+    RowKey::Session { sid: sid.into(), kind: SessionKind::Online }
 }
 
 /// Simulates the leader writing and marking all dirty rows, and returns them.
-fn flush(machine: &mut TestMachine, after: i64) -> Vec<Row> {
+fn flush(machine: &mut TestMachine, after: i64) -> Vec<BackingRow> {
     let (rows, position) = (machine.state.dirty_rows(usize::MAX), machine.state.version());
     let written = rows.iter().map(|row| (row.key.clone(), row.version)).collect();
     machine.at(after, Command::MarkPersisted(MarkPersisted { rows: written, position }));
     rows
 }
 
-fn load_at(machine: &mut TestMachine, after: i64, read_at: u64, row: &Row) -> Loading {
+fn load_at(machine: &mut TestMachine, after: i64, read_at: u64, row: &BackingRow) -> Loading {
     load_with(
         machine,
         after,
@@ -57,29 +57,29 @@ fn load_at(machine: &mut TestMachine, after: i64, read_at: u64, row: &Row) -> Lo
 
 fn load_with(machine: &mut TestMachine, after: i64, load: Load) -> Loading {
     match machine.at(after, Command::Load(load)) {
-        Outcome::Loaded { rows, .. } => rows[0],
+        CommandOutcome::Loaded { rows, .. } => rows[0],
         other => panic!("{other:?}"),
     }
 }
 
-fn load(machine: &mut TestMachine, after: i64, row: &Row) -> Loading {
+fn load(machine: &mut TestMachine, after: i64, row: &BackingRow) -> Loading {
     let read_at = machine.state.applied;
     load_at(machine, after, read_at, row)
 }
 
 fn evict(machine: &mut TestMachine, after: i64, sid: &str) -> u64 {
     match machine.at(after, Command::Evict { keys: vec![key(sid)] }) {
-        Outcome::Evicted(count) => count,
+        CommandOutcome::Evicted(count) => count,
         other => panic!("{other:?}"),
     }
 }
 
-fn row_of(rows: &[Row], sid: &str) -> Row {
+fn row_of(rows: &[BackingRow], sid: &str) -> BackingRow {
     rows.iter().find(|row| row.key == key(sid)).unwrap().clone()
 }
 
 /// Persists and evicts a session of Alice, and returns its ID and row.
-fn evicted(machine: &mut TestMachine) -> (String, Row) {
+fn evicted(machine: &mut TestMachine) -> (String, BackingRow) {
     let sid = machine.sign_in(0);
     let row = row_of(&flush(machine, 1), &sid);
     assert_eq!(evict(machine, 2 * MINUTE, &sid), 1);
@@ -88,7 +88,7 @@ fn evicted(machine: &mut TestMachine) -> (String, Row) {
 
 fn mark(machine: &TestMachine, sid: &str) -> RowMark {
     let sid = crate::handle::Sid::parse(sid).unwrap();
-    machine.state.slot(sid.slot()).sessions.get(&(sid, Kind::Online)).unwrap().row
+    machine.state.slot(sid.slot()).sessions.get(&(sid, SessionKind::Online)).unwrap().row
 }
 
 #[test]
@@ -96,33 +96,33 @@ fn use_by_a_second_client_never_moves_expiry_into_the_past() {
     let mut machine = durable();
     let sid = machine.sign_in(0);
     let mut brief = attach(&sid, blog());
-    brief.client.limits = Limits { max: Some(DurationMs(20 * MINUTE)), idle: Some(DurationMs(10 * MINUTE)) };
+    brief.client.limits = SessionTimeouts { max: Some(DurationMs(20 * MINUTE)), idle: Some(DurationMs(10 * MINUTE)) };
     machine.at(5 * MINUTE, Command::AttachClient(brief));
     let row = row_of(&flush(&mut machine, 5 * MINUTE), &sid);
 
     // The blog, with its short limits, uses the session again and again; the shop does not.
     for minute in 6..=30 {
-        let before = machine.alive(minute * MINUTE, &sid, Kind::Online).unwrap();
+        let before = machine.alive(minute * MINUTE, &sid, SessionKind::Online).unwrap();
         let touch = Touch {
             sid: sid.clone(),
-            kind: Kind::Online,
+            kind: SessionKind::Online,
             client: Some(blog()),
             limits: limits(),
-            client_limits: Limits { max: Some(DurationMs(20 * MINUTE)), idle: Some(DurationMs(10 * MINUTE)) },
+            client_limits: SessionTimeouts { max: Some(DurationMs(20 * MINUTE)), idle: Some(DurationMs(10 * MINUTE)) },
         };
         machine.at(minute * MINUTE, Command::Touch(touch));
-        let now = machine.alive(minute * MINUTE, &sid, Kind::Online).unwrap();
+        let now = machine.alive(minute * MINUTE, &sid, SessionKind::Online).unwrap();
 
         assert!(now.expires >= before.expires, "minute {minute}");
         assert!(now.clients[&shop()].expires >= before.clients[&shop()].expires, "minute {minute}");
         assert!(now.expires > UnixMs(NOON.0 + minute * MINUTE));
         for row in machine.state.dirty_rows(9) {
             assert!(row.expires >= now.last_use, "no row is written that has expired");
-            assert!(row.version > Version::default());
+            assert!(row.version > LogVersion::default());
         }
     }
     assert!(
-        !machine.alive(30 * MINUTE, &sid, Kind::Online).unwrap().clients.contains_key(&blog()),
+        !machine.alive(30 * MINUTE, &sid, SessionKind::Online).unwrap().clients.contains_key(&blog()),
         "by its maximum"
     );
     assert_eq!(row.session().unwrap().clients.len(), 2);
@@ -133,7 +133,7 @@ fn a_late_row_never_brings_an_ended_session_back() {
     let mut machine = durable();
     let sid = machine.sign_in(0);
     let late = row_of(&flush(&mut machine, 1), &sid);
-    machine.at(SECOND, Command::EndSession { sid: sid.clone(), kind: Kind::Online });
+    machine.at(SECOND, Command::EndSession { sid: sid.clone(), kind: SessionKind::Online });
     let end = row_of(&flush(&mut machine, SECOND), &sid);
 
     // The end is a row with a higher version, so the database rejects a late INSERT by a deposed leader.
@@ -146,7 +146,7 @@ fn a_late_row_never_brings_an_ended_session_back() {
     machine.tick(11 * HOUR);
     assert_eq!(machine.state.tally(Map::Tombstones).entries, 0, "over by itself");
     assert_eq!(load_at(&mut machine, 11 * HOUR, read_at, &late), Loading::Expired);
-    assert_eq!(machine.alive(11 * HOUR, &sid, Kind::Online), None);
+    assert_eq!(machine.alive(11 * HOUR, &sid, SessionKind::Online), None);
 }
 
 #[test]
@@ -156,8 +156,8 @@ fn tombstone_stays_until_it_is_written_and_a_day_old() {
     machine.at(0, start_offline(&sid));
     let row = flush(&mut machine, 1)
         .into_iter()
-        .find(|row| matches!(row.key, RowKey::Session { kind: Kind::Offline, .. }));
-    let offline = Command::EndSession { sid: sid.clone(), kind: Kind::Offline };
+        .find(|row| matches!(row.key, RowKey::Session { kind: SessionKind::Offline, .. }));
+    let offline = Command::EndSession { sid: sid.clone(), kind: SessionKind::Offline };
     machine.at(SECOND, offline);
     let read_at = machine.state.applied - 1;
     let ends = |machine: &TestMachine| machine.state.tally(Map::Tombstones).entries;
@@ -178,8 +178,8 @@ fn start_offline(sid: &str) -> Command {
     Command::StartOffline {
         sid: sid.into(),
         client: shop(),
-        session_limits: Limits { max: None, idle: Some(DurationMs(30 * 24 * HOUR)) },
-        client_limits: Limits::default(),
+        session_limits: SessionTimeouts { max: None, idle: Some(DurationMs(30 * 24 * HOUR)) },
+        client_limits: SessionTimeouts::default(),
         scope: "openid offline_access".into(),
     }
 }
@@ -189,8 +189,8 @@ fn nothing_is_dirty_without_persistence() {
     let mut machine = TestMachine::default();
     let sid = machine.sign_in(0);
     machine.at(0, start_offline(&sid));
-    machine.at(1, Command::EndSession { sid: sid.clone(), kind: Kind::Online });
-    machine.at(2, Command::EndBefore { scope: FenceScope::Realm(lab()), kinds: vec![Kind::Online] });
+    machine.at(1, Command::EndSession { sid: sid.clone(), kind: SessionKind::Online });
+    machine.at(2, Command::EndBefore { scope: FenceScope::Realm(lab()), kinds: vec![SessionKind::Online] });
 
     assert_eq!(machine.state.dirty_rows(9), []);
     assert_eq!(evict(&mut machine, HOUR, &sid), 0);
@@ -200,7 +200,7 @@ fn nothing_is_dirty_without_persistence() {
 fn enabling_persistence_writes_existing_objects_ends_first() {
     let mut machine = TestMachine::default();
     let (stays, ends) = (machine.sign_in(0), machine.sign_in(0));
-    machine.at(1, Command::EndSession { sid: ends.clone(), kind: Kind::Online });
+    machine.at(1, Command::EndSession { sid: ends.clone(), kind: SessionKind::Online });
 
     machine.at(2, Command::Durable(Durability { online: true, offline: true, outbox: true }));
     for _ in 0..3_000 {
@@ -224,14 +224,14 @@ fn database_restore_triggers_a_resync_and_suspends_loads() {
     let mut machine = durable();
     let (away, row) = evicted(&mut machine);
     let (stays, ends) = (machine.sign_in(HOUR / 2), machine.sign_in(HOUR / 2));
-    machine.at(HOUR / 2, Command::EndSession { sid: ends.clone(), kind: Kind::Online });
+    machine.at(HOUR / 2, Command::EndSession { sid: ends.clone(), kind: SessionKind::Online });
     flush(&mut machine, HOUR / 2);
     assert_eq!(machine.state.dirty.len(), 0);
     let persisted = machine.state.persisted;
 
     machine.at(HOUR / 2, Command::Restored { position: persisted });
     assert_eq!(machine.state.dirty.len(), 0, "not behind");
-    let behind = Version { index: persisted.index - 1, ..persisted };
+    let behind = LogVersion { index: persisted.index - 1, ..persisted };
     machine.at(HOUR / 2, Command::Restored { position: behind });
     let mut written = Vec::new();
     for _ in 0..6_000 {
@@ -247,7 +247,7 @@ fn database_restore_triggers_a_resync_and_suspends_loads() {
     let keys: Vec<_> = written.iter().map(|row| (row.key.clone(), row.ended)).collect();
     assert_eq!(keys, [(key(&ends), true), (key(&stays), false)]);
     assert_eq!(load(&mut machine, HOUR / 2, &row), Loading::Loaded);
-    assert!(machine.alive(HOUR / 2, &away, Kind::Online).is_some());
+    assert!(machine.alive(HOUR / 2, &away, SessionKind::Online).is_some());
 }
 
 #[test]
@@ -256,7 +256,7 @@ fn batch_from_before_a_restore_marks_nothing_clean() {
     let sid = machine.sign_in(0);
     let (rows, position) = (machine.state.dirty_rows(9), machine.state.version());
     flush(&mut machine, 1);
-    machine.at(1, Command::Restored { position: Version::default() });
+    machine.at(1, Command::Restored { position: LogVersion::default() });
     for _ in 0..3_000 {
         machine.tick(1);
     }
@@ -281,10 +281,10 @@ fn only_the_clean_and_cold_are_evicted() {
     // A use that the row does not reflect is written first.
     assert!(!mark(&machine, &sid).is_dirty, "one use is not worth a write");
     machine.at(5 * MINUTE, Command::Evict { keys: vec![key(&sid)] });
-    assert!(mark(&machine, &sid).is_dirty && machine.alive(5 * MINUTE, &sid, Kind::Online).is_some());
+    assert!(mark(&machine, &sid).is_dirty && machine.alive(5 * MINUTE, &sid, SessionKind::Online).is_some());
     flush(&mut machine, 5 * MINUTE);
     let of_sid = crate::handle::Sid::parse(&sid).unwrap();
-    assert_eq!(machine.state.evictable(0, 9).0, [(of_sid, Kind::Online)]);
+    assert_eq!(machine.state.evictable(0, 9).0, [(of_sid, SessionKind::Online)]);
     assert_eq!(evict(&mut machine, 5 * MINUTE, &sid), 1);
     assert_eq!(machine.state.tally(Map::Sessions).entries, 0);
 }
@@ -293,14 +293,14 @@ fn only_the_clean_and_cold_are_evicted() {
 fn evicted_session_is_never_reported_as_absent() {
     let mut machine = durable();
     let (sid, row) = evicted(&mut machine);
-    let away = Outcome::NotLoaded { key: key(&sid) };
+    let away = CommandOutcome::NotLoaded { key: key(&sid) };
 
     for command in [
         Command::AttachClient(attach(&sid, blog())),
         Command::RotateRefresh(rotate(&sid, "a", "b")),
-        Command::EndSession { sid: sid.clone(), kind: Kind::Online },
-        Command::EndClientSession { sid: sid.clone(), kind: Kind::Online, client: shop(), or_session: true },
-        Command::SetNotes { sid: sid.clone(), kind: Kind::Online, notes: Vec::new() },
+        Command::EndSession { sid: sid.clone(), kind: SessionKind::Online },
+        Command::EndClientSession { sid: sid.clone(), kind: SessionKind::Online, client: shop(), or_session: true },
+        Command::SetNotes { sid: sid.clone(), kind: SessionKind::Online, notes: Vec::new() },
         touch(&sid),
         start_offline(&sid),
     ] {
@@ -309,8 +309,8 @@ fn evicted_session_is_never_reported_as_absent() {
     assert_eq!(load(&mut machine, 3 * MINUTE, &row), Loading::Loaded);
     assert_eq!(load(&mut machine, 3 * MINUTE, &row), Loading::AlreadyLoaded);
 
-    assert!(matches!(machine.rotate(3 * MINUTE, rotate(&sid, "a", "b")), Rotation::Rotated { .. }));
-    assert_eq!(machine.alive(3 * MINUTE, &sid, Kind::Online).unwrap().clients.len(), 1);
+    assert!(matches!(machine.rotate(3 * MINUTE, rotate(&sid, "a", "b")), RotationOutcome::Rotated { .. }));
+    assert_eq!(machine.alive(3 * MINUTE, &sid, SessionKind::Online).unwrap().clients.len(), 1);
 }
 
 #[test]
@@ -326,8 +326,8 @@ fn code_of_an_evicted_session_requires_a_load() {
     let away = machine.at(3 * MINUTE, Command::RedeemCode(redeem(&sid)));
     load(&mut machine, 3 * MINUTE, &row);
 
-    assert_eq!(away, Outcome::NotLoaded { key: key(&sid) });
-    assert!(matches!(machine.redeem(3 * MINUTE, redeem(&sid)), Redemption::Redeemed { .. }));
+    assert_eq!(away, CommandOutcome::NotLoaded { key: key(&sid) });
+    assert!(matches!(machine.redeem(3 * MINUTE, redeem(&sid)), RedemptionOutcome::Redeemed { .. }));
 }
 
 #[test]
@@ -335,20 +335,20 @@ fn absence_confirmed_by_the_database_is_cached() {
     let mut machine = durable();
     let (sid, _) = evicted(&mut machine);
     let other = crate::handle::new_sid(&lab(), &alice());
-    let end = Command::EndSession { sid: other.clone(), kind: Kind::Online };
-    assert_eq!(machine.at(3 * MINUTE, end.clone()), Outcome::NotLoaded { key: key(&other) });
+    let end = Command::EndSession { sid: other.clone(), kind: SessionKind::Online };
+    assert_eq!(machine.at(3 * MINUTE, end.clone()), CommandOutcome::NotLoaded { key: key(&other) });
 
-    let absent = vec![(other, Kind::Online), (sid.clone(), Kind::Online)];
+    let absent = vec![(other, SessionKind::Online), (sid.clone(), SessionKind::Online)];
     let load = Load { rows: Vec::new(), absent, read_at: machine.state.applied - 1, used: None };
     let outcome = machine.at(3 * MINUTE, Command::Load(load));
 
-    assert_eq!(outcome, Outcome::Loaded { rows: Vec::new(), absent: vec![Loading::Loaded, Loading::Loaded] });
+    assert_eq!(outcome, CommandOutcome::Loaded { rows: Vec::new(), absent: vec![Loading::Loaded, Loading::Loaded] });
     assert_eq!(
         machine.at(4 * MINUTE - 1, end.clone()),
-        Outcome::Ended { sessions: Vec::new(), now: UnixMs(NOON.0 + 4 * MINUTE - 1) }
+        CommandOutcome::Ended { sessions: Vec::new(), now: UnixMs(NOON.0 + 4 * MINUTE - 1) }
     );
     machine.tick(5 * MINUTE);
-    assert!(matches!(machine.at(5 * MINUTE, end), Outcome::NotLoaded { .. }), "known for a minute");
+    assert!(matches!(machine.at(5 * MINUTE, end), CommandOutcome::NotLoaded { .. }), "known for a minute");
 }
 
 #[test]
@@ -358,7 +358,7 @@ fn a_load_that_races_an_end_or_an_eviction_of_its_slot_is_refused() {
     let read_at = machine.state.applied;
     // Another session of Alice, in the same slot, ends meanwhile.
     let other = machine.sign_in(3 * MINUTE);
-    machine.at(3 * MINUTE, Command::EndSession { sid: other, kind: Kind::Online });
+    machine.at(3 * MINUTE, Command::EndSession { sid: other, kind: SessionKind::Online });
 
     assert_eq!(load_at(&mut machine, 3 * MINUTE, read_at, &row), Loading::Refused);
     assert_eq!(load(&mut machine, 3 * MINUTE, &row), Loading::Loaded);
@@ -369,7 +369,7 @@ fn a_load_that_races_an_end_or_an_eviction_of_its_slot_is_refused() {
     assert_eq!(evict(&mut machine, 6 * MINUTE, &sid), 1);
     assert_eq!(load_at(&mut machine, 6 * MINUTE, read_at, &row), Loading::Refused);
     assert_eq!(load(&mut machine, 6 * MINUTE, &newer), Loading::Loaded);
-    assert_eq!(machine.alive(6 * MINUTE, &sid, Kind::Online).unwrap().clients.len(), 2);
+    assert_eq!(machine.alive(6 * MINUTE, &sid, SessionKind::Online).unwrap().clients.len(), 2);
 }
 
 #[test]
@@ -379,23 +379,23 @@ fn invalid_rows_are_rejected() {
     let year = DurationMs(366 * 24 * HOUR);
     let (late, early) = (NOON.plus(DurationMs(year.0 * 10 + HOUR)), UnixMs(1_577_836_799_999));
 
-    assert_eq!(Row { expires: late, ..row.clone() }.check(NOON), Err(RowError::Expiry));
-    assert_eq!(Row { expires: early, ..row.clone() }.check(NOON), Err(RowError::Expiry));
+    assert_eq!(BackingRow { expires: late, ..row.clone() }.check(NOON), Err(RowError::Expiry));
+    assert_eq!(BackingRow { expires: early, ..row.clone() }.check(NOON), Err(RowError::Expiry));
     assert_eq!(
-        Row { expires: row.created.minus(DurationMs(1)), ..row.clone() }.check(NOON),
+        BackingRow { expires: row.created.minus(DurationMs(1)), ..row.clone() }.check(NOON),
         Err(RowError::Creation)
     );
-    assert_eq!(Row { created: early, ..row.clone() }.check(NOON), Err(RowError::Creation));
+    assert_eq!(BackingRow { created: early, ..row.clone() }.check(NOON), Err(RowError::Creation));
     assert_eq!(row.check(NOON), Ok(()));
-    let of_later = Version { epoch: 1, index: machine.state.applied + 1_000 };
+    let of_later = LogVersion { epoch: 1, index: machine.state.applied + 1_000 };
     for wrong in [
-        Row { expires: late, ..row.clone() },
-        Row { version: of_later, ..row.clone() },
-        Row { payload: row.payload[..9].to_vec(), ..row.clone() },
-        Row { payload: vec![9, 9], ..row.clone() },
-        Row { user: Some("mallory".into()), ..row.clone() },
-        Row { realm: "other".into(), ..row.clone() },
-        Row { key: key(&crate::handle::new_sid(&lab(), &alice())), ..row.clone() },
+        BackingRow { expires: late, ..row.clone() },
+        BackingRow { version: of_later, ..row.clone() },
+        BackingRow { payload: row.payload[..9].to_vec(), ..row.clone() },
+        BackingRow { payload: vec![9, 9], ..row.clone() },
+        BackingRow { user: Some("mallory".into()), ..row.clone() },
+        BackingRow { realm: "other".into(), ..row.clone() },
+        BackingRow { key: key(&crate::handle::new_sid(&lab(), &alice())), ..row.clone() },
     ] {
         assert_eq!(load(&mut machine, 3 * MINUTE, &wrong), Loading::Invalid, "{wrong:?}");
     }
@@ -406,11 +406,11 @@ fn fences_reach_rows_that_are_not_in_memory() {
     let of_state = FenceScope::User(lab(), alice());
     let mut machine = durable();
     let (_, row) = evicted(&mut machine);
-    machine.at(3 * MINUTE, Command::EndBefore { scope: of_state.clone(), kinds: vec![Kind::Online] });
+    machine.at(3 * MINUTE, Command::EndBefore { scope: of_state.clone(), kinds: vec![SessionKind::Online] });
     assert_eq!(load(&mut machine, 3 * MINUTE, &row), Loading::Expired);
 
     let written = flush(&mut machine, 3 * MINUTE);
-    let fence = RowKey::Fence { scope: of_state, kind: Kind::Online };
+    let fence = RowKey::Fence { scope: of_state, kind: SessionKind::Online };
     assert!(written.iter().any(|row| row.key == fence && row.created == UnixMs(NOON.0 + 3 * MINUTE)));
 
     // The same holds for fences that exist only in the database.
@@ -425,14 +425,14 @@ fn fences_reach_rows_that_are_not_in_memory() {
     let mut other = TestMachine::from(machine.state.clone(), 100_000);
     assert_eq!(with(&mut other, FenceScope::Realm(lab())), Loading::Expired);
     assert_eq!(with(&mut machine, FenceScope::Client(lab(), shop())), Loading::Loaded);
-    assert!(machine.alive(3 * MINUTE, &sid, Kind::Online).unwrap().clients.is_empty());
+    assert!(machine.alive(3 * MINUTE, &sid, SessionKind::Online).unwrap().clients.is_empty());
     assert!(mark(&machine, &sid).is_dirty, "its row must say so too");
 }
 
 #[test]
 fn a_fence_is_not_forgotten_before_it_is_written() {
     let mut machine = durable();
-    machine.at(0, Command::EndBefore { scope: FenceScope::Realm(lab()), kinds: vec![Kind::Online] });
+    machine.at(0, Command::EndBefore { scope: FenceScope::Realm(lab()), kinds: vec![SessionKind::Online] });
     let fences = |machine: &TestMachine| machine.state.tally(Map::Fences).entries;
     for _ in 0..20 {
         machine.tick(48 * HOUR);
@@ -472,20 +472,20 @@ fn a_row_that_would_outlive_its_session_is_ended() {
     let mut machine = durable();
     let sid = machine.sign_in(0);
     let row = row_of(&flush(&mut machine, 0), &sid);
-    let lowered = Limits { max: None, idle: Some(DurationMs(5 * MINUTE)) };
+    let lowered = SessionTimeouts { max: None, idle: Some(DurationMs(5 * MINUTE)) };
     let touch = Touch {
         sid: sid.clone(),
-        kind: Kind::Online,
+        kind: SessionKind::Online,
         client: None,
         limits: lowered,
-        client_limits: Limits::default(),
+        client_limits: SessionTimeouts::default(),
     };
     machine.at(2 * MINUTE, Command::Touch(touch));
 
     // The database is unavailable throughout.
     machine.tick(8 * MINUTE);
 
-    assert_eq!(machine.alive(8 * MINUTE, &sid, Kind::Online), None);
+    assert_eq!(machine.alive(8 * MINUTE, &sid, SessionKind::Online), None);
     assert_eq!(load(&mut machine, 8 * MINUTE, &row), Loading::Ended);
     assert!(row_of(&machine.state.dirty_rows(9), &sid).ended);
 }

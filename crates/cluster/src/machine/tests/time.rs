@@ -4,24 +4,24 @@ use keyraft_model::{DurationMs, UnixMs, UserId};
 
 use super::kit::*;
 use crate::{
-    command::{Command, FenceScope, Outcome, Touch},
+    command::{Command, FenceScope, CommandOutcome, Touch},
     machine::{State, usage::Map},
-    session::{Kind, Limits},
+    session::{SessionKind, SessionTimeouts},
 };
 
 #[test]
 fn session_expires_when_idle_and_at_its_maximum() {
     let mut machine = TestMachine::default();
     let sid = machine.sign_in(0);
-    assert!(machine.alive(HOUR - 1, &sid, Kind::Online).is_some());
-    assert!(machine.alive(HOUR, &sid, Kind::Online).is_none());
+    assert!(machine.alive(HOUR - 1, &sid, SessionKind::Online).is_some());
+    assert!(machine.alive(HOUR, &sid, SessionKind::Online).is_none());
 
     for use_at in 1..20 {
         machine.at(use_at * HOUR / 2, touch(&sid));
     }
 
-    assert!(machine.alive(10 * HOUR - 1, &sid, Kind::Online).is_some());
-    assert!(machine.alive(10 * HOUR, &sid, Kind::Online).is_none());
+    assert!(machine.alive(10 * HOUR - 1, &sid, SessionKind::Online).is_some());
+    assert!(machine.alive(10 * HOUR, &sid, SessionKind::Online).is_none());
 }
 
 #[test]
@@ -30,10 +30,10 @@ fn touch_within_a_minute_is_not_recorded_again() {
     let sid = machine.sign_in(0);
 
     machine.at(MINUTE - 1, touch(&sid));
-    assert_eq!(machine.alive(MINUTE, &sid, Kind::Online).unwrap().last_use, NOON);
+    assert_eq!(machine.alive(MINUTE, &sid, SessionKind::Online).unwrap().last_use, NOON);
     machine.at(MINUTE, touch(&sid));
 
-    let session = machine.alive(MINUTE, &sid, Kind::Online).unwrap();
+    let session = machine.alive(MINUTE, &sid, SessionKind::Online).unwrap();
     assert_eq!(session.last_use, UnixMs(NOON.0 + MINUTE));
     assert_eq!(session.clients[&shop()].last_use, UnixMs(NOON.0 + MINUTE));
     assert!(!session.needs_touch(UnixMs(NOON.0 + 2 * MINUTE - 1)));
@@ -42,28 +42,28 @@ fn touch_within_a_minute_is_not_recorded_again() {
 
 #[test]
 fn touch_interval_is_a_quarter_of_a_short_idle_timeout() {
-    let limits = Limits { max: None, idle: Some(DurationMs(40 * SECOND)) };
+    let limits = SessionTimeouts { max: None, idle: Some(DurationMs(40 * SECOND)) };
 
     assert_eq!(limits.touch_after(), DurationMs(10 * SECOND));
-    assert_eq!(Limits::default().touch_after(), DurationMs(MINUTE));
+    assert_eq!(SessionTimeouts::default().touch_after(), DurationMs(MINUTE));
 }
 
 #[test]
 fn touch_keeps_expiry_between_now_and_the_maximum() {
     let mut machine = TestMachine::default();
     let sid = machine.sign_in(0);
-    let lowered = Limits { max: Some(DurationMs(MINUTE)), idle: Some(DurationMs(MINUTE)) };
+    let lowered = SessionTimeouts { max: Some(DurationMs(MINUTE)), idle: Some(DurationMs(MINUTE)) };
     let touch = Touch {
         sid: sid.clone(),
-        kind: Kind::Online,
+        kind: SessionKind::Online,
         client: None,
         limits: lowered,
-        client_limits: Limits::default(),
+        client_limits: SessionTimeouts::default(),
     };
 
     machine.at(2 * MINUTE, Command::Touch(touch));
 
-    assert!(machine.alive(2 * MINUTE, &sid, Kind::Online).is_none(), "over now, not earlier");
+    assert!(machine.alive(2 * MINUTE, &sid, SessionKind::Online).is_none(), "over now, not earlier");
     machine.tick(2 * MINUTE);
     assert_eq!(machine.state.tally(Map::Sessions).entries, 0);
 }
@@ -73,14 +73,14 @@ fn a_client_session_ends_by_its_own_limits_and_never_after_its_user_session() {
     let mut machine = TestMachine::default();
     let sid = machine.sign_in(0);
     let mut brief = attach(&sid, blog());
-    brief.client.limits = Limits { max: None, idle: Some(DurationMs(10 * MINUTE)) };
+    brief.client.limits = SessionTimeouts { max: None, idle: Some(DurationMs(10 * MINUTE)) };
     machine.at(0, Command::AttachClient(brief));
 
-    let session = machine.alive(9 * MINUTE, &sid, Kind::Online).unwrap();
+    let session = machine.alive(9 * MINUTE, &sid, SessionKind::Online).unwrap();
     assert_eq!(session.clients[&shop()].expires, session.expires);
     machine.tick(10 * MINUTE);
 
-    let session = machine.alive(10 * MINUTE, &sid, Kind::Online).unwrap();
+    let session = machine.alive(10 * MINUTE, &sid, SessionKind::Online).unwrap();
     assert_eq!(session.clients.keys().collect::<Vec<_>>(), [&shop()]);
     assert_eq!(machine.count_of_client(&blog()), 0);
 }
@@ -92,7 +92,7 @@ fn the_clock_never_runs_backwards() {
 
     let sid = machine.sign_in(0);
 
-    let session = machine.alive(0, &sid, Kind::Online).unwrap();
+    let session = machine.alive(0, &sid, SessionKind::Online).unwrap();
     assert_eq!(session.started, UnixMs(NOON.0 + HOUR));
 }
 
@@ -126,7 +126,7 @@ fn markers_are_dropped_at_their_expiry() {
     let sid = machine.sign_in(0);
     machine.redeem(1, redeem(&sid));
     machine.at(2, Command::Revoke { realm: lab(), jti: "t".into(), lifespan: DurationMs(MINUTE) });
-    machine.at(3, Command::EndSession { sid, kind: Kind::Online });
+    machine.at(3, Command::EndSession { sid, kind: SessionKind::Online });
     let held = |machine: &TestMachine, map| machine.state.tally(map).entries;
     assert_eq!([Map::Codes, Map::Revocations, Map::Tombstones].map(|map| held(&machine, map)), [1, 1, 1]);
 
@@ -148,11 +148,11 @@ fn fence_immediately_ends_earlier_sessions_and_no_later_ones() {
     for scope in scopes {
         let mut machine = TestMachine::default();
         let before = machine.sign_in(0);
-        machine.at(0, Command::EndBefore { scope: scope.clone(), kinds: vec![Kind::Online] });
+        machine.at(0, Command::EndBefore { scope: scope.clone(), kinds: vec![SessionKind::Online] });
         let after = machine.sign_in(0);
 
         let stands = |sid: &str| {
-            machine.alive(1, sid, Kind::Online).is_some_and(|session| session.clients.contains_key(&shop()))
+            machine.alive(1, sid, SessionKind::Online).is_some_and(|session| session.clients.contains_key(&shop()))
         };
 
         assert!(!stands(&before), "{scope:?}");
@@ -170,10 +170,10 @@ fn a_fence_of_one_kind_or_realm_or_user_leaves_the_others() {
     ] {
         let mut machine = TestMachine::default();
         let sid = machine.sign_in(0);
-        machine.at(1, Command::EndBefore { scope, kinds: vec![Kind::Online, Kind::Offline] });
-        machine.at(1, Command::EndBefore { scope: FenceScope::Realm(lab()), kinds: vec![Kind::Offline] });
+        machine.at(1, Command::EndBefore { scope, kinds: vec![SessionKind::Online, SessionKind::Offline] });
+        machine.at(1, Command::EndBefore { scope: FenceScope::Realm(lab()), kinds: vec![SessionKind::Offline] });
 
-        assert!(machine.alive(2, &sid, Kind::Online).unwrap().clients.contains_key(&shop()));
+        assert!(machine.alive(2, &sid, SessionKind::Online).unwrap().clients.contains_key(&shop()));
     }
 }
 
@@ -185,7 +185,7 @@ fn a_sweep_removes_what_a_fence_ended_and_keeps_the_rest() {
         start.code = None;
         machine.at(0, Command::StartSession(start));
     }
-    machine.at(1, Command::EndBefore { scope: FenceScope::Realm(lab()), kinds: vec![Kind::Online] });
+    machine.at(1, Command::EndBefore { scope: FenceScope::Realm(lab()), kinds: vec![SessionKind::Online] });
     let kept = machine.sign_in(2);
 
     let mut ticks = 0;
@@ -196,7 +196,7 @@ fn a_sweep_removes_what_a_fence_ended_and_keeps_the_rest() {
     }
 
     assert_eq!(machine.state.tally(Map::Sessions).entries, 1);
-    assert!(machine.alive(3, &kept, Kind::Online).is_some());
+    assert!(machine.alive(3, &kept, SessionKind::Online).is_some());
     assert_eq!(machine.state.counters.all().map(|(_, sessions, ..)| sessions).collect::<Vec<_>>(), [[1, 0]]);
     assert_eq!(machine.state.tally(Map::Fences).entries, 1, "remembered for logins that began before it");
     machine.tick(25 * HOUR);
@@ -206,13 +206,13 @@ fn a_sweep_removes_what_a_fence_ended_and_keeps_the_rest() {
 #[test]
 fn a_second_fence_over_the_same_scope_replaces_the_first() {
     let mut machine = TestMachine::default();
-    let fence = Command::EndBefore { scope: FenceScope::Realm(lab()), kinds: vec![Kind::Online] };
+    let fence = Command::EndBefore { scope: FenceScope::Realm(lab()), kinds: vec![SessionKind::Online] };
     machine.at(0, fence.clone());
     let sid = machine.sign_in(1);
 
     machine.at(2, fence);
 
-    assert!(machine.alive(3, &sid, Kind::Online).is_none());
+    assert!(machine.alive(3, &sid, SessionKind::Online).is_none());
     assert_eq!(machine.state.tally(Map::Fences).entries, 1);
     while machine.state.is_due(UnixMs(NOON.0 + 3)) {
         machine.tick(3);
@@ -230,10 +230,10 @@ fn counters_follow_every_start_and_end() {
     assert_eq!([shop(), blog()].map(|client| count(&machine, client)), [1, 1]);
 
     let end =
-        Command::EndClientSession { sid: sid.clone(), kind: Kind::Online, client: blog(), or_session: false };
+        Command::EndClientSession { sid: sid.clone(), kind: SessionKind::Online, client: blog(), or_session: false };
     machine.at(1, end);
     assert_eq!([shop(), blog()].map(|client| count(&machine, client)), [1, 0]);
-    let Outcome::Ended { .. } = machine.at(2, Command::EndSession { sid, kind: Kind::Online }) else {
+    let CommandOutcome::Ended { .. } = machine.at(2, Command::EndSession { sid, kind: SessionKind::Online }) else {
         panic!()
     };
 

@@ -2,7 +2,7 @@
 
 use super::kit::*;
 use crate::{
-    command::{Command, Outcome},
+    command::{Command, CommandOutcome},
     machine::{Body, Entry, State, entry::UnknownCommand, skips::Skips},
     shared::Shared,
 };
@@ -79,7 +79,7 @@ fn only_the_named_entry_is_skipped() {
 
     let shared = Shared::new(State::default(), Skips::load(&dir).unwrap());
 
-    assert_eq!(*shared.apply(7, &entry).unwrap(), Outcome::Failed);
+    assert_eq!(*shared.apply(7, &entry).unwrap(), CommandOutcome::Failed);
     assert_eq!(shared.read().applied, 7);
     assert!(shared.apply(8, &entry).is_err(), "another index");
     let next = TestMachine::entry(
@@ -87,6 +87,6 @@ fn only_the_named_entry_is_skipped() {
         9,
         Body::Command(Box::new(Command::ClearFailures { realm: lab(), user: None })),
     );
-    assert!(matches!(*shared.apply(9, &next).unwrap(), Outcome::Done { .. }));
+    assert!(matches!(*shared.apply(9, &next).unwrap(), CommandOutcome::Done { .. }));
     std::fs::remove_dir_all(&dir).unwrap();
 }

@@ -5,13 +5,13 @@ use keyraft_model::{DurationMs, UnixMs};
 use super::kit::*;
 use crate::{
     command::{
-        ChangedEntity, Command, DeviceDecision, Durability, EndAndNotify, EndUser, Hash, LeaseState,
-        LoginTaken, LogoutNotification, NewNotification, NotificationTargets, Outcome, PendingKind, Polled,
-        PushRequest, PutPending, Settled, StartDevice, StartSession,
+        ChangedEntity, Command, DeviceDecision, Durability, EndAndNotify, EndUser, HandleHash, LeaseState,
+        LoginTaken, LogoutNotification, NewNotification, NotificationTargets, CommandOutcome, PendingKind, PollOutcome,
+        PushRequest, PutPending, NotificationOutcome, StartDevice, StartSession,
     },
     handle::{new_device_code, new_request_handle, slot_of_device_code},
     machine::usage::Map,
-    session::{Kind, Notes},
+    session::{SessionKind, SessionNotes},
 };
 
 fn put(id: &str, value: Vec<u8>) -> Command {
@@ -30,18 +30,18 @@ fn login_data_is_consumed_once_and_dropped_with_the_login() {
         machine.at(0, put(id, vec![1, 2]));
     }
 
-    assert_eq!(machine.at(1, take_pending("a")), Outcome::Kept(Some(vec![1, 2])));
-    assert_eq!(machine.at(2, take_pending("a")), Outcome::Kept(None));
+    assert_eq!(machine.at(1, take_pending("a")), CommandOutcome::Kept(Some(vec![1, 2])));
+    assert_eq!(machine.at(2, take_pending("a")), CommandOutcome::Kept(None));
     let login = LoginTaken { id: "b".into(), proven: NOON, lifespan: DurationMs(HOUR) };
     machine.at(3, Command::StartSession(StartSession { login: Some(login), ..start(&alice()) }));
-    assert_eq!(machine.at(4, take_pending("b")), Outcome::Kept(None), "gone with its login");
-    assert_eq!(machine.at(30 * MINUTE, take_pending("c")), Outcome::Kept(None), "over");
+    assert_eq!(machine.at(4, take_pending("b")), CommandOutcome::Kept(None), "gone with its login");
+    assert_eq!(machine.at(30 * MINUTE, take_pending("c")), CommandOutcome::Kept(None), "over");
     assert_eq!(machine.state.tally(Map::Pending).entries, 0);
-    assert_eq!(machine.at(31 * MINUTE, put("d", vec![0; (16 << 10) + 1])), Outcome::Full);
+    assert_eq!(machine.at(31 * MINUTE, put("d", vec![0; (16 << 10) + 1])), CommandOutcome::Full);
 }
 
 /// Starts a device authorization request of the shop and returns the slot and hash of its device code.
-fn device(machine: &mut TestMachine, user_code: Hash) -> (u16, Hash) {
+fn device(machine: &mut TestMachine, user_code: HandleHash) -> (u16, HandleHash) {
     let code = new_device_code(&lab(), &user_code);
     let device_code = crate::handle::digest([code.as_bytes()]);
     let start = StartDevice {
@@ -50,28 +50,28 @@ fn device(machine: &mut TestMachine, user_code: Hash) -> (u16, Hash) {
         device_code,
         client: shop(),
         scope: "openid".into(),
-        notes: Notes::from([("a".into(), "b".into())]),
+        notes: SessionNotes::from([("a".into(), "b".into())]),
         lifespan: DurationMs(10 * MINUTE),
         interval: DurationMs(5 * SECOND),
     };
-    assert!(matches!(machine.at(0, Command::StartDevice(start.clone())), Outcome::Done { .. }));
-    assert_eq!(machine.at(0, Command::StartDevice(start)), Outcome::Taken(false), "the user code is in use");
+    assert!(matches!(machine.at(0, Command::StartDevice(start.clone())), CommandOutcome::Done { .. }));
+    assert_eq!(machine.at(0, Command::StartDevice(start)), CommandOutcome::Taken(false), "the user code is in use");
     (slot_of_device_code(&code).unwrap(), device_code)
 }
 
-fn poll(machine: &mut TestMachine, after: i64, (slot, device_code): (u16, Hash)) -> Polled {
+fn poll(machine: &mut TestMachine, after: i64, (slot, device_code): (u16, HandleHash)) -> PollOutcome {
     match machine.at(after, Command::PollDevice { slot, device_code, client: shop() }) {
-        Outcome::Polled(polled) => polled,
+        CommandOutcome::Polled(polled) => polled,
         other => panic!("{other:?}"),
     }
 }
 
-fn approve(user_code: Hash) -> Command {
+fn approve(user_code: HandleHash) -> Command {
     let decision = DeviceDecision::Approve {
         sid: "sid".into(),
         user: alice(),
         scope: "openid email".into(),
-        notes: Notes::from([("acr".into(), "1".into())]),
+        notes: SessionNotes::from([("acr".into(), "1".into())]),
     };
     Command::DecideDevice { realm: lab(), user_code, decision }
 }
@@ -81,18 +81,18 @@ fn approved_device_request_is_returned_once() {
     let mut machine = TestMachine::default();
     let code = device(&mut machine, [1; 32]);
 
-    assert_eq!(poll(&mut machine, SECOND, code), Polled::Pending);
-    assert_eq!(poll(&mut machine, 5 * SECOND, code), Polled::SlowDown);
-    assert_eq!(poll(&mut machine, 10 * SECOND, code), Polled::Pending);
+    assert_eq!(poll(&mut machine, SECOND, code), PollOutcome::Pending);
+    assert_eq!(poll(&mut machine, 5 * SECOND, code), PollOutcome::SlowDown);
+    assert_eq!(poll(&mut machine, 10 * SECOND, code), PollOutcome::Pending);
     let (slot, device_code) = code;
     let stranger = Command::PollDevice { slot, device_code, client: blog() };
-    assert_eq!(machine.at(11 * SECOND, stranger), Outcome::Polled(Polled::OtherClient));
-    assert_eq!(machine.at(12 * SECOND, approve([1; 32])), Outcome::Decided(true));
-    assert_eq!(machine.at(12 * SECOND, approve([1; 32])), Outcome::Decided(false), "decided once");
+    assert_eq!(machine.at(11 * SECOND, stranger), CommandOutcome::Polled(PollOutcome::OtherClient));
+    assert_eq!(machine.at(12 * SECOND, approve([1; 32])), CommandOutcome::Decided(true));
+    assert_eq!(machine.at(12 * SECOND, approve([1; 32])), CommandOutcome::Decided(false), "decided once");
 
-    let Polled::Approved { user, scope, notes, .. } = poll(&mut machine, 13 * SECOND, code) else { panic!() };
+    let PollOutcome::Approved { user, scope, notes, .. } = poll(&mut machine, 13 * SECOND, code) else { panic!() };
     assert_eq!((user, scope.as_str(), notes.len()), (alice(), "openid email", 2));
-    assert_eq!(poll(&mut machine, 20 * SECOND, code), Polled::Unknown);
+    assert_eq!(poll(&mut machine, 20 * SECOND, code), PollOutcome::Unknown);
 }
 
 #[test]
@@ -101,11 +101,11 @@ fn denied_or_expired_device_request_grants_nothing() {
     let (denied, late) = (device(&mut machine, [1; 32]), device(&mut machine, [2; 32]));
 
     let deny = Command::DecideDevice { realm: lab(), user_code: [1; 32], decision: DeviceDecision::Deny };
-    assert_eq!(machine.at(SECOND, deny), Outcome::Decided(true));
-    assert_eq!(poll(&mut machine, 2 * SECOND, denied), Polled::Denied);
-    assert_eq!(machine.at(10 * MINUTE, approve([2; 32])), Outcome::Decided(false));
-    assert_eq!(poll(&mut machine, 10 * MINUTE, late), Polled::Unknown);
-    assert_eq!(poll(&mut machine, 10 * MINUTE, (u16::MAX, [9; 32])), Polled::Unknown);
+    assert_eq!(machine.at(SECOND, deny), CommandOutcome::Decided(true));
+    assert_eq!(poll(&mut machine, 2 * SECOND, denied), PollOutcome::Denied);
+    assert_eq!(machine.at(10 * MINUTE, approve([2; 32])), CommandOutcome::Decided(false));
+    assert_eq!(poll(&mut machine, 10 * MINUTE, late), PollOutcome::Unknown);
+    assert_eq!(poll(&mut machine, 10 * MINUTE, (u16::MAX, [9; 32])), PollOutcome::Unknown);
     assert_eq!(machine.state.tally(Map::DeviceCodes).entries, 0);
 }
 
@@ -123,10 +123,10 @@ fn a_pushed_request_is_used_once_by_its_own_client() {
     let take = |client| Command::TakePushed { realm: lab(), handle: handle.clone(), client };
 
     machine.at(0, Command::PushRequest(push.clone()));
-    assert_eq!(machine.at(1, Command::PushRequest(push)), Outcome::Taken(false));
-    assert_eq!(machine.at(2, take(blog())), Outcome::Kept(None));
-    assert_eq!(machine.at(3, take(shop())), Outcome::Kept(Some(vec![7])));
-    assert_eq!(machine.at(4, take(shop())), Outcome::Kept(None));
+    assert_eq!(machine.at(1, Command::PushRequest(push)), CommandOutcome::Taken(false));
+    assert_eq!(machine.at(2, take(blog())), CommandOutcome::Kept(None));
+    assert_eq!(machine.at(3, take(shop())), CommandOutcome::Kept(Some(vec![7])));
+    assert_eq!(machine.at(4, take(shop())), CommandOutcome::Kept(None));
     machine.tick(MINUTE);
     assert_eq!(machine.state.tally(Map::PushedRequests).entries, 0);
 }
@@ -139,9 +139,9 @@ fn new_epoch_invalidates_pending_state() {
 
     machine.at(SECOND, Command::NewEpoch { epoch: 2, over_rows: false });
 
-    assert_eq!(machine.at(2 * SECOND, take_pending("a")), Outcome::Kept(None));
-    assert_eq!(machine.at(2 * SECOND, approve([1; 32])), Outcome::Decided(false));
-    assert_eq!(poll(&mut machine, 2 * SECOND, code), Polled::Unknown);
+    assert_eq!(machine.at(2 * SECOND, take_pending("a")), CommandOutcome::Kept(None));
+    assert_eq!(machine.at(2 * SECOND, approve([1; 32])), CommandOutcome::Decided(false));
+    assert_eq!(poll(&mut machine, 2 * SECOND, code), PollOutcome::Unknown);
 }
 
 fn notify(clients: Option<Vec<keyraft_model::ClientUuid>>) -> NotificationTargets {
@@ -150,12 +150,12 @@ fn notify(clients: Option<Vec<keyraft_model::ClientUuid>>) -> NotificationTarget
 
 fn taken(machine: &mut TestMachine, after: i64) -> Vec<LogoutNotification> {
     match machine.at(after, Command::TakeNotifications { max: 9, lifespan: DurationMs(MINUTE) }) {
-        Outcome::Notifications(notifications) => notifications,
+        CommandOutcome::Notifications(notifications) => notifications,
         other => panic!("{other:?}"),
     }
 }
 
-fn settle(machine: &mut TestMachine, after: i64, id: u64, how: Settled) {
+fn settle(machine: &mut TestMachine, after: i64, id: u64, how: NotificationOutcome) {
     machine.at(after, Command::SettleNotifications { settled: vec![(id, how)] });
 }
 
@@ -165,15 +165,15 @@ fn ending_a_session_queues_its_logout_notification() {
     let sid = machine.sign_in(0);
     machine.at(0, Command::AttachClient(attach(&sid, blog())));
     let end = |client, clients| {
-        let (sid, kind) = (sid.clone(), Kind::Online);
+        let (sid, kind) = (sid.clone(), SessionKind::Online);
         Command::EndAndNotify(EndAndNotify { sid, kind, client, or_session: true, notify: notify(clients) })
     };
 
     let outcome = machine.at(SECOND, end(Some(blog()), None));
-    assert!(matches!(outcome, Outcome::Ended { sessions, .. } if sessions.len() == 1));
+    assert!(matches!(outcome, CommandOutcome::Ended { sessions, .. } if sessions.len() == 1));
     machine.at(2 * SECOND, end(None, Some(vec![shop(), blog()])));
     let outcome = machine.at(3 * SECOND, end(None, None));
-    assert!(matches!(outcome, Outcome::Ended { sessions, .. } if sessions.is_empty()));
+    assert!(matches!(outcome, CommandOutcome::Ended { sessions, .. } if sessions.is_empty()));
 
     let told: Vec<_> =
         taken(&mut machine, 4 * SECOND).into_iter().map(|notification| notification.clients).collect();
@@ -191,9 +191,9 @@ fn user_logout_ends_all_sessions_and_queues_notifications_atomically() {
     let end = EndUser { realm: lab(), user: alice(), notify: notify(Some(vec![shop()])) };
     let outcome = machine.at(SECOND, Command::EndUser(end));
 
-    assert!(matches!(outcome, Outcome::Done { .. }), "{outcome:?}");
-    assert!(mine.iter().all(|sid| machine.alive(SECOND, sid, Kind::Online).is_none()));
-    assert!(machine.alive(SECOND, &theirs.sid, Kind::Online).is_some(), "another's stands");
+    assert!(matches!(outcome, CommandOutcome::Done { .. }), "{outcome:?}");
+    assert!(mine.iter().all(|sid| machine.alive(SECOND, sid, SessionKind::Online).is_none()));
+    assert!(machine.alive(SECOND, &theirs.sid, SessionKind::Online).is_some(), "another's stands");
     let mut told: Vec<_> = taken(&mut machine, 2 * SECOND)
         .into_iter()
         .map(|notification| (notification.sid, notification.clients))
@@ -214,7 +214,7 @@ fn no_notification_is_queued_without_recipients() {
         1,
         Command::EndAndNotify(EndAndNotify {
             sid,
-            kind: Kind::Online,
+            kind: SessionKind::Online,
             client: None,
             or_session: true,
             notify,
@@ -225,7 +225,7 @@ fn no_notification_is_queued_without_recipients() {
 }
 
 fn notification(machine: &mut TestMachine) {
-    let (issuer, realm, user, kind) = ("https://id.test/lab".into(), lab(), alice(), Kind::Online);
+    let (issuer, realm, user, kind) = ("https://id.test/lab".into(), lab(), alice(), SessionKind::Online);
     let notification =
         NewNotification { issuer, realm, user, sid: "sid".into(), kind, clients: vec![shop(), blog()] };
     machine.at(0, Command::Notify { notifications: vec![notification] });
@@ -239,11 +239,11 @@ fn notification_is_retried_until_settled_or_a_day_old() {
     let first = taken(&mut machine, SECOND);
     assert_eq!(taken(&mut machine, 2 * SECOND), [], "a delivery is in progress");
     assert_eq!(taken(&mut machine, SECOND + MINUTE)[0].attempts, 2, "the lease has expired");
-    let retry = Settled::Retry { clients: vec![blog()], after: DurationMs(HOUR) };
+    let retry = NotificationOutcome::Retry { clients: vec![blog()], after: DurationMs(HOUR) };
     settle(&mut machine, 2 * MINUTE, first[0].id, retry);
     assert_eq!(taken(&mut machine, HOUR), []);
     assert_eq!(taken(&mut machine, 2 * HOUR)[0].clients, [blog()]);
-    settle(&mut machine, 2 * HOUR, first[0].id, Settled::Delivered);
+    settle(&mut machine, 2 * HOUR, first[0].id, NotificationOutcome::Delivered);
     assert_eq!(machine.state.tally(Map::Outbox).entries, 0);
 
     notification(&mut machine);
@@ -258,7 +258,7 @@ fn delivered_notification_stays_until_its_row_is_written() {
     notification(&mut machine);
     let id = taken(&mut machine, SECOND)[0].id;
     let live = machine.state.dirty_rows(9);
-    settle(&mut machine, 2 * SECOND, id, Settled::Delivered);
+    settle(&mut machine, 2 * SECOND, id, NotificationOutcome::Delivered);
     assert_eq!(taken(&mut machine, HOUR), []);
 
     let ended = machine.state.dirty_rows(9);
@@ -276,7 +276,7 @@ fn lease_has_one_holder_and_increasing_fencing_tokens() {
     let mut take = |after, holder: &str| {
         let (job, holder) = ("reap".into(), holder.into());
         match machine.at(after, Command::TakeLease { job, holder, lifespan: DurationMs(MINUTE) }) {
-            Outcome::Lease(LeaseState { holder, fencing, expires }) => (holder, fencing, expires.0 - NOON.0),
+            CommandOutcome::Lease(LeaseState { holder, fencing, expires }) => (holder, fencing, expires.0 - NOON.0),
             other => panic!("{other:?}"),
         }
     };

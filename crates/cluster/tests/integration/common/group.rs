@@ -7,8 +7,8 @@ use std::{
 };
 
 use keyraft_cluster::{
-    CaSeed, Cluster, Error, Formation, Group, Member, NetworkSettings, Settings, Timing, Tls, View,
-    command::{Command, Hash, Outcome},
+    CaSeed, Cluster, Error, Formation, RaftGroup, Member, NetworkSettings, ClusterSettings, RaftTiming, PeerTls, ClusterView,
+    command::{Command, HandleHash, CommandOutcome},
 };
 use keyraft_model::UserId;
 
@@ -21,7 +21,7 @@ pub struct Nodes {
     running: BTreeMap<u64, Cluster>,
     seeds: Vec<[u8; 32]>,
     /// Adjusts each node's settings.
-    adjust: fn(&mut Settings),
+    adjust: fn(&mut ClusterSettings),
 }
 
 impl Nodes {
@@ -31,7 +31,7 @@ impl Nodes {
     }
 
     /// Starts `count` nodes with adjusted settings.
-    pub async fn start_with(count: u64, adjust: fn(&mut Settings)) -> Self {
+    pub async fn start_with(count: u64, adjust: fn(&mut ClusterSettings)) -> Self {
         let members =
             (1..=count).map(|id| (id, Member::new(format!("node-{id}"), free_address().to_string())));
         let members: BTreeMap<_, _> = members.collect();
@@ -59,17 +59,17 @@ impl Nodes {
     }
 
     /// Returns a node's settings.
-    pub fn settings(&self, id: u64) -> Settings {
+    pub fn settings(&self, id: u64) -> ClusterSettings {
         let member = &self.members[&id];
-        let mut settings = Settings::new(self.folders[&id].path());
+        let mut settings = ClusterSettings::new(self.folders[&id].path());
         settings.timing = relaxed_timing();
         (self.adjust)(&mut settings);
-        settings.group = Group::Network(Box::new(NetworkSettings {
+        settings.group = RaftGroup::Network(Box::new(NetworkSettings {
             cluster: "blue".to_owned(),
             name: member.name.clone(),
             listen: member.addr.parse().unwrap(),
             advertise: member.addr.clone(),
-            tls: Tls::Derived(self.seeds.iter().map(|seed| CaSeed::new(*seed)).collect()),
+            tls: PeerTls::Derived(self.seeds.iter().map(|seed| CaSeed::new(*seed)).collect()),
             formation: Formation::Fixed { id, members: self.members.clone() },
         }));
         settings
@@ -128,8 +128,8 @@ impl Nodes {
 }
 
 /// Returns timeouts that are long enough for a machine busy with other tests.
-pub fn relaxed_timing() -> Timing {
-    Timing {
+pub fn relaxed_timing() -> RaftTiming {
+    RaftTiming {
         heartbeat: Duration::from_millis(200),
         election_min: Duration::from_millis(800),
         election_max: Duration::from_millis(1_600),
@@ -144,12 +144,12 @@ pub fn free_address() -> SocketAddr {
 }
 
 /// Retries a command until it gets a response, as a browser would. An attempt without a response may have been applied.
-pub async fn write_with_retries(cluster: &Cluster, command: Command) -> Outcome {
+pub async fn write_with_retries(cluster: &Cluster, command: Command) -> CommandOutcome {
     retry(cluster, || command.clone()).await
 }
 
 /// Waits for a view. A node that has just started has no leader contact yet.
-pub async fn view(cluster: &Cluster) -> View {
+pub async fn view(cluster: &Cluster) -> ClusterView {
     let begun = Instant::now();
     loop {
         match cluster.view().await {
@@ -163,11 +163,11 @@ pub async fn view(cluster: &Cluster) -> View {
 }
 
 /// Retries starting a session, with a new ID each time because a repeated ID would be rejected.
-pub async fn start_session(cluster: &Cluster, user: &UserId, code: Option<Hash>) -> Outcome {
+pub async fn start_session(cluster: &Cluster, user: &UserId, code: Option<HandleHash>) -> CommandOutcome {
     retry(cluster, || Command::StartSession(start(user, code))).await
 }
 
-async fn retry(cluster: &Cluster, ask: impl Fn() -> Command) -> Outcome {
+async fn retry(cluster: &Cluster, ask: impl Fn() -> Command) -> CommandOutcome {
     let begun = Instant::now();
     loop {
         match cluster.write(ask()).await {

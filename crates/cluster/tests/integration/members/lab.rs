@@ -14,8 +14,8 @@ use std::{
 
 use futures::{FutureExt, future::BoxFuture};
 use keyraft_cluster::{
-    CaSeed, Cluster, ClusterRow, Discovery, Error, Formation, Founding, Group, MemberTimeouts,
-    NetworkSettings, OperatorHandle, Registry, RegistryError, Settings, Status, Tls,
+    CaSeed, Cluster, ClusterRow, PeerDiscovery, Error, Formation, FoundingSettings, RaftGroup, MemberTimeouts,
+    NetworkSettings, OperatorHandle, MemberRegistry, RegistryError, ClusterSettings, Status, PeerTls,
 };
 
 /// A timeout long enough for a machine busy with other tests. It is reached only on failure.
@@ -46,7 +46,7 @@ impl Database {
     }
 }
 
-impl Registry for Database {
+impl MemberRegistry for Database {
     fn read(&self) -> BoxFuture<'_, Result<Option<ClusterRow>, RegistryError>> {
         async move { self.check().map(|()| self.row()) }.boxed()
     }
@@ -156,27 +156,27 @@ impl Lab {
         self.ports[self.nodes.len() + number]
     }
 
-    pub fn settings(&mut self, index: usize) -> Settings {
+    pub fn settings(&mut self, index: usize) -> ClusterSettings {
         self.nodes[index].operators = OperatorHandle::default();
         let node = &self.nodes[index];
         let addresses = self.nodes.iter().map(|node| node.addr.clone()).collect();
-        let founding = Founding {
+        let founding = FoundingSettings {
             expect: self.nodes.len().min(3),
-            discovery: Discovery::Static(addresses),
-            registry: Some(Arc::clone(&self.database) as Arc<dyn Registry>),
+            discovery: PeerDiscovery::Static(addresses),
+            registry: Some(Arc::clone(&self.database) as Arc<dyn MemberRegistry>),
             replicas_file: Some(self.folder.join("replicas")),
             timeouts: MemberTimeouts { replace: Duration::from_secs(6), remove: self.remove_after },
             operators: node.operators.clone(),
         };
-        let mut settings = Settings::new(&node.dir);
+        let mut settings = ClusterSettings::new(&node.dir);
         settings.backing.clone_from(&self.backing);
         settings.timing = crate::common::group::relaxed_timing();
-        settings.group = Group::Network(Box::new(NetworkSettings {
+        settings.group = RaftGroup::Network(Box::new(NetworkSettings {
             cluster: "lab".to_owned(),
             name: node.name.clone(),
             listen: node.addr.parse::<SocketAddr>().unwrap(),
             advertise: node.addr.clone(),
-            tls: Tls::Derived(vec![CaSeed::new([7; 32])]),
+            tls: PeerTls::Derived(vec![CaSeed::new([7; 32])]),
             formation: Formation::Founded(founding),
         }));
         settings
@@ -254,7 +254,7 @@ pub fn voters(status: &Status) -> Vec<String> {
     let mut names: Vec<String> = status
         .nodes
         .iter()
-        .filter(|node| node.role != keyraft_cluster::Role::Learner)
+        .filter(|node| node.role != keyraft_cluster::RaftRole::Learner)
         .map(|node| node.name.clone())
         .collect();
     names.sort();

@@ -1,6 +1,6 @@
 //! Builds the fields of a provider's configuration from its description in a registry.
 
-use keyraft_model::{Setting, setting::Kind};
+use keyraft_model::{Setting, setting::SettingKind};
 
 use super::{Field, field::Control};
 use crate::admin::picker::Picker;
@@ -16,21 +16,21 @@ pub(in crate::admin) fn field<T: Copy>(map: &str, setting: Setting<T>) -> Field 
     let hint = if setting.help.contains(' ') { own_hint(setting.help) } else { String::new() };
     let options = setting.options.iter().copied();
     let field = match setting.kind {
-        Kind::Boolean => Field::toggle(key, label),
-        Kind::Integer => Field::integer(key, label),
-        Kind::Duration => Field::duration(key, label),
-        Kind::Json => Field::json(key, label),
-        Kind::List => Field::select(key, label, options),
-        Kind::MultivaluedList => Field::checkboxes(key, label, options),
-        Kind::MultivaluedString => Field::lines(key, label),
-        Kind::Text | Kind::File | Kind::Map => Field::paragraph(key, label),
+        SettingKind::Boolean => Field::toggle(key, label),
+        SettingKind::Integer => Field::integer(key, label),
+        SettingKind::Duration => Field::duration(key, label),
+        SettingKind::Json => Field::json(key, label),
+        SettingKind::List => Field::select(key, label, options),
+        SettingKind::MultivaluedList => Field::checkboxes(key, label, options),
+        SettingKind::MultivaluedString => Field::lines(key, label),
+        SettingKind::Text | SettingKind::File | SettingKind::Map => Field::paragraph(key, label),
         _ => Field::text(key, label),
     };
     let is_text = matches!(field.control, Control::Text | Control::Paragraph);
     let flag = setting.untyped().as_flag();
     let field = Field {
         is_required: setting.is_required && flag.is_none(),
-        is_secret: is_text && (setting.is_secret || setting.kind == Kind::Password),
+        is_secret: is_text && (setting.is_secret || setting.kind == SettingKind::Password),
         default: flag.map(|flag| flag.parse(None).to_string()).unwrap_or_default(),
         flag,
         number: setting.untyped().as_number(),
@@ -81,10 +81,10 @@ mod tests {
     #[test]
     fn property_becomes_a_field_with_its_default_and_secrecy() {
         let size =
-            field("config", Setting::text("keySize", "").kind(Kind::List).options(&["1"]).initial("1"));
+            field("config", Setting::text("keySize", "").kind(SettingKind::List).options(&["1"]).initial("1"));
         assert_eq!((size.key.as_str(), size.label.as_str()), ("config/keySize", "Key size"));
         assert_eq!(size.read(&json!({})), "1");
-        assert!(field("config", Setting::text("key", "").kind(Kind::File).secret()).is_secret);
+        assert!(field("config", Setting::text("key", "").kind(SettingKind::File).secret()).is_secret);
     }
 
     #[test]

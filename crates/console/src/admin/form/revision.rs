@@ -3,7 +3,7 @@
 use keyraft_core::{Error, identity::audit::stage::MAX_TEXT};
 use keyraft_management::{
     AdministrationExt as _,
-    revisions::{Author, FieldChange, Number, Revision},
+    revisions::{RevisionAuthor, FieldChange, RevisionNumber, Revision},
 };
 use keyraft_model::{DurationMs, EntityKind, UserId};
 
@@ -135,7 +135,7 @@ pub(super) fn of(cx: &Context, form: &Form<'_>, draft: &Draft<'_>, title: &str, 
         path: paths::canonical(&cx.path),
         form: form_path(cx, form.kind),
         user: user_of(&cx.parameters),
-        author: Author {
+        author: RevisionAuthor {
             id: principal.user.user.id.clone(),
             username: principal.user.user.username.clone(),
             realm: principal.realm.name.clone(),
@@ -152,7 +152,7 @@ pub(super) fn of(cx: &Context, form: &Form<'_>, draft: &Draft<'_>, title: &str, 
         let object = paths::object(&cx.route.path, &cx.path);
         revision.sentence = sentence::of_edit(verb, &labels, title);
         revision.changes = draft.changes().map(recorded).collect();
-        revision.number = Some(Number { object, value: last.number() + 1 });
+        revision.number = Some(RevisionNumber { object, value: last.number() + 1 });
     }
     revision
 }

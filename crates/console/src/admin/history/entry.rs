@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use keyraft_management::revisions::{Author, FieldChange, Revision};
+use keyraft_management::revisions::{RevisionAuthor, FieldChange, Revision};
 use keyraft_model::{AdminEvent, RealmId, UnixMs, UserId};
 use keyraft_web::time::rfc3339;
 
@@ -82,7 +82,7 @@ impl Entry {
 }
 
 /// The author's name, if the caller may view that user.
-pub(in crate::admin) fn author_name(cx: &Context, author: &Author) -> String {
+pub(in crate::admin) fn author_name(cx: &Context, author: &RevisionAuthor) -> String {
     let home = &cx.principal().realm;
     let may_view = if author.realm == cx.realm.name {
         cx.has(Permission::ViewUsers)
@@ -97,7 +97,7 @@ pub(in crate::admin) fn author_name(cx: &Context, author: &Author) -> String {
 }
 
 /// The author's username, with their realm if it is not the administered one.
-fn qualified_name(cx: &Context, author: &Author) -> String {
+fn qualified_name(cx: &Context, author: &RevisionAuthor) -> String {
     if author.realm == cx.realm.name {
         author.username.clone()
     } else {
@@ -126,7 +126,7 @@ impl Authors {
             && let Some(record) = cx.core.user(&realm, &by.user_id).await?
         {
             let (username, realm) = (record.user.username.clone(), realm.name.clone());
-            name = Text::strong(qualified_name(cx, &Author { username, realm, ..Author::default() }));
+            name = Text::strong(qualified_name(cx, &RevisionAuthor { username, realm, ..RevisionAuthor::default() }));
         }
         self.0.insert(key, name.clone());
         Ok(name)

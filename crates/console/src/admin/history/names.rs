@@ -1,7 +1,7 @@
 //! Names the objects of changes, as far as the caller may view them.
 
 use keyraft_management::revisions::Revision;
-use keyraft_model::{AdminEvent, Operation, ScimToken};
+use keyraft_model::{AdminEvent, OperationType, ScimToken};
 
 use super::phrase::Phrase;
 use crate::admin::{pages::roles::role_path, prelude::*};
@@ -24,7 +24,7 @@ pub(in crate::admin) fn agent_of(event: &AdminEvent) -> Option<Text> {
 /// Returns what an admin event did, such as "set the password of the user bob".
 pub(in crate::admin) async fn of_event(cx: &Context, event: &AdminEvent) -> Result<Text, Error> {
     let (path, operation) =
-        (event.resource_path.as_deref().unwrap_or_default(), Operation::from_name(&event.operation_type));
+        (event.resource_path.as_deref().unwrap_or_default(), OperationType::from_name(&event.operation_type));
     let Some(phrase) =
         operation.and_then(|operation| Phrase::of_event(operation, &event.resource_type, path))
     else {

@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use keyraft_model::{Operation, ResourceType};
+use keyraft_model::{OperationType, ResourceType};
 
 use super::paths;
 
@@ -37,7 +37,7 @@ pub struct Phrase {
 
 impl Phrase {
     /// Returns the predicate for an admin event; `None` for a path that this release does not know.
-    pub fn of_event(operation: Operation, resource_type: &str, path: &str) -> Option<Self> {
+    pub fn of_event(operation: OperationType, resource_type: &str, path: &str) -> Option<Self> {
         let segments = segments(path);
         let whole = |objects| {
             Self::starts(objects, &segments).find(|(_, rest)| rest.is_empty()).map(|(object, _)| object)
@@ -51,15 +51,15 @@ impl Phrase {
         let is_part =
             resource_type == ResourceType::AuthorizationResourceServer.as_str() && segments.len() == 2;
         let verb = match operation {
-            Operation::Create if is_part => Some("enabled authorization services for"),
-            Operation::Delete if is_part => Some("disabled authorization services for"),
-            Operation::Create => Some("created"),
-            Operation::Update => Some("changed"),
-            Operation::Delete => Some("deleted"),
-            Operation::Action => None,
+            OperationType::Create if is_part => Some("enabled authorization services for"),
+            OperationType::Delete if is_part => Some("disabled authorization services for"),
+            OperationType::Create => Some("created"),
+            OperationType::Update => Some("changed"),
+            OperationType::Delete => Some("deleted"),
+            OperationType::Action => None,
         };
         // A path can end with the id of what an action created.
-        let without_id = segments.split_last().filter(|_| operation == Operation::Create);
+        let without_id = segments.split_last().filter(|_| operation == OperationType::Create);
         Self::action(operation, &segments)
             .or_else(|| Some(whole(&OBJECTS)?.after(verb?)))
             .or_else(|| Self::action(operation, without_id?.1))
@@ -74,7 +74,7 @@ impl Phrase {
         (has_id && rest.is_empty()).then_some(object)
     }
 
-    fn action(operation: Operation, segments: &[String]) -> Option<Self> {
+    fn action(operation: OperationType, segments: &[String]) -> Option<Self> {
         Self::starts(&OBJECTS, segments).find_map(|(object, rest)| {
             ACTIONS.iter().find_map(|(key, words)| {
                 let (operations, pattern) = key.split_once(' ')?;
@@ -125,7 +125,7 @@ fn segments(path: &str) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use Operation::{Action, Create, Delete, Update};
+    use OperationType::{Action, Create, Delete, Update};
 
     use super::*;
 

@@ -17,15 +17,15 @@ pub(super) mod webauthn_policy;
 use keyraft_core::RealmView;
 use keyraft_management::{
     AdministrationExt as _,
-    flows::{Direction, FlowError},
+    flows::{MoveDirection, FlowError},
 };
 use keyraft_model::{EntityKind, Flow};
 
 use crate::admin::{history, prelude::*};
 
 /// The last path segments that move a step or required action, as in the admin API.
-const MOVES: [(&str, Direction); 2] =
-    [("raise-priority", Direction::Raise), ("lower-priority", Direction::Lower)];
+const MOVES: [(&str, MoveDirection); 2] =
+    [("raise-priority", MoveDirection::Raise), ("lower-priority", MoveDirection::Lower)];
 
 pub(super) fn routes() -> Vec<Route> {
     let areas = [
@@ -131,8 +131,8 @@ fn refused(error: FlowError, name: &str) -> Error {
 }
 
 /// Refuses to swap two neighbors with the same priority, which would change nothing.
-fn check_move(priorities: &[i64], index: usize, direction: Direction) -> Result<(), Error> {
-    let neighbor = if direction == Direction::Raise { index.checked_sub(1) } else { Some(index + 1) };
+fn check_move(priorities: &[i64], index: usize, direction: MoveDirection) -> Result<(), Error> {
+    let neighbor = if direction == MoveDirection::Raise { index.checked_sub(1) } else { Some(index + 1) };
     if neighbor.and_then(|neighbor| priorities.get(neighbor)) == priorities.get(index) {
         return Err(invalid(
             "",

@@ -1,6 +1,6 @@
 //! Client scopes, and the realm's choice of those that new clients get.
 
-use keyraft_management::{AdministrationExt as _, client_scopes::ScopeList, references::Names};
+use keyraft_management::{AdministrationExt as _, client_scopes::ScopeList, references::EntityNames};
 use keyraft_model::{
     ClientScope, EntityKind, ScopeId,
     scope_attribute::{self, ALLOW_USER_DATA, ALWAYS_CONSENT, IS_PARAMETERIZED, REPEATABLE},
@@ -228,7 +228,7 @@ async fn settings(cx: Context) -> Result<Reply, Error> {
     let stored =
         json!({"name": scope.name, "description": scope.description, "attributes": scope.attributes});
     let form = with_fields(&cx, Form::edit(stored)).partial(&[]);
-    let uses = used_by::sentence(&cx, Ok(Names::of_client_scope(&scope.name).with_ids([&scope.id]))).await;
+    let uses = used_by::sentence(&cx, Ok(EntityNames::of_client_scope(&scope.name).with_ids([&scope.id]))).await;
     form.serve(&cx, frame(&cx, scope).with_all(uses), async |submission| {
         cx.core.admin().update_client_scope(&cx.actor, &cx.realm, &scope.id, &submission.input()?).await?;
         Ok(cx.saved())

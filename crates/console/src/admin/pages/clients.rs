@@ -16,7 +16,7 @@ mod settings;
 mod setup;
 mod transfer;
 
-use keyraft_cluster::session::Kind as SessionKind;
+use keyraft_cluster::session::SessionKind;
 use keyraft_core::ClientView;
 use keyraft_management::{
     AdministrationExt as _,

@@ -1,7 +1,7 @@
 //! The state of the Raft cluster.
 
 use askama::Template;
-use keyraft_cluster::{Node, Role, Status};
+use keyraft_cluster::{Node, RaftRole, Status};
 use keyraft_core::identity::actor::Actor;
 use keyraft_management::AdministrationExt as _;
 use keyraft_realm::admin_roles::{MASTER, Principal};
@@ -45,7 +45,7 @@ async fn show(cx: Context) -> Result<Page, Error> {
 }
 
 fn with_members(page: Page, status: &Status) -> Page {
-    let voters: Vec<_> = status.nodes.iter().filter(|node| node.role != Role::Learner).cloned().collect();
+    let voters: Vec<_> = status.nodes.iter().filter(|node| node.role != RaftRole::Learner).cloned().collect();
     let warning = (status.can_lose == 0 && voters.iter().any(|node| !node.healthy)).then(|| {
         Notice::warning("Do not restart another node until every voter is back. Sign-in would stop.")
     });
@@ -68,9 +68,9 @@ fn with_members(page: Page, status: &Status) -> Page {
 
 fn row(node: &Node) -> Row {
     let role = match node.role {
-        Role::Leader => "Leader",
-        Role::Voter => "Follower",
-        Role::Learner => "Learner",
+        RaftRole::Leader => "Leader",
+        RaftRole::Voter => "Follower",
+        RaftRole::Learner => "Learner",
     };
     let state = match (&node.problem, node.healthy) {
         (None, true) => Text::state(State::On, role),

@@ -2,7 +2,7 @@
 
 use keyraft_management::{
     AdministrationExt as _,
-    webhooks::{Attempt, Message, MessageState, Outbox},
+    webhooks::{DeliveryAttempt, WebhookMessage, MessageState, Outbox},
 };
 use keyraft_web::time;
 
@@ -55,12 +55,12 @@ impl Log {
         format!("{}/messages", self.path)
     }
 
-    pub(super) fn path_of(&self, message: &Message) -> String {
+    pub(super) fn path_of(&self, message: &WebhookMessage) -> String {
         format!("{}/{}", self.list(), path!("{}", message.id))
     }
 }
 
-fn state_of(message: &Message) -> Text {
+fn state_of(message: &WebhookMessage) -> Text {
     match message.state {
         MessageState::Pending => Text::state(State::Care, "Pending"),
         MessageState::Delivered => Text::state(State::On, "Delivered"),
@@ -68,13 +68,13 @@ fn state_of(message: &Message) -> Text {
     }
 }
 
-pub(super) fn result_of(attempt: &Attempt) -> String {
+pub(super) fn result_of(attempt: &DeliveryAttempt) -> String {
     let requests = Some(attempt.requests.join(", ")).filter(|text| !text.is_empty());
     let parts = [requests, attempt.status.map(|status| format!("status {status}")), attempt.error.clone()];
     parts.into_iter().flatten().collect::<Vec<_>>().join(": ")
 }
 
-fn row(cx: &Context, log: &Log, message: &Message) -> Row {
+fn row(cx: &Context, log: &Log, message: &WebhookMessage) -> Row {
     let path = log.path_of(message);
     let resend = cx.link("Resend…", &format!("{path}/resend")).dialog();
     Row::new(cx.link(&message.kind, &path))
@@ -112,7 +112,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
         .with(table.pager(pager)))
 }
 
-async fn read(cx: &Context, log: &Log) -> Result<Message, Error> {
+async fn read(cx: &Context, log: &Log) -> Result<WebhookMessage, Error> {
     cx.core.admin().webhook_message(&cx.actor, &cx.realm, &log.outbox, cx.parameter("message-id")).await
 }
 

@@ -4,7 +4,7 @@ mod filter;
 mod sentence;
 mod types;
 
-use keyraft_core::services::events::{Stored, represent};
+use keyraft_core::services::events::{StoredEvent, represent};
 use keyraft_management::{AdministrationExt as _, events::activity::MAX_COUNTED};
 use keyraft_model::{AdminEvent, EntityKind, EventType, UnixMs};
 use keyraft_web::time;
@@ -152,7 +152,7 @@ async fn user_events(cx: Context) -> Result<Page, Error> {
     let events = cx.core.admin().list_events(&cx.actor, &cx.realm, filter, &kinds, first, max).await?;
     let (events, pager) = paging.queried(&cx, events);
     let (mut names, mut rows) = (Names::new(&cx), Vec::new());
-    for Stored { id, event } in &events {
+    for StoredEvent { id, event } in &events {
         let (sentence, ip) = (names.user_event(event).await?, event.ip_address.as_deref());
         let cause = event
             .error
@@ -243,9 +243,9 @@ async fn admin_event(cx: Context) -> Result<Page, Error> {
         .with(Section::new("As JSON").with(Code::json("the event", &json!(event)))))
 }
 
-fn user_csv(events: &[Stored]) -> String {
+fn user_csv(events: &[StoredEvent]) -> String {
     let header = ["id", "time", "type", "userId", "clientId", "sessionId", "ipAddress", "error", "details"];
-    let line = |Stored { id, event }: &Stored| {
+    let line = |StoredEvent { id, event }: &StoredEvent| {
         let optional = [&event.user_id, &event.client_id, &event.session_id, &event.ip_address, &event.error];
         let (time, details) = (time::rfc3339(event.time), json!(event.details).to_string());
         let optional = optional.map(|text| text.as_deref().unwrap_or_default());

@@ -5,9 +5,9 @@ mod list;
 pub(super) mod members;
 mod settings;
 
-use keyraft_core::identity::{actor::Resource, fine_grained::Protected};
+use keyraft_core::identity::{actor::AdminResource, fine_grained::ProtectedEntity};
 use keyraft_model::{EntityKind, Group, GroupId, Organization, text};
-use keyraft_realm::{group_index::Groups, organization_index::groups_of};
+use keyraft_realm::{group_index::GroupIndex, organization_index::groups_of};
 
 use super::{
     authorization::management,
@@ -95,7 +95,7 @@ pub(super) fn routes_of(kind: &Kind) -> Vec<Route> {
 struct Tree<'a> {
     cx: &'a Context,
     organization: Option<&'a Organization>,
-    index: &'a Groups,
+    index: &'a GroupIndex,
     /// The parent of the top-level groups: the organization's id, if any.
     root: Option<GroupId>,
     /// The path of the list, in the console and in the admin API.
@@ -135,7 +135,7 @@ impl<'a> Tree<'a> {
     fn shows(&self, group: &Group) -> bool {
         self.organization.is_some()
             || !self.cx.actor.has_grants()
-            || self.cx.may(Permission::ViewGroups, Resource::Group(&group.id))
+            || self.cx.may(Permission::ViewGroups, AdminResource::Group(&group.id))
     }
 
     /// Returns the group with that id, if it belongs to this tree.
@@ -255,7 +255,7 @@ async fn roles(cx: Context) -> Result<(Page, Holder), Error> {
 async fn permissions(cx: Context) -> Result<Reply, Error> {
     let tree = Tree::of(&cx)?;
     let group = tree.group()?;
-    management::serve(&cx, tree.frame(group), Protected::Group(&group.id)).await
+    management::serve(&cx, tree.frame(group), ProtectedEntity::Group(&group.id)).await
 }
 
 async fn show_history(cx: Context) -> Result<Page, Error> {

@@ -6,7 +6,7 @@ mod checklist;
 mod unknown_settings;
 mod unusable;
 
-use keyraft_cluster::session::Kind;
+use keyraft_cluster::session::SessionKind;
 use keyraft_management::{AdministrationExt as _, events::AdminFilter};
 
 use super::{events::Names, sessions};
@@ -24,7 +24,7 @@ pub(super) fn routes() -> Vec<Route> {
 async fn show(cx: Context) -> Result<Page, Error> {
     let mut online = None;
     if cx.has(Permission::ViewRealm) {
-        online = Some(cx.core.admin().count_realm_sessions(&cx.actor, &cx.realm, Kind::Online).await?);
+        online = Some(cx.core.admin().count_realm_sessions(&cx.actor, &cx.realm, SessionKind::Online).await?);
     }
     let findings = attention::findings(&cx).await?;
     let needs = match findings.len() {

@@ -1,9 +1,9 @@
 //! Hooks: their list, settings, secrets and test calls.
 
-use keyraft_management::{AdministrationExt as _, references::Names};
+use keyraft_management::{AdministrationExt as _, references::EntityNames};
 use keyraft_model::HookKind;
 use keyraft_realm::{
-    endpoints::{self, Endpoint as _},
+    endpoints::{self, SignedEndpoint as _},
     hooks::{DEFAULT_TIMEOUT_MS, Hook, MAX_NAME, MAX_TIMEOUT_MS, MIN_TIMEOUT_MS},
 };
 
@@ -158,7 +158,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
 
 async fn edit(cx: Context) -> Result<Reply, Error> {
     let hook = find(&cx)?;
-    let uses = used_by::links(&cx, &Names::of_hook(hook)).await;
+    let uses = used_by::links(&cx, &EntityNames::of_hook(hook)).await;
     let page =
         frame(&cx, hook).with(Paragraph::new(uses.unwrap_or_else(|| wording(hook.kind).next_step.into())));
     let form = Form::edit(hook.representation()).fields(fields());

@@ -10,7 +10,7 @@ pub(super) mod test;
 use keyraft_core::{
     Field as Subject,
     broker::{defects, mappers::mappers_of},
-    identity::fine_grained::Protected,
+    identity::fine_grained::ProtectedEntity,
 };
 use keyraft_management::{
     AdministrationExt as _,
@@ -240,7 +240,7 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
 
 async fn permissions(cx: Context) -> Result<Reply, Error> {
     let idp = idp(&cx)?;
-    management::serve(&cx, frame(&cx, &idp), Protected::IdentityProvider(&idp.alias)).await
+    management::serve(&cx, frame(&cx, &idp), ProtectedEntity::IdentityProvider(&idp.alias)).await
 }
 
 async fn show_history(cx: Context) -> Result<Page, Error> {

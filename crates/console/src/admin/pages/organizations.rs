@@ -9,7 +9,7 @@ mod set_up;
 mod settings;
 
 use http::StatusCode;
-use keyraft_core::identity::actor::Resource;
+use keyraft_core::identity::actor::AdminResource;
 use keyraft_model::{EntityKind, Organization, text};
 
 use super::groups::{self, Kind};
@@ -112,7 +112,7 @@ pub(super) fn frame(cx: &Context, organization: &Organization) -> Page {
 }
 
 pub(super) fn may_view(cx: &Context, organization: &Organization) -> bool {
-    cx.may(Permission::ViewOrganizations, Resource::Organization(&organization.id))
+    cx.may(Permission::ViewOrganizations, AdminResource::Organization(&organization.id))
 }
 
 /// The organizations whose name, alias or domain matches the search, by name.

@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     RealmView,
-    auth::second_factor::{Requirement, has_step_for},
+    auth::second_factor::{SecondFactorRequirement, has_step_for},
 };
 use keyraft_model::{
     HasSettings as _, Realm, WebAuthnPolicyKind,
@@ -165,7 +165,7 @@ fn no_brute_force_detection(realm: &RealmView) -> Option<Finding> {
 
 fn reset_skips_second_factor(realm: &RealmView) -> Option<Finding> {
     let is_asked =
-        realm.setting(SECOND_FACTOR_ON_RESET) || Requirement::of(&realm.attributes) == Requirement::Everybody;
+        realm.setting(SECOND_FACTOR_ON_RESET) || SecondFactorRequirement::of(&realm.attributes) == SecondFactorRequirement::Everybody;
     (realm.reset_password_allowed && !is_asked).then(|| {
         Finding::with_remedy(
             "\"Forgot password\" can skip a user's second factor.",
@@ -178,7 +178,7 @@ fn reset_skips_second_factor(realm: &RealmView) -> Option<Finding> {
 
 fn password_grant_skips_security_key(realm: &RealmView) -> Option<Finding> {
     let is_refused = realm.setting(SECOND_FACTOR_KEY_IN_PASSWORD_GRANT)
-        || Requirement::of(&realm.attributes) == Requirement::Everybody;
+        || SecondFactorRequirement::of(&realm.attributes) == SecondFactorRequirement::Everybody;
     (has_step_for(realm, WEBAUTHN) && !is_refused).then(|| {
         Finding::with_remedy(
             "The password grant can skip a user's security key.",

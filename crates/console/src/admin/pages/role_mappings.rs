@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use keyraft_core::{ClientView, RolesOf, UserRecord, identity::actor::Resource};
+use keyraft_core::{ClientView, RolesOf, UserRecord, identity::actor::AdminResource};
 use keyraft_management::{AdministrationExt as _, role_lists::RoleList, roles::RoleInput};
 use keyraft_model::{ClientScope, ClientUuid, Group, GroupId, Role, RoleId, ScopeId, UserId, text};
 
@@ -191,7 +191,7 @@ fn origins<'a>(cx: &'a Context, holder: &'a Holder) -> HashMap<&'a RoleId, Vec<T
             .only_if(cx.realm.groups.find(&group.id).is_some());
         let is_hidden = !cx.has(cx.route.view)
             && cx.realm.groups.find(&group.id).is_some()
-            && !cx.may(Permission::ViewGroups, Resource::Group(&group.id));
+            && !cx.may(Permission::ViewGroups, AdminResource::Group(&group.id));
         for role in &group.roles {
             let origin =
                 if is_hidden { "From a group".into() } else { Text::from("From the group ") + link.clone() };

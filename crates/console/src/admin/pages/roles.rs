@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use keyraft_core::{
     ClientView,
-    identity::{actor::Resource, fine_grained::Protected},
+    identity::{actor::AdminResource, fine_grained::ProtectedEntity},
 };
-use keyraft_management::{AdministrationExt as _, references::Names, roles::representation};
+use keyraft_management::{AdministrationExt as _, references::EntityNames, roles::representation};
 use keyraft_model::{ClientUuid, EntityKind, Role, RoleId, text};
 
 use super::{
@@ -180,7 +180,7 @@ async fn settings(cx: Context) -> Result<Reply, Error> {
     let form = Form::edit(representation::role(&cx.realm, role, false))
         .fields(fields())
         .read_only(is_read_only(&cx, role.client.as_ref()).await?);
-    let uses = used_by::sentence(&cx, Names::of_role(&cx.core.store, &cx.realm, role).await).await;
+    let uses = used_by::sentence(&cx, EntityNames::of_role(&cx.core.store, &cx.realm, role).await).await;
     form.serve(&cx, frame(&cx, role).await?.with_all(uses), async |submission| {
         cx.core.admin().update_role(&cx.actor, &cx.realm, role, &submission.input()?).await?;
         Ok(cx.saved())
@@ -229,9 +229,9 @@ async fn users(cx: Context) -> Result<Page, Error> {
 async fn groups(cx: Context) -> Result<Page, Error> {
     let role = role(&cx)?;
     let groups = cx.realm.groups.iter().filter(|group| group.roles.contains(&role.id));
-    let lists_all = !cx.actor.has_grants() && cx.may(Permission::QueryGroups, Resource::AllGroups);
+    let lists_all = !cx.actor.has_grants() && cx.may(Permission::QueryGroups, AdminResource::AllGroups);
     let groups =
-        groups.filter(|group| lists_all || cx.may(Permission::ViewGroups, Resource::Group(&group.id)));
+        groups.filter(|group| lists_all || cx.may(Permission::ViewGroups, AdminResource::Group(&group.id)));
     let mut groups: Vec<_> = groups.map(|group| (cx.realm.groups.path(&group.id), &group.id)).collect();
     groups.sort();
     let (groups, pager) = Paging::of(&cx).slice(&cx, groups);
@@ -243,7 +243,7 @@ async fn groups(cx: Context) -> Result<Page, Error> {
 
 async fn permissions(cx: Context) -> Result<Reply, Error> {
     let role = role(&cx)?;
-    management::serve(&cx, frame(&cx, role).await?, Protected::Role(&role.id)).await
+    management::serve(&cx, frame(&cx, role).await?, ProtectedEntity::Role(&role.id)).await
 }
 
 async fn show_history(cx: Context) -> Result<Page, Error> {

@@ -3,7 +3,7 @@
 mod tokens;
 
 use keyraft_model::realm_attribute::SCIM_API_ENABLED;
-use keyraft_scim::mapping::Mapping;
+use keyraft_scim::mapping::ScimMapping;
 
 use super::{settings, user_profile};
 use crate::admin::{history, prelude::*};
@@ -90,7 +90,7 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
 }
 
 async fn attributes(cx: Context) -> Result<Page, Error> {
-    let mapping = Mapping::of_users(&cx.realm);
+    let mapping = ScimMapping::of_users(&cx.realm);
     let rows = mapping.attributes().into_iter().map(|(path, name)| {
         let stored = match cx.realm.profile().attribute(name) {
             Some(_) => cx.link(name, &user_profile::attribute_page(name)).into(),

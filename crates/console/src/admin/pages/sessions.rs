@@ -3,7 +3,7 @@
 mod revocation;
 mod table;
 
-use keyraft_cluster::session::Kind;
+use keyraft_cluster::session::SessionKind;
 use keyraft_core::services::admin_urls::{AdminAction, notify_clients};
 use keyraft_management::{
     AdministrationExt as _,
@@ -43,8 +43,8 @@ pub(super) fn counted(sessions: SessionCount, one: &str, many: &str) -> String {
 }
 
 /// The kind of session that the query selects.
-fn kind(cx: &Context) -> Kind {
-    if cx.query.get("type") == Some("offline") { Kind::Offline } else { Kind::Online }
+fn kind(cx: &Context) -> SessionKind {
+    if cx.query.get("type") == Some("offline") { SessionKind::Offline } else { SessionKind::Online }
 }
 
 /// The offset and size of the requested page.
@@ -54,8 +54,8 @@ fn page_range(paging: Paging) -> (usize, usize) {
 
 /// The realm's online and offline sessions, as a sentence.
 async fn totals(cx: &Context) -> Result<String, Error> {
-    let online = cx.core.admin().count_realm_sessions(&cx.actor, &cx.realm, Kind::Online).await?;
-    let offline = cx.core.admin().count_realm_sessions(&cx.actor, &cx.realm, Kind::Offline).await?;
+    let online = cx.core.admin().count_realm_sessions(&cx.actor, &cx.realm, SessionKind::Online).await?;
+    let offline = cx.core.admin().count_realm_sessions(&cx.actor, &cx.realm, SessionKind::Offline).await?;
     let offline = counted(offline, "offline session", "offline sessions").to_lowercase();
     Ok(format!("{} and {offline} are active.", counted(online, "online session", "online sessions")))
 }
@@ -126,7 +126,7 @@ async fn by_client(cx: Context) -> Result<Page, Error> {
 
 async fn of_user(cx: Context) -> Result<Page, Error> {
     let record = cx.user().await?;
-    let kinds = [Kind::Online, Kind::Offline];
+    let kinds = [SessionKind::Online, SessionKind::Offline];
     let mut sessions =
         cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, &record.user.id, &kinds).await?;
     sessions.sort_by_key(|session| (session.kind, std::cmp::Reverse(session.last_use)));
@@ -140,8 +140,8 @@ async fn of_user(cx: Context) -> Result<Page, Error> {
 async fn of_one_client(cx: Context) -> Result<Page, Error> {
     let (view, paging) = (cx.client().await?, Paging::of(&cx));
     let id = &view.client.id;
-    let online = cx.core.admin().count_client_sessions(&cx.actor, &cx.realm, id, Kind::Online).await?;
-    let offline = cx.core.admin().count_client_sessions(&cx.actor, &cx.realm, id, Kind::Offline).await?;
+    let online = cx.core.admin().count_client_sessions(&cx.actor, &cx.realm, id, SessionKind::Online).await?;
+    let offline = cx.core.admin().count_client_sessions(&cx.actor, &cx.realm, id, SessionKind::Offline).await?;
     let (first, max) = page_range(paging);
     let found = cx.core.admin().list_client_sessions(&cx.actor, &cx.realm, id, kind(&cx), first, max).await?;
     let (sessions, pager) = paging.queried(&cx, found);
@@ -160,7 +160,7 @@ async fn sign_out(cx: Context) -> Result<Reply, Error> {
     let name = record.as_ref().map_or("a deleted user", |record| &record.user.username);
     let list = Origin::list_path(&cx, &session);
     let (noun, query) =
-        if kind == Kind::Offline { ("offline session", "?isOffline=true") } else { ("session", "") };
+        if kind == SessionKind::Offline { ("offline session", "?isOffline=true") } else { ("session", "") };
     let page = Page::new("Sign out", format!("End this {noun} of {name}?")).crumb(cx.link("Sessions", &list));
     let clients = count(session.clients.len(), "client", "clients");
     let mut form = Form::destructive(format!("End the {noun}"))
@@ -197,8 +197,8 @@ fn after_sign_out(cx: &Context, is_own: bool, list: &str, message: String) -> Re
 async fn sign_out_user(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let (id, name) = (&record.user.id, &record.user.username);
-    let online = cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, id, &[Kind::Online]).await?.len();
-    let offline = cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, id, &[Kind::Offline]).await?.len();
+    let online = cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, id, &[SessionKind::Online]).await?.len();
+    let offline = cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, id, &[SessionKind::Offline]).await?.len();
     let list = path!("users/{}/sessions", id);
     let page = Page::new("Sign out", format!("Sign {name} out everywhere?")).crumb(cx.link(name, &list));
     let mut form = Form::destructive(format!("Sign out {name}"))

@@ -199,7 +199,7 @@ async fn show_history(cx: Context) -> Result<Page, Error> {
 mod tests {
     use std::collections::HashSet;
 
-    use keyraft_realm::settings::{Settings, realm::FIELDS};
+    use keyraft_realm::settings::{UnsupportedSettings, realm::FIELDS};
 
     use super::*;
 
@@ -213,7 +213,7 @@ mod tests {
         for field in index().into_iter().flat_map(|(_, fields)| fields) {
             assert!(seen.insert(field.key.clone()), "{} is listed twice", field.key);
             let top = field.key.split('/').next().unwrap();
-            assert!(Settings::find(FIELDS, top).is_none(), "{top} does not run");
+            assert!(UnsupportedSettings::find(FIELDS, top).is_none(), "{top} does not run");
             assert!(is_field(top) || top == general::OTHER_ATTRIBUTES, "{top} is not a field");
         }
         // The CIBA policy is among the authentication pages.

@@ -2,7 +2,7 @@
 
 use keyraft_management::{
     AdministrationExt as _,
-    references::{Names, Owner},
+    references::{EntityNames, ReferenceOwner},
 };
 
 use crate::admin::{pages::identity_providers::alias_path, prelude::*};
@@ -11,12 +11,12 @@ use crate::admin::{pages::identity_providers::alias_path, prelude::*};
 const MAX_SHOWN: usize = 20;
 
 /// Returns a sentence with links to the settings. There is none while the database is unavailable.
-pub(super) async fn sentence(cx: &Context, names: Result<Names, Error>) -> Option<Paragraph> {
+pub(super) async fn sentence(cx: &Context, names: Result<EntityNames, Error>) -> Option<Paragraph> {
     Some(Paragraph::new(links(cx, &names.ok()?).await? + " A new name is applied there too."))
 }
 
 /// Like [`sentence`], for an entity that cannot be renamed.
-pub(super) async fn links(cx: &Context, names: &Names) -> Option<Text> {
+pub(super) async fn links(cx: &Context, names: &EntityNames) -> Option<Text> {
     let owners = cx
         .core
         .admin()
@@ -32,13 +32,13 @@ pub(super) async fn links(cx: &Context, names: &Names) -> Option<Text> {
     Some(Text::strong("Used by ") + Text::join(links, ", ") + end)
 }
 
-fn path_of(cx: &Context, owner: &Owner) -> String {
+fn path_of(cx: &Context, owner: &ReferenceOwner) -> String {
     match owner {
-        Owner::SecondFactor => "authentication/second-factor".to_owned(),
-        Owner::LoginSettings => "settings/login".to_owned(),
-        Owner::FlowBinding => "authentication/bindings".to_owned(),
-        Owner::UserProfile => "settings/user-profile".to_owned(),
-        Owner::FlowStep(id, _) => {
+        ReferenceOwner::SecondFactor => "authentication/second-factor".to_owned(),
+        ReferenceOwner::LoginSettings => "settings/login".to_owned(),
+        ReferenceOwner::FlowBinding => "authentication/bindings".to_owned(),
+        ReferenceOwner::UserProfile => "settings/user-profile".to_owned(),
+        ReferenceOwner::FlowStep(id, _) => {
             let flow = cx
                 .realm
                 .flows
@@ -46,16 +46,16 @@ fn path_of(cx: &Context, owner: &Owner) -> String {
                 .find(|flow| flow.executions.iter().any(|step| step.config.as_ref() == Some(id)));
             flow.map_or_else(|| "authentication".to_owned(), |flow| path!("authentication/flows/{}", flow.id))
         }
-        Owner::Client(id, _) => path!("clients/{}", id),
-        Owner::ClientScope(id, _) => path!("client-scopes/{}/mappers", id),
-        Owner::Policy(client, _) => path!("clients/{}/authorization/policies", client),
-        Owner::ClientPolicy(_) => "settings/client-policies".to_owned(),
-        Owner::RegistrationPolicy(_) => "settings/client-registration".to_owned(),
-        Owner::IdentityProvider(alias) => alias_path(cx, alias),
-        Owner::ProviderMapper(alias) => alias_path(cx, alias) + "/mappers",
-        Owner::Directory(provider, _) => path!("user-federation/{}", provider),
-        Owner::Workflow(id, _) => path!("workflows/{}", id),
-        Owner::RequiredAction(_) => "authentication/required-actions".to_owned(),
-        Owner::DirectoryMapper(provider, _) => path!("user-federation/{}/mappers", provider),
+        ReferenceOwner::Client(id, _) => path!("clients/{}", id),
+        ReferenceOwner::ClientScope(id, _) => path!("client-scopes/{}/mappers", id),
+        ReferenceOwner::Policy(client, _) => path!("clients/{}/authorization/policies", client),
+        ReferenceOwner::ClientPolicy(_) => "settings/client-policies".to_owned(),
+        ReferenceOwner::RegistrationPolicy(_) => "settings/client-registration".to_owned(),
+        ReferenceOwner::IdentityProvider(alias) => alias_path(cx, alias),
+        ReferenceOwner::ProviderMapper(alias) => alias_path(cx, alias) + "/mappers",
+        ReferenceOwner::Directory(provider, _) => path!("user-federation/{}", provider),
+        ReferenceOwner::Workflow(id, _) => path!("workflows/{}", id),
+        ReferenceOwner::RequiredAction(_) => "authentication/required-actions".to_owned(),
+        ReferenceOwner::DirectoryMapper(provider, _) => path!("user-federation/{}/mappers", provider),
     }
 }

@@ -7,7 +7,7 @@ mod validators;
 
 use keyraft_management::AdministrationExt as _;
 use keyraft_model::text;
-use keyraft_realm::user_profile::{Attribute, Editor, Unmanaged, UserProfile};
+use keyraft_realm::user_profile::{Attribute, ProfileEditor, UnmanagedPolicy, UserProfile};
 use serde::de::DeserializeOwned;
 
 use super::settings;
@@ -130,8 +130,8 @@ async fn serve(cx: &Context, form: Form<'_>, page: Page, done: Reply) -> Result<
 }
 
 /// Names the editors for whom a condition holds.
-fn editors(holds: impl Fn(Editor) -> bool) -> &'static str {
-    match (holds(Editor::User), holds(Editor::Admin)) {
+fn editors(holds: impl Fn(ProfileEditor) -> bool) -> &'static str {
+    match (holds(ProfileEditor::User), holds(ProfileEditor::Admin)) {
         (true, true) => "Users and administrators",
         (true, false) => "Users",
         (false, true) => "Administrators",
@@ -186,9 +186,9 @@ async fn overview(cx: Context) -> Result<Page, Error> {
     let table = Table::new("Attributes in the order of forms", columns).rows(rows).pager(pager);
     let policy = match profile.unmanaged_attribute_policy {
         None => "Attributes that are not listed here are ignored.",
-        Some(Unmanaged::Enabled) => "Users and administrators can edit attributes that are not listed here.",
-        Some(Unmanaged::AdminEdit) => "Administrators can edit attributes that are not listed here.",
-        Some(Unmanaged::AdminView) => "Administrators can view attributes that are not listed here.",
+        Some(UnmanagedPolicy::Enabled) => "Users and administrators can edit attributes that are not listed here.",
+        Some(UnmanagedPolicy::AdminEdit) => "Administrators can edit attributes that are not listed here.",
+        Some(UnmanagedPolicy::AdminView) => "Administrators can view attributes that are not listed here.",
     };
     let button = |text: &str, path: &str| cx.link(text, &format!("{BASE}/{path}")).button();
     let groups =

@@ -27,7 +27,7 @@ use keyraft_core::{
 };
 use keyraft_management::AdministrationExt as _;
 use keyraft_model::{RequiredAction, UnixMs, User, credential_type};
-use keyraft_realm::{federation, required_actions::Action};
+use keyraft_realm::{federation, required_actions::BuiltInAction};
 
 use self::lockout::Lockout;
 use super::role_mappings::{self, Holder, Tab};
@@ -152,7 +152,7 @@ fn is_caller(cx: &Context, user: &User) -> bool {
 /// A field with the realm's enabled required actions that Keyraft runs.
 fn required_actions(cx: &Context) -> Field {
     let is_offered = |action: &&RequiredAction| {
-        action.enabled && Action::parse(&action.alias).is_some_and(Action::is_assignable)
+        action.enabled && BuiltInAction::parse(&action.alias).is_some_and(BuiltInAction::is_assignable)
     };
     let choice = |action: &RequiredAction| {
         Choice::new(&action.alias, if action.name.is_empty() { &action.alias } else { &action.name })

@@ -2,7 +2,7 @@
 
 use keyraft_management::{AdministrationExt as _, webhooks::Outbox};
 use keyraft_realm::{
-    endpoints::{self, Endpoint as _},
+    endpoints::{self, SignedEndpoint as _},
     webhooks::Webhook,
 };
 

@@ -5,7 +5,7 @@ pub(super) mod authored;
 pub(super) mod scheduled;
 mod templates;
 
-use keyraft_core::identity::workflows::Lending;
+use keyraft_core::identity::workflows::StepGuardState;
 use keyraft_management::{
     AdministrationExt as _,
     workflow_runs::WorkflowHealth,
@@ -143,7 +143,7 @@ impl Stored {
                 self.link(cx, "Guard…", "guard")
                     .button()
                     .dialog()
-                    .only_if(self.health.lending == Some(Lending::Waived)),
+                    .only_if(self.health.lending == Some(StepGuardState::Waived)),
             )
             .action(self.link(cx, "Start for…", "start").button().only_if(self.runs()))
             .action(
@@ -191,7 +191,7 @@ pub(super) async fn findings(cx: &Context) -> Result<Vec<Finding>, Error> {
     let mut found = Vec::new();
     for stored in all.iter().filter(|stored| stored.is_enabled()) {
         // The remedy saves the workflow, which must not take one over unseen.
-        if stored.health.lending == Some(Lending::Waived) && !stored.health.needs_author() {
+        if stored.health.lending == Some(StepGuardState::Waived) && !stored.health.needs_author() {
             let problem = format!("The workflow {} lends admin access.", stored.name);
             let path = format!("{}/guard", stored.path());
             found.push(Finding::with_remedy(problem, LENDS_ADMIN_ACCESS.help, "Guard the workflow", &path));

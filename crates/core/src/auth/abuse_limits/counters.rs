@@ -15,7 +15,7 @@ use std::{
 };
 
 use keyraft_cluster::{
-    View,
+    ClusterView,
     command::{OnceKey, OnceKind},
 };
 use keyraft_crypto::random;
@@ -71,7 +71,7 @@ impl Counter {
         self.rate.window
     }
 
-    pub(super) fn is_full(&self, view: &View) -> bool {
+    pub(super) fn is_full(&self, view: &ClusterView) -> bool {
         self.slots().all(|slot| view.is_taken(&slot))
     }
 
@@ -112,7 +112,7 @@ impl Counters {
     pub(super) async fn count(
         &self,
         sessions: &Sessions,
-        view: &View,
+        view: &ClusterView,
         counter: &Counter,
     ) -> Result<bool, Error> {
         let _turn = self.queue(counter).lock().await;
@@ -143,7 +143,7 @@ impl Counters {
     }
 
     /// Whether the counter is full once the requests that are already queued on this node have been counted.
-    pub(super) async fn is_full_in_turn(&self, view: &View, counter: &Counter) -> bool {
+    pub(super) async fn is_full_in_turn(&self, view: &ClusterView, counter: &Counter) -> bool {
         let _turn = self.queue(counter).lock().await;
         counter.is_full(view)
     }
@@ -185,7 +185,7 @@ fn note_uncounted(limit: Limit, reason: &'static str) {
 
 #[cfg(test)]
 mod tests {
-    use keyraft_cluster::{Cluster, Settings};
+    use keyraft_cluster::{Cluster, ClusterSettings};
 
     use super::*;
 
@@ -207,7 +207,7 @@ mod tests {
     #[tokio::test]
     async fn abuse_limit_markers_at_their_capacity_refuse_nobody_and_leave_room_for_realms() {
         let folder = std::env::temp_dir().join(format!("keyraft-abuse-limits-{}", random::uuid()));
-        let settings = Settings { max_state_bytes: 4_000, ..Settings::new(&folder) };
+        let settings = ClusterSettings { max_state_bytes: 4_000, ..ClusterSettings::new(&folder) };
         let sessions = Sessions::new(Cluster::open(settings).await.expect("opens"));
         let (counters, view) = (Counters::default(), sessions.view().await.expect("reads"));
         let rate = Rate { count: 1, window: DurationMs::from_secs(3_600) };

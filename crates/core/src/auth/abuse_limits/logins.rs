@@ -6,7 +6,7 @@
 
 use std::hash::{BuildHasher as _, RandomState};
 
-use keyraft_cluster::{View, command::AttemptOutcome};
+use keyraft_cluster::{ClusterView, command::AttemptOutcome};
 use keyraft_crypto::Secret;
 use keyraft_model::UnixMs;
 use quick_cache::sync::Cache;
@@ -37,7 +37,7 @@ impl Default for RecentFailures {
 /// A credential check that the limit applies to and has let begin.
 pub(crate) struct LimitedLogin {
     counter: Counter,
-    view: View,
+    view: ClusterView,
     /// The key in [`RecentFailures`]; none for an OTP, where the same digits are a new guess in each time step.
     password: Option<u64>,
 }

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use keyraft_crypto::encoding;
 
 use super::{Action, Request, counters::Counter, settings::Limit};
-use crate::{Core, Error, RealmView, auth::challenge::Recipient};
+use crate::{Core, Error, RealmView, auth::challenge::ChallengeRecipient};
 
 /// The final digits that select a number's counter. Gateways accept several spellings of the start, such as `+44 07…`.
 const COUNTED_DIGITS: usize = 8;
@@ -39,7 +39,7 @@ impl Core {
         &self,
         realm: &RealmView,
         purpose: SmsPurpose,
-        to: Recipient<'_>,
+        to: ChallengeRecipient<'_>,
         ip: IpAddr,
     ) -> Result<bool, Error> {
         let request = Request { action: Action::Sms(purpose), realm, ip, user: Some(to.user) };

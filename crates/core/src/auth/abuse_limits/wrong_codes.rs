@@ -5,7 +5,7 @@
 
 use std::net::IpAddr;
 
-use keyraft_cluster::View;
+use keyraft_cluster::ClusterView;
 use keyraft_model::UserId;
 
 use super::{Action, Request, counters::Counter, note_refusal, settings::Limit};
@@ -13,17 +13,17 @@ use crate::{
     Core, Error,
     auth::{
         attempts,
-        challenge::{Challenge, Channel},
+        challenge::{LoginChallenge, ChallengeChannel},
     },
 };
 
 impl Core {
     /// Whether the user's codes are refused without being checked.
     pub(crate) fn has_too_many_wrong_codes(
-        challenge: &Challenge<'_>,
+        challenge: &LoginChallenge<'_>,
         user: &UserId,
         ip: IpAddr,
-        view: &View,
+        view: &ClusterView,
     ) -> bool {
         let is_full = wrong_codes(challenge, user, ip).is_some_and(|counter| counter.is_full(view));
         if is_full {
@@ -35,7 +35,7 @@ impl Core {
     /// Counts a wrong code, and returns whether the limit still allows the result to be disclosed.
     pub(crate) async fn may_disclose_code_check(
         &self,
-        challenge: &Challenge<'_>,
+        challenge: &LoginChallenge<'_>,
         user: &UserId,
         ip: IpAddr,
         is_correct: bool,
@@ -52,16 +52,16 @@ impl Core {
     }
 }
 
-fn wrong_codes(challenge: &Challenge<'_>, user: &UserId, ip: IpAddr) -> Option<Counter> {
+fn wrong_codes(challenge: &LoginChallenge<'_>, user: &UserId, ip: IpAddr) -> Option<Counter> {
     Counter::of(
         Request { action: Action::Login, realm: challenge.realm, ip, user: Some(user) },
         limit_of(challenge),
     )
 }
 
-fn limit_of(challenge: &Challenge<'_>) -> Limit {
+fn limit_of(challenge: &LoginChallenge<'_>) -> Limit {
     match challenge.channel {
-        Channel::Email => Limit::WrongEmailCodes,
-        Channel::Sms => Limit::WrongSmsCodes,
+        ChallengeChannel::Email => Limit::WrongEmailCodes,
+        ChallengeChannel::Sms => Limit::WrongSmsCodes,
     }
 }

@@ -2,7 +2,7 @@
 
 use keyraft_model::RefusalReason;
 
-use super::{Evidence, Path, Rule, SecondFactor, login_hook};
+use super::{AdmissionEvidence, AdmissionPath, Rule, SecondFactor, login_hook};
 use crate::{
     ClientView, RealmView, UserRecord,
     auth::{
@@ -16,7 +16,7 @@ use crate::{
 /// The reason why a user is not admitted. The texts are for events and administrators.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages document the variants")]
-pub enum Refusal {
+pub enum AdmissionRefusal {
     #[error("the user does not exist")]
     NoUser,
     #[error(transparent)]
@@ -46,23 +46,23 @@ pub(super) struct Facts<'a> {
     pub(super) realm: &'a RealmView,
     pub(super) client: Option<&'a ClientView>,
     pub(super) user: &'a UserRecord,
-    pub(super) evidence: Evidence<'a>,
+    pub(super) evidence: AdmissionEvidence<'a>,
     pub(super) is_locked_out: bool,
-    /// Whether the user was signed out everywhere after [`Evidence::issued`].
+    /// Whether the user was signed out everywhere after [`AdmissionEvidence::issued`].
     pub(super) is_signed_out: bool,
     pub(super) access: Result<(), NotAdmitted>,
     pub(super) needs_second_factor: bool,
 }
 
 impl Facts<'_> {
-    pub(super) fn decide(&self, path: Path) -> Result<(), Refusal> {
+    pub(super) fn decide(&self, path: AdmissionPath) -> Result<(), AdmissionRefusal> {
         Rule::ALL.into_iter().filter(|rule| path.checks(*rule)).try_for_each(|rule| self.check(rule))
     }
 
-    fn check(&self, rule: Rule) -> Result<(), Refusal> {
+    fn check(&self, rule: Rule) -> Result<(), AdmissionRefusal> {
         let Self { realm, user, evidence, .. } = *self;
         let client = self.client.ok_or(Ineligible::ClientDisabled);
-        let require = |holds: bool, refusal: Refusal| if holds { Ok(()) } else { Err(refusal) };
+        let require = |holds: bool, refusal: AdmissionRefusal| if holds { Ok(()) } else { Err(refusal) };
         match rule {
             Rule::Realm => Ok(eligibility::check_realm(realm)?),
             Rule::Client => Ok(eligibility::check_client(realm, client?)?),
@@ -71,37 +71,37 @@ impl Facts<'_> {
             Rule::Organization => Ok(eligibility::check_organization(realm, &user.user)?),
             Rule::Provider => require(
                 evidence.provider.is_some_and(|provider| links::may_sign_in(realm, provider)),
-                Refusal::Provider,
+                AdmissionRefusal::Provider,
             ),
-            Rule::Lockout => require(!self.is_locked_out, Refusal::LockedOut),
+            Rule::Lockout => require(!self.is_locked_out, AdmissionRefusal::LockedOut),
             Rule::RequiredActions => require(
                 account_setup::due(realm, &user.user, evidence.login).is_empty(),
-                Refusal::RequiredAction,
+                AdmissionRefusal::RequiredAction,
             ),
             Rule::ClientAccess => Ok(self.access?),
             Rule::NotBefore => {
                 let earliest = not_before(realm, client?, user);
                 let is_newer = evidence.issued.is_some_and(|issued| issued.secs() >= earliest);
-                require(is_newer && !self.is_signed_out, Refusal::NotBefore)
+                require(is_newer && !self.is_signed_out, AdmissionRefusal::NotBefore)
             }
             Rule::Level => require(
                 evidence.level.is_some_and(|level| Some(level.reached) >= level.required),
-                Refusal::Level,
+                AdmissionRefusal::Level,
             ),
             Rule::SecondFactor => require(
                 !self.needs_second_factor || evidence.second_factor != SecondFactor::Missing,
-                Refusal::SecondFactor,
+                AdmissionRefusal::SecondFactor,
             ),
             Rule::Membership => require(
                 evidence.required_memberships.is_none_or(|aliases| {
                     realm.organizations.of_user(&user.user).iter().any(|own| own.enabled)
                         && missing_membership(realm, user, aliases).is_none()
                 }),
-                Refusal::NotMember,
+                AdmissionRefusal::NotMember,
             ),
             Rule::LoginHook => require(
                 login_hook(realm).is_none_or(|hook| evidence.allowed_by.iter().any(|name| name == hook)),
-                Refusal::LoginHook,
+                AdmissionRefusal::LoginHook,
             ),
         }
     }

@@ -6,7 +6,7 @@ use self::Treatment::{Checked, Delegated, Exempt};
 
 /// A way to a session, a token, an assertion or a protected page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Path {
+pub enum AdmissionPath {
     /// A browser login that has verified a credential, for any protocol.
     Login,
     /// A browser login through an identity provider.
@@ -117,7 +117,7 @@ impl Rule {
     ];
 }
 
-impl Path {
+impl AdmissionPath {
     /// Every path.
     pub const ALL: [Self; 22] = [
         Self::Login,

@@ -28,12 +28,12 @@ pub fn brings_key(component: &Component) -> bool {
 
 /// The arrival of a signing key that is new to its realm.
 #[derive(Debug)]
-pub struct Arrival {
+pub struct KeyArrival {
     kid: String,
     at: UnixMs,
 }
 
-impl Arrival {
+impl KeyArrival {
     /// Returns `None` if the component's key does not sign, or the realm has it already.
     pub fn of(realm: &RealmView, component: &Component, at: UnixMs) -> Option<Self> {
         let kid = KeyRing::new([component]).iter().find(|key| key.signing.is_some())?.kid.clone();

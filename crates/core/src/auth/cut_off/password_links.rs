@@ -6,7 +6,7 @@ use keyraft_model::{
 
 use crate::{
     Core, Error, RealmView,
-    auth::action_tokens::{ActionToken, Purpose},
+    auth::action_tokens::{ActionToken, ActionTokenPurpose},
 };
 
 /// Whether completing the link would have replaced a password that the user still has.
@@ -17,7 +17,7 @@ pub(super) async fn is_unused(core: &Core, realm: &RealmView, link: &ActionToken
 }
 
 fn must_set_password(realm: &RealmView, link: &ActionToken) -> bool {
-    let is_asked = if link.purpose() == Purpose::ResetCredentials {
+    let is_asked = if link.purpose() == ActionTokenPurpose::ResetCredentials {
         let mut steps =
             realm.flow_by_alias(&realm.reset_credentials_flow).into_iter().flat_map(|flow| &flow.executions);
         steps.any(|step| {
@@ -60,11 +60,11 @@ mod tests {
     #[test]
     fn a_link_must_set_a_password_only_if_the_step_and_the_action_run() {
         for (purpose, action, requirement, enabled, expected) in [
-            (Purpose::ResetCredentials, "", Requirement::Required, true, true),
-            (Purpose::ResetCredentials, "", Requirement::Disabled, true, false),
-            (Purpose::ResetCredentials, "", Requirement::Required, false, false),
-            (Purpose::ExecuteActions, UPDATE_PASSWORD, Requirement::Disabled, true, true),
-            (Purpose::ExecuteActions, "UPDATE_PROFILE", Requirement::Required, true, false),
+            (ActionTokenPurpose::ResetCredentials, "", Requirement::Required, true, true),
+            (ActionTokenPurpose::ResetCredentials, "", Requirement::Disabled, true, false),
+            (ActionTokenPurpose::ResetCredentials, "", Requirement::Required, false, false),
+            (ActionTokenPurpose::ExecuteActions, UPDATE_PASSWORD, Requirement::Disabled, true, true),
+            (ActionTokenPurpose::ExecuteActions, "UPDATE_PROFILE", Requirement::Required, true, false),
         ] {
             let step = Execution {
                 authenticator: Some("reset-password".into()),

@@ -51,14 +51,14 @@ pub(super) fn listens(client: &Client) -> bool {
 
 /// The clients that learn of a logout in another way, and are therefore left out of the back channel.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Informed<'a> {
+pub struct InformedClients<'a> {
     /// The SAML client that asked for the logout.
     pub initiator: Option<&'a ClientUuid>,
     /// The SAML clients that the browser is going to visit.
     pub visited: &'a [ClientUuid],
 }
 
-impl Informed<'_> {
+impl InformedClients<'_> {
     pub(super) fn includes(self, client: &ClientUuid) -> bool {
         self.initiator == Some(client) || self.visited.contains(client)
     }

@@ -4,11 +4,11 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use keyraft_cluster::{
     command::{EndAndNotify, EndUser, FenceScope, NotificationTargets},
-    session::{Kind, UserSession},
+    session::{SessionKind, UserSession},
 };
 use keyraft_model::{Client, ClientUuid, UserId};
 
-use super::{BOTH_KINDS, Informed, Names, listens, notification};
+use super::{BOTH_KINDS, InformedClients, Names, listens, notification};
 use crate::{Core, Error, RealmView, identity::actor::Actor};
 
 /// Ends a session, notifies those of its clients that have a back-channel logout URL, and returns the ended sessions.
@@ -20,9 +20,9 @@ pub async fn end(
     realm: &RealmView,
     issuer: &str,
     sid: &str,
-    kind: Kind,
+    kind: SessionKind,
 ) -> Result<Vec<UserSession>, Error> {
-    end_except(core, realm, issuer, sid, kind, Informed::default()).await
+    end_except(core, realm, issuer, sid, kind, InformedClients::default()).await
 }
 
 /// Like [`end`], without notifying the clients that are informed in another way.
@@ -34,8 +34,8 @@ pub async fn end_except(
     realm: &RealmView,
     issuer: &str,
     sid: &str,
-    kind: Kind,
-    informed: Informed<'_>,
+    kind: SessionKind,
+    informed: InformedClients<'_>,
 ) -> Result<Vec<UserSession>, Error> {
     let view = core.sessions.view_of(sid, kind).await?;
     let Some(session) = view.session(sid, kind) else { return Ok(Vec::new()) };
@@ -65,7 +65,7 @@ pub async fn end_several(
     core: &Core,
     realm: &RealmView,
     issuer: &str,
-    which: &[(String, Kind)],
+    which: &[(String, SessionKind)],
 ) -> Result<Vec<UserSession>, Error> {
     let (mut clients, mut sessions) = (BTreeSet::new(), Vec::new());
     for (sid, kind) in which {
@@ -98,7 +98,7 @@ impl Core {
             return self.sessions.end_online(of, user).await.map(|()| Vec::new());
         };
         let (mut sessions, mut notifications, mut names) = (Vec::new(), Vec::new(), Names::default());
-        for session in self.sessions.of_user(of, user, &[Kind::Online]).await? {
+        for session in self.sessions.of_user(of, user, &[SessionKind::Online]).await? {
             let clients = listeners(self, realm, session.clients.keys()).await;
             if !clients.is_empty() {
                 names.add(&session, |id| clients.contains(id));
@@ -132,7 +132,7 @@ impl Core {
         if let Some(issuer) = &actor.request().issuer
             && listens(client)
         {
-            let mut sessions = self.sessions.of_user(of, user, &[Kind::Online]).await?;
+            let mut sessions = self.sessions.of_user(of, user, &[SessionKind::Online]).await?;
             sessions.retain(|session| session.clients.contains_key(id));
             Names::of(&sessions, |one| one == id).keep(self, of).await;
             for session in sessions {
@@ -157,7 +157,7 @@ impl Core {
         actor: &Actor,
         realm: &RealmView,
         sid: &str,
-        kind: Kind,
+        kind: SessionKind,
     ) -> Result<Vec<UserSession>, Error> {
         match &actor.request().issuer {
             Some(issuer) => end(self, realm, issuer, sid, kind).await,

@@ -6,7 +6,7 @@
 use std::borrow::Borrow;
 
 use futures::{StreamExt as _, TryStreamExt as _};
-use keyraft_cluster::session::{Notes, UserSession};
+use keyraft_cluster::session::{SessionNotes, UserSession};
 use keyraft_model::{ClientUuid, DurationMs, RealmId};
 
 use crate::{Core, Error, auth::migrated::public_sid};
@@ -22,7 +22,7 @@ const MAX_WRITES: usize = 32;
 
 /// The names that are kept before sessions end.
 #[derive(Debug, Default)]
-pub(super) struct Names(Vec<(String, Notes)>);
+pub(super) struct Names(Vec<(String, SessionNotes)>);
 
 impl Names {
     /// Collects the names of those clients in the sessions that `is_notified` selects.
@@ -76,7 +76,7 @@ impl Core {
         realm: &RealmId,
         sid: &str,
         client: &ClientUuid,
-    ) -> Result<Option<Notes>, Error> {
+    ) -> Result<Option<SessionNotes>, Error> {
         self.logout_record(realm, &key(sid, client)).await
     }
 

@@ -1,6 +1,6 @@
 //! Keeps what a logout needs after its session has ended, sealed in the replicated map of pending data.
 
-use keyraft_cluster::command::{Command, Outcome, PendingKind, PutPending};
+use keyraft_cluster::command::{Command, CommandOutcome, PendingKind, PutPending};
 use keyraft_model::{DurationMs, RealmId};
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -56,7 +56,7 @@ impl Core {
     pub async fn consume_logout_record(&self, realm: &RealmId, key: &str) -> Result<bool, Error> {
         let take = Command::TakePending { realm: realm.clone(), id: id_of(key), kind: PendingKind::Saml };
         match self.sessions.write(take).await? {
-            Outcome::Kept(value) => Ok(value.is_some()),
+            CommandOutcome::Kept(value) => Ok(value.is_some()),
             other => Err(unexpected(&other)),
         }
     }

@@ -4,7 +4,7 @@
 //! expects a *placeholder*, and the current token is rotated under that name. That is one ordinary command, so parallel
 //! uses are counted like those of any token.
 
-use keyraft_cluster::session::{Chain, ClientSession};
+use keyraft_cluster::session::{RefreshChain, ClientSession};
 use keyraft_model::UnixMs;
 
 const PREFIX: &str = "keycloak:";
@@ -14,9 +14,9 @@ const PREFIX: &str = "keycloak:";
 ///
 /// Store it under Keycloak's `reuse_id`, even if that is empty. It is dropped at `expires`, which must not precede the
 /// expiry of any of its tokens.
-pub fn chain(used_jti: &str, uses: u32, last_refresh: UnixMs, expires: UnixMs) -> Chain {
+pub fn chain(used_jti: &str, uses: u32, last_refresh: UnixMs, expires: UnixMs) -> RefreshChain {
     let placeholder = format!("{PREFIX}{}:{used_jti}", last_refresh.secs());
-    Chain { jti: used_jti.to_owned(), uses, issued: vec![placeholder], expires }
+    RefreshChain { jti: used_jti.to_owned(), uses, issued: vec![placeholder], expires }
 }
 
 /// Returns the empty id if Keycloak has rotated a token without `reuse_id` here. All such tokens share that chain.
@@ -25,12 +25,12 @@ pub fn unnamed_chain(held: &ClientSession) -> Option<&'static str> {
 }
 
 /// Whether the token that was current at the migration has not been used.
-pub(in crate::auth) fn awaits_keycloak_token(chain: &Chain) -> bool {
+pub(in crate::auth) fn awaits_keycloak_token(chain: &RefreshChain) -> bool {
     chain.issued.first().is_some_and(|next| next.starts_with(PREFIX))
 }
 
 /// Returns the chain's placeholder if it stands for this token.
-pub(in crate::auth) fn placeholder_for<'a>(chain: &'a Chain, jti: &str, issued: UnixMs) -> Option<&'a str> {
+pub(in crate::auth) fn placeholder_for<'a>(chain: &'a RefreshChain, jti: &str, issued: UnixMs) -> Option<&'a str> {
     let placeholder = chain.issued.first().filter(|_| awaits_keycloak_token(chain)).unwrap_or(&chain.jti);
     let (last_refresh, used_jti) = placeholder.strip_prefix(PREFIX)?.split_once(':')?;
     // Prevents replay: the tokens that Keycloak has seen spent are older, or the one that it names.
@@ -46,8 +46,8 @@ mod tests {
     #[test]
     fn migrated_chain_admits_the_current_token_as_often_as_any_other() {
         let moved = chain("used", 1, UnixMs(5_000), UnixMs(i64::MAX));
-        let rotated = Chain { jti: moved.issued[0].clone(), issued: vec!["next".into()], ..moved.clone() };
-        let passed = Chain { jti: "next".into(), issued: vec!["last".into()], ..moved.clone() };
+        let rotated = RefreshChain { jti: moved.issued[0].clone(), issued: vec!["next".into()], ..moved.clone() };
+        let passed = RefreshChain { jti: "next".into(), issued: vec!["last".into()], ..moved.clone() };
         for (case, chain, jti, issued, max_reuse, is_spent) in [
             ("current", &moved, "current", 5_000, 0, false),
             ("older", &moved, "older", 4_000, 9, true),

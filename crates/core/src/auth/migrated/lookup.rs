@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use keyraft_cluster::{
-    View,
-    command::Used,
+    ClusterView,
+    command::SessionUse,
     handle,
-    session::{Kind, UserSession},
+    session::{SessionKind, UserSession},
 };
 use keyraft_model::{RealmId, UserId};
 use keyraft_store::migrated_sessions;
@@ -49,10 +49,10 @@ impl NamedSession<'_> {
 
 /// Returns the live session if a view has it under its own id, or under the one that follows from its user.
 pub(in crate::auth) fn in_memory(
-    view: &View,
+    view: &ClusterView,
     realm: &RealmView,
     named: NamedSession<'_>,
-    kind: Kind,
+    kind: SessionKind,
 ) -> Option<Arc<UserSession>> {
     let found = view.session(named.sid, kind).or_else(|| view.session(&named.derived_sid(realm)?, kind));
     found.filter(|session| named.accepts(session))
@@ -63,9 +63,9 @@ pub(in crate::auth) async fn find(
     sessions: &Sessions,
     realm: &RealmView,
     named: NamedSession<'_>,
-    kind: Kind,
-    used: Option<&Used>,
-) -> Result<(View, Option<Arc<UserSession>>), Error> {
+    kind: SessionKind,
+    used: Option<&SessionUse>,
+) -> Result<(ClusterView, Option<Arc<UserSession>>), Error> {
     let (view, found) = if named.may_be_renamed(realm) {
         Box::pin(search(sessions, realm, named, kind, used)).await?
     } else {
@@ -79,15 +79,15 @@ async fn search(
     sessions: &Sessions,
     realm: &RealmView,
     named: NamedSession<'_>,
-    kind: Kind,
-    used: Option<&Used>,
-) -> Result<(View, Option<Arc<UserSession>>), Error> {
+    kind: SessionKind,
+    used: Option<&SessionUse>,
+) -> Result<(ClusterView, Option<Arc<UserSession>>), Error> {
     let (view, cluster) = (sessions.view().await?, &sessions.cluster);
     if let Some(session) = in_memory(&view, realm, named, kind) {
         return Ok((view, Some(session)));
     }
     // The online and the offline session share their ids.
-    let other = if kind == Kind::Online { Kind::Offline } else { Kind::Online };
+    let other = if kind == SessionKind::Online { SessionKind::Offline } else { SessionKind::Online };
     if let Some(twin) = in_memory(&view, realm, named, other) {
         return Ok(cluster.find(&twin.sid, kind, used).await?);
     }
@@ -113,7 +113,7 @@ async fn search(
 impl Core {
     /// Like [`public_sid`] for the internal id of an online session in this node's memory. Any other id stays as it is.
     pub fn public_sid_in_memory(&self, sid: &str) -> String {
-        let session = ids::is_internal(sid).then(|| self.cluster.local_view().session(sid, Kind::Online));
+        let session = ids::is_internal(sid).then(|| self.cluster.local_view().session(sid, SessionKind::Online));
         session.flatten().as_deref().map_or(sid, public_sid).to_owned()
     }
 

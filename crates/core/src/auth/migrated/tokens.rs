@@ -2,7 +2,7 @@
 
 use keyraft_cluster::session::ClientSession;
 use keyraft_crypto::{
-    jose::{self, Verified},
+    jose::{self, VerifiedJws},
     keys::Algorithm,
 };
 
@@ -12,7 +12,7 @@ use crate::{RealmView, auth::cut_off::CutOff};
 #[derive(Debug)]
 pub struct InternalToken {
     /// Its header and claims, in today's form.
-    pub verified: Verified,
+    pub verified: VerifiedJws,
     /// Whether it had a form that Keyraft never issues. A session that it names must then be a migrated one.
     pub is_outdated: bool,
 }

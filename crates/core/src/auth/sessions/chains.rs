@@ -5,7 +5,7 @@
 //! epoch that issued it.
 
 use keyraft_cluster::{
-    command::{RotateRefresh, Rotation},
+    command::{RotateRefresh, RotationOutcome},
     session::ClientSession,
 };
 use keyraft_crypto::random;
@@ -76,13 +76,13 @@ impl Sessions {
         &self,
         token: ChainedToken<'_>,
         rotate: RotateRefresh,
-    ) -> Result<Rotation, Error> {
+    ) -> Result<RotationOutcome, Error> {
         if let Some(expected) = token.overtaken() {
             // Prevents replay by a race: the expected token can be spent once, so only one request advances the chain.
             let (presented, next) = (expected.clone(), token.jti.to_owned());
             let lost = RotateRefresh { presented, next, max_reuse: 0, ..rotate.clone() };
             match self.rotate(lost).await? {
-                Rotation::Rotated { .. } => {}
+                RotationOutcome::Rotated { .. } => {}
                 refusal => return Ok(refusal),
             }
         }
@@ -108,7 +108,7 @@ fn newest_position(issued: &[String]) -> Option<UnixMs> {
 
 #[cfg(test)]
 mod tests {
-    use keyraft_cluster::session::{Chain, Limits, Notes};
+    use keyraft_cluster::session::{RefreshChain, SessionTimeouts, SessionNotes};
 
     use super::*;
 
@@ -116,15 +116,15 @@ mod tests {
 
     fn expecting(jti: String, last_use: i64) -> ClientSession {
         let expires = UnixMs(i64::MAX);
-        let chain = Chain { jti: "used".to_owned(), uses: 1, issued: vec![jti], expires };
+        let chain = RefreshChain { jti: "used".to_owned(), uses: 1, issued: vec![jti], expires };
         ClientSession {
             started: UnixMs(0),
             last_use: UnixMs(last_use),
             expires,
-            limits: Limits::default(),
+            limits: SessionTimeouts::default(),
             scope: String::new(),
             redirect_uri: None,
-            notes: Notes::default(),
+            notes: SessionNotes::default(),
             chains: [("chain".to_owned(), chain)].into_iter().collect(),
         }
     }

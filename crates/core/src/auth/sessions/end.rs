@@ -3,9 +3,9 @@
 use keyraft_cluster::{
     command::{
         Command, EndAndNotify, EndUser, FenceScope, LogoutNotification, NewNotification, NotificationTargets,
-        Outcome, Settled,
+        CommandOutcome, NotificationOutcome,
     },
-    session::{Kind, UserSession},
+    session::{SessionKind, UserSession},
 };
 use keyraft_model::{ClientUuid, DurationMs, RealmId, UserId};
 
@@ -20,7 +20,7 @@ impl Sessions {
     ///
     /// # Errors
     /// [`Error::Unavailable`].
-    pub async fn end(&self, sid: &str, kind: Kind) -> Result<Vec<UserSession>, Error> {
+    pub async fn end(&self, sid: &str, kind: SessionKind) -> Result<Vec<UserSession>, Error> {
         ended(self.write(Command::EndSession { sid: sid.to_owned(), kind }).await?)
     }
 
@@ -31,7 +31,7 @@ impl Sessions {
     pub async fn end_client(
         &self,
         sid: &str,
-        kind: Kind,
+        kind: SessionKind,
         client: &ClientUuid,
         or_session: bool,
     ) -> Result<Vec<UserSession>, Error> {
@@ -55,7 +55,7 @@ impl Sessions {
     /// [`Error::Unavailable`].
     pub async fn end_several(
         &self,
-        which: &[(String, Kind)],
+        which: &[(String, SessionKind)],
         notify: NotificationTargets,
     ) -> Result<Vec<UserSession>, Error> {
         let mut notifications = Vec::new();
@@ -93,7 +93,7 @@ impl Sessions {
             return Ok(Vec::new());
         }
         match self.write(Command::TakeNotifications { max, lifespan }).await? {
-            Outcome::Notifications(notifications) => Ok(notifications),
+            CommandOutcome::Notifications(notifications) => Ok(notifications),
             other => Err(unexpected(&other)),
         }
     }
@@ -102,7 +102,7 @@ impl Sessions {
     ///
     /// # Errors
     /// [`Error::Unavailable`]; notifications without a recorded result are delivered again.
-    pub async fn settle_notifications(&self, settled: Vec<(u64, Settled)>) -> Result<(), Error> {
+    pub async fn settle_notifications(&self, settled: Vec<(u64, NotificationOutcome)>) -> Result<(), Error> {
         self.write(Command::SettleNotifications { settled }).await.map(|_| ())
     }
 
@@ -110,7 +110,7 @@ impl Sessions {
     ///
     /// # Errors
     /// [`Error::Unavailable`].
-    pub async fn end_before(&self, scope: FenceScope, kinds: &[Kind]) -> Result<(), Error> {
+    pub async fn end_before(&self, scope: FenceScope, kinds: &[SessionKind]) -> Result<(), Error> {
         self.write(Command::EndBefore { scope, kinds: kinds.to_vec() }).await.map(|_| ())
     }
 
@@ -119,7 +119,7 @@ impl Sessions {
     /// # Errors
     /// [`Error::Unavailable`].
     pub async fn end_online(&self, realm: &RealmId, user: &UserId) -> Result<(), Error> {
-        self.end_before(FenceScope::User(realm.clone(), user.clone()), &[Kind::Online]).await
+        self.end_before(FenceScope::User(realm.clone(), user.clone()), &[SessionKind::Online]).await
     }
 
     /// Ends all online sessions of a user and queues their logout notifications in the same command. If there are too
@@ -135,15 +135,15 @@ impl Sessions {
         if notifications.len() <= NOTIFICATIONS_PER_ENTRY {
             return self.write(Command::EndUser(end)).await.map(|_| ());
         }
-        self.end_before(FenceScope::User(end.realm, end.user), &[Kind::Online]).await?;
+        self.end_before(FenceScope::User(end.realm, end.user), &[SessionKind::Online]).await?;
         self.notify(notifications).await
     }
 }
 
-fn ended(outcome: Outcome) -> Result<Vec<UserSession>, Error> {
+fn ended(outcome: CommandOutcome) -> Result<Vec<UserSession>, Error> {
     match outcome {
-        Outcome::Ended { sessions, .. } => Ok(sessions),
-        Outcome::NoSession => Ok(Vec::new()),
+        CommandOutcome::Ended { sessions, .. } => Ok(sessions),
+        CommandOutcome::NoSession => Ok(Vec::new()),
         other => Err(unexpected(&other)),
     }
 }

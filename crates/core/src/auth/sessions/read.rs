@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use keyraft_cluster::{
-    Presented, View,
+    PresentedCode, ClusterView,
     backing::SessionOwner,
-    command::{Command, Hash, MoveForward, Used},
-    session::{Kind, UserSession},
+    command::{Command, HandleHash, MoveForward, SessionUse},
+    session::{SessionKind, UserSession},
 };
 use keyraft_model::{ClientUuid, RealmId, UserId};
 use keyraft_realm::limits;
@@ -22,7 +22,7 @@ impl Sessions {
     ///
     /// # Errors
     /// [`Error::Unavailable`] if the current state cannot be determined.
-    pub async fn view(&self) -> Result<View, Error> {
+    pub async fn view(&self) -> Result<ClusterView, Error> {
         Ok(self.cluster.view().await?)
     }
 
@@ -31,7 +31,7 @@ impl Sessions {
     ///
     /// # Errors
     /// [`Error::Unavailable`] if that cannot be determined, for example because the database is unavailable.
-    pub async fn view_of(&self, sid: &str, kind: Kind) -> Result<View, Error> {
+    pub async fn view_of(&self, sid: &str, kind: SessionKind) -> Result<ClusterView, Error> {
         Ok(self.cluster.view_of(sid, kind).await?)
     }
 
@@ -39,7 +39,7 @@ impl Sessions {
     ///
     /// # Errors
     /// As [`Sessions::view_of`].
-    pub async fn view_of_user(&self, realm: &RealmId, user: &UserId, kind: Kind) -> Result<View, Error> {
+    pub async fn view_of_user(&self, realm: &RealmId, user: &UserId, kind: SessionKind) -> Result<ClusterView, Error> {
         Ok(self.cluster.view_of_user(realm, user, kind).await?)
     }
 
@@ -51,14 +51,14 @@ impl Sessions {
         &self,
         realm: &RealmId,
         user: &UserId,
-        kinds: &[Kind],
+        kinds: &[SessionKind],
     ) -> Result<Vec<Arc<UserSession>>, Error> {
         let mut all = Vec::new();
         for kind in kinds {
             all.extend(self.view_of_user(realm, user, *kind).await?.sessions_of_user(realm, user, *kind));
         }
         // An offline session without client sessions has ended.
-        all.retain(|session| session.kind == Kind::Online || !session.clients.is_empty());
+        all.retain(|session| session.kind == SessionKind::Online || !session.clients.is_empty());
         Ok(all)
     }
 
@@ -70,7 +70,7 @@ impl Sessions {
     pub async fn page(
         &self,
         whose: &SessionOwner,
-        kind: Kind,
+        kind: SessionKind,
         first: usize,
         max: usize,
     ) -> Result<Vec<Arc<UserSession>>, Error> {
@@ -85,7 +85,7 @@ impl Sessions {
         &self,
         realm: &RealmId,
         client: &ClientUuid,
-        kind: Kind,
+        kind: SessionKind,
     ) -> Result<u64, Error> {
         Ok(self.cluster.count_of_client(realm, client, kind).await?)
     }
@@ -102,7 +102,7 @@ impl Sessions {
     ///
     /// # Errors
     /// As [`Sessions::view_of`].
-    pub async fn presented(&self, sid: &str, hash: &Hash) -> Result<Presented, Error> {
+    pub async fn presented(&self, sid: &str, hash: &HandleHash) -> Result<PresentedCode, Error> {
         Ok(self.cluster.presented(sid, hash).await?)
     }
 
@@ -116,7 +116,7 @@ impl Sessions {
         &self,
         realm: &RealmView,
         sid: &str,
-        kind: Kind,
+        kind: SessionKind,
     ) -> Result<Option<Arc<UserSession>>, Error> {
         self.find_named(realm, sid.into(), kind).await
     }
@@ -129,7 +129,7 @@ impl Sessions {
         &self,
         realm: &RealmView,
         named: NamedSession<'_>,
-        kind: Kind,
+        kind: SessionKind,
     ) -> Result<Option<Arc<UserSession>>, Error> {
         let (view, found) = migrated::find(self, realm, named, kind, None).await?;
         Ok(found.filter(|session| is_active(&view, realm, session)))
@@ -146,8 +146,8 @@ impl Sessions {
         &self,
         realm: &RealmView,
         named: NamedSession<'_>,
-        kind: Kind,
-        used: Used,
+        kind: SessionKind,
+        used: SessionUse,
     ) -> Result<Option<Arc<UserSession>>, Error> {
         let (view, found) = migrated::find(self, realm, named, kind, Some(&used)).await?;
         let is_of_before = predates_epoch(&view, used.at);
@@ -162,16 +162,16 @@ impl Sessions {
 
 /// Returns a session from a view if it is active under the realm's current limits.
 pub fn find_in(
-    view: &View,
+    view: &ClusterView,
     realm: &RealmView,
     named: NamedSession<'_>,
-    kind: Kind,
+    kind: SessionKind,
 ) -> Option<Arc<UserSession>> {
     migrated::in_memory(view, realm, named, kind).filter(|session| is_active(view, realm, session))
 }
 
 /// Whether a session belongs to this realm and is active under its current limits.
-fn is_active(view: &View, realm: &RealmView, session: &UserSession) -> bool {
+fn is_active(view: &ClusterView, realm: &RealmView, session: &UserSession) -> bool {
     let is_of_realm = session.realm == realm.id;
     // As in Keycloak, turning remember-me off ends the remembered sessions.
     let is_allowed = !session.remember_me || realm.remember_me;

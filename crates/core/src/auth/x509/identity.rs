@@ -4,16 +4,16 @@ use std::sync::Arc;
 
 use keyraft_authz::pattern::Extractor;
 use keyraft_crypto::{
-    client_certificate::{ClientCertificate, DistinguishedName, Source},
+    client_certificate::{ClientCertificate, DistinguishedName, CertificateSource},
     digest, encoding,
-    pkix::{certificate::Certificate, name::Name},
+    pkix::{certificate::Certificate, name::X500Name},
 };
 use keyraft_model::{HasSettings as _, User, setting::x509_config};
-use keyraft_realm::flows::providers::Config;
+use keyraft_realm::flows::providers::ExecutionConfig;
 use keyraft_store::UserQuery;
 
-use super::{Refusal, settings::SEPARATOR};
-use crate::{Core, Error, RealmView, UserRecord, directory::Purpose};
+use super::{X509Refusal, settings::SEPARATOR};
+use crate::{Core, Error, RealmView, UserRecord, directory::ReadPurpose};
 
 const BY_ATTRIBUTES: &str = "custom attribute mapper";
 const SUBJECT_SOURCE: &str = "match subjectdn using regular expression";
@@ -23,15 +23,15 @@ const MAX_CANDIDATES: i64 = 20;
 
 /// Returns the identity that the configured source yields.
 pub(super) fn extract(
-    config: Config<'_>,
+    config: ExecutionConfig<'_>,
     presented: &ClientCertificate,
     certificate: &Certificate<'_>,
-) -> Result<String, Refusal> {
-    let text = |name: Name<'_>, parsed: &DistinguishedName| match presented.source() {
+) -> Result<String, X509Refusal> {
+    let text = |name: X500Name<'_>, parsed: &DistinguishedName| match presented.source() {
         _ if config.setting(x509_config::CANONICAL_DN) => Some(name.canonical()),
-        Source::Handshake => Some(name.text()),
+        CertificateSource::Handshake => Some(name.text()),
         // Keycloak spells a name from a header differently, and its patterns and stored attributes follow that.
-        Source::Proxy | Source::VerifyingProxy => Some(parsed.to_bouncy_castle()),
+        CertificateSource::Proxy | CertificateSource::VerifyingProxy => Some(parsed.to_bouncy_castle()),
     };
     let serial = if config.setting(x509_config::HEX_SERIAL) {
         encoding::hex(certificate.serial())
@@ -53,15 +53,15 @@ pub(super) fn extract(
             .map(|issuer| format!("{serial}{SEPARATOR}{issuer}")),
         "sha-256 thumbprint" => Some(encoding::hex(&digest::sha256(certificate.der))),
         "full certificate in pem format" => Some(encoding::base64(certificate.der)),
-        _ => return Err(Refusal::Invalid(format!("User identity source '{source}' is unknown."))),
+        _ => return Err(X509Refusal::Invalid(format!("User identity source '{source}' is unknown."))),
     };
-    identity.filter(|text| !text.trim().is_empty() && !text.contains('\0')).ok_or(Refusal::NoIdentity)
+    identity.filter(|text| !text.trim().is_empty() && !text.contains('\0')).ok_or(X509Refusal::NoIdentity)
 }
 
-fn matched(config: Config<'_>, name: Option<String>) -> Result<Option<String>, Refusal> {
+fn matched(config: ExecutionConfig<'_>, name: Option<String>) -> Result<Option<String>, X509Refusal> {
     let Some(pattern) = config.filled(x509_config::PATTERN.key) else { return Ok(name) };
     let extractor = Extractor::new(pattern).ok_or_else(|| {
-        Refusal::Invalid("The regular expression is not supported or does not have exactly one group.".into())
+        X509Refusal::Invalid("The regular expression is not supported or does not have exactly one group.".into())
     })?;
     Ok(name.and_then(|name| extractor.find(&name).map(str::to_owned)))
 }
@@ -71,30 +71,30 @@ impl Core {
     pub(super) async fn user_of_identity(
         &self,
         realm: &RealmView,
-        config: Config<'_>,
+        config: ExecutionConfig<'_>,
         identity: &str,
-    ) -> Result<Result<Arc<UserRecord>, Refusal>, Error> {
+    ) -> Result<Result<Arc<UserRecord>, X509Refusal>, Error> {
         match config.filled(x509_config::MAPPER.key).map(str::to_ascii_lowercase).as_deref() {
             None | Some("username or email") => {
-                return Ok(self.find_user(realm, identity.trim()).await?.ok_or(Refusal::NoUser));
+                return Ok(self.find_user(realm, identity.trim()).await?.ok_or(X509Refusal::NoUser));
             }
             Some(BY_ATTRIBUTES) => {}
-            Some(other) => return Ok(Err(Refusal::Invalid(format!("User mapping '{other}' is unknown.")))),
+            Some(other) => return Ok(Err(X509Refusal::Invalid(format!("User mapping '{other}' is unknown.")))),
         }
         let (names, values) = (attribute_names(config), parts(identity));
         if names.len() != values.len() || names.iter().chain(&values).any(String::is_empty) {
-            return Ok(Err(Refusal::NoUser));
+            return Ok(Err(X509Refusal::NoUser));
         }
         let query = UserQuery { attributes: names.into_iter().zip(values).collect(), ..UserQuery::default() };
         let mut found = Box::pin(self.list_with_directories(realm, &query, 0, MAX_CANDIDATES)).await?;
         let is_cut = i64::try_from(found.len()) == Ok(MAX_CANDIDATES);
         found.retain(|user| query.attributes.iter().all(|(name, value)| has_value(user, name, value)));
         Ok(match &found[..] {
-            [] => Err(Refusal::NoUser),
+            [] => Err(X509Refusal::NoUser),
             [user] if !is_cut => {
-                self.current_user(realm, &user.id, Purpose::SignIn).await?.ok_or(Refusal::NoUser)
+                self.current_user(realm, &user.id, ReadPurpose::SignIn).await?.ok_or(X509Refusal::NoUser)
             }
-            _ => Err(Refusal::Ambiguous),
+            _ => Err(X509Refusal::Ambiguous),
         })
     }
 }
@@ -105,7 +105,7 @@ fn has_value(user: &User, name: &str, value: &str) -> bool {
 
 /// Returns the attributes by which a step's configuration finds users, other than the username and the email address.
 pub(crate) fn user_attributes(config: &keyraft_model::AuthenticatorConfig) -> Vec<String> {
-    let config = Config(Some(config));
+    let config = ExecutionConfig(Some(config));
     if config.filled(x509_config::MAPPER.key).is_some_and(|mapper| mapper.eq_ignore_ascii_case(BY_ATTRIBUTES))
     {
         attribute_names(config)
@@ -114,7 +114,7 @@ pub(crate) fn user_attributes(config: &keyraft_model::AuthenticatorConfig) -> Ve
     }
 }
 
-fn attribute_names(config: Config<'_>) -> Vec<String> {
+fn attribute_names(config: ExecutionConfig<'_>) -> Vec<String> {
     parts(config.filled(x509_config::ATTRIBUTES.key).unwrap_or("usercertificate"))
 }
 

@@ -6,12 +6,12 @@ use keyraft_crypto::{
     pkix::{
         certificate::Certificate,
         crl::{self, Crl},
-        ocsp::{Query, Status},
+        ocsp::{OcspQuery, OcspStatus},
     },
     random,
 };
 use keyraft_model::{HasSettings as _, RealmId, setting::x509_config};
-use keyraft_realm::flows::providers::Config;
+use keyraft_realm::flows::providers::ExecutionConfig;
 
 use super::{crl_cache::is_http, settings::SEPARATOR};
 use crate::{Core, services::outbound::UrlSource};
@@ -23,7 +23,7 @@ const MAX_URLS: usize = 4;
 pub(super) struct Revocation<'a> {
     pub(super) core: &'a Core,
     pub(super) realm: &'a RealmId,
-    pub(super) config: Config<'a>,
+    pub(super) config: ExecutionConfig<'a>,
     /// The verified path, from the user's certificate to a trusted CA.
     pub(super) path: &'a [Certificate<'a>],
     pub(super) trust: &'a TrustStore,
@@ -52,8 +52,8 @@ impl Revocation<'_> {
             return Err("The OCSP responder's certificate is malformed.".into());
         }
         match self.ask_responders(certificate, issuer, responder.as_ref()).await {
-            Ok(Status::Good) => Ok(()),
-            Ok(Status::Revoked) => Err("Certificate's been revoked.".into()),
+            Ok(OcspStatus::Good) => Ok(()),
+            Ok(OcspStatus::Revoked) => Err("Certificate's been revoked.".into()),
             Err(reason) if self.config.setting(x509_config::OCSP_FAIL_OPEN) => {
                 tracing::warn!(realm = %self.realm, reason, "OCSP check failed; admitting the certificate as configured");
                 Ok(())
@@ -109,11 +109,11 @@ impl Revocation<'_> {
         certificate: &Certificate<'_>,
         issuer: &Certificate<'_>,
         responder: Option<&Certificate<'_>>,
-    ) -> Result<Status, String> {
+    ) -> Result<OcspStatus, String> {
         let configured = self.config.filled(x509_config::RESPONDER_URI.key);
         let urls = configured.map_or_else(|| certificate.ocsp_urls(), |url| vec![url.trim().to_owned()]);
         let (nonce, now_secs) = (random::bytes(), self.now_secs);
-        let query = Query { certificate, issuer, responder, nonce, now_secs };
+        let query = OcspQuery { certificate, issuer, responder, nonce, now_secs };
         let mut failure = "the certificate names no responder".to_owned();
         for url in urls.iter().take(MAX_URLS) {
             match self.post(url, query.request()).await.and_then(|body| Ok(query.status(&body)?)) {

@@ -2,7 +2,7 @@
 
 use keyraft_crypto::pkix::certificate::Certificate;
 use keyraft_model::setting::x509_config;
-use keyraft_realm::flows::providers::Config;
+use keyraft_realm::flows::providers::ExecutionConfig;
 
 /// The separator of a setting's values.
 pub(super) const SEPARATOR: &str = "##";
@@ -20,7 +20,7 @@ const KEY_USAGES: [&str; 9] = [
     "decipherOnly",
 ];
 
-fn listed<'a>(config: Config<'a>, key: &str) -> Vec<&'a str> {
+fn listed<'a>(config: ExecutionConfig<'a>, key: &str) -> Vec<&'a str> {
     let items = config.get(key).unwrap_or_default().split([',', ';', ':']);
     items.map(str::trim).filter(|item| !item.is_empty()).collect()
 }
@@ -28,7 +28,7 @@ fn listed<'a>(config: Config<'a>, key: &str) -> Vec<&'a str> {
 /// Checks the required key usages, extended key usages and policies. The error is the reason for a refusal.
 ///
 /// Keycloak only logs a missing usage unless the extension is critical, which makes the requirement ineffective.
-pub(super) fn check_purposes(config: Config<'_>, certificate: &Certificate<'_>) -> Result<(), String> {
+pub(super) fn check_purposes(config: ExecutionConfig<'_>, certificate: &Certificate<'_>) -> Result<(), String> {
     for name in listed(config, x509_config::KEY_USAGE.key) {
         let bit = KEY_USAGES.iter().position(|known| known.eq_ignore_ascii_case(name));
         match certificate.has_key_usage(bit.ok_or_else(|| format!("Key usage '{name}' is unknown."))?) {

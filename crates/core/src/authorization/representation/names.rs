@@ -14,14 +14,14 @@ use crate::RealmView;
 
 /// The ids and names of some users and clients.
 #[derive(Clone, Debug, Default)]
-pub struct Names {
+pub struct SubjectNames {
     usernames: HashMap<UserId, String>,
     users: HashMap<String, UserId>,
     client_ids: HashMap<ClientUuid, String>,
     clients: HashMap<String, ClientUuid>,
 }
 
-impl Names {
+impl SubjectNames {
     /// Adds a user.
     pub fn add_user(&mut self, id: &UserId, username: &str) {
         self.usernames.insert(id.clone(), username.to_owned());
@@ -58,14 +58,14 @@ impl Names {
 
 /// References to users and clients. Each is an id or a name.
 #[derive(Clone, Debug, Default)]
-pub struct Mentioned {
+pub struct MentionedSubjects {
     /// The users.
     pub users: BTreeSet<String>,
     /// The clients.
     pub clients: BTreeSet<String>,
 }
 
-impl Mentioned {
+impl MentionedSubjects {
     /// Adds the references of `source`.
     #[must_use]
     pub fn and(mut self, realm: &RealmView, source: &(impl Mentions + ?Sized)) -> Self {
@@ -84,22 +84,22 @@ impl Mentioned {
 /// An input, entity or query that refers to users or clients.
 pub trait Mentions {
     /// Adds its references.
-    fn mention(&self, realm: &RealmView, into: &mut Mentioned);
+    fn mention(&self, realm: &RealmView, into: &mut MentionedSubjects);
 }
 
 /// Returns the users and clients that are needed to convert `source`.
-pub fn mentioned(realm: &RealmView, source: &(impl Mentions + ?Sized)) -> Mentioned {
-    Mentioned::default().and(realm, source)
+pub fn mentioned(realm: &RealmView, source: &(impl Mentions + ?Sized)) -> MentionedSubjects {
+    MentionedSubjects::default().and(realm, source)
 }
 
 impl<T: Mentions + ?Sized> Mentions for &T {
-    fn mention(&self, realm: &RealmView, into: &mut Mentioned) {
+    fn mention(&self, realm: &RealmView, into: &mut MentionedSubjects) {
         (**self).mention(realm, into);
     }
 }
 
 impl<T: Mentions> Mentions for [T] {
-    fn mention(&self, realm: &RealmView, into: &mut Mentioned) {
+    fn mention(&self, realm: &RealmView, into: &mut MentionedSubjects) {
         for element in self {
             element.mention(realm, into);
         }
@@ -107,13 +107,13 @@ impl<T: Mentions> Mentions for [T] {
 }
 
 impl Mentions for ResourceInput {
-    fn mention(&self, _: &RealmView, into: &mut Mentioned) {
+    fn mention(&self, _: &RealmView, into: &mut MentionedSubjects) {
         into.users.extend(self.owner.iter().flat_map(|owner| [&owner.id, &owner.name]).flatten().cloned());
     }
 }
 
 impl Mentions for PolicyInput {
-    fn mention(&self, _: &RealmView, into: &mut Mentioned) {
+    fn mention(&self, _: &RealmView, into: &mut MentionedSubjects) {
         // An unreadable `config` is reported by the conversion.
         let Ok(typed) = rule::typed_policy(self) else { return };
         into.users.extend(typed.users.iter().flat_map(|users| users.iter().cloned()));
@@ -125,27 +125,27 @@ impl Mentions for PolicyInput {
 }
 
 impl Mentions for ResourceServerInput {
-    fn mention(&self, realm: &RealmView, into: &mut Mentioned) {
+    fn mention(&self, realm: &RealmView, into: &mut MentionedSubjects) {
         self.resources.as_deref().unwrap_or_default().mention(realm, into);
         self.policies.as_deref().unwrap_or_default().mention(realm, into);
     }
 }
 
 impl Mentions for ResourceQuery {
-    fn mention(&self, _: &RealmView, into: &mut Mentioned) {
+    fn mention(&self, _: &RealmView, into: &mut MentionedSubjects) {
         into.users.extend(filled(self.owner.as_ref()).map(str::to_owned));
         into.clients.extend(filled(self.owner.as_ref()).map(str::to_owned));
     }
 }
 
 impl Mentions for Resource {
-    fn mention(&self, _: &RealmView, into: &mut Mentioned) {
+    fn mention(&self, _: &RealmView, into: &mut MentionedSubjects) {
         into.users.extend(self.owner.iter().map(ToString::to_string));
     }
 }
 
 impl Mentions for Policy {
-    fn mention(&self, realm: &RealmView, into: &mut Mentioned) {
+    fn mention(&self, realm: &RealmView, into: &mut MentionedSubjects) {
         match &self.rule {
             Rule::User { users } => into.users.extend(users.iter().map(ToString::to_string)),
             Rule::Client { clients } => into.clients.extend(clients.iter().map(ToString::to_string)),
@@ -159,7 +159,7 @@ impl Mentions for Policy {
 }
 
 impl Mentions for PolicySet {
-    fn mention(&self, realm: &RealmView, into: &mut Mentioned) {
+    fn mention(&self, realm: &RealmView, into: &mut MentionedSubjects) {
         into.clients.insert(self.server.id.to_string());
         for resource in self.resources() {
             resource.mention(realm, into);

@@ -9,7 +9,7 @@ use keyraft_realm::representation::input::{AttributesInput, List, MultiAttribute
 use serde::Serialize;
 
 use super::{
-    GroupInput, Names, OwnerInput, PolicyInput, RequirementInput, ResourceInput, ResourceServerInput,
+    GroupInput, SubjectNames, OwnerInput, PolicyInput, RequirementInput, ResourceInput, ResourceServerInput,
     ScopeInput,
     rule::{TIME_KEYS, time_fields},
 };
@@ -53,7 +53,7 @@ pub fn show_scope(scope: &Scope) -> ScopeInput {
 /// Returns the representation of a resource; with its scopes and attributes if `is_deep`.
 ///
 /// `names` has its owner, who may be the resource server's client.
-pub fn show_resource(set: &PolicySet, names: &Names, resource: &Resource, is_deep: bool) -> ResourceInput {
+pub fn show_resource(set: &PolicySet, names: &SubjectNames, resource: &Resource, is_deep: bool) -> ResourceInput {
     let (id, name) = match &resource.owner {
         Some(user) => (user.to_string(), names.username(user)),
         None => (set.server.id.to_string(), names.client_id(&set.server.id)),
@@ -81,7 +81,7 @@ pub fn show_resource(set: &PolicySet, names: &Names, resource: &Resource, is_dee
 pub fn show_policy(
     set: &PolicySet,
     realm: &RealmView,
-    names: &Names,
+    names: &SubjectNames,
     policy: &Policy,
     form: PolicyForm,
 ) -> PolicyInput {
@@ -115,7 +115,7 @@ pub fn show_policy(
 }
 
 /// Adds the resources and scopes of a policy to its representation, as `fields=*` does.
-pub fn with_targets(shown: PolicyInput, set: &PolicySet, names: &Names, policy: &Policy) -> PolicyInput {
+pub fn with_targets(shown: PolicyInput, set: &PolicySet, names: &SubjectNames, policy: &Policy) -> PolicyInput {
     let resources = policy.resources.iter().filter_map(|id| set.resource(id));
     let resources = List(resources.map(|resource| show_resource(set, names, resource, true)).collect());
     let scopes = List(policy.scopes.iter().filter_map(|id| set.scope(id)).map(show_scope).collect());
@@ -129,7 +129,7 @@ pub fn with_targets(shown: PolicyInput, set: &PolicySet, names: &Names, policy: 
 }
 
 /// Returns the typed fields of a rule, with ids or names.
-fn settings(realm: &RealmView, names: &Names, rule: &Rule, form: PolicyForm) -> PolicyInput {
+fn settings(realm: &RealmView, names: &SubjectNames, rule: &Rule, form: PolicyForm) -> PolicyInput {
     let by_name = form == PolicyForm::Export;
     let pick = |id: &str, name: &str| (if by_name { name } else { id }).to_owned();
     let requirement =
@@ -187,7 +187,7 @@ fn in_order<T>(entries: &[T], form: PolicyForm, id: fn(&T) -> &str) -> impl Iter
     entries.into_iter()
 }
 
-fn role_name(realm: &RealmView, names: &Names, id: &RoleId) -> Option<String> {
+fn role_name(realm: &RealmView, names: &SubjectNames, id: &RoleId) -> Option<String> {
     let role = realm.roles.find(id)?;
     let Some(client) = &role.client else { return Some(role.name.clone()) };
     Some(format!("{}/{}", names.client_id(client).unwrap_or(client.as_str()), role.name))

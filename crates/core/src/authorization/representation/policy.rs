@@ -1,13 +1,13 @@
 //! Converts the input of a policy or permission to its entity.
 
-use keyraft_authz::{Edit, PolicySet, evaluation};
+use keyraft_authz::{PolicySetEdit, PolicySet, evaluation};
 use keyraft_model::{
     AuthzScopeId, PolicyId, ResourceId,
     authorization::{Policy, Resource, Rule, Scope},
 };
 
 use super::{
-    Names, PolicyInput, filled, invalid,
+    SubjectNames, PolicyInput, filled, invalid,
     rule::{self, Resolver, resolve},
 };
 use crate::{Error, Field, RealmView};
@@ -34,7 +34,7 @@ pub fn find_resource<'a>(set: &'a PolicySet, id_or_name: &str) -> Option<&'a Res
 pub fn build_policy(
     set: &PolicySet,
     realm: &RealmView,
-    names: &Names,
+    names: &SubjectNames,
     input: &PolicyInput,
     stored: Option<&Policy>,
 ) -> Result<Policy, Error> {
@@ -48,9 +48,9 @@ pub fn build_policy(
 /// # Errors
 /// As [`build_policy`]; [`Error::Conflict`] if the name is taken; [`Error::Invalid`] for a cycle or an exceeded limit.
 pub fn put_policy(
-    edit: &mut Edit,
+    edit: &mut PolicySetEdit,
     realm: &RealmView,
-    names: &Names,
+    names: &SubjectNames,
     input: &PolicyInput,
 ) -> Result<PolicyId, Error> {
     let stored = input.id.as_deref().and_then(|id| edit.policy(&PolicyId::from(id)));

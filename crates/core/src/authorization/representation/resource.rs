@@ -1,20 +1,20 @@
 //! Converts the inputs of resources and scopes to their entities.
 
-use keyraft_authz::{Edit, PolicySet};
+use keyraft_authz::{PolicySetEdit, PolicySet};
 use keyraft_model::{
     AuthzScopeId, Conflict, ResourceId, UserId,
     authorization::{Resource, Scope},
 };
 use keyraft_realm::representation::input::MultiAttributesInput;
 
-use super::{Names, ResourceInput, ScopeInput, distinct, filled, invalid};
+use super::{SubjectNames, ResourceInput, ScopeInput, distinct, filled, invalid};
 use crate::{Error, Field};
 
 /// Adds a scope, or replaces the one with the input's id or, if it has none, with its name. Returns its id.
 ///
 /// # Errors
 /// [`Error::Invalid`]; [`Error::Conflict`] if another scope has the name.
-pub fn put_scope(edit: &mut Edit, input: &ScopeInput) -> Result<AuthzScopeId, Error> {
+pub fn put_scope(edit: &mut PolicySetEdit, input: &ScopeInput) -> Result<AuthzScopeId, Error> {
     let name = filled(input.name.as_ref()).ok_or_else(|| invalid("name", "A scope needs a name"))?;
     let id = filled(input.id.as_ref())
         .map(AuthzScopeId::from)
@@ -29,7 +29,7 @@ pub fn put_scope(edit: &mut Edit, input: &ScopeInput) -> Result<AuthzScopeId, Er
 ///
 /// # Errors
 /// [`Error::Conflict`] for a name (`resource`) or id (`resource id`) that is taken; [`Error::Invalid`].
-pub fn create_resource(edit: &mut Edit, names: &Names, input: &ResourceInput) -> Result<ResourceId, Error> {
+pub fn create_resource(edit: &mut PolicySetEdit, names: &SubjectNames, input: &ResourceInput) -> Result<ResourceId, Error> {
     check_uris(input)?;
     if input.owner.as_ref().is_some_and(|owner| owner.id.is_none()) {
         return Err(invalid(Field::Owner, "You must specify the resource owner."));
@@ -50,7 +50,7 @@ pub fn create_resource(edit: &mut Edit, names: &Names, input: &ResourceInput) ->
 ///
 /// # Errors
 /// [`Error::Invalid`]; [`Error::Conflict`] if the owner has another resource with the name.
-pub fn put_resource(edit: &mut Edit, names: &Names, input: &ResourceInput) -> Result<ResourceId, Error> {
+pub fn put_resource(edit: &mut PolicySetEdit, names: &SubjectNames, input: &ResourceInput) -> Result<ResourceId, Error> {
     check_uris(input)?;
     let owner = match with_id(edit, input) {
         Some(stored) => stored.owner.clone(),
@@ -64,7 +64,7 @@ fn with_id<'a>(set: &'a PolicySet, input: &ResourceInput) -> Option<&'a Resource
 }
 
 /// Resolves the owner of an input; `None` is the resource server.
-pub(super) fn owner(set: &PolicySet, names: &Names, input: &ResourceInput) -> Result<Option<UserId>, Error> {
+pub(super) fn owner(set: &PolicySet, names: &SubjectNames, input: &ResourceInput) -> Result<Option<UserId>, Error> {
     let Some(owner) = &input.owner else { return Ok(None) };
     let references = [filled(owner.id.as_ref()), filled(owner.name.as_ref())];
     if references == [None, None] || references[0] == Some(set.server.id.as_str()) {
@@ -82,7 +82,7 @@ pub(super) fn owner(set: &PolicySet, names: &Names, input: &ResourceInput) -> Re
 }
 
 pub(super) fn put_with_owner(
-    edit: &mut Edit,
+    edit: &mut PolicySetEdit,
     input: &ResourceInput,
     owner: Option<UserId>,
 ) -> Result<ResourceId, Error> {

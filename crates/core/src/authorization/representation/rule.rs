@@ -10,7 +10,7 @@ use keyraft_model::{
 use keyraft_realm::representation::input::AttributesInput;
 use serde::de::DeserializeOwned;
 
-use super::{GroupInput, Names, PolicyInput, RequirementInput, distinct, filled, invalid};
+use super::{GroupInput, SubjectNames, PolicyInput, RequirementInput, distinct, filled, invalid};
 use crate::{Error, Field, RealmView};
 
 /// The keys of `config` that every type has.
@@ -147,7 +147,7 @@ fn lacks_settings(kind: &str, input: &PolicyInput) -> bool {
 /// Resolves the names in the settings of one policy.
 pub(super) struct Resolver<'a> {
     pub(super) realm: &'a RealmView,
-    pub(super) names: &'a Names,
+    pub(super) names: &'a SubjectNames,
     /// The unknown roles and groups that were left out, each as a sentence.
     pub(super) dropped: Vec<String>,
 }

@@ -8,7 +8,7 @@ use keyraft_model::{
     authorization::{Policy, Resource, Scope},
 };
 
-use super::{Names, filled};
+use super::{SubjectNames, filled};
 
 /// The filters of a list of scopes. A blank filter is ignored, here and in the other queries.
 #[derive(Clone, Debug, Default)]
@@ -105,7 +105,7 @@ pub fn search_scopes<'a>(set: &'a PolicySet, query: &ScopeQuery) -> Vec<&'a Scop
 }
 
 /// Returns a page of resources. `names` has what the query mentions.
-pub fn search_resources<'a>(set: &'a PolicySet, names: &Names, query: &ResourceQuery) -> Vec<&'a Resource> {
+pub fn search_resources<'a>(set: &'a PolicySet, names: &SubjectNames, query: &ResourceQuery) -> Vec<&'a Resource> {
     let (id, uri) = (filled(query.id.as_ref()), filled(query.uri.as_ref()));
     let whole_name = filled(query.name.as_ref()).filter(|_| query.exact_name);
     let name = Like::new(query.name.as_ref().filter(|_| !query.exact_name));
@@ -154,7 +154,7 @@ pub fn search_policies<'a>(set: &'a PolicySet, query: &PolicyQuery) -> Option<Ve
         Some(id) => Some(set.resource(&ResourceId::from(id)).or_else(|| {
             let (name, owner) = (query.resource.clone(), query.owner.clone());
             let query = ResourceQuery { name, owner, max: Some(1), ..ResourceQuery::default() };
-            search_resources(set, &Names::default(), &query).pop()
+            search_resources(set, &SubjectNames::default(), &query).pop()
         })?),
         None => None,
     };

@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, VecDeque};
 
-use keyraft_authz::{Edit, PolicySet, evaluation};
+use keyraft_authz::{PolicySetEdit, PolicySet, evaluation};
 use keyraft_model::{
     PolicyId, UserId,
     authorization::{DecisionStrategy, Logic, Policy, Resource, ResourceServer, Rule},
@@ -10,7 +10,7 @@ use keyraft_model::{
 use keyraft_realm::representation::input::{AttributesInput, List};
 
 use super::{
-    Names, OwnerInput, PolicyForm, PolicyInput, ResourceInput, ResourceServerInput, ScopeInput, distinct,
+    SubjectNames, OwnerInput, PolicyForm, PolicyInput, ResourceInput, ResourceServerInput, ScopeInput, distinct,
     find_policy, find_resource, find_scope, invalid, policy, put_scope, resource,
     rule::{self, Resolver},
     show_policy, show_resource, show_scope, show_settings,
@@ -25,13 +25,13 @@ const UNRESOLVED: &str = "Unresolved import";
 pub enum ImportMode {
     /// It fails, as the admin API does.
     Strict,
-    /// It keeps the entity in a form that grants nothing, and reports a [`Problem`].
+    /// It keeps the entity in a form that grants nothing, and reports an [`AuthorizationImportProblem`].
     Lenient,
 }
 
 /// An entity that was not imported as it is described.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Problem {
+pub struct AuthorizationImportProblem {
     /// `resource`, `policy` or `permission`.
     pub what: &'static str,
     /// Its name.
@@ -40,14 +40,14 @@ pub struct Problem {
     pub message: String,
 }
 
-impl std::fmt::Display for Problem {
+impl std::fmt::Display for AuthorizationImportProblem {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} {:?}: {}", self.what, self.name, self.message)
     }
 }
 
 /// Returns a resource server as Keycloak exports it: with names instead of ids, and without what users manage.
-pub fn export(set: &PolicySet, realm: &RealmView, names: &Names) -> ResourceServerInput {
+pub fn export(set: &PolicySet, realm: &RealmView, names: &SubjectNames) -> ResourceServerInput {
     let resource = |resource: &Resource| {
         let shown = show_resource(set, names, resource, true);
         let name = resource.owner.as_ref().map(|id| names.username(id).unwrap_or(id.as_str()).to_owned());
@@ -78,12 +78,12 @@ pub fn export(set: &PolicySet, realm: &RealmView, names: &Names) -> ResourceServ
 /// [`Error::Invalid`] and [`Error::Conflict`]. A lenient import fails only for an entity that cannot be stored in any
 /// form, such as one without a name: leaving it out could grant access.
 pub fn import(
-    edit: &mut Edit,
+    edit: &mut PolicySetEdit,
     realm: &RealmView,
-    names: &Names,
+    names: &SubjectNames,
     input: &ResourceServerInput,
     mode: ImportMode,
-) -> Result<Vec<Problem>, Error> {
+) -> Result<Vec<AuthorizationImportProblem>, Error> {
     let server = ResourceServer {
         id: edit.server.id.clone(),
         allow_remote_resource_management: input.allow_remote_resource_management.unwrap_or(true),
@@ -156,16 +156,16 @@ fn permission_rule(input: &PolicyInput) -> Option<Rule> {
 }
 
 struct Import<'a> {
-    edit: &'a mut Edit,
+    edit: &'a mut PolicySetEdit,
     realm: &'a RealmView,
-    names: &'a Names,
+    names: &'a SubjectNames,
     mode: ImportMode,
-    problems: Vec<Problem>,
+    problems: Vec<AuthorizationImportProblem>,
 }
 
 impl Import<'_> {
     fn report(&mut self, what: &'static str, name: Option<&String>, message: String) {
-        self.problems.push(Problem { what, name: name.cloned().unwrap_or_default(), message });
+        self.problems.push(AuthorizationImportProblem { what, name: name.cloned().unwrap_or_default(), message });
     }
 
     fn resource(&mut self, input: &ResourceInput) -> Result<(), Error> {

@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, Mutex as StdMutex, PoisonError, Weak},
 };
 
-use keyraft_authz::Edit;
+use keyraft_authz::PolicySetEdit;
 use keyraft_model::{ClientUuid, RealmId};
 use quick_cache::{Weighter, sync::Cache};
 use tokio::sync::{Mutex, OwnedMutexGuard};
@@ -14,7 +14,7 @@ use super::revision::Revision;
 use crate::storage::cache::loads::Loads;
 
 /// The capacity of the cache, in entities.
-const CAPACITY: u64 = 2 * Edit::MAX_ENTITIES as u64;
+const CAPACITY: u64 = 2 * PolicySetEdit::MAX_ENTITIES as u64;
 
 /// A realm and one of its clients.
 pub(super) type Key = (RealmId, ClientUuid);

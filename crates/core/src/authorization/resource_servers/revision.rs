@@ -2,36 +2,36 @@
 
 use std::sync::Arc;
 
-use keyraft_authz::{Edit, PolicySet};
+use keyraft_authz::{PolicySetEdit, PolicySet};
 use keyraft_model::{ClientUuid, RealmId};
 use keyraft_store::{
     Error, Tx, Versioned,
     resource_servers::{
-        self as rows, Head,
-        cleanups::{self, Deleted},
+        self as rows, ResourceServerHead,
+        cleanups::{self, DeletedEntity},
         entities,
     },
 };
 
 /// A resource server at one revision.
 pub(super) struct Revision {
-    pub(super) head: Head,
+    pub(super) head: ResourceServerHead,
     /// Its contents, after the cleanups.
     pub(super) set: Arc<PolicySet>,
     /// Its rows.
     stored: PolicySet,
     /// The deletions that its rows do not reflect yet.
-    pub(super) cleanups: Vec<Deleted>,
+    pub(super) cleanups: Vec<DeletedEntity>,
 }
 
 impl Revision {
-    pub(super) fn new(head: Head, stored: PolicySet, cleanups: Vec<Deleted>) -> Self {
+    pub(super) fn new(head: ResourceServerHead, stored: PolicySet, cleanups: Vec<DeletedEntity>) -> Self {
         let set = Arc::new(cleaned(&stored, &cleanups).finish().0);
         Self { head, set, stored, cleanups }
     }
 
     /// Begins an edit of the rows that includes the cleanups.
-    pub(super) fn edit(&self) -> Edit {
+    pub(super) fn edit(&self) -> PolicySetEdit {
         cleaned(&self.stored, &self.cleanups)
     }
 
@@ -59,13 +59,13 @@ impl Revision {
     }
 }
 
-fn cleaned(stored: &PolicySet, cleanups: &[Deleted]) -> Edit {
-    let mut edit = Edit::of(stored);
+fn cleaned(stored: &PolicySet, cleanups: &[DeletedEntity]) -> PolicySetEdit {
+    let mut edit = PolicySetEdit::of(stored);
     for deleted in cleanups {
         match deleted {
-            Deleted::User(id) => edit.forget_user(id),
-            Deleted::Client(id) => edit.forget_client(id),
-            Deleted::ClientScope(id) => edit.forget_client_scope(id),
+            DeletedEntity::User(id) => edit.forget_user(id),
+            DeletedEntity::Client(id) => edit.forget_client(id),
+            DeletedEntity::ClientScope(id) => edit.forget_client_scope(id),
         }
     }
     edit

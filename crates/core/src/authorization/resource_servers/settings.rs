@@ -6,11 +6,11 @@
 use std::borrow::Cow;
 
 use futures::future::BoxFuture;
-use keyraft_authz::{Edit, PolicySet};
+use keyraft_authz::{PolicySetEdit, PolicySet};
 use keyraft_model::{
     Client, ClientUuid, EntityKind, RealmId, UserId,
-    authorization::{Entity, ResourceServer},
-    script::Catalog,
+    authorization::{AuthorizationEntity, ResourceServer},
+    script::ScriptCatalog,
     text,
 };
 use keyraft_realm::{
@@ -20,7 +20,7 @@ use keyraft_realm::{
 use keyraft_store::{
     Db, Error as StoreError, Isolation, Tx, clients,
     realm_parts::{self, RealmParts},
-    resource_servers::{self as rows, FIRST_REV, Head},
+    resource_servers::{self as rows, FIRST_REV, ResourceServerHead},
     users,
 };
 use serde::Deserialize as _;
@@ -29,7 +29,7 @@ use serde_json::Value;
 use super::revision::Revision;
 use crate::{
     Error, RealmView,
-    authorization::representation::{self, ImportMode, Mentioned, Names, ResourceServerInput, mentioned},
+    authorization::representation::{self, ImportMode, MentionedSubjects, SubjectNames, ResourceServerInput, mentioned},
     storage::read::is_unstorable,
 };
 
@@ -62,7 +62,7 @@ fn parse(json: &Value) -> Result<ResourceServerInput, Error> {
 /// The result of a conversion.
 struct Conversion {
     server: ResourceServer,
-    entities: Vec<Entity>,
+    entities: Vec<AuthorizationEntity>,
     /// What was not converted as it is described, as sentences.
     problems: Vec<String>,
     is_converted: bool,
@@ -93,11 +93,11 @@ impl Conversion {
     fn with_names(
         realm: &RealmView,
         client: &ClientUuid,
-        names: &Names,
+        names: &SubjectNames,
         input: &ResourceServerInput,
         mode: ImportMode,
     ) -> Result<Self, Error> {
-        let mut edit = Edit::of(&PolicySet::new(Self::empty(client).server));
+        let mut edit = PolicySetEdit::of(&PolicySet::new(Self::empty(client).server));
         let problems = representation::import(&mut edit, realm, names, input, mode)?;
         let (set, changes) = edit.finish();
         let problems = problems.iter().map(ToString::to_string).collect();
@@ -127,7 +127,7 @@ impl Conversion {
 
     async fn store(&self, tx: &Tx, realm: &RealmId) -> Result<(), StoreError> {
         let (server, epoch) = (self.server.clone(), keyraft_crypto::random::uuid());
-        let head = Head { server, epoch, rev: FIRST_REV, is_converted: self.is_converted };
+        let head = ResourceServerHead { server, epoch, rev: FIRST_REV, is_converted: self.is_converted };
         rows::replace(tx, realm, &head, &self.entities).await
     }
 }
@@ -188,7 +188,7 @@ pub(super) async fn drop_json(tx: &Tx, realm: &RealmId, client: &ClientUuid) -> 
 }
 
 /// Returns the realm with what the transaction has written.
-async fn view_in(tx: &Tx, realm: &RealmId, scripts: Catalog) -> Result<RealmView, Error> {
+async fn view_in(tx: &Tx, realm: &RealmId, scripts: ScriptCatalog) -> Result<RealmView, Error> {
     let mut view =
         RealmView::of(realm_parts::load(tx, realm).await?.ok_or(Error::NotFound(EntityKind::Realm))?);
     view.scripts = scripts;
@@ -196,8 +196,8 @@ async fn view_in(tx: &Tx, realm: &RealmId, scripts: Catalog) -> Result<RealmView
 }
 
 /// Looks up the mentioned users and clients, including those that the transaction has written.
-async fn names_in(tx: &Tx, realm: &RealmId, mut mentioned: Mentioned) -> Result<Names, StoreError> {
-    let mut names = Names::default();
+async fn names_in(tx: &Tx, realm: &RealmId, mut mentioned: MentionedSubjects) -> Result<SubjectNames, StoreError> {
+    let mut names = SubjectNames::default();
     mentioned.users.retain(|user| !is_unstorable(user));
     mentioned.clients.retain(|client| !is_unstorable(client));
     for user in mentioned.users {
@@ -227,7 +227,7 @@ pub fn install_imported<'a>(
     tx: &'a Tx,
     realm: &'a RealmId,
     imported: &'a [ClientData],
-    scripts: Catalog,
+    scripts: ScriptCatalog,
 ) -> BoxFuture<'a, Result<Vec<String>, Error>> {
     Box::pin(async move {
         let mut lines = Vec::new();
@@ -256,7 +256,7 @@ pub fn install_imported<'a>(
 
 /// Returns the lines of [`install_imported`] without a database. Every user that a policy names is taken to exist.
 pub fn preview_imported(realm: &RealmView, imported: &[ClientData]) -> Result<Vec<String>, Error> {
-    let (mut names, mut lines) = (Names::default(), Vec::new());
+    let (mut names, mut lines) = (SubjectNames::default(), Vec::new());
     for ClientData { client, .. } in imported {
         names.add_client(&client.id, &client.client_id);
     }

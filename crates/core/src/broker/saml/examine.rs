@@ -3,17 +3,17 @@
 use keyraft_crypto::encoding;
 use keyraft_federation::{
     identity::BrokeredIdentity,
-    saml::{Check, Expected, Refusal, Response, Settings, is_saml},
+    saml::{SamlCheck, ResponseExpectations, FailedSamlCheck, ProviderResponse, SamlProviderSettings, is_saml},
 };
 use keyraft_model::EntityKind;
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
-use keyraft_wire::saml::binding::Received;
+use keyraft_wire::saml::binding::ReceivedMessage;
 use url::form_urlencoded;
 
 use super::response::mapped_identity;
 use crate::{
     Core, Error, RealmView,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
 
 /// The result of [`Core::examine_saml_response`].
@@ -24,7 +24,7 @@ pub struct Examination {
     /// The indented XML of the assertion, if its signatures hold and it can be decrypted.
     pub assertion_xml: Option<String>,
     /// The failed checks. A login reports the first. After a failed signature, no further check runs.
-    pub refusals: Vec<Refusal>,
+    pub refusals: Vec<FailedSamlCheck>,
     /// The user whom the assertion names, after the mappers that change the id, the names or the email address.
     pub identity: Option<BrokeredIdentity>,
 }
@@ -49,7 +49,7 @@ impl Core {
         pasted: &str,
     ) -> Result<Examination, Error> {
         // The result shows decrypted assertions, so viewing providers is not enough.
-        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        actor.require(view, Permission::ManageIdentityProviders, AdminResource::Realm)?;
         let provider = view.identity_provider(alias).ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
         if !is_saml(&provider) {
             return Err(invalid("providerId", "This is not a SAML provider"));
@@ -58,7 +58,7 @@ impl Core {
             Ok(received) => received,
             Err(refusal) => return Ok(Examination { refusals: vec![refusal], ..Examination::default() }),
         };
-        let (settings, xml) = (Settings(&provider), Some(received.document.to_indented_xml()));
+        let (settings, xml) = (SamlProviderSettings(&provider), Some(received.document.to_indented_xml()));
         let (response, opened) = match Box::pin(self.open_saml_response(view, settings, &received)).await {
             Ok(opened) => opened,
             Err(refusal) => {
@@ -67,7 +67,7 @@ impl Core {
         };
         let (endpoint, request_id) = presumed_arrival(&response, endpoint);
         let (entity_id, now) = (&settings.entity_id(issuer), self.cluster.local_view().now());
-        let mut refusals = response.refusals(settings, Expected { entity_id, endpoint, request_id, now });
+        let mut refusals = response.refusals(settings, ResponseExpectations { entity_id, endpoint, request_id, now });
         let identity = response.assertion.as_ref().and_then(|assertion| {
             mapped_identity(view, &provider, assertion).map_err(|refusal| refusals.push(refusal)).ok()
         });
@@ -77,7 +77,7 @@ impl Core {
 }
 
 /// Returns the URL at which a response would arrive, and the request that the browser would have made.
-fn presumed_arrival<'a>(response: &'a Response, endpoint: &'a str) -> (&'a str, Option<&'a str>) {
+fn presumed_arrival<'a>(response: &'a ProviderResponse, endpoint: &'a str) -> (&'a str, Option<&'a str>) {
     let is_for_client =
         |url: &&str| url.strip_prefix(endpoint).is_some_and(|rest| rest.starts_with("/clients/"));
     match response.envelope.header.destination.as_deref().filter(is_for_client) {
@@ -86,17 +86,17 @@ fn presumed_arrival<'a>(response: &'a Response, endpoint: &'a str) -> (&'a str, 
     }
 }
 
-fn decode(pasted: &str) -> Result<Received, Refusal> {
-    let posted = |base64: &str| Received::from_form([("SAMLResponse", base64)]);
+fn decode(pasted: &str) -> Result<ReceivedMessage, FailedSamlCheck> {
+    let posted = |base64: &str| ReceivedMessage::from_form([("SAMLResponse", base64)]);
     let received = if pasted.starts_with('<') {
         posted(&encoding::base64(pasted.as_bytes()))
     } else if pasted.contains("SAMLResponse=") {
         let query = pasted.split_once('?').map_or(pasted, |(_, query)| query);
         let mut pairs = form_urlencoded::parse(query.as_bytes());
         let field = pairs.find(|(name, _)| name == "SAMLResponse").unwrap_or_default().1;
-        posted(&field).or_else(|_| Received::from_query(query))
+        posted(&field).or_else(|_| ReceivedMessage::from_query(query))
     } else {
         posted(pasted)
     };
-    received?.ok_or_else(|| Check::Document.failed("the text holds no SAML response"))
+    received?.ok_or_else(|| SamlCheck::Document.failed("the text holds no SAML response"))
 }

@@ -3,17 +3,17 @@
 use keyraft_crypto::encoding;
 use keyraft_federation::{
     identity::BrokeredIdentity,
-    saml::{Check, Expected, Refusal, Response, Settings, identity_of, tokens_of, validity},
+    saml::{SamlCheck, ResponseExpectations, FailedSamlCheck, ProviderResponse, SamlProviderSettings, identity_of, tokens_of, validity},
 };
 use keyraft_model::{IdentityProvider, text};
 use keyraft_wire::saml::{
-    Document, Error as SamlError, Trusted,
+    SamlDocument, Error as SamlError, TrustedElement,
     artifact::Artifact,
     assertion::Assertion,
-    binding::{Binding, Received},
-    message::{ArtifactResolve, Header, ResponseKind, Status, StatusResponse},
-    open::{self, Opened, Protection},
-    signature::Certificate,
+    binding::{Binding, ReceivedMessage},
+    message::{ArtifactResolve, MessageHeader, ResponseKind, SamlStatus, StatusResponse},
+    open::{self, OpenedResponse, RequiredProtection},
+    signature::PeerCertificate,
     soap,
     xml::SAMLP,
 };
@@ -23,22 +23,22 @@ use crate::{Core, Error, RealmView, auth::cut_off, broker::mappers};
 
 /// A provider's answer as the browser brings it.
 #[derive(Clone, Copy, Debug)]
-pub enum Answer<'a> {
+pub enum SamlAnswer<'a> {
     /// A `Response`, with the `SAMLResponse` parameter that it was decoded from.
-    Response(&'a Received, &'a str),
+    Response(&'a ReceivedMessage, &'a str),
     /// The `SAMLart` parameter.
     Artifact(&'a str),
 }
 
 /// The result of a provider's answer.
 #[derive(Debug)]
-pub enum Verdict {
+pub enum SamlVerdict {
     /// The assertion is valid, and is now used up.
     Accepted(Box<BrokeredIdentity>),
     /// The provider has not authenticated the user. The refusal describes the status.
-    Declined(Status, Refusal),
+    Declined(SamlStatus, FailedSamlCheck),
     /// A check failed.
-    Refused(Refusal),
+    Refused(FailedSamlCheck),
 }
 
 impl Core {
@@ -50,26 +50,26 @@ impl Core {
         &self,
         realm: &RealmView,
         provider: &IdentityProvider,
-        answer: Answer<'_>,
-        expected: Expected<'_>,
-    ) -> Result<Verdict, Error> {
-        let settings = Settings(provider);
+        answer: SamlAnswer<'_>,
+        expected: ResponseExpectations<'_>,
+    ) -> Result<SamlVerdict, Error> {
+        let settings = SamlProviderSettings(provider);
         let (response, encoded) = match Box::pin(self.read_answer(realm, settings, answer, expected)).await {
             Ok(read) => read,
-            Err(refusal) => return Ok(Verdict::Refused(refusal)),
+            Err(refusal) => return Ok(SamlVerdict::Refused(refusal)),
         };
         let assertion = match (response.refusals(settings, expected).into_iter().next(), response.assertion) {
             (None, Some(assertion)) => assertion,
-            (Some(refusal), _) if refusal.check != Check::Status => return Ok(Verdict::Refused(refusal)),
+            (Some(refusal), _) if refusal.check != SamlCheck::Status => return Ok(SamlVerdict::Refused(refusal)),
             (refusal, _) => {
                 let refusal =
-                    refusal.unwrap_or_else(|| Check::Status.failed("the response has no assertion"));
-                return Ok(Verdict::Declined(response.envelope.status, refusal));
+                    refusal.unwrap_or_else(|| SamlCheck::Status.failed("the response has no assertion"));
+                return Ok(SamlVerdict::Declined(response.envelope.status, refusal));
             }
         };
         let mut identity = match mapped_identity(realm, provider, &assertion) {
             Ok(identity) => identity,
-            Err(refusal) => return Ok(Verdict::Refused(refusal)),
+            Err(refusal) => return Ok(SamlVerdict::Refused(refusal)),
         };
         mappers::drop_unread_attributes(&realm.settings, provider, &mut identity.claims);
         if provider.store_token == Some(true) {
@@ -81,24 +81,24 @@ impl Core {
                 .take_saml_id(&realm.id, &provider.alias, &assertion.id, validity(settings, &assertion))
                 .await?
         {
-            return Ok(Verdict::Refused(Check::Replay.failed("the assertion has already been used")));
+            return Ok(SamlVerdict::Refused(SamlCheck::Replay.failed("the assertion has already been used")));
         }
-        Ok(Verdict::Accepted(Box::new(identity)))
+        Ok(SamlVerdict::Accepted(Box::new(identity)))
     }
 
     /// Returns the verified response, and its form as a stored token.
     async fn read_answer(
         &self,
         realm: &RealmView,
-        settings: Settings<'_>,
-        answer: Answer<'_>,
-        expected: Expected<'_>,
-    ) -> Result<(Response, String), Refusal> {
+        settings: SamlProviderSettings<'_>,
+        answer: SamlAnswer<'_>,
+        expected: ResponseExpectations<'_>,
+    ) -> Result<(ProviderResponse, String), FailedSamlCheck> {
         match answer {
-            Answer::Response(received, encoded) => {
+            SamlAnswer::Response(received, encoded) => {
                 Ok((self.open_saml_response(realm, settings, received).await?.0, encoded.to_owned()))
             }
-            Answer::Artifact(artifact) => self.resolve_artifact(realm, settings, artifact, expected).await,
+            SamlAnswer::Artifact(artifact) => self.resolve_artifact(realm, settings, artifact, expected).await,
         }
     }
 
@@ -106,48 +106,48 @@ impl Core {
     pub(super) async fn open_saml_response(
         &self,
         realm: &RealmView,
-        settings: Settings<'_>,
-        received: &Received,
-    ) -> Result<(Response, Opened), Refusal> {
+        settings: SamlProviderSettings<'_>,
+        received: &ReceivedMessage,
+    ) -> Result<(ProviderResponse, OpenedResponse), FailedSamlCheck> {
         let document = &received.document;
         if !document.is(SAMLP, "Response") {
-            return Err(Check::Document.failed("the message is no Response"));
+            return Err(SamlCheck::Document.failed("the message is no Response"));
         }
-        let verify = |certificates: Option<&[Certificate]>| {
+        let verify = |certificates: Option<&[PeerCertificate]>| {
             let of_query = certificates.filter(|_| received.binding == Binding::Redirect);
             let signed = of_query.map(|certificates| received.verify(certificates)).transpose()?;
             open(realm, settings, document, signed, certificates)
         };
         let opened = self.with_provider_certificates(realm, settings, verify).await?;
         let shows_signature = received.has_query_signature() || has_signature(document);
-        Ok((Response::read(&opened, &decryption_keys(realm, settings), shows_signature)?, opened))
+        Ok((ProviderResponse::read(&opened, &decryption_keys(realm, settings), shows_signature)?, opened))
     }
 
     /// Fetches the response that an artifact stands for (SAML Bindings, section 3.6).
     async fn resolve_artifact(
         &self,
         realm: &RealmView,
-        settings: Settings<'_>,
+        settings: SamlProviderSettings<'_>,
         artifact: &str,
-        expected: Expected<'_>,
-    ) -> Result<(Response, String), Refusal> {
+        expected: ResponseExpectations<'_>,
+    ) -> Result<(ProviderResponse, String), FailedSamlCheck> {
         Artifact::parse(artifact)?;
         let url = settings.artifact_url();
         let url =
-            url.ok_or_else(|| Check::Document.failed("the provider has no artifactResolutionServiceUrl"))?;
-        let header = Header::new(expected.entity_id, Some(url), expected.now);
+            url.ok_or_else(|| SamlCheck::Document.failed("the provider has no artifactResolutionServiceUrl"))?;
+        let header = MessageHeader::new(expected.entity_id, Some(url), expected.now);
         let request = ArtifactResolve { header, artifact: artifact.to_owned() };
         let message = signer(realm, settings).and_then(|signer| match signer {
             Some(signer) => signer.sign(request.to_element()),
             None => Ok(request.to_element()),
         });
-        let message = message.map_err(|error| Check::Settings.failed(error.to_string()))?;
+        let message = message.map_err(|error| SamlCheck::Settings.failed(error.to_string()))?;
         let body = Box::pin(self.saml_soap_call(url, soap::envelope(message))).await;
         let body =
-            body.map_err(|error| Check::Connection.failed(format!("artifact resolution failed: {error}")))?;
+            body.map_err(|error| SamlCheck::Connection.failed(format!("artifact resolution failed: {error}")))?;
         let outer = soap::open(&body)?;
         let inner = only(outer.children(), |child| child.is(SAMLP, "Response"))?;
-        let verify = |certificates: Option<&[Certificate]>| {
+        let verify = |certificates: Option<&[PeerCertificate]>| {
             let verified = certificates.filter(|_| outer.has_signature()).map(|keys| outer.verify(keys));
             let trusted = verified.transpose()?.unwrap_or_else(|| outer.accept_unsigned());
             let envelope = StatusResponse::read(&trusted, ResponseKind::Artifact)?;
@@ -157,11 +157,11 @@ impl Core {
                 ));
             }
             let content = only(trusted.children(), |child| child.element().is(SAMLP, "Response"))?;
-            open(realm, settings, &inner, Some(content).filter(Trusted::is_signed), certificates)
+            open(realm, settings, &inner, Some(content).filter(TrustedElement::is_signed), certificates)
         };
         let opened = self.with_provider_certificates(realm, settings, verify).await?;
         let shows_signature = outer.has_signature() || has_signature(&inner);
-        let response = Response::read(&opened, &decryption_keys(realm, settings), shows_signature)?;
+        let response = ProviderResponse::read(&opened, &decryption_keys(realm, settings), shows_signature)?;
         Ok((response, encoding::base64(inner.accept_unsigned().element().to_xml().as_bytes())))
     }
 }
@@ -171,10 +171,10 @@ pub(super) fn mapped_identity(
     realm: &RealmView,
     provider: &IdentityProvider,
     assertion: &Assertion,
-) -> Result<BrokeredIdentity, Refusal> {
-    let settings = Settings(provider);
+) -> Result<BrokeredIdentity, FailedSamlCheck> {
+    let settings = SamlProviderSettings(provider);
     let mapped = mappers::preprocess(&realm.settings, provider, identity_of(settings, assertion)?);
-    let mut identity = mapped.map_err(|reason| Check::Settings.failed(reason))?;
+    let mut identity = mapped.map_err(|reason| SamlCheck::Settings.failed(reason))?;
     if !settings.keeps_username_case() {
         identity.username = text::lower(&identity.username);
     }
@@ -183,12 +183,12 @@ pub(super) fn mapped_identity(
 
 fn open(
     realm: &RealmView,
-    settings: Settings<'_>,
-    document: &Document,
-    signed: Option<Trusted>,
-    certificates: Option<&[Certificate]>,
-) -> Result<Opened, SamlError> {
-    let protection = Protection {
+    settings: SamlProviderSettings<'_>,
+    document: &SamlDocument,
+    signed: Option<TrustedElement>,
+    certificates: Option<&[PeerCertificate]>,
+) -> Result<OpenedResponse, SamlError> {
+    let protection = RequiredProtection {
         certificates,
         needs_signed_assertion: settings.wants_signed_assertions(),
         needs_encrypted_assertion: settings.wants_encrypted_assertions(),
@@ -202,8 +202,8 @@ fn open(
 }
 
 /// Whether a response or its plain assertion has a signature.
-fn has_signature(response: &Document) -> bool {
-    response.has_signature() || response.children().iter().any(Document::has_signature)
+fn has_signature(response: &SamlDocument) -> bool {
+    response.has_signature() || response.children().iter().any(SamlDocument::has_signature)
 }
 
 fn only<T>(mut children: Vec<T>, is_response: impl Fn(&T) -> bool) -> Result<T, SamlError> {

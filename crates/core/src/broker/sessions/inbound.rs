@@ -2,12 +2,12 @@
 
 use keyraft_cluster::{
     command::{OnceKey, OnceKind},
-    session::{Kind, UserSession},
+    session::{SessionKind, UserSession},
 };
 use keyraft_crypto::{digest, jose};
 use keyraft_federation::upstream::{LogoutToken, UpstreamError};
 use keyraft_model::{DurationMs, IdentityProvider, setting::broker_config};
-use keyraft_store::broker_sessions::{self, Selector};
+use keyraft_store::broker_sessions::{self, BrokerSessionSelector};
 use serde_json::Value;
 
 use super::BOTH_KINDS;
@@ -103,12 +103,12 @@ impl Core {
         realm: &RealmView,
         alias: &str,
         token: &LogoutToken,
-    ) -> Result<Vec<(String, Kind)>, Error> {
+    ) -> Result<Vec<(String, SessionKind)>, Error> {
         let selector = match &token.session_id {
-            Some(sid) => Selector::Session(sid),
-            None => Selector::Subject(token.subject.as_deref().unwrap_or_default()),
+            Some(sid) => BrokerSessionSelector::Session(sid),
+            None => BrokerSessionSelector::Subject(token.subject.as_deref().unwrap_or_default()),
         };
-        let kinds: &[Kind] = if token.revokes_offline { &BOTH_KINDS } else { &[Kind::Online] };
+        let kinds: &[SessionKind] = if token.revokes_offline { &BOTH_KINDS } else { &[SessionKind::Online] };
         self.sessions_selected(realm, alias, selector, kinds).await
     }
 
@@ -117,9 +117,9 @@ impl Core {
         &self,
         realm: &RealmView,
         alias: &str,
-        selector: Selector<'_>,
-        kinds: &[Kind],
-    ) -> Result<Vec<(String, Kind)>, Error> {
+        selector: BrokerSessionSelector<'_>,
+        kinds: &[SessionKind],
+    ) -> Result<Vec<(String, SessionKind)>, Error> {
         let (mut named, mut after) = (Vec::new(), String::new());
         loop {
             let mut keys = broker_sessions::named(&self.store, &realm.id, alias, selector, &after).await?;

@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, time::Duration};
 use futures::StreamExt as _;
 use keyraft_cluster::session::UserSession;
 use keyraft_federation::{
-    saml::{Settings, is_saml},
+    saml::{SamlProviderSettings, is_saml},
     upstream::{LogoutRequest, logout_url},
 };
 use keyraft_model::{HasSettings as _, IdentityProvider, setting::broker_config};
@@ -131,7 +131,7 @@ impl Core {
 fn provider_of(realm: &RealmView, session: &UserSession) -> Option<IdentityProvider> {
     let provider = realm.identity_provider(session.notes.get(PROVIDER_NOTE)?)?;
     let url = if is_saml(&provider) {
-        Settings(&provider).logout_url()
+        SamlProviderSettings(&provider).logout_url()
     } else {
         provider.config(broker_config::LOGOUT_URL.key)
     };

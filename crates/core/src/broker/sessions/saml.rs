@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use keyraft_cluster::session::{Kind, UserSession};
-use keyraft_federation::saml::{NAME_ID_NOTE, SESSION_INDEX_NOTE, Settings, name_id_from_note};
+use keyraft_cluster::session::{SessionKind, UserSession};
+use keyraft_federation::saml::{NAME_ID_NOTE, SESSION_INDEX_NOTE, SamlProviderSettings, name_id_from_note};
 use keyraft_model::IdentityProvider;
-use keyraft_store::broker_sessions::Selector;
+use keyraft_store::broker_sessions::BrokerSessionSelector;
 use keyraft_wire::saml::{
     Error as SamlError,
     assertion::NameId,
-    binding::{Outgoing, Parameter},
-    message::{Header, LogoutRequest},
+    binding::{OutgoingMessage, MessageParameter},
+    message::{MessageHeader, LogoutRequest},
 };
 use serde::{Deserialize, Serialize};
 
@@ -43,7 +43,7 @@ impl SamlSession {
     }
 
     /// Returns the request that ends this session.
-    pub fn logout_request(&self, header: Header) -> LogoutRequest {
+    pub fn logout_request(&self, header: MessageHeader) -> LogoutRequest {
         LogoutRequest {
             not_on_or_after: None,
             header,
@@ -69,13 +69,13 @@ impl Core {
         let name = request.name_id.value.as_str();
         let mut named = Vec::new();
         if request.session_indexes.is_empty() {
-            named = self.sessions_selected(realm, alias, Selector::Subject(name), &[Kind::Online]).await?;
+            named = self.sessions_selected(realm, alias, BrokerSessionSelector::Subject(name), &[SessionKind::Online]).await?;
         }
         for index in &request.session_indexes {
             // The rows of sessions without an index hold an empty string.
             if !index.is_empty() {
-                let selector = Selector::Session(index);
-                named.extend(self.sessions_selected(realm, alias, selector, &[Kind::Online]).await?);
+                let selector = BrokerSessionSelector::Session(index);
+                named.extend(self.sessions_selected(realm, alias, selector, &[SessionKind::Online]).await?);
             }
         }
         named.sort();
@@ -103,11 +103,11 @@ impl Core {
         provider: &IdentityProvider,
         session: &UserSession,
     ) -> Result<(), Error> {
-        let settings = Settings(provider);
+        let settings = SamlProviderSettings(provider);
         let (Some(url), Some(upstream)) = (settings.logout_url(), SamlSession::of(session)) else {
             return Ok(());
         };
-        let header = Header::new(&settings.entity_id(issuer), Some(url), self.sessions.view().await?.now());
+        let header = MessageHeader::new(&settings.entity_id(issuer), Some(url), self.sessions.view().await?.now());
         let fields = form(realm, settings, &upstream.logout_request(header))
             .map_err(|error| Error::Internal(error.to_string()))?;
         let fields: Vec<_> = fields.iter().map(|(name, value)| (*name, value.as_str())).collect();
@@ -120,13 +120,13 @@ impl Core {
 
 fn form(
     realm: &RealmView,
-    settings: Settings<'_>,
+    settings: SamlProviderSettings<'_>,
     request: &LogoutRequest,
 ) -> Result<Vec<(&'static str, String)>, SamlError> {
     let signer = signer(realm, settings)?;
     let relay_state = Some(request.header.id.as_str());
-    Outgoing {
-        parameter: Parameter::Request,
+    OutgoingMessage {
+        parameter: MessageParameter::Request,
         message: request.to_element(),
         relay_state,
         signer: signer.as_ref(),

@@ -10,14 +10,14 @@ use serde_json::{Value, json};
 const PURPOSE: &str = "broker token";
 
 /// The key of stored tokens.
-pub enum Row {
+pub enum StoredTokensKey {
     /// They live as long as a federated identity.
-    Link(broker_tokens::Link),
+    Link(broker_tokens::BrokerLink),
     /// They live as long as a session.
-    Session(broker_sessions::Key),
+    Session(broker_sessions::BrokerSessionKey),
 }
 
-impl Row {
+impl StoredTokensKey {
     pub(super) async fn find(&self, store: &Db) -> Result<Option<String>, Error> {
         match self {
             Self::Link(link) => broker_tokens::find(store, link).await,

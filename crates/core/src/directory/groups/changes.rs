@@ -12,7 +12,7 @@ use keyraft_realm::{federation::link, representation::merge::invalid};
 use super::{
     hardcoded_groups,
     mapper::{
-        GROUP_MAPPER, GroupSettings, HARDCODED_GROUP, HARDCODED_ROLE, Mapper, Mode, ROLE_MAPPER, Target,
+        GROUP_MAPPER, GroupSettings, HARDCODED_GROUP, HARDCODED_ROLE, MembershipMapper, Mode, ROLE_MAPPER, Target,
     },
     origins::Origins,
     tree::{self, DirectoryGroup},
@@ -25,7 +25,7 @@ use crate::{
 
 /// A change of one membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Edit {
+pub enum MembershipEdit {
     /// The user becomes a member.
     Add,
     /// The membership ends.
@@ -54,7 +54,7 @@ struct Linked<'a> {
     user: &'a User,
     provider: Arc<LdapProvider>,
     /// The provider's mappers of groups and roles.
-    mappers: Vec<Mapper>,
+    mappers: Vec<MembershipMapper>,
 }
 
 impl Linked<'_> {
@@ -63,13 +63,13 @@ impl Linked<'_> {
         self.provider.users.by_id(id).await?.ok_or(Error::NotFound(EntityKind::User))
     }
 
-    async fn member_value(&self, mapper: &Mapper) -> Result<String, Error> {
+    async fn member_value(&self, mapper: &MembershipMapper) -> Result<String, Error> {
         let value = mapper.member_value(&self.entry().await?);
         value.ok_or_else(|| refused("The user's entry lacks the membership user LDAP attribute"))
     }
 
     /// Refuses to end a membership that one of these `READ_ONLY` mappers gives. `kind` is `group` or `role`.
-    async fn require_removable(&self, mappers: &[&Mapper], kind: &str, name: &str) -> Result<(), Error> {
+    async fn require_removable(&self, mappers: &[&MembershipMapper], kind: &str, name: &str) -> Result<(), Error> {
         for mapper in mappers.iter().filter(|mapper| mapper.mode == Mode::ReadOnly) {
             let found = mapper.memberships(self.provider.users.directory(), &[self.entry().await?]).await?;
             if found.groups.iter().any(|group| group.name == name) {
@@ -82,7 +82,7 @@ impl Linked<'_> {
     }
 
     /// Removes the user from the entries of that name of the `LDAP_ONLY` mappers among these.
-    async fn remove(&self, mappers: &[&Mapper], name: &str) -> Result<(), Error> {
+    async fn remove(&self, mappers: &[&MembershipMapper], name: &str) -> Result<(), Error> {
         let directory = self.provider.users.directory();
         for mapper in mappers.iter().filter(|mapper| mapper.mode == Mode::LdapOnly) {
             let member = self.member_value(mapper).await?;
@@ -96,9 +96,9 @@ impl Linked<'_> {
     /// Chooses among the `LDAP_ONLY` mappers the one that has an entry of that name, or else the first.
     async fn writer<'m>(
         &self,
-        mappers: &[&'m Mapper],
+        mappers: &[&'m MembershipMapper],
         name: &str,
-    ) -> Result<Option<(&'m Mapper, Option<DirectoryGroup>)>, Error> {
+    ) -> Result<Option<(&'m MembershipMapper, Option<DirectoryGroup>)>, Error> {
         let mut first = None;
         for mapper in mappers.iter().copied().filter(|mapper| mapper.mode == Mode::LdapOnly) {
             let mut found = mapper.named(self.provider.users.directory(), name).await?;
@@ -126,7 +126,7 @@ impl Core {
         let has_entry = user.attribute("LDAP_ID").is_some();
         let Some(id) = link(user).filter(|id| has_entry && has_mappers(id)) else { return Ok(None) };
         let Some(provider) = self.ldap_provider(realm, &id.into())? else { return Ok(None) };
-        Ok(Some(Linked { user, mappers: Mapper::all(&provider)?, provider }))
+        Ok(Some(Linked { user, mappers: MembershipMapper::all(&provider)?, provider }))
     }
 
     /// Prepares that a user joins or leaves a group.
@@ -139,7 +139,7 @@ impl Core {
         realm: &RealmView,
         record: &UserRecord,
         group: &Group,
-        edit: Edit,
+        edit: MembershipEdit,
     ) -> Result<(), Error> {
         let Some(linked) = self.linked(realm, &record.user)? else { return Ok(()) };
         let line = realm.groups.with_ancestors(&group.id);
@@ -153,11 +153,11 @@ impl Core {
             let named = tree::by_name(&realm.groups, base, settings.is_tree)
                 .remove(group.name.as_str())
                 .unwrap_or_default();
-            let is_held = edit == Edit::Remove && record.groups.contains(&group.id);
+            let is_held = edit == MembershipEdit::Remove && record.groups.contains(&group.id);
             if named.iter().any(|named| named.id == group.id) && (named.len() == 1 || is_held) {
                 let depth = line.iter().take_while(|above| Some(&above.id) != base).count();
                 mappers.push((depth, mapper));
-            } else if edit == Edit::Add && mapper.mode == Mode::LdapOnly {
+            } else if edit == MembershipEdit::Add && mapper.mode == Mode::LdapOnly {
                 // Prevents privilege escalation: the entry of that name would be read back as another group.
                 return Err(refused(format!(
                     "The LDAP group mapper cannot tell this group by its name {}",
@@ -169,8 +169,8 @@ impl Core {
         mappers.sort_by_key(|(depth, _)| *depth);
         let depth =
             mappers.iter().find(|(_, mapper)| mapper.mode == Mode::LdapOnly).map_or(0, |(depth, _)| *depth);
-        let mappers: Vec<&Mapper> = mappers.into_iter().map(|(_, mapper)| mapper).collect();
-        if edit == Edit::Remove {
+        let mappers: Vec<&MembershipMapper> = mappers.into_iter().map(|(_, mapper)| mapper).collect();
+        if edit == MembershipEdit::Remove {
             if hardcoded_groups(realm, &linked.provider.mappers).contains(&group.id) {
                 return Err(refused("Not possible to delete group. It's hardcoded by LDAP mapper"));
             }
@@ -196,13 +196,13 @@ impl Core {
         Box::pin(async move {
             let Some(provider) = link(user) else { return Ok(()) };
             let (holder, roles) = (RolesOf::User(&user.id), std::slice::from_ref(&realm.default_role));
-            if let Err(error) = self.change_directory_roles(actor, realm, holder, roles, Edit::Add).await {
+            if let Err(error) = self.change_directory_roles(actor, realm, holder, roles, MembershipEdit::Add).await {
                 log_failure(realm, provider, &error);
             }
             let record = UserRecord { user: user.clone(), ..UserRecord::default() };
             for id in groups {
                 let Some(group) = realm.groups.find(id) else { continue };
-                match self.change_directory_group(actor, realm, &record, group, Edit::Add).await {
+                match self.change_directory_group(actor, realm, &record, group, MembershipEdit::Add).await {
                     Err(error) if realm.default_groups.contains(id) => log_failure(realm, provider, &error),
                     other => other?,
                 }
@@ -217,7 +217,7 @@ impl Core {
         actor: &Actor,
         realm: &RealmView,
         linked: &Linked<'_>,
-        mappers: &[&Mapper],
+        mappers: &[&MembershipMapper],
         line: &[&Group],
     ) -> Result<(), Error> {
         let Some(group) = line.first() else { return Ok(()) };
@@ -251,7 +251,7 @@ impl Core {
         realm: &RealmView,
         holder: RolesOf<'_>,
         roles: &[RoleId],
-        edit: Edit,
+        edit: MembershipEdit,
     ) -> Result<(), Error> {
         let RolesOf::User(id) = holder else { return Ok(()) };
         if !maps_roles(realm) {
@@ -259,7 +259,7 @@ impl Core {
         }
         let record = self.user(realm, id).await?.ok_or(Error::NotFound(EntityKind::User))?;
         let Some(linked) = self.linked(realm, &record.user)? else { return Ok(()) };
-        let mut changes: Vec<(&Role, Vec<&Mapper>)> = Vec::new();
+        let mut changes: Vec<(&Role, Vec<&MembershipMapper>)> = Vec::new();
         for role in roles.iter().filter_map(|id| realm.roles.find(id)) {
             let mut mappers = Vec::new();
             for mapper in &linked.mappers {
@@ -274,7 +274,7 @@ impl Core {
             }
             changes.push((role, mappers));
         }
-        if edit == Edit::Add {
+        if edit == MembershipEdit::Add {
             return self.grant_in_directory(actor, realm, &linked, &changes).await;
         }
         if self.hardcoded_roles(realm, &linked.provider.mappers).await?.iter().any(|id| roles.contains(id)) {
@@ -294,7 +294,7 @@ impl Core {
         actor: &Actor,
         realm: &RealmView,
         linked: &Linked<'_>,
-        changes: &[(&Role, Vec<&Mapper>)],
+        changes: &[(&Role, Vec<&MembershipMapper>)],
     ) -> Result<(), Error> {
         let directory = linked.provider.users.directory();
         for (role, mappers) in changes {
@@ -320,11 +320,11 @@ impl Core {
         actor: &Actor,
         realm: &RealmView,
         linked: &Linked<'_>,
-        writer: &Mapper,
+        writer: &MembershipMapper,
         name: &str,
     ) -> Result<(), Error> {
         let overlaps =
-            |other: &Mapper| other.base.is_within(&writer.base) || writer.base.is_within(&other.base);
+            |other: &MembershipMapper| other.base.is_within(&writer.base) || writer.base.is_within(&other.base);
         for other in &linked.mappers {
             let is_allowed = match &other.target {
                 _ if !overlaps(other) => true,

@@ -2,11 +2,11 @@
 
 use std::collections::{HashMap, HashSet};
 
-use keyraft_federation::ldap::{Change, Directory, Dn, Filter, LdapError};
+use keyraft_federation::ldap::{LdapChange, Directory, Dn, SearchFilter, LdapError};
 use keyraft_model::{Group, MultiAttributes, RealmId};
 
 use super::{
-    mapper::{GroupSettings, Mapper, Mode, Target},
+    mapper::{GroupSettings, MembershipMapper, Mode, Target},
     tree::{self, DirectoryGroup},
 };
 use crate::{Core, Error, RealmView, directory::SyncResult};
@@ -27,7 +27,7 @@ fn bytes<'a>(values: impl IntoIterator<Item = &'a String>) -> Vec<Vec<u8>> {
     values.into_iter().map(|value| value.as_bytes().to_vec()).collect()
 }
 
-impl Mapper {
+impl MembershipMapper {
     /// Returns the entries whose name is exactly `name`.
     ///
     /// The server ignores letter case, but `Admins` is another local group than `admins`, with other permissions.
@@ -36,7 +36,7 @@ impl Mapper {
         directory: &Directory,
         name: &str,
     ) -> Result<Vec<DirectoryGroup>, LdapError> {
-        let mut found = self.find(directory, Some(Filter::equal(&self.name_attribute, name))).await?;
+        let mut found = self.find(directory, Some(SearchFilter::equal(&self.name_attribute, name))).await?;
         found.retain(|group| group.name == name);
         Ok(found)
     }
@@ -76,7 +76,7 @@ impl Mapper {
         member: &str,
     ) -> Result<(), LdapError> {
         match directory
-            .modify(group, vec![Change::Add(self.member_attribute.clone(), vec![member.into()])])
+            .modify(group, vec![LdapChange::Add(self.member_attribute.clone(), vec![member.into()])])
             .await
         {
             Err(LdapError::Result { code: VALUE_EXISTS | ENTRY_EXISTS, .. }) => Ok(()),
@@ -90,11 +90,11 @@ impl Mapper {
         group: &Dn,
         member: &str,
     ) -> Result<(), LdapError> {
-        let remove = Change::Delete(self.member_attribute.clone(), vec![member.into()]);
+        let remove = LdapChange::Delete(self.member_attribute.clone(), vec![member.into()]);
         match directory.modify(group, vec![remove.clone()]).await {
             Err(LdapError::Result { code: NO_SUCH_ATTRIBUTE, .. }) => Ok(()),
             Err(LdapError::Result { code: OBJECT_CLASS_VIOLATION, .. }) => {
-                let fill = Change::Add(self.member_attribute.clone(), vec![PLACEHOLDER.into()]);
+                let fill = LdapChange::Add(self.member_attribute.clone(), vec![PLACEHOLDER.into()]);
                 directory.modify(group, vec![remove, fill]).await
             }
             removed => removed,
@@ -189,9 +189,9 @@ impl Mapper {
         let changes = self.writable().filter_map(|name| {
             let values = group.attributes.get(name).cloned().unwrap_or_default();
             let is_same = entry.attributes.iter().any(|(other, stored)| other == name && *stored == values);
-            (!is_same).then(|| Change::Replace(name.clone(), bytes(&values)))
+            (!is_same).then(|| LdapChange::Replace(name.clone(), bytes(&values)))
         });
-        let changes: Vec<Change> = changes.collect();
+        let changes: Vec<LdapChange> = changes.collect();
         if changes.is_empty() { Ok(()) } else { directory.modify(&entry.dn, changes).await }
     }
 }
@@ -203,7 +203,7 @@ impl Core {
         &self,
         realm: &RealmId,
         directory: &Directory,
-        mapper: &Mapper,
+        mapper: &MembershipMapper,
     ) -> Result<SyncResult, Error> {
         let (realm, writes) = (self.current_realm(realm).await?, mapper.mode == Mode::LdapOnly);
         let client = match &mapper.target {

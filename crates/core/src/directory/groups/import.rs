@@ -7,11 +7,11 @@ use std::{
 
 use keyraft_federation::ldap::{Directory, LdapError};
 use keyraft_model::{ClientUuid, Conflict, EntityKind, Group, GroupId, RealmId, Role, RoleId};
-use keyraft_realm::group_index::Groups;
-use keyraft_store::{dependents::Owner, groups, roles};
+use keyraft_realm::group_index::GroupIndex;
+use keyraft_store::{dependents::DependentsOwner, groups, roles};
 
 use super::{
-    mapper::{GroupSettings, Mapper, Target},
+    mapper::{GroupSettings, MembershipMapper, Target},
     tree::{self, DirectoryGroup, Node, Plan},
 };
 use crate::{
@@ -20,9 +20,9 @@ use crate::{
     identity::{
         actor::Actor,
         audit::Audit,
-        fine_grained::{Deleted, schema::EntityType},
+        fine_grained::{DeletedEntities, schema::EntityType},
     },
-    references::Names,
+    references::EntityNames,
 };
 
 /// The most groups or roles in one transaction.
@@ -43,16 +43,16 @@ impl GroupSettings {
         self.base_in(&realm.groups)
     }
 
-    fn base_in<'a>(&self, groups: &'a Groups) -> Result<Option<&'a GroupId>, LdapError> {
+    fn base_in<'a>(&self, groups: &'a GroupIndex) -> Result<Option<&'a GroupId>, LdapError> {
         let Some(path) = &self.path else { return Ok(None) };
         let missing = || LdapError::Misconfigured(format!("groups.path: the group {path} does not exist"));
         Ok(Some(&groups.find_by_path(path).ok_or_else(missing)?.id))
     }
 }
 
-impl Mapper {
+impl MembershipMapper {
     /// Fails if the group at `groups.path` is missing.
-    pub(crate) fn check_path(&self, groups: &Groups) -> Result<(), LdapError> {
+    pub(crate) fn check_path(&self, groups: &GroupIndex) -> Result<(), LdapError> {
         match &self.target {
             Target::Groups(settings) => settings.base_in(groups).map(drop),
             Target::Roles(_) => Ok(()),
@@ -82,7 +82,7 @@ impl Core {
         &self,
         realm: &RealmId,
         directory: &Directory,
-        mapper: &Mapper,
+        mapper: &MembershipMapper,
     ) -> Result<SyncResult, Error> {
         let realm = self.current_realm(realm).await?;
         let settings = match &mapper.target {
@@ -127,7 +127,7 @@ impl Core {
     async fn drop_groups(&self, realm: &RealmView, missing: Vec<&Group>) -> Result<(usize, usize), Error> {
         let (mut dropped, mut kept) = (Vec::new(), 0);
         for group in missing {
-            let names = Names::of_group(&self.store, realm, group).await?;
+            let names = EntityNames::of_group(&self.store, realm, group).await?;
             match self.require_deletable(&Actor::system(), realm, &names, &[]).await {
                 Ok(()) => dropped.push(&group.id),
                 Err(Error::Invalid { rule, .. }) => {
@@ -145,11 +145,11 @@ impl Core {
         }
         let (of, removed) = (&realm.id, dropped.len());
         for id in dropped {
-            self.delete_in_batches(&Audit::default(), of, Owner::Group(id), async |tx| {
+            self.delete_in_batches(&Audit::default(), of, DependentsOwner::Group(id), async |tx| {
                 groups::delete(&tx, of, id).await
             })
             .await?;
-            self.remove_admin_permissions(realm, &Deleted::of(EntityType::Groups, [id])).await?;
+            self.remove_admin_permissions(realm, &DeletedEntities::of(EntityType::Groups, [id])).await?;
         }
         Ok((removed, kept))
     }
@@ -162,7 +162,7 @@ impl Core {
         &self,
         realm: &RealmView,
         directory: &Directory,
-        mapper: &Mapper,
+        mapper: &MembershipMapper,
         settings: &GroupSettings,
         wanted: &[DirectoryGroup],
     ) -> Result<Vec<GroupId>, Error> {

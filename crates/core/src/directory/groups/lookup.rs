@@ -3,12 +3,12 @@
 use std::collections::{HashMap, HashSet};
 
 use keyraft_federation::ldap::{
-    Directory, Dn, Entry, Filter, LdapError,
-    users::{UserEntry, Users},
+    Directory, Dn, LdapEntry, SearchFilter, LdapError,
+    users::{UserEntry, LdapUsers},
 };
 
 use super::{
-    mapper::{Mapper, Strategy},
+    mapper::{MembershipMapper, Strategy},
     tree::{DirectoryGroup, MAX_DEPTH, TreeError},
 };
 
@@ -47,7 +47,7 @@ enum Member {
     Uid(String),
 }
 
-impl Mapper {
+impl MembershipMapper {
     /// The value that stands for a user in the membership attribute; `None` if the entry lacks the attribute.
     pub(super) fn member_value(&self, user: &UserEntry) -> Option<String> {
         match &self.uid_attribute {
@@ -68,23 +68,23 @@ impl Mapper {
     /// Returns the users among the first `max` direct members of the groups of that name.
     pub(super) async fn members(
         &self,
-        users: &Users,
+        users: &LdapUsers,
         name: &str,
         max: usize,
     ) -> Result<Vec<UserEntry>, LdapError> {
         let mut members = Vec::new();
-        let add = |group: DirectoryGroup, entry: &Entry| {
+        let add = |group: DirectoryGroup, entry: &LdapEntry| {
             if group.name == name {
                 let values = entry.values(&self.member_attribute).into_iter().take(max - members.len());
                 members.extend(values.map(str::to_owned));
             }
         };
-        self.each_group(users.directory(), Some(Filter::equal(&self.name_attribute, name)), true, add)
+        self.each_group(users.directory(), Some(SearchFilter::equal(&self.name_attribute, name)), true, add)
             .await?;
         let mut found = HashMap::new();
         for chunk in members.chunks(MEMBERS) {
             let wanted: HashSet<Member> = chunk.iter().filter_map(|value| self.member(value)).collect();
-            let filter = Filter::any(chunk.iter().filter_map(|value| self.user_condition(value)));
+            let filter = SearchFilter::any(chunk.iter().filter_map(|value| self.user_condition(value)));
             for user in users.find(Some(filter), 2 * MEMBERS).await? {
                 let member = self.member_value(&user).and_then(|value| self.member(&value));
                 if member.is_some_and(|member| wanted.contains(&member)) {
@@ -96,10 +96,10 @@ impl Mapper {
     }
 
     /// The condition on the user behind a value of the membership attribute. Namesakes in other branches match too.
-    fn user_condition(&self, member: &str) -> Option<Filter> {
+    fn user_condition(&self, member: &str) -> Option<SearchFilter> {
         match &self.uid_attribute {
-            Some(attribute) => Some(Filter::equal(attribute, member)),
-            None => Dn::parse(member).ok()?.first_part().map(|(name, value)| Filter::equal(name, value)),
+            Some(attribute) => Some(SearchFilter::equal(attribute, member)),
+            None => Dn::parse(member).ok()?.first_part().map(|(name, value)| SearchFilter::equal(name, value)),
         }
     }
 
@@ -129,9 +129,9 @@ impl Mapper {
         for (index, user) in users.iter().enumerate() {
             let Some(value) = self.member_value(user) else { continue };
             let condition = if self.strategy == Strategy::Recursive {
-                Filter::matching(&self.member_attribute, IN_CHAIN, &value)
+                SearchFilter::matching(&self.member_attribute, IN_CHAIN, &value)
             } else {
-                Filter::equal(&self.member_attribute, &value)
+                SearchFilter::equal(&self.member_attribute, &value)
             };
             for group in self.find(directory, Some(condition)).await? {
                 let at = found.insert(group);
@@ -159,8 +159,8 @@ impl Mapper {
                 }
             }
             let condition =
-                Filter::any(chunk.iter().map(|(_, value)| Filter::equal(&self.member_attribute, value)));
-            let add = |group: DirectoryGroup, entry: &Entry| {
+                SearchFilter::any(chunk.iter().map(|(_, value)| SearchFilter::equal(&self.member_attribute, value)));
+            let add = |group: DirectoryGroup, entry: &LdapEntry| {
                 let at = found.insert(group);
                 let members = entry.values(&self.member_attribute).into_iter();
                 for index in members.filter_map(|value| wanted.get(&self.member(value)?)).flatten() {
@@ -186,13 +186,13 @@ impl Mapper {
         };
         let named: Vec<Vec<Dn>> = users.iter().map(named_by).collect();
         let distinct: HashSet<&Dn> = named.iter().flatten().collect();
-        let conditions: Vec<Filter> = distinct
+        let conditions: Vec<SearchFilter> = distinct
             .iter()
             .filter_map(|dn| self.rdn(dn))
-            .map(|(name, value)| Filter::equal(name, value))
+            .map(|(name, value)| SearchFilter::equal(name, value))
             .collect();
         for chunk in conditions.chunks(ALTERNATIVES) {
-            for group in self.find(directory, Some(Filter::any(chunk.iter().cloned()))).await? {
+            for group in self.find(directory, Some(SearchFilter::any(chunk.iter().cloned()))).await? {
                 if distinct.contains(&group.dn) {
                     found.insert(group);
                 }
@@ -211,7 +211,7 @@ impl Mapper {
     ) -> Result<Vec<DirectoryGroup>, LdapError> {
         let mut line = vec![group.clone()];
         while let Some(top) = line.first() {
-            let condition = Filter::equal(&self.member_attribute, &top.dn.to_string());
+            let condition = SearchFilter::equal(&self.member_attribute, &top.dn.to_string());
             let mut parents = self.find(directory, Some(condition)).await?;
             if parents.len() > 1 {
                 let names = parents.into_iter().map(|parent| parent.name).collect();

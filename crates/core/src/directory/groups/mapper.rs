@@ -6,7 +6,7 @@ use std::sync::{
 };
 
 use keyraft_federation::ldap::{
-    Directory, Dn, Entry, Filter, LdapError, Scope, Search, configured_dn, users::Users,
+    Directory, Dn, LdapEntry, SearchFilter, LdapError, SearchScope, LdapSearch, configured_dn, users::LdapUsers,
 };
 use keyraft_model::{
     Component, HasSettings as _,
@@ -73,7 +73,7 @@ pub(super) struct GroupSettings {
 
 /// A mapper of groups or roles. Each operation builds its own.
 #[derive(Clone, Debug)]
-pub struct Mapper {
+pub struct MembershipMapper {
     pub(super) mode: Mode,
     pub(super) strategy: Strategy,
     pub(super) target: Target,
@@ -88,16 +88,16 @@ pub struct Mapper {
     /// The attributes that are copied between an entry and its group.
     pub(super) attributes: Vec<String>,
     /// The provider's users, if a binary UUID of a group is decoded like theirs.
-    uuids: Option<Users>,
-    scope: Scope,
-    filter: Filter,
+    uuids: Option<LdapUsers>,
+    scope: SearchScope,
+    filter: SearchFilter,
     is_partial: Arc<AtomicBool>,
 }
 
 /// The attributes of a user's entry that the mappers of groups and roles read.
 pub(crate) fn user_attributes(mappers: &[Component]) -> Vec<String> {
     let mut names = Vec::new();
-    for mapper in mappers.iter().filter(|mapper| Mapper::runs(mapper)) {
+    for mapper in mappers.iter().filter(|mapper| MembershipMapper::runs(mapper)) {
         if let Ok(Strategy::MemberOf(attribute)) = strategy(mapper) {
             names.push(attribute);
         }
@@ -158,7 +158,7 @@ fn list(text: &str) -> Vec<String> {
     text.split(',').map(str::trim).filter(|item| !item.is_empty()).map(str::to_owned).collect()
 }
 
-impl Mapper {
+impl MembershipMapper {
     /// Whether a component is a mapper of groups or roles.
     pub fn runs(mapper: &Component) -> bool {
         matches!(mapper.provider_id.as_str(), GROUP_MAPPER | ROLE_MAPPER)
@@ -188,10 +188,10 @@ impl Mapper {
         let default_class = if is_active_directory(provider) { "group" } else { "groupOfNames" };
         let classes = list(own(".object.classes").unwrap_or(default_class));
         let name_attribute = own(".name.ldap.attribute").unwrap_or("cn");
-        let custom = own("s.ldap.filter").map(Filter::parse).transpose();
-        let conditions = classes.iter().map(|class| Filter::equal("objectClass", class));
-        let conditions = conditions.chain([Filter::present(name_attribute)]);
-        let filter = Filter::all(conditions.chain(custom.map_err(|error| refuse("s.ldap.filter", error))?));
+        let custom = own("s.ldap.filter").map(SearchFilter::parse).transpose();
+        let conditions = classes.iter().map(|class| SearchFilter::equal("objectClass", class));
+        let conditions = conditions.chain([SearchFilter::present(name_attribute)]);
+        let filter = SearchFilter::all(conditions.chain(custom.map_err(|error| refuse("s.ldap.filter", error))?));
         let uid_attribute = match setting(mapper, ldap_mapper_config::MEMBERSHIP_ATTRIBUTE_TYPE.key) {
             None | Some("DN") => None,
             Some("UID") => setting(mapper, ldap_mapper_config::MEMBERSHIP_USER_LDAP_ATTRIBUTE.key)
@@ -215,9 +215,9 @@ impl Mapper {
             ),
             uuids: None,
             scope: if setting(provider, directory_config::SEARCH_SCOPE.key) == Some("1") {
-                Scope::OneLevel
+                SearchScope::OneLevel
             } else {
-                Scope::Subtree
+                SearchScope::Subtree
             },
             classes,
             filter,
@@ -236,16 +236,16 @@ impl Mapper {
     pub(super) async fn each_group(
         &self,
         directory: &Directory,
-        condition: Option<Filter>,
+        condition: Option<SearchFilter>,
         with_members: bool,
-        mut visit: impl FnMut(DirectoryGroup, &Entry) + Send,
+        mut visit: impl FnMut(DirectoryGroup, &LdapEntry) + Send,
     ) -> Result<(), LdapError> {
         let mut attributes = self.attributes.clone();
         attributes.push(self.name_attribute.clone());
         attributes.extend(with_members.then(|| self.member_attribute.clone()));
-        let filter = Filter::all([self.filter.clone()].into_iter().chain(condition));
+        let filter = SearchFilter::all([self.filter.clone()].into_iter().chain(condition));
         let mut pages =
-            directory.pages(Search { base: self.base.clone(), scope: self.scope, filter, attributes });
+            directory.pages(LdapSearch { base: self.base.clone(), scope: self.scope, filter, attributes });
         let mut count = 0;
         while let Some(page) = pages.next().await? {
             count += page.len();
@@ -268,7 +268,7 @@ impl Mapper {
     pub(super) async fn find(
         &self,
         directory: &Directory,
-        condition: Option<Filter>,
+        condition: Option<SearchFilter>,
     ) -> Result<Vec<DirectoryGroup>, LdapError> {
         let mut found = Vec::new();
         self.each_group(directory, condition, false, |group, _| found.push(group)).await?;
@@ -282,7 +282,7 @@ impl Mapper {
         is_tree: bool,
     ) -> Result<Vec<DirectoryGroup>, LdapError> {
         let mut found = Vec::new();
-        let add = |group: DirectoryGroup, entry: &Entry| {
+        let add = |group: DirectoryGroup, entry: &LdapEntry| {
             let members = if is_tree { entry.values(&self.member_attribute) } else { Vec::new() };
             let members = members.into_iter().filter_map(|member| Dn::parse(member).ok());
             let subgroups = members.filter(|dn| dn.is_within(&self.base) && self.rdn(dn).is_some());
@@ -297,7 +297,7 @@ impl Mapper {
         [self.name_attribute.as_str(), "cn"].into_iter().find_map(|name| Some((name, dn.first_value(name)?)))
     }
 
-    fn group(&self, entry: &Entry) -> Option<DirectoryGroup> {
+    fn group(&self, entry: &LdapEntry) -> Option<DirectoryGroup> {
         let name = entry.first(&self.name_attribute)?;
         if name.trim().is_empty() || name.chars().count() > MAX_NAME || is_unstorable(name) {
             return None;
@@ -311,7 +311,7 @@ impl Mapper {
         })
     }
 
-    fn values(&self, entry: &Entry, attribute: &str) -> Vec<String> {
+    fn values(&self, entry: &LdapEntry, attribute: &str) -> Vec<String> {
         match self.uuids.as_ref().and_then(|users| users.uuid_of(entry, attribute)) {
             Some(uuid) => vec![uuid],
             None => entry.values(attribute).into_iter().map(str::to_owned).collect(),

@@ -7,7 +7,7 @@ use keyraft_model::{ComponentId, GroupId, RoleId};
 use keyraft_realm::federation;
 
 use super::{
-    mapper::{Mapper, Mode, Target},
+    mapper::{MembershipMapper, Mode, Target},
     tree,
 };
 use crate::{
@@ -24,14 +24,14 @@ const IMPORT_TIME: Duration = Duration::from_secs(10);
 
 /// A local group or role that a directory's group may stand for.
 #[derive(Clone, Copy, Debug)]
-pub enum Mapped<'a> {
+pub enum MappedEntity<'a> {
     /// A group.
     Group(&'a GroupId),
     /// A role.
     Role(&'a RoleId),
 }
 
-impl Mapped<'_> {
+impl MappedEntity<'_> {
     fn is_held_by(self, user: &UserRecord) -> bool {
         match self {
             Self::Group(id) => user.groups.contains(id),
@@ -46,7 +46,7 @@ impl Core {
     pub fn import_members<'a>(
         &'a self,
         realm: &'a RealmView,
-        of: Mapped<'a>,
+        of: MappedEntity<'a>,
         first: i64,
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
@@ -67,11 +67,11 @@ impl Core {
         &self,
         realm: &RealmView,
         id: &ComponentId,
-        of: Mapped<'_>,
+        of: MappedEntity<'_>,
     ) -> Result<(), Error> {
         let Some(provider) = self.ldap_provider(realm, id)? else { return Ok(()) };
         let began = Instant::now();
-        for mapper in Mapper::all(&provider)? {
+        for mapper in MembershipMapper::all(&provider)? {
             let Some(name) = self.mapped_name(realm, &mapper, of).await? else { continue };
             let mut entries = within_patience(mapper.members(&provider.users, name, MAX_MEMBERS)).await?;
             let known = self.imported_users(realm, &provider, &entries).await?;
@@ -91,18 +91,18 @@ impl Core {
     async fn mapped_name<'a>(
         &self,
         realm: &'a RealmView,
-        mapper: &Mapper,
-        of: Mapped<'_>,
+        mapper: &MembershipMapper,
+        of: MappedEntity<'_>,
     ) -> Result<Option<&'a str>, Error> {
         if mapper.mode == Mode::Import {
             return Ok(None);
         }
         Ok(match (&mapper.target, of) {
-            (Target::Groups(settings), Mapped::Group(id)) => {
+            (Target::Groups(settings), MappedEntity::Group(id)) => {
                 let group = tree::below(&realm.groups, settings.base(realm)?).find(|group| group.id == *id);
                 group.map(|group| group.name.as_str())
             }
-            (Target::Roles(client), Mapped::Role(id)) => {
+            (Target::Roles(client), MappedEntity::Role(id)) => {
                 let owner = self.role_owner(realm, client.as_deref()).await?;
                 let role = realm
                     .roles

@@ -5,17 +5,17 @@
 
 use std::sync::Arc;
 
-use keyraft_federation::ldap::{Directory, Filter, LdapError};
+use keyraft_federation::ldap::{Directory, SearchFilter, LdapError};
 use keyraft_model::{Component, Group, GroupId, Role};
 use keyraft_realm::{
     admin_roles::Permission,
-    federation::{self, Provider},
-    group_index::Groups,
+    federation::{self, FederationProvider},
+    group_index::GroupIndex,
     representation::merge::invalid,
 };
 
 use super::{
-    mapper::{GROUP_MAPPER, Mapper, ROLE_MAPPER, Target},
+    mapper::{GROUP_MAPPER, MembershipMapper, ROLE_MAPPER, Target},
     tree::{self, DirectoryGroup},
 };
 use crate::{Core, Error, RealmView, directory::LdapProvider, identity::actor::Actor};
@@ -28,12 +28,12 @@ fn refusal() -> Error {
 }
 
 /// Returns the mappers of one type, each after its provider. A misconfigured one maps nobody.
-fn mappers(realm: &RealmView, kind: &str) -> Vec<(Component, Mapper)> {
+fn mappers(realm: &RealmView, kind: &str) -> Vec<(Component, MembershipMapper)> {
     let mut all = Vec::new();
     for provider in federation::ldap_providers(realm) {
         for component in federation::mappers(realm, provider.id.as_str()) {
             if component.provider_id == kind
-                && let Ok(mapper) = Mapper::new(&provider, &component)
+                && let Ok(mapper) = MembershipMapper::new(&provider, &component)
             {
                 all.push((Component::clone(&provider), mapper));
             }
@@ -44,18 +44,18 @@ fn mappers(realm: &RealmView, kind: &str) -> Vec<(Component, Mapper)> {
 
 /// Returns the entries with exactly this name. The directory's own comparison may ignore case.
 async fn entries_named(
-    mapper: &Mapper,
+    mapper: &MembershipMapper,
     directory: &Directory,
     name: &str,
 ) -> Result<Vec<DirectoryGroup>, LdapError> {
-    let mut found = mapper.find(directory, Some(Filter::equal(&mapper.name_attribute, name))).await?;
+    let mut found = mapper.find(directory, Some(SearchFilter::equal(&mapper.name_attribute, name))).await?;
     found.retain(|entry| entry.name == name);
     Ok(found)
 }
 
 /// Whether the last entry of a lineage has a local group at its own place after the change: `changed`, or another one.
 fn keeps_group<'a>(
-    groups: &'a Groups,
+    groups: &'a GroupIndex,
     base: Option<&'a GroupId>,
     lineage: &[DirectoryGroup],
     changed: &Group,
@@ -138,7 +138,7 @@ impl Core {
         realm: &RealmView,
         provider: &Component,
     ) -> Result<Option<Arc<LdapProvider>>, Error> {
-        if Provider::of(provider).enabled {
+        if FederationProvider::of(provider).enabled {
             self.ldap_provider(realm, &provider.id)
         } else if actor.has(Permission::ManageRealm) {
             Ok(None)

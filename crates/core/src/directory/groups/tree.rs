@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use keyraft_federation::ldap::{Dn, LdapError};
 use keyraft_model::{Group, GroupId};
-use keyraft_realm::group_index::Groups;
+use keyraft_realm::group_index::GroupIndex;
 
 pub(super) use keyraft_realm::group_index::MAX_DEPTH;
 
@@ -104,7 +104,7 @@ pub(super) struct Plan<'a> {
 
 /// Matches nodes with the groups below `base` by parent and name.
 pub(super) fn plan<'a>(
-    local: &Groups,
+    local: &GroupIndex,
     base: Option<&GroupId>,
     nodes: &[Node<'a>],
 ) -> Result<Plan<'a>, TreeError> {
@@ -140,7 +140,7 @@ pub(super) fn plan<'a>(
 }
 
 /// Returns the groups below `base`, at any depth.
-pub(super) fn below<'a>(local: &'a Groups, base: Option<&'a GroupId>) -> impl Iterator<Item = &'a Group> {
+pub(super) fn below<'a>(local: &'a GroupIndex, base: Option<&'a GroupId>) -> impl Iterator<Item = &'a Group> {
     local.iter().filter(move |group| {
         base.is_none_or(|base| local.with_ancestors(&group.id).iter().skip(1).any(|above| above.id == *base))
     })
@@ -148,7 +148,7 @@ pub(super) fn below<'a>(local: &'a Groups, base: Option<&'a GroupId>) -> impl It
 
 /// Indexes by name the groups that a directory's group can stand for: in a tree all below `base`, otherwise its children.
 pub(super) fn by_name<'a>(
-    local: &'a Groups,
+    local: &'a GroupIndex,
     base: Option<&'a GroupId>,
     is_tree: bool,
 ) -> HashMap<&'a str, Vec<&'a Group>> {
@@ -202,7 +202,7 @@ mod tests {
             ..Group::default()
         };
         let local =
-            Groups::new(vec![group("1", "ldap", None), group("2", "a", Some("1")), group("3", "b", None)]);
+            GroupIndex::new(vec![group("1", "ldap", None), group("2", "a", Some("1")), group("3", "b", None)]);
         let mut listed = groups(&[("a", &["b"]), ("b", &[])]);
         listed[0].attributes = vec![("description".into(), vec!["new".into()])];
 
@@ -218,7 +218,7 @@ mod tests {
     fn tree_deeper_than_the_limit_is_refused() {
         let listed = groups(&[("a", &[])]);
         let nodes: Vec<Node<'_>> = (0..=MAX_DEPTH).map(|at| (&listed[0], at.checked_sub(1))).collect();
-        assert!(plan(&Groups::default(), None, &nodes[..MAX_DEPTH]).is_ok());
-        assert!(plan(&Groups::default(), None, &nodes).is_err());
+        assert!(plan(&GroupIndex::default(), None, &nodes[..MAX_DEPTH]).is_ok());
+        assert!(plan(&GroupIndex::default(), None, &nodes).is_err());
     }
 }

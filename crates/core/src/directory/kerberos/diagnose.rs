@@ -2,7 +2,7 @@
 
 use keyraft_federation::{
     kerberos::{Kdc, KerberosError},
-    ldap::{Failure, Step, StepResult},
+    ldap::{LdapTestFailure, LdapTestStep, StepResult},
 };
 use keyraft_model::{Component, HasSettings as _, setting::directory_config};
 
@@ -19,11 +19,11 @@ impl Core {
         let result = |step, setting, error: Option<&KerberosError>| StepResult {
             step,
             subject: provider.config(setting).unwrap_or_default().to_owned(),
-            failure: error.map(|error| Failure { name: "KerberosError", message: error.to_string() }),
+            failure: error.map(|error| LdapTestFailure { name: "KerberosError", message: error.to_string() }),
             attributes: Vec::new(),
         };
         let service = self.kerberos_service(realm, provider).await;
-        let mut steps = vec![result(Step::Keytab, "serverPrincipal", service.as_ref().err())];
+        let mut steps = vec![result(LdapTestStep::Keytab, "serverPrincipal", service.as_ref().err())];
         let passwords = if provider.provider_id == PROVIDER {
             directory_config::ALLOW_PASSWORD_AUTHENTICATION
         } else {
@@ -34,7 +34,7 @@ impl Core {
         {
             let now = self.sessions.view().await?.now();
             let probe = async { Kdc::find(service, self.directory_network()).await?.probe(now).await };
-            steps.push(result(Step::Kdc, "kerberosRealm", probe.await.as_ref().err()));
+            steps.push(result(LdapTestStep::Kdc, "kerberosRealm", probe.await.as_ref().err()));
         }
         Ok(steps)
     }

@@ -6,17 +6,17 @@
 use std::sync::Arc;
 
 use keyraft_federation::{
-    kerberos::{Principal, Service},
-    ldap::Filter,
+    kerberos::{KerberosPrincipal, KerberosService},
+    ldap::SearchFilter,
 };
 use keyraft_model::{
     Component, HasSettings as _, User, UserId, setting::directory_config, text, user_attribute,
 };
-use keyraft_realm::{federation, required_actions::Action, user_profile};
+use keyraft_realm::{federation, required_actions::BuiltInAction, user_profile};
 use keyraft_store::{UserQuery, users};
 
 use super::PRINCIPAL;
-use crate::{Core, Error, RealmView, UserRecord, auth::new_user::Origin};
+use crate::{Core, Error, RealmView, UserRecord, auth::new_user::UserOrigin};
 
 /// The maximum number of users with one principal, in any letter case and of any provider, that are compared.
 const MAX_CANDIDATES: i64 = 20;
@@ -27,8 +27,8 @@ impl Core {
         &self,
         realm: &RealmView,
         provider: &Component,
-        service: &Service,
-        principal: &Principal,
+        service: &KerberosService,
+        principal: &KerberosPrincipal,
     ) -> Result<Option<Arc<UserRecord>>, Error> {
         if let Some(user) = self.imported_principal(realm, provider, principal).await? {
             return Ok(Some(user));
@@ -38,7 +38,7 @@ impl Core {
         let inserted = async {
             self.is_free(realm, &user_profile::values_of(&user), None).await?;
             let record = UserRecord { user, ..UserRecord::default() };
-            Box::pin(self.add_user(realm, Origin::Directory, record, Vec::new(), None)).await
+            Box::pin(self.add_user(realm, UserOrigin::Directory, record, Vec::new(), None)).await
         };
         match inserted.await {
             Ok(user) => self.user(realm, &user.id).await,
@@ -58,7 +58,7 @@ impl Core {
         &self,
         realm: &RealmView,
         provider: &Component,
-        principal: &Principal,
+        principal: &KerberosPrincipal,
     ) -> Result<Option<Arc<UserRecord>>, Error> {
         let stored = principal.stored();
         let query =
@@ -80,8 +80,8 @@ impl Core {
         &self,
         realm: &RealmView,
         provider: &Component,
-        service: &Service,
-        principal: &Principal,
+        service: &KerberosService,
+        principal: &KerberosPrincipal,
     ) -> Result<Option<Arc<UserRecord>>, Error> {
         let Some(ldap) = self.ldap_provider(realm, &provider.id)? else { return Ok(None) };
         let configured = provider
@@ -94,7 +94,7 @@ impl Core {
             (None, Some(attribute)) if is_username => (attribute, principal.name().to_owned()),
             (None, _) => return Ok(None),
         };
-        let found = ldap.users.find(Some(Filter::equal(attribute, &value)), 2).await?;
+        let found = ldap.users.find(Some(SearchFilter::equal(attribute, &value)), 2).await?;
         match found.as_slice() {
             // Prevents impersonation: behind a referral lies another domain, where the name is another person's.
             [entry] if configured.is_none() && entry.entry.dn.is_referred() => Ok(None),
@@ -108,13 +108,13 @@ impl Core {
 }
 
 /// Builds a user as Keycloak does. The address is a guess, so it is not verified.
-fn new_user(realm: &RealmView, provider: &Component, principal: &Principal, is_local: bool) -> User {
+fn new_user(realm: &RealmView, provider: &Component, principal: &KerberosPrincipal, is_local: bool) -> User {
     let email = text::lower(&principal.to_string());
     // The user of a read-only provider could never finish these actions.
     let asks_profile = provider.setting(directory_config::UPDATE_PROFILE_FIRST_LOGIN)
         && provider.config(directory_config::EDIT_MODE.key) != Some("READ_ONLY");
-    let email_action = Action::UpdateEmail.enabled_in(&realm.required_actions).map(|_| Action::UpdateEmail);
-    let actions = email_action.into_iter().chain([Action::UpdateProfile]).filter(|_| asks_profile);
+    let email_action = BuiltInAction::UpdateEmail.enabled_in(&realm.required_actions).map(|_| BuiltInAction::UpdateEmail);
+    let actions = email_action.into_iter().chain([BuiltInAction::UpdateProfile]).filter(|_| asks_profile);
     let required_actions = actions.map(|action| action.alias().to_owned()).collect();
     User {
         id: UserId::random(),

@@ -2,11 +2,11 @@
 
 use std::{sync::Arc, time::Duration};
 
-use keyraft_federation::ldap::{Entry, users::UserEntry};
+use keyraft_federation::ldap::{LdapEntry, users::UserEntry};
 use keyraft_model::{ComponentId, DurationMs, HasSettings as _, RealmId, UnixMs, setting::directory_config};
 use keyraft_realm::{error::chain, representation::merge::invalid};
 use keyraft_store::{
-    directory_syncs::{self, Lease},
+    directory_syncs::{self, SyncLease},
     leases::LeaseRenewal,
     users,
 };
@@ -15,7 +15,7 @@ use tokio::{sync::watch, time::Instant};
 use super::state::{State, SyncFailure, SyncKind, SyncRun};
 use crate::{
     Core, Error, RealmView,
-    directory::{LdapProvider, groups::Mapper},
+    directory::{LdapProvider, groups::MembershipMapper},
 };
 
 /// The duration of the lease, which is also the pause in syncs after its holder dies.
@@ -30,7 +30,7 @@ const STATISTICS_AFTER: u64 = 1_000;
 #[derive(Debug)]
 pub(super) struct LeasedSync {
     core: Core,
-    lease: Lease,
+    lease: SyncLease,
     state: State,
     run: SyncRun,
 }
@@ -43,7 +43,7 @@ impl Core {
         provider: &ComponentId,
         kind: SyncKind,
     ) -> Result<Option<LeasedSync>, Error> {
-        let lease = Lease {
+        let lease = SyncLease {
             realm: realm.clone(),
             provider: provider.clone(),
             holder: keyraft_crypto::random::uuid(),
@@ -128,10 +128,10 @@ impl LeasedSync {
         let (realm, provider) = self.current().await?;
         let (directory, only) = (provider.users.directory(), self.run.kind.mapper());
         for component in &provider.mappers {
-            if !Mapper::runs(component) || only.is_some_and(|id| *id != component.id) {
+            if !MembershipMapper::runs(component) || only.is_some_and(|id| *id != component.id) {
                 continue;
             }
-            let mapper = Mapper::of(&provider, component)?;
+            let mapper = MembershipMapper::of(&provider, component)?;
             let result = if matches!(self.run.kind, SyncKind::ToDirectory(_)) {
                 self.core.export_groups(&realm.id, directory, &mapper).await?
             } else {
@@ -183,7 +183,7 @@ impl LeasedSync {
 }
 
 /// Returns the users among some entries, and the reason for each of the others.
-fn parse(provider: &LdapProvider, page: Vec<Entry>) -> (Vec<UserEntry>, Vec<String>) {
+fn parse(provider: &LdapProvider, page: Vec<LdapEntry>) -> (Vec<UserEntry>, Vec<String>) {
     let (mut entries, mut malformed) = (Vec::with_capacity(page.len()), Vec::new());
     for entry in page {
         match provider.users.parse(entry) {

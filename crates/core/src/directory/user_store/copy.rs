@@ -22,7 +22,7 @@ use super::{
     client::Client,
     memberships::{Memberships, Rules},
 };
-use crate::{Core, Error, RealmView, RolesOf, UserRecord, auth::new_user::Origin, directory::misses::Lookup};
+use crate::{Core, Error, RealmView, RolesOf, UserRecord, auth::new_user::UserOrigin, directory::misses::Lookup};
 
 /// The record of an answer, by which changes in the store are told from those that were made here.
 #[derive(Clone, Serialize, Deserialize)]
@@ -115,7 +115,7 @@ impl Core {
         self.require_no_promotion(realm, &UserRecord::default(), &record).await?;
         given.create_missing(self, realm).await?;
         self.end_orphaned_sessions(realm, Vec::from_iter(account.id())).await?;
-        Box::pin(self.add_user(realm, Origin::Directory, record, otps, None)).await.map(drop)
+        Box::pin(self.add_user(realm, UserOrigin::Directory, record, otps, None)).await.map(drop)
     }
 
     /// Updates a linked user from their store. One whom it no longer vouches for is kept, and refused until it does.

@@ -7,7 +7,7 @@ use keyraft_model::{
     text::lower,
 };
 use keyraft_realm::federation;
-use keyraft_store::{Source, clients, groups, roles};
+use keyraft_store::{ReadSource, clients, groups, roles};
 
 use super::account::{Account, Scalar};
 use crate::{Core, Error, RealmView};
@@ -124,7 +124,7 @@ fn matches(pattern: &str, name: &str) -> bool {
 
 /// Finds a role as the extension does: the realm's, or else that of the first client by client ID.
 pub(crate) async fn find_role(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmView,
     name: &str,
 ) -> Result<Option<RoleId>, Error> {

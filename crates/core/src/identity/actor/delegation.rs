@@ -8,11 +8,11 @@ use keyraft_model::{ClientUuid, Role, RoleId};
 use keyraft_realm::admin_roles::{Permission, Principal};
 use keyraft_store::RolesOf;
 
-use super::{Actor, Resource, guarded::Guarded};
+use super::{Actor, AdminResource, guarded::Guarded};
 use crate::{
     Core, Error, RealmView,
     identity::fine_grained::{
-        Check, ClientAction, Grants, GroupAction, Listing, OrganizationAction, RoleAction, UserAction,
+        Check, ClientAction, Grants, GroupAction, ListedKind, OrganizationAction, RoleAction, UserAction,
         Visible, schema,
     },
 };
@@ -50,13 +50,13 @@ impl Actor {
     }
 
     /// Whether the actor has `permission` for a resource of `realm`, by a role or by a grant.
-    pub fn may(&self, realm: &RealmView, permission: Permission, resource: Resource<'_>) -> bool {
+    pub fn may(&self, realm: &RealmView, permission: Permission, resource: AdminResource<'_>) -> bool {
         if self.is_provisioner() {
             return self.acts_in(realm) && self.may_provision(realm, permission, resource);
         }
         // In version 1, `user-impersonated` also binds the holders of the role.
         let is_restrictable = self.has_grants()
-            && matches!((permission, resource), (Permission::Impersonate, Resource::UserRecord(_)));
+            && matches!((permission, resource), (Permission::Impersonate, AdminResource::UserRecord(_)));
         self.acts_in(realm)
             && (self.has(permission) && !is_restrictable || self.is_granted(realm, permission, resource))
     }
@@ -64,7 +64,7 @@ impl Actor {
     /// Whether the actor may view a role: a realm role with the realm, and a client role with its client.
     pub fn may_view_role(&self, realm: &RealmView, role: &Role) -> bool {
         let permission = if role.client.is_some() { Permission::ViewClients } else { Permission::ViewRealm };
-        self.may(realm, permission, Resource::Role(&role.id))
+        self.may(realm, permission, AdminResource::Role(&role.id))
     }
 
     /// Whether fine-grained permissions, and not a role, decide which sessions the actor sees.
@@ -74,7 +74,7 @@ impl Actor {
 
     /// Whether a list of sessions may name a client to the actor.
     pub fn sees_sessions_at(&self, realm: &RealmView, client: &ClientUuid) -> bool {
-        !self.has_filtered_sessions() || self.may(realm, Permission::ViewClients, Resource::Client(client))
+        !self.has_filtered_sessions() || self.may(realm, Permission::ViewClients, AdminResource::Client(client))
     }
 
     /// Whether an actor who may change the roles of `holder` may add or remove this role.
@@ -108,7 +108,7 @@ impl Actor {
     }
 
     /// The entities that grants make visible; none for an actor without grants.
-    pub fn visible(&self, realm: &RealmView, listing: Listing) -> Visible {
+    pub fn visible(&self, realm: &RealmView, listing: ListedKind) -> Visible {
         let delegation = self.delegation.as_ref().filter(|_| self.acts_in(realm));
         delegation.map(|own| own.grants.visible(realm, self.roles, listing)).unwrap_or_default()
     }
@@ -118,9 +118,9 @@ impl Actor {
         self.delegation.as_ref().is_some_and(|own| own.grants.allows(realm, self.roles, check))
     }
 
-    fn is_granted(&self, realm: &RealmView, permission: Permission, resource: Resource<'_>) -> bool {
+    fn is_granted(&self, realm: &RealmView, permission: Permission, resource: AdminResource<'_>) -> bool {
         use Permission as P;
-        use Resource as R;
+        use AdminResource as R;
         let Some(delegation) = &self.delegation else { return false };
         let may = |permission, resource| self.may(realm, permission, resource);
         let check = match (permission, resource) {
@@ -179,21 +179,21 @@ impl Actor {
 }
 
 /// The one check that stands for a permission on a resource.
-fn check<'a>(realm: &'a RealmView, permission: Permission, resource: Resource<'a>) -> Option<Check<'a>> {
+fn check<'a>(realm: &'a RealmView, permission: Permission, resource: AdminResource<'a>) -> Option<Check<'a>> {
     Some(match resource {
-        Resource::Realm | Resource::User(_) => return None,
-        Resource::UserRecord(user) => Check::User(user_action(permission)?, Some(user)),
-        Resource::AllUsers => Check::User(user_action(permission)?, None),
+        AdminResource::Realm | AdminResource::User(_) => return None,
+        AdminResource::UserRecord(user) => Check::User(user_action(permission)?, Some(user)),
+        AdminResource::AllUsers => Check::User(user_action(permission)?, None),
         // The groups of an organization are administered with it.
-        Resource::Group(id) => Check::Group(group_action(permission)?, Some(&realm.groups.find(id)?.id)),
-        Resource::AllGroups => Check::Group(group_action(permission)?, None),
-        Resource::Client(id) => Check::Client(client_action(permission)?, Some(id)),
-        Resource::Role(id) => {
+        AdminResource::Group(id) => Check::Group(group_action(permission)?, Some(&realm.groups.find(id)?.id)),
+        AdminResource::AllGroups => Check::Group(group_action(permission)?, None),
+        AdminResource::Client(id) => Check::Client(client_action(permission)?, Some(id)),
+        AdminResource::Role(id) => {
             Check::Client(client_action(permission)?, Some(realm.roles.find(id)?.client.as_ref()?))
         }
-        Resource::AllClients | Resource::ClientScope(_) => Check::Client(client_action(permission)?, None),
-        Resource::Organization(id) => Check::Organization(organization_action(permission)?, Some(id)),
-        Resource::AllOrganizations => Check::Organization(organization_action(permission)?, None),
+        AdminResource::AllClients | AdminResource::ClientScope(_) => Check::Client(client_action(permission)?, None),
+        AdminResource::Organization(id) => Check::Organization(organization_action(permission)?, Some(id)),
+        AdminResource::AllOrganizations => Check::Organization(organization_action(permission)?, None),
     })
 }
 

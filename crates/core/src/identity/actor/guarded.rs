@@ -350,7 +350,7 @@ fn entity<'a>(permission: &Policy, resource: &'a Resource) -> Option<(EntityType
 
 #[cfg(test)]
 mod tests {
-    use keyraft_model::authorization::{Entity, Logic};
+    use keyraft_model::authorization::{AuthorizationEntity, Logic};
 
     use super::*;
 
@@ -382,7 +382,7 @@ mod tests {
             user("unused", Logic::Positive),
             policy("not", Logic::Negative, Rule::Aggregate, &["cyd"]),
         ] {
-            set.put(Entity::Policy(Box::new(policy)));
+            set.put(AuthorizationEntity::Policy(Box::new(policy)));
         }
 
         let Guarded { admitted, excluded, .. } = Guarded::of(&set, [&permission].into_iter());

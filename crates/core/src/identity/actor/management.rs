@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use keyraft_model::{ClientUuid, RealmId};
 use keyraft_realm::admin_roles::{
-    MASTER, Management, Principal, Privileges, REALM_MANAGEMENT, RolePrivileges, privileges::Recent,
+    MASTER, AdminRoleIndex, Principal, Privileges, REALM_MANAGEMENT, RolePrivileges, privileges::PrivilegeCache,
 };
 use keyraft_store::{clients, realms};
 
@@ -51,11 +51,11 @@ impl Core {
 
     /// Computes the admin roles once for each version of a realm. `master` gets a new version when a realm is created or
     /// deleted, because that realm's client and roles are.
-    pub(super) async fn management<'a>(&self, realm: &'a RealmView) -> Result<&'a Management, Error> {
+    pub(super) async fn management<'a>(&self, realm: &'a RealmView) -> Result<&'a AdminRoleIndex, Error> {
         let find = async || {
             let clients = self.find_management_clients(realm).await?;
             let admin_roles = Arc::new(RolePrivileges::new(realm, &clients));
-            Ok::<_, Error>(Management { clients, admin_roles, recent: Recent::default() })
+            Ok::<_, Error>(AdminRoleIndex { clients, admin_roles, recent: PrivilegeCache::default() })
         };
         realm.management.get_or_try_init(find).await
     }

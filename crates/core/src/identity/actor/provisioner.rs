@@ -12,7 +12,7 @@ use keyraft_realm::{
     representation::merge::invalid,
 };
 
-use super::{Actor, Kind, Resource, guarded::Delegates};
+use super::{Actor, Kind, AdminResource, guarded::Delegates};
 use crate::{
     Core, Error, RealmView, UserRecord,
     identity::{memberships::may_join, names::SERVICE_ACCOUNT},
@@ -100,10 +100,10 @@ impl Actor {
         &self,
         realm: &RealmView,
         permission: Permission,
-        resource: Resource<'_>,
+        resource: AdminResource<'_>,
     ) -> bool {
         use Permission as P;
-        use Resource as R;
+        use AdminResource as R;
         match (permission, resource) {
             (P::QueryUsers | P::CreateUsers | P::ViewProfile, R::AllUsers)
             | (P::QueryGroups, R::AllGroups) => true,

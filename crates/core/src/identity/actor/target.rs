@@ -2,14 +2,14 @@
 
 use keyraft_model::{ClientUuid, GroupId, OrganizationId, RoleId, UserId};
 
-use super::Resource;
+use super::AdminResource;
 use crate::UserRecord;
 
 /// The entity, or the entities, on which a route's permission is checked.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Target {
+pub enum PermissionTarget {
     /// Entities that need no id, or the realm.
-    Fixed(Collection),
+    Fixed(EntityCollection),
     /// One user.
     User(UserId),
     /// One group of the realm.
@@ -25,7 +25,7 @@ pub enum Target {
 /// All entities of one kind, or the realm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "each variant is named after its entities")]
-pub enum Collection {
+pub enum EntityCollection {
     Realm,
     Users,
     Groups,
@@ -33,7 +33,7 @@ pub enum Collection {
     Organizations,
 }
 
-impl Target {
+impl PermissionTarget {
     /// Returns the target of a route. `pattern` is its path below the realm, and `value` looks up a path parameter.
     ///
     /// The handler of a route below an entity may show that entity without a check, but must check any other.
@@ -48,35 +48,35 @@ impl Target {
             ["roles-by-id", "{role-id}", ..] => return Self::Role(value("role-id").into()),
             ["organizations", "{org-id}", ..] => return Self::Organization(value("org-id").into()),
             ["users" | "user-jobs" | "attack-detection" | "sessions" | "logout-all", ..]
-            | ["roles", _, "users"] => Collection::Users,
-            ["groups", ..] => Collection::Groups,
+            | ["roles", _, "users"] => EntityCollection::Users,
+            ["groups", ..] => EntityCollection::Groups,
             [
                 "clients"
                 | "client-scopes"
                 | "default-default-client-scopes"
                 | "default-optional-client-scopes",
                 ..,
-            ] => Collection::Clients,
-            ["organizations", ..] => Collection::Organizations,
-            _ => Collection::Realm,
+            ] => EntityCollection::Clients,
+            ["organizations", ..] => EntityCollection::Organizations,
+            _ => EntityCollection::Realm,
         })
     }
 
     /// Returns the resource to check. Grants apply to a user only if `known` is their record.
-    pub fn resource<'a>(&'a self, known: Option<&'a UserRecord>) -> Resource<'a> {
+    pub fn resource<'a>(&'a self, known: Option<&'a UserRecord>) -> AdminResource<'a> {
         match self {
-            Self::Fixed(Collection::Realm) => Resource::Realm,
-            Self::Fixed(Collection::Users) => Resource::AllUsers,
-            Self::Fixed(Collection::Groups) => Resource::AllGroups,
-            Self::Fixed(Collection::Clients) => Resource::AllClients,
-            Self::Fixed(Collection::Organizations) => Resource::AllOrganizations,
+            Self::Fixed(EntityCollection::Realm) => AdminResource::Realm,
+            Self::Fixed(EntityCollection::Users) => AdminResource::AllUsers,
+            Self::Fixed(EntityCollection::Groups) => AdminResource::AllGroups,
+            Self::Fixed(EntityCollection::Clients) => AdminResource::AllClients,
+            Self::Fixed(EntityCollection::Organizations) => AdminResource::AllOrganizations,
             Self::User(id) => {
-                known.filter(|record| record.user.id == *id).map_or(Resource::User(id), Resource::UserRecord)
+                known.filter(|record| record.user.id == *id).map_or(AdminResource::User(id), AdminResource::UserRecord)
             }
-            Self::Group(id) => Resource::Group(id),
-            Self::Client(id) => Resource::Client(id),
-            Self::Role(id) => Resource::Role(id),
-            Self::Organization(id) => Resource::Organization(id),
+            Self::Group(id) => AdminResource::Group(id),
+            Self::Client(id) => AdminResource::Client(id),
+            Self::Role(id) => AdminResource::Role(id),
+            Self::Organization(id) => AdminResource::Organization(id),
         }
     }
 }

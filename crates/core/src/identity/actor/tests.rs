@@ -60,10 +60,10 @@ fn permissions_do_not_apply_in_another_realm() {
         ..RealmParts::default()
     });
 
-    assert!(actor.require(&shop(), Permission::ManageUsers, Resource::Realm).is_ok());
-    assert!(actor.require(&other, Permission::ManageUsers, Resource::Realm).is_err());
+    assert!(actor.require(&shop(), Permission::ManageUsers, AdminResource::Realm).is_ok());
+    assert!(actor.require(&other, Permission::ManageUsers, AdminResource::Realm).is_err());
     assert!(!actor.has_all_permissions_of_user(&other, &UserRecord::default()));
-    assert!(Actor::system().require(&other, Permission::ManageUsers, Resource::Realm).is_ok());
+    assert!(Actor::system().require(&other, Permission::ManageUsers, AdminResource::Realm).is_ok());
 }
 
 #[test]
@@ -73,7 +73,7 @@ fn self_service_reaches_only_the_own_account() {
 
     assert!(actor.require_or_self(&realm, Permission::ManageUsers, &alice).is_ok());
     assert!(actor.require_or_self(&realm, Permission::ManageUsers, &"bob".into()).is_err());
-    assert!(actor.require(&realm, Permission::ManageUsers, Resource::User(&alice)).is_err());
+    assert!(actor.require(&realm, Permission::ManageUsers, AdminResource::User(&alice)).is_err());
     assert!(
         Actor::user(&"other".into(), &alice)
             .require_or_self(&realm, Permission::ManageUsers, &alice)
@@ -149,10 +149,10 @@ fn actor_without_grants_is_decided_by_roles_on_every_resource() {
     let (realm, record) = (shop(), UserRecord::default());
     let (group, client) = ("g".into(), "app".into());
     let resources = [
-        Resource::AllUsers,
-        Resource::UserRecord(&record),
-        Resource::Group(&group),
-        Resource::Client(&client),
+        AdminResource::AllUsers,
+        AdminResource::UserRecord(&record),
+        AdminResource::Group(&group),
+        AdminResource::Client(&client),
     ];
     let permissions = [
         Permission::CreateUsers,

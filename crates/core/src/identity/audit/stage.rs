@@ -18,7 +18,7 @@ pub const MAX_TEXT: usize = 500;
 const MAX_EVENTS: usize = 200;
 
 /// Statements that join the next audited transaction of an actor, and can refuse it.
-pub trait Companion: std::fmt::Debug + Send + Sync {
+pub trait AuditCompanion: std::fmt::Debug + Send + Sync {
     /// An entry for the `details` of the admin event.
     fn detail(&self) -> (&'static str, &str);
 
@@ -31,11 +31,11 @@ pub trait Companion: std::fmt::Debug + Send + Sync {
 
 /// The revision of an actor's request. The actor's clones and audits share it.
 #[derive(Clone, Debug, Default)]
-pub struct Stage(Arc<Mutex<Staged>>);
+pub struct Stage(Arc<Mutex<StagedAudit>>);
 
 impl Stage {
     /// Locks the staged writes.
-    pub fn lock(&self) -> MutexGuard<'_, Staged> {
+    pub fn lock(&self) -> MutexGuard<'_, StagedAudit> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -64,7 +64,7 @@ impl Stage {
 
 /// The writes that join an actor's next transaction, and their results.
 #[derive(Debug, Default)]
-pub struct Staged {
+pub struct StagedAudit {
     /// The revision, until a transaction takes it.
     pending: Option<Revision>,
     /// The revision as a transaction committed it.
@@ -72,7 +72,7 @@ pub struct Staged {
     /// The ids of the admin events that were committed since it was staged.
     pub events: Vec<String>,
     /// The companion, until a transaction has committed with it.
-    pub companion: Option<Arc<dyn Companion>>,
+    pub companion: Option<Arc<dyn AuditCompanion>>,
 }
 
 fn ids(events: &[AdminEvent]) -> impl Iterator<Item = String> {
@@ -98,7 +98,7 @@ pub fn within_limits(mut revision: Revision) -> Revision {
 impl Actor {
     /// Stages a revision, which the next audited write in the actor's realm commits with its change.
     pub fn stage_revision(&self, revision: Revision) {
-        *self.stage.lock() = Staged { pending: Some(within_limits(revision)), ..Staged::default() };
+        *self.stage.lock() = StagedAudit { pending: Some(within_limits(revision)), ..StagedAudit::default() };
     }
 }
 

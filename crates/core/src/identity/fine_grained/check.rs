@@ -69,7 +69,7 @@ pub enum OrganizationAction {
 /// A kind of entity that is listed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "each variant is named after its entities")]
-pub enum Listing {
+pub enum ListedKind {
     Users,
     Groups,
     Clients,

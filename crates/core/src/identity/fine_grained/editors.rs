@@ -6,7 +6,7 @@ use keyraft_realm::admin_roles::Permission;
 use super::schema::{is_admin_permissions_client, is_reserved};
 use crate::{
     Core, Error, RealmView,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
 
 /// Everything that a permission of version 1 can grant, token exchange included.
@@ -40,7 +40,7 @@ impl Core {
         if !is_admin_permissions_client(realm, client) {
             return Ok(false);
         }
-        actor.require(realm, Permission::ViewRealm, Resource::Realm).map(|()| true)
+        actor.require(realm, Permission::ViewRealm, AdminResource::Realm).map(|()| true)
     }
 
     /// Checks a change to a resource server whose policies can grant admin permissions, whichever version is in use.
@@ -57,10 +57,10 @@ impl Core {
         client: &ClientUuid,
     ) -> Result<bool, Error> {
         if is_admin_permissions_client(realm, client) {
-            return actor.require(realm, Permission::ManageRealm, Resource::Realm).map(|()| true);
+            return actor.require(realm, Permission::ManageRealm, AdminResource::Realm).map(|()| true);
         }
         if self.client_by_id(realm, client).await?.is_some_and(|view| is_reserved(realm, &view.client)) {
-            actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+            actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
         }
         if self.is_management(realm, client).await? {
             require_grantable(actor, realm)?;

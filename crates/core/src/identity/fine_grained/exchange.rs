@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use keyraft_authz::{PolicySet, evaluation::Context};
+use keyraft_authz::{PolicySet, evaluation::EvaluationContext};
 use keyraft_realm::{
     admin_roles::{Permission, Principal},
     features::AdminPermissions,
@@ -112,7 +112,7 @@ impl Core {
             requester.client_scopes = scopes.map(|scope| scope.id.clone()).collect();
             requester.claims.insert("scope".to_owned(), vec![token_scope.to_owned()]);
         }
-        Ok(v1::is_granted(Context { set: &set, realm, requester: &requester }, subject, &[scope]))
+        Ok(v1::is_granted(EvaluationContext { set: &set, realm, requester: &requester }, subject, &[scope]))
     }
 
     /// Prevents privilege escalation: whether the client, with its service account if it has one, has every admin role

@@ -12,12 +12,12 @@ use crate::{Core, Error, RealmView, identity::audit::Audit};
 
 /// The entities that are deleted together.
 #[derive(Debug, Default)]
-pub struct Deleted {
+pub struct DeletedEntities {
     entities: Vec<(EntityType, String)>,
     provider: Option<String>,
 }
 
-impl Deleted {
+impl DeletedEntities {
     /// These entities alone. [`Self::groups`] and [`Self::client`] include those that are deleted with them.
     pub fn of(kind: EntityType, ids: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
         Self::default().and(kind, ids)
@@ -77,7 +77,7 @@ impl Deleted {
 impl Core {
     /// Removes the permissions of deleted entities in both versions, so that none applies to a later entity with the
     /// same id.
-    pub async fn remove_admin_permissions(&self, realm: &RealmView, deleted: &Deleted) -> Result<(), Error> {
+    pub async fn remove_admin_permissions(&self, realm: &RealmView, deleted: &DeletedEntities) -> Result<(), Error> {
         let client = schema::client_of(realm);
         if let Some(set) = self.resource_server_of(realm, client.as_ref()).await?
             && !deleted.resources(&set).is_empty()

@@ -3,7 +3,7 @@
 //! A resource is named after the id of a user, group, client, role or organization, and exists while a permission names
 //! it. One more resource for each type, named after the type, stands for all entities of that type.
 
-use keyraft_authz::{Edit, PolicySet};
+use keyraft_authz::{PolicySetEdit, PolicySet};
 use keyraft_model::{
     AuthzScopeId, Client, ClientUuid, JsonObject, Realm, ResourceId,
     authorization::{DecisionStrategy, Policy, Resource, Rule},
@@ -139,14 +139,14 @@ pub fn authorization_schema() -> Value {
 
 /// The entities that a permission protects, from [`Core::resolve_targets`].
 #[derive(Clone, Debug)]
-pub struct Targets {
+pub struct ResolvedTargets {
     kind: EntityType,
     /// The names of their resources; none for all entities of the type.
     names: Vec<String>,
 }
 
 /// Returns the id of the resource with that name, which is added if it is missing.
-pub fn ensure_resource(edit: &mut Edit, kind: EntityType, name: &str) -> Result<ResourceId, Error> {
+pub fn ensure_resource(edit: &mut PolicySetEdit, kind: EntityType, name: &str) -> Result<ResourceId, Error> {
     let scopes = kind.scopes().iter().map(|scope| edit.ensure_scope(scope));
     let scopes: Vec<AuthzScopeId> = scopes.collect::<Result<_, _>>()?;
     let mut resource = edit.resource_by_name(None, name).cloned().unwrap_or_else(|| Resource {
@@ -169,7 +169,7 @@ pub fn ensure_resource(edit: &mut Edit, kind: EntityType, name: &str) -> Result<
 ///
 /// # Errors
 /// [`Error::Invalid`] with Keycloak's message; [`Error::Conflict`].
-pub fn put_permission(edit: &mut Edit, mut permission: Policy, targets: &Targets) -> Result<(), Error> {
+pub fn put_permission(edit: &mut PolicySetEdit, mut permission: Policy, targets: &ResolvedTargets) -> Result<(), Error> {
     let kind = targets.kind;
     if permission.rule != Rule::Scope {
         return Err(invalid("type", "Policy type not supported by feature admin-fine-grained-authz:v2"));
@@ -198,12 +198,12 @@ pub fn put_permission(edit: &mut Edit, mut permission: Policy, targets: &Targets
 }
 
 /// Removes the resources that no permission names. Call it after removing a policy, which may remove permissions too.
-pub fn remove_orphans(edit: &mut Edit) {
+pub fn remove_orphans(edit: &mut PolicySetEdit) {
     let all: Vec<_> = edit.resources().map(|resource| resource.id.clone()).collect();
     remove_unused(edit, &all);
 }
 
-fn remove_unused(edit: &mut Edit, candidates: &[ResourceId]) {
+fn remove_unused(edit: &mut PolicySetEdit, candidates: &[ResourceId]) {
     for id in candidates {
         let is_of_entity =
             edit.resource(id).is_some_and(|found| EntityType::from_name(&found.name).is_none());
@@ -229,7 +229,7 @@ impl Core {
         set: &PolicySet,
         resource_type: Option<&str>,
         resources: &[String],
-    ) -> Result<Targets, Error> {
+    ) -> Result<ResolvedTargets, Error> {
         let kind = resource_type.and_then(EntityType::from_name);
         let kind = kind.ok_or_else(|| invalid(Field::ResourceType, "Resource type not provided."))?;
         if resources.len() > MAX_TARGETS {
@@ -249,7 +249,7 @@ impl Core {
                 names.push(id);
             }
         }
-        Ok(Targets { kind, names })
+        Ok(ResolvedTargets { kind, names })
     }
 
     /// Returns the name of the entity behind a resource, or else the name of its type: the resource's `displayName`.

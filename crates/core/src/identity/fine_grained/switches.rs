@@ -1,6 +1,6 @@
 //! Reads and switches the permissions of version 1: the `management/permissions` endpoints.
 
-use keyraft_authz::{Edit, PolicySet};
+use keyraft_authz::{PolicySetEdit, PolicySet};
 use keyraft_model::{
     ClientUuid, EntityKind, GroupId, PolicyId, ResourceId, RoleId,
     authorization::{self, DecisionStrategy, Policy, Rule},
@@ -10,12 +10,12 @@ use keyraft_realm::{admin_roles::Permission, features::AdminPermissions};
 use super::v1::Subject;
 use crate::{
     Core, Error, RealmView,
-    identity::actor::{Actor, Resource},
+    identity::actor::{Actor, AdminResource},
 };
 
 /// Something that has permissions of version 1.
 #[derive(Clone, Copy, Debug)]
-pub enum Protected<'a> {
+pub enum ProtectedEntity<'a> {
     /// All users.
     Users,
     /// A group.
@@ -39,29 +39,29 @@ pub struct ManagementPermissions {
     pub scope_permissions: Vec<(&'static str, PolicyId)>,
 }
 
-fn subject<'a>(protected: Protected<'_>, id: &'a str) -> Subject<'a> {
+fn subject<'a>(protected: ProtectedEntity<'_>, id: &'a str) -> Subject<'a> {
     match protected {
-        Protected::Users => Subject::Users,
-        Protected::Group(_) => Subject::Group(id),
-        Protected::Client(_) => Subject::Client(id),
-        Protected::Role(_) => Subject::Role(id),
-        Protected::IdentityProvider(_) => Subject::IdentityProvider(id),
+        ProtectedEntity::Users => Subject::Users,
+        ProtectedEntity::Group(_) => Subject::Group(id),
+        ProtectedEntity::Client(_) => Subject::Client(id),
+        ProtectedEntity::Role(_) => Subject::Role(id),
+        ProtectedEntity::IdentityProvider(_) => Subject::IdentityProvider(id),
     }
 }
 
 /// Checks that the actor may read or change the entity itself.
-fn require(actor: &Actor, realm: &RealmView, protected: Protected<'_>, is_write: bool) -> Result<(), Error> {
-    let of_realm = (Permission::ViewRealm, Permission::ManageRealm, Resource::Realm);
-    let of_client = |id| (Permission::ViewClients, Permission::ManageClients, Resource::Client(id));
+fn require(actor: &Actor, realm: &RealmView, protected: ProtectedEntity<'_>, is_write: bool) -> Result<(), Error> {
+    let of_realm = (Permission::ViewRealm, Permission::ManageRealm, AdminResource::Realm);
+    let of_client = |id| (Permission::ViewClients, Permission::ManageClients, AdminResource::Client(id));
     let (read, write, resource) = match protected {
-        Protected::Users => of_realm,
-        Protected::Group(id) => (Permission::ViewGroups, Permission::ManageUsers, Resource::Group(id)),
-        Protected::Client(id) => of_client(id),
-        Protected::Role(id) => {
+        ProtectedEntity::Users => of_realm,
+        ProtectedEntity::Group(id) => (Permission::ViewGroups, Permission::ManageUsers, AdminResource::Group(id)),
+        ProtectedEntity::Client(id) => of_client(id),
+        ProtectedEntity::Role(id) => {
             realm.roles.find(id).and_then(|role| role.client.as_ref()).map_or(of_realm, of_client)
         }
-        Protected::IdentityProvider(_) => {
-            (Permission::ViewIdentityProviders, Permission::ManageIdentityProviders, Resource::Realm)
+        ProtectedEntity::IdentityProvider(_) => {
+            (Permission::ViewIdentityProviders, Permission::ManageIdentityProviders, AdminResource::Realm)
         }
     };
     actor.require(realm, if is_write { write } else { read }, resource)
@@ -84,7 +84,7 @@ fn describe(set: &PolicySet, subject: Subject<'_>) -> Option<ManagementPermissio
 }
 
 /// Adds the resource, scopes and permissions that are missing. A new permission has no policy, and grants nothing.
-pub(super) fn create(edit: &mut Edit, subject: Subject<'_>) -> Result<(), Error> {
+pub(super) fn create(edit: &mut PolicySetEdit, subject: Subject<'_>) -> Result<(), Error> {
     let scopes =
         subject.scopes().iter().map(|name| edit.ensure_scope(name)).collect::<Result<Vec<_>, _>>()?;
     let name = subject.resource_name();
@@ -121,7 +121,7 @@ pub(super) fn create(edit: &mut Edit, subject: Subject<'_>) -> Result<(), Error>
 }
 
 /// Removes the permissions and the resource. The scopes and policies stay.
-pub(super) fn remove(edit: &mut Edit, subject: Subject<'_>) {
+pub(super) fn remove(edit: &mut PolicySetEdit, subject: Subject<'_>) {
     for scope in subject.scopes() {
         if let Some(id) = permission_of(edit, subject, scope).map(|permission| permission.id.clone()) {
             edit.remove_policy(&id);
@@ -143,7 +143,7 @@ impl Core {
         &self,
         actor: &Actor,
         realm: &RealmView,
-        protected: Protected<'_>,
+        protected: ProtectedEntity<'_>,
     ) -> Result<Option<ManagementPermissions>, Error> {
         require(actor, realm, protected, false)?;
         let (client, id) = self.locate_protected(realm, protected).await?;
@@ -159,7 +159,7 @@ impl Core {
         &self,
         actor: &Actor,
         realm: &RealmView,
-        protected: Protected<'_>,
+        protected: ProtectedEntity<'_>,
         is_enabled: bool,
     ) -> Result<Option<ManagementPermissions>, Error> {
         require(actor, realm, protected, true)?;
@@ -186,19 +186,19 @@ impl Core {
     async fn locate_protected(
         &self,
         realm: &RealmView,
-        protected: Protected<'_>,
+        protected: ProtectedEntity<'_>,
     ) -> Result<(ClientUuid, String), Error> {
         let is_running = self.features().admin_permissions == Some(AdminPermissions::V1);
         let client = self.own_management_client(realm).await?.filter(|_| is_running);
         let client = client.ok_or(Error::NotFound(EntityKind::AdminPermissions))?;
         let (what, id) = match protected {
-            Protected::Users => (EntityKind::Users, Some(String::new())),
-            Protected::Group(id) => (EntityKind::Group, realm.groups.find(id).map(|_| id.to_string())),
-            Protected::Client(id) => {
+            ProtectedEntity::Users => (EntityKind::Users, Some(String::new())),
+            ProtectedEntity::Group(id) => (EntityKind::Group, realm.groups.find(id).map(|_| id.to_string())),
+            ProtectedEntity::Client(id) => {
                 (EntityKind::Client, self.client_by_id(realm, id).await?.map(|_| id.to_string()))
             }
-            Protected::Role(id) => (EntityKind::Role, realm.roles.find(id).map(|_| id.to_string())),
-            Protected::IdentityProvider(alias) => (
+            ProtectedEntity::Role(id) => (EntityKind::Role, realm.roles.find(id).map(|_| id.to_string())),
+            ProtectedEntity::IdentityProvider(alias) => (
                 EntityKind::IdentityProvider,
                 realm.identity_provider(alias).and_then(|provider| provider.internal_id),
             ),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use keyraft_authz::Edit;
+use keyraft_authz::PolicySetEdit;
 use keyraft_model::{
     Group, GroupId, User,
     authorization::{GroupRef, Logic, Resource, Rule},
@@ -42,8 +42,8 @@ fn realm() -> RealmView {
 }
 
 /// A resource server with the policies `yes` and `no`.
-fn with_policies() -> Edit {
-    let mut edit = Edit::of(&PolicySet::default());
+fn with_policies() -> PolicySetEdit {
+    let mut edit = PolicySetEdit::of(&PolicySet::default());
     for (name, logic) in [("yes", Logic::Positive), ("no", Logic::Negative)] {
         let rule = Rule::User { users: vec!["admin".into()] };
         let policy = Policy { id: name.into(), name: name.to_owned(), rule, logic, ..Policy::default() };
@@ -52,7 +52,7 @@ fn with_policies() -> Edit {
     edit
 }
 
-fn add_of_version_2(edit: &mut Edit, dice: &mut Dice) {
+fn add_of_version_2(edit: &mut PolicySetEdit, dice: &mut Dice) {
     use EntityType::{Clients, Groups, Organizations, Users};
     let kind = dice.pick(&[Users, Users, Groups, Groups, Groups, Clients, Organizations]);
     let entity = if kind == Groups { dice.pick(&GROUPS).0 } else { dice.pick(&IDS[..3]) };
@@ -73,7 +73,7 @@ fn add_of_version_2(edit: &mut Edit, dice: &mut Dice) {
     edit.put_policy(permission).expect("is valid");
 }
 
-fn add_of_version_1(edit: &mut Edit, dice: &mut Dice) {
+fn add_of_version_1(edit: &mut PolicySetEdit, dice: &mut Dice) {
     let (group, client) = (Subject::Group(dice.pick(&GROUPS).0), Subject::Client(dice.pick(&IDS)));
     let subject = dice.pick(&[Subject::Users, group, group, client]);
     switches::create(edit, subject).expect("is valid");
@@ -83,7 +83,7 @@ fn add_of_version_1(edit: &mut Edit, dice: &mut Dice) {
     edit.put_policy(permission).expect("is valid");
 }
 
-fn grants_of(version: AdminPermissions, edit: Edit) -> Grants {
+fn grants_of(version: AdminPermissions, edit: PolicySetEdit) -> Grants {
     Grants {
         now: keyraft_model::UnixMs::default(),
         version,
@@ -125,7 +125,7 @@ fn lists_show_exactly_the_entities_that_may_be_viewed() {
             }
             let grants = grants_of(version, edit);
             let [users, groups, clients, organizations] =
-                [Listing::Users, Listing::Groups, Listing::Clients, Listing::Organizations]
+                [ListedKind::Users, ListedKind::Groups, ListedKind::Clients, ListedKind::Organizations]
                     .map(|listing| grants.visible(&realm, roles, listing));
             let mut compare = |is_shown: bool, check: Check<'_>| {
                 assert_eq!(
@@ -173,9 +173,9 @@ fn permission_with_a_script_denies_whatever_its_logic() {
     let script =
         Policy { id: "js".into(), name: "js".to_owned(), rule, logic: Logic::Negative, ..Policy::default() };
     for policy in [script, permission("all", all, "yes"), permission("own", own, "js")] {
-        set.put(keyraft_model::authorization::Entity::Policy(Box::new(policy)));
+        set.put(keyraft_model::authorization::AuthorizationEntity::Policy(Box::new(policy)));
     }
-    let grants = grants_of(AdminPermissions::V2, Edit::of(&set));
+    let grants = grants_of(AdminPermissions::V2, PolicySetEdit::of(&set));
     let may_view =
         |user| grants.allows(&realm, AdminRoles::default(), Check::User(UserAction::View, Some(user)));
 
@@ -204,7 +204,7 @@ fn slash_in_the_name_of_a_group_does_not_make_it_a_subgroup() {
         let policy = Policy { rule: Rule::Group { groups, groups_claim: None }, ..Policy::default() };
         let requester = &requester::of_user(&realm, &user("ann", &[own]), None, UnixMs::default());
 
-        let is_granted = satisfies(Context { set: &set, realm: &realm, requester }, &policy);
+        let is_granted = satisfies(EvaluationContext { set: &set, realm: &realm, requester }, &policy);
 
         assert_eq!(is_granted, expected, "{named}, {own}");
     }

@@ -2,7 +2,7 @@
 
 use keyraft_authz::{
     PolicySet, Requester,
-    evaluation::{self, Access, Context, Explanation},
+    evaluation::{self, ResourceAccess, EvaluationContext, AccessExplanation},
 };
 use keyraft_model::authorization::Scope;
 use keyraft_realm::representation::merge::invalid;
@@ -21,7 +21,7 @@ pub struct Trial<'a> {
     /// The entity's name, or the name of its type.
     pub name: String,
     /// The decision. Its `asked.resource` is `None` for an entity that no permission names.
-    pub explanation: Explanation<'a>,
+    pub explanation: AccessExplanation<'a>,
 }
 
 impl Core {
@@ -55,8 +55,8 @@ impl Core {
         let groups = user.as_ref().map_or(&[][..], |user| &user.groups[..]);
         let target = Target { kind, id: (!is_all).then_some(id.as_str()), groups };
         let scopes = scopes_of(set, kind, scopes)?;
-        let asked = Access { resource: set.resource_by_name(None, &id), scopes, ..Access::default() };
-        let explanation = explain(Context { set, realm, requester }, realm, target, asked)?;
+        let asked = ResourceAccess { resource: set.resource_by_name(None, &id), scopes, ..ResourceAccess::default() };
+        let explanation = explain(EvaluationContext { set, realm, requester }, realm, target, asked)?;
         Ok(Trial { id, name, explanation })
     }
 }
@@ -75,11 +75,11 @@ fn scopes_of<'a>(set: &'a PolicySet, kind: EntityType, names: &[String]) -> Resu
 }
 
 fn explain<'a>(
-    context: Context<'a>,
+    context: EvaluationContext<'a>,
     realm: &RealmView,
     target: Target<'_>,
-    asked: Access<'a>,
-) -> Result<Explanation<'a>, Error> {
+    asked: ResourceAccess<'a>,
+) -> Result<AccessExplanation<'a>, Error> {
     let mut votes = Votes { set: context.set, cast: Vec::new() };
     let mut permissions: Vec<evaluation::PolicyResult<'a>> = Vec::new();
     for (reach, permission) in v2::covering(context.set, realm, target) {
@@ -103,5 +103,5 @@ fn explain<'a>(
          to every scope that is not granted on the entity itself."
     };
     let is_granted = !granted_scopes.is_empty();
-    Ok(Explanation { asked, is_granted, granted_scopes, reason: reason.to_owned(), permissions })
+    Ok(AccessExplanation { asked, is_granted, granted_scopes, reason: reason.to_owned(), permissions })
 }

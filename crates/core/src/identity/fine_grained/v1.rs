@@ -7,13 +7,13 @@ use std::collections::BTreeSet;
 
 use keyraft_authz::{
     PolicySet,
-    evaluation::{self, Access, Context},
+    evaluation::{self, ResourceAccess, EvaluationContext},
 };
 use keyraft_model::{RoleId, UnixMs};
 use keyraft_realm::admin_roles::{AdminRoles, Permission};
 
 use super::{
-    Check, ClientAction, Grants, GroupAction, Listing, RoleAction, UserAction, Visible,
+    Check, ClientAction, Grants, GroupAction, ListedKind, RoleAction, UserAction, Visible,
     permission_for_container, roles_suffice, v2::with_subgroups,
 };
 use crate::{ClientView, RealmView, UserRecord, authorization::requester};
@@ -91,11 +91,11 @@ impl Subject<'_> {
 }
 
 /// Whether the requester is granted one of `scopes`.
-pub(super) fn is_granted(context: Context<'_>, subject: Subject<'_>, scopes: &[&str]) -> bool {
+pub(super) fn is_granted(context: EvaluationContext<'_>, subject: Subject<'_>, scopes: &[&str]) -> bool {
     let set = context.set;
     let Some(resource) = set.resource_by_name(None, &subject.resource_name()) else { return false };
     let decide = |asked, wanted: &[&str]| {
-        let asked = [Access { resource: Some(resource), scopes: asked, ..Access::default() }];
+        let asked = [ResourceAccess { resource: Some(resource), scopes: asked, ..ResourceAccess::default() }];
         let granted = evaluation::evaluate(context, &asked).unwrap_or_else(|error| {
             tracing::warn!(resource = resource.name, %error, "failed to evaluate an admin permission; it denies");
             Vec::new()
@@ -128,7 +128,7 @@ pub(super) fn is_impersonatable(
 ) -> bool {
     !restricts_impersonation(set) || {
         let requester = &requester::of_user(realm, user, client, now);
-        is_granted(Context { set, realm, requester }, Subject::Users, &[USER_IMPERSONATED])
+        is_granted(EvaluationContext { set, realm, requester }, Subject::Users, &[USER_IMPERSONATED])
     }
 }
 
@@ -219,28 +219,28 @@ fn protected<'a>(set: &'a PolicySet, kind: Subject<'_>) -> Vec<&'a str> {
     set.resources().filter_map(|resource| resource.name.strip_prefix(&prefix)).collect()
 }
 
-pub(super) fn visible(grants: &Grants, realm: &RealmView, listing: Listing) -> Visible {
+pub(super) fn visible(grants: &Grants, realm: &RealmView, listing: ListedKind) -> Visible {
     let is_allowed = |check: Check<'_>| allows(grants, realm, AdminRoles::default(), check);
     let mut visible = Visible::default();
     match listing {
-        Listing::Users if is_allowed(Check::User(UserAction::View, None)) => visible.allows_all = true,
-        Listing::Users => {
+        ListedKind::Users if is_allowed(Check::User(UserAction::View, None)) => visible.allows_all = true,
+        ListedKind::Users => {
             let groups = protected(&grants.set, Subject::Group("")).into_iter();
             let shown = groups.filter(|id| has(grants, realm, Subject::Group(id), scopes_for_users(true).1));
             visible.allowed_groups = with_subgroups(realm, &shown.collect::<BTreeSet<_>>());
         }
-        Listing::Groups => {
+        ListedKind::Groups => {
             let groups = protected(&grants.set, Subject::Group("")).into_iter();
             let shown = groups.filter(|id| is_allowed(Check::Group(GroupAction::View, Some(&(*id).into()))));
             visible.allowed = shown.map(str::to_owned).collect();
         }
-        Listing::Clients => {
+        ListedKind::Clients => {
             let clients = protected(&grants.set, Subject::Client("")).into_iter();
             let shown =
                 clients.filter(|id| is_allowed(Check::Client(ClientAction::View, Some(&(*id).into()))));
             visible.allowed = shown.map(str::to_owned).collect();
         }
-        Listing::Organizations => {}
+        ListedKind::Organizations => {}
     }
     visible
 }

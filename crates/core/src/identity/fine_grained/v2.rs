@@ -11,7 +11,7 @@ use keyraft_model::{GroupId, RoleId, authorization::Policy};
 use keyraft_realm::admin_roles::{AdminRoles, Permission};
 
 use super::{
-    Check, ClientAction, Grants, Listing, OrganizationAction, RoleAction, Visible, help_desk, is_admin_role,
+    Check, ClientAction, Grants, ListedKind, OrganizationAction, RoleAction, Visible, help_desk, is_admin_role,
     permission_for_container, roles_suffice,
     schema::{EntityType, MEMBER_SCOPES},
 };
@@ -190,12 +190,12 @@ fn allows_role(
 }
 
 /// Solves [`Votes::grant`] for `view`, without reading the entities.
-pub(super) fn visible(grants: &Grants, realm: &RealmView, listing: Listing) -> Visible {
+pub(super) fn visible(grants: &Grants, realm: &RealmView, listing: ListedKind) -> Visible {
     let kind = match listing {
-        Listing::Users => EntityType::Users,
-        Listing::Groups => EntityType::Groups,
-        Listing::Clients => EntityType::Clients,
-        Listing::Organizations => EntityType::Organizations,
+        ListedKind::Users => EntityType::Users,
+        ListedKind::Groups => EntityType::Groups,
+        ListedKind::Clients => EntityType::Clients,
+        ListedKind::Organizations => EntityType::Organizations,
     };
     let set = &*grants.set;
     // Whether one of the permissions grants, and whether one denies.

@@ -1,17 +1,17 @@
 //! Finds the parameters of a workflow that name nothing, or that are written in a syntax that it does not have.
 
 use keyraft_model::workflow::{
-    Call, ConditionKind, EventKind, Expression, Flaw, Impact, NameKind, Step, StepKind, names_action,
+    ExpressionCall, ConditionKind, EventKind, Expression, WorkflowFlaw, FlawImpact, NameKind, WorkflowStep, StepKind, names_action,
 };
 
-use super::{Resolved, facts::split_property};
+use super::{ResolvedWorkflow, facts::split_property};
 
 const QUOTES: [char; 7] = ['\'', '"', '`', '\u{2018}', '\u{2019}', '\u{201c}', '\u{201d}'];
 const PROVIDER: &str = "identity provider";
 
-impl Resolved<'_> {
+impl ResolvedWorkflow<'_> {
     /// Returns everything in the workflow that does not do what it seems to.
-    pub fn flaws(&self) -> Vec<Flaw> {
+    pub fn flaws(&self) -> Vec<WorkflowFlaw> {
         let workflow = self.workflow;
         let mut all = workflow.unknown_fields.clone();
         all.extend(
@@ -21,8 +21,8 @@ impl Resolved<'_> {
         for step in &workflow.steps {
             let lacking = step.kind.required_key().filter(|key| step.value(key).is_none());
             all.extend(lacking.map(|key| {
-                Flaw::tolerated(
-                    Impact::Impairs,
+                WorkflowFlaw::tolerated(
+                    FlawImpact::Impairs,
                     format!("The step '{}' needs '{key}' under 'with'.", step.kind),
                 )
             }));
@@ -32,10 +32,10 @@ impl Resolved<'_> {
     }
 
     /// A condition without a value stops the workflow. Were it false, `not` would expose those whom it exempts.
-    fn of_condition(&self, call: &Call<ConditionKind>) -> Option<Flaw> {
+    fn of_condition(&self, call: &ExpressionCall<ConditionKind>) -> Option<WorkflowFlaw> {
         let Some(name) = call.parameter.as_deref().filter(|text| !text.trim().is_empty()) else {
-            return Some(Flaw::tolerated(
-                Impact::Stops,
+            return Some(WorkflowFlaw::tolerated(
+                FlawImpact::Stops,
                 format!("The condition '{}' needs a parameter.", call.kind),
             ));
         };
@@ -47,10 +47,10 @@ impl Resolved<'_> {
             }
             ConditionKind::HasUserAttribute => return of_attribute_test(name),
         };
-        (!exists).then(|| missing(Impact::Stops, noun, name))
+        (!exists).then(|| missing(FlawImpact::Stops, noun, name))
     }
 
-    fn of_event(&self, call: &Call<EventKind>) -> Option<Flaw> {
+    fn of_event(&self, call: &ExpressionCall<EventKind>) -> Option<WorkflowFlaw> {
         let name = call.parameter.as_deref()?;
         let (noun, exists) = match (call.kind, call.kind.parameter()) {
             (_, Some(NameKind::Role)) => {
@@ -64,15 +64,15 @@ impl Resolved<'_> {
             (kind, None) => {
                 let message =
                     format!("The event '{kind}' takes no parameter, so '{name}' would not limit it.");
-                return (!name.trim().is_empty()).then(|| Flaw::mistake(Impact::Stops, message));
+                return (!name.trim().is_empty()).then(|| WorkflowFlaw::mistake(FlawImpact::Stops, message));
             }
         };
         // A misread event may be the one that was to cancel the run.
-        let impact = if advice(name).is_some() { Impact::Stops } else { Impact::Impairs };
+        let impact = if advice(name).is_some() { FlawImpact::Stops } else { FlawImpact::Impairs };
         (!exists).then(|| missing(impact, noun, name))
     }
 
-    fn of_object(&self, step: &Step, name: &str) -> Option<Flaw> {
+    fn of_object(&self, step: &WorkflowStep, name: &str) -> Option<WorkflowFlaw> {
         let realm = self.realm;
         let (noun, exists) = match step.kind {
             StepKind::GrantRole | StepKind::RevokeRole => ("role", self.role(name).is_ok()),
@@ -87,16 +87,16 @@ impl Resolved<'_> {
             // An attribute need not be declared.
             _ => ("attribute", advice(name).is_none()),
         };
-        (!exists).then(|| missing(Impact::Impairs, noun, name))
+        (!exists).then(|| missing(FlawImpact::Impairs, noun, name))
     }
 }
 
 /// The flaw of a name that nothing has. Without a sign of another syntax, the entity may be created later.
-fn missing(impact: Impact, noun: &str, name: &str) -> Flaw {
+fn missing(impact: FlawImpact, noun: &str, name: &str) -> WorkflowFlaw {
     let message = format!("The {noun} '{name}' does not exist.");
     match advice(name) {
-        Some(advice) => Flaw::mistake(impact, format!("{message} {advice}")),
-        None => Flaw::tolerated(impact, message),
+        Some(advice) => WorkflowFlaw::mistake(impact, format!("{message} {advice}")),
+        None => WorkflowFlaw::tolerated(impact, message),
     }
 }
 
@@ -110,7 +110,7 @@ fn advice(name: &str) -> Option<&'static str> {
     }
 }
 
-fn of_attribute_test(parameter: &str) -> Option<Flaw> {
+fn of_attribute_test(parameter: &str) -> Option<WorkflowFlaw> {
     let (name, list) = split_property(parameter);
     let has_quotes = parameter.split([':', '=', ',']).any(|part| part.trim_start().starts_with(QUOTES));
     let has_operator = name.contains([',', '!', '<', '>']) || list.starts_with([',', '=', '!', '<', '>']);
@@ -119,6 +119,6 @@ fn of_attribute_test(parameter: &str) -> Option<Flaw> {
     let is_foreign = !parameter.contains('\\') && (has_operator || has_padding || list.starts_with(QUOTES));
     (has_quotes || is_foreign).then(|| {
         let rule = "Write has-user-attribute(name:one,two), without quotes, other operators or spaces around a value";
-        Flaw::mistake(Impact::Stops, format!("{rule}, instead of has-user-attribute({parameter})."))
+        WorkflowFlaw::mistake(FlawImpact::Stops, format!("{rule}, instead of has-user-attribute({parameter})."))
     })
 }

@@ -1,8 +1,8 @@
 //! Works out whether the workflows that react to the loss of a role or group only take more access away.
 
-use keyraft_model::workflow::{Call, EventKind, Expression, NameKind, Reaction, Trigger};
+use keyraft_model::workflow::{ExpressionCall, EventKind, Expression, NameKind, Reaction, Trigger};
 
-use super::{Footprint, Resolved, facts::Fact, is_loss};
+use super::{Footprint, ResolvedWorkflow, facts::Fact, is_loss};
 use crate::{RealmView, UserRecord};
 
 /// A set of losses of roles and groups.
@@ -14,7 +14,7 @@ struct Losses {
 }
 
 impl Losses {
-    fn add_events(&mut self, resolved: &Resolved<'_>, calls: &[Call<EventKind>]) {
+    fn add_events(&mut self, resolved: &ResolvedWorkflow<'_>, calls: &[ExpressionCall<EventKind>]) {
         for call in calls {
             if call.is_negated {
                 self.kinds.extend([NameKind::Role, NameKind::Group]);
@@ -42,7 +42,7 @@ pub(super) struct LossReactions {
 }
 
 impl LossReactions {
-    pub(super) fn of(resolved: &Resolved<'_>) -> Self {
+    pub(super) fn of(resolved: &ResolvedWorkflow<'_>) -> Self {
         let workflow = resolved.workflow;
         let mut found = Self::default();
         if let Some(on) = &workflow.on {

@@ -4,9 +4,9 @@ use std::{collections::HashMap, sync::OnceLock};
 
 use keyraft_model::{
     ClientUuid, Group, Role,
-    workflow::{Call, ConditionKind, EventKind, Expression, Impact, NameKind, Workflow},
+    workflow::{ExpressionCall, ConditionKind, EventKind, Expression, FlawImpact, NameKind, Workflow},
 };
-use keyraft_store::{Source, Tx, clients::find_by_client_id, users, workflows::events::Event};
+use keyraft_store::{ReadSource, Tx, clients::find_by_client_id, users, workflows::events::WorkflowEvent};
 
 use super::facts::Fact;
 use crate::{Core, Error, RealmView, UserRecord};
@@ -17,7 +17,7 @@ const MAX_SLASHES: usize = 25;
 type Clients<'a> = HashMap<&'a str, ClientUuid>;
 
 /// A workflow in one version of its realm.
-pub struct Resolved<'a> {
+pub struct ResolvedWorkflow<'a> {
     /// The realm in which the names were looked up.
     pub realm: &'a RealmView,
     /// The workflow.
@@ -27,7 +27,7 @@ pub struct Resolved<'a> {
     defect: OnceLock<Option<String>>,
 }
 
-impl<'a> Resolved<'a> {
+impl<'a> ResolvedWorkflow<'a> {
     /// Looks up the entities that a workflow names.
     pub async fn of(core: &Core, realm: &'a RealmView, workflow: &'a Workflow) -> Result<Self, Error> {
         let mut clients = Clients::new();
@@ -83,7 +83,7 @@ impl<'a> Resolved<'a> {
 
     /// The reason why it cannot tell whom to act on, or when.
     pub fn defect(&self) -> Option<&str> {
-        let find = || self.flaws().into_iter().find(|flaw| flaw.impact == Impact::Stops);
+        let find = || self.flaws().into_iter().find(|flaw| flaw.impact == FlawImpact::Stops);
         self.defect.get_or_init(|| find().map(|flaw| flaw.message)).as_deref()
     }
 
@@ -99,13 +99,13 @@ impl<'a> Resolved<'a> {
     }
 
     /// Like [`Self::admits`], for the id of a user or client.
-    pub async fn admits_stored(&self, on: &impl Source, id: &str) -> Result<bool, Error> {
+    pub async fn admits_stored(&self, on: &impl ReadSource, id: &str) -> Result<bool, Error> {
         let found = users::load(on, &self.realm.id, &id.into()).await?;
         Ok(self.admits(found.as_ref().map(|found| &found.value)))
     }
 
     /// Returns the fact that a condition tests; `None` if it names nothing.
-    pub(super) fn tested(&self, call: &Call<ConditionKind>) -> Option<Fact> {
+    pub(super) fn tested(&self, call: &ExpressionCall<ConditionKind>) -> Option<Fact> {
         let parameter = call.parameter.as_deref()?;
         Some(match call.kind {
             ConditionKind::HasRole => Fact::Role(self.role(parameter).ok()?.id.clone()),
@@ -116,7 +116,7 @@ impl<'a> Resolved<'a> {
     }
 
     /// Returns the one role or group whose gain or loss is an event.
-    pub(super) fn awaited(&self, call: &Call<EventKind>) -> Option<Fact> {
+    pub(super) fn awaited(&self, call: &ExpressionCall<EventKind>) -> Option<Fact> {
         let parameter = call.parameter.as_deref()?;
         match call.kind.parameter()? {
             NameKind::Role => Some(Fact::Role(self.role(parameter).ok()?.id.clone())),
@@ -126,7 +126,7 @@ impl<'a> Resolved<'a> {
     }
 
     /// Whether the parameter of an event in an expression names the subject of `event`.
-    pub fn names_subject(&self, parameter: &str, event: &Event) -> bool {
+    pub fn names_subject(&self, parameter: &str, event: &WorkflowEvent) -> bool {
         let subject = event.subject.as_str();
         match (event.kind, event.kind.parameter()) {
             (EventKind::UserCreated | EventKind::ClientCreated | EventKind::ClientAuthenticated, _) => true,

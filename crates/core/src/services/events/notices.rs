@@ -56,7 +56,7 @@ pub(crate) fn count(outcome: &'static str) {
 
 /// The parts of an event that its email needs.
 #[derive(Debug)]
-pub struct Notice {
+pub struct EventNotice {
     /// The event's type.
     pub kind: EventType,
     /// The type of the credential, or `unknown`.
@@ -80,7 +80,7 @@ pub(crate) struct Notices {
     /// The types to report. They are unset in a process that sends none.
     pub(super) types: OnceLock<Vec<EventType>>,
     /// The lanes that are not empty, in the order of their turns.
-    lanes: Mutex<VecDeque<(Lane, VecDeque<Notice>)>>,
+    lanes: Mutex<VecDeque<(Lane, VecDeque<EventNotice>)>>,
     pub(crate) arrived: Notify,
 }
 
@@ -90,7 +90,7 @@ impl Notices {
         let Some(notice) = self.select(event) else { return };
         let lane = Lane { realm: event.realm_id.clone(), is_for_failures: is_failure(notice.kind) };
         // Without repetitions, the events of one user cannot fill a lane.
-        let is_same = |it: &Notice| {
+        let is_same = |it: &EventNotice| {
             it.user == notice.user && it.kind == notice.kind && it.credential == notice.credential
         };
         let mut lanes = self.lanes.lock().unwrap_or_else(PoisonError::into_inner);
@@ -104,7 +104,7 @@ impl Notices {
     }
 
     /// Takes the next notice that may be sent while the `busy` lanes are sending.
-    pub(crate) fn take(&self, busy: &[Lane]) -> Option<(Lane, Notice)> {
+    pub(crate) fn take(&self, busy: &[Lane]) -> Option<(Lane, EventNotice)> {
         let mut lanes = self.lanes.lock().unwrap_or_else(PoisonError::into_inner);
         let next = lanes.iter().position(|(lane, _)| {
             let alike = busy.iter().filter(|it| it.is_for_failures == lane.is_for_failures);
@@ -118,7 +118,7 @@ impl Notices {
         Some((lane, notice))
     }
 
-    fn select(&self, event: &Event) -> Option<Notice> {
+    fn select(&self, event: &Event) -> Option<EventNotice> {
         let types = self.types.get()?;
         let kind = types.iter().copied().find(|kind| kind.as_str() == event.kind && has_email(*kind))?;
         let credential = event.details.get("credential_type").map_or("unknown", String::as_str);
@@ -132,7 +132,7 @@ impl Notices {
         if twin.is_some_and(|twin| types.contains(&twin)) {
             return None;
         }
-        Some(Notice {
+        Some(EventNotice {
             kind,
             user: event.user_id.as_deref()?.into(),
             credential: credential.to_owned(),

@@ -61,12 +61,12 @@ pub struct Query {
     /// The client ID that must match.
     pub client_id: Option<String>,
     /// The terms of which one must match, unless there are none.
-    pub terms: Vec<Term>,
+    pub terms: Vec<RefusalSearchTerm>,
 }
 
 /// A value by which a refusal is found.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Term {
+pub enum RefusalSearchTerm {
     /// The id that an error page showed.
     ErrorId(String),
     /// The id of the refused user.
@@ -78,10 +78,10 @@ pub enum Term {
 impl Query {
     /// Whether an event has the client and one of the terms.
     pub fn matches(&self, event: &Event) -> bool {
-        let has = |term: &Term| match term {
-            Term::ErrorId(id) => event.error_id.as_ref() == Some(id),
-            Term::UserId(id) => event.user_id.as_ref() == Some(id),
-            Term::Name(name) => event.entered_names().any(|entered| text::lower(entered) == *name),
+        let has = |term: &RefusalSearchTerm| match term {
+            RefusalSearchTerm::ErrorId(id) => event.error_id.as_ref() == Some(id),
+            RefusalSearchTerm::UserId(id) => event.user_id.as_ref() == Some(id),
+            RefusalSearchTerm::Name(name) => event.entered_names().any(|entered| text::lower(entered) == *name),
         };
         (self.client_id.is_none() || self.client_id == event.client_id)
             && (self.terms.is_empty() || self.terms.iter().any(has))

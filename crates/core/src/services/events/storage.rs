@@ -5,9 +5,9 @@ use std::time::Duration;
 use keyraft_model::{DurationMs, Event, HasSettings as _, Realm, UnixMs, realm_attribute};
 use keyraft_store::{
     admin_events,
-    events::{self, Stored},
+    events::{self, StoredEvent},
     revisions,
-    webhook_messages::Message,
+    webhook_messages::WebhookMessage,
 };
 use tokio::time::Instant;
 
@@ -39,8 +39,8 @@ pub(super) fn is_written(realm: &RealmView, event: &Event) -> bool {
 /// The rows of one event.
 struct Rows {
     /// The event, if its realm stores it.
-    stored: Option<Stored>,
-    messages: Vec<Message>,
+    stored: Option<StoredEvent>,
+    messages: Vec<WebhookMessage>,
     sign_in: Option<workflow_events::SignIn>,
 }
 
@@ -91,8 +91,8 @@ pub async fn write_behind(core: Core, heartbeat: TaskHeartbeat) {
 /// Inserts a batch. Retries while the database is unavailable, and fails on any other error.
 async fn insert(core: &Core, batch: &[Rows], heartbeat: &TaskHeartbeat) -> Result<(), keyraft_store::Error> {
     use keyraft_store::Error::{OutcomeUnknown, Unavailable};
-    let stored: Vec<Stored> = batch.iter().filter_map(|rows| rows.stored.clone()).collect();
-    let messages: Vec<Message> = batch.iter().flat_map(|rows| rows.messages.clone()).collect();
+    let stored: Vec<StoredEvent> = batch.iter().filter_map(|rows| rows.stored.clone()).collect();
+    let messages: Vec<WebhookMessage> = batch.iter().flat_map(|rows| rows.messages.clone()).collect();
     let mut sign_ins: indexmap::IndexSet<_> = batch.iter().filter_map(|rows| rows.sign_in.as_ref()).collect();
     while !batch.is_empty() && !core.store.is_closed() {
         let mut written = workflow_events::record(&core.store, &sign_ins).await;
@@ -125,7 +125,7 @@ async fn prepare_batch(core: &Core, next: Vec<(Instant, Event)>) -> Result<Vec<R
             }
             let sign_in = workflow_events::sign_in_of(core, &view, &event).await?;
             let is_kept = is_stored(&view.settings, &event.kind);
-            let stored = Stored { id: keyraft_crypto::random::uuid(), event };
+            let stored = StoredEvent { id: keyraft_crypto::random::uuid(), event };
             let messages = webhooks::of_user_event(&view, &stored);
             batch.push(Rows { stored: is_kept.then_some(stored), messages, sign_in });
         }

@@ -5,7 +5,7 @@ use keyraft_model::{
     script::{self, Failure},
 };
 
-use super::{MapperRequest, Source};
+use super::{MapperRequest, MapperSource};
 use crate::Error;
 
 /// The cause of an [`Error::Unavailable`] for a mapper. Its text is for administrators, not for clients.
@@ -39,12 +39,12 @@ impl MapperFailure {
     pub(super) fn of_source(
         request: &MapperRequest<'_>,
         mapper: &str,
-        source: Source<'_>,
+        source: MapperSource<'_>,
         reason: String,
     ) -> Self {
         let cause = match source {
-            Source::Script(script) => Cause::Script(Failure::new(script, script::Cause::Exception, reason)),
-            Source::Hook(name) => Cause::Hook { name: name.to_owned(), reason },
+            MapperSource::Script(script) => Cause::Script(Failure::new(script, script::ScriptFailureCause::Exception, reason)),
+            MapperSource::Hook(name) => Cause::Hook { name: name.to_owned(), reason },
         };
         Self::new(request, mapper, cause)
     }

@@ -3,7 +3,7 @@ use std::collections::BTreeSet;
 use keyraft_cluster::Cluster;
 use keyraft_crypto::{keys::Algorithm, password::Hasher, seal::MasterKeys};
 use keyraft_model::RealmId;
-use keyraft_store::Settings;
+use keyraft_store::DbSettings;
 
 use super::*;
 use crate::{services::outbound::Outbound, storage::seal};
@@ -51,10 +51,10 @@ fn of(keys: &[Versioned<Component>], is_signer: bool) -> BTreeSet<String> {
 #[tokio::test]
 async fn signing_key_is_rotated_once_by_two_nodes_and_deleted_after_another_period() {
     let folder = std::env::temp_dir().join(format!("keyraft-rotation-{}", keyraft_crypto::random::uuid()));
-    let settings = Settings::new(format!("sqlite:{}", folder.join("k.db").display()));
+    let settings = DbSettings::new(format!("sqlite:{}", folder.join("k.db").display()));
     let masters = MasterKeys::parse(["a passphrase of more than 32 characters"]).expect("is long enough");
     let (store, data_keys) = seal::open_store(&settings, &masters, "here").await.expect("opens");
-    let cluster = Cluster::open(keyraft_cluster::Settings::new(folder.join("cluster"))).await.expect("opens");
+    let cluster = Cluster::open(keyraft_cluster::ClusterSettings::new(folder.join("cluster"))).await.expect("opens");
     let hasher = Hasher::with_threads(1).expect("starts");
     let core = Core::new(store, cluster, hasher, data_keys, Outbound::new(true).expect("is made"));
     let realm = realm(&core).await;

@@ -16,8 +16,8 @@ use super::{
     transport::{Shared, Transport, timed_out},
 };
 use crate::services::outbound::{
-    Egress, Guard, MailProxy, UrlSource,
-    tls::{Tls, TlsRefusal},
+    Egress, OutboundGuard, MailProxy, UrlSource,
+    tls::{OutboundTls, TlsRefusal},
     tunnel::{self, Stream},
 };
 
@@ -29,10 +29,10 @@ const GREETING: &[u8] = b"220 ready\r\n";
 /// The rules, proxies and CAs for SMTP connections.
 #[derive(Clone, Debug)]
 pub(super) struct Connector {
-    pub(super) guard: Guard,
+    pub(super) guard: OutboundGuard,
     pub(super) egress: Egress,
     /// The client for an HTTPS proxy.
-    pub(super) tls: Tls,
+    pub(super) tls: OutboundTls,
 }
 
 impl Connector {
@@ -51,7 +51,7 @@ impl Connector {
         if smtp.security != Security::None {
             // The system's CAs are read for each message, so that a new one needs no restart.
             let listed = self.egress.roots.clone();
-            let tls = tokio::task::spawn_blocking(move || Tls::new(&listed)).await?;
+            let tls = tokio::task::spawn_blocking(move || OutboundTls::new(&listed)).await?;
             let limit = smtp.timeouts.read;
             let encrypted = timeout(limit, tls.encrypt(stream, smtp.host())).await;
             stream = encrypted.map_err(|_| timed_out(TIMEOUT.key, limit))??;

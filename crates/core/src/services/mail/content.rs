@@ -2,7 +2,7 @@
 
 use keyraft_model::{Client, DurationMs, Organization, User, workflow::Notification};
 
-use crate::services::mail::Message;
+use crate::services::mail::MailMessage;
 
 /// The parts of an email that depend on the HTTP request, the message bundles or the protocol.
 pub trait EmailContext: Sync {
@@ -13,7 +13,7 @@ pub trait EmailContext: Sync {
     fn is_redirect_uri(&self, client: &Client, uri: &str) -> bool;
 
     /// Renders an email to the address `to`, in the language of `reader`.
-    fn render(&self, to: &str, reader: &User, content: EmailContent<'_>) -> Message;
+    fn render(&self, to: &str, reader: &User, content: EmailContent<'_>) -> MailMessage;
 }
 
 /// The content of an email. It has no `Debug`, because its link signs the reader in.

@@ -13,8 +13,8 @@ fn settings(pairs: &[(&str, &str)]) -> Attributes {
     usual.iter().chain(pairs).map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
 }
 
-fn message(subject: &str) -> Message {
-    Message {
+fn message(subject: &str) -> MailMessage {
+    MailMessage {
         to: "alice@example.com".into(),
         subject: subject.into(),
         text: "https://id.example/?key=secret".into(),

@@ -36,15 +36,15 @@ pub(super) enum Reach {
 
 /// The rules for outbound connections.
 #[derive(Clone)]
-pub struct Guard {
+pub struct OutboundGuard {
     is_listed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
     is_development: bool,
     proxy_filters: bool,
 }
 
-keyraft_model::redacted_debug!(Guard: is_development);
+keyraft_model::redacted_debug!(OutboundGuard: is_development);
 
-impl Guard {
+impl OutboundGuard {
     /// A guard that allows every source the private and loopback addresses for which `is_listed` is true.
     pub fn new(is_listed: impl Fn(IpAddr) -> bool + Send + Sync + 'static) -> Self {
         Self { is_listed: Arc::new(is_listed), is_development: false, proxy_filters: false }
@@ -168,7 +168,7 @@ mod tests {
     ];
 
     /// Asserts that the first `count` of [`SOURCES`], and no others, may reach each of the hosts.
-    fn assert_reached_by(guard: &Guard, count: usize, hosts: &str) {
+    fn assert_reached_by(guard: &OutboundGuard, count: usize, hosts: &str) {
         for host in hosts.split_whitespace() {
             for (index, source) in SOURCES.into_iter().enumerate() {
                 match check_url(guard, &format!("http://{host}/"), guard.reach(source)) {
@@ -182,7 +182,7 @@ mod tests {
 
     #[test]
     fn outbound_guard_never_allows_link_local_or_metadata_addresses() {
-        let guard = Guard::new(|_| true).in_development(true);
+        let guard = OutboundGuard::new(|_| true).in_development(true);
         let native = "169.254.0.1 169.254.169.254 2852039166 0xa9.0xfe.0xa9.0xfe 0251.0376.43518 100.100.100.200 \
             168.63.129.16 192.0.0.192 [fe80::1] [febf::1] [fd00:ec2::254] [fd00:ec2::23] [fd20:ce::254] \
             [fd00:c1::a9fe:a9fe] [fd00:42::42] [fd00:a9fe:a9fe::1]";
@@ -201,19 +201,19 @@ mod tests {
         let hosts = "10.1.2.3 172.16.0.1 172.31.255.255 192.168.0.1 100.64.0.1 100.127.255.255 192.0.0.8 \
             198.18.0.1 203.0.113.1 240.0.0.1 [fc00::1] [fd12::1] [fec0::1] [2001:db8::1] [::ffff:10.0.0.1] \
             [64:ff9b::10.0.0.1] [64:ff9b:1::8.8.8.8] [2002:a00:1::] [2600::5efe:10.0.0.1]";
-        assert_reached_by(&Guard::new(|_| false), 4, hosts);
+        assert_reached_by(&OutboundGuard::new(|_| false), 4, hosts);
     }
 
     #[test]
     fn outbound_guard_allows_loopback_for_administrators_only_in_development() {
         let hosts = "127.0.0.1 127.9.9.9 2130706433 0x7f.1 [::1] [::ffff:127.0.0.1] [2002:7f00:1::]";
-        assert_reached_by(&Guard::new(|_| false), 3, hosts);
-        assert_reached_by(&Guard::new(|_| false).in_development(true), 4, hosts);
+        assert_reached_by(&OutboundGuard::new(|_| false), 3, hosts);
+        assert_reached_by(&OutboundGuard::new(|_| false).in_development(true), 4, hosts);
     }
 
     #[test]
     fn outbound_guard_allows_public_and_listed_addresses_for_every_source() {
-        let guard = Guard::new(|ip| matches!(ip, IpAddr::V4(ip) if ip.octets()[..2] == [10, 1]));
+        let guard = OutboundGuard::new(|ip| matches!(ip, IpAddr::V4(ip) if ip.octets()[..2] == [10, 1]));
         let public =
             "8.8.8.8 172.32.0.1 100.128.0.1 [2600::1] [2600::a9fe:1] [64:ff9b::8.8.8.8] [2002:808:808::]";
         assert_reached_by(&guard, SOURCES.len(), public);
@@ -225,7 +225,7 @@ mod tests {
     fn outbound_guard_keeps_only_the_allowed_addresses_of_a_name() {
         let addresses = ["10.0.0.1:80", "8.8.8.8:80", "169.254.0.1:80"].map(|text| text.parse().unwrap());
 
-        let allowed = Guard::new(|_| false).filter("app.test", &addresses, Reach::Public).unwrap();
+        let allowed = OutboundGuard::new(|_| false).filter("app.test", &addresses, Reach::Public).unwrap();
 
         assert_eq!(allowed, [addresses[1]]);
     }
@@ -243,7 +243,7 @@ mod tests {
             (&[], Reach::Public, true, true),
         ];
         for (addresses, reach, proxy_filters, is_allowed) in table {
-            let guard = Guard::new(|_| false).with_filtering_proxy(proxy_filters);
+            let guard = OutboundGuard::new(|_| false).with_filtering_proxy(proxy_filters);
             assert_eq!(
                 guard.check_all("app.test", addresses, reach).is_ok(),
                 is_allowed,
@@ -254,7 +254,7 @@ mod tests {
 
     #[test]
     fn outbound_guard_keeps_host_names_from_requests_away_from_a_proxy_that_does_not_filter() {
-        let guard = Guard::new(|_| false);
+        let guard = OutboundGuard::new(|_| false);
 
         assert!(!guard.allows_proxy("app.test", Reach::Public));
         assert!(
@@ -266,7 +266,7 @@ mod tests {
     #[test]
     fn outbound_guard_accepts_only_http_urls() {
         for url in ["file:///etc/passwd", "ftp://app.test/", "/relative", ""] {
-            let checked = check_url(&Guard::new(|_| true), url, Reach::Local);
+            let checked = check_url(&OutboundGuard::new(|_| true), url, Reach::Local);
             assert!(matches!(checked, Err(OutboundError::NotHttp)), "{url}");
         }
     }

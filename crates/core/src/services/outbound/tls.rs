@@ -6,7 +6,7 @@ use std::{io, sync::Arc};
 
 use keyraft_crypto::{
     client_certificate::{self, MAX_CHAIN, TrustStore},
-    pkix::server::{self, Verdict},
+    pkix::server::{self, ServerCertificateVerdict},
 };
 use tokio_rustls::{
     TlsConnector,
@@ -29,9 +29,9 @@ use super::{proxy::without_brackets, tunnel::Stream};
 
 /// A TLS client that trusts the system's CAs and the operator's truststore. Cloning shares it.
 #[derive(Clone, Debug)]
-pub struct Tls(Arc<ClientConfig>);
+pub struct OutboundTls(Arc<ClientConfig>);
 
-impl Tls {
+impl OutboundTls {
     /// Reads the system's CAs, which blocks. `listed` are the certificates of the truststore.
     #[expect(clippy::missing_panics_doc, reason = "the provider and the versions are constants")]
     pub fn new(listed: &[CertificateDer<'static>]) -> Self {
@@ -91,8 +91,8 @@ impl ServerCertVerifier for Verifier {
         let chain: Vec<_> = chain.map(|certificate| certificate.clone().into_owned()).collect();
         let secs = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
         match server::verify(&self.listed, &chain, server_name, secs) {
-            Ok(Verdict::Trusted) => Ok(ServerCertVerified::assertion()),
-            Ok(Verdict::Undecided) => {
+            Ok(ServerCertificateVerdict::Trusted) => Ok(ServerCertVerified::assertion()),
+            Ok(ServerCertificateVerdict::Undecided) => {
                 let ordinary = self.ordinary.as_ref().ok_or(CertificateError::UnknownIssuer)?;
                 ordinary.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now)
             }

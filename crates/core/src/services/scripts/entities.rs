@@ -1,6 +1,6 @@
 //! Describes entities in the shapes of `crates/script/bindings/types.d.ts`. Each of the `properties` becomes a getter.
 
-use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_model::{Client, Group, Role};
 use keyraft_realm::session_ids::public_sid;
 use serde_json::{Value, json};
@@ -108,7 +108,7 @@ pub(super) fn session(session: &UserSession) -> Value {
             "started": session.started.secs(),
             "lastSessionRefresh": session.last_use.secs(),
             "rememberMe": session.remember_me,
-            "offline": session.kind == Kind::Offline,
+            "offline": session.kind == SessionKind::Offline,
         },
         "notes": strings(&session.notes, is_credential),
         "clients": clients.collect::<Value>(),

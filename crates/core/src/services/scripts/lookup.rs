@@ -2,7 +2,7 @@
 
 use keyraft_model::{
     Group, UserId,
-    script::{Lookup, Pending, Query},
+    script::{ScriptLookup, ScriptFuture, ScriptQuery},
 };
 use keyraft_store::users;
 use serde_json::Value;
@@ -15,55 +15,55 @@ pub(super) struct RealmLookup<'a> {
     pub(super) realm: &'a RealmView,
 }
 
-impl Lookup for RealmLookup<'_> {
-    fn answer(&self, query: Query) -> Pending<'_, Result<Value, String>> {
+impl ScriptLookup for RealmLookup<'_> {
+    fn answer(&self, query: ScriptQuery) -> ScriptFuture<'_, Result<Value, String>> {
         Box::pin(async move { self.read(query).await.map_err(|error| error.to_string()) })
     }
 }
 
 impl RealmLookup<'_> {
-    async fn read(&self, query: Query) -> Result<Value, Error> {
+    async fn read(&self, query: ScriptQuery) -> Result<Value, Error> {
         let (core, realm) = (self.core, self.realm);
         let group = |group: &Group| entities::group(realm, group);
         Ok(match query {
-            Query::Roles(ids) => {
+            ScriptQuery::Roles(ids) => {
                 ids.iter().filter_map(|id| realm.roles.find(id)).map(entities::role).collect()
             }
-            Query::RolesOf(client) => realm.roles.of(client.as_ref()).map(entities::role).collect(),
-            Query::RoleByName(client, name) => {
+            ScriptQuery::RolesOf(client) => realm.roles.of(client.as_ref()).map(entities::role).collect(),
+            ScriptQuery::RoleByName(client, name) => {
                 realm.roles.find_by_name(client.as_ref(), &name).map(entities::role).into()
             }
-            Query::EffectiveRoles(roles, groups) => {
+            ScriptQuery::EffectiveRoles(roles, groups) => {
                 let groups = groups.iter().flat_map(|id| realm.groups.with_ancestors(id));
                 let held = realm.roles.effective(roles.iter().chain(groups.flat_map(|group| &group.roles)));
                 held.into_iter().map(|role| role.id.as_str()).collect()
             }
-            Query::Groups(ids) => ids.iter().filter_map(|id| realm.groups.find(id)).map(group).collect(),
-            Query::Subgroups(parent) => {
+            ScriptQuery::Groups(ids) => ids.iter().filter_map(|id| realm.groups.find(id)).map(group).collect(),
+            ScriptQuery::Subgroups(parent) => {
                 realm.groups.children(parent.as_ref()).into_iter().map(group).collect()
             }
-            Query::GroupByPath(path) => realm.groups.find_by_path(&path).map(group).into(),
-            Query::Client(id) => {
+            ScriptQuery::GroupByPath(path) => realm.groups.find_by_path(&path).map(group).into(),
+            ScriptQuery::Client(id) => {
                 core.client_by_id(realm, &id).await?.map(|view| entities::client(&view.client)).into()
             }
-            Query::ClientByClientId(id) => {
+            ScriptQuery::ClientByClientId(id) => {
                 core.client(realm, &id).await?.map(|view| entities::client(&view.client)).into()
             }
-            Query::User(id) => self.user(Some(id)).await?,
-            Query::UserByUsername(name) | Query::UserByEmail(name) if is_unstorable(&name) => Value::Null,
-            Query::UserByUsername(name) => {
+            ScriptQuery::User(id) => self.user(Some(id)).await?,
+            ScriptQuery::UserByUsername(name) | ScriptQuery::UserByEmail(name) if is_unstorable(&name) => Value::Null,
+            ScriptQuery::UserByUsername(name) => {
                 let found = users::find_by_username(&core.store, &realm.id, &name).await?;
                 self.user(found.map(|found| found.value.id)).await?
             }
-            Query::UserByEmail(email) => {
+            ScriptQuery::UserByEmail(email) => {
                 let found = users::find_by_email(&core.store, &realm.id, &email).await?;
                 self.user(found.map(|found| found.value.id)).await?
             }
-            Query::ServiceAccount(client) => {
+            ScriptQuery::ServiceAccount(client) => {
                 let found = users::find_service_account(&core.store, &realm.id, &client).await?;
                 self.user(found.map(|found| found.value.id)).await?
             }
-            Query::FederatedIdentities(id) => {
+            ScriptQuery::FederatedIdentities(id) => {
                 core.user(realm, &id).await?.as_deref().map(entities::federated_identities).into()
             }
         })

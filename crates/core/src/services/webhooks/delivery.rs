@@ -15,11 +15,11 @@ use std::{
 use futures::future::{BoxFuture, join_all};
 use keyraft_model::{ComponentId, DurationMs, UnixMs};
 use keyraft_realm::{
-    endpoints::Endpoint as _, event_senders::LISTENER, provisioning::Target, webhooks::Webhook,
+    endpoints::SignedEndpoint as _, event_senders::LISTENER, provisioning::ProvisioningTarget, webhooks::Webhook,
 };
 use keyraft_store::{
     Error as StoreError, Tx, components, provisioning,
-    webhook_messages::{self, Message, Queue, State},
+    webhook_messages::{self, WebhookMessage, WebhookQueue, MessageState},
 };
 use tokio::{
     sync::Semaphore,
@@ -47,8 +47,8 @@ const FULL_SCAN: DurationMs = DurationMs::from_secs(30);
 pub(crate) struct ProvisioningBatch<'a> {
     pub(crate) core: &'a Core,
     pub(crate) realm: &'a RealmView,
-    pub(crate) target: &'a Target,
-    pub(crate) messages: &'a [Message],
+    pub(crate) target: &'a ProvisioningTarget,
+    pub(crate) messages: &'a [WebhookMessage],
     /// The permits for using the database.
     pub(crate) connections: &'a Semaphore,
     pub(crate) now: UnixMs,
@@ -76,11 +76,11 @@ impl Handled {
 #[derive(Clone, Copy)]
 enum Receiver<'a> {
     Webhook(&'a Webhook),
-    Application(&'a Target),
+    Application(&'a ProvisioningTarget),
 }
 
 impl<'a> Receiver<'a> {
-    fn of(realm: &'a RealmView, queue: &Queue) -> Option<Self> {
+    fn of(realm: &'a RealmView, queue: &WebhookQueue) -> Option<Self> {
         let webhook = realm.event_receivers().find(|it| it.id == queue.endpoint && it.enabled);
         let target = realm.provisioning.iter().find(|it| it.id == queue.endpoint && it.settings.enabled);
         webhook.map(Self::Webhook).or(target.map(Self::Application))
@@ -111,9 +111,9 @@ pub(crate) fn job(provision: Provision) -> Job {
 struct Memory {
     cursor: Cursor,
     /// The URL that asked for a pause, and the end of that pause.
-    pauses: HashMap<Queue, (String, UnixMs)>,
+    pauses: HashMap<WebhookQueue, (String, UnixMs)>,
     /// The queues of `ext-event-http`, as of the last full scan.
-    listener_queues: Vec<Queue>,
+    listener_queues: Vec<WebhookQueue>,
 }
 
 /// The lower bound of a scan for due messages. It skips the dead index entries that earlier deliveries leave until the
@@ -155,8 +155,8 @@ impl Round {
     }
 
     /// Finds the queues of `ext-event-http` by their messages, because its receivers have no components.
-    async fn find_listener_queues(&self) -> Result<Vec<Queue>, Error> {
-        let (mut found, mut last) = (Vec::new(), Queue::default());
+    async fn find_listener_queues(&self) -> Result<Vec<WebhookQueue>, Error> {
+        let (mut found, mut last) = (Vec::new(), WebhookQueue::default());
         while let Some(queue) = webhook_messages::next_queue(&self.core.store, &last).await? {
             if queue.endpoint.split_once('.').is_some_and(|(prefix, _)| prefix == LISTENER) {
                 found.push(queue.clone());
@@ -167,7 +167,7 @@ impl Round {
     }
 
     /// Ends the pauses that are over, and finds the queues with messages due.
-    async fn queues_due(&self) -> Result<Vec<(Queue, Cursor)>, Error> {
+    async fn queues_due(&self) -> Result<Vec<(WebhookQueue, Cursor)>, Error> {
         let now = self.core.cluster.view().await?.now();
         if now >= self.memory().cursor.next_full_scan {
             let found = self.find_listener_queues().await?;
@@ -198,7 +198,7 @@ async fn run(core: Core, memory: Arc<Mutex<Memory>>, provision: Provision) -> Re
         provision,
     });
     let mut tasks: JoinSet<Result<(), Error>> = JoinSet::new();
-    let mut busy: HashMap<Queue, Id> = HashMap::new();
+    let mut busy: HashMap<WebhookQueue, Id> = HashMap::new();
     let mut outcome = Ok(());
     loop {
         while let Some(ended) = tasks.try_join_next_with_id() {
@@ -228,7 +228,7 @@ async fn run(core: Core, memory: Arc<Mutex<Memory>>, provision: Provision) -> Re
 }
 
 /// Sends an endpoint's due messages in batches, until none is left, it asks for a pause or it accepts none of a batch.
-async fn drain(round: Arc<Round>, queue: Queue, mut cursor: Cursor) -> Result<(), Error> {
+async fn drain(round: Arc<Round>, queue: WebhookQueue, mut cursor: Cursor) -> Result<(), Error> {
     let core = &round.core;
     while core.job_lease.is_held() {
         let width = (SHARED / round.busy.load(Ordering::Relaxed).max(1)).clamp(1, PER_ENDPOINT);
@@ -283,7 +283,7 @@ async fn drain(round: Arc<Round>, queue: Queue, mut cursor: Cursor) -> Result<()
 }
 
 /// Returns a message with its new state, and the time at which it was due.
-fn settled(mut message: Message, handled: Handled, receiver: Receiver<'_>) -> (Message, Option<UnixMs>) {
+fn settled(mut message: WebhookMessage, handled: Handled, receiver: Receiver<'_>) -> (WebhookMessage, Option<UnixMs>) {
     let was_due = message.due;
     // A message that was renewed since its last attempt gets the whole schedule.
     if message.progress.attempts.last().is_some_and(|last| last.time < message.time) {
@@ -292,7 +292,7 @@ fn settled(mut message: Message, handled: Handled, receiver: Receiver<'_>) -> (M
     match handled {
         Handled::Attempted(outcome) => request::settle(&mut message, outcome, true, receiver.metric()),
         Handled::Unneeded => {
-            (message.state, message.due, message.progress.failures) = (State::Delivered, None, 0);
+            (message.state, message.due, message.progress.failures) = (MessageState::Delivered, None, 0);
         }
         Handled::Postponed(until) => message.due = Some(until),
     }
@@ -300,7 +300,7 @@ fn settled(mut message: Message, handled: Handled, receiver: Receiver<'_>) -> (M
 }
 
 /// Disables an endpoint, unless an administrator has replaced the URL that is gone.
-async fn disable(round: &Round, queue: &Queue, url: &str) -> Result<(), Error> {
+async fn disable(round: &Round, queue: &WebhookQueue, url: &str) -> Result<(), Error> {
     let (of, id) = (&queue.realm, &ComponentId::from(queue.endpoint.as_str()));
     let _connection = round.connections.acquire().await;
     let written = round.core.write(async |tx: Tx| {
@@ -316,8 +316,8 @@ async fn disable(round: &Round, queue: &Queue, url: &str) -> Result<(), Error> {
     Ok(())
 }
 
-async fn record(round: &Round, attempted: &[(Message, Option<UnixMs>)]) -> Result<(), Error> {
-    let failed = attempted.iter().filter(|(message, _)| message.state == State::Failed).count();
+async fn record(round: &Round, attempted: &[(WebhookMessage, Option<UnixMs>)]) -> Result<(), Error> {
+    let failed = attempted.iter().filter(|(message, _)| message.state == MessageState::Failed).count();
     if let Some((message, _)) = attempted.first().filter(|_| failed > 0) {
         let (realm, webhook) = (message.queue.realm.as_str(), message.queue.endpoint.as_str());
         tracing::warn!(realm, webhook, failed, "webhook delivery failed; giving up on these messages");
@@ -325,7 +325,7 @@ async fn record(round: &Round, attempted: &[(Message, Option<UnixMs>)]) -> Resul
     let _connection = round.connections.acquire().await;
     let written = round.core.write(async |tx: Tx| {
         for (message, was_due) in attempted {
-            if message.state == State::Delivered && message.progress.attempts.is_empty() {
+            if message.state == MessageState::Delivered && message.progress.attempts.is_empty() {
                 webhook_messages::delete(&tx, message).await?;
             } else {
                 webhook_messages::update(&tx, message, *was_due).await?;

@@ -6,8 +6,8 @@ use http::{Request, header};
 use jiff::fmt::rfc2822::DateTimeParser;
 use keyraft_crypto::{digest, encoding, random};
 use keyraft_model::{DurationMs, UnixMs};
-use keyraft_realm::webhooks::{Format, Webhook};
-use keyraft_store::webhook_messages::{Attempt, Message, State};
+use keyraft_realm::webhooks::{WebhookFormat, Webhook};
+use keyraft_store::webhook_messages::{DeliveryAttempt, WebhookMessage, MessageState};
 
 use crate::{
     Core, RealmView,
@@ -34,7 +34,7 @@ const LOGGED_ATTEMPTS: usize = 20;
 #[derive(Debug, Default)]
 pub struct Outcome {
     /// The entry for the delivery log.
-    pub attempt: Attempt,
+    pub attempt: DeliveryAttempt,
     pub(crate) is_accepted: bool,
     /// The pause that the endpoint asked for, in seconds.
     pub(crate) retry_after: i64,
@@ -43,7 +43,7 @@ pub struct Outcome {
 impl Outcome {
     /// A failure without a request.
     pub(crate) fn unsent(now: UnixMs, reason: String) -> Self {
-        Self { attempt: Attempt { time: now, error: Some(reason), ..Attempt::default() }, ..Self::default() }
+        Self { attempt: DeliveryAttempt { time: now, error: Some(reason), ..DeliveryAttempt::default() }, ..Self::default() }
     }
 
     /// Whether the endpoint declines all further messages, which the specification expresses with 410 Gone.
@@ -78,11 +78,11 @@ fn signed(
     core: &Core,
     realm: &RealmView,
     webhook: &Webhook,
-    message: &Message,
+    message: &WebhookMessage,
     now: UnixMs,
 ) -> Result<Request<Vec<u8>>, String> {
     let payload = message.payload.clone();
-    let Format::Bare(secret) = &webhook.format else {
+    let WebhookFormat::Bare(secret) = &webhook.format else {
         let signer = Signer::new(core, realm, &webhook.secrets, now)?;
         return signer.post(&webhook.url, &message.id, payload).map_err(|error| describe(&error));
     };
@@ -100,7 +100,7 @@ pub async fn send(
     core: &Core,
     realm: &RealmView,
     webhook: &Webhook,
-    message: &Message,
+    message: &WebhookMessage,
     now: UnixMs,
 ) -> Outcome {
     match signed(core, realm, webhook, message, now) {
@@ -114,7 +114,7 @@ pub(crate) async fn exchange(core: &Core, request: Request<Vec<u8>>, now: UnixMs
     let start = Instant::now();
     let response = core.outbound.exchange_within(request, UrlSource::Administrator, TIMEOUT).await;
     let duration_ms = i64::try_from(start.elapsed().as_millis()).unwrap_or(i64::MAX);
-    let mut attempt = Attempt { time: now, duration_ms, ..Attempt::default() };
+    let mut attempt = DeliveryAttempt { time: now, duration_ms, ..DeliveryAttempt::default() };
     match response {
         Ok(response) => {
             let asked = response.headers().get(header::RETRY_AFTER).and_then(|value| value.to_str().ok());
@@ -142,15 +142,15 @@ fn pause(failures: usize, outcome: &Outcome, jitter: u8) -> Option<DurationMs> {
 }
 
 /// Logs an attempt in its message, and sets the message's state and next attempt. `metric` counts it.
-pub fn settle(message: &mut Message, outcome: Outcome, may_retry: bool, metric: &'static str) {
+pub fn settle(message: &mut WebhookMessage, outcome: Outcome, may_retry: bool, metric: &'static str) {
     let is_accepted = outcome.is_accepted;
     let [jitter] = random::bytes::<1>();
     let next = pause(message.progress.failures, &outcome, jitter).filter(|_| may_retry && !is_accepted);
     message.due = next.map(|pause| outcome.end().plus(pause));
     let (state, failures, label) = match next {
-        Some(_) => (State::Pending, message.progress.failures + 1, "retried"),
-        None if is_accepted => (State::Delivered, 0, "delivered"),
-        None => (State::Failed, 0, "failed"),
+        Some(_) => (MessageState::Pending, message.progress.failures + 1, "retried"),
+        None if is_accepted => (MessageState::Delivered, 0, "delivered"),
+        None => (MessageState::Failed, 0, "failed"),
     };
     (message.state, message.progress.failures) = (state, failures);
     metrics::counter!(metric, "outcome" => label).increment(1);
@@ -178,7 +178,7 @@ mod tests {
         ] {
             let retry_after = seconds_asked(header, UnixMs(0)).unwrap_or(0);
             let outcome = Outcome {
-                attempt: Attempt { status: Some(status), ..Attempt::default() },
+                attempt: DeliveryAttempt { status: Some(status), ..DeliveryAttempt::default() },
                 is_accepted: false,
                 retry_after,
             };
@@ -202,7 +202,7 @@ mod tests {
             (0, 410, 0, 0, None),
         ] {
             let outcome = Outcome {
-                attempt: Attempt { status: Some(status), ..Attempt::default() },
+                attempt: DeliveryAttempt { status: Some(status), ..DeliveryAttempt::default() },
                 is_accepted: false,
                 retry_after,
             };

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use keyraft_model::{ComponentId, DurationMs, UnixMs};
-use keyraft_realm::provisioning::Target;
+use keyraft_realm::provisioning::ProvisioningTarget;
 use keyraft_store::{
     Tx, components, provisioning,
-    webhook_messages::{self, Queue, State},
+    webhook_messages::{self, WebhookQueue, MessageState},
 };
 
 use crate::{Core, Error, services::jobs::Job};
@@ -15,11 +15,11 @@ use crate::{Core, Error, services::jobs::Job};
 const MAX_AGE: DurationMs = DurationMs::from_secs(30 * 86_400);
 
 /// The number of an endpoint's messages in a state that are kept.
-pub const fn kept(state: State) -> i64 {
+pub const fn kept(state: MessageState) -> i64 {
     match state {
-        State::Pending => 100_000,
-        State::Failed => 10_000,
-        State::Delivered => 1_000,
+        MessageState::Pending => 100_000,
+        MessageState::Failed => 10_000,
+        MessageState::Delivered => 1_000,
     }
 }
 
@@ -29,7 +29,7 @@ pub(crate) fn job() -> Job {
 
 async fn run(core: Core) -> Result<(), Error> {
     let before = core.cluster.view().await?.now().minus(MAX_AGE);
-    let (mut last, mut outcome) = (Queue::default(), Ok(()));
+    let (mut last, mut outcome) = (WebhookQueue::default(), Ok(()));
     while let Some(queue) = webhook_messages::next_queue(&core.store, &last).await? {
         // A queue that fails in every round must not block the queues after it.
         let trimmed = trim(&core, &queue, before).await;
@@ -40,24 +40,24 @@ async fn run(core: Core) -> Result<(), Error> {
 }
 
 /// Whether a queue belongs to a receiver of `ext-event-http`, which has no component.
-async fn is_of_listener(core: &Core, queue: &Queue) -> Result<bool, Error> {
+async fn is_of_listener(core: &Core, queue: &WebhookQueue) -> Result<bool, Error> {
     let realm = core.realm_unless_closed(&queue.realm).await?;
     Ok(realm.is_some_and(|realm| realm.event_senders.iter().any(|sender| sender.id == queue.endpoint)))
 }
 
-async fn trim(core: &Core, queue: &Queue, before: UnixMs) -> Result<(), Error> {
+async fn trim(core: &Core, queue: &WebhookQueue, before: UnixMs) -> Result<(), Error> {
     // Left by a request that was running when the endpoint was deleted, or by a release without webhooks.
     let id = ComponentId::from(queue.endpoint.as_str());
     let endpoint = components::find(&core.store, &queue.realm, &id).await?;
     if endpoint.is_none() && !is_of_listener(core, queue).await? {
         return Ok(webhook_messages::delete_all(&core.store, queue).await?);
     }
-    for state in State::ALL {
+    for state in MessageState::ALL {
         let deleted = webhook_messages::trim(&core.store, queue, state, kept(state), before).await?;
-        if state != State::Pending || deleted == 0 {
+        if state != MessageState::Pending || deleted == 0 {
             continue;
         }
-        if endpoint.as_ref().is_some_and(|found| Target::is_stored_as(&found.value)) {
+        if endpoint.as_ref().is_some_and(|found| ProvisioningTarget::is_stored_as(&found.value)) {
             // Nothing is lost: a reconciliation finds the same differences.
             core.write(async |tx: Tx| provisioning::request_reconciliation(&tx, queue).await).await?;
         } else {

@@ -6,7 +6,7 @@ use std::{
 };
 
 use keyraft_model::RealmId;
-use keyraft_store::changes::Kind;
+use keyraft_store::changes::ChangeKind;
 
 /// The newest 100,000 entity changes in the Raft log, numbered in the order in which they were applied.
 pub(crate) trait Invalidations: Send + Sync + fmt::Debug {
@@ -15,9 +15,9 @@ pub(crate) trait Invalidations: Send + Sync + fmt::Debug {
     /// Returns the highest change number that was evicted. An entry read before it cannot be validated.
     fn forgotten(&self) -> u64;
     /// Returns the last change of an entity.
-    fn of(&self, kind: Kind, realm: &RealmId, entity: &str) -> Option<Changed>;
+    fn of(&self, kind: ChangeKind, realm: &RealmId, entity: &str) -> Option<Changed>;
     /// Returns a change number after which no entity of this kind has changed, in any realm.
-    fn last_of_kind(&self, kind: Kind) -> u64;
+    fn last_of_kind(&self, kind: ChangeKind) -> u64;
     /// Returns the cluster epoch. Change numbers of different epochs are not comparable.
     fn epoch(&self) -> u64;
 }
@@ -66,7 +66,7 @@ impl Stamp {
     pub(crate) fn is_current(
         &self,
         invalidations: &dyn Invalidations,
-        kind: Kind,
+        kind: ChangeKind,
         realm: &RealmId,
         entity: &str,
     ) -> bool {
@@ -81,7 +81,7 @@ impl Stamp {
             return false;
         }
         let is_newer = |changed: &Changed| changed.seq <= self.as_of;
-        let whole = invalidations.of(Kind::Whole, realm, realm.as_str());
+        let whole = invalidations.of(ChangeKind::Whole, realm, realm.as_str());
         let own = invalidations.of(kind, realm, entity);
         let is_right = whole.is_none_or(|changed| is_newer(&changed))
             && own.is_none_or(|changed| is_newer(&changed) || changed.ver <= self.ver);
@@ -106,11 +106,11 @@ pub(crate) mod tests {
     pub(crate) struct FakeState {
         pub(crate) seq: u64,
         pub(crate) forgotten: u64,
-        of: HashMap<(Kind, String), Changed>,
+        of: HashMap<(ChangeKind, String), Changed>,
     }
 
     impl FakeInvalidations {
-        pub(crate) fn note(&self, kind: Kind, entity: &str, ver: i64) {
+        pub(crate) fn note(&self, kind: ChangeKind, entity: &str, ver: i64) {
             let mut lines = self.0.lock().expect("the lock is not poisoned");
             lines.seq += 1;
             let seq = lines.seq;
@@ -127,11 +127,11 @@ pub(crate) mod tests {
             self.0.lock().expect("the lock is not poisoned").forgotten
         }
 
-        fn of(&self, kind: Kind, _: &RealmId, entity: &str) -> Option<Changed> {
+        fn of(&self, kind: ChangeKind, _: &RealmId, entity: &str) -> Option<Changed> {
             self.0.lock().expect("the lock is not poisoned").of.get(&(kind, entity.to_owned())).copied()
         }
 
-        fn last_of_kind(&self, kind: Kind) -> u64 {
+        fn last_of_kind(&self, kind: ChangeKind) -> u64 {
             let state = self.0.lock().expect("the lock is not poisoned");
             let changes = state.of.iter().filter(|((of, _), _)| *of == kind);
             changes.map(|(_, changed)| changed.seq).max().unwrap_or_default()
@@ -143,7 +143,7 @@ pub(crate) mod tests {
     }
 
     fn is_current(stamp: &Stamp, fake: &FakeInvalidations) -> bool {
-        stamp.is_current(fake, Kind::Client, &"lab".into(), "shop")
+        stamp.is_current(fake, ChangeKind::Client, &"lab".into(), "shop")
     }
 
     #[test]
@@ -151,7 +151,7 @@ pub(crate) mod tests {
         let fake = FakeInvalidations::default();
         let read_before = Stamp::new(4, fake.seq());
 
-        fake.note(Kind::Client, "shop", 5);
+        fake.note(ChangeKind::Client, "shop", 5);
 
         assert!(!is_current(&read_before, &fake));
         assert!(is_current(&Stamp::new(5, 0), &fake), "the new row, read before it was told");
@@ -163,7 +163,7 @@ pub(crate) mod tests {
         let fake = FakeInvalidations::default();
         let before = Stamp::new(9, fake.seq());
 
-        fake.note(Kind::Whole, "lab", 1);
+        fake.note(ChangeKind::Whole, "lab", 1);
 
         assert!(!is_current(&before, &fake));
         assert!(is_current(&Stamp::new(1, fake.seq()), &fake));
@@ -172,9 +172,9 @@ pub(crate) mod tests {
     #[test]
     fn entry_older_than_the_evicted_changes_is_stale() {
         let fake = FakeInvalidations::default();
-        fake.note(Kind::User, "alice", 1);
+        fake.note(ChangeKind::User, "alice", 1);
         let (old, new) = (Stamp::new(1, 0), Stamp::new(1, fake.seq()));
-        fake.note(Kind::User, "bob", 1);
+        fake.note(ChangeKind::User, "bob", 1);
 
         fake.0.lock().expect("the lock is not poisoned").forgotten = 1;
 
@@ -187,8 +187,8 @@ pub(crate) mod tests {
         let fake = FakeInvalidations::default();
         let stamp = Stamp::new(1, 0);
 
-        fake.note(Kind::Client, "blog", 7);
-        fake.note(Kind::User, "shop", 7);
+        fake.note(ChangeKind::Client, "blog", 7);
+        fake.note(ChangeKind::User, "shop", 7);
 
         assert!(is_current(&stamp, &fake));
     }

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use keyraft_model::{Credential, RealmId, UserId};
-use keyraft_store::changes::Kind;
+use keyraft_store::changes::ChangeKind;
 use quick_cache::sync::Cache;
 
 use super::invalidations::{Invalidations, Stamp};
@@ -38,7 +38,7 @@ impl UserCache {
         id: &UserId,
     ) -> Option<Arc<UserRecord>> {
         let cached = self.records.get(&(realm.clone(), id.clone()))?;
-        cached.1.is_current(invalidations, Kind::User, realm, id.as_str()).then(|| Arc::clone(&cached.0))
+        cached.1.is_current(invalidations, ChangeKind::User, realm, id.as_str()).then(|| Arc::clone(&cached.0))
     }
 
     pub(crate) fn cache_record(&self, realm: &RealmId, user: &Arc<UserRecord>, stamp: Stamp) {
@@ -54,7 +54,7 @@ impl UserCache {
         id: &UserId,
     ) -> Option<Vec<Credential>> {
         let cached = self.credentials.get(&(realm.clone(), id.clone()))?;
-        cached.1.is_current(invalidations, Kind::User, realm, id.as_str()).then(|| cached.0.clone())
+        cached.1.is_current(invalidations, ChangeKind::User, realm, id.as_str()).then(|| cached.0.clone())
     }
 
     pub(crate) fn cache_credentials(&self, realm: &RealmId, id: &UserId, held: &[Credential], as_of: u64) {

@@ -5,13 +5,13 @@ use std::borrow::Cow;
 use keyraft_model::{Realm, RealmId, UserId};
 use keyraft_store::{
     RealmParts, Versioned,
-    changes::Kind,
+    changes::ChangeKind,
     clients::records::ClientRecord,
-    realm_journal::{Delta, Position},
+    realm_journal::{JournalDelta, JournalPosition},
 };
 use serde::{Deserialize, Serialize};
 
-use super::{Key, Stamped};
+use super::{DiskCacheKey, Stamped};
 use crate::{
     UserRecord,
     storage::cache::invalidations::{Invalidations, Stamp},
@@ -31,8 +31,8 @@ pub(super) enum Area {
 pub(crate) struct RealmDelta {
     pub(crate) realm: RealmId,
     /// The state that the realm's file must have.
-    pub(crate) from: Position,
-    pub(crate) delta: Delta,
+    pub(crate) from: JournalPosition,
+    pub(crate) delta: JournalDelta,
 }
 
 impl RealmDelta {
@@ -45,7 +45,7 @@ pub(crate) struct Entry {
     pub(super) area: Area,
     /// Keys with their plain content. The key by which the background scan checks the entity is last.
     pub(super) files: Vec<(Vec<u8>, Vec<u8>)>,
-    kind: Kind,
+    kind: ChangeKind,
     realm: RealmId,
     id: String,
     version: Stamped<()>,
@@ -63,19 +63,19 @@ impl Entry {
             stored.to_mut().realm.extra.shift_remove(Realm::FEDERATED_USERS);
         }
         let mut entry =
-            Self::new(Kind::Realm, id, id.as_str(), Stamped::new(invalidations, as_of, parts.ver, ()))
-                .with(&Key::Realm(name), stored);
+            Self::new(ChangeKind::Realm, id, id.as_str(), Stamped::new(invalidations, as_of, parts.ver, ()))
+                .with(&DiskCacheKey::Realm(name), stored);
         let providers = parts.realm.identity_providers.len();
         if parts.roles.len() + parts.groups.len() + parts.organizations.len() + providers > RealmDelta::MAX
             && let Some(from) = parts.position.clone()
         {
-            let delta = Delta { to: from.clone(), ..Delta::default() };
-            entry = entry.with(&Key::RealmDelta(name), RealmDelta { realm: id.clone(), from, delta });
+            let delta = JournalDelta { to: from.clone(), ..JournalDelta::default() };
+            entry = entry.with(&DiskCacheKey::RealmDelta(name), RealmDelta { realm: id.clone(), from, delta });
         }
-        entry.with(&Key::RealmId(id.as_str()), name)
+        entry.with(&DiskCacheKey::RealmId(id.as_str()), name)
     }
 
-    /// The entry of a realm's changes. It leaves [`Key::RealmId`] stale, by which every release judges the realm's file.
+    /// The entry of a realm's changes. It leaves [`DiskCacheKey::RealmId`] stale, by which every release judges the realm's file.
     pub(super) fn realm_delta(
         invalidations: &dyn Invalidations,
         as_of: u64,
@@ -83,7 +83,7 @@ impl Entry {
         file: &RealmDelta,
     ) -> Self {
         let version = Stamped::new(invalidations, as_of, file.delta.to.ver, ());
-        Self::new(Kind::Realm, &file.realm, file.realm.as_str(), version).with(&Key::RealmDelta(name), file)
+        Self::new(ChangeKind::Realm, &file.realm, file.realm.as_str(), version).with(&DiskCacheKey::RealmDelta(name), file)
     }
 
     /// The entry of a client.
@@ -94,9 +94,9 @@ impl Entry {
         found: &Versioned<ClientRecord>,
     ) -> Self {
         let client = &found.value.client;
-        Self::new(Kind::Client, realm, client.id.as_str(), Stamped::new(invalidations, as_of, found.ver, ()))
-            .with(&Key::Client(realm.as_str(), &client.client_id), &found.value)
-            .with(&Key::ClientId(realm.as_str(), client.id.as_str()), &found.value)
+        Self::new(ChangeKind::Client, realm, client.id.as_str(), Stamped::new(invalidations, as_of, found.ver, ()))
+            .with(&DiskCacheKey::Client(realm.as_str(), &client.client_id), &found.value)
+            .with(&DiskCacheKey::ClientId(realm.as_str(), client.id.as_str()), &found.value)
     }
 
     /// The entry of a user or a service account.
@@ -108,19 +108,19 @@ impl Entry {
     ) -> Self {
         let id: &UserId = &found.value.user.id;
         let entry =
-            Self::new(Kind::User, realm, id.as_str(), Stamped::new(invalidations, as_of, found.ver, ()));
+            Self::new(ChangeKind::User, realm, id.as_str(), Stamped::new(invalidations, as_of, found.ver, ()));
         let entry = match &found.value.user.service_account_client {
-            Some(client) => entry.with(&Key::Service(realm.as_str(), client.as_str()), id),
+            Some(client) => entry.with(&DiskCacheKey::Service(realm.as_str(), client.as_str()), id),
             None => Self { area: Area::Users, ..entry },
         };
-        entry.with(&Key::User(realm.as_str(), id.as_str()), &found.value)
+        entry.with(&DiskCacheKey::User(realm.as_str(), id.as_str()), &found.value)
     }
 
-    fn new(kind: Kind, realm: &RealmId, id: &str, version: Stamped<()>) -> Self {
+    fn new(kind: ChangeKind, realm: &RealmId, id: &str, version: Stamped<()>) -> Self {
         Self { area: Area::Realms, files: Vec::new(), kind, realm: realm.clone(), id: id.to_owned(), version }
     }
 
-    fn with(mut self, key: &Key<'_>, doc: impl Serialize) -> Self {
+    fn with(mut self, key: &DiskCacheKey<'_>, doc: impl Serialize) -> Self {
         let Stamped { epoch, ver, as_of, .. } = self.version;
         self.files.extend(
             serde_json::to_vec(&Stamped { epoch, ver, as_of, doc }).map(|plain| (key.bytes(), plain)),

@@ -14,15 +14,15 @@ use std::{
 };
 
 use futures::{StreamExt as _, stream};
-use keyraft_cluster::{Applied, session};
+use keyraft_cluster::{AppliedEvent, session};
 use keyraft_model::{ClientUuid, RealmId, UserId};
-use keyraft_store::{Error, Flavor, changes::Kind};
+use keyraft_store::{Error, DbFlavor, changes::ChangeKind};
 use tokio::{
     sync::{Notify, oneshot},
     time::{sleep, timeout},
 };
 
-use super::{Key, entry::Area};
+use super::{DiskCacheKey, entry::Area};
 use crate::{Core, runtime::supervised_tasks::TaskHeartbeat, storage::unavailable::is_unavailable};
 
 /// The interval at which the workers look for work.
@@ -78,7 +78,7 @@ struct Backlog {
 
 /// Fills the disk cache until the store is closed. An embedded database has no outages and needs none of it.
 pub async fn run(core: Core, heartbeat: TaskHeartbeat) {
-    if core.disk_cache.0.is_none() || core.store.flavor() == Flavor::Sqlite {
+    if core.disk_cache.0.is_none() || core.store.flavor() == DbFlavor::Sqlite {
         return;
     }
     let fill = Fill { core, backlog: Mutex::new(Backlog { needs_scan: true, ..Backlog::default() }) };
@@ -100,7 +100,7 @@ impl Fill {
             let waiting = lock(&writers.waiting).replace(Vec::new());
             let changes = self.take_changes();
             if !changes.is_empty() {
-                let refresh = async |(kind, realm, entity): (Kind, RealmId, String)| {
+                let refresh = async |(kind, realm, entity): (ChangeKind, RealmId, String)| {
                     self.tolerate(self.refresh_changed(kind, &realm, &entity).await);
                     heartbeat.tick();
                 };
@@ -115,7 +115,7 @@ impl Fill {
     }
 
     /// Takes the applied events, passes the other workers' share on, and returns the changed entities.
-    fn take_changes(&self) -> BTreeSet<(Kind, RealmId, String)> {
+    fn take_changes(&self) -> BTreeSet<(ChangeKind, RealmId, String)> {
         let applied = self.core.cluster.take_applied();
         let (mut backlog, mut changes, mut realms) = (lock(&self.backlog), BTreeSet::new(), 0);
         backlog.needs_scan |= applied.is_none();
@@ -123,14 +123,14 @@ impl Fill {
             let is_full = backlog.users.len() + backlog.realms.len() >= BACKLOG;
             backlog.needs_scan |= is_full;
             match event {
-                Applied::SignedIn(realm, user) => backlog.users.extend((!is_full).then_some((realm, user))),
-                Applied::Changed(change) => {
-                    let Some(kind) = Kind::parse(&change.kind) else { continue };
-                    if kind == Kind::Whole {
+                AppliedEvent::SignedIn(realm, user) => backlog.users.extend((!is_full).then_some((realm, user))),
+                AppliedEvent::Changed(change) => {
+                    let Some(kind) = ChangeKind::parse(&change.kind) else { continue };
+                    if kind == ChangeKind::Whole {
                         backlog.realms.extend((!is_full).then(|| change.realm.clone()));
                         realms += 1;
                     }
-                    if kind != Kind::Whole || realms <= URGENT_REALMS {
+                    if kind != ChangeKind::Whole || realms <= URGENT_REALMS {
                         changes.insert((kind, change.realm, change.entity));
                     }
                 }
@@ -139,24 +139,24 @@ impl Fill {
         changes
     }
 
-    async fn refresh_changed(&self, kind: Kind, realm: &RealmId, entity: &str) -> Result<(), Error> {
+    async fn refresh_changed(&self, kind: ChangeKind, realm: &RealmId, entity: &str) -> Result<(), Error> {
         let core = &self.core;
         match kind {
-            Kind::Whole => {
+            ChangeKind::Whole => {
                 self.copy_realm(realm).await?;
                 self.refresh_clients(realm, &ClientUuid::default(), &mut |_| {}).await.map(drop)
             }
-            Kind::Realm => {
+            ChangeKind::Realm => {
                 // The next request needs the realm too, so both share one load, which also offers it to the disk.
                 let _ = core.shared_realm_by_id(realm).await;
                 core.disk_cache.flush().await;
                 if self.has_realm(realm, None).await { Ok(()) } else { self.update_realm(realm).await }
             }
-            Kind::Client => self.copy_client(realm, &entity.into()).await,
-            Kind::User => {
+            ChangeKind::Client => self.copy_client(realm, &entity.into()).await,
+            ChangeKind::User => {
                 let (id, key, view) =
-                    (entity.into(), Key::User(realm.as_str(), entity), core.cluster.local_view());
-                let kinds = [session::Kind::Online, session::Kind::Offline];
+                    (entity.into(), DiskCacheKey::User(realm.as_str(), entity), core.cluster.local_view());
+                let kinds = [session::SessionKind::Online, session::SessionKind::Offline];
                 let is_needed = kinds.into_iter().any(|kind| view.count_of_user(realm, &id, kind) > 0)
                     || core.disk_cache.has(Area::Users, &key).await
                     || core.disk_cache.has(Area::Realms, &key).await;

@@ -58,13 +58,13 @@ pub fn parse_encryption_keys(set: &str) -> Result<Vec<EncryptionKey>, Error> {
 
 /// A key with the algorithms that encrypt to it.
 #[derive(Debug, Clone)]
-pub struct Recipient {
+pub struct JweRecipient {
     key: EncryptionKey,
     algorithm: KeyManagement,
     encryption: ContentEncryption,
 }
 
-impl Recipient {
+impl JweRecipient {
     /// Selects the first key that fits `algorithm`. Keys that name it come first, then those whose `use` is `enc`.
     pub fn select(
         keys: &[EncryptionKey],

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{ContentEncryption, Encrypted, KeyManagement, Recipient, agreement, parse_encryption_keys};
+use super::{ContentEncryption, EncryptedToken, KeyManagement, JweRecipient, agreement, parse_encryption_keys};
 use crate::{
     Error, cipher, encoding,
     keys::{KeyMaterial, PublicKey},
@@ -20,12 +20,12 @@ fn fixture() -> (Vec<KeyMaterial>, Vec<String>) {
 }
 
 fn decrypt(token: &str, keys: &[KeyMaterial]) -> Option<Vec<u8>> {
-    Encrypted::parse(token).ok()?.decrypt(keys)
+    EncryptedToken::parse(token).ok()?.decrypt(keys)
 }
 
-fn select(entries: &[Value], algorithm: KeyManagement, encryption: ContentEncryption) -> Option<Recipient> {
+fn select(entries: &[Value], algorithm: KeyManagement, encryption: ContentEncryption) -> Option<JweRecipient> {
     let keys = parse_encryption_keys(&json!({ "keys": entries }).to_string()).unwrap();
-    Recipient::select(&keys, algorithm, encryption)
+    JweRecipient::select(&keys, algorithm, encryption)
 }
 
 #[test]
@@ -70,7 +70,7 @@ fn jwe_round_trips_with_every_algorithm_and_key() {
 #[test]
 fn jwe_header_with_rsa1_5_zip_or_crit_is_rejected() {
     let parse = |header: Value| {
-        Encrypted::parse(&format!("{}....", encoding::base64url(header.to_string().as_bytes()))).err()
+        EncryptedToken::parse(&format!("{}....", encoding::base64url(header.to_string().as_bytes()))).err()
     };
 
     assert!(parse(json!({"alg": "RSA-OAEP", "enc": "A128GCM"})).is_none());

@@ -67,12 +67,12 @@ fn a_key_may_have_its_own_password_and_written_files_are_read_back() {
     let written =
         Keystore { own: Some(own), trusted: vec![("Ä", root.as_slice())], password: &password, now_ms: 0 };
     for (bytes, format, trusted) in [
-        (written.to_pkcs12().unwrap(), Format::Pkcs12, vec![root.as_slice()]),
-        (written.to_jks(), Format::Jks, vec![root.as_slice()]),
-        (fixture("key-password.jks"), Format::Jks, vec![]),
+        (written.to_pkcs12().unwrap(), KeystoreFormat::Pkcs12, vec![root.as_slice()]),
+        (written.to_jks(), KeystoreFormat::Jks, vec![root.as_slice()]),
+        (fixture("key-password.jks"), KeystoreFormat::Jks, vec![]),
     ] {
         let store = KeystoreFile::open(&bytes, Some(&password)).unwrap();
-        assert_eq!((Format::of(&bytes), store.chain("ä")), (Some(format), trusted));
+        assert_eq!((KeystoreFormat::of(&bytes), store.chain("ä")), (Some(format), trusted));
         assert_eq!(*store.private_key("server", &another).unwrap(), key);
         assert_eq!(store.private_key("server", &password).err(), Some(KeystoreError::WrongPassword));
         assert_eq!(store.private_key("ä", &another).err(), Some(KeystoreError::NoSuchEntry));

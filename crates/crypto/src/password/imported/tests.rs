@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::password::{Hash, HashParameters, Hasher, Memory, decoy};
+use crate::password::{PasswordHash, HashParameters, Hasher, Argon2Memory, decoy};
 use crate::{Error, encoding};
 
 const PASSWORD: &str = "pässwörd-漢字-😀";
@@ -11,19 +11,19 @@ const BCRYPT: &str = "$2b$04$AxxQj33xkvRAQ6hf/fmUhu3/RhexxvyjE60rrs/YfrY87xyFkvK
 const SALT: &str = "8PHy8/T19vf4+fr7/P3+/w==";
 const SCRYPT: &str = "UBJh9OPTBB0GDttPBRFRjX4M0VmcXeO7jhu503JdcoE=";
 
-fn read(algorithm: &str, value: &str) -> Result<Hash, Error> {
+fn read(algorithm: &str, value: &str) -> Result<PasswordHash, Error> {
     let credential = json!({ "hashIterations": -1, "algorithm": algorithm, "additionalParameters": {} });
-    Hash::from_keycloak(&credential.to_string(), &json!({ "value": value, "salt": "" }).to_string())
+    PasswordHash::from_keycloak(&credential.to_string(), &json!({ "value": value, "salt": "" }).to_string())
 }
 
-fn read_plain_scrypt(parameters: &Value, salt: &str, value: &str) -> Result<Hash, Error> {
+fn read_plain_scrypt(parameters: &Value, salt: &str, value: &str) -> Result<PasswordHash, Error> {
     let credential =
         json!({ "hashIterations": -1, "algorithm": "scrypt", "additionalParameters": parameters });
-    Hash::from_keycloak(&credential.to_string(), &json!({ "value": value, "salt": salt }).to_string())
+    PasswordHash::from_keycloak(&credential.to_string(), &json!({ "value": value, "salt": salt }).to_string())
 }
 
-fn matches(hash: &Hash, password: &str) -> bool {
-    hash.verify(&password.into(), &mut Memory::default()).unwrap()
+fn matches(hash: &PasswordHash, password: &str) -> bool {
+    hash.verify(&password.into(), &mut Argon2Memory::default()).unwrap()
 }
 
 #[test]
@@ -33,14 +33,14 @@ fn imported_hashes_verify_in_every_format() {
         read("bcrypt", BCRYPT),
         read("bcrypt", "$2a$04$mGh9kHiZHkvsk/9KRvPrE.tN6QnX5G9p8SLVTf13Hvx5WZSN2Qbku"),
         read("bcrypt", &BCRYPT.replace("$2b$", "$2y$")),
-        Hash::from_keycloak(r#"{"algorithm":"bcrypt"}"#, &json!({ "value": BCRYPT }).to_string()),
+        PasswordHash::from_keycloak(r#"{"algorithm":"bcrypt"}"#, &json!({ "value": BCRYPT }).to_string()),
         read("scrypt", &format!("$scrypt$ln=8,r=4,p=2${salt}${value}")),
         read("scrypt", &format!("$scrypt$n=256,r=4,p=2${salt}${value}")),
         read("scrypt", &format!("$s0$80402${SALT}${SCRYPT}")),
         read_plain_scrypt(&json!({ "N": ["256"], "r": ["4"], "p": ["2"] }), SALT, SCRYPT),
     ];
     for hash in hashes.map(Result::unwrap) {
-        let rewritten = Hash::from_keycloak(&hash.credential_data(), &hash.secret_data()).unwrap();
+        let rewritten = PasswordHash::from_keycloak(&hash.credential_data(), &hash.secret_data()).unwrap();
 
         assert!(matches(&hash, PASSWORD) && matches(&rewritten, PASSWORD), "{hash:?}");
         assert!(!matches(&hash, "password") && !matches(&hash, ""), "{hash:?}");

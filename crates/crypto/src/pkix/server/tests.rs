@@ -35,7 +35,7 @@ fn issue(name: &str, changes: &[Change], issuer: Option<&Issued>) -> Issued {
     (certificate.unwrap().der().clone(), Issuer::new(params, key))
 }
 
-fn check(chain: &[&Issued], listed: &Issued) -> Result<Verdict, Fault> {
+fn check(chain: &[&Issued], listed: &Issued) -> Result<ServerCertificateVerdict, ServerCertificateFault> {
     let chain: Vec<_> = chain.iter().map(|it| it.0.clone()).collect();
     verify(&TrustStore::new(vec![listed.0.clone()]), &chain, &HOST.try_into().unwrap(), 1_800_000_000)
 }
@@ -44,14 +44,14 @@ fn check(chain: &[&Issued], listed: &Issued) -> Result<Verdict, Fault> {
 fn listed_certificate_is_trusted_for_its_name_dates_and_purpose() {
     let unlisted = issue("CA", &[CA], None);
     for (name, changes, expected) in [
-        ("any", vec![NAMED], Ok(Verdict::Trusted)),
-        ("any", vec![NAMED, CA], Ok(Verdict::Trusted)),
-        (HOST, vec![CA], Ok(Verdict::Trusted)),
-        ("any", vec![], Err(Fault::Name)),
-        (HOST, vec![MISNAMED], Err(Fault::Name)),
-        (HOST, vec![NAMED, EXPIRED], Err(Fault::Expired)),
-        (HOST, vec![NAMED, EARLY], Err(Fault::NotValidYet)),
-        (HOST, vec![NAMED, CLIENT], Err(Fault::Purpose)),
+        ("any", vec![NAMED], Ok(ServerCertificateVerdict::Trusted)),
+        ("any", vec![NAMED, CA], Ok(ServerCertificateVerdict::Trusted)),
+        (HOST, vec![CA], Ok(ServerCertificateVerdict::Trusted)),
+        ("any", vec![], Err(ServerCertificateFault::Name)),
+        (HOST, vec![MISNAMED], Err(ServerCertificateFault::Name)),
+        (HOST, vec![NAMED, EXPIRED], Err(ServerCertificateFault::Expired)),
+        (HOST, vec![NAMED, EARLY], Err(ServerCertificateFault::NotValidYet)),
+        (HOST, vec![NAMED, CLIENT], Err(ServerCertificateFault::Purpose)),
     ] {
         for issuer in [None, Some(&unlisted)] {
             let leaf = issue(name, &changes, issuer);
@@ -59,26 +59,26 @@ fn listed_certificate_is_trusted_for_its_name_dates_and_purpose() {
         }
     }
     let (listed, twin) = (issue(HOST, &[NAMED], None), issue(HOST, &[NAMED], None));
-    assert_eq!(check(&[&twin, &listed], &listed), Ok(Verdict::Undecided));
+    assert_eq!(check(&[&twin, &listed], &listed), Ok(ServerCertificateVerdict::Undecided));
 }
 
 #[test]
 fn common_name_counts_only_without_alternative_names_below_a_listed_ca_without_constraints() {
     for (of_root, of_middle, of_leaf, expected) in [
-        (vec![CA], vec![CA], vec![], Ok(Verdict::Trusted)),
-        (vec![CA], vec![CA], vec![MISNAMED], Ok(Verdict::Undecided)),
-        (vec![], vec![CA], vec![], Ok(Verdict::Undecided)),
-        (vec![CA], vec![], vec![], Ok(Verdict::Undecided)),
-        (vec![CA], vec![CA, EXPIRED], vec![], Ok(Verdict::Undecided)),
-        (vec![CA], vec![CA, CLIENT], vec![], Ok(Verdict::Undecided)),
-        (vec![CA, CONSTRAINED], vec![CA], vec![], Err(Fault::NameConstraints)),
-        (vec![CA], vec![CA, CONSTRAINED], vec![], Err(Fault::NameConstraints)),
+        (vec![CA], vec![CA], vec![], Ok(ServerCertificateVerdict::Trusted)),
+        (vec![CA], vec![CA], vec![MISNAMED], Ok(ServerCertificateVerdict::Undecided)),
+        (vec![], vec![CA], vec![], Ok(ServerCertificateVerdict::Undecided)),
+        (vec![CA], vec![], vec![], Ok(ServerCertificateVerdict::Undecided)),
+        (vec![CA], vec![CA, EXPIRED], vec![], Ok(ServerCertificateVerdict::Undecided)),
+        (vec![CA], vec![CA, CLIENT], vec![], Ok(ServerCertificateVerdict::Undecided)),
+        (vec![CA, CONSTRAINED], vec![CA], vec![], Err(ServerCertificateFault::NameConstraints)),
+        (vec![CA], vec![CA, CONSTRAINED], vec![], Err(ServerCertificateFault::NameConstraints)),
     ] {
         let root = issue("root", &of_root, None);
         let middle = issue("middle", &of_middle, Some(&root));
         let leaf = issue(HOST, &of_leaf, Some(&middle));
         assert_eq!(check(&[&leaf, &middle], &root), expected);
-        assert_eq!(check(&[&leaf, &middle, &root], &issue("root", &[CA], None)), Ok(Verdict::Undecided));
+        assert_eq!(check(&[&leaf, &middle, &root], &issue("root", &[CA], None)), Ok(ServerCertificateVerdict::Undecided));
     }
 }
 

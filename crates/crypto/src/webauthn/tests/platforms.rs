@@ -31,8 +31,8 @@ fn register_device(device: &Value, root: &str, now: i64) -> Result<Registration,
     let origins = [text(&device["origin"]).to_owned()];
     let roots = [CertificateDer::from(bytes(&DEVICES["roots"][root]))];
     let expected = ExpectedRegistration {
-        ceremony: Expected { rp_id: text(&device["rpId"]), origins: &origins, ..ceremony() },
-        algorithms: &[Algorithm::ES256, Algorithm::RS256],
+        ceremony: CeremonyExpectations { rp_id: text(&device["rpId"]), origins: &origins, ..ceremony() },
+        algorithms: &[CoseAlgorithm::ES256, CoseAlgorithm::RS256],
         attestation: AttestationPolicy { trust_anchors: &roots, now, ..direct() },
     };
     register(&expected, device)

@@ -9,15 +9,15 @@ use crate::kerberos::{
 
 const NTLM: &[u8] = &[0x2b, 0x06, 0x01, 0x04, 0x01, 0x82, 0x37, 0x02, 0x02, 0x0a];
 
-fn accept_at(token: &[u8], now: UnixMs) -> Result<Accepted, KerberosError> {
-    service().accept(&Token::parse(token)?, now)
+fn accept_at(token: &[u8], now: UnixMs) -> Result<AcceptedToken, KerberosError> {
+    service().accept(&SpnegoToken::parse(token)?, now)
 }
 
-fn accept(token: &[u8]) -> Result<Accepted, KerberosError> {
+fn accept(token: &[u8]) -> Result<AcceptedToken, KerberosError> {
     accept_at(token, NOW)
 }
 
-fn request(ticket: &TestTicket, client: &str, session_key: &Key, options: u32) -> Vec<u8> {
+fn request(ticket: &TestTicket, client: &str, session_key: &KerberosKey, options: u32) -> Vec<u8> {
     let client = principal(client);
     let authenticator = der::message(
         tag::AUTHENTICATOR,
@@ -176,11 +176,11 @@ fn unchecked_transited_realms_are_accepted_for_active_directory_or_by_the_settin
         ("vendor", "ad", "alice", false),
     ] {
         let settings = provider(&serde_json::json!({ name: value }));
-        let service = Service { trusts_transited: trusts_transited(&settings), ..service() };
+        let service = KerberosService { trusts_transited: trusts_transited(&settings), ..service() };
         let ticket = TestTicket { client, transited: "CORP.TEST", ..TestTicket::default() };
         let token = request(&ticket, client, &key(1), 0);
 
-        let accepted = service.accept(&Token::parse(&token).unwrap(), NOW);
+        let accepted = service.accept(&SpnegoToken::parse(&token).unwrap(), NOW);
 
         assert_eq!(accepted.is_ok(), is_accepted, "{name}={value}, {client}");
     }
@@ -189,7 +189,7 @@ fn unchecked_transited_realms_are_accepted_for_active_directory_or_by_the_settin
 #[test]
 fn key_version_selects_the_key_and_a_missing_one_is_named() {
     let (recorded, mut service) = (recorded(), service());
-    let token = Token::parse(&recorded[1]).unwrap();
+    let token = SpnegoToken::parse(&recorded[1]).unwrap();
     service.keytab.entries.push(keytab::Entry { principal: principal(SERVICE), version: 9, key: key(9) });
     assert!(service.accept(&token, NOW).is_ok());
 

@@ -28,7 +28,7 @@ fn server_principal_selects_the_keys() {
     for (name, is_found) in
         [("*", true), ("HTTP/localhost", true), ("http/LOCALHOST", true), ("HTTP/other", false)]
     {
-        assert_eq!(Service::new(REALM, name, &recorded()[0]).is_ok(), is_found, "{name}");
+        assert_eq!(KerberosService::new(REALM, name, &recorded()[0]).is_ok(), is_found, "{name}");
     }
 }
 
@@ -46,7 +46,7 @@ async fn every_path_that_is_no_keytab_gets_the_same_error() {
     let load = async |name: &str| {
         let settings =
             json!({ "kerberosRealm": REALM, "serverPrincipal": SERVICE, "keyTab": folder.join(name) });
-        Service::load(&provider(&settings)).await
+        KerberosService::load(&provider(&settings)).await
     };
 
     assert!(load("good").await.is_ok());
@@ -61,9 +61,9 @@ async fn every_path_that_is_no_keytab_gets_the_same_error() {
 fn principals_with_reserved_characters_are_refused() {
     let long = "a".repeat(255);
     for text in ["", "@R", "a@", "a@b@R", "a//b", "a\\b", "a\0", " a", &long] {
-        assert_eq!(Principal::parse(text, REALM), None, "{text:?}");
+        assert_eq!(KerberosPrincipal::parse(text, REALM), None, "{text:?}");
     }
-    assert_eq!(Principal::new(&["alice/admin"], REALM), None);
+    assert_eq!(KerberosPrincipal::new(&["alice/admin"], REALM), None);
     assert!(principal("alice/admin").has_instance() && !principal("alice").has_instance());
 }
 

@@ -66,7 +66,7 @@ async fn check(answer: impl Fn(u32) -> Vec<u8> + Send + Sync + 'static) -> Resul
 
 /// An `AS-REP` for the password `right`.
 fn reply(ticket: &TestTicket, session_key: u8, nonce: u32) -> Vec<u8> {
-    let key = Key::from_password(EncryptionType::Aes128Sha1, &"right".into(), b"EXAMPLE.TESTalice", 4096);
+    let key = KerberosKey::from_password(EncryptionType::Aes128Sha1, &"right".into(), b"EXAMPLE.TESTalice", 4096);
     let part = der::message(tag::AS_REP_PART, &[(0, encoded_key(session_key)), (2, der::integer(nonce))]);
     let part = messages::encrypt(&key.unwrap(), Usage::AsReply, &part).unwrap();
     der::message(tag::AS_REP, &[(5, ticket.encode()), (6, part)])
@@ -132,7 +132,7 @@ async fn next_kdc_is_tried_after_a_failure() {
 #[expect(clippy::disallowed_methods, reason = "the KDC runs on the real clock")]
 async fn mit_kdc_checks_passwords_with_each_encryption_type() {
     let Some(mut mit) = MitKdc::if_full().await.unwrap() else { return };
-    let service = Service::load(&provider(&mit.settings())).await.unwrap();
+    let service = KerberosService::load(&provider(&mit.settings())).await.unwrap();
     let addresses = krb5_conf::kdcs_in(&tokio::fs::read_to_string(mit.config()).await.unwrap(), REALM);
     let mut kdc = Kdc::at(&service, addresses, Arc::new(Hosts(Arc::new(genuine)))).unwrap();
     let now = UnixMs(jiff::Timestamp::now().as_millisecond());

@@ -7,7 +7,7 @@ use keyraft_model::UnixMs;
 use serde_json::json;
 
 use super::{Loopback, named, users, users_on};
-use crate::ldap::{Change, Filter, LdapError, Pages, users::Bind};
+use crate::ldap::{LdapChange, SearchFilter, LdapError, Pages, users::BindOutcome};
 
 async fn page_sizes(mut pages: Pages) -> Result<Vec<usize>, LdapError> {
     let mut sizes = Vec::new();
@@ -31,7 +31,7 @@ async fn ldaps_and_start_tls_verify_the_certificate_before_any_bind() -> Result<
     for settings in &secure {
         let users = users(&ldap, settings, &[])?;
         let ada = named(&users, "ada").await?;
-        assert_eq!(users.authenticate(&ada, &OpenLdap::PASSWORD.into()).await?, Bind::Valid);
+        assert_eq!(users.authenticate(&ada, &OpenLdap::PASSWORD.into()).await?, BindOutcome::Valid);
     }
     let log = ldap.log();
     let binds: Vec<_> =
@@ -59,7 +59,7 @@ async fn pool_reuses_connections_bounds_their_number_and_replaces_stale_ones() -
     ldap.restart().await?;
     users
         .directory()
-        .modify(&ada.entry.dn, vec![Change::Add("title".into(), vec!["Countess".into()])])
+        .modify(&ada.entry.dn, vec![LdapChange::Add("title".into(), vec!["Countess".into()])])
         .await?;
     assert_eq!(ldap.values(&dn, "title")?, ["Countess"]);
 
@@ -86,7 +86,7 @@ async fn failover_skips_dead_and_silent_servers_and_tries_them_last() -> Result<
 
     let ada = named(&users, "ada").await?;
     assert_eq!(network.attempts(), 3);
-    assert_eq!(users.authenticate(&ada, &OpenLdap::PASSWORD.into()).await?, Bind::Valid);
+    assert_eq!(users.authenticate(&ada, &OpenLdap::PASSWORD.into()).await?, BindOutcome::Valid);
     assert_eq!(network.attempts(), 4);
     Ok(())
 }
@@ -138,7 +138,7 @@ async fn lookups_honor_base_scope_and_filter_and_take_input_as_text() -> Result<
     let ada = named(&all, "ADA").await?;
     assert_eq!(ldap.values(&dn, "entryUUID")?, [ada.id.as_str()]);
     for input in ["*", "a*", "ada)(uid=*", "\\61da", "ada\0", ""] {
-        assert_eq!(all.find(Some(Filter::equal("uid", input)), 1).await?, [], "{input}");
+        assert_eq!(all.find(Some(SearchFilter::equal("uid", input)), 1).await?, [], "{input}");
         assert_eq!(all.by_id(input).await?, None, "{input}");
     }
 

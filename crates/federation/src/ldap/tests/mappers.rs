@@ -8,7 +8,7 @@ use serde_json::json;
 use tokio_rustls::rustls::pki_types::{CertificateDer, pem::PemObject as _};
 
 use super::{attribute, imported, named, person, typed, users};
-use crate::ldap::{LdapError, users::Read};
+use crate::ldap::{LdapError, users::ReadExtent};
 
 const ALWAYS: &str = "always.read.value.from.ldap";
 const BINARY: &str = "is.binary.attribute";
@@ -51,7 +51,7 @@ async fn mappers_copy_an_entry_and_refresh_only_what_is_always_read() -> Result<
     ldap.replace(&dn, "mobile", &[])?;
     ldap.replace(&dn, "mail", &["new@example.test"])?;
     ldap.replace(&dn, "description", &["king@EXAMPLE.TEST"])?;
-    users.read(&named(&users, "ada").await?, Read::Always, &mut user);
+    users.read(&named(&users, "ada").await?, ReadExtent::Always, &mut user);
     assert_eq!(user.attribute("KERBEROS_PRINCIPAL"), Some("king@EXAMPLE.TEST"));
     assert_eq!((user.attribute("phones"), user.email.as_deref()), (None, Some("ada@example.test")));
     Ok(())

@@ -5,7 +5,7 @@ use keyraft_harness::ldap::OpenLdap;
 use serde_json::json;
 
 use super::{named, users};
-use crate::ldap::{LdapError, users::Bind};
+use crate::ldap::{LdapError, users::BindOutcome};
 
 const POLICY: &str = "cn=policy,dc=example,dc=test";
 
@@ -16,13 +16,13 @@ async fn bind_checks_the_password_and_never_sends_an_empty_one() -> Result<()> {
     let users = users(&ldap, &json!({}), &[])?;
     let ada = named(&users, "ada").await?;
     for password in ["", "\0"] {
-        assert_eq!(users.authenticate(&ada, &password.into()).await?, Bind::Invalid);
+        assert_eq!(users.authenticate(&ada, &password.into()).await?, BindOutcome::Invalid);
     }
     assert!(!ldap.log().contains("BIND dn=\"uid=ada"));
     assert!(ldap.accepts(&dn, "")?, "the server would have reported success");
 
-    assert_eq!(users.authenticate(&ada, &"wrong".into()).await?, Bind::Invalid);
-    assert_eq!(users.authenticate(&ada, &OpenLdap::PASSWORD.into()).await?, Bind::Valid);
+    assert_eq!(users.authenticate(&ada, &"wrong".into()).await?, BindOutcome::Invalid);
+    assert_eq!(users.authenticate(&ada, &OpenLdap::PASSWORD.into()).await?, BindOutcome::Valid);
     assert!(matches!(users.set_password(&ada, &"new".into()).await, Err(LdapError::Misconfigured(_))));
     Ok(())
 }
@@ -55,20 +55,20 @@ async fn password_policy_refuses_short_passwords_and_forces_a_change_after_a_res
     ldap.replace(&dn, "pwdReset", &["TRUE"])?;
 
     for (mode, reads_policy, expected) in [
-        ("WRITABLE", true, Bind::MustChange),
-        ("READ_ONLY", true, Bind::Invalid),
-        ("WRITABLE", false, Bind::Valid),
+        ("WRITABLE", true, BindOutcome::MustChange),
+        ("READ_ONLY", true, BindOutcome::Invalid),
+        ("WRITABLE", false, BindOutcome::Valid),
     ] {
         let users = users(&ldap, &json!({"editMode": mode, "enableLdapPasswordPolicy": reads_policy}), &[])?;
         let ada = named(&users, "ada").await?;
         assert_eq!(users.authenticate(&ada, &OpenLdap::PASSWORD.into()).await?, expected, "{mode}");
-        assert_eq!(users.authenticate(&ada, &"wrong".into()).await?, Bind::Invalid);
+        assert_eq!(users.authenticate(&ada, &"wrong".into()).await?, BindOutcome::Invalid);
     }
 
     let users = users(&ldap, &json!({"editMode": "WRITABLE", "enableLdapPasswordPolicy": true}), &[])?;
     let ada = named(&users, "ada").await?;
     assert!(matches!(users.set_password(&ada, &"short".into()).await, Err(LdapError::PasswordRefused(_))));
     users.set_password(&ada, &"long enough now".into()).await?;
-    assert_eq!(users.authenticate(&ada, &"long enough now".into()).await?, Bind::Valid);
+    assert_eq!(users.authenticate(&ada, &"long enough now".into()).await?, BindOutcome::Valid);
     Ok(())
 }

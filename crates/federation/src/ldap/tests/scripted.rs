@@ -22,7 +22,7 @@ use tokio_util::codec::{Encoder as _, FramedRead};
 
 use super::component;
 use crate::{
-    ldap::{Directory, Dn, Entry, LdapError, Search},
+    ldap::{Directory, Dn, LdapEntry, LdapError, LdapSearch},
     network::{Network, Stream},
 };
 
@@ -77,8 +77,8 @@ fn directory(script: fn(&LdapMsg) -> Vec<u8>) -> Result<Directory, LdapError> {
     Directory::new(&component(mapper("realm", "scripted", "ldap", &settings)), Arc::new(Scripted(script)))
 }
 
-async fn search(script: fn(&LdapMsg) -> Vec<u8>) -> Result<Vec<Entry>, LdapError> {
-    directory(script)?.search(&Search::entry(Dn::parse("cn=group")?, vec!["member".into()]), 1).await
+async fn search(script: fn(&LdapMsg) -> Vec<u8>) -> Result<Vec<LdapEntry>, LdapError> {
+    directory(script)?.search(&LdapSearch::entry(Dn::parse("cn=group")?, vec!["member".into()]), 1).await
 }
 
 #[tokio::test]
@@ -130,7 +130,7 @@ async fn write_without_an_answer_is_not_repeated() -> Result<()> {
         Vec::new()
     })?;
     let dn = Dn::parse("cn=group")?;
-    directory.search(&Search::entry(dn.clone(), Vec::new()), 1).await?;
+    directory.search(&LdapSearch::entry(dn.clone(), Vec::new()), 1).await?;
 
     assert!(matches!(directory.delete(&dn).await, Err(LdapError::Unreachable(_))));
     assert_eq!(WRITES.load(Ordering::Relaxed), 1);

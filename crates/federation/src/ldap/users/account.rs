@@ -7,8 +7,8 @@ use keyraft_model::{
     user_attribute::ACCOUNT_EXPIRED,
 };
 
-use super::Read;
-use crate::ldap::{Change, Entry};
+use super::ReadExtent;
+use crate::ldap::{LdapChange, LdapEntry};
 
 const CONTROL: &str = "userAccountControl";
 /// The flags that the server computes. Since Windows Server 2003, only this attribute has `PASSWORD_EXPIRED`.
@@ -63,8 +63,8 @@ impl AccountControl {
         }
     }
 
-    pub(super) fn read(&self, entry: &Entry, read: Read, user: &mut User) {
-        if read == Read::All || self.is_always_read {
+    pub(super) fn read(&self, entry: &LdapEntry, read: ReadExtent, user: &mut User) {
+        if read == ReadExtent::All || self.is_always_read {
             user.enabled = !self.is_disabled(entry);
         }
         #[expect(clippy::disallowed_methods, reason = "the directory states wall-clock time")]
@@ -97,7 +97,7 @@ impl AccountControl {
     }
 
     /// The changes to a freshly read entry for the differences between two states of its user.
-    pub(super) fn changes(&self, entry: &Entry, before: &User, after: &User) -> Vec<Change> {
+    pub(super) fn changes(&self, entry: &LdapEntry, before: &User, after: &User) -> Vec<LdapChange> {
         let mut changes = Vec::new();
         if before.enabled != after.enabled {
             changes.extend(self.set_enabled(entry, after.enabled));
@@ -114,7 +114,7 @@ impl AccountControl {
     }
 
     /// Whether a domain account is still as the server creates it: disabled, without a password and requiring none.
-    pub(super) fn lacks_password(&self, entry: &Entry) -> bool {
+    pub(super) fn lacks_password(&self, entry: &LdapEntry) -> bool {
         self.kind == Kind::Domain
             && self.is_disabled(entry)
             && has(entry, CONTROL, PASSWD_NOTREQD)
@@ -122,12 +122,12 @@ impl AccountControl {
     }
 
     /// The change that demands a new password.
-    pub(super) fn force_change() -> Change {
+    pub(super) fn force_change() -> LdapChange {
         replace(PASSWORD_SET, "0")
     }
 
     /// The change that enables or disables an account, if it needs one. An account that lacks a password must get one first.
-    pub(super) fn set_enabled(&self, entry: &Entry, enabled: bool) -> Option<Change> {
+    pub(super) fn set_enabled(&self, entry: &LdapEntry, enabled: bool) -> Option<LdapChange> {
         if self.is_disabled(entry) != enabled {
             return None;
         }
@@ -143,13 +143,13 @@ impl AccountControl {
     }
 
     /// The change to a freshly read entry whose password was set. It never enables the account.
-    pub(super) fn password_set(entry: &Entry) -> Option<Change> {
+    pub(super) fn password_set(entry: &LdapEntry) -> Option<LdapChange> {
         let control = number(entry, CONTROL).filter(|control| control & PASSWD_NOTREQD != 0)?;
         Some(replace(CONTROL, &(control & !PASSWD_NOTREQD).to_string()))
     }
 
     /// Whether the directory demands a new password.
-    fn demands_change(&self, entry: &Entry) -> bool {
+    fn demands_change(&self, entry: &LdapEntry) -> bool {
         number(entry, PASSWORD_SET) == Some(0)
             || match self.kind {
                 Kind::Domain => {
@@ -159,7 +159,7 @@ impl AccountControl {
             }
     }
 
-    fn is_disabled(&self, entry: &Entry) -> bool {
+    fn is_disabled(&self, entry: &LdapEntry) -> bool {
         match self.kind {
             Kind::Domain => has(entry, CONTROL, ACCOUNTDISABLE),
             Kind::Lds => is_true(entry, LDS_DISABLED),
@@ -179,20 +179,20 @@ fn must_change(user: &User) -> bool {
     user.required_actions.iter().any(|action| action == UPDATE_PASSWORD)
 }
 
-fn number(entry: &Entry, attribute: &str) -> Option<i64> {
+fn number(entry: &LdapEntry, attribute: &str) -> Option<i64> {
     entry.first(attribute)?.parse().ok()
 }
 
-fn has(entry: &Entry, attribute: &str, flag: i64) -> bool {
+fn has(entry: &LdapEntry, attribute: &str, flag: i64) -> bool {
     number(entry, attribute).is_some_and(|flags| flags & flag != 0)
 }
 
-fn is_true(entry: &Entry, attribute: &str) -> bool {
+fn is_true(entry: &LdapEntry, attribute: &str) -> bool {
     entry.first(attribute).is_some_and(|value| value.eq_ignore_ascii_case("true"))
 }
 
-fn replace(attribute: &str, value: &str) -> Change {
-    Change::Replace(attribute.to_owned(), vec![value.into()])
+fn replace(attribute: &str, value: &str) -> LdapChange {
+    LdapChange::Replace(attribute.to_owned(), vec![value.into()])
 }
 
 fn has_expired(expires: Option<i64>, now: SystemTime) -> bool {
@@ -207,9 +207,9 @@ mod tests {
     use super::*;
     use crate::ldap::Dn;
 
-    fn entry(attributes: &[(&str, &str)]) -> Entry {
+    fn entry(attributes: &[(&str, &str)]) -> LdapEntry {
         let attributes = attributes.iter().map(|(name, value)| ((*name).to_owned(), vec![(*value).into()]));
-        Entry::new(Dn::default(), attributes.collect())
+        LdapEntry::new(Dn::default(), attributes.collect())
     }
 
     fn mapper(kind: Kind) -> AccountControl {
@@ -243,7 +243,7 @@ mod tests {
             (Kind::Lds, (LDS_EXPIRED, "TRUE"), (true, true)),
         ] {
             let mut user = User::default();
-            mapper(kind).read(&entry(&[attribute]), Read::Always, &mut user);
+            mapper(kind).read(&entry(&[attribute]), ReadExtent::Always, &mut user);
             assert_eq!((user.enabled, must_change(&user)), expected, "{attribute:?}");
         }
     }
@@ -253,7 +253,7 @@ mod tests {
         let (forced, changed) = (entry(&[(PASSWORD_SET, "0")]), entry(&[(PASSWORD_SET, "1")]));
         let mut user = User { required_actions: vec![UPDATE_PASSWORD.to_owned()], ..User::default() };
         for (entry, expected) in [(&changed, true), (&forced, true), (&changed, false)] {
-            mapper(Kind::Domain).read(entry, Read::Always, &mut user);
+            mapper(Kind::Domain).read(entry, ReadExtent::Always, &mut user);
             assert_eq!(must_change(&user), expected);
         }
     }

@@ -4,7 +4,7 @@ use keyraft_crypto::encoding::{from_hex, uuid};
 use keyraft_model::{Component, setting::directory_config};
 
 use crate::ldap::{
-    Entry, Filter, LdapError,
+    LdapEntry, SearchFilter, LdapError,
     entry::text,
     settings::{attribute, setting},
 };
@@ -46,18 +46,18 @@ impl Id {
     }
 
     /// The id of an entry.
-    pub(super) fn of(&self, entry: &Entry) -> Option<String> {
+    pub(super) fn of(&self, entry: &LdapEntry) -> Option<String> {
         let value = entry.bytes(&self.attribute).first()?;
         if self.format == Format::Text { text(value).map(str::to_owned) } else { self.format.guid(value) }
     }
 
     /// The filter that matches the entry with that id.
-    pub(super) fn filter(&self, id: &str) -> Filter {
+    pub(super) fn filter(&self, id: &str) -> SearchFilter {
         if self.format == Format::Text {
-            return Filter::equal(&self.attribute, id);
+            return SearchFilter::equal(&self.attribute, id);
         }
         let bytes = from_hex(&id.replace('-', "")).and_then(|bytes| self.format.reorder(&bytes));
-        Filter::any(bytes.map(|bytes| Filter::equal_bytes(&self.attribute, &bytes)))
+        SearchFilter::any(bytes.map(|bytes| SearchFilter::equal_bytes(&self.attribute, &bytes)))
     }
 }
 
@@ -87,15 +87,15 @@ mod tests {
     #[test]
     fn binary_guids_have_keycloaks_text_form() {
         let bytes: Vec<u8> = (0xf0..=0xff).collect();
-        let entry = Entry::new(Dn::default(), vec![("GUID".into(), vec![bytes.clone()])]);
+        let entry = LdapEntry::new(Dn::default(), vec![("GUID".into(), vec![bytes.clone()])]);
         for (format, text) in [
             (Format::ObjectGuid, "f3f2f1f0-f5f4-f7f6-f8f9-fafbfcfdfeff"),
             (Format::EDirectory, "f0f1f2f3-f4f5-f6f7-f8f9-fafbfcfdfeff"),
         ] {
             let id = Id { attribute: "guid".into(), format };
             assert_eq!(id.of(&entry).as_deref(), Some(text));
-            assert_eq!(id.filter(text), Filter::equal_bytes("guid", &bytes));
-            assert_eq!(id.filter("f0>*"), Filter::any([]));
+            assert_eq!(id.filter(text), SearchFilter::equal_bytes("guid", &bytes));
+            assert_eq!(id.filter("f0>*"), SearchFilter::any([]));
         }
     }
 }

@@ -14,13 +14,13 @@ use self::{
     full_name::{FullNameMapper, NAMES},
 };
 use super::{
-    MEMBERSHIP_MAPPERS, Read,
+    MEMBERSHIP_MAPPERS, ReadExtent,
     account::{AccountControl, Kind},
     field::Field,
     schema::Schema,
 };
 use crate::ldap::{
-    Entry, LdapError, settings,
+    LdapEntry, LdapError, settings,
     settings::{misconfigured, required, setting},
 };
 
@@ -125,8 +125,8 @@ impl Mappers {
     }
 
     /// Copies an entry to a user. A later step overrides an earlier one.
-    pub(super) fn read(&self, entry: &Entry, read: Read, user: &mut User) {
-        if read == Read::All {
+    pub(super) fn read(&self, entry: &LdapEntry, read: ReadExtent, user: &mut User) {
+        if read == ReadExtent::All {
             for mapper in self.full_names.iter().rev() {
                 mapper.read(entry, user);
             }

@@ -7,11 +7,11 @@ use ldap3_proto::{
 };
 
 use super::{
-    Bind, UserEntry, Users,
+    BindOutcome, UserEntry, LdapUsers,
     account::{AccountControl, is_expiry},
     schema::PasswordChange,
 };
-use crate::ldap::{Change, Dn, LdapError, code, directory::modification, message::Request};
+use crate::ldap::{LdapChange, Dn, LdapError, code, directory::modification, message::Request};
 
 /// `LDAP_SERVER_POLICY_HINTS_DEPRECATED_OID`, which every version since Windows Server 2008 R2 accepts.
 const POLICY_HINTS: &str = "1.2.840.113556.1.4.2066";
@@ -20,14 +20,14 @@ const ENFORCE_HISTORY: [u8; 5] = [0x30, 3, 2, 1, 1];
 /// `ERROR_PASSWORD_RESTRICTION`, with which Active Directory's diagnostic message starts.
 const PASSWORD_RESTRICTION: &str = "0000052D";
 
-impl Users {
+impl LdapUsers {
     /// Checks a password by a bind. An empty one is never sent.
     ///
     /// # Errors
     /// [`LdapError`].
-    pub async fn authenticate(&self, entry: &UserEntry, password: &Secret) -> Result<Bind, LdapError> {
+    pub async fn authenticate(&self, entry: &UserEntry, password: &Secret) -> Result<BindOutcome, LdapError> {
         let Some(bind) = Request::bind(&entry.entry.dn.to_string(), password) else {
-            return Ok(Bind::Invalid);
+            return Ok(BindOutcome::Invalid);
         };
         let policy = LdapControl::PasswordPolicyRequest { criticality: false };
         let bind = bind.with(self.schema.reads_password_policy.then_some(policy));
@@ -36,10 +36,10 @@ impl Users {
         if !matches!(response.message.op, LdapOp::BindResponse(_)) {
             return Err(LdapError::Invalid("the response does not fit the bind".to_owned()));
         }
-        let must_change = if self.schema.is_writable { Bind::MustChange } else { Bind::Invalid };
+        let must_change = if self.schema.is_writable { BindOutcome::MustChange } else { BindOutcome::Invalid };
         match response.check() {
             Ok(()) if response.must_change_password => Ok(must_change),
-            Ok(()) => Ok(Bind::Valid),
+            Ok(()) => Ok(BindOutcome::Valid),
             Err(LdapError::Result { code: code::INVALID_CREDENTIALS, message })
                 if self.mappers.account.is_some() && is_expiry(&message) =>
             {
@@ -54,7 +54,7 @@ impl Users {
                     | code::INAPPROPRIATE_AUTHENTICATION
                     | code::UNWILLING_TO_PERFORM,
                 ..
-            }) => Ok(Bind::Invalid),
+            }) => Ok(BindOutcome::Invalid),
             Err(error) => Err(error),
         }
     }
@@ -76,7 +76,7 @@ impl Users {
     /// Sets a password that an administrator chose. Active Directory does not check it against the history.
     ///
     /// # Errors
-    /// As for [`Users::set_password`].
+    /// As for [`LdapUsers::set_password`].
     pub async fn reset_password(&self, entry: &UserEntry, password: &Secret) -> Result<(), LdapError> {
         self.write_password(entry, password, None).await
     }
@@ -108,7 +108,7 @@ impl Users {
             return Err(LdapError::PasswordRefused("it is empty or contains NUL".to_owned()));
         }
         let replace = |attribute: &str, value| {
-            modification(dn, vec![Change::Replace(attribute.to_owned(), vec![value])])
+            modification(dn, vec![LdapChange::Replace(attribute.to_owned(), vec![value])])
         };
         let request = match self.schema.password_change {
             PasswordChange::UnicodePwd => modification(dn, vec![unicode_pwd(password)]),
@@ -133,9 +133,9 @@ impl Users {
     }
 }
 
-fn unicode_pwd(password: &str) -> Change {
+fn unicode_pwd(password: &str) -> LdapChange {
     let value = format!("\"{password}\"").encode_utf16().flat_map(u16::to_le_bytes).collect();
-    Change::Replace("unicodePwd".to_owned(), vec![value])
+    LdapChange::Replace("unicodePwd".to_owned(), vec![value])
 }
 
 fn names_scheme(password: &str) -> bool {

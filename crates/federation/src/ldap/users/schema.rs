@@ -4,7 +4,7 @@ use keyraft_model::{Component, HasSettings as _, setting::directory_config};
 
 use super::id::Id;
 use crate::ldap::{
-    Dn, Filter, LdapError, Scope,
+    Dn, SearchFilter, LdapError, SearchScope,
     settings::{attribute, configured_dn, misconfigured, required, setting},
 };
 
@@ -14,9 +14,9 @@ pub(super) struct Schema {
     pub(super) base: Dn,
     /// The parent of new entries.
     pub(super) parent: Dn,
-    pub(super) scope: Scope,
+    pub(super) scope: SearchScope,
     pub(super) object_classes: Vec<String>,
-    pub(super) custom: Option<Filter>,
+    pub(super) custom: Option<SearchFilter>,
     pub(super) id: Id,
     pub(super) username: String,
     pub(super) rdn: String,
@@ -50,7 +50,7 @@ impl Schema {
             .unwrap_or("inetOrgPerson,organizationalPerson");
         let classes = classes.split(',').map(str::trim).filter(|class| !class.is_empty());
         let custom =
-            setting(provider, directory_config::CUSTOM_USER_SEARCH_FILTER.key).map(Filter::parse).transpose();
+            setting(provider, directory_config::CUSTOM_USER_SEARCH_FILTER.key).map(SearchFilter::parse).transpose();
         let username = attribute(
             provider,
             directory_config::USERNAME_LDAP_ATTRIBUTE.key,
@@ -61,9 +61,9 @@ impl Schema {
             parent: Dn::parse(relative).map_err(named("relativeCreateDn"))?.below(&base),
             base,
             scope: match setting(provider, directory_config::SEARCH_SCOPE.key) {
-                Some("0") => Scope::Base,
-                Some("1") => Scope::OneLevel,
-                Some("2") | None => Scope::Subtree,
+                Some("0") => SearchScope::Base,
+                Some("1") => SearchScope::OneLevel,
+                Some("2") | None => SearchScope::Subtree,
                 Some(_) => return Err(misconfigured("searchScope must be 1 (one level) or 2 (subtree)")),
             },
             object_classes: classes.map(str::to_owned).collect(),

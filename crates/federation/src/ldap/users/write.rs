@@ -4,19 +4,19 @@ use keyraft_crypto::Secret;
 use keyraft_model::User;
 
 use super::{
-    UserEntry, Users,
+    UserEntry, LdapUsers,
     mappers::{Values, get, put},
 };
-use crate::ldap::{Change, Dn, LdapError, Search, code, entry::text};
+use crate::ldap::{LdapChange, Dn, LdapError, LdapSearch, code, entry::text};
 
 /// The digits that are appended in turn to an RDN that another entry has, as in Keycloak.
 const RDN_SUFFIXES: [&str; 4] = ["0", "1", "2", "3"];
 
-impl Users {
+impl LdapUsers {
     /// Creates the entry of a user who has no password.
     ///
     /// An enabled Active Directory account gets a random one. If the server refuses that, the account stays disabled; see
-    /// [`Users::lacks_password`].
+    /// [`LdapUsers::lacks_password`].
     ///
     /// # Errors
     /// [`LdapError`], with result 68 if the name is taken.
@@ -27,7 +27,7 @@ impl Users {
     /// Creates the entry of a user, and sets their first password as an administrator would.
     ///
     /// # Errors
-    /// As for [`Users::create`] and [`Users::reset_password`]. No entry is left behind.
+    /// As for [`LdapUsers::create`] and [`LdapUsers::reset_password`]. No entry is left behind.
     pub async fn create_with_password(&self, user: &User, password: &Secret) -> Result<UserEntry, LdapError> {
         self.add(user, Some(password)).await
     }
@@ -93,7 +93,7 @@ impl Users {
         self.schema.require_writable()?;
         let dn = self.rename(old, &values).await?;
         let others = values.into_iter().filter(|(attribute, _)| old.first_value(attribute).is_none());
-        changes.extend(others.map(|(attribute, values)| Change::Replace(attribute, values)));
+        changes.extend(others.map(|(attribute, values)| LdapChange::Replace(attribute, values)));
         if let Err(error) = self.directory.modify(&dn, changes).await {
             if dn != *old
                 && let Err(error) = self.directory.rename(&dn, old).await
@@ -108,7 +108,7 @@ impl Users {
     /// Reads a user by name.
     pub(super) async fn reload(&self, dn: &Dn) -> Result<UserEntry, LdapError> {
         let mut found =
-            self.directory.search(&Search::entry(dn.clone(), self.attributes.to_vec()), 1).await?;
+            self.directory.search(&LdapSearch::entry(dn.clone(), self.attributes.to_vec()), 1).await?;
         self.parse(found.pop().ok_or_else(|| LdapError::Invalid(format!("{dn} cannot be read")))?)
     }
 

@@ -1,7 +1,7 @@
 //! The step-by-step test of a provider.
 
 use super::*;
-use crate::upstream::Outcome::{Doubtful, Failed, Passed, Skipped};
+use crate::upstream::UpstreamTestOutcome::{Doubtful, Failed, Passed, Skipped};
 
 #[tokio::test(start_paused = true)]
 async fn diagnosis_names_the_step_that_fails() {

@@ -1,7 +1,7 @@
 //! ID tokens, access tokens and userinfo responses.
 
 use keyraft_crypto::encoding::base64url;
-use keyraft_crypto::jose::jwe::{ContentEncryption, KeyManagement, Recipient, parse_encryption_keys};
+use keyraft_crypto::jose::jwe::{ContentEncryption, KeyManagement, JweRecipient, parse_encryption_keys};
 
 use super::*;
 
@@ -126,7 +126,7 @@ async fn id_token_with_a_bad_signature_or_form_is_refused() {
 async fn encrypted_id_token_and_userinfo_are_decrypted_and_verified() {
     let set = json!({"keys": [ENCRYPTION_KEY.encryption_jwk("ECDH-ES").unwrap()]});
     let keys = parse_encryption_keys(&set.to_string()).unwrap();
-    let recipient = Recipient::select(&keys, KeyManagement::EcdhEs, ContentEncryption::A128Gcm).unwrap();
+    let recipient = JweRecipient::select(&keys, KeyManagement::EcdhEs, ContentEncryption::A128Gcm).unwrap();
     let encrypt = |content: &str| recipient.encrypt(None, content.as_bytes()).unwrap();
     let claims = id_claims(&json!({}));
     let signed = sign(&KEY, &claims);

@@ -1,7 +1,7 @@
 //! Reports a missing `master` realm, closed realms, and the settings that protect less than they seem to.
 
 use keyraft_core::storage::{
-    migration::{self, Migration, Phase},
+    migration::{self, RealmMigration, MigrationPhase},
     seal,
 };
 use keyraft_management::{
@@ -11,7 +11,7 @@ use keyraft_management::{
 use keyraft_realm::{
     admin_roles::MASTER,
     features::Features,
-    own_settings::{Contents, UnknownSetting},
+    own_settings::{ConfiguredEntities, UnknownSetting},
 };
 use keyraft_store::{Db, realm_parts, realms};
 
@@ -61,7 +61,7 @@ async fn examine(db: &Db, features: Features) -> anyhow::Result<Vec<Finding>> {
         let realm = &stored.value;
         findings.extend(of_unusable_settings(db, &realm.id).await?);
         if let Some(parts) = realm_parts::load(db, &realm.id).await? {
-            for setting in Contents::of_parts(&parts).unknown_settings(db).await? {
+            for setting in ConfiguredEntities::of_parts(&parts).unknown_settings(db).await? {
                 findings.push(Finding::warning(
                     AREA,
                     format!("realm {}: {setting}", realm.name),
@@ -89,9 +89,9 @@ async fn of_unusable_settings(db: &Db, id: &keyraft_model::RealmId) -> anyhow::R
     Ok(found.iter().map(|one| Finding::warning(AREA, format!("realm {name}: {one}"), one.remedy())).collect())
 }
 
-fn of_closed_realm(migration: &Migration) -> Finding {
+fn of_closed_realm(migration: &RealmMigration) -> Finding {
     let name = &migration.run.name;
-    if migration.phase == Phase::Writing {
+    if migration.phase == MigrationPhase::Writing {
         let message = format!("realm {name} is closed: its migration from Keycloak is unfinished");
         return Finding::error(AREA, message, "If no `keyraft migrate run` is in progress, repeat it.");
     }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use keyraft_core::storage::seal;
 use keyraft_crypto::{Secret, seal::MasterKeys};
-use keyraft_store::{Db, Flavor, data_keys, leases, migrate};
+use keyraft_store::{Db, DbFlavor, data_keys, leases, migrate};
 
 use super::Finding;
 use crate::{assemble, config::Config};
@@ -37,9 +37,9 @@ pub(super) async fn check(config: &Config) -> Vec<Finding> {
 
 async fn examine(db: &Db, config: &Config) -> Vec<Finding> {
     let kind = match db.flavor() {
-        Flavor::Cockroach => "CockroachDB",
-        Flavor::Postgres => "PostgreSQL",
-        Flavor::Sqlite => "an SQLite file",
+        DbFlavor::Cockroach => "CockroachDB",
+        DbFlavor::Postgres => "PostgreSQL",
+        DbFlavor::Sqlite => "an SQLite file",
     };
     let mut findings = vec![match round_trip_time(db).await {
         Ok(round_trip) => classify_round_trip(kind, round_trip),

@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use keyraft_cluster::{Group, OperatorHandle, PeerInfo, ProbeResult, probe_peers};
+use keyraft_cluster::{RaftGroup, OperatorHandle, PeerInfo, ProbeResult, probe_peers};
 use keyraft_core::storage::seal;
 
 use super::Finding;
@@ -43,8 +43,8 @@ async fn query_peers(config: &Config) -> anyhow::Result<Vec<ProbeResult>> {
     let store = seal::open_lazy(&assemble::store_settings(config)?).await?;
     let settings = sessions::settings(config, &store, OperatorHandle::default())?;
     match settings.group {
-        Group::Network(network) => probe_peers(&network, TIMEOUT).await.map_err(anyhow::Error::msg),
-        Group::Alone => Ok(Vec::new()),
+        RaftGroup::Network(network) => probe_peers(&network, TIMEOUT).await.map_err(anyhow::Error::msg),
+        RaftGroup::Alone => Ok(Vec::new()),
     }
 }
 

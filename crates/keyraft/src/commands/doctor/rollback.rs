@@ -2,7 +2,7 @@
 
 use keyraft_core::storage::seal;
 use keyraft_store::{Db, realms};
-use keyraft_transfer::export::rollback::{Release, lost_protections};
+use keyraft_transfer::export::rollback::{RollbackRelease, lost_protections};
 
 use super::Finding;
 use crate::{assemble, cli::RollbackTarget, config::Config};
@@ -26,8 +26,8 @@ pub(super) async fn check(config: &Config, target: RollbackTarget) -> Vec<Findin
 
 async fn examine(db: &Db, target: RollbackTarget) -> anyhow::Result<Vec<Finding>> {
     let (release, subject) = match target {
-        RollbackTarget::Previous => (Release::Previous, "release 0.2.0"),
-        RollbackTarget::Older => (Release::Older, "a release of storage format 6"),
+        RollbackTarget::Previous => (RollbackRelease::Previous, "release 0.2.0"),
+        RollbackTarget::Older => (RollbackRelease::Older, "a release of storage format 6"),
     };
     let mut findings = Vec::new();
     for stored in realms::list(db).await? {

@@ -10,10 +10,10 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use keyraft_model::Realm;
-use keyraft_store::{Tx, realm_migrations::Phase};
+use keyraft_store::{Tx, realm_migrations::MigrationPhase};
 use keyraft_transfer::{
-    export::{self, Options, Pages},
-    import::Progress,
+    export::{self, ExportOptions, ExportPages},
+    import::TransferProgress,
     realm_data::{RealmData, Representation},
 };
 use serde_json::Value;
@@ -27,7 +27,7 @@ const ARRAY: [char; 2] = ['[', ']'];
 /// One attempt at an export.
 pub(super) struct Writer<'a> {
     pub(super) tx: &'a Tx,
-    pub(super) progress: &'a Progress,
+    pub(super) progress: &'a TransferProgress,
     pub(super) users: Users,
     /// The warnings about the realms written so far.
     pub(super) warnings: &'a Mutex<Vec<String>>,
@@ -87,7 +87,7 @@ impl Writer<'_> {
         let series =
             |kind, field| UsersFiles { folder, realm: name, kind, field, per_file, open: None, done: vec![] };
         if is_apart {
-            let (mut files, mut pages) = (series("users", "users"), Pages::of(&image));
+            let (mut files, mut pages) = (series("users", "users"), ExportPages::of(&image));
             while let page @ [_, ..] = pages.next(self.tx).await?.as_slice() {
                 page.iter().try_for_each(|user| files.add(user))?;
                 self.progress.written(page.len());
@@ -106,12 +106,12 @@ impl Writer<'_> {
         let image =
             export::read_in(self.tx, name).await?.with_context(|| format!("there is no realm {name}"))?;
         let realm = if self.users == Users::Skip {
-            export::representation(&image, Options { users: false, ..Options::BACKUP })?
+            export::representation(&image, ExportOptions { users: false, ..ExportOptions::BACKUP })?
         } else {
             export::outline(&image)?
         };
         let mut warnings = export::ignored_by_keycloak(&realm);
-        if image.parts.migration == Some(Phase::Writing) {
+        if image.parts.migration == Some(MigrationPhase::Writing) {
             warnings.push("its migration has not finished, so the export may be incomplete".to_owned());
         }
         let warnings = warnings.into_iter().map(|line| format!("realm {name:?}: {line}"));
@@ -126,7 +126,7 @@ impl Writer<'_> {
         image: &RealmData,
         realm: &Representation,
     ) -> anyhow::Result<()> {
-        let mut pages = Pages::of(image);
+        let mut pages = ExportPages::of(image);
         output.begin(None, OBJECT)?;
         for (field, value) in realm {
             match (field.as_str(), value) {
@@ -155,7 +155,7 @@ impl Writer<'_> {
     }
 
     /// Writes a field with all pages of a list, unless the list is empty.
-    async fn list(&self, output: &mut Output, field: &str, pages: &mut Pages<'_>) -> anyhow::Result<()> {
+    async fn list(&self, output: &mut Output, field: &str, pages: &mut ExportPages<'_>) -> anyhow::Result<()> {
         let mut page = pages.next(self.tx).await?;
         if page.is_empty() {
             return Ok(());

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use keyraft_transfer::import::Progress;
+use keyraft_transfer::import::TransferProgress;
 
 /// The interval at which the line is redrawn.
 const TICK: Duration = Duration::from_millis(250);
@@ -14,8 +14,8 @@ const TICK: Duration = Duration::from_millis(250);
 const LOG_TICK: Duration = Duration::from_secs(10);
 
 /// Runs `work`, and meanwhile keeps one line of standard error up to date if that is a terminal.
-pub(in crate::commands) fn with_progress<T>(work: impl FnOnce(&Progress) -> T) -> T {
-    let progress = &Progress::default();
+pub(in crate::commands) fn with_progress<T>(work: impl FnOnce(&TransferProgress) -> T) -> T {
+    let progress = &TransferProgress::default();
     if !std::io::stderr().is_terminal() {
         return work(progress);
     }

@@ -1,7 +1,7 @@
 //! Decides the meaning of each column, by `--map` and by its heading.
 
 use anyhow::{Context as _, ensure};
-use keyraft_console::spreadsheet::{Sheet, Target};
+use keyraft_console::spreadsheet::{Sheet, ColumnTarget};
 use keyraft_realm::user_profile::UserProfile;
 
 use crate::cli::import_users::ImportUsers;
@@ -11,14 +11,14 @@ pub(super) fn targets(
     sheet: &Sheet,
     profile: &UserProfile,
     options: &ImportUsers,
-) -> anyhow::Result<Vec<Target>> {
-    let fields = || Target::offered("", profile).iter().map(Target::key).collect::<Vec<_>>().join(", ");
+) -> anyhow::Result<Vec<ColumnTarget>> {
+    let fields = || ColumnTarget::offered("", profile).iter().map(ColumnTarget::key).collect::<Vec<_>>().join(", ");
     let mut targets: Vec<_> =
-        sheet.columns.iter().map(|column| Target::of_heading(&column.heading, profile)).collect();
+        sheet.columns.iter().map(|column| ColumnTarget::of_heading(&column.heading, profile)).collect();
     for (name, key) in &options.map {
         let index =
             position(sheet, name).with_context(|| format!("--map: the file has no column {name:?}"))?;
-        let target = Target::from_key(key, profile);
+        let target = ColumnTarget::from_key(key, profile);
         targets[index] = Some(target.with_context(|| format!("--map: {key:?} is not one of {}", fields()))?);
     }
     let unknown = sheet.columns.iter().zip(&targets).filter(|(_, target)| target.is_none());
@@ -29,7 +29,7 @@ pub(super) fn targets(
         unknown.join(", "),
         fields()
     );
-    Ok(targets.into_iter().map(|target| target.unwrap_or(Target::Skip)).collect())
+    Ok(targets.into_iter().map(|target| target.unwrap_or(ColumnTarget::Skip)).collect())
 }
 
 /// Finds a column by its heading, by that in another letter case, or by its letters.

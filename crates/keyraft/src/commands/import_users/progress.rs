@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use http::StatusCode;
-use keyraft_apply::admin_client::{Server, has_status, segment};
+use keyraft_apply::admin_client::{AdminClient, has_status, segment};
 use keyraft_console::spreadsheet::report;
 use keyraft_management::user_jobs::{JobState, RowResult, UserJob};
 
@@ -22,7 +22,7 @@ pub(super) fn path(job: &UserJob) -> String {
 }
 
 /// Prints the progress of a job until it has ended, and returns it then.
-pub(super) async fn follow(server: &mut Server, mut job: UserJob) -> anyhow::Result<UserJob> {
+pub(super) async fn follow(server: &mut AdminClient, mut job: UserJob) -> anyhow::Result<UserJob> {
     let verb = if job.dry_run { "Checking" } else { "Importing" };
     print_error(&format!("{verb} in job {}", job.id));
     let (mut answered, mut printed) = (Instant::now(), Instant::now());
@@ -50,7 +50,7 @@ pub(super) async fn follow(server: &mut Server, mut job: UserJob) -> anyhow::Res
     Ok(job)
 }
 
-pub(super) async fn failed_rows(server: &mut Server, job: &UserJob) -> anyhow::Result<Vec<RowResult>> {
+pub(super) async fn failed_rows(server: &mut AdminClient, job: &UserJob) -> anyhow::Result<Vec<RowResult>> {
     let mut rows = Vec::new();
     for first in (0..job.counts.failed).step_by(report::BATCH.into()) {
         let page = format!("{}/rows?outcome=failed&first={first}&max={}", path(job), report::BATCH);

@@ -1,13 +1,13 @@
 //! `keyraft migrate check`: sorts the report of an import into what works, what differs and what blocks a move.
 
 use anyhow::{Context as _, bail, ensure};
-use keyraft_apply::admin_client::Server;
+use keyraft_apply::admin_client::AdminClient;
 use keyraft_core::Error;
 use keyraft_crypto::password::Hasher;
 use keyraft_model::component::KEY_PROVIDER;
 use keyraft_transfer::{
-    import::{files::Source, preview::Preview},
-    migrate::{self, Progress},
+    import::{files::ImportSource, preview::ImportPreview},
+    migrate::{self, MigrationProgress},
     realm_data::Representation,
 };
 use serde::Deserialize;
@@ -36,8 +36,8 @@ pub(crate) struct Blocked;
 struct Check<'a> {
     config: &'a Config,
     hasher: Hasher,
-    server: Option<Server>,
-    progress: &'a Progress,
+    server: Option<AdminClient>,
+    progress: &'a MigrationProgress,
 }
 
 /// Runs `keyraft migrate check`.
@@ -49,7 +49,7 @@ pub(super) fn run(options: MigrateCheck) -> anyhow::Result<()> {
         return Err(sources::invalid("--export, --keycloak-url", "neither is set", "Specify one or both."));
     }
     let exported = options.export.as_deref().map(migrate::open_export).transpose()?;
-    let (progress, runtime) = (Progress::default(), runtime(&config)?);
+    let (progress, runtime) = (MigrationProgress::default(), runtime(&config)?);
     let mut check = Check { config: &config, hasher: Hasher::start()?, server, progress: &progress };
     let report =
         terminal::with_line(|| progress.line(), || runtime.block_on(Box::pin(check.all(exported, &realms))));
@@ -62,7 +62,7 @@ pub(super) fn run(options: MigrateCheck) -> anyhow::Result<()> {
 }
 
 impl Check<'_> {
-    async fn all(&mut self, exported: Option<Vec<Source>>, selected: &[String]) -> anyhow::Result<Report> {
+    async fn all(&mut self, exported: Option<Vec<ImportSource>>, selected: &[String]) -> anyhow::Result<Report> {
         let mut report = Report::new(match &mut self.server {
             Some(server) => {
                 Some(server.get::<ServerInfo>("/admin/serverinfo").await?.findings(self.config.features))
@@ -82,9 +82,9 @@ impl Check<'_> {
     /// Returns the selected realms of the export, or else the names of those on the server.
     async fn select(
         &mut self,
-        exported: Option<Vec<Source>>,
+        exported: Option<Vec<ImportSource>>,
         selected: &[String],
-    ) -> anyhow::Result<Vec<(String, Option<Source>)>> {
+    ) -> anyhow::Result<Vec<(String, Option<ImportSource>)>> {
         #[derive(Deserialize)]
         struct Listed {
             realm: String,
@@ -111,8 +111,8 @@ impl Check<'_> {
     async fn realm(
         &mut self,
         name: &str,
-        mut source: Option<Source>,
-        with_files: impl Fn(Source) -> Source,
+        mut source: Option<ImportSource>,
+        with_files: impl Fn(ImportSource) -> ImportSource,
     ) -> anyhow::Result<Findings> {
         let (mut findings, is_export) = (Findings::default(), source.is_some());
         if let Some(server) = &mut self.server {
@@ -126,7 +126,7 @@ impl Check<'_> {
         if is_export && let Err(Error::Invalid { rule, .. }) = migrate::check_export(&source) {
             findings.block(rule, EXPORT_REMEDY);
         }
-        let preview = match Preview::of_export(&self.hasher, source, offline::now()).await {
+        let preview = match ImportPreview::of_export(&self.hasher, source, offline::now()).await {
             Ok(preview) => preview,
             Err(error @ Error::Invalid { .. }) => {
                 findings.block(
@@ -160,7 +160,7 @@ impl Check<'_> {
 }
 
 /// Reads the selected realm, without the key providers, whose keys the API leaves out.
-async fn partial_export(server: &mut Server) -> anyhow::Result<Source> {
+async fn partial_export(server: &mut AdminClient) -> anyhow::Result<ImportSource> {
     let exported = server.export("?exportClients=true&exportGroupsAndRoles=true").await;
     let mut realm: Representation =
         exported.context("its export needs manage-realm, view-clients and view-users")?;
@@ -171,7 +171,7 @@ async fn partial_export(server: &mut Server) -> anyhow::Result<Source> {
 }
 
 /// Adds the lines of an import's report.
-fn sort(preview: &Preview, is_export: bool, findings: &mut Findings) {
+fn sort(preview: &ImportPreview, is_export: bool, findings: &mut Findings) {
     let (report, realm) = (&preview.report, preview.realm());
     for (problem, remedy) in report.unbuilt_with_remedies() {
         findings.block(problem, remedy);

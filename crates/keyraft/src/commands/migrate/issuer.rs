@@ -1,7 +1,7 @@
 //! Finds a realm's issuer on both servers. With another issuer, no token of Keycloak is accepted.
 
 use http::StatusCode;
-use keyraft_apply::admin_client::{Server, has_status};
+use keyraft_apply::admin_client::{AdminClient, has_status};
 use keyraft_model::Realm;
 use keyraft_web::extract::segment;
 use url::Url;
@@ -16,7 +16,7 @@ pub(super) fn of(config: &Config, realm: &Realm) -> Option<String> {
 
 /// Returns the issuer in Keycloak's discovery document, unless that says nothing about the issuer of its tokens.
 pub(super) async fn on_keycloak(
-    server: &mut Server,
+    server: &mut AdminClient,
     realm: &str,
     ours: Option<&str>,
 ) -> anyhow::Result<Option<String>> {

@@ -1,9 +1,9 @@
 //! `keyraft migrate run`: opens the sources and Keyraft's database, and runs the migration.
 
-use keyraft_core::storage::migration::{Phase, list_closed};
+use keyraft_core::storage::migration::{MigrationPhase, list_closed};
 use keyraft_crypto::password::Hasher;
 use keyraft_store::Db;
-use keyraft_transfer::migrate::{self, AdminApi, Migration, Progress};
+use keyraft_transfer::migrate::{self, AdminApi, MigrationOptions, MigrationProgress};
 
 use super::{issuer, sessions::Keycloak, sources};
 use crate::{
@@ -27,9 +27,9 @@ pub(super) fn run(options: MigrateRun) -> anyhow::Result<()> {
     }
     let exported = migrate::open_export(&options.export)?;
     let exported = exported.into_iter().map(sources::with_server_files(&config)).collect();
-    let (progress, hasher, runtime) = (Progress::default(), Hasher::start()?, runtime(&config)?);
+    let (progress, hasher, runtime) = (MigrationProgress::default(), Hasher::start()?, runtime(&config)?);
     let (db, keys) = runtime.block_on(Box::pin(offline::open_with_keys(&config)))?;
-    let migration = Migration {
+    let migration = MigrationOptions {
         db: &db,
         keys: &keys,
         hasher: &hasher,
@@ -62,7 +62,7 @@ pub(super) fn run(options: MigrateRun) -> anyhow::Result<()> {
 async fn warn_of_closed_realms(db: &Db) {
     // The run's own error follows, and also covers a database that does not answer.
     for closed in list_closed(db).await.unwrap_or_default() {
-        if closed.phase == Phase::Writing {
+        if closed.phase == MigrationPhase::Writing {
             print_error(&format!(
                 "warning: the realm {:?} answers 503 until a run finishes",
                 closed.run.name

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use keyraft_management::server_info;
 use keyraft_realm::features::Features;
-use keyraft_store::keycloak::Version;
+use keyraft_store::keycloak::KeycloakRelease;
 use serde::Deserialize;
 
 use super::findings::{Findings, ServerFindings};
@@ -122,7 +122,7 @@ impl ServerInfo {
         if let Some(product) = product.filter(|name| !name.starts_with("PostgreSQL")) {
             return Some(format!("the database is {product}, not PostgreSQL"));
         }
-        let version = version.filter(|text| !Version::is_supported(text))?;
+        let version = version.filter(|text| !KeycloakRelease::is_supported(text))?;
         Some(format!("the database schema of Keycloak {version} cannot be read"))
     }
 

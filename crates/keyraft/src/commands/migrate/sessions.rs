@@ -6,11 +6,11 @@ use futures::{
     future::BoxFuture,
     stream::{self, BoxStream},
 };
-use keyraft_apply::admin_client::{Server, segment};
-use keyraft_cluster::session::Kind;
+use keyraft_apply::admin_client::{AdminClient, segment};
+use keyraft_cluster::session::SessionKind;
 use keyraft_core::Error;
 use keyraft_model::{JsonObject, UnixMs};
-use keyraft_transfer::migrate::{AdminApi, Context, sessions::ListedSession};
+use keyraft_transfer::migrate::{AdminApi, MigrationContext, sessions::ListedSession};
 use serde::Deserialize;
 use tokio::sync::Mutex;
 
@@ -24,7 +24,7 @@ const OVERLAP: usize = 1_000;
 const MAX_SESSIONS: usize = 100_000_000;
 
 /// A running Keycloak as a source of sessions.
-pub(super) struct Keycloak(Mutex<Server>);
+pub(super) struct Keycloak(Mutex<AdminClient>);
 
 /// An entry of `client-session-stats`. Its numbers are strings.
 #[derive(Deserialize)]
@@ -51,11 +51,11 @@ struct Session {
 /// One request for sessions.
 struct Page {
     path: String,
-    kind: Kind,
+    kind: SessionKind,
 }
 
 impl Keycloak {
-    pub(super) fn new(server: Server) -> Self {
+    pub(super) fn new(server: AdminClient) -> Self {
         Self(Mutex::new(server))
     }
 
@@ -65,7 +65,7 @@ impl Keycloak {
     }
 
     /// Checks that the realm's sessions can be listed, and returns its issuer if that is known.
-    async fn verify(&self, cx: &Context<'_>) -> anyhow::Result<Option<String>> {
+    async fn verify(&self, cx: &MigrationContext<'_>) -> anyhow::Result<Option<String>> {
         let mut server = self.0.lock().await;
         server.select(&cx.realm.name);
         let counts: Vec<ClientCounts> = server.get("client-session-stats").await?;
@@ -86,14 +86,14 @@ impl Keycloak {
         Ok(issuer)
     }
 
-    async fn pages(&self, cx: &Context<'_>) -> anyhow::Result<Vec<Page>> {
+    async fn pages(&self, cx: &MigrationContext<'_>) -> anyhow::Result<Vec<Page>> {
         let mut server = self.0.lock().await;
         server.select(&cx.realm.name);
         // The database has every offline session, with its notes.
         pages(&server.get::<Vec<_>>("client-session-stats").await?, cx.snapshot.is_none())
     }
 
-    async fn read(&self, cx: &Context<'_>, page: Page) -> anyhow::Result<Vec<ListedSession>> {
+    async fn read(&self, cx: &MigrationContext<'_>, page: Page) -> anyhow::Result<Vec<ListedSession>> {
         let mut server = self.0.lock().await;
         server.select(&cx.realm.name);
         let mut sessions: Vec<Session> = server.get(&page.path).await?;
@@ -111,11 +111,11 @@ impl Keycloak {
 }
 
 impl AdminApi for Keycloak {
-    fn issuer<'a>(&'a self, cx: &'a Context<'_>) -> BoxFuture<'a, Result<Option<String>, Error>> {
+    fn issuer<'a>(&'a self, cx: &'a MigrationContext<'_>) -> BoxFuture<'a, Result<Option<String>, Error>> {
         Box::pin(async move { self.verify(cx).await.map_err(|error| refusal(cx, &error)) })
     }
 
-    fn sessions<'a>(&'a self, cx: &'a Context<'_>) -> BoxStream<'a, Result<Vec<ListedSession>, Error>> {
+    fn sessions<'a>(&'a self, cx: &'a MigrationContext<'_>) -> BoxStream<'a, Result<Vec<ListedSession>, Error>> {
         stream::once(self.pages(cx))
             .map_ok(move |pages| stream::iter(pages).then(move |page| self.read(cx, page)))
             .try_flatten()
@@ -124,12 +124,12 @@ impl AdminApi for Keycloak {
     }
 }
 
-fn refusal(cx: &Context<'_>, error: &anyhow::Error) -> Error {
+fn refusal(cx: &MigrationContext<'_>, error: &anyhow::Error) -> Error {
     cx.refusal(format!("Keycloak's admin API: {error:#}"))
 }
 
 impl Session {
-    fn listed(self, kind: Kind) -> ListedSession {
+    fn listed(self, kind: SessionKind) -> ListedSession {
         ListedSession {
             id: self.id,
             kind,
@@ -147,9 +147,9 @@ impl Session {
 fn pages(clients: &[ClientCounts], with_offline: bool) -> anyhow::Result<Vec<Page>> {
     let (mut pages, mut total) = (Vec::new(), 0_usize);
     for client in clients {
-        let offline = with_offline.then_some((Kind::Offline, "offline-sessions", &client.offline));
+        let offline = with_offline.then_some((SessionKind::Offline, "offline-sessions", &client.offline));
         for (kind, list, count) in
-            [(Kind::Online, "user-sessions", &client.active)].into_iter().chain(offline)
+            [(SessionKind::Online, "user-sessions", &client.active)].into_iter().chain(offline)
         {
             let count = count.parse().context("a count of sessions is not a number")?;
             total = total.saturating_add(count);

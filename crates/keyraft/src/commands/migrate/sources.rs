@@ -2,11 +2,11 @@
 
 use std::{io::IsTerminal as _, sync::Arc};
 
-use keyraft_apply::admin_client::{Address, Login, Server};
+use keyraft_apply::admin_client::{ServerAddress, AdminLogin, AdminClient};
 use keyraft_crypto::Secret;
 use keyraft_realm::{admin_roles::MASTER, vault::Vault};
-use keyraft_store::{PostgresUrl, Settings};
-use keyraft_transfer::import::files::Source;
+use keyraft_store::{PostgresUrl, DbSettings};
+use keyraft_transfer::import::files::ImportSource;
 use url::Url;
 
 use crate::{
@@ -26,7 +26,7 @@ pub(super) fn invalid(option: &str, message: &str, remedy: &str) -> anyhow::Erro
 }
 
 /// Returns a function that lets a realm use the server's vault and keystores.
-pub(super) fn with_server_files(config: &Config) -> impl Fn(Source) -> Source {
+pub(super) fn with_server_files(config: &Config) -> impl Fn(ImportSource) -> ImportSource {
     let vault = Vault::default();
     // The command may run where the vault is not mounted.
     if let Err(error) = config.vault.open(&vault) {
@@ -45,7 +45,7 @@ pub(super) fn database(
     url: Option<String>,
     username: Option<String>,
     config: &Config,
-) -> anyhow::Result<Option<Settings>> {
+) -> anyhow::Result<Option<DbSettings>> {
     let Some(text) = value(url, variable::DB)? else { return Ok(None) };
     let mut url = PostgresUrl::parse(text.trim()).map_err(|message| {
         let remedy = "Specify postgres://HOST/DATABASE or its JDBC form. With another kind of database, use --keycloak-url.";
@@ -60,22 +60,22 @@ pub(super) fn database(
     for warning in url.warnings() {
         print_warning(&format!("--keycloak-db: {warning}"));
     }
-    let mut settings = Settings::new(url.expose());
+    let mut settings = DbSettings::new(url.expose());
     settings.root_certificates = config.roots_as_pem();
     settings.keystores = Some(Arc::new(DatabaseKeystores::new(None, None)));
     Ok(Some(settings))
 }
 
 /// Returns a client of Keycloak's admin API, if one is named.
-pub(super) fn admin_api(mut options: ApiOptions, config: &Config) -> anyhow::Result<Option<Server>> {
+pub(super) fn admin_api(mut options: ApiOptions, config: &Config) -> anyhow::Result<Option<AdminClient>> {
     let Some(text) = value(options.keycloak_url.take(), variable::URL)? else { return Ok(None) };
     // Messages quote the URL, so it must not contain a password.
     let url = Url::parse(&text).ok().filter(is_base_url).ok_or_else(|| {
         let remedy = "Specify one like https://sso.example.com/auth, without credentials or a query.";
         invalid(URL_OPTION, "is not a base URL", remedy)
     })?;
-    let address = Address { url: url.as_str(), option: URL_OPTION, connect_to: None, roots: &config.roots };
-    Server::new(&address, login(options)?).map(Some)
+    let address = ServerAddress { url: url.as_str(), option: URL_OPTION, connect_to: None, roots: &config.roots };
+    AdminClient::new(&address, login(options)?).map(Some)
 }
 
 fn is_base_url(url: &Url) -> bool {
@@ -84,7 +84,7 @@ fn is_base_url(url: &Url) -> bool {
         && url.password().or(url.query()).or(url.fragment()).is_none()
 }
 
-fn login(options: ApiOptions) -> anyhow::Result<Login> {
+fn login(options: ApiOptions) -> anyhow::Result<AdminLogin> {
     let realm = value(options.login_realm, variable::LOGIN_REALM)?.unwrap_or_else(|| MASTER.to_owned());
     let client = value(options.client_id, variable::CLIENT_ID)?.filter(|_| options.username.is_none());
     let is_client = client.is_some();
@@ -99,5 +99,5 @@ fn login(options: ApiOptions) -> anyhow::Result<Login> {
             return Err(invalid(holder, "is not set", &remedy));
         }
     };
-    Ok(Login { realm, name, secret: Secret::new(secret), is_client })
+    Ok(AdminLogin { realm, name, secret: Secret::new(secret), is_client })
 }

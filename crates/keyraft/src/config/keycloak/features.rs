@@ -1,6 +1,6 @@
 //! Reads `--features`, `--features-disabled` and `--feature-<name>`.
 
-use keyraft_model::script::Catalog;
+use keyraft_model::script::ScriptCatalog;
 use keyraft_realm::features::{AdminPermissions, Features};
 
 use super::{
@@ -100,7 +100,7 @@ pub(crate) fn of_core(options: &[Ignored]) -> Features {
         scim_api: serves(Feature::ScimApi),
         workflows: serves(Feature::Workflows),
         scripts: state(SCRIPTS).unwrap_or(is_preview),
-        deployed_scripts: Catalog::default(),
+        deployed_scripts: ScriptCatalog::default(),
     }
 }
 

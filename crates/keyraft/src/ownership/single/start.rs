@@ -7,10 +7,10 @@ use std::{
 };
 
 use anyhow::{Context as _, bail};
-use keyraft_cluster::{Cluster, Settings, offline, row::Version};
+use keyraft_cluster::{Cluster, ClusterSettings, offline, row::LogVersion};
 use keyraft_core::{
     Error,
-    storage::owner::{Answer, HAND_OVER_TIMEOUT, OwnerRow, POLL_INTERVAL, PROBE_TIMEOUT, Server},
+    storage::owner::{OwnerAnswer, HAND_OVER_TIMEOUT, OwnerRow, POLL_INTERVAL, PROBE_TIMEOUT, Server},
 };
 use keyraft_store::Db;
 use tokio::time::sleep;
@@ -46,7 +46,7 @@ pub(super) fn identify(data_dir: &Path, host: &str) -> anyhow::Result<(Server, F
 /// The state of the database when this node took it.
 pub(super) struct Taken {
     pub(super) term: u64,
-    pub(super) position: Version,
+    pub(super) position: LogVersion,
 }
 
 /// A node that waits for the database.
@@ -96,20 +96,20 @@ impl<'a> Candidate<'a> {
             }
         };
         match answer {
-            Answer::Silence(row) => {
+            OwnerAnswer::Silence(row) => {
                 tracing::warn!("{owner} does not answer; taking over the database");
                 self.record(&row).await
             }
             // Waiting on would take the database at the cluster's next outage, and exiting would try again after
             // each restart.
-            Answer::Changed(row) if row.record.is_of_cluster() => {
+            OwnerAnswer::Changed(row) if row.record.is_of_cluster() => {
                 let owner = super::owner_of(&row);
                 let remedy =
                     "Give this node the cluster's settings, or restart it after stopping the cluster";
                 self.fence.close(format!("{owner} is running on this database. {remedy}")).await;
                 std::future::pending().await
             }
-            Answer::Changed(_) => Ok(None),
+            OwnerAnswer::Changed(_) => Ok(None),
         }
     }
 
@@ -121,7 +121,7 @@ impl<'a> Candidate<'a> {
 }
 
 /// Opens the log, or a new one if the database's `position` is ahead of it: it would then revive ended sessions.
-pub(super) async fn open_current_log(settings: Settings, position: Version) -> anyhow::Result<Cluster> {
+pub(super) async fn open_current_log(settings: ClusterSettings, position: LogVersion) -> anyhow::Result<Cluster> {
     let cluster = open_log(settings.clone()).await?;
     if cluster.local_view().position() >= position {
         return Ok(cluster);

@@ -8,11 +8,11 @@ use keyraft_cluster::command::{OnceKey, OnceKind};
 use keyraft_core::{
     Error, UserRecord,
     account::own_email::{self, EmailChange},
-    auth::action_tokens::{ActionToken, Purpose},
+    auth::action_tokens::{ActionToken, ActionTokenPurpose},
 };
 use keyraft_crypto::digest;
 use keyraft_model::{EventError, EventType, PageError, User, action_id, user_attribute::PENDING_EMAIL};
-use keyraft_realm::required_actions::{Action, resend_cooldown};
+use keyraft_realm::required_actions::{BuiltInAction, resend_cooldown};
 use keyraft_web::mail::{MailedLink, RenderedEmail};
 
 use crate::{
@@ -32,7 +32,7 @@ pub(super) async fn send(
 ) -> Result<ActionOutcome, Error> {
     let (realm, id) = (Arc::clone(&cx.browser.realm), &user.user.id);
     // The user chooses the recipient, so the cooldown holds for all their browsers.
-    let cooldown = resend_cooldown(&realm.required_actions, Action::UpdateEmail);
+    let cooldown = resend_cooldown(&realm.required_actions, BuiltInAction::UpdateEmail);
     let key = OnceKey {
         kind: OnceKind::CredentialAction,
         realm: realm.id.clone(),
@@ -43,7 +43,7 @@ pub(super) async fn send(
         return Ok(ActionOutcome::Retry(Notice::Wait(cooldown.secs())));
     }
     cx.core().admit_verification_mail(&realm, id, cx.browser.origin.client_ip).await?;
-    let (token, lifespan) = mailing::token(cx, Purpose::UpdateEmail, user);
+    let (token, lifespan) = mailing::token(cx, ActionTokenPurpose::UpdateEmail, user);
     let token = ActionToken {
         eml: None,
         old_email: user.user.email.clone(),

@@ -2,10 +2,10 @@
 
 use keyraft_core::{Error, UserRecord};
 use keyraft_model::{DurationMs, HasSettings as _, credential_type::WEBAUTHN_PASSWORDLESS, realm_attribute};
-use keyraft_realm::required_actions::Action;
+use keyraft_realm::required_actions::BuiltInAction;
 use keyraft_web::{
     Fields,
-    cookies::{Cookie, Lifetime, SameSite},
+    cookies::{Cookie, CookieLifetime, SameSite},
 };
 
 use crate::{
@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// The action whose page makes the offer.
-pub(in crate::actions) const ACTION: Action = Action::WebAuthnRegisterPasswordless;
+pub(in crate::actions) const ACTION: BuiltInAction = BuiltInAction::WebAuthnRegisterPasswordless;
 
 /// The note of a login that verified a password in a browser that can create a passkey.
 const NOTE: &str = "offer";
@@ -70,7 +70,7 @@ pub(super) async fn withdraw_if_too_weak(cx: &mut AuthContext) -> Result<bool, E
 /// Withdraws the offer from this login and from later ones in this browser.
 pub(super) fn decline(cx: &mut AuthContext) {
     withdraw(cx);
-    cx.browser.cookies.set(DECLINED, "1", Lifetime::For(DECLINED_FOR));
+    cx.browser.cookies.set(DECLINED, "1", CookieLifetime::For(DECLINED_FOR));
 }
 
 fn withdraw(cx: &mut AuthContext) {

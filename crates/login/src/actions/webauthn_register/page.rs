@@ -3,7 +3,7 @@
 use axum::response::{IntoResponse as _, Response};
 use keyraft_core::{UserRecord, directory::user_handle};
 use keyraft_crypto::encoding;
-use keyraft_realm::required_actions::Action;
+use keyraft_realm::required_actions::BuiltInAction;
 use keyraft_web::{Page, device, layout};
 use serde_json::json;
 
@@ -18,7 +18,7 @@ use crate::{
 
 pub(in crate::actions) fn page(
     cx: &AuthContext,
-    action: Action,
+    action: BuiltInAction,
     user: &UserRecord,
     notice: &Notice,
 ) -> Response {
@@ -60,7 +60,7 @@ fn ceremony(cx: &AuthContext, kind: &'static str, user: &UserRecord) -> Ceremony
         "challenge": party.challenge(cx),
         "userid": encoding::base64url(user_handle(&user.user.id).as_bytes()),
         "username": user.user.username,
-        "signatureAlgorithms": algorithms(policy).into_iter().map(super::Algorithm::cose_id).collect::<Vec<_>>(),
+        "signatureAlgorithms": algorithms(policy).into_iter().map(super::CoseAlgorithm::cose_id).collect::<Vec<_>>(),
         "rpEntityName": policy.rp_entity_name,
         "rpId": party.id,
         "attestationConveyancePreference": policy.attestation_conveyance_preference,

@@ -6,7 +6,7 @@
 use std::{net::IpAddr, sync::Arc};
 
 use keyraft_core::{
-    Core, Error, RealmView, UserRecord, auth::challenge::Recipient, runtime::spans, services::mail::Smtp,
+    Core, Error, RealmView, UserRecord, auth::challenge::ChallengeRecipient, runtime::spans, services::mail::Smtp,
 };
 use keyraft_model::{DurationMs, Event, EventError, EventType, UserId};
 use keyraft_web::mail::{Letterhead, MailedLink, RenderedEmail};
@@ -77,7 +77,7 @@ impl Delivery {
         cx: &AuthContext,
         step: &EmailStep<'_>,
         user: &UserRecord,
-        recipient: Recipient<'_>,
+        recipient: ChallengeRecipient<'_>,
         content: Content,
     ) -> Self {
         let (realm, origin) = (&cx.browser.realm, &cx.browser.origin);

@@ -7,7 +7,7 @@ use keyraft_core::{
     services::outbound::{Outbound, OutboundError, UrlSource},
 };
 use keyraft_model::{HasSettings as _, setting::flow_config};
-use keyraft_realm::flows::providers::Config;
+use keyraft_realm::flows::providers::ExecutionConfig;
 use keyraft_web::extract::query_value;
 use serde::{Deserialize, Serialize};
 
@@ -33,7 +33,7 @@ enum Api<'a> {
 
 impl<'a> Recaptcha<'a> {
     /// `None` if the configuration is incomplete.
-    pub(super) fn classic(config: Config<'a>) -> Option<Self> {
+    pub(super) fn classic(config: ExecutionConfig<'a>) -> Option<Self> {
         // `secret` is the key's name in older realm exports.
         Self::new(
             config,
@@ -44,7 +44,7 @@ impl<'a> Recaptcha<'a> {
     }
 
     /// `None` if the configuration is incomplete.
-    pub(super) fn enterprise(config: Config<'a>) -> Option<Self> {
+    pub(super) fn enterprise(config: ExecutionConfig<'a>) -> Option<Self> {
         let threshold = config.setting(flow_config::SCORE_THRESHOLD)?;
         Self::new(
             config,
@@ -56,7 +56,7 @@ impl<'a> Recaptcha<'a> {
         )
     }
 
-    fn new(config: Config<'a>, api: Api<'a>) -> Option<Self> {
+    fn new(config: ExecutionConfig<'a>, api: Api<'a>) -> Option<Self> {
         Some(Self {
             site_key: config.filled(flow_config::SITE_KEY.key)?,
             action: config.filled(flow_config::ACTION.key).unwrap_or("register"),

@@ -9,7 +9,7 @@ use axum::response::Response;
 use keyraft_core::{
     Error, UserRecord,
     auth::eligibility,
-    directory::{Purpose, is_handle_of},
+    directory::{ReadPurpose, is_handle_of},
 };
 use keyraft_crypto::{encoding, webauthn};
 use keyraft_model::{EventError, EventType};
@@ -123,7 +123,7 @@ async fn check(
     let user = match &assertion.user_handle {
         Some(handle) if !is_identified => {
             let id = cx.core().id_of_user_handle(realm, handle).await?;
-            cx.core().current_user(realm, &id, Purpose::SignIn).await?
+            cx.core().current_user(realm, &id, ReadPurpose::SignIn).await?
         }
         Some(handle) if cx.user.as_ref().is_some_and(|user| !is_handle_of(handle, &user.user.id)) => {
             return Ok(Err(Refusal::DifferentUser));
@@ -144,7 +144,7 @@ async fn check(
         return Ok(Err(Refusal::UnknownKey));
     };
     let Assertion { client_data, authenticator_data, signature, .. } = assertion;
-    let webauthn::Assertion { counter, flags } = match webauthn::verify_assertion(
+    let webauthn::VerifiedAssertion { counter, flags } = match webauthn::verify_assertion(
         &party.expected(),
         &key.stored,
         client_data,

@@ -6,7 +6,7 @@ use keyraft_core::{
     Error, UserRecord,
     auth::eligibility,
     broker::{
-        existing::{Answer, ExistingAccount},
+        existing::{ProviderAnswer, ExistingAccount},
         mappers::propose_user,
         organizations,
     },
@@ -55,7 +55,7 @@ impl AuthContext {
             Err(Error::Invalid { rule, .. }) => return Ok(Err(FlowFailure::NotBuilt(rule))),
             proposed => proposed?,
         };
-        let answer = Answer { provider: &provider, identity: &login.identity, proposed: &proposed };
+        let answer = ProviderAnswer { provider: &provider, identity: &login.identity, proposed: &proposed };
         let mut user = proposed.clone();
         if let Some(reviewed) = &login.first.reviewed {
             user_profile::set_own_values(&mut user, reviewed.clone());
@@ -114,7 +114,7 @@ impl AuthContext {
     async fn facts_of(
         &self,
         account: &UserRecord,
-        answer: Answer<'_>,
+        answer: ProviderAnswer<'_>,
         reviewed: &User,
         first: &FirstLogin,
     ) -> Result<Existing, Error> {

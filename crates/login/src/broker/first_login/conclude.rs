@@ -7,7 +7,7 @@ use http::StatusCode;
 use keyraft_core::{Error, UserRecord};
 use keyraft_federation::identity::BrokeredIdentity;
 use keyraft_model::{Conflict, EventError, EventType, IdentityProvider, PageError, User};
-use keyraft_realm::required_actions::Action;
+use keyraft_realm::required_actions::BuiltInAction;
 
 use crate::{
     auth_context::AuthContext,
@@ -46,7 +46,7 @@ impl AuthContext {
     }
 
     /// The actions that steps have asked for. They are stored with the account, because its next login skips this flow.
-    fn actions_of_steps(&self) -> Vec<Action> {
+    fn actions_of_steps(&self) -> Vec<BuiltInAction> {
         [&self.completion.enrolments[..], &self.completion.resets].concat()
     }
 
@@ -178,7 +178,7 @@ impl AuthContext {
     }
 }
 
-fn require(user: &mut User, actions: &[Action]) {
+fn require(user: &mut User, actions: &[BuiltInAction]) {
     for alias in actions.iter().map(|action| action.alias()) {
         if !user.required_actions.iter().any(|due| due == alias) {
             user.required_actions.push(alias.to_owned());

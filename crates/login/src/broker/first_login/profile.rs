@@ -5,7 +5,7 @@ use keyraft_model::{
     MultiAttributes,
     user_attribute::{EMAIL, USERNAME},
 };
-use keyraft_realm::user_profile::{Change, Editor, Fault, ROOT};
+use keyraft_realm::user_profile::{ProfileChange, ProfileEditor, ProfileFault, ROOT};
 
 use crate::auth_context::AuthContext;
 
@@ -18,13 +18,13 @@ impl AuthContext {
         &self,
         proposed: &MultiAttributes,
         submitted: &MultiAttributes,
-    ) -> Result<MultiAttributes, Vec<Fault>> {
+    ) -> Result<MultiAttributes, Vec<ProfileFault>> {
         let (realm, scopes) = (&self.browser.realm, self.scope_names());
         let profile = realm.profile();
         let mut managed = submitted.clone();
         managed.retain(|name, _| ROOT.contains(&name.as_str()) || profile.attribute(name).is_some());
-        let checked = profile.check(&Change {
-            editor: Editor::User,
+        let checked = profile.check(&ProfileChange {
+            editor: ProfileEditor::User,
             stored: None,
             submitted: &managed,
             username_editable: true,
@@ -32,7 +32,7 @@ impl AuthContext {
             scopes: &scopes,
         });
         let edited = checked.map_err(|faults| {
-            let named = |one: Fault| {
+            let named = |one: ProfileFault| {
                 if one.field.is_empty() { fault(USERNAME, "missingUsernameMessage") } else { one }
             };
             faults.into_iter().map(named).collect::<Vec<_>>()
@@ -41,7 +41,7 @@ impl AuthContext {
             submitted.get(name).is_some_and(Vec::is_empty)
                 && profile
                     .attribute(name)
-                    .is_some_and(|attribute| attribute.is_selected(Editor::User, &scopes))
+                    .is_some_and(|attribute| attribute.is_selected(ProfileEditor::User, &scopes))
         };
         let mut values = proposed.clone();
         values.retain(|name, _| !is_cleared(name));
@@ -55,6 +55,6 @@ impl AuthContext {
     }
 }
 
-fn fault(field: &str, message: &str) -> Fault {
-    Fault { field: field.into(), message: message.into(), params: Vec::new() }
+fn fault(field: &str, message: &str) -> ProfileFault {
+    ProfileFault { field: field.into(), message: message.into(), params: Vec::new() }
 }

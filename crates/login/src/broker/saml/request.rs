@@ -3,12 +3,12 @@
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use keyraft_core::broker::saml::{key_hint, signer};
-use keyraft_federation::saml::{Login, Refusal, Settings, authn_request, check_settings};
+use keyraft_federation::saml::{LoginParameters, FailedSamlCheck, SamlProviderSettings, authn_request, check_settings};
 use keyraft_model::IdentityProvider;
 use keyraft_web::{Frame, Page, page::redirect, pages::FormPostPage};
 use keyraft_wire::saml::{
-    binding::{Binding, Outgoing, Parameter},
-    message::Header,
+    binding::{Binding, OutgoingMessage, MessageParameter},
+    message::MessageHeader,
 };
 
 use crate::{auth_context::AuthContext, broker::pending::Pending, view};
@@ -20,25 +20,25 @@ pub(in crate::broker) fn to_provider(
     provider: &IdentityProvider,
     pending: &Pending,
     state: &str,
-) -> Result<Response, Refusal> {
-    let (realm, settings) = (&cx.browser.realm, Settings(provider));
+) -> Result<Response, FailedSamlCheck> {
+    let (realm, settings) = (&cx.browser.realm, SamlProviderSettings(provider));
     check_settings(settings)?;
     let (url, binding) = (settings.sign_on_url().unwrap_or_default(), settings.request_binding());
     let signer = signer(realm, settings)?;
-    let header = Header {
+    let header = MessageHeader {
         id: pending.saml_request_id(),
         issue_instant: cx.now,
         issuer: Some(settings.entity_id(&cx.browser.origin.issuer(&realm.settings))),
         destination: Some(url.to_owned()),
         key_hint: key_hint(settings, binding, signer.as_ref()),
     };
-    let login = Login {
+    let login = LoginParameters {
         endpoint: &cx.broker_endpoint(&provider.alias),
         is_forced: cx.request.force_login,
         hint: pending.login_hint.as_deref().or(cx.request.login_hint.as_deref()),
     };
-    let outgoing = Outgoing {
-        parameter: Parameter::Request,
+    let outgoing = OutgoingMessage {
+        parameter: MessageParameter::Request,
         message: authn_request(settings, header, login).to_element(),
         relay_state: Some(state),
         signer: signer.as_ref(),

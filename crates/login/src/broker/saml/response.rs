@@ -6,10 +6,10 @@ use keyraft_core::{
     Error,
     broker::{
         links::display_name,
-        saml::{Answer, Verdict},
+        saml::{SamlAnswer, SamlVerdict},
     },
 };
-use keyraft_federation::saml::{Expected, Refusal, Settings};
+use keyraft_federation::saml::{ResponseExpectations, FailedSamlCheck, SamlProviderSettings};
 use keyraft_model::{EventError, EventType, IdentityProvider, PageError};
 
 use crate::{
@@ -22,7 +22,7 @@ use crate::{
     },
     browser_request::BrowserRequest,
     login::Login,
-    protocol::{AbortReason, Unsolicited},
+    protocol::{AbortReason, UnsolicitedOutcome},
     view,
 };
 
@@ -34,7 +34,7 @@ pub(super) async fn solicited(
     login: &Login,
     req: BrowserRequest,
     provider: &IdentityProvider,
-    answer: Answer<'_>,
+    answer: SamlAnswer<'_>,
     relay_state: Option<&str>,
 ) -> Response {
     let Some(state) = relay_state.filter(|state| !state.is_empty()) else {
@@ -59,19 +59,19 @@ async fn accept(
     cx: &mut AuthContext,
     provider: &IdentityProvider,
     pending: &Pending,
-    answer: Answer<'_>,
+    answer: SamlAnswer<'_>,
 ) -> Result<Response, Error> {
     if let Some(response) = Box::pin(callback::refuse_closed(cx, provider, pending)).await? {
         return Ok(response);
     }
     let (endpoint, request_id) = (cx.broker_endpoint(&provider.alias), pending.saml_request_id());
     let outcome = match judge(cx, provider, answer, &endpoint, Some(&request_id)).await? {
-        Verdict::Accepted(identity) => Ok(*identity),
-        Verdict::Declined(status, _) if status.message.as_deref() == Some(TIMED_OUT) && !pending.is_retry => {
+        SamlVerdict::Accepted(identity) => Ok(*identity),
+        SamlVerdict::Declined(status, _) if status.message.as_deref() == Some(TIMED_OUT) && !pending.is_retry => {
             return Ok(callback::retry(cx, provider, pending).await);
         }
-        Verdict::Declined(_, refusal) => Err(declined(refusal)),
-        Verdict::Refused(refusal) => return Ok(refuse(cx, provider, &refusal).await),
+        SamlVerdict::Declined(_, refusal) => Err(declined(refusal)),
+        SamlVerdict::Refused(refusal) => return Ok(refuse(cx, provider, &refusal).await),
     };
     crate::broker::pending::retire(cx);
     Box::pin(callback::conclude(cx, provider, pending, outcome)).await
@@ -82,19 +82,19 @@ pub(super) async fn unsolicited(
     login: &Login,
     req: BrowserRequest,
     provider: &IdentityProvider,
-    answer: Answer<'_>,
+    answer: SamlAnswer<'_>,
     url_name: &str,
 ) -> Response {
     let found = match login.services().protocols.named("saml") {
         Some(protocol) => protocol.unsolicited_request(&req.realm, &req.origin, url_name).await,
-        None => Ok(Unsolicited::Refused {
+        None => Ok(UnsolicitedOutcome::Refused {
             message_key: PageError::ClientNotFound,
             error: EventError::ClientNotFound,
         }),
     };
     let (client, request) = match found {
-        Ok(Unsolicited::Request(client, request)) => (client, *request),
-        Ok(Unsolicited::Refused { message_key, error }) => {
+        Ok(UnsolicitedOutcome::Request(client, request)) => (client, *request),
+        Ok(UnsolicitedOutcome::Refused { message_key, error }) => {
             let details = [("identity_provider", provider.alias.as_str())];
             failure::emit_stray(login, &req, EventType::LoginError, error, &details);
             return view::error_at(&req, StatusCode::BAD_REQUEST, message_key);
@@ -113,39 +113,39 @@ pub(super) async fn unsolicited(
 async fn accept_unsolicited(
     cx: &mut AuthContext,
     provider: &IdentityProvider,
-    answer: Answer<'_>,
+    answer: SamlAnswer<'_>,
     endpoint: &str,
 ) -> Result<Response, Error> {
     if providers::is_link_only(provider) {
         return Ok(failure::only_for_linking(cx, &provider.alias));
     }
     match judge(cx, provider, answer, endpoint, None).await? {
-        Verdict::Accepted(identity) => Box::pin(cx.sign_in_brokered(provider, *identity)).await,
-        Verdict::Declined(_, refusal) => Box::pin(failure::declined(cx, provider, &declined(refusal))).await,
-        Verdict::Refused(refusal) => Ok(refuse(cx, provider, &refusal).await),
+        SamlVerdict::Accepted(identity) => Box::pin(cx.sign_in_brokered(provider, *identity)).await,
+        SamlVerdict::Declined(_, refusal) => Box::pin(failure::declined(cx, provider, &declined(refusal))).await,
+        SamlVerdict::Refused(refusal) => Ok(refuse(cx, provider, &refusal).await),
     }
 }
 
 async fn judge(
     cx: &AuthContext,
     provider: &IdentityProvider,
-    answer: Answer<'_>,
+    answer: SamlAnswer<'_>,
     endpoint: &str,
     request_id: Option<&str>,
-) -> Result<Verdict, Error> {
+) -> Result<SamlVerdict, Error> {
     let realm = &cx.browser.realm;
-    let entity_id = &Settings(provider).entity_id(&cx.browser.origin.issuer(&realm.settings));
-    let expected = Expected { entity_id, endpoint, request_id, now: cx.now };
+    let entity_id = &SamlProviderSettings(provider).entity_id(&cx.browser.origin.issuer(&realm.settings));
+    let expected = ResponseExpectations { entity_id, endpoint, request_id, now: cx.now };
     Box::pin(cx.core().accept_saml_answer(realm, provider, answer, expected)).await
 }
 
 /// Unlike Keycloak's, the page never shows the provider's status message.
-fn declined(refusal: Refusal) -> Declined {
+fn declined(refusal: FailedSamlCheck) -> Declined {
     Declined { code: String::new(), reason: refusal.reason, description: String::new() }
 }
 
 /// Emits the event and renders the page of a refused response.
-async fn refuse(cx: &AuthContext, provider: &IdentityProvider, refusal: &Refusal) -> Response {
+async fn refuse(cx: &AuthContext, provider: &IdentityProvider, refusal: &FailedSamlCheck) -> Response {
     super::log(&cx.browser.realm, provider, refusal);
     let details = super::details(&provider.alias, refusal);
     cx.event(EventType::IdentityProviderResponseError, Some(refusal.check.event_error()), &details);

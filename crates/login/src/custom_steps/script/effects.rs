@@ -1,7 +1,7 @@
 //! Applies the changes that a script authenticator has asked for.
 
 use keyraft_core::{Core, Error, RealmView, UserRecord, broker::mappers::is_server_note};
-use keyraft_model::{User, script::Effect};
+use keyraft_model::{User, script::ScriptEffect};
 use keyraft_realm::user_profile;
 use serde_json::json;
 
@@ -24,7 +24,7 @@ pub(super) async fn apply(
     realm: &RealmView,
     user: Option<&UserRecord>,
     state: &mut ScriptState,
-    effects: &[Effect],
+    effects: &[ScriptEffect],
 ) -> Result<(), Error> {
     if effects.len() > MAX_EFFECTS {
         return Err(invalid(format!("a script can make at most {MAX_EFFECTS} changes")));
@@ -39,7 +39,7 @@ pub(super) async fn apply(
     if changed != record.user {
         core.change_user(realm, &record.user.id, |user| change_user(user, effects)).await?;
     }
-    for effect in effects.iter().filter(|effect| matches!(effect, Effect::Role(..) | Effect::Group(..))) {
+    for effect in effects.iter().filter(|effect| matches!(effect, ScriptEffect::Role(..) | ScriptEffect::Group(..))) {
         let current =
             core.user(realm, &record.user.id).await?.ok_or_else(|| invalid("the user was deleted"))?;
         core.login_effects()?.change_membership(core, realm, &current, effect).await?;
@@ -47,42 +47,42 @@ pub(super) async fn apply(
     Ok(())
 }
 
-fn broken_rule(realm: &RealmView, effect: &Effect, has_stored_user: bool) -> Option<&'static str> {
+fn broken_rule(realm: &RealmView, effect: &ScriptEffect, has_stored_user: bool) -> Option<&'static str> {
     match effect {
-        Effect::Claim(..) | Effect::PermissionClaim(..) => Some("an authenticator cannot set claims"),
-        Effect::AuthNote(..) => None,
+        ScriptEffect::Claim(..) | ScriptEffect::PermissionClaim(..) => Some("an authenticator cannot set claims"),
+        ScriptEffect::AuthNote(..) => None,
         // Prevents a forged second factor, level or time of authentication.
-        Effect::SessionNote(name, _) if is_server_note(name) => {
+        ScriptEffect::SessionNote(name, _) if is_server_note(name) => {
             Some("the session note belongs to the server")
         }
-        Effect::SessionNote(name, value) => {
+        ScriptEffect::SessionNote(name, value) => {
             (name.contains('\0') || value.contains('\0')).then_some("a session note cannot contain NUL")
         }
         _ if !has_stored_user => Some("the user is not stored yet; change them in a post login flow"),
-        Effect::UserAttribute(name, _) if user_profile::is_protected(name) => {
+        ScriptEffect::UserAttribute(name, _) if user_profile::is_protected(name) => {
             Some("the attribute belongs to the server")
         }
-        Effect::UserAttribute(name, values) => {
+        ScriptEffect::UserAttribute(name, values) => {
             let text = values.join(",") + name;
             let is_valid =
                 (1..=255).contains(&name.len()) && text.len() <= MAX_ATTRIBUTE && !text.contains('\0');
             (!is_valid).then_some("an attribute has no name, is too long or contains NUL")
         }
-        Effect::RequiredAction(alias, is_added) => {
+        ScriptEffect::RequiredAction(alias, is_added) => {
             let is_known = realm.required_actions.iter().any(|action| action.alias == *alias);
             (*is_added && !is_known).then_some("the realm has no such required action")
         }
-        Effect::Role(id, _) => realm.roles.find(id).is_none().then_some("the realm has no such role"),
-        Effect::Group(id, _) => realm.groups.find(id).is_none().then_some("the realm has no such group"),
+        ScriptEffect::Role(id, _) => realm.roles.find(id).is_none().then_some("the realm has no such role"),
+        ScriptEffect::Group(id, _) => realm.groups.find(id).is_none().then_some("the realm has no such group"),
     }
 }
 
-fn change_notes(state: &mut ScriptState, effects: &[Effect]) -> Result<(), Error> {
+fn change_notes(state: &mut ScriptState, effects: &[ScriptEffect]) -> Result<(), Error> {
     for effect in effects {
         match effect {
-            Effect::AuthNote(name, Some(value)) => state.auth_notes.insert(name.clone(), value.clone()),
-            Effect::AuthNote(name, None) => state.auth_notes.shift_remove(name),
-            Effect::SessionNote(name, value) => state.session_notes.insert(name.clone(), value.clone()),
+            ScriptEffect::AuthNote(name, Some(value)) => state.auth_notes.insert(name.clone(), value.clone()),
+            ScriptEffect::AuthNote(name, None) => state.auth_notes.shift_remove(name),
+            ScriptEffect::SessionNote(name, value) => state.session_notes.insert(name.clone(), value.clone()),
             _ => None,
         };
     }
@@ -92,19 +92,19 @@ fn change_notes(state: &mut ScriptState, effects: &[Effect]) -> Result<(), Error
     Ok(())
 }
 
-fn change_user(user: &mut User, effects: &[Effect]) {
+fn change_user(user: &mut User, effects: &[ScriptEffect]) {
     for effect in effects {
         match effect {
-            Effect::UserAttribute(name, values) if values.is_empty() => {
+            ScriptEffect::UserAttribute(name, values) if values.is_empty() => {
                 user.attributes.shift_remove(name);
             }
-            Effect::UserAttribute(name, values) => {
+            ScriptEffect::UserAttribute(name, values) => {
                 user.attributes.insert(name.clone(), values.clone());
             }
-            Effect::RequiredAction(alias, true) if !user.required_actions.contains(alias) => {
+            ScriptEffect::RequiredAction(alias, true) if !user.required_actions.contains(alias) => {
                 user.required_actions.push(alias.clone());
             }
-            Effect::RequiredAction(alias, false) => user.required_actions.retain(|due| due != alias),
+            ScriptEffect::RequiredAction(alias, false) => user.required_actions.retain(|due| due != alias),
             _ => {}
         }
     }

@@ -6,7 +6,7 @@ use http::HeaderMap;
 use keyraft_core::{RealmView, services::scripts};
 use keyraft_model::{
     Attributes, MultiAttributes, Requirement,
-    script::{Kind, Request},
+    script::{ScriptKind, ScriptHttpRequest},
 };
 use keyraft_web::RequestOrigin;
 
@@ -51,7 +51,7 @@ const MAX_OTHER_LENGTH: usize = 2_000;
 
 /// An HTTP request as scripts read it.
 #[derive(Clone)]
-pub struct ScriptRequest(Option<Box<Request>>);
+pub struct ScriptRequest(Option<Box<ScriptHttpRequest>>);
 
 impl fmt::Debug for ScriptRequest {
     /// Hides the request, which includes cookies.
@@ -69,7 +69,7 @@ impl ScriptRequest {
         query: impl Iterator<Item = (&'a str, &'a str)>,
     ) -> Self {
         Self(has_script_step(realm).then(|| {
-            Box::new(Request {
+            Box::new(ScriptHttpRequest {
                 ip_address: Some(origin.client_ip.to_string()),
                 method: Some("GET".to_owned()),
                 base_url: Some(origin.realm_base(&realm.settings).to_owned()),
@@ -88,13 +88,13 @@ impl ScriptRequest {
     }
 
     /// The request, from which [`scripts::snapshot`] removes the credentials.
-    pub fn to_request(&self) -> Option<Request> {
+    pub fn to_request(&self) -> Option<ScriptHttpRequest> {
         self.0.as_deref().cloned()
     }
 }
 
 fn has_script_step(realm: &RealmView) -> bool {
-    realm.scripts.of(Kind::Authenticator).any(|script| {
+    realm.scripts.of(ScriptKind::Authenticator).any(|script| {
         let mut steps = realm.flows.iter().flat_map(|flow| &flow.executions);
         steps.any(|step| {
             step.requirement != Requirement::Disabled && step.authenticator.as_ref() == Some(&script.id)

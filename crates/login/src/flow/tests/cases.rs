@@ -3,16 +3,16 @@
 use super::*;
 
 /// Returns the executions that prompt a user who always answers correctly, and the flow's result.
-pub(super) fn walk(mut login: Login<'_>) -> (String, Result<Completion, FlowFailure>) {
+pub(super) fn walk(mut login: Login<'_>) -> (String, Result<FlowCompletion, FlowFailure>) {
     let mut prompted = Vec::new();
     let end = loop {
         match login.step() {
-            Ok(Step::Ask(prompt)) => {
+            Ok(NextStep::Ask(prompt)) => {
                 prompted.push(prompt.execution.to_string());
                 login.answer(&prompt);
             }
-            Ok(Step::Done(completion)) => break Ok(completion),
-            Ok(Step::Redirect(alias)) => panic!("redirect to {alias}"),
+            Ok(NextStep::Done(completion)) => break Ok(completion),
+            Ok(NextStep::Redirect(alias)) => panic!("redirect to {alias}"),
             Err(failure) => break Err(failure),
         }
     };
@@ -102,7 +102,7 @@ fn reset_link_that_is_tried_as_an_alternative_starts_no_session() {
 fn flow_that_contains_itself_or_is_missing_is_broken() {
     let mut realm = realm("R { R up }");
     assert_eq!(
-        next("other", &Progress::default(), &Facts::anonymous(&realm)),
+        next("other", &FlowProgress::default(), &FlowFacts::anonymous(&realm)),
         Err(FlowFailure::Broken("other".into()))
     );
 

@@ -1,7 +1,7 @@
 //! The steps of a first broker login flow.
 
 use super::{
-    review::{Purpose, Warning, review},
+    review::{FlowPurpose, FlowWarning, review},
     *,
 };
 use crate::flow::first_login::{EmailProof, Existing, FirstLoginFacts, NoAccount, Profile};
@@ -12,29 +12,29 @@ const DEFAULT: &str = "R idp-review-profile, R { A idp-create-user-if-unique, A 
 const AUTO_LINK: &str = "A idp-create-user-if-unique, A idp-auto-link";
 
 /// Runs a flow for a user with a password and an OTP, who answers the executions in `passed`.
-fn run(tree: &str, first: FirstLoginFacts, passed: &[&str]) -> Result<Step, FlowFailure> {
+fn run(tree: &str, first: FirstLoginFacts, passed: &[&str]) -> Result<NextStep, FlowFailure> {
     let (realm, user) = (realm(tree), UserRecord::default());
     let is_stored = first.existing.is_some() || first.names_other_user;
-    let facts = Facts {
+    let facts = FlowFacts {
         user: Some(&user),
         credentials: if is_stored { &["password", "otp"] } else { &[] },
         first_login: Some(first),
-        ..Facts::anonymous(&realm)
+        ..FlowFacts::anonymous(&realm)
     };
     let passed = passed.iter().map(|id| (FlowId::from(*id), String::new())).collect();
-    next("top", &Progress { passed, ..Progress::default() }, &facts)
+    next("top", &FlowProgress { passed, ..FlowProgress::default() }, &facts)
 }
 
-fn asked(step: Result<Step, FlowFailure>) -> Option<Authenticator> {
+fn asked(step: Result<NextStep, FlowFailure>) -> Option<Authenticator> {
     match step.unwrap() {
-        Step::Ask(prompt) => Some(prompt.authenticator),
-        Step::Redirect(_) | Step::Done(_) => None,
+        NextStep::Ask(prompt) => Some(prompt.authenticator),
+        NextStep::Redirect(_) | NextStep::Done(_) => None,
     }
 }
 
-fn completion(step: Result<Step, FlowFailure>) -> Completion {
+fn completion(step: Result<NextStep, FlowFailure>) -> FlowCompletion {
     match step {
-        Ok(Step::Done(completion)) => completion,
+        Ok(NextStep::Done(completion)) => completion,
         other => panic!("{other:?}"),
     }
 }
@@ -116,7 +116,7 @@ fn first_login_steps_pass_no_other_flow() {
 
 #[test]
 fn review_runs_first_login_flows_for_new_and_existing_users() {
-    let warnings = |tree| review(&realm(tree), "top", Purpose::FirstBrokerLogin);
+    let warnings = |tree| review(&realm(tree), "top", FlowPurpose::FirstBrokerLogin);
 
     for tree in [
         DEFAULT,
@@ -126,6 +126,6 @@ fn review_runs_first_login_flows_for_new_and_existing_users() {
     ] {
         assert_eq!(warnings(tree), [], "{tree}");
     }
-    assert_eq!(warnings("R user, R allow"), [Warning::AdmitsNobody(FlowFailure::NoCredential)]);
-    assert_eq!(warnings("R idp-auto-link"), [Warning::AdmitsNobody(FlowFailure::NoAlternativeSucceeded)]);
+    assert_eq!(warnings("R user, R allow"), [FlowWarning::AdmitsNobody(FlowFailure::NoCredential)]);
+    assert_eq!(warnings("R idp-auto-link"), [FlowWarning::AdmitsNobody(FlowFailure::NoAlternativeSucceeded)]);
 }

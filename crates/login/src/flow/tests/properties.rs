@@ -1,6 +1,6 @@
 //! Checks the interpreter's guarantees on every path through every recorded tree.
 
-use keyraft_realm::{flows::providers, required_actions::Action};
+use keyraft_realm::{flows::providers, required_actions::BuiltInAction};
 
 use super::{
     recorded::{BINDINGS, after, provider_of, read},
@@ -25,10 +25,10 @@ const CHECKS: [&str; 11] = [
 ];
 
 /// Returns every successful path: the user answers correctly and tries every alternative.
-fn successes<'a>(login: &Login<'a>) -> Vec<(Login<'a>, Completion)> {
+fn successes<'a>(login: &Login<'a>) -> Vec<(Login<'a>, FlowCompletion)> {
     match login.step() {
-        Ok(Step::Done(completion)) => vec![(login.clone(), completion)],
-        Ok(Step::Ask(prompt)) => {
+        Ok(NextStep::Done(completion)) => vec![(login.clone(), completion)],
+        Ok(NextStep::Ask(prompt)) => {
             let mut answered = login.clone();
             answered.answer(&prompt);
             let mut found = successes(&answered);
@@ -41,7 +41,7 @@ fn successes<'a>(login: &Login<'a>) -> Vec<(Login<'a>, Completion)> {
             }
             found
         }
-        Ok(Step::Redirect(_)) | Err(_) => Vec::new(),
+        Ok(NextStep::Redirect(_)) | Err(_) => Vec::new(),
     }
 }
 
@@ -67,7 +67,7 @@ fn providers_in<'a>(realm: &'a RealmView, flow: &'a Flow) -> Vec<&'a str> {
 }
 
 /// Calls `check` for every success of every user and request on every recorded tree. Returns their number.
-fn for_every_success(check: impl Fn(&str, &Login<'_>, &Completion)) -> usize {
+fn for_every_success(check: impl Fn(&str, &Login<'_>, &FlowCompletion)) -> usize {
     let valid = Session { level_ages: [(1, 0)].into(), ..Session::default() };
     let too_old = Session { needs_reauthentication: true, ..valid.clone() };
     let requests = [(None, None), (Some(3), None), (Some(2), Some(valid)), (Some(2), Some(too_old))];
@@ -144,13 +144,13 @@ fn flow_step_that_is_not_built_is_neither_skipped_nor_replaced_by_enrolment() {
             let Some(before) = after(&real, run, at) else { continue };
             let parent =
                 real.flows.iter().find(|flow| flow.executions.iter().any(|one| one.id.as_str() == number));
-            let steps_for = |flow, action: Action| {
+            let steps_for = |flow, action: BuiltInAction| {
                 let rows = providers_in(&real, flow).into_iter().filter_map(providers::find);
                 rows.filter(|row| row.enrolment == Some(action.alias())).count()
             };
             let top = Flows::of(&real).find_by_alias("top").unwrap();
             let is_elsewhere =
-                |action: &Action| steps_for(top, *action) > steps_for(parent.unwrap(), *action);
+                |action: &BuiltInAction| steps_for(top, *action) > steps_for(parent.unwrap(), *action);
             count += 1;
 
             for (login, completion) in successes(&Login { realm: &third_party, ..before.clone() }) {

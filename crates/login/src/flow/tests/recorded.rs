@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fs};
 
-use keyraft_realm::{flows::providers::DirectStep, required_actions::Action};
+use keyraft_realm::{flows::providers::DirectStep, required_actions::BuiltInAction};
 use serde::Deserialize;
 
 use super::*;
@@ -70,7 +70,7 @@ enum End {
     /// The run cannot be followed further, for this reason.
     Stricter(Verdict),
     /// The interpreter refused or finished, with this number of recorded steps left.
-    Over(Result<Completion, FlowFailure>, usize),
+    Over(Result<FlowCompletion, FlowFailure>, usize),
 }
 
 /// The provider id of the execution with this number.
@@ -85,9 +85,9 @@ fn follow(login: &mut Login<'_>, steps: &[String], elsewhere: bool) -> Result<En
     let mut has_link = false;
     loop {
         let prompt = match login.step() {
-            Ok(Step::Ask(prompt)) => prompt,
-            Ok(Step::Done(completion)) => return Ok(End::Over(Ok(completion), steps.len())),
-            Ok(Step::Redirect(alias)) => return Err(format!("redirects to {alias}")),
+            Ok(NextStep::Ask(prompt)) => prompt,
+            Ok(NextStep::Done(completion)) => return Ok(End::Over(Ok(completion), steps.len())),
+            Ok(NextStep::Redirect(alias)) => return Err(format!("redirects to {alias}")),
             Err(failure) => return Ok(End::Over(Err(failure), steps.len())),
         };
         let by_link = [Authenticator::ChooseUser, Authenticator::UsernameForm, Authenticator::ResetEmail];
@@ -142,12 +142,12 @@ fn can_answer(login: &Login<'_>, authenticator: Authenticator) -> bool {
 }
 
 /// Answers the interpreter from the parameters of a token request.
-fn grant(login: &mut Login<'_>, run: &Run) -> Result<Completion, FlowFailure> {
+fn grant(login: &mut Login<'_>, run: &Run) -> Result<FlowCompletion, FlowFailure> {
     loop {
         let prompt = match login.step()? {
-            Step::Ask(prompt) => prompt,
-            Step::Done(completion) => return Ok(completion),
-            Step::Redirect(_) => return Err(FlowFailure::NoAlternativeSucceeded),
+            NextStep::Ask(prompt) => prompt,
+            NextStep::Done(completion) => return Ok(completion),
+            NextStep::Redirect(_) => return Err(FlowFailure::NoAlternativeSucceeded),
         };
         let is_right = match prompt.authenticator {
             Authenticator::Direct(DirectStep::Username) => true,
@@ -219,10 +219,10 @@ fn stricter(failure: &FlowFailure) -> Option<Verdict> {
 }
 
 /// Compares what follows a successful flow: required actions, the end without a session, or tokens.
-fn compare_success(login: &Login<'_>, completion: &Completion, run: &Run) -> Result<Verdict, String> {
+fn compare_success(login: &Login<'_>, completion: &FlowCompletion, run: &Run) -> Result<Verdict, String> {
     let due: Vec<_> = completion.enrolments.iter().chain(&completion.resets).copied().collect();
     let has_link = run.steps.iter().any(|step| step.ends_with("link"));
-    let is_completed = |action: &Action| *action == Action::UpdatePassword && run.end != "action";
+    let is_completed = |action: &BuiltInAction| *action == BuiltInAction::UpdatePassword && run.end != "action";
     let is_short = run.essential && completion.is_below(login.level);
     let end = if !due.iter().all(is_completed) || (!login.is_interactive && !due.is_empty()) {
         if login.is_interactive { "action" } else { "refused" }

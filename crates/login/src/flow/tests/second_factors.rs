@@ -1,6 +1,6 @@
 //! Covers recovery codes, passkeys on the password form, the conditional OTP form and trusted devices.
 
-use keyraft_realm::required_actions::Action;
+use keyraft_realm::required_actions::BuiltInAction;
 
 use super::{cases::walk, *};
 
@@ -8,7 +8,7 @@ const TRUSTING: &str = "A cookie, A { R up, C { R configured, R !trusted, A otp,
 
 fn prompt_of(login: &Login<'_>) -> Prompt {
     match login.step() {
-        Ok(Step::Ask(prompt)) => prompt,
+        Ok(NextStep::Ask(prompt)) => prompt,
         other => panic!("{other:?}"),
     }
 }
@@ -21,7 +21,7 @@ fn last_recovery_code_keeps_its_step_passed() {
     assert_eq!(prompt_of(&login).execution.as_str(), "3");
 
     login.progress.passed.insert("4".into(), "recovery-authn-codes".into());
-    assert!(matches!(login.step(), Ok(Step::Done(_))));
+    assert!(matches!(login.step(), Ok(NextStep::Done(_))));
 }
 
 #[test]
@@ -31,7 +31,7 @@ fn passkey_on_a_username_or_password_form_counts_as_that_credential() {
         let mut login = Login::new(&realm, "all");
         login.progress.passed.insert("0".into(), "webauthn-passwordless".into());
 
-        assert!(matches!(login.step(), Ok(Step::Done(_))), "{first}");
+        assert!(matches!(login.step(), Ok(NextStep::Done(_))), "{first}");
         assert_eq!(walk(Login::new(&realm, "all")).0, "0 3", "{first}");
     }
 }
@@ -39,10 +39,10 @@ fn passkey_on_a_username_or_password_form_counts_as_that_credential() {
 #[test]
 fn conditional_otp_that_is_skipped_enrols_nothing_and_reaches_no_level() {
     let realm = realm("C { R loa1, R up }, C { R loa2, R cotp }");
-    let cases: [(_, _, &[Action], _); 4] = [
+    let cases: [(_, _, &[BuiltInAction], _); 4] = [
         ("otp", "2 5", &[], 2),
         ("staff-otp", "2", &[], 1),
-        ("plain", "2", &[Action::ConfigureTotp], 1),
+        ("plain", "2", &[BuiltInAction::ConfigureTotp], 1),
         ("staff", "2", &[], 1),
     ];
     for (user, pages, enrolments, level) in cases {
@@ -120,5 +120,5 @@ fn login_that_grants_trust_keeps_its_second_factor() {
         login.answer(&prompt_of(&login));
     }
 
-    assert!(matches!(Login { device: Device::Trusted, ..login }.step(), Ok(Step::Done(_))));
+    assert!(matches!(Login { device: Device::Trusted, ..login }.step(), Ok(NextStep::Done(_))));
 }

@@ -4,17 +4,17 @@ use super::{
     FlowFailure as F, realm,
     review::{
         PasswordOnly::{Enrols, IsRefused, Passes},
-        Purpose, Warning, Warning as W, password_only, review,
+        FlowPurpose, FlowWarning, FlowWarning as W, password_only, review,
     },
 };
 
-fn check(purpose: Purpose, cases: &[(&str, &[Warning])]) {
+fn check(purpose: FlowPurpose, cases: &[(&str, &[FlowWarning])]) {
     for (tree, expected) in cases {
         assert_eq!(review(&realm(tree), "top", purpose), *expected, "{tree}");
     }
 }
 
-fn nobody(failure: F) -> Warning {
+fn nobody(failure: F) -> FlowWarning {
     W::AdmitsNobody(failure)
 }
 
@@ -33,7 +33,7 @@ fn review_accepts_sound_browser_flows() {
         "R up, C { R !attr(regex=true;attribute_expected_value=g.+), R deny }",
         "A cookie, A { C { R loa1, R up }, C { R loa2, R otp } }",
     ] {
-        check(Purpose::Browser, &[(tree, &[])]);
+        check(FlowPurpose::Browser, &[(tree, &[])]);
     }
 }
 
@@ -41,7 +41,7 @@ fn review_accepts_sound_browser_flows() {
 fn review_finds_browser_flows_that_admit_nobody() {
     let not_built = |id: &str| nobody(F::NotBuilt(id.into()));
     check(
-        Purpose::Browser,
+        FlowPurpose::Browser,
         &[
             ("", &[W::NoEnabledStep]),
             ("D up, R { D otp }", &[W::NoEnabledStep]),
@@ -61,7 +61,7 @@ fn review_finds_browser_flows_that_admit_nobody() {
 #[test]
 fn review_finds_browser_paths_without_a_credential_and_dead_steps() {
     check(
-        Purpose::Browser,
+        FlowPurpose::Browser,
         &[
             ("R user, R allow", &[W::AdmitsAnybody]),
             ("R user, R otp", &[W::SkipsCredentials]),
@@ -83,7 +83,7 @@ fn review_finds_browser_paths_without_a_credential_and_dead_steps() {
 fn review_depends_on_the_purpose() {
     let not_built = |id: &str| nobody(F::NotBuilt(id.into()));
     check(
-        Purpose::DirectGrant,
+        FlowPurpose::DirectGrant,
         &[
             ("R dg-user, R dg-pw, C { R configured, R dg-otp }", &[]),
             ("R dg-user", &[W::AdmitsAnybody]),
@@ -92,7 +92,7 @@ fn review_depends_on_the_purpose() {
         ],
     );
     check(
-        Purpose::ResetCredentials,
+        FlowPurpose::ResetCredentials,
         &[
             ("R choose, R mail, R reset-pw, C { R configured, R reset-otp }", &[]),
             ("R choose, R reset-pw", &[nobody(F::NoCredential)]),
@@ -101,9 +101,9 @@ fn review_depends_on_the_purpose() {
             ("R up", &[W::SkipsEmail, W::NotOffered]),
         ],
     );
-    check(Purpose::Registration, &[("R form", &[]), ("R up", &[W::NotOffered])]);
+    check(FlowPurpose::Registration, &[("R form", &[]), ("R up", &[W::NotOffered])]);
     check(
-        Purpose::Clients,
+        FlowPurpose::Clients,
         &[
             ("A client-secret, A client-x509", &[]),
             ("D client-secret", &[W::NoEnabledStep]),
@@ -119,7 +119,7 @@ fn review_depends_on_the_purpose() {
 #[test]
 fn review_finds_misplaced_trusted_device_providers() {
     check(
-        Purpose::Browser,
+        FlowPurpose::Browser,
         &[
             ("R up, R trust, C { R !trusted, R otp }", &[W::TrustNeverOffered]),
             ("R up, C { R !trusted, A otp, A trust }", &[W::TrustNeverOffered]),
@@ -129,7 +129,7 @@ fn review_finds_misplaced_trusted_device_providers() {
         ],
     );
     check(
-        Purpose::ResetCredentials,
+        FlowPurpose::ResetCredentials,
         &[("R choose, R mail, C { R !trusted, R otp }, R trust", &[W::TrustNeverOffered])],
     );
 }

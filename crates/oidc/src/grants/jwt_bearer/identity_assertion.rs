@@ -1,7 +1,7 @@
 //! The limits that an identity assertion grant (ID-JAG) states: its client, its scope and its resources.
 
 use keyraft_model::JsonObject;
-use keyraft_realm::client_policies::Effects;
+use keyraft_realm::client_policies::PolicyEffects;
 use keyraft_wire::oauth::scope;
 use serde_json::Value;
 
@@ -62,7 +62,7 @@ impl AssertedAccess {
     }
 
     /// Keeps the client's default scopes from being added to `granted` again when the token is made.
-    pub(super) fn confine(&self, effects: &mut Effects, granted: &str) {
+    pub(super) fn confine(&self, effects: &mut PolicyEffects, granted: &str) {
         if self.limits_scope() {
             let allowed = effects
                 .allowed_scopes

@@ -6,9 +6,9 @@
 use std::sync::Arc;
 
 use http::Method;
-use keyraft_authz::evaluation::Requested;
-use keyraft_cluster::session::Notes;
-use keyraft_core::{ClientView, Error, services::external_mappers::Purpose};
+use keyraft_authz::evaluation::RequestedAccess;
+use keyraft_cluster::session::SessionNotes;
+use keyraft_core::{ClientView, Error, services::external_mappers::ClaimsPurpose};
 use keyraft_model::JsonObject;
 use keyraft_wire::oauth::{Params, token_request::GrantType};
 
@@ -26,12 +26,12 @@ use crate::{
     tokens::{
         AccessTokenType, GrantedScopes, RequestValues, Subject, TokenBuilder,
         restrictions::is_narrowed_id_token,
-        verify::{Invalid, Kind, Token},
+        verify::{Invalid, TokenKind, Token},
     },
     uma::permissions,
 };
 
-const ACCESS: [Kind; 2] = [Kind::Access, Kind::BoundAccess];
+const ACCESS: [TokenKind; 2] = [TokenKind::Access, TokenKind::BoundAccess];
 
 /// The sender of a request.
 pub(super) struct Caller {
@@ -64,7 +64,7 @@ impl Caller {
         req: &RealmRequest,
         params: &Params,
     ) -> Result<Self, Refusal> {
-        for (scheme, kind) in [("bearer", Kind::Access), ("dpop", Kind::BoundAccess)] {
+        for (scheme, kind) in [("bearer", TokenKind::Access), ("dpop", TokenKind::BoundAccess)] {
             if let Some(presented) = bearer::token_in(&req.headers, scheme) {
                 let party = Party::of_token(oidc, req, &[kind], presented).await?;
                 let party =
@@ -119,14 +119,14 @@ impl Party {
     pub(super) async fn previous_permissions(
         &self,
         cx: &GrantContext<'_>,
-    ) -> Result<Option<Vec<Requested>>, Refusal> {
+    ) -> Result<Option<Vec<RequestedAccess>>, Refusal> {
         let Some(presented) = cx.params.get("rpt") else { return Ok(None) };
         match Self::of_token(cx.oidc, cx.req, &ACCESS, presented).await? {
             Ok(earlier) if earlier.live.user.user.id == self.live.user.user.id => {
                 dpop::confirm(&earlier.token, cx.key)?;
                 confirm_certificate(cx, &earlier)?;
                 let permissions = permissions::of_rpt(&earlier.token).unwrap_or_default();
-                Ok(Some(permissions.into_iter().map(Requested::from).collect()))
+                Ok(Some(permissions.into_iter().map(RequestedAccess::from).collect()))
             }
             Ok(_) | Err(Unusable::Expired | Unusable::Revoked) => Ok(None),
             Err(Unusable::Unverified) => Err(Refusal::forbidden("invalid_rpt", "RPT signature is invalid")),
@@ -137,7 +137,7 @@ impl Party {
     async fn of_token(
         oidc: &Oidc,
         req: &RealmRequest,
-        kinds: &[Kind],
+        kinds: &[TokenKind],
         presented: &str,
     ) -> Result<Result<Self, Unusable>, Error> {
         let view = oidc.core.sessions.view().await?;
@@ -165,7 +165,7 @@ impl Party {
         }
         let missing = "Subject token can not be null and must be a valid ID or Access Token";
         let presented = cx.params.get("claim_token").ok_or_else(|| Refusal::invalid_request(missing))?;
-        let kinds = [Kind::Id, Kind::Access, Kind::BoundAccess];
+        let kinds = [TokenKind::Id, TokenKind::Access, TokenKind::BoundAccess];
         let party =
             Self::of_token(cx.oidc, cx.req, &kinds, presented).await?.map_err(|cause| match cause {
                 Unusable::Unverified => Refusal::invalid_token("unauthorized_client", "Invalid signature"),
@@ -187,7 +187,7 @@ impl Party {
         let session = party.live.session.as_deref();
         let held = session.and_then(|session| session.clients.get(&cx.client.client.id));
         let scopes = GrantedScopes::of(&cx.req.realm, cx.client, held.map(|held| held.scope.as_str()));
-        let none = Notes::new();
+        let none = SessionNotes::new();
         let notes = session.map_or(&none, |session| &session.notes);
         let mut access = access_claims(cx, &party.live, scopes, notes).await?;
         let mut claims = party.token.claims.clone();
@@ -227,7 +227,7 @@ async fn access_claims<'a>(
     cx: &GrantContext<'a>,
     live: &'a ActiveToken,
     scopes: GrantedScopes<'a>,
-    session_notes: &Notes,
+    session_notes: &SessionNotes,
 ) -> Result<JsonObject, Refusal> {
     let GrantContext { oidc, req, client, .. } = *cx;
     protection::check_mappers(&req.realm, client, Some(&scopes.all())).map_err(TokenError::from)?;
@@ -249,6 +249,6 @@ async fn access_claims<'a>(
     let visible = subject.scopes().visible();
     let mapped = TokenBuilder::new(context).access_token(kind, "", &visible, now);
     let (session, form) = (live.session.as_deref(), Some(cx.params));
-    let occasion = Occasion { purpose: Purpose::Token, session, req: Some(req), form };
+    let occasion = Occasion { purpose: ClaimsPurpose::Token, session, req: Some(req), form };
     Ok(to_object(&External::new(&oidc.core, &context, occasion).complete(mapped).await?))
 }

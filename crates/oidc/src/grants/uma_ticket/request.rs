@@ -2,7 +2,7 @@
 
 use keyraft_authz::{
     PolicySet,
-    evaluation::{self, Request, Requested},
+    evaluation::{self, UmaRequest, RequestedAccess},
 };
 use keyraft_core::authorization::requests::AccessRequest;
 use keyraft_crypto::encoding;
@@ -78,23 +78,23 @@ fn decode(token: &str) -> Option<MultiAttributes> {
 }
 
 /// Returns the permissions, scopes and limit of a request. A ticket replaces the `permission` parameter.
-pub(super) fn parse(params: &Params, set: &PolicySet, ticket: Option<Ticket>) -> Result<Request, Refusal> {
+pub(super) fn parse(params: &Params, set: &PolicySet, ticket: Option<Ticket>) -> Result<UmaRequest, Refusal> {
     let limit = params.get("response_permissions_limit").map(str::parse::<i32>).transpose();
     let limit =
         limit.map_err(|_| Refusal::invalid_request("response_permissions_limit must be an integer"))?;
     let limit = limit.map(|limit| usize::try_from(limit).unwrap_or(0));
     let permissions = match ticket {
-        Some(ticket) => ticket.permissions.into_iter().map(Requested::from).collect(),
+        Some(ticket) => ticket.permissions.into_iter().map(RequestedAccess::from).collect(),
         None => permissions(params, set)?,
     };
     let scopes = params.get("scope").map(|scope| split(scope, ' ')).unwrap_or_default();
     let scopes = scopes.into_iter().map(str::to_owned).collect();
-    Ok(Request { permissions, scopes, limit, ..Request::default() })
+    Ok(UmaRequest { permissions, scopes, limit, ..UmaRequest::default() })
 }
 
 /// Parses the `permission` parameters, `RESOURCE#SCOPE,SCOPE`, and merges those of one resource.
-fn permissions(params: &Params, set: &PolicySet) -> Result<Vec<Requested>, Refusal> {
-    let mut requested: Vec<Requested> = Vec::new();
+fn permissions(params: &Params, set: &PolicySet) -> Result<Vec<RequestedAccess>, Refusal> {
+    let mut requested: Vec<RequestedAccess> = Vec::new();
     for text in all(params, "permission") {
         let parts = split(text, '#');
         let name = *parts.first().ok_or_else(|| Refusal::invalid_request("Invalid permission"))?;
@@ -107,7 +107,7 @@ fn permissions(params: &Params, set: &PolicySet) -> Result<Vec<Requested>, Refus
                 return Err(Refusal::invalid_request(text));
             }
             if known.is_none() {
-                requested.push(Requested { resource, ..Requested::default() });
+                requested.push(RequestedAccess { resource, ..RequestedAccess::default() });
             }
             requested[at].scopes.extend(scopes.iter().map(|scope| (*scope).to_owned()));
         }
@@ -153,8 +153,8 @@ fn split(text: &str, separator: char) -> Vec<&str> {
 }
 
 /// Returns what a ticket asks of resources and is not granted.
-pub(super) fn refused(request: &Request, granted: &[Permission]) -> Vec<AccessRequest> {
-    let rest = |asked: &Requested| {
+pub(super) fn refused(request: &UmaRequest, granted: &[Permission]) -> Vec<AccessRequest> {
+    let rest = |asked: &RequestedAccess| {
         let resource = asked.resource.as_deref()?;
         let mut scopes: Vec<String> = asked.scopes.iter().chain(&request.scopes).cloned().collect();
         for permission in granted.iter().filter(|permission| permission.rsid == asked.resource) {

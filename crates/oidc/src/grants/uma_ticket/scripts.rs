@@ -4,7 +4,7 @@ use keyraft_authz::{PolicySet, Requester, evaluation::ScriptCall};
 use keyraft_core::{authorization::script_policies::PolicyRequest, services::scripts};
 use keyraft_model::{
     Event, EventError, EventType,
-    script::{Failure, Request},
+    script::{Failure, ScriptHttpRequest},
 };
 
 use super::party::Party;
@@ -22,12 +22,12 @@ pub(super) async fn run(
     requester: &mut Requester,
 ) {
     let (core, req, live) = (&cx.oidc.core, cx.req, &party.live);
-    let http = Request {
+    let http = ScriptHttpRequest {
         ip_address: Some(req.ip()),
         headers: Some(scripts::headers(&req.headers)),
-        ..Request::default()
+        ..ScriptHttpRequest::default()
     };
-    let subject = scripts::Subject {
+    let subject = scripts::ScriptSubject {
         user: Some(&live.user),
         client: Some(&live.client.client),
         session: live.session.as_deref(),

@@ -2,11 +2,11 @@
 
 use keyraft_model::{
     JsonObject, ProtocolMapper,
-    script::{Effect, Output},
+    script::{ScriptEffect, Output},
     setting::mapper_config,
 };
 use keyraft_realm::mappers::bounds::MAX_DEPTH;
-use keyraft_wire::oidc::claims::{Claim, Object};
+use keyraft_wire::oidc::claims::{Claim, ClaimObject};
 use serde_json::Value;
 
 use crate::mappers::{JsonType, Mapper, added};
@@ -36,7 +36,7 @@ impl Change {
         }
     }
 
-    pub(super) fn write(self, claims: &mut Object<'_>) {
+    pub(super) fn write(self, claims: &mut ClaimObject<'_>) {
         if let (Value::Null, [name]) = (&self.value, self.path.as_slice()) {
             return claims.remove(name);
         }
@@ -61,7 +61,7 @@ pub(super) fn of_script(
 ) -> Result<Vec<Change>, String> {
     let mut changes = Vec::new();
     for effect in output.effects {
-        let Effect::Claim(name, value) = effect else {
+        let ScriptEffect::Claim(name, value) = effect else {
             return Err("a mapper can change only claims".to_owned());
         };
         changes.push(Change::top_level(name, value));
@@ -119,7 +119,7 @@ fn to_claim<'a>(value: Value) -> Claim<'a> {
         Value::String(text) => Claim::Text(text.into()),
         Value::Bool(flag) => Claim::Bool(flag),
         Value::Array(items) => Claim::List(items.into_iter().map(to_claim).collect()),
-        Value::Object(fields) => Claim::Object(Object::from_json(fields, to_claim)),
+        Value::Object(fields) => Claim::Object(ClaimObject::from_json(fields, to_claim)),
         other => other.as_i64().map_or(Claim::Json(other), Claim::Number),
     }
 }

@@ -5,10 +5,10 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use http::{HeaderValue, StatusCode, header};
-use keyraft_core::sharing::{Caller, SharingError};
+use keyraft_core::sharing::{ProtectionCaller, SharingError};
 use keyraft_realm::representation::{
     input::Input,
-    json::{self, Fault},
+    json::{self, JsonFault},
 };
 use keyraft_web::Fields;
 use serde_json::Value;
@@ -19,8 +19,8 @@ use super::{Protection, UmaError, json_bytes};
 const DEFAULT_MAX: usize = 100;
 
 impl Protection {
-    pub(super) fn caller(&self) -> Caller {
-        Caller {
+    pub(super) fn caller(&self) -> ProtectionCaller {
+        ProtectionCaller {
             realm: self.req.realm.clone(),
             client: self.bearer.client.clone(),
             user: self.bearer.user.clone(),
@@ -32,7 +32,7 @@ impl Protection {
 /// Reads a body as a representation of `class`, which rejects unknown fields.
 pub(super) async fn read<I: Input>(request: Request, class: &str) -> Result<I, UmaError> {
     let object = json::object(&json_bytes(request).await?, class)?;
-    I::from_object(object).map_err(|_| Fault::Mismatch.into())
+    I::from_object(object).map_err(|_| JsonFault::Mismatch.into())
 }
 
 /// Returns a boolean parameter. As in Java, any text but `true` is false.
@@ -60,8 +60,8 @@ pub(super) fn no_cache(mut response: Response) -> Response {
     response
 }
 
-impl From<Fault> for UmaError {
-    fn from(fault: Fault) -> Self {
+impl From<JsonFault> for UmaError {
+    fn from(fault: JsonFault) -> Self {
         let (error, description) = fault.response_fields();
         Self {
             status: StatusCode::BAD_REQUEST,

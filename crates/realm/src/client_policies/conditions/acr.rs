@@ -2,8 +2,8 @@
 
 use keyraft_model::{Setting, settings};
 
-use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
-use crate::client_policies::{Context, Event};
+use super::{ParsedCondition, NEGATIVE_LOGIC, Row, Vote};
+use crate::client_policies::{PolicyContext, PolicyEvent};
 
 const ACR_PROPERTY: Setting = Setting::text("acr-property", "ACR value");
 
@@ -15,9 +15,9 @@ pub(super) const PROVIDER: Row =
 #[derive(Debug)]
 struct Acr(Option<String>);
 
-impl Condition for Acr {
-    fn vote(&self, cx: &Context<'_>) -> Vote {
-        let Event::Authorization(request) = cx.event else { return Vote::Abstain };
+impl ParsedCondition for Acr {
+    fn vote(&self, cx: &PolicyContext<'_>) -> Vote {
+        let PolicyEvent::Authorization(request) = cx.event else { return Vote::Abstain };
         Some(self.0.as_ref().is_some_and(|acr| request.acr_values.contains(acr))).into()
     }
 }

@@ -2,8 +2,8 @@
 
 use keyraft_model::settings;
 
-use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
-use crate::client_policies::Context;
+use super::{ParsedCondition, NEGATIVE_LOGIC, Row, Vote};
+use crate::client_policies::PolicyContext;
 
 pub(super) const PROVIDER: Row = Row::with("any-client", |_| Ok(Box::new(AnyClient)))
     .help("Matches every client.")
@@ -12,8 +12,8 @@ pub(super) const PROVIDER: Row = Row::with("any-client", |_| Ok(Box::new(AnyClie
 #[derive(Debug)]
 struct AnyClient;
 
-impl Condition for AnyClient {
-    fn vote(&self, _: &Context<'_>) -> Vote {
+impl ParsedCondition for AnyClient {
+    fn vote(&self, _: &PolicyContext<'_>) -> Vote {
         Vote::Yes
     }
 }

@@ -1,13 +1,13 @@
 //! `client-access-type`: the client is confidential, public or bearer-only. An update matches by the stored or the
 //! proposed type.
 
-use keyraft_model::{Setting, setting::Kind, settings};
+use keyraft_model::{Setting, setting::SettingKind, settings};
 
-use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
-use crate::client_policies::{Context, Event};
+use super::{ParsedCondition, NEGATIVE_LOGIC, Row, Vote};
+use crate::client_policies::{PolicyContext, PolicyEvent};
 
 const TYPE: Setting =
-    Setting::text("type", "").kind(Kind::MultivaluedList).options(&["confidential", "public", "bearer-only"]);
+    Setting::text("type", "").kind(SettingKind::MultivaluedList).options(&["confidential", "public", "bearer-only"]);
 
 pub(super) const PROVIDER: Row =
     Row::with("client-access-type", |config| Ok(Box::new(AccessTypes(config.list(TYPE.key)?))))
@@ -26,13 +26,13 @@ pub(crate) fn access_type(is_public: bool, is_bearer_only: bool) -> &'static str
 #[derive(Debug)]
 struct AccessTypes(Vec<String>);
 
-impl Condition for AccessTypes {
-    fn vote(&self, cx: &Context<'_>) -> Vote {
+impl ParsedCondition for AccessTypes {
+    fn vote(&self, cx: &PolicyContext<'_>) -> Vote {
         let is_listed = |kind: &str| self.0.iter().any(|listed| listed == kind);
         let stored = cx.client_for_conditions();
         let stored = stored.map(|client| is_listed(access_type(client.public_client, client.bearer_only)));
         match cx.event {
-            Event::Register(change) | Event::Update(change) => {
+            PolicyEvent::Register(change) | PolicyEvent::Update(change) => {
                 Some(stored == Some(true) || is_listed(change.access_type)).into()
             }
             _ => stored.into(),

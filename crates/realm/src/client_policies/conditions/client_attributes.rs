@@ -1,15 +1,15 @@
 //! `client-attributes`: the client has all of the given attribute values.
 
-use keyraft_model::{Setting, setting::Kind, settings};
+use keyraft_model::{Setting, setting::SettingKind, settings};
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
-use crate::client_policies::{Context, Event, provider::InvalidValue};
+use super::{ParsedCondition, NEGATIVE_LOGIC, Row, Vote};
+use crate::client_policies::{PolicyContext, PolicyEvent, provider::InvalidValue};
 
 const KEY: Setting = Setting::text("attributes", "")
     .help("A JSON list such as [{\"key\": \"tier\", \"value\": \"gold\"}].")
-    .kind(Kind::Map);
+    .kind(SettingKind::Map);
 
 pub(super) const PROVIDER: Row = Row::with("client-attributes", |config| {
     // Keycloak stores the list as JSON text.
@@ -32,9 +32,9 @@ struct Pair {
 #[derive(Debug)]
 struct Attributes(Option<Vec<Pair>>);
 
-impl Condition for Attributes {
-    fn vote(&self, cx: &Context<'_>) -> Vote {
-        let is_early = matches!(cx.event, Event::PreAuthorization(_));
+impl ParsedCondition for Attributes {
+    fn vote(&self, cx: &PolicyContext<'_>) -> Vote {
+        let is_early = matches!(cx.event, PolicyEvent::PreAuthorization(_));
         let client = if is_early { cx.client } else { cx.client_for_conditions() };
         let Some(client) = client else { return Vote::Abstain };
         let has = |pair: &Pair| client.attributes.get(&pair.key) == Some(&pair.value);

@@ -1,18 +1,18 @@
 //! `client-id-uri`: the `client_id` of an authorization request is a URL with one of the given schemes and domains.
 
-use keyraft_model::{Setting, setting::Kind, settings};
+use keyraft_model::{Setting, setting::SettingKind, settings};
 
-use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
-use crate::client_policies::{Context, Event, domains::TrustedDomains};
+use super::{ParsedCondition, NEGATIVE_LOGIC, Row, Vote};
+use crate::client_policies::{PolicyContext, PolicyEvent, domains::TrustedDomains};
 
 const SCHEMES: Setting =
-    Setting::text("client-id-uri-scheme", "URI schemes").help("Such as https.").kind(Kind::MultivaluedString);
+    Setting::text("client-id-uri-scheme", "URI schemes").help("Such as https.").kind(SettingKind::MultivaluedString);
 const DOMAINS: Setting = Setting::text("client-id-uri-allow-permitted-domains", "Trusted domains")
     .help(
         "A host name, or *.example.org for a domain and its subdomains. An empty list trusts \
          nothing.",
     )
-    .kind(Kind::MultivaluedString);
+    .kind(SettingKind::MultivaluedString);
 
 pub(super) const PROVIDER: Row = Row::with("client-id-uri", |config| {
     let domains = TrustedDomains::new(config.list(DOMAINS.key)?);
@@ -30,9 +30,9 @@ struct ClientIdUri {
     domains: TrustedDomains,
 }
 
-impl Condition for ClientIdUri {
-    fn vote(&self, cx: &Context<'_>) -> Vote {
-        if !matches!(cx.event, Event::PreAuthorization(_)) {
+impl ParsedCondition for ClientIdUri {
+    fn vote(&self, cx: &PolicyContext<'_>) -> Vote {
+        if !matches!(cx.event, PolicyEvent::PreAuthorization(_)) {
             return Vote::Abstain;
         }
         let client_id = cx.parameters.get("client_id").unwrap_or_default();

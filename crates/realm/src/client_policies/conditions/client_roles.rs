@@ -1,11 +1,11 @@
 //! `client-roles`: the client defines a role with one of the given names.
 
-use keyraft_model::{Setting, setting::Kind, settings};
+use keyraft_model::{Setting, setting::SettingKind, settings};
 
-use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
-use crate::client_policies::{Context, Event};
+use super::{ParsedCondition, NEGATIVE_LOGIC, Row, Vote};
+use crate::client_policies::{PolicyContext, PolicyEvent};
 
-const ROLES: Setting = Setting::text("roles", "").kind(Kind::MultivaluedString);
+const ROLES: Setting = Setting::text("roles", "").kind(SettingKind::MultivaluedString);
 
 pub(super) const PROVIDER: Row =
     Row::with("client-roles", |config| Ok(Box::new(ClientRoles(config.list(ROLES.key)?))))
@@ -15,9 +15,9 @@ pub(super) const PROVIDER: Row =
 #[derive(Debug)]
 struct ClientRoles(Vec<String>);
 
-impl Condition for ClientRoles {
-    fn vote(&self, cx: &Context<'_>) -> Vote {
-        let is_early = matches!(cx.event, Event::PreAuthorization(_));
+impl ParsedCondition for ClientRoles {
+    fn vote(&self, cx: &PolicyContext<'_>) -> Vote {
+        let is_early = matches!(cx.event, PolicyEvent::PreAuthorization(_));
         let client = if is_early { cx.client } else { cx.client_for_conditions() };
         let Some(client) = client else { return Vote::Abstain };
         Some(self.0.iter().any(|name| cx.realm.roles.find_by_name(Some(&client.id), name).is_some())).into()

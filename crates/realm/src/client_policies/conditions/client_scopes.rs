@@ -2,17 +2,17 @@
 
 use keyraft_model::{
     ClientScope, Setting,
-    setting::{Effect, Kind, Target},
+    setting::{ReferenceEffect, SettingKind, ReferenceTarget},
     settings,
 };
 
-use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
-use crate::client_policies::{Context, Event, provider::InvalidValue};
+use super::{ParsedCondition, NEGATIVE_LOGIC, Row, Vote};
+use crate::client_policies::{PolicyContext, PolicyEvent, provider::InvalidValue};
 
 const SCOPES: Setting = Setting::text("scopes", "")
-    .kind(Kind::MultivaluedString)
-    .refers_to(Target::ClientScope, Effect::Restricts);
-const TYPE: Setting = Setting::text("type", "").kind(Kind::List).options(&["Default", "Optional", "Any"]);
+    .kind(SettingKind::MultivaluedString)
+    .refers_to(ReferenceTarget::ClientScope, ReferenceEffect::Restricts);
+const TYPE: Setting = Setting::text("type", "").kind(SettingKind::List).options(&["Default", "Optional", "Any"]);
 
 pub(super) const PROVIDER: Row = Row::with("client-scopes", |config| {
     let (default, optional) = match config.text(TYPE.key)?.as_deref() {
@@ -33,23 +33,23 @@ struct ClientScopes {
     optional: bool,
 }
 
-impl Condition for ClientScopes {
-    fn vote(&self, cx: &Context<'_>) -> Vote {
+impl ParsedCondition for ClientScopes {
+    fn vote(&self, cx: &PolicyContext<'_>) -> Vote {
         let has_scope = matches!(
             cx.event,
-            Event::Authorization(_)
-                | Event::PushedAuthorization(_)
-                | Event::BackchannelAuthentication(_)
-                | Event::BackchannelGrant
-                | Event::CodeGrant
-                | Event::ClientCredentialsGrant
-                | Event::TokenResponse
-                | Event::PasswordGrant
-                | Event::Refresh
-                | Event::RefreshResponse
-                | Event::TokenExchange
-                | Event::JwtGrant(_)
-                | Event::Userinfo
+            PolicyEvent::Authorization(_)
+                | PolicyEvent::PushedAuthorization(_)
+                | PolicyEvent::BackchannelAuthentication(_)
+                | PolicyEvent::BackchannelGrant
+                | PolicyEvent::CodeGrant
+                | PolicyEvent::ClientCredentialsGrant
+                | PolicyEvent::TokenResponse
+                | PolicyEvent::PasswordGrant
+                | PolicyEvent::Refresh
+                | PolicyEvent::RefreshResponse
+                | PolicyEvent::TokenExchange
+                | PolicyEvent::JwtGrant(_)
+                | PolicyEvent::Userinfo
         );
         let Some(client) = cx.client.filter(|_| has_scope) else { return Vote::Abstain };
         let listed = |ids| cx.realm.scopes_of(ids).filter(|scope| self.names.contains(&scope.name));

@@ -1,13 +1,13 @@
 //! `client-type`: the client uses the given protocol. An update matches by the stored or the proposed protocol.
 
-use keyraft_model::{Setting, setting::Kind, settings};
+use keyraft_model::{Setting, setting::SettingKind, settings};
 
-use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
-use crate::client_policies::{Context, Event};
+use super::{ParsedCondition, NEGATIVE_LOGIC, Row, Vote};
+use crate::client_policies::{PolicyContext, PolicyEvent};
 
 const DEFAULT_PROTOCOL: &str = "openid-connect";
 
-const PROTOCOL: Setting = Setting::text("protocol", "").kind(Kind::List).options(&["saml", "openid-connect"]);
+const PROTOCOL: Setting = Setting::text("protocol", "").kind(SettingKind::List).options(&["saml", "openid-connect"]);
 
 pub(super) const PROVIDER: Row =
     Row::with("client-type", |config| Ok(Box::new(Protocol(config.text(PROTOCOL.key)?))))
@@ -17,12 +17,12 @@ pub(super) const PROVIDER: Row =
 #[derive(Debug)]
 struct Protocol(Option<String>);
 
-impl Condition for Protocol {
-    fn vote(&self, cx: &Context<'_>) -> Vote {
+impl ParsedCondition for Protocol {
+    fn vote(&self, cx: &PolicyContext<'_>) -> Vote {
         let is = |protocol: Option<&str>| self.0.as_deref() == Some(protocol.unwrap_or(DEFAULT_PROTOCOL));
         match cx.event {
-            Event::Register(change) => Some(is(change.protocol)).into(),
-            Event::Update(change) if change.protocol.is_some() && is(change.protocol) => Vote::Yes,
+            PolicyEvent::Register(change) => Some(is(change.protocol)).into(),
+            PolicyEvent::Update(change) if change.protocol.is_some() && is(change.protocol) => Vote::Yes,
             _ => cx.client_for_conditions().map(|client| is(client.protocol.as_deref())).into(),
         }
     }

@@ -1,12 +1,12 @@
 //! `grant-type`: the request uses one of the given grants. As in Keycloak, `authorization_code` is decided at the
 //! authorization endpoint, not when the code is redeemed.
 
-use keyraft_model::{Setting, setting::Kind, settings};
+use keyraft_model::{Setting, setting::SettingKind, settings};
 
-use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
-use crate::client_policies::{Context, Event};
+use super::{ParsedCondition, NEGATIVE_LOGIC, Row, Vote};
+use crate::client_policies::{PolicyContext, PolicyEvent};
 
-const GRANT_TYPES: Setting = Setting::text("grant_types", "").kind(Kind::MultivaluedList).options(&[
+const GRANT_TYPES: Setting = Setting::text("grant_types", "").kind(SettingKind::MultivaluedList).options(&[
     "authorization_code",
     "implicit",
     "refresh_token",
@@ -25,22 +25,22 @@ pub(super) const PROVIDER: Row =
 #[derive(Debug)]
 struct GrantTypes(Vec<String>);
 
-impl Condition for GrantTypes {
-    fn vote(&self, cx: &Context<'_>) -> Vote {
+impl ParsedCondition for GrantTypes {
+    fn vote(&self, cx: &PolicyContext<'_>) -> Vote {
         let grant = match cx.event {
-            Event::Authorization(request) if request.response_type.code => "authorization_code",
-            Event::Authorization(request)
+            PolicyEvent::Authorization(request) if request.response_type.code => "authorization_code",
+            PolicyEvent::Authorization(request)
                 if request.response_type.id_token || request.response_type.token =>
             {
                 "implicit"
             }
-            Event::Authorization(_) => return Vote::No,
-            Event::Refresh => "refresh_token",
-            Event::PasswordGrant => "password",
-            Event::ClientCredentialsGrant => "client_credentials",
-            Event::TokenExchange => "urn:ietf:params:oauth:grant-type:token-exchange",
-            Event::JwtGrant(_) => "urn:ietf:params:oauth:grant-type:jwt-bearer",
-            Event::DeviceGrant => "urn:ietf:params:oauth:grant-type:device_code",
+            PolicyEvent::Authorization(_) => return Vote::No,
+            PolicyEvent::Refresh => "refresh_token",
+            PolicyEvent::PasswordGrant => "password",
+            PolicyEvent::ClientCredentialsGrant => "client_credentials",
+            PolicyEvent::TokenExchange => "urn:ietf:params:oauth:grant-type:token-exchange",
+            PolicyEvent::JwtGrant(_) => "urn:ietf:params:oauth:grant-type:jwt-bearer",
+            PolicyEvent::DeviceGrant => "urn:ietf:params:oauth:grant-type:device_code",
             _ => return Vote::Abstain,
         };
         Some(self.0.iter().any(|listed| listed == grant)).into()

@@ -1,12 +1,12 @@
 //! `identity-provider-alias`: the assertion of a JWT authorization grant is from one of the given providers.
 
-use keyraft_model::{Setting, setting::Kind, settings};
+use keyraft_model::{Setting, setting::SettingKind, settings};
 
-use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
-use crate::client_policies::{Context, Event};
+use super::{ParsedCondition, NEGATIVE_LOGIC, Row, Vote};
+use crate::client_policies::{PolicyContext, PolicyEvent};
 
 const IDENTITY_PROVIDER_ALIASES: Setting =
-    Setting::text("identity_provider_aliases", "").kind(Kind::MultivaluedString);
+    Setting::text("identity_provider_aliases", "").kind(SettingKind::MultivaluedString);
 
 pub(super) const PROVIDER: Row = Row::with("identity-provider-alias", |config| {
     Ok(Box::new(IdentityProviders(config.list(IDENTITY_PROVIDER_ALIASES.key)?)))
@@ -17,9 +17,9 @@ pub(super) const PROVIDER: Row = Row::with("identity-provider-alias", |config| {
 #[derive(Debug)]
 struct IdentityProviders(Vec<String>);
 
-impl Condition for IdentityProviders {
-    fn vote(&self, cx: &Context<'_>) -> Vote {
-        let Event::JwtGrant(alias) = cx.event else { return Vote::Abstain };
+impl ParsedCondition for IdentityProviders {
+    fn vote(&self, cx: &PolicyContext<'_>) -> Vote {
+        let PolicyEvent::JwtGrant(alias) = cx.event else { return Vote::Abstain };
         Some(self.0.iter().any(|listed| listed == alias)).into()
     }
 }

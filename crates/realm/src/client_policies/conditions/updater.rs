@@ -2,20 +2,20 @@
 
 use keyraft_model::{
     Setting,
-    setting::{Effect, Kind, Target},
+    setting::{ReferenceEffect, SettingKind, ReferenceTarget},
     settings,
 };
 
-use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
-use crate::client_policies::Context;
+use super::{ParsedCondition, NEGATIVE_LOGIC, Row, Vote};
+use crate::client_policies::PolicyContext;
 
 const UPDATE_CLIENT_SOURCE: Setting = Setting::text("update-client-source", "")
-    .kind(Kind::MultivaluedList)
+    .kind(SettingKind::MultivaluedList)
     .options(&["ByAuthenticatedUser", "ByAnonymous", "ByInitialAccessToken", "ByRegistrationAccessToken"]);
 const GROUP_NAMES: Setting =
-    Setting::text("groups", "").kind(Kind::MultivaluedString).refers_to(Target::GroupName, Effect::Restricts);
+    Setting::text("groups", "").kind(SettingKind::MultivaluedString).refers_to(ReferenceTarget::GroupName, ReferenceEffect::Restricts);
 const ROLE_NAMES: Setting =
-    Setting::text("roles", "").kind(Kind::MultivaluedString).refers_to(Target::Role, Effect::Restricts);
+    Setting::text("roles", "").kind(SettingKind::MultivaluedString).refers_to(ReferenceTarget::Role, ReferenceEffect::Restricts);
 
 pub(super) const CONTEXT: Row = Row::with("client-updater-context", |config| {
     Ok(Box::new(Caller::Sources(config.list(UPDATE_CLIENT_SOURCE.key)?)))
@@ -50,8 +50,8 @@ enum Caller {
     Roles(Vec<String>),
 }
 
-impl Condition for Caller {
-    fn vote(&self, cx: &Context<'_>) -> Vote {
+impl ParsedCondition for Caller {
+    fn vote(&self, cx: &PolicyContext<'_>) -> Vote {
         let is_met = cx.updater().map(|updater| match self {
             Self::Sources(names) => names.iter().any(|name| name == updater.source),
             Self::Groups { names, exempts } => {

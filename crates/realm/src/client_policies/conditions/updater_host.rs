@@ -1,11 +1,11 @@
 //! `client-updater-source-host`: the request that creates or updates a client comes from one of the given hosts.
 
-use keyraft_model::{Setting, setting::Kind, settings};
+use keyraft_model::{Setting, setting::SettingKind, settings};
 
-use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
-use crate::client_policies::Context;
+use super::{ParsedCondition, NEGATIVE_LOGIC, Row, Vote};
+use crate::client_policies::PolicyContext;
 
-const TRUSTED_HOSTS: Setting = Setting::text("trusted-hosts", "").kind(Kind::MultivaluedString);
+const TRUSTED_HOSTS: Setting = Setting::text("trusted-hosts", "").kind(SettingKind::MultivaluedString);
 
 pub(super) const PROVIDER: Row = Row::with("client-updater-source-host", |config| {
     Ok(Box::new(SourceHost(config.list(TRUSTED_HOSTS.key)?)))
@@ -17,8 +17,8 @@ pub(super) const PROVIDER: Row = Row::with("client-updater-source-host", |config
 #[derive(Debug)]
 struct SourceHost(Vec<String>);
 
-impl Condition for SourceHost {
-    fn vote(&self, cx: &Context<'_>) -> Vote {
+impl ParsedCondition for SourceHost {
+    fn vote(&self, cx: &PolicyContext<'_>) -> Vote {
         cx.updater().map(|updater| self.0.iter().any(|host| updater.hosts.contains(host))).into()
     }
 

@@ -2,7 +2,7 @@
 
 use keyraft_model::{
     Client, Realm, Setting, client_attribute,
-    setting::{Effect, Target},
+    setting::{ReferenceEffect, ReferenceTarget},
     settings,
 };
 
@@ -10,13 +10,13 @@ use super::{Executor, Row};
 use crate::{
     RealmView,
     client_policies::{
-        Authorization, Context, Effects, Event, Parameters, ResponseType, Violation, stored,
+        CheckedAuthorization, PolicyContext, PolicyEffects, PolicyEvent, PolicyParameters, ResponseType, PolicyViolation, stored,
         violation::Verdict,
     },
 };
 
 const AUTH_FLOW_ALIAS: Setting =
-    Setting::text("auth-flow-alias", "").refers_to(Target::Flow, Effect::Describes);
+    Setting::text("auth-flow-alias", "").refers_to(ReferenceTarget::Flow, ReferenceEffect::Describes);
 const AUTH_FLOW_LOA: Setting<Option<i64>> = Setting::number("auth-flow-loa", "Level of authentication");
 
 pub(super) const PROVIDER: Row = Row::with("auth-flow-enforcer", |config| {
@@ -42,8 +42,8 @@ pub fn enforced_flow(
     scope: Option<&str>,
 ) -> Option<(String, Option<i64>)> {
     let minimum = client.attribute(client_attribute::MINIMUM_ACR_VALUE).map(str::to_owned);
-    let request = Authorization {
-        effective: Parameters(&[]),
+    let request = CheckedAuthorization {
+        effective: PolicyParameters(&[]),
         request_object: None,
         is_encrypted: false,
         response_type: ResponseType { code: false, id_token: false, token: false },
@@ -52,9 +52,9 @@ pub fn enforced_flow(
         now: 0,
     };
     let mut events =
-        [Event::Authorization(&request)].into_iter().chain((!client.is_saml()).then_some(Event::DeviceGrant));
+        [PolicyEvent::Authorization(&request)].into_iter().chain((!client.is_saml()).then_some(PolicyEvent::DeviceGrant));
     let (alias, level) = events.find_map(|event| {
-        realm.client_policies().browser_flow(&Context { scope, ..Context::new(realm, event, Some(client)) })
+        realm.client_policies().browser_flow(&PolicyContext { scope, ..PolicyContext::new(realm, event, Some(client)) })
     })?;
     Some((alias.to_owned(), level))
 }
@@ -70,13 +70,13 @@ impl Executor for AuthFlow {
         Some((self.alias.as_deref()?, self.level))
     }
 
-    fn on_event(&self, cx: &Context<'_>, effects: &mut Effects) -> Verdict {
-        if !matches!(cx.event, Event::Authorization(_)) {
+    fn on_event(&self, cx: &PolicyContext<'_>, effects: &mut PolicyEffects) -> Verdict {
+        if !matches!(cx.event, PolicyEvent::Authorization(_)) {
             return Ok(());
         }
         let Some(alias) = &self.alias else { return Ok(()) };
         if !cx.realm.flows.iter().any(|flow| flow.alias == *alias) {
-            return Err(Violation::request(format!(
+            return Err(PolicyViolation::request(format!(
                 "The flow '{alias}' of auth-flow-enforcer does not exist"
             )));
         }

@@ -1,16 +1,16 @@
 //! The executors of FAPI-CIBA: `secure-ciba-session` requires a binding message, and `secure-ciba-signed-authn-req` a
 //! signed authentication request with all its claims.
 
-use keyraft_model::{EventError, Setting, setting::Kind, settings};
+use keyraft_model::{EventError, Setting, setting::SettingKind, settings};
 
 use super::{Executor, Row};
 use crate::client_policies::{
-    Context, Effects, Event, Violation,
+    PolicyContext, PolicyEffects, PolicyEvent, PolicyViolation,
     violation::{Verdict, require},
 };
 
 const PERIOD: Setting<i64> =
-    Setting::number("available-period", "").help("In seconds.").kind(Kind::String).initial("3600").or(3600);
+    Setting::number("available-period", "").help("In seconds.").kind(SettingKind::String).initial("3600").or(3600);
 
 pub(super) const SESSION: Row = Row::with("secure-ciba-session", |_| Ok(Box::new(BindingMessage)))
     .help("Requires a binding message in CIBA requests.");
@@ -25,8 +25,8 @@ pub(super) const SIGNED_REQUEST: Row = Row::with("secure-ciba-signed-authn-req",
 struct BindingMessage;
 
 impl Executor for BindingMessage {
-    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
-        let Event::BackchannelAuthentication(request) = cx.event else { return Ok(()) };
+    fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
+        let PolicyEvent::BackchannelAuthentication(request) = cx.event else { return Ok(()) };
         require(request.has_binding_message, EventError::InvalidRequest, "Missing parameter: binding_message")
     }
 }
@@ -37,13 +37,13 @@ struct SignedRequest {
 }
 
 impl Executor for SignedRequest {
-    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
-        let Event::BackchannelAuthentication(request) = cx.event else { return Ok(()) };
+    fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
+        let PolicyEvent::BackchannelAuthentication(request) = cx.event else { return Ok(()) };
         let claims = request
             .signed
-            .ok_or_else(|| Violation::request("Missing parameter: 'request' or 'request_uri'"))?;
+            .ok_or_else(|| PolicyViolation::request("Missing parameter: 'request' or 'request_uri'"))?;
         let missing =
-            |place: &str, name: &str| Violation::request(format!("Missing parameter in the {place}: {name}"));
+            |place: &str, name: &str| PolicyViolation::request(format!("Missing parameter in the {place}: {name}"));
         let (signed, object) = ("signed authentication request", "'request' object");
         // The endpoint has checked `nbf`, `aud` and `iss` where they are present.
         let expiry = claims.exp.ok_or_else(|| missing(signed, "exp"))?;

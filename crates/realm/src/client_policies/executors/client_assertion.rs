@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::{Executor, FAPI_ALGORITHMS, Row};
 use crate::client_policies::{
-    Context, Effects, Event, Violation,
+    PolicyContext, PolicyEffects, PolicyEvent, PolicyViolation,
     violation::{Verdict, require},
 };
 
@@ -27,19 +27,19 @@ pub(super) const ALGORITHM: Row = Row::with("secure-signature-algorithm-signed-j
 struct Audience;
 
 impl Executor for Audience {
-    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
+    fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
         let applies = matches!(
             cx.event,
-            Event::PushedAuthorization(_)
-                | Event::CodeGrant
-                | Event::Refresh
-                | Event::Introspection
-                | Event::Revocation
+            PolicyEvent::PushedAuthorization(_)
+                | PolicyEvent::CodeGrant
+                | PolicyEvent::Refresh
+                | PolicyEvent::Introspection
+                | PolicyEvent::Revocation
         );
         let assertion = cx.parameters.get("client_assertion").filter(|_| applies && uses_assertions(cx));
         let Some(assertion) = assertion else { return Ok(()) };
         let token =
-            jose::decode_unverified(assertion).map_err(|_| Violation::request("invalid client assertion"))?;
+            jose::decode_unverified(assertion).map_err(|_| PolicyViolation::request("invalid client assertion"))?;
         let audience = match token.claims.get("aud") {
             Some(Value::Array(list)) if list.len() == 1 => list.first(),
             other => other,
@@ -57,7 +57,7 @@ struct Algorithm {
 }
 
 impl Executor for Algorithm {
-    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
+    fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
         if !super::checks_client_authentication(cx.event) {
             return Ok(());
         }
@@ -65,16 +65,16 @@ impl Executor for Algorithm {
             return require(!self.is_required, EventError::InvalidRequest, "client assertion is required.");
         }
         let token = jose::decode_unverified(cx.parameters.get("client_assertion").unwrap_or_default())
-            .map_err(|_| Violation::request("not allowed input format."))?;
+            .map_err(|_| PolicyViolation::request("not allowed input format."))?;
         let is_allowed = FAPI_ALGORITHMS.contains(&token.header.alg());
         // Keycloak does not check CIBA requests, and FAPI-CIBA expects a failure of client authentication.
-        let is_ciba = matches!(cx.event, Event::BackchannelAuthentication(_) | Event::BackchannelGrant);
+        let is_ciba = matches!(cx.event, PolicyEvent::BackchannelAuthentication(_) | PolicyEvent::BackchannelGrant);
         let error = if is_ciba { EventError::InvalidClient } else { EventError::InvalidRequest };
         require(is_allowed, error, "not allowed signature algorithm.")
     }
 }
 
-fn uses_assertions(cx: &Context<'_>) -> bool {
+fn uses_assertions(cx: &PolicyContext<'_>) -> bool {
     let authenticator = cx.confidential_client().map(|client| client.client_authenticator_type.as_str());
     matches!(authenticator, Some("client-jwt" | "client-secret-jwt" | "federated-jwt"))
 }

@@ -1,19 +1,19 @@
 //! `secure-client-authenticator`: confidential clients use one of the allowed client authenticators.
 
-use keyraft_model::{EventError, Setting, setting::Kind, settings};
+use keyraft_model::{EventError, Setting, setting::SettingKind, settings};
 
 use super::{Executor, Row};
 use crate::client_policies::{
-    Context, Effects,
+    PolicyContext, PolicyEffects,
     proposal::Proposal,
     violation::{Verdict, require},
 };
 
 const ALLOWED_CLIENT_AUTHENTICATORS: Setting = Setting::text("allowed-client-authenticators", "")
-    .kind(Kind::MultivaluedList)
+    .kind(SettingKind::MultivaluedList)
     .options(&["client-jwt", "client-secret", "federated-jwt", "client-x509", "client-secret-jwt"]);
 const DEFAULT_CLIENT_AUTHENTICATOR: Setting = Setting::text("default-client-authenticator", "")
-    .kind(Kind::List)
+    .kind(SettingKind::List)
     .options(&["client-jwt", "client-secret", "federated-jwt", "client-x509", "client-secret-jwt"]);
 
 pub(super) const PROVIDER: Row = Row::with("secure-client-authenticator", |config| {
@@ -46,7 +46,7 @@ impl Executor for ClientAuthenticator {
         )
     }
 
-    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
+    fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
         let client = cx.confidential_client().filter(|_| super::checks_client_authentication(cx.event));
         require(
             client.is_none_or(|client| self.allowed.contains(&client.client_authenticator_type)),

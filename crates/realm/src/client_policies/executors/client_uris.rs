@@ -5,7 +5,7 @@ use url::Url;
 
 use super::{Executor, Row};
 use crate::client_policies::{
-    Context, Effects, Event, Violation,
+    PolicyContext, PolicyEffects, PolicyEvent, PolicyViolation,
     proposal::Proposal,
     violation::{Verdict, require},
 };
@@ -57,7 +57,7 @@ impl Executor for ClientUris {
         ];
         for (name, uris) in fields {
             if !uris.iter().all(|uri| uri.is_empty() || is_secure(uri)) {
-                return Err(Violation::metadata(format!("Invalid {name}")));
+                return Err(PolicyViolation::metadata(format!("Invalid {name}")));
             }
         }
         let root = proposal.values("rootUrl");
@@ -67,8 +67,8 @@ impl Executor for ClientUris {
         Ok(())
     }
 
-    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
-        let Event::Authorization(request) = cx.event else { return Ok(()) };
+    fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
+        let PolicyEvent::Authorization(request) = cx.event else { return Ok(()) };
         let uri = request.redirect_uri;
         let is_allowed = is_secure(uri) || (self.allows_localhost && is_localhost(uri));
         require(is_allowed, EventError::InvalidRequest, "Invalid redirect_uri")

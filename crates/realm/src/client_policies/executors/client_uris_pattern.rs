@@ -1,16 +1,16 @@
 //! `secure-client-uris-pattern`: a client's URIs match one of the allowed regular expressions.
 
 use keyraft_authz::pattern::Pattern;
-use keyraft_model::{Setting, client_attribute, setting::Kind, settings};
+use keyraft_model::{Setting, client_attribute, setting::SettingKind, settings};
 
 use super::{Executor, Row};
-use crate::client_policies::{Violation, proposal::Proposal, violation::Verdict};
+use crate::client_policies::{PolicyViolation, proposal::Proposal, violation::Verdict};
 
 pub(super) const ALLOWED_PATTERNS: Setting = Setting::text("allowed-patterns", "")
     .help("One regular expression on each line.")
-    .kind(Kind::MultivaluedString);
+    .kind(SettingKind::MultivaluedString);
 const CLIENT_URI_FIELDS: Setting =
-    Setting::text("client-uri-fields", "Client URI fields").kind(Kind::MultivaluedList).options(&[
+    Setting::text("client-uri-fields", "Client URI fields").kind(SettingKind::MultivaluedList).options(&[
         "rootUrl",
         "adminUrl",
         "baseUrl",
@@ -116,7 +116,7 @@ impl Executor for UrisPattern {
             {
                 let reason =
                     if self.patterns.is_empty() { ": No valid allowed patterns configured" } else { "" };
-                return Err(Violation::metadata(format!("Invalid {name}{reason}")));
+                return Err(PolicyViolation::metadata(format!("Invalid {name}{reason}")));
             }
         }
         Ok(())

@@ -4,7 +4,7 @@ use keyraft_model::EventError;
 
 use super::{Executor, Row};
 use crate::client_policies::{
-    Context, Effects, Event,
+    PolicyContext, PolicyEffects, PolicyEvent,
     violation::{Verdict, require},
 };
 
@@ -15,9 +15,9 @@ pub(super) const PROVIDER: Row =
 struct Confidential;
 
 impl Executor for Confidential {
-    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
+    fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
         let applies =
-            matches!(cx.event, Event::Authorization(_) | Event::CodeGrant | Event::ClientCredentialsGrant);
+            matches!(cx.event, PolicyEvent::Authorization(_) | PolicyEvent::CodeGrant | PolicyEvent::ClientCredentialsGrant);
         let Some(client) = cx.client.filter(|_| applies) else { return Ok(()) };
         require(!client.public_client, EventError::InvalidClient, "invalid client access type: public")?;
         require(!client.bearer_only, EventError::InvalidClient, "invalid client access type: bearer only")

@@ -4,7 +4,7 @@ use keyraft_model::{EventError, HasSettings as _, Setting, client_attribute, set
 
 use super::{AUTO_CONFIGURE, Executor, Row};
 use crate::client_policies::{
-    Context, Effects, Event,
+    PolicyContext, PolicyEffects, PolicyEvent,
     proposal::Proposal,
     violation::{Verdict, require},
 };
@@ -38,28 +38,28 @@ impl Executor for Dpop {
         require(is_on, EventError::InvalidClientMetadata, "Invalid client metadata: DPoP token is disabled")
     }
 
-    fn on_event(&self, cx: &Context<'_>, effects: &mut Effects) -> Verdict {
+    fn on_event(&self, cx: &PolicyContext<'_>, effects: &mut PolicyEffects) -> Verdict {
         let Some(client) = cx.client else { return Ok(()) };
         let is_bound = client.setting(ATTRIBUTE);
         match cx.event {
-            Event::Authorization(request) if self.binds_code => require(
+            PolicyEvent::Authorization(request) if self.binds_code => require(
                 request.effective.get("dpop_jkt").is_some(),
                 EventError::InvalidRequest,
                 "Missing parameter: dpop_jkt",
             ),
-            Event::PreCodeGrant if is_bound => {
+            PolicyEvent::PreCodeGrant if is_bound => {
                 require(cx.has_dpop_proof, EventError::InvalidRequest, MISSING)
             }
-            Event::CodeGrant | Event::Refresh
+            PolicyEvent::CodeGrant | PolicyEvent::Refresh
                 if self.binds_refresh_only && client.public_client && !is_bound =>
             {
                 effects.bind_refresh_token_only = true;
                 require(cx.has_dpop_proof, EventError::InvalidDpopProof, MISSING)
             }
-            Event::Userinfo | Event::BackchannelGrant => {
+            PolicyEvent::Userinfo | PolicyEvent::BackchannelGrant => {
                 require(cx.has_dpop_proof, EventError::InvalidDpopProof, MISSING)
             }
-            Event::Revocation => {
+            PolicyEvent::Revocation => {
                 effects.revocation_needs_dpop = true;
                 Ok(())
             }

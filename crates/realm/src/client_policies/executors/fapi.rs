@@ -7,7 +7,7 @@ use keyraft_model::{EventError, client_attribute};
 
 use super::{Executor, FAPI_ALGORITHMS, pkce};
 use crate::client_policies::{
-    Context, Effects, Event,
+    PolicyContext, PolicyEffects, PolicyEvent,
     violation::{Verdict, require},
 };
 
@@ -47,21 +47,21 @@ pub(in crate::client_policies) fn additions(profile: &str) -> Vec<Box<dyn Execut
 }
 
 impl Executor for Requirement {
-    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
+    fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
         let is_pushed = cx.parameters.get("request_uri").is_some_and(|uri| uri.starts_with(PUSHED));
         match (*self, cx.event) {
-            (Self::AssertionAlgorithm, Event::PushedAuthorization(_) | Event::PreCodeGrant) => require(
+            (Self::AssertionAlgorithm, PolicyEvent::PushedAuthorization(_) | PolicyEvent::PreCodeGrant) => require(
                 cx.parameters.get("client_assertion").is_none_or(has_allowed_algorithm),
                 EventError::InvalidClient,
                 "not allowed signature algorithm.",
             ),
-            (Self::SignedRequest, Event::PushedAuthorization(_)) => require_signature(cx),
-            (Self::SignedRequest, Event::Authorization(_)) if !is_pushed => require_signature(cx),
-            (Self::Pushed, Event::Authorization(_)) => {
+            (Self::SignedRequest, PolicyEvent::PushedAuthorization(_)) => require_signature(cx),
+            (Self::SignedRequest, PolicyEvent::Authorization(_)) if !is_pushed => require_signature(cx),
+            (Self::Pushed, PolicyEvent::Authorization(_)) => {
                 require(is_pushed, EventError::InvalidRequest, "PAR request_uri not included.")
             }
-            (Self::PushedPkce, Event::PushedAuthorization(request)) => pkce::require_s256(request),
-            (Self::PushedPkce, Event::Authorization(request)) if is_pushed => {
+            (Self::PushedPkce, PolicyEvent::PushedAuthorization(request)) => pkce::require_s256(request),
+            (Self::PushedPkce, PolicyEvent::Authorization(request)) if is_pushed => {
                 pkce::require_s256(request.effective)
             }
             (Self::ProofAlgorithm, _) => require(
@@ -76,7 +76,7 @@ impl Executor for Requirement {
 
 /// The endpoint has verified the signature of the request object, and has compared its algorithm with the client's
 /// setting. Without that setting, the algorithm is known only for an object that is sent unencrypted and by value.
-fn require_signature(cx: &Context<'_>) -> Verdict {
+fn require_signature(cx: &PolicyContext<'_>) -> Verdict {
     let setting =
         cx.client.and_then(|client| client.attribute(client_attribute::REQUEST_OBJECT_SIGNATURE_ALG));
     let is_signed = setting.is_some_and(|name| FAPI_ALGORITHMS.contains(&name))

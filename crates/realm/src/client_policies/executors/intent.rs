@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::{Executor, Row};
 use crate::client_policies::{
-    Context, Effects, Event, Violation,
+    PolicyContext, PolicyEffects, PolicyEvent, PolicyViolation,
     violation::{Verdict, require},
 };
 
@@ -27,11 +27,11 @@ struct Intent {
 }
 
 impl Executor for Intent {
-    fn on_event(&self, cx: &Context<'_>, effects: &mut Effects) -> Verdict {
-        let Event::Authorization(request) = cx.event else { return Ok(()) };
+    fn on_event(&self, cx: &PolicyContext<'_>, effects: &mut PolicyEffects) -> Verdict {
+        let PolicyEvent::Authorization(request) = cx.event else { return Ok(()) };
         let is_http = |url: &String| url.starts_with("https://") || url.starts_with("http://");
         let endpoint = self.endpoint.clone().filter(is_http).ok_or_else(|| {
-            Violation::new(EventError::ServerError, "invalid Intent Client Bind Check Endpoint setting")
+            PolicyViolation::new(EventError::ServerError, "invalid Intent Client Bind Check Endpoint setting")
         })?;
         let check = IntentCheck { endpoint, intent: self.read(request.effective.get("claims"))? };
         if !effects.intent_checks.contains(&check) {
@@ -43,13 +43,13 @@ impl Executor for Intent {
 
 impl Intent {
     /// Returns the value that the `claims` parameter demands for the intent's claim in the ID token.
-    fn read(&self, claims: Option<&str>) -> Result<String, Violation> {
+    fn read(&self, claims: Option<&str>) -> Result<String, PolicyViolation> {
         let claims = claims
             .filter(|claims| !claims.is_empty())
-            .ok_or_else(|| Violation::request("no claim for an intent value in an authorization request"))?;
-        let name = self.name.as_deref().ok_or_else(|| Violation::request("invalid intent name setting"))?;
+            .ok_or_else(|| PolicyViolation::request("no claim for an intent value in an authorization request"))?;
+        let name = self.name.as_deref().ok_or_else(|| PolicyViolation::request("invalid intent name setting"))?;
         let claims: Value = serde_json::from_str(claims)
-            .map_err(|_| Violation::request("invalid claim for an intent value"))?;
+            .map_err(|_| PolicyViolation::request("invalid claim for an intent value"))?;
         let claim = &claims["id_token"][name];
         require(!claim.is_null(), EventError::InvalidRequest, "no claim for an intent value for ID token")?;
         require(
@@ -57,7 +57,7 @@ impl Intent {
             EventError::InvalidRequest,
             "not specifying a claim for an intent as essential claim",
         )?;
-        claim["value"].as_str().map(str::to_owned).ok_or_else(|| Violation::request("invalid intent value"))
+        claim["value"].as_str().map(str::to_owned).ok_or_else(|| PolicyViolation::request("invalid intent value"))
     }
 }
 

@@ -3,7 +3,7 @@
 //!
 //! This module has the rules. `management::client_registration::documents` fetches the document and stores the client.
 
-use keyraft_model::{JsonObject, Setting, setting::Kind, settings};
+use keyraft_model::{JsonObject, Setting, setting::SettingKind, settings};
 use keyraft_wire::oauth::RedirectUris;
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::{Executor, Row};
 use crate::{
     client_policies::{
-        Violation,
+        PolicyViolation,
         domains::{TrustedDomains, host},
         violation::Verdict,
     },
@@ -23,13 +23,13 @@ const DOMAINS: Setting = Setting::text("cimd-allow-permitted-domains", "Trusted 
         "For the client ID and every URL in the document. A host name, or *.example.org for a \
          domain and its subdomains. An empty list trusts nothing.",
     )
-    .kind(Kind::MultivaluedString);
+    .kind(SettingKind::MultivaluedString);
 const SAME_DOMAIN: Setting<bool> = Setting::flag("cimd-restrict-same-domain", "Restrict same domain")
     .trimmed()
     .help("The client ID and the redirect URI must be under the same trusted domain.");
 const REQUIRED: Setting = Setting::text("cimd-required-properties", "Required properties")
     .help("Such as client_name.")
-    .kind(Kind::MultivaluedString);
+    .kind(SettingKind::MultivaluedString);
 const CONFIDENTIAL: Setting<bool> =
     Setting::flag("only-allow-confidential-client", "Only allow confidential clients").trimmed();
 const ALLOW_HTTP: Setting<bool> =
@@ -89,16 +89,16 @@ impl Executor for DocumentRules {
 }
 
 fn of_id(holds: bool, rule: &str) -> Verdict {
-    if holds { Ok(()) } else { Err(Violation::request(format!("Invalid Client ID: {rule}"))) }
+    if holds { Ok(()) } else { Err(PolicyViolation::request(format!("Invalid Client ID: {rule}"))) }
 }
 
 fn of_metadata(holds: bool, rule: &str) -> Verdict {
-    if holds { Ok(()) } else { Err(Violation::request(format!("Invalid Client Metadata: {rule}"))) }
+    if holds { Ok(()) } else { Err(PolicyViolation::request(format!("Invalid Client Metadata: {rule}"))) }
 }
 
 impl DocumentRules {
     /// Checks that a client ID may be fetched. It is read as text, because a URL parser would resolve dot segments.
-    pub fn check_client_id(&self, client_id: &str) -> Result<(), Violation> {
+    pub fn check_client_id(&self, client_id: &str) -> Result<(), PolicyViolation> {
         let is_legal = |byte: u8| byte.is_ascii_graphic() && !b"\"<>\\^`{|}".contains(&byte);
         of_id(client_id.len() <= MAX_CLIENT_ID && client_id.bytes().all(is_legal), "malformed URL.")?;
         let (scheme, rest) = client_id.split_once("://").unwrap_or_default();
@@ -123,7 +123,7 @@ impl DocumentRules {
         client_id: &str,
         redirect_uri: &str,
         document: &JsonObject,
-    ) -> Result<(), Violation> {
+    ) -> Result<(), PolicyViolation> {
         let has = |name: &str| document.get(name).is_some_and(|value| !value.is_null());
         of_metadata(has("client_id"), "no client_id.")?;
         of_metadata(
@@ -169,7 +169,7 @@ impl DocumentRules {
     }
 
     /// Checks that the redirect URI is under the same trusted domain as the client ID, if that is required.
-    pub fn check_redirect_uri(&self, client_id: &str, redirect_uri: &str) -> Result<(), Violation> {
+    pub fn check_redirect_uri(&self, client_id: &str, redirect_uri: &str) -> Result<(), PolicyViolation> {
         of_metadata(
             !self.needs_same_domain || self.domains.cover(&[client_id, redirect_uri]),
             "client_id parameter, redirect_uri parameter and at least one of redirect_uris properties in client \
@@ -188,9 +188,9 @@ impl DocumentRules {
 
     fn check_host(&self, url: &str) -> Verdict {
         if host(url).is_none() {
-            return Err(Violation::request("Invalid Client ID / Metadata: host unresolved."));
+            return Err(PolicyViolation::request("Invalid Client ID / Metadata: host unresolved."));
         }
-        if self.domains.cover(&[url]) { Ok(()) } else { Err(Violation::request(UNTRUSTED)) }
+        if self.domains.cover(&[url]) { Ok(()) } else { Err(PolicyViolation::request(UNTRUSTED)) }
     }
 }
 

@@ -5,7 +5,7 @@ use keyraft_model::{EventError, Setting, client_attribute, settings};
 
 use super::{AUTO_CONFIGURE, Executor, Row};
 use crate::client_policies::{
-    Context, Effects, Event, Violation,
+    PolicyContext, PolicyEffects, PolicyEvent, PolicyViolation,
     proposal::Proposal,
     provider::InvalidValue,
     violation::{Verdict, require},
@@ -49,19 +49,19 @@ impl Executor for HolderOfKey {
         require(is_on, EventError::InvalidClientMetadata, "Invalid client metadata: MTLS token in disabled")
     }
 
-    fn on_event(&self, cx: &Context<'_>, effects: &mut Effects) -> Verdict {
+    fn on_event(&self, cx: &PolicyContext<'_>, effects: &mut PolicyEffects) -> Verdict {
         // An unreadable token is left to the endpoint, which refuses it.
         let is_holder = cx.token_certificate.is_none_or(|bound| Some(bound) == cx.certificate);
         // This also binds the tokens of a client from before the policy, which could not use unbound ones.
         effects.bind_to_certificate = true;
         match cx.event {
-            Event::CodeGrant | Event::ClientCredentialsGrant | Event::BackchannelGrant => require(
+            PolicyEvent::CodeGrant | PolicyEvent::ClientCredentialsGrant | PolicyEvent::BackchannelGrant => require(
                 cx.certificate.is_some(),
                 EventError::InvalidRequest,
                 "Client Certification missing for MTLS HoK Token Binding",
             ),
-            Event::Refresh => require(is_holder, EventError::InvalidGrant, NOT_HOLDER),
-            Event::Revocation | Event::Userinfo | Event::Logout => {
+            PolicyEvent::Refresh => require(is_holder, EventError::InvalidGrant, NOT_HOLDER),
+            PolicyEvent::Revocation | PolicyEvent::Userinfo | PolicyEvent::Logout => {
                 require(is_holder, EventError::NotAllowed, NOT_HOLDER)
             }
             _ => Ok(()),
@@ -90,8 +90,8 @@ impl Executor for CaSubject {
         Ok(())
     }
 
-    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
-        let is_stored = matches!(cx.event, Event::Registered(_) | Event::Updated(_));
+    fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
+        let is_stored = matches!(cx.event, PolicyEvent::Registered(_) | PolicyEvent::Updated(_));
         let client =
             cx.client.filter(|client| is_stored && client.client_authenticator_type == AUTHENTICATOR);
         let Some(client) = client.filter(|_| self.is_enforced) else { return Ok(()) };
@@ -100,6 +100,6 @@ impl Executor for CaSubject {
         if own == DistinguishedName::parse(name) {
             return Ok(());
         }
-        Err(Violation::request(format!("Certificate Authority subject DN must be {name}")))
+        Err(PolicyViolation::request(format!("Certificate Authority subject DN must be {name}")))
     }
 }

@@ -4,7 +4,7 @@ use keyraft_model::EventError;
 
 use super::{Executor, Row};
 use crate::client_policies::{
-    Context, Effects, Event, Violation,
+    PolicyContext, PolicyEffects, PolicyEvent, PolicyViolation,
     violation::{Verdict, require},
 };
 
@@ -15,15 +15,15 @@ pub(super) const PROVIDER: Row = Row::with("secure-par-content", |_| Ok(Box::new
 struct ParContent;
 
 impl Executor for ParContent {
-    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
+    fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
         match cx.event {
-            Event::PushedAuthorization(request) => require(
+            PolicyEvent::PushedAuthorization(request) => require(
                 request.get("redirect_uri").is_some(),
                 EventError::InvalidRequest,
                 "PAR is required to have a 'redirect_uri' parameter",
             ),
-            Event::PreAuthorization(None) => Err(Violation::request("PAR request_uri not included.")),
-            Event::PreAuthorization(Some(pushed)) => require(
+            PolicyEvent::PreAuthorization(None) => Err(PolicyViolation::request("PAR request_uri not included.")),
+            PolicyEvent::PreAuthorization(Some(pushed)) => require(
                 cx.parameters.names().all(|name| name == "request_uri" || pushed.get(name).is_some()),
                 EventError::InvalidRequestObject,
                 "PAR request did not include query parameter",

@@ -4,7 +4,7 @@ use keyraft_model::{EventError, RefusalReason, client_attribute, settings};
 
 use super::{AUTO_CONFIGURE, Executor, Row};
 use crate::client_policies::{
-    Context, Effects, Event, Parameters,
+    PolicyContext, PolicyEffects, PolicyEvent, PolicyParameters,
     proposal::Proposal,
     violation::{Verdict, require},
 };
@@ -33,10 +33,10 @@ impl Executor for Pkce {
     }
 
     // The endpoints check the form of the challenge and compare the verifier with it.
-    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
+    fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
         match cx.event {
-            Event::Authorization(request) => require_s256(request.effective),
-            Event::CodeGrant => require(
+            PolicyEvent::Authorization(request) => require_s256(request.effective),
+            PolicyEvent::CodeGrant => require(
                 // The endpoint drops an over-long verifier, which must not count as one.
                 cx.parameters.get("code_verifier").is_some_and(|verifier| verifier.len() <= MAX_VERIFIER),
                 EventError::CodeVerifierMissing,
@@ -48,7 +48,7 @@ impl Executor for Pkce {
 }
 
 /// Requires an S256 challenge in an authorization request.
-pub(super) fn require_s256(request: Parameters<'_>) -> Verdict {
+pub(super) fn require_s256(request: PolicyParameters<'_>) -> Verdict {
     let method = request.get("code_challenge_method");
     require(
         method.is_some(),

@@ -3,12 +3,12 @@
 use std::net::IpAddr;
 
 use keyraft_authz::pattern::Pattern;
-use keyraft_model::{EventError, Setting, client_attribute, setting::Kind, settings};
+use keyraft_model::{EventError, Setting, client_attribute, setting::SettingKind, settings};
 use url::Url;
 
 use super::{Executor, Row};
 use crate::client_policies::{
-    Context, Effects, Event, Violation,
+    PolicyContext, PolicyEffects, PolicyEvent, PolicyViolation,
     proposal::Proposal,
     violation::{Verdict, require},
 };
@@ -26,7 +26,7 @@ const ALLOW_WILDCARD_CONTEXT_PATH: Setting<bool> = Setting::flag("allow-wildcard
 pub(super) const ALLOW_PERMITTED_DOMAINS: Setting =
     Setting::text("allow-permitted-domains", "Permitted domains")
         .help("One regular expression on each line.")
-        .kind(Kind::MultivaluedString);
+        .kind(SettingKind::MultivaluedString);
 const OAUTH_2_0_COMPLIANT: Setting<bool> =
     Setting::flag("oauth-2-0-compliant", "OAuth 2.0 compliant").trimmed();
 const OAUTH_2_1_COMPLIANT: Setting<bool> =
@@ -99,10 +99,10 @@ impl Executor for RedirectUris {
         uris.iter().try_for_each(|uri| self.check(uri, Use::Registered))
     }
 
-    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
+    fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
         let uri = match cx.event {
-            Event::PreAuthorization(_) => cx.parameters.get("redirect_uri"),
-            Event::Authorization(request) => Some(request.redirect_uri),
+            PolicyEvent::PreAuthorization(_) => cx.parameters.get("redirect_uri"),
+            PolicyEvent::Authorization(request) => Some(request.redirect_uri),
             _ => None,
         };
         let redirects =
@@ -116,7 +116,7 @@ impl RedirectUris {
         // The URL parser would repair these characters, and so check another URI than the one that is used.
         let is_illegal = |c: char| c.is_whitespace() || c.is_control() || "\"<>\\^`{|}".contains(c);
         let url = Url::parse(uri).ok().filter(|_| !uri.contains(is_illegal));
-        let url = url.ok_or_else(|| Violation::request(INVALID))?;
+        let url = url.ok_or_else(|| PolicyViolation::request(INVALID))?;
         let host = url.host_str().unwrap_or_default().to_ascii_lowercase();
         let is_http = url.scheme() == "http";
         let is_well_formed = (self.http || !is_http) && self.allows_wildcard_and_fragment(uri, &url);

@@ -4,7 +4,7 @@ use keyraft_model::{EventError, settings};
 
 use super::{AUTO_CONFIGURE, Executor, Row};
 use crate::client_policies::{
-    Context, Effects, Event, Violation,
+    PolicyContext, PolicyEffects, PolicyEvent, PolicyViolation,
     proposal::Proposal,
     violation::{Verdict, require},
 };
@@ -28,8 +28,8 @@ pub(super) const PASSWORD_GRANT: Row = Row::with("reject-ropc-grant", |config| {
 struct RejectRequest;
 
 impl Executor for RejectRequest {
-    fn on_event(&self, _: &Context<'_>, _: &mut Effects) -> Verdict {
-        Err(Violation::request("Request not allowed"))
+    fn on_event(&self, _: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
+        Err(PolicyViolation::request("Request not allowed"))
     }
 }
 
@@ -51,10 +51,10 @@ impl Executor for RejectImplicit {
         )
     }
 
-    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
+    fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
         let is_allowed = match cx.event {
-            Event::Authorization(request) => !request.response_type.id_token && !request.response_type.token,
-            Event::PushedAuthorization(request) => {
+            PolicyEvent::Authorization(request) => !request.response_type.id_token && !request.response_type.token,
+            PolicyEvent::PushedAuthorization(request) => {
                 let response_type = request.get("response_type").unwrap_or_default();
                 require(!response_type.is_empty(), EventError::InvalidRequest, "No response type.")?;
                 response_type == "code"
@@ -86,8 +86,8 @@ impl Executor for RejectPassword {
         )
     }
 
-    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
-        let is_password = matches!(cx.event, Event::PasswordGrant);
+    fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
+        let is_password = matches!(cx.event, PolicyEvent::PasswordGrant);
         require(
             !is_password,
             EventError::InvalidGrant,

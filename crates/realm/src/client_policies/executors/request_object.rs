@@ -2,24 +2,24 @@
 
 use keyraft_model::{
     EventError, Setting,
-    setting::{Kind, Literal},
+    setting::{SettingKind, Literal},
     settings,
 };
 use serde_json::Value;
 
 use super::{Executor, Row};
 use crate::client_policies::{
-    Context, Effects, Event, Parameters, Violation,
+    PolicyContext, PolicyEffects, PolicyEvent, PolicyParameters, PolicyViolation,
     violation::{Verdict, require},
 };
 
 const VERIFY_NBF: Setting<bool> =
     Setting::flag("verify-nbf", "Verify nbf").trimmed().on_by_default().initial_json(Literal::Bool(true));
 const AVAILABLE_PERIOD: Setting<i64> =
-    Setting::number("available-period", "").help("In seconds.").kind(Kind::String).initial("3600").or(3600);
+    Setting::number("available-period", "").help("In seconds.").kind(SettingKind::String).initial("3600").or(3600);
 const ENCRYPTION_REQUIRED: Setting<bool> = Setting::flag("encryption-required", "").trimmed();
 const ALLOWED_CLOCK_SKEW: Setting<i64> =
-    Setting::number("allowed-clock-skew", "").help("In seconds.").kind(Kind::String).initial("15").or(15);
+    Setting::number("allowed-clock-skew", "").help("In seconds.").kind(SettingKind::String).initial("15").or(15);
 
 pub(super) const PROVIDER: Row = Row::with("secure-request-object", |config| {
     Ok(Box::new(RequestObject {
@@ -67,15 +67,15 @@ struct RequestObject {
 }
 
 impl Executor for RequestObject {
-    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
-        let Event::Authorization(request) = cx.event else { return Ok(()) };
+    fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
+        let PolicyEvent::Authorization(request) = cx.event else { return Ok(()) };
         let outside = cx.parameters;
         let is_by_reference = outside.get("request_uri").is_some();
         let is_sent = is_by_reference || outside.get("request").is_some();
         require(is_sent, EventError::InvalidRequest, "Missing parameter: 'request' or 'request_uri'")?;
         let object = request.request_object.filter(|object| !object.0.is_empty());
         let object =
-            object.ok_or_else(|| Violation::request("Invalid parameter: : 'request' or 'request_uri'"))?;
+            object.ok_or_else(|| PolicyViolation::request("Invalid parameter: : 'request' or 'request_uri'"))?;
         require(
             outside.get("scope").or(object.get("scope")).is_some(),
             EventError::InvalidRequest,
@@ -105,7 +105,7 @@ impl Executor for RequestObject {
 }
 
 impl RequestObject {
-    fn check_times(&self, object: Parameters<'_>, now: i64, error: EventError) -> Verdict {
+    fn check_times(&self, object: PolicyParameters<'_>, now: i64, error: EventError) -> Verdict {
         // Whole seconds; a claim that is not a number counts as 0.
         let time = |name| object.get(name).map(|text| text.split('.').next()?.parse::<i64>().ok());
         let time = |name| time(name).map(Option::unwrap_or_default);
@@ -125,6 +125,6 @@ impl RequestObject {
     }
 }
 
-fn missing(error: EventError, claim: &str) -> Violation {
-    Violation::new(error, format!("Missing parameter in the 'request' object: {claim}"))
+fn missing(error: EventError, claim: &str) -> PolicyViolation {
+    PolicyViolation::new(error, format!("Missing parameter in the 'request' object: {claim}"))
 }

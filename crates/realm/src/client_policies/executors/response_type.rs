@@ -4,7 +4,7 @@ use keyraft_model::{EventError, Setting, client_attribute, settings};
 
 use super::{AUTO_CONFIGURE, Executor, Row};
 use crate::client_policies::{
-    Context, Effects, Event,
+    PolicyContext, PolicyEffects, PolicyEvent,
     proposal::Proposal,
     violation::{Verdict, require},
 };
@@ -39,8 +39,8 @@ impl Executor for SignedResponse {
         )
     }
 
-    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
-        let Event::Authorization(request) = cx.event else { return Ok(()) };
+    fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
+        let PolicyEvent::Authorization(request) = cx.event else { return Ok(()) };
         let kind = request.response_type;
         let is_signed = if kind.id_token {
             !kind.token || self.allows_token

@@ -5,7 +5,7 @@ use keyraft_wire::saml::uri;
 
 use super::{Executor, Row};
 use crate::client_policies::{
-    Context, Effects, Event, Updater, Violation,
+    PolicyContext, PolicyEffects, PolicyEvent, ClientUpdater, PolicyViolation,
     violation::{Verdict, require},
 };
 
@@ -25,7 +25,7 @@ pub(super) const SIGNATURES: Row = Row::with("saml-signature-enforcer", |_| Ok(B
          it.",
 );
 
-fn saml_client<'a>(cx: &Context<'a>) -> Option<&'a Client> {
+fn saml_client<'a>(cx: &PolicyContext<'a>) -> Option<&'a Client> {
     cx.client.filter(|client| client.is_saml())
 }
 
@@ -33,21 +33,21 @@ fn saml_client<'a>(cx: &Context<'a>) -> Option<&'a Client> {
 struct AvoidRedirect;
 
 impl Executor for AvoidRedirect {
-    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
+    fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
         if saml_client(cx).is_none_or(|client| client.setting(attribute::FORCE_POST_BINDING)) {
             return Ok(());
         }
         let (kind, is_redirect) = match cx.event {
-            Event::Registered(_) | Event::Updated(_) => {
-                return Err(Violation::metadata("Force POST binding is not enabled"));
+            PolicyEvent::Registered(_) | PolicyEvent::Updated(_) => {
+                return Err(PolicyViolation::metadata("Force POST binding is not enabled"));
             }
             // Only a request for the POST binding keeps the response out of the URL whichever way it came.
-            Event::SamlAuthnRequest(request) => match request.protocol_binding {
+            PolicyEvent::SamlAuthnRequest(request) => match request.protocol_binding {
                 Some(uri::BINDING_POST) => return Ok(()),
                 None | Some(uri::BINDING_ARTIFACT) => ("login", request.by_redirect),
                 Some(_) => ("login", true),
             },
-            Event::SamlLogoutRequest { by_redirect } => ("logout", by_redirect),
+            PolicyEvent::SamlLogoutRequest { by_redirect } => ("logout", by_redirect),
             _ => return Ok(()),
         };
         let description = format!("REDIRECT binding is used for the {kind} request and it is not allowed.");
@@ -77,17 +77,17 @@ struct SecureUris {
 }
 
 impl Executor for SecureUris {
-    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
+    fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
         let Some(client) = saml_client(cx) else { return Ok(()) };
         match cx.event {
-            Event::Registered(updater) | Event::Updated(updater) => self.check_client(client, updater),
-            Event::SamlAuthnRequest(request) if request.consumer_url.is_some() => {
+            PolicyEvent::Registered(updater) | PolicyEvent::Updated(updater) => self.check_client(client, updater),
+            PolicyEvent::SamlAuthnRequest(request) if request.consumer_url.is_some() => {
                 require_https(request.consumer_url, "AssertionConsumerServiceURL", EventError::InvalidRequest)
             }
-            Event::SamlAuthnRequest(_) => {
+            PolicyEvent::SamlAuthnRequest(_) => {
                 require_https_endpoints(client, LOGIN_URLS, EventError::InvalidRequest)
             }
-            Event::SamlLogoutRequest { .. } => {
+            PolicyEvent::SamlLogoutRequest { .. } => {
                 require_https_endpoints(client, LOGOUT_URLS, EventError::InvalidRequest)
             }
             _ => Ok(()),
@@ -96,7 +96,7 @@ impl Executor for SecureUris {
 }
 
 impl SecureUris {
-    fn check_client(&self, client: &Client, updater: &Updater) -> Verdict {
+    fn check_client(&self, client: &Client, updater: &ClientUpdater) -> Verdict {
         require_https(client.root_url.as_deref(), "Root URL", EventError::InvalidClientMetadata)?;
         require_https_endpoints(client, &[], EventError::InvalidClientMetadata)?;
         require_https(client.base_url.as_deref(), "Home URL", EventError::InvalidClientMetadata)?;
@@ -105,7 +105,7 @@ impl SecureUris {
             require_https(Some(&uri), "Valid redirect URIs", EventError::InvalidClientMetadata)?;
             if !self.allows_wildcards && uri.ends_with('*') && !uri.contains(['?', '#']) {
                 let description = format!("Unsecure wildcard redirect {uri} for Valid redirect URIs");
-                return Err(Violation::metadata(description));
+                return Err(PolicyViolation::metadata(description));
             }
         }
         let resolution = [(attribute::ARTIFACT_RESOLUTION_URL.key, "Artifact Resolution Service")];
@@ -132,11 +132,11 @@ fn require_https(url: Option<&str>, label: &str, error: EventError) -> Verdict {
 struct Signatures;
 
 impl Executor for Signatures {
-    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
+    fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
         let Some(client) = saml_client(cx) else { return Ok(()) };
         let error = match cx.event {
-            Event::Registered(_) | Event::Updated(_) => EventError::InvalidClientMetadata,
-            Event::SamlAuthnRequest(_) | Event::SamlLogoutRequest { .. } => EventError::InvalidRequest,
+            PolicyEvent::Registered(_) | PolicyEvent::Updated(_) => EventError::InvalidClientMetadata,
+            PolicyEvent::SamlAuthnRequest(_) | PolicyEvent::SamlLogoutRequest { .. } => EventError::InvalidRequest,
             _ => return Ok(()),
         };
         let is_on = |name| client.setting(name);

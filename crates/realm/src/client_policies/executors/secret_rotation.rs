@@ -2,19 +2,19 @@
 
 use keyraft_model::{
     Client, Setting,
-    setting::{Kind, Literal},
+    setting::{SettingKind, Literal},
     settings,
 };
 
 use super::{Executor, Row};
 use crate::{
-    client_policies::{Context, Effects, Event, provider::InvalidValue, violation::Verdict},
-    client_secrets::Rotation,
+    client_policies::{PolicyContext, PolicyEffects, PolicyEvent, provider::InvalidValue, violation::Verdict},
+    client_secrets::RotationPeriods,
 };
 
 const fn period(key: &'static str, label: &'static str, days: i64) -> Setting<i64> {
     let secs = days * 86_400;
-    Setting::number(key, label).kind(Kind::String).initial_json(Literal::Number(secs)).or(secs)
+    Setting::number(key, label).kind(SettingKind::String).initial_json(Literal::Number(secs)).or(secs)
 }
 
 const LIFESPAN: Setting<i64> = period("expiration-period", "Secret lifespan", 29)
@@ -33,14 +33,14 @@ pub(super) const PROVIDER: Row = Row::with("secret-rotation", |config| {
         secs if secs > lifespan => Err(InvalidValue(setting.key)),
         secs => Ok(secs.max(0)),
     };
-    Ok(Box::new(Rotation { lifespan, grace: part(GRACE)?, renewal: part(RENEWAL)? }))
+    Ok(Box::new(RotationPeriods { lifespan, grace: part(GRACE)?, renewal: part(RENEWAL)? }))
 })
 .help("Makes client secrets expire, and keeps a replaced secret valid for a grace period.")
 .settings(settings![LIFESPAN, GRACE, RENEWAL]);
 
-impl Executor for Rotation {
-    fn on_event(&self, cx: &Context<'_>, effects: &mut Effects) -> Verdict {
-        if matches!(cx.event, Event::Registered(_) | Event::Updated(_) | Event::CodeGrant)
+impl Executor for RotationPeriods {
+    fn on_event(&self, cx: &PolicyContext<'_>, effects: &mut PolicyEffects) -> Verdict {
+        if matches!(cx.event, PolicyEvent::Registered(_) | PolicyEvent::Updated(_) | PolicyEvent::CodeGrant)
             && cx.client.is_some_and(Client::is_confidential)
         {
             // Of several executors, the one with the shortest lifespan applies.

@@ -4,7 +4,7 @@ use keyraft_model::{EventError, Setting, client_attribute, settings};
 
 use super::{Executor, Row};
 use crate::client_policies::{
-    Context, Effects, Event,
+    PolicyContext, PolicyEffects, PolicyEvent,
     proposal::Proposal,
     violation::{Verdict, require},
 };
@@ -40,7 +40,7 @@ impl Executor for SecureLogout {
         self.check(has_url || proposal.flag("frontchannelLogout") == Some(true))
     }
 
-    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
-        self.check(matches!(cx.event, Event::FrontChannelLogout))
+    fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
+        self.check(matches!(cx.event, PolicyEvent::FrontChannelLogout))
     }
 }

@@ -1,7 +1,7 @@
 //! `secure-session`: against CSRF, an OpenID Connect request needs `nonce` and a plain OAuth request needs `state`.
 
 use super::{Executor, Row};
-use crate::client_policies::{Context, Effects, Event, Violation, violation::Verdict};
+use crate::client_policies::{PolicyContext, PolicyEffects, PolicyEvent, PolicyViolation, violation::Verdict};
 
 pub(super) const PROVIDER: Row = Row::with("secure-session", |_| Ok(Box::new(SecureSession)))
     .help("Requires the nonce or state parameter.");
@@ -10,13 +10,13 @@ pub(super) const PROVIDER: Row = Row::with("secure-session", |_| Ok(Box::new(Sec
 struct SecureSession;
 
 impl Executor for SecureSession {
-    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
-        let Event::Authorization(request) = cx.event else { return Ok(()) };
+    fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
+        let PolicyEvent::Authorization(request) = cx.event else { return Ok(()) };
         let is_openid = cx.scope.unwrap_or_default().split_whitespace().any(|word| word == "openid");
         let name = if is_openid { "nonce" } else { "state" };
         match request.effective.get(name) {
             Some(_) => Ok(()),
-            None => Err(Violation::request(format!("Missing parameter: {name}"))),
+            None => Err(PolicyViolation::request(format!("Missing parameter: {name}"))),
         }
     }
 }

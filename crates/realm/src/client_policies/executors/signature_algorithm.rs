@@ -1,6 +1,6 @@
 //! Executors that restrict a client's signature algorithms to those that FAPI allows, and fill in a default.
 
-use keyraft_model::{EventError, Setting, client_attribute, setting::Kind, settings};
+use keyraft_model::{EventError, Setting, client_attribute, setting::SettingKind, settings};
 
 use super::{Executor, FAPI_ALGORITHMS, Row};
 use crate::client_policies::{
@@ -10,7 +10,7 @@ use crate::client_policies::{
 };
 
 const KEY: Setting = Setting::text("default-algorithm", "")
-    .kind(Kind::List)
+    .kind(SettingKind::List)
     .options(&["PS256", "PS384", "PS512", "ES256", "ES384", "ES512"]);
 
 pub(super) const TOKENS: Row = Row::with("secure-signature-algorithm", |config| {

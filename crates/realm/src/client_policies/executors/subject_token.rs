@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::{Executor, Row};
 use crate::client_policies::{
-    Context, Effects, Event, Violation,
+    PolicyContext, PolicyEffects, PolicyEvent, PolicyViolation,
     provider::InvalidValue,
     violation::{Verdict, require},
 };
@@ -30,10 +30,10 @@ pub(super) const CLAIM: Row = Row::with("jwt-claim-enforcer", |config| {
 .settings(settings![CLAIM_NAME, ALLOWED_VALUE]);
 
 /// The claims of the subject token or assertion, if the event has one.
-fn subject_claims(cx: &Context<'_>, malformed: &str) -> Result<Option<JsonObject>, Violation> {
+fn subject_claims(cx: &PolicyContext<'_>, malformed: &str) -> Result<Option<JsonObject>, PolicyViolation> {
     let name = match cx.event {
-        Event::TokenExchange => "subject_token",
-        Event::JwtGrant(_) => "assertion",
+        PolicyEvent::TokenExchange => "subject_token",
+        PolicyEvent::JwtGrant(_) => "assertion",
         _ => return Ok(None),
     };
     require(
@@ -44,7 +44,7 @@ fn subject_claims(cx: &Context<'_>, malformed: &str) -> Result<Option<JsonObject
         "Parameter 'subject_token' should be access_token for the executor",
     )?;
     let token = jose::decode_unverified(cx.parameters.get(name).unwrap_or_default());
-    token.map(|token| Some(token.claims)).map_err(|_| Violation::request(malformed))
+    token.map(|token| Some(token.claims)).map_err(|_| PolicyViolation::request(malformed))
 }
 
 /// The new token gets no scope that the subject token lacks.
@@ -52,7 +52,7 @@ fn subject_claims(cx: &Context<'_>, malformed: &str) -> Result<Option<JsonObject
 struct Downscope;
 
 impl Executor for Downscope {
-    fn on_event(&self, cx: &Context<'_>, effects: &mut Effects) -> Verdict {
+    fn on_event(&self, cx: &PolicyContext<'_>, effects: &mut PolicyEffects) -> Verdict {
         let Some(claims) = subject_claims(cx, "Assertion contains an invalid access token")? else {
             return Ok(());
         };
@@ -64,7 +64,7 @@ impl Executor for Downscope {
             // Control characters are not allowed in an error description (RFC 6749 section 5.2).
             let [extra, held] = [extra, held].map(|words| words.join(", ").replace(char::is_control, ""));
             let description = format!("Scopes [{extra}] not present in the initial access token [{held}]");
-            return Err(Violation::new(EventError::InvalidScope, description));
+            return Err(PolicyViolation::new(EventError::InvalidScope, description));
         }
         // Default scopes that never appear in a token's `scope`, such as `basic`, stay.
         let defaults =
@@ -83,9 +83,9 @@ struct Claim {
 }
 
 impl Executor for Claim {
-    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
+    fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
         let Some(claims) = subject_claims(cx, "JWT is not valid")? else { return Ok(()) };
-        let name = self.name.as_deref().ok_or_else(|| Violation::request("Invalid configuration"))?;
+        let name = self.name.as_deref().ok_or_else(|| PolicyViolation::request("Invalid configuration"))?;
         let problem = match (claims.get(name), &self.allowed) {
             (None | Some(Value::Null), _) => format!("Required claim '{name}' is missing from the token"),
             (Some(_), None) => return Ok(()),
@@ -98,6 +98,6 @@ impl Executor for Claim {
             }
             (Some(_), Some(_)) => format!("Value type for claim '{name}' not allowed"),
         };
-        Err(Violation::request(problem))
+        Err(PolicyViolation::request(problem))
     }
 }

@@ -1,7 +1,7 @@
 //! Executors that refuse nothing and change which tokens are issued.
 
 use super::{Executor, Row};
-use crate::client_policies::{Context, Effects, Event, violation::Verdict};
+use crate::client_policies::{PolicyContext, PolicyEffects, PolicyEvent, violation::Verdict};
 
 pub(super) const LIGHTWEIGHT: Row =
     Row::with("use-lightweight-access-token", |_| Ok(Box::new(TokenOption::Lightweight)))
@@ -25,19 +25,19 @@ enum TokenOption {
 }
 
 impl Executor for TokenOption {
-    fn on_event(&self, cx: &Context<'_>, effects: &mut Effects) -> Verdict {
+    fn on_event(&self, cx: &PolicyContext<'_>, effects: &mut PolicyEffects) -> Verdict {
         match (self, cx.event) {
             (
                 Self::Lightweight,
-                Event::CodeGrant
-                | Event::Refresh
-                | Event::PasswordGrant
-                | Event::ClientCredentialsGrant
-                | Event::BackchannelGrant
-                | Event::DeviceGrant,
+                PolicyEvent::CodeGrant
+                | PolicyEvent::Refresh
+                | PolicyEvent::PasswordGrant
+                | PolicyEvent::ClientCredentialsGrant
+                | PolicyEvent::BackchannelGrant
+                | PolicyEvent::DeviceGrant,
             ) => effects.lightweight_access_token = true,
-            (Self::KeepRefreshToken, Event::RefreshResponse) => effects.omit_refresh_token = true,
-            (Self::KeepRegistrationToken, Event::Update(_)) => effects.keep_registration_token = true,
+            (Self::KeepRefreshToken, PolicyEvent::RefreshResponse) => effects.omit_refresh_token = true,
+            (Self::KeepRegistrationToken, PolicyEvent::Update(_)) => effects.keep_registration_token = true,
             _ => {}
         }
         Ok(())

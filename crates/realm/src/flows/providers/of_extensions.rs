@@ -7,7 +7,7 @@ use keyraft_model::{
 };
 
 use super::{
-    Authenticator as A, Behavior, Condition as C, Configured, EMAIL_FACTOR, ON_OR_OFF, Provider, condition,
+    Authenticator as A, Behavior, FlowCondition as C, ConfiguredFor, EMAIL_FACTOR, ON_OR_OFF, FlowProvider, condition,
     step,
 };
 use crate::flows::extensions;
@@ -24,11 +24,11 @@ const fn email_code(authenticator: A) -> Behavior {
 /// Prevents a downgrade from a stronger factor: only users who have enrolled may choose this step among alternatives.
 /// As in the extension, it still serves anyone who has no other way.
 const fn enrolled_email_code(authenticator: A) -> Behavior {
-    email_code(authenticator).on(extensions::EMAIL_CODE).configured(Configured::Always)
+    email_code(authenticator).on(extensions::EMAIL_CODE).configured(ConfiguredFor::Always)
 }
 
 /// The providers. The admin API accepts them, but lists only those that every Keycloak has and Keyraft's own.
-pub const EXTENSIONS: &[Provider] = &[
+pub const EXTENSIONS: &[FlowProvider] = &[
     ProviderDescriptor::with(
         extensions::RESTRICT_CLIENT,
         step(A::RestrictClient).of_user().choices(ON_OR_OFF),

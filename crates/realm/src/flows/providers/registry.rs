@@ -7,12 +7,12 @@ use keyraft_model::{
 };
 
 use super::{
-    Authenticator as A, CERTIFICATE, Condition as C, Configured, DirectStep, EMAIL, EMAIL_FACTOR, FormAction,
-    KERBEROS, NEW_ACCOUNT, ON_OR_OFF, Provider, REDIRECTOR, client, condition, form_action, not_built, step,
+    Authenticator as A, CERTIFICATE, FlowCondition as C, ConfiguredFor, DirectStep, EMAIL, EMAIL_FACTOR, FormAction,
+    KERBEROS, NEW_ACCOUNT, ON_OR_OFF, FlowProvider, REDIRECTOR, client, condition, form_action, not_built, step,
 };
 
 /// The authenticators and conditions, in the order of Keycloak's admin API.
-pub const AUTHENTICATORS: &[Provider] = &[
+pub const AUTHENTICATORS: &[FlowProvider] = &[
     ProviderDescriptor::with("auth-cookie", step(A::Cookie))
         .name("Cookie")
         .help("Validates the SSO cookie set by the auth server."),
@@ -49,7 +49,7 @@ pub const AUTHENTICATORS: &[Provider] = &[
         .help("Initiates the SPNEGO protocol.  Most often used with Kerberos."),
     ProviderDescriptor::with(
         "idp-confirm-override-link",
-        step(A::IdpConfirmOverrideLink).configured(Configured::Never).choices(ON_OR_OFF),
+        step(A::IdpConfirmOverrideLink).configured(ConfiguredFor::Never).choices(ON_OR_OFF),
     )
     .name("Confirm override existing link")
     .help("Confirm override the link if there is an existing broker user linked to the account."),
@@ -69,7 +69,7 @@ pub const AUTHENTICATORS: &[Provider] = &[
     .settings(x509_config::ALL),
     ProviderDescriptor::with(
         "idp-add-organization-member",
-        step(A::IdpAddOrganizationMember).of_user().configured(Configured::WithProviderOrganization),
+        step(A::IdpAddOrganizationMember).of_user().configured(ConfiguredFor::WithProviderOrganization),
     )
     .name("Organization Member Onboard")
     .help("Adds a federated user as a member of an organization"),
@@ -100,7 +100,7 @@ pub const AUTHENTICATORS: &[Provider] = &[
     ),
     ProviderDescriptor::with(
         "allow-access-authenticator",
-        step(A::AllowAccess).label("allow-access").configured(Configured::Never).choices(ON_OR_OFF),
+        step(A::AllowAccess).label("allow-access").configured(ConfiguredFor::Never).choices(ON_OR_OFF),
     )
     .name("Allow access")
     .help(
@@ -109,7 +109,7 @@ pub const AUTHENTICATORS: &[Provider] = &[
     ),
     ProviderDescriptor::with(
         "idp-email-verification",
-        step(A::IdpEmailVerification).label("email-link").configured(Configured::Never).verifying(EMAIL),
+        step(A::IdpEmailVerification).label("email-link").configured(ConfiguredFor::Never).verifying(EMAIL),
     )
     .name("Verify existing account by Email")
     .help(
@@ -118,7 +118,7 @@ pub const AUTHENTICATORS: &[Provider] = &[
     ),
     ProviderDescriptor::with(
         "idp-auto-link",
-        step(A::IdpAutoLink).configured(Configured::Never).verifying(EMAIL),
+        step(A::IdpAutoLink).configured(ConfiguredFor::Never).verifying(EMAIL),
     )
     .name("Automatically set existing user")
     .help("Automatically set existing user to authentication context without any verification"),
@@ -152,7 +152,7 @@ pub const AUTHENTICATORS: &[Provider] = &[
         ]),
     ProviderDescriptor::with(
         "deny-access-authenticator",
-        step(A::DenyAccess).configured(Configured::Never).choices(ON_OR_OFF),
+        step(A::DenyAccess).configured(ConfiguredFor::Never).choices(ON_OR_OFF),
     )
     .name("Deny access")
     .help(
@@ -222,7 +222,7 @@ pub const AUTHENTICATORS: &[Provider] = &[
         flow_config::FORCE_OTP_FOR_HEADER_PATTERN,
         flow_config::DEFAULT_OTP_OUTCOME
     ]),
-    ProviderDescriptor::with("idp-confirm-link", step(A::IdpConfirmLink).configured(Configured::Never))
+    ProviderDescriptor::with("idp-confirm-link", step(A::IdpConfirmLink).configured(ConfiguredFor::Never))
         .name("Confirm link existing account")
         .help(
             "Show the form where user confirms if he wants to link identity provider with existing \
@@ -289,7 +289,7 @@ pub const AUTHENTICATORS: &[Provider] = &[
     .not_built()
     .name("HTTP Basic Authentication")
     .help("Validates username and password from Authorization HTTP header"),
-    ProviderDescriptor::with("organization", step(A::Organization).configured(Configured::WithOrganizations))
+    ProviderDescriptor::with("organization", step(A::Organization).configured(ConfiguredFor::WithOrganizations))
         .name("Organization Identity-First Login")
         .help(
             "If organizations are enabled, automatically redirects users to the corresponding \
@@ -407,12 +407,12 @@ pub const AUTHENTICATORS: &[Provider] = &[
 ];
 
 /// The row that all deployed script authenticators share.
-pub static SCRIPT: Provider = ProviderDescriptor::with("script", step(A::Script))
+pub static SCRIPT: FlowProvider = ProviderDescriptor::with("script", step(A::Script))
     .name("Script")
     .help("Runs a script from the providers folder.");
 
 /// The methods of client authentication.
-pub const CLIENT_AUTHENTICATORS: &[Provider] = &[
+pub const CLIENT_AUTHENTICATORS: &[FlowProvider] = &[
     ProviderDescriptor::with("client-jwt", client(false)).name("Signed JWT").help(
         "Validates client based on signed JWT issued by client and signed with the Client \
          private key",
@@ -435,7 +435,7 @@ pub const CLIENT_AUTHENTICATORS: &[Provider] = &[
 ];
 
 /// The parts of the registration form.
-pub const FORM_ACTIONS: &[Provider] = &[
+pub const FORM_ACTIONS: &[FlowProvider] = &[
     ProviderDescriptor::with(
         "registration-recaptcha-enterprise",
         form_action(FormAction::RecaptchaEnterprise),
@@ -485,13 +485,13 @@ pub const FORM_ACTIONS: &[Provider] = &[
 ];
 
 /// The forms.
-pub const FORMS: &[Provider] =
+pub const FORMS: &[FlowProvider] =
     &[ProviderDescriptor::with("registration-page-form", step(A::RegistrationForm).verifying(NEW_ACCOUNT))
         .name("Registration Page")
         .help("This is the controller for the registration page")];
 
 /// The providers that imported flows may name, and that the admin API does not offer.
-pub(super) const UNLISTED: &[Provider] = &[ProviderDescriptor::with(
+pub(super) const UNLISTED: &[FlowProvider] = &[ProviderDescriptor::with(
     "passkeys-authenticator",
     not_built().on(credential_type::WEBAUTHN_PASSWORDLESS).verifying(credential_type::WEBAUTHN_PASSWORDLESS),
 )

@@ -2,7 +2,7 @@ use futures::FutureExt as _;
 
 use super::*;
 
-fn check(policy: &PasswordPolicy, password: &str, subject: Subject<'_>) -> Result<(), Violation> {
+fn check(policy: &PasswordPolicy, password: &str, subject: PasswordSubject<'_>) -> Result<(), PasswordViolation> {
     policy.check(password, subject).now_or_never().expect("no file is read")
 }
 
@@ -11,7 +11,7 @@ const LINE: &str = "length(8) and digits(1) and upperCase(1) and lowerCase(1) an
 
 fn broken(password: &str, username: &str, email: Option<&str>) -> Option<&'static str> {
     let policy = PasswordPolicy::parse(LINE).expect("the line is right");
-    check(&policy, password, Subject { username, email }).err().map(|violation| violation.key)
+    check(&policy, password, PasswordSubject { username, email }).err().map(|violation| violation.key)
 }
 
 #[test]
@@ -32,11 +32,11 @@ fn first_password_violation_matches_keycloak() {
 fn password_violation_messages_match_keycloak() {
     let policy = PasswordPolicy::parse("length").expect("a policy without a number has its default");
 
-    let violation = check(&policy, "abc", Subject::default()).expect_err("it is too short");
+    let violation = check(&policy, "abc", PasswordSubject::default()).expect_err("it is too short");
 
     assert_eq!(violation.to_string(), "Invalid password: minimum length 8.");
     assert_eq!(
-        Violation::history(2).sentence(),
+        PasswordViolation::history(2).sentence(),
         "Invalid password: must not be equal to any of last 2 passwords."
     );
 }
@@ -61,8 +61,8 @@ fn invalid_password_policy_is_rejected_with_keycloak_messages() {
 fn unenforceable_stored_policy_rejects_every_password() {
     let policy = PasswordPolicy::of(Some("thirdParty(1)"));
 
-    assert_eq!(check(&policy, "anything", Subject::default()), Err(Violation::generic()));
-    assert_eq!(check(&PasswordPolicy::of(None), "", Subject::default()), Ok(()));
+    assert_eq!(check(&policy, "anything", PasswordSubject::default()), Err(PasswordViolation::generic()));
+    assert_eq!(check(&PasswordPolicy::of(None), "", PasswordSubject::default()), Ok(()));
 }
 
 #[test]
@@ -81,7 +81,7 @@ fn settings_are_read() {
 #[test]
 fn names_are_compared_without_case() {
     let policy = PasswordPolicy::parse("notUsername and notEmail").expect("the line is right");
-    let alice = Subject { username: "alice", email: Some("alice@example.com") };
+    let alice = PasswordSubject { username: "alice", email: Some("alice@example.com") };
 
     assert_eq!(check(&policy, "ALICE", alice).map_err(|v| v.key), Err("invalidPasswordNotUsernameMessage"));
     assert_eq!(
@@ -93,9 +93,9 @@ fn names_are_compared_without_case() {
 #[test]
 fn patterns_that_are_too_large_together_reject_every_password() {
     let line = |count| vec!["regexPattern(.{1,5000})"; count].join(" and ");
-    let check = |count| check(&PasswordPolicy::of(Some(&line(count))), "a", Subject::default());
+    let check = |count| check(&PasswordPolicy::of(Some(&line(count))), "a", PasswordSubject::default());
 
-    assert_eq!((check(2), check(20)), (Ok(()), Err(Violation::generic())));
+    assert_eq!((check(2), check(20)), (Ok(()), Err(PasswordViolation::generic())));
     assert!(PasswordPolicy::parse(&line(20)).is_err());
 }
 
@@ -108,8 +108,8 @@ fn password_blacklist_must_name_a_text_file_in_the_folder() {
 
         assert!(refused.starts_with("Invalid config for passwordBlacklist"), "{refused}");
         assert_eq!(
-            check(&PasswordPolicy::of(Some(&line)), "a", Subject::default()),
-            Err(Violation::generic())
+            check(&PasswordPolicy::of(Some(&line)), "a", PasswordSubject::default()),
+            Err(PasswordViolation::generic())
         );
     }
 }
@@ -117,7 +117,7 @@ fn password_blacklist_must_name_a_text_file_in_the_folder() {
 /// Whether the line with one policy has the effect that Keycloak documents; `None` for an unknown policy.
 fn has_effect(id: &str) -> Option<bool> {
     let with = |config: &str| PasswordPolicy::parse(&format!("{id}({config})")).expect(id);
-    let alice = Subject { username: "alice", email: Some("a@example.com") };
+    let alice = PasswordSubject { username: "alice", email: Some("a@example.com") };
     let separates = |config: &str, bad: &str, good: &str| {
         check(&with(config), bad, alice).is_err() && check(&with(config), good, alice).is_ok()
     };
@@ -158,7 +158,7 @@ fn password_policies_of_keycloak_are_all_run_or_refuse() {
     for id in ids.keys() {
         let refuses = || {
             !NAMES.contains(&id.as_str())
-                && check(&PasswordPolicy::of(Some(id)), "a", Subject::default()).is_err()
+                && check(&PasswordPolicy::of(Some(id)), "a", PasswordSubject::default()).is_err()
         };
         assert!(has_effect(id).unwrap_or_else(refuses), "{id} is accepted and ignored");
     }

@@ -6,11 +6,11 @@ use std::fmt::Write as _;
 
 use serde_json::Value;
 
-use super::{Fault, scan::Scanner, shape::Shape};
+use super::{JsonFault, scan::Scanner, shape::Shape};
 
 /// One step of a JSON path.
 #[derive(Clone, Debug)]
-pub enum Step {
+pub enum PathStep {
     /// A field of an object.
     Field(String),
     /// An element of an array.
@@ -18,24 +18,24 @@ pub enum Step {
 }
 
 /// Writes a JSON path below `root`.
-pub fn path(root: &str, steps: &[Step]) -> String {
+pub fn path(root: &str, steps: &[PathStep]) -> String {
     let mut path = root.to_owned();
     for step in steps {
         // Writing to a string cannot fail.
         let _ = match step {
-            Step::Field(name) => write!(path, ".{}", name.escape_debug()),
-            Step::Index(index) => write!(path, "[{index}]"),
+            PathStep::Field(name) => write!(path, ".{}", name.escape_debug()),
+            PathStep::Index(index) => write!(path, "[{index}]"),
         };
     }
     path
 }
 
 /// Replaces the placeholders of the string at a path, or returns the cause of an error.
-pub(crate) type Substitute<'a> = dyn Fn(&str, &[Step]) -> Result<String, String> + 'a;
+pub(crate) type Substitute<'a> = dyn Fn(&str, &[PathStep]) -> Result<String, String> + 'a;
 
 /// The rules for one file.
 #[derive(Clone, Copy, Default)]
-pub struct Dialect<'a> {
+pub struct JsonDialect<'a> {
     /// Whether it was converted from YAML, where a boolean may also be `yes`, `no`, `on` or `off`.
     pub is_yaml: bool,
     /// `None` leaves placeholders as they are.
@@ -44,11 +44,11 @@ pub struct Dialect<'a> {
 
 /// A fault in a file.
 #[derive(Debug)]
-pub struct Misread {
+pub struct FileFault {
     /// The offset in the bytes that were read.
     pub at: usize,
     /// The path to the value.
-    pub path: Vec<Step>,
+    pub path: Vec<PathStep>,
     /// The message.
     pub cause: String,
 }
@@ -57,7 +57,7 @@ pub struct Misread {
 ///
 /// # Errors
 /// The first fault in reading order.
-pub fn read(bytes: &[u8], at: usize, shape: &Shape, dialect: Dialect<'_>) -> Result<Value, Misread> {
+pub fn read(bytes: &[u8], at: usize, shape: &Shape, dialect: JsonDialect<'_>) -> Result<Value, FileFault> {
     let mut scanner = Scanner::of_file(bytes, dialect);
     scanner.at = at;
     scanner.blank();
@@ -65,13 +65,13 @@ pub fn read(bytes: &[u8], at: usize, shape: &Shape, dialect: Dialect<'_>) -> Res
         scanner.blank();
         if at == 0 && scanner.peek().is_some() { Err(scanner.broken("`,` or the end")) } else { Ok(value) }
     });
-    read.map_err(|_| Misread { at: scanner.at, path: scanner.path, cause: scanner.cause })
+    read.map_err(|_| FileFault { at: scanner.at, path: scanner.path, cause: scanner.cause })
 }
 
 /// Finds the offset of the value at a path such as `.clients[0].secret` or `.clients["web"]`, or else of its nearest
 /// ancestor. The search starts with the value at offset `at`.
 pub fn locate(bytes: &[u8], at: usize, mut path: &str) -> usize {
-    let mut scanner = Scanner::of_file(bytes, Dialect::default());
+    let mut scanner = Scanner::of_file(bytes, JsonDialect::default());
     scanner.at = at;
     scanner.blank();
     loop {
@@ -119,7 +119,7 @@ impl Scanner<'_> {
     }
 
     /// Reads a string and replaces its placeholders. As in Keycloak, an escaped `$` starts none.
-    pub(super) fn substituted_string(&mut self) -> Result<String, Fault> {
+    pub(super) fn substituted_string(&mut self) -> Result<String, JsonFault> {
         let start = self.at;
         let text = self.string()?;
         let written = &self.bytes[start..self.at];
@@ -129,16 +129,16 @@ impl Scanner<'_> {
         Ok(text)
     }
 
-    fn substituted(&mut self, text: String) -> Result<String, Fault> {
+    fn substituted(&mut self, text: String) -> Result<String, JsonFault> {
         let Some(substitute) = self.file.and_then(|file| file.substitute) else { return Ok(text) };
         substitute(&text, &self.path).map_err(|cause| {
             self.cause = cause;
-            Fault::Broken
+            JsonFault::Broken
         })
     }
 
     /// Coerces a string of a file.
-    pub(super) fn file_string(&mut self, text: String, shape: &Shape) -> Result<Value, Fault> {
+    pub(super) fn file_string(&mut self, text: String, shape: &Shape) -> Result<Value, JsonFault> {
         if matches!(shape, Shape::Text | Shape::Any) {
             return Ok(Value::String(text));
         }
@@ -154,7 +154,7 @@ impl Scanner<'_> {
     }
 
     /// Reads a value that only a file may spell this way; `None` for any other.
-    pub(super) fn file_spelling(&mut self, first: u8, shape: &Shape) -> Result<Option<Value>, Fault> {
+    pub(super) fn file_spelling(&mut self, first: u8, shape: &Shape) -> Result<Option<Value>, JsonFault> {
         match (first, shape) {
             (b'$', _) => self.unquoted_placeholder(shape).map(Some),
             (b'{', Shape::Text) if self.is_below(1, &["secretData", "credentialData"]) => {
@@ -172,11 +172,11 @@ impl Scanner<'_> {
     /// Whether the step `levels` from the end of the path is one of these fields.
     fn is_below(&self, levels: usize, fields: &[&str]) -> bool {
         let step = self.path.iter().rev().nth(levels - 1);
-        matches!(step, Some(Step::Field(name)) if fields.contains(&name.as_str()))
+        matches!(step, Some(PathStep::Field(name)) if fields.contains(&name.as_str()))
     }
 
     /// Reads a `${NAME}` outside quotes: its value is JSON, or else a string.
-    fn unquoted_placeholder(&mut self, shape: &Shape) -> Result<Value, Fault> {
+    fn unquoted_placeholder(&mut self, shape: &Shape) -> Result<Value, JsonFault> {
         let rest = &self.bytes[self.at..];
         let length = placeholder_len(rest).filter(|_| rest.starts_with(b"${"));
         let Some(written) = length.and_then(|length| std::str::from_utf8(&rest[..length]).ok()) else {
@@ -192,7 +192,7 @@ impl Scanner<'_> {
     }
 
     /// Moves to the child that `path` starts with, and returns the rest of the path.
-    fn descend<'p>(&mut self, path: &'p str) -> Result<Option<&'p str>, Fault> {
+    fn descend<'p>(&mut self, path: &'p str) -> Result<Option<&'p str>, JsonFault> {
         let close = match self.peek() {
             Some(b'{') => b'}',
             Some(b'[') => b']',
@@ -258,7 +258,7 @@ mod tests {
             for value in values {
                 let text = format!(r#"{{"{field}": {value}}}"#);
 
-                let of_file = read(text.as_bytes(), 0, &REALM, Dialect::default()).ok();
+                let of_file = read(text.as_bytes(), 0, &REALM, JsonDialect::default()).ok();
 
                 assert_eq!(
                     of_file,
@@ -277,7 +277,7 @@ mod tests {
             (r#"{"new": [1]}"#, json!({"new": [1]})),
             (r#"{"groups": [{"attributes": {"a": 1}}]}"#, json!({"groups": [{"attributes": {"a": ["1"]}}]})),
         ] {
-            assert_eq!(read(text.as_bytes(), 0, &REALM, Dialect::default()).expect(text), wanted);
+            assert_eq!(read(text.as_bytes(), 0, &REALM, JsonDialect::default()).expect(text), wanted);
             assert!(
                 crate::representation::json::object(text.as_bytes(), "RealmRepresentation").is_err(),
                 "{text}"

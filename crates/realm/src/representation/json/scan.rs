@@ -3,9 +3,9 @@
 use serde_json::{Map, Number, Value};
 
 use super::{
-    Fault,
+    JsonFault,
     coerce::{coerce, expected},
-    file::{Dialect, Step},
+    file::{JsonDialect, PathStep},
     shape::{self, Shape},
     without_bom,
 };
@@ -23,9 +23,9 @@ pub(super) struct Scanner<'a> {
     depth: usize,
     lenient: bool,
     /// The additional syntax of a file; `None` for a request body.
-    pub(super) file: Option<Dialect<'a>>,
+    pub(super) file: Option<JsonDialect<'a>>,
     /// The path of the current value. After a fault, it is the path of the fault.
-    pub(super) path: Vec<Step>,
+    pub(super) path: Vec<PathStep>,
     /// The last fault in words. It never quotes a value, which may be a secret.
     pub(super) cause: String,
 }
@@ -43,21 +43,21 @@ impl<'a> Scanner<'a> {
     }
 
     /// Creates a reader of a file, which keeps unknown fields.
-    pub(super) fn of_file(bytes: &'a [u8], dialect: Dialect<'a>) -> Self {
+    pub(super) fn of_file(bytes: &'a [u8], dialect: JsonDialect<'a>) -> Self {
         Self { bytes, file: Some(dialect), ..Self::strict(bytes) }
     }
 
     /// Reads the whole document as `shape`.
-    pub(super) fn document(mut self, shape: &Shape) -> Result<Value, Fault> {
+    pub(super) fn document(mut self, shape: &Shape) -> Result<Value, JsonFault> {
         self.blank();
         if self.at == self.bytes.len() {
-            return Err(Fault::Empty);
+            return Err(JsonFault::Empty);
         }
         // As in Keycloak, anything after the value is ignored.
         self.value(shape)
     }
 
-    pub(super) fn value(&mut self, shape: &Shape) -> Result<Value, Fault> {
+    pub(super) fn value(&mut self, shape: &Shape) -> Result<Value, JsonFault> {
         let Some(byte) = self.peek() else { return Err(self.broken("a value")) };
         if self.file.is_some()
             && let Some(value) = self.file_spelling(byte, shape)?
@@ -67,7 +67,7 @@ impl<'a> Scanner<'a> {
         if let Shape::OrNothing(wanted) = shape {
             let (at, depth, steps) = (self.at, self.depth, self.path.len());
             return match self.value(wanted) {
-                Err(Fault::Mismatch | Fault::TooLarge) => {
+                Err(JsonFault::Mismatch | JsonFault::TooLarge) => {
                     (self.at, self.depth) = (at, depth);
                     self.path.truncate(steps);
                     let nothing = match **wanted {
@@ -99,21 +99,21 @@ impl<'a> Scanner<'a> {
                 Shape::Any => self.fields(|_| Some(&Shape::Any), ""),
                 Shape::Map(value) => self.fields(|_| Some(value), ""),
                 Shape::Class(name) => {
-                    let fields = shape::fields(name).ok_or(Fault::Mismatch)?;
+                    let fields = shape::fields(name).ok_or(JsonFault::Mismatch)?;
                     self.fields(|member| fields.get(member), name)
                 }
-                _ => Err(self.unfit(Fault::Mismatch, shape)),
+                _ => Err(self.unfit(JsonFault::Mismatch, shape)),
             },
             b'[' => match shape {
                 Shape::Any => self.list(&Shape::Any),
                 Shape::List(element) => self.list(element),
-                _ => Err(self.unfit(Fault::Mismatch, shape)),
+                _ => Err(self.unfit(JsonFault::Mismatch, shape)),
             },
             _ => self.scalar(shape),
         }
     }
 
-    fn fields<'s>(&mut self, of: impl Fn(&str) -> Option<&'s Shape>, class: &str) -> Result<Value, Fault> {
+    fn fields<'s>(&mut self, of: impl Fn(&str) -> Option<&'s Shape>, class: &str) -> Result<Value, JsonFault> {
         self.enter()?;
         let mut fields = Map::new();
         if self.closes(b'}')? {
@@ -124,9 +124,9 @@ impl<'a> Scanner<'a> {
             let unknown = self.file.map(|_| &Shape::Any);
             match of(&name).or(unknown) {
                 Some(shape) => {
-                    self.path.push(Step::Field(name));
+                    self.path.push(PathStep::Field(name));
                     let value = self.value(shape)?;
-                    if let Some(Step::Field(name)) = self.path.pop() {
+                    if let Some(PathStep::Field(name)) = self.path.pop() {
                         fields.insert(name, value);
                     }
                 }
@@ -142,7 +142,7 @@ impl<'a> Scanner<'a> {
     }
 
     /// Reads the name of a field and its colon, and stops at the value.
-    pub(super) fn name(&mut self) -> Result<String, Fault> {
+    pub(super) fn name(&mut self) -> Result<String, JsonFault> {
         if self.peek() != Some(b'"') {
             return Err(self.broken("a field name in double quotes"));
         }
@@ -156,14 +156,14 @@ impl<'a> Scanner<'a> {
         Ok(name)
     }
 
-    fn list(&mut self, element: &Shape) -> Result<Value, Fault> {
+    fn list(&mut self, element: &Shape) -> Result<Value, JsonFault> {
         self.enter()?;
         let mut elements = Vec::new();
         if self.closes(b']')? {
             return Ok(Value::Array(elements));
         }
         loop {
-            self.path.push(Step::Index(elements.len()));
+            self.path.push(PathStep::Index(elements.len()));
             elements.push(self.value(element)?);
             self.path.pop();
             if self.ends(b']')? {
@@ -172,7 +172,7 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    fn scalar(&mut self, shape: &Shape) -> Result<Value, Fault> {
+    fn scalar(&mut self, shape: &Shape) -> Result<Value, JsonFault> {
         let value = match self.peek() {
             Some(b'"') => Value::String(self.substituted_string()?),
             Some(b'-' | b'0'..=b'9') => {
@@ -195,39 +195,39 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    pub(super) fn coerced(&mut self, value: Value, shape: &Shape) -> Result<Value, Fault> {
+    pub(super) fn coerced(&mut self, value: Value, shape: &Shape) -> Result<Value, JsonFault> {
         coerce(value, shape).map_err(|fault| self.unfit(fault, shape))
     }
 
-    fn unfit(&mut self, fault: Fault, shape: &Shape) -> Fault {
+    fn unfit(&mut self, fault: JsonFault, shape: &Shape) -> JsonFault {
         self.cause = format!("expected {}", expected(shape));
         fault
     }
 
-    pub(super) fn broken(&mut self, wanted: &str) -> Fault {
+    pub(super) fn broken(&mut self, wanted: &str) -> JsonFault {
         let end = if self.at < self.bytes.len() { "" } else { ", but the file ends" };
         self.cause = format!("expected {wanted}{end}");
-        Fault::Broken
+        JsonFault::Broken
     }
 
     /// Returns the fault for an unknown field. Jackson reports the position after the value's first token: a whole
     /// number or keyword, or the opening character of a string, array or object.
-    fn unrecognized(&mut self, class: &str, field: String) -> Fault {
+    fn unrecognized(&mut self, class: &str, field: String) -> JsonFault {
         match self.peek() {
             Some(b'"' | b'[' | b'{') => self.at += 1,
             _ => {
                 if self.scalar(&Shape::Any).is_err() {
-                    return Fault::Broken;
+                    return JsonFault::Broken;
                 }
             }
         }
         let before = &self.bytes[..self.at];
         let line_start = before.iter().rposition(|byte| *byte == b'\n').map_or(0, |newline| newline + 1);
         let line = before.split(|byte| *byte == b'\n').count();
-        Fault::Unrecognized { class: class.to_owned(), field, line, column: self.at - line_start + 1 }
+        JsonFault::Unrecognized { class: class.to_owned(), field, line, column: self.at - line_start + 1 }
     }
 
-    fn number(&mut self) -> Result<Number, Fault> {
+    fn number(&mut self) -> Result<Number, JsonFault> {
         let start = self.at;
         while self
             .bytes
@@ -239,7 +239,7 @@ impl<'a> Scanner<'a> {
         serde_json::from_slice(&self.bytes[start..self.at]).map_err(|_| self.broken("a JSON number"))
     }
 
-    fn word(&mut self, word: &str, value: Value) -> Result<Value, Fault> {
+    fn word(&mut self, word: &str, value: Value) -> Result<Value, JsonFault> {
         let end = self.at + word.len();
         if self.bytes.get(self.at..end) != Some(word.as_bytes()) {
             return Err(self.broken("a value"));
@@ -249,7 +249,7 @@ impl<'a> Scanner<'a> {
     }
 
     /// Reads a string. `serde_json` decodes one that has escapes.
-    pub(super) fn string(&mut self) -> Result<String, Fault> {
+    pub(super) fn string(&mut self) -> Result<String, JsonFault> {
         let (bytes, start) = (self.bytes, self.at);
         let (mut end, mut is_plain) = (start + 1, true);
         while end < bytes.len() && bytes[end] != b'"' {
@@ -272,7 +272,7 @@ impl<'a> Scanner<'a> {
         Ok(text)
     }
 
-    pub(super) fn enter(&mut self) -> Result<(), Fault> {
+    pub(super) fn enter(&mut self) -> Result<(), JsonFault> {
         self.depth += 1;
         self.at += 1;
         let limit = if self.file.is_some() { MAX_FILE_DEPTH } else { MAX_DEPTH };
@@ -283,7 +283,7 @@ impl<'a> Scanner<'a> {
     }
 
     /// Whether an object or list ends here.
-    pub(super) fn closes(&mut self, close: u8) -> Result<bool, Fault> {
+    pub(super) fn closes(&mut self, close: u8) -> Result<bool, JsonFault> {
         self.blank();
         match self.peek() {
             Some(byte) if byte == close => {
@@ -296,7 +296,7 @@ impl<'a> Scanner<'a> {
     }
 
     /// Whether an object or list ends after an element; otherwise stands at the next one.
-    pub(super) fn ends(&mut self, close: u8) -> Result<bool, Fault> {
+    pub(super) fn ends(&mut self, close: u8) -> Result<bool, JsonFault> {
         self.blank();
         match self.peek() {
             Some(b',') => {

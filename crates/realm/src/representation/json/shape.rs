@@ -35,10 +35,10 @@ pub enum Shape {
 }
 
 /// The fields of a class.
-pub type Members = IndexMap<&'static str, Shape>;
+pub type ClassFields = IndexMap<&'static str, Shape>;
 
-static CLASSES: LazyLock<HashMap<&'static str, Members>> = LazyLock::new(|| {
-    let mut classes: HashMap<&str, Members> = HashMap::new();
+static CLASSES: LazyLock<HashMap<&'static str, ClassFields>> = LazyLock::new(|| {
+    let mut classes: HashMap<&str, ClassFields> = HashMap::new();
     let mut class = "";
     for line in include_str!("shapes.txt").lines().filter(|line| !line.starts_with('#')) {
         let mut words = line.split_whitespace();
@@ -52,12 +52,12 @@ static CLASSES: LazyLock<HashMap<&'static str, Members>> = LazyLock::new(|| {
 });
 
 /// Returns every class with its fields.
-pub fn classes() -> impl Iterator<Item = (&'static &'static str, &'static Members)> {
+pub fn classes() -> impl Iterator<Item = (&'static &'static str, &'static ClassFields)> {
     CLASSES.iter()
 }
 
 /// Returns the fields of a class.
-pub fn fields(class: &str) -> Option<&'static Members> {
+pub fn fields(class: &str) -> Option<&'static ClassFields> {
     CLASSES.get(class)
 }
 

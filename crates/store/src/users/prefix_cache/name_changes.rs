@@ -4,7 +4,7 @@ use keyraft_model::{RealmId, User};
 
 use super::Lists;
 use crate::{
-    Db, Error, Source as _, Sql, Tx, bulk,
+    Db, Error, ReadSource as _, Sql, Tx, bulk,
     source::{Arg, Row, args},
     sql::statements,
     users::search::{count_all, key},

@@ -1,7 +1,7 @@
 //! Builds prefix lists in one scan over the sorted names, in which names with a common prefix are adjacent.
 
 use super::{COMMON, LENGTH, Lists, MAX_PREFIX_BYTES};
-use crate::{Error, Source as _, source::args, sql::statements, users::ranges::upper_bound};
+use crate::{Error, ReadSource as _, source::args, sql::statements, users::ranges::upper_bound};
 
 macro_rules! next {
     ($column:literal, $is_distinct:expr) => {

@@ -10,7 +10,7 @@ use keyraft_model::{RealmId, User};
 
 use super::{UserQuery, conditions, prefixes::is_full, read};
 use crate::{
-    Error, Source, Sql, Versioned, doc,
+    Error, ReadSource, Sql, Versioned, doc,
     source::{Arg, args},
     sql::statements,
     users::{
@@ -54,7 +54,7 @@ struct Candidates {
 
 /// Returns a page of the matching users; `None` if the page is too far back or the prefix cache has not been built yet.
 pub(super) async fn page(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     query: &UserQuery,
     prefix: &str,
@@ -86,7 +86,7 @@ pub(super) async fn page(
 }
 
 /// Returns the candidates of a prefix that has a cached list.
-async fn listed(on: &impl Source, range: &[Arg]) -> Result<Option<Candidates>, Error> {
+async fn listed(on: &impl ReadSource, range: &[Arg]) -> Result<Option<Candidates>, Error> {
     let mut found = Candidates::default();
     for row in on.rows(FIND_LISTED, [range, &[Arg::Int(LENGTH.into())]].concat()).await? {
         if row.bool(FIND_LISTED, 0)? {
@@ -103,7 +103,7 @@ async fn listed(on: &impl Source, range: &[Arg]) -> Result<Option<Candidates>, E
 }
 
 /// Returns the first candidates of a prefix that is not common.
-async fn few(on: &impl Source, range: &[Arg], wanted: u16) -> Result<Option<Candidates>, Error> {
+async fn few(on: &impl ReadSource, range: &[Arg], wanted: u16) -> Result<Option<Candidates>, Error> {
     let mut found = Candidates::default();
     for row in
         on.rows(FIND_FEW, [range, &[Arg::Int(COMMON.into()), Arg::Int(wanted.into())]].concat()).await?

@@ -4,7 +4,7 @@
 use keyraft_model::{RealmId, User, text, text::is_like};
 
 use super::{LinkQuery, SearchTerm, UserQuery, escape, exact_key, key, substring_pattern, words};
-use crate::{Error, Source, Versioned, source::args, sql::statements};
+use crate::{Error, ReadSource, Versioned, source::args, sql::statements};
 
 statements! {
     LINKED = "SELECT doc, ver FROM usr WHERE realm_id = $1 AND username > $2 AND id IN \
@@ -17,7 +17,7 @@ const BATCH: i64 = 500;
 
 /// Returns a page of the matching users, ordered by username.
 pub(super) async fn search(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     query: &UserQuery,
     first: i64,
@@ -36,7 +36,7 @@ pub(super) async fn search(
 }
 
 /// Returns the number of matching users.
-pub(super) async fn count(on: &impl Source, realm: &RealmId, query: &UserQuery) -> Result<i64, Error> {
+pub(super) async fn count(on: &impl ReadSource, realm: &RealmId, query: &UserQuery) -> Result<i64, Error> {
     let mut count = 0;
     let mut candidates = Candidates { query, read: 0, last: String::new() };
     while let Some(batch) = candidates.next(on, realm).await? {
@@ -56,7 +56,7 @@ impl Candidates<'_> {
     /// Returns the matches among the next candidates; `None` at the end.
     async fn next(
         &mut self,
-        on: &impl Source,
+        on: &impl ReadSource,
         realm: &RealmId,
     ) -> Result<Option<Vec<Versioned<User>>>, Error> {
         let mut batch = match self.query.linked.as_ref().filter(|_| !self.query.is_restricted()) {

@@ -10,7 +10,7 @@ use keyraft_model::{RealmId, User};
 
 use super::{UserQuery, conditions, first_pages, number, read};
 use crate::{
-    Error, Source, Versioned,
+    Error, ReadSource, Versioned,
     source::{Arg, args},
     sql::statements,
     users::ranges::{mailbox, upper_bound},
@@ -89,7 +89,7 @@ statements! {
 
 /// Returns a page of the matching users, ordered by username.
 pub(super) async fn page(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     query: &UserQuery,
     prefix: &str,
@@ -133,7 +133,7 @@ pub(super) fn is_full(page: &[Versioned<User>], max: i64) -> bool {
 /// If `n` of `total` users have the prefix, the indexes cost `n` entries, and a scan costs `total / n · end` users.
 /// Both are equal when `n` is the square root of `total · end`. An index entry costs slightly more than a user, and
 /// matches are not evenly distributed.
-async fn scan_limit(on: &impl Source, realm: &RealmId, prefix: &str, end: i64) -> Result<Option<i64>, Error> {
+async fn scan_limit(on: &impl ReadSource, realm: &RealmId, prefix: &str, end: i64) -> Result<Option<i64>, Error> {
     let total = super::count_all(on, realm).await?;
     let even = total.saturating_mul(end).isqrt();
     if even.saturating_mul(3) >= total {
@@ -145,7 +145,7 @@ async fn scan_limit(on: &impl Source, realm: &RealmId, prefix: &str, end: i64) -
 
 /// Whether at least `many` names that no username implies have the prefix.
 pub(crate) async fn has_at_least(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     prefix: &str,
     many: i64,
@@ -155,7 +155,7 @@ pub(crate) async fn has_at_least(
 
 /// Returns the number of matching users.
 pub(super) async fn count(
-    on: &impl Source,
+    on: &impl ReadSource,
     realm: &RealmId,
     query: &UserQuery,
     prefix: &str,

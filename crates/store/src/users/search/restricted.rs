@@ -24,7 +24,7 @@ pub struct IdSets {
 
 /// The users from which a search starts.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Among {
+pub enum SearchBase {
     /// The users with these ids.
     Users(Vec<String>),
     /// The direct members of a group.
@@ -37,13 +37,13 @@ pub enum Among {
 
 /// Limits a search to the users who are allowed and not denied.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Restriction {
+pub struct SearchRestriction {
     /// The allowed users; `None` allows all.
     pub allowed: Option<IdSets>,
     /// The denied users.
     pub denied: IdSets,
     /// A further limit.
-    pub among: Option<Among>,
+    pub among: Option<SearchBase>,
 }
 
 macro_rules! entries {
@@ -115,7 +115,7 @@ statements! {
     COUNT_AMONG = concat!(entries!(), "SELECT count(*)", except_denied!(), among!());
 }
 
-/// The start of a composed statement, which takes [`Restriction::entry_args`] after the realm.
+/// The start of a composed statement, which takes [`SearchRestriction::entry_args`] after the realm.
 pub(crate) const ENTRIES: &str = entries!("$2", "$3", "$4");
 /// Whether a restriction without `among` lists the user as allowed.
 pub(crate) const IS_ALLOWED: &str = is_in!("u", "g");
@@ -125,7 +125,7 @@ pub(crate) const IS_DENIED: &str = is_in!("d", "e");
 /// The index of the argument for the first word of a search.
 const FIRST_WORD: usize = 10;
 
-impl Restriction {
+impl SearchRestriction {
     pub(super) fn plan(&self, realm: &RealmId, query: &UserQuery) -> Plan {
         let mut args = conditions(realm, query);
         let is_exact = query.exact != Some(false);
@@ -145,9 +145,9 @@ impl Restriction {
         args.extend(credential_type::SECOND_FACTORS.map(|kind| Arg::Text(kind.to_owned())));
         let start = match &self.among {
             None if self.allowed.is_none() => return Plan { page: PAGE_EXCEPT, count: COUNT_EXCEPT, args },
-            None | Some(Among::Users(_) | Among::Group(_)) => args![NOTHING, NOTHING, -1_i64],
-            Some(Among::Role(id)) => args![id.as_str(), NOTHING, -1_i64],
-            Some(Among::Organization(id, members)) => {
+            None | Some(SearchBase::Users(_) | SearchBase::Group(_)) => args![NOTHING, NOTHING, -1_i64],
+            Some(SearchBase::Role(id)) => args![id.as_str(), NOTHING, -1_i64],
+            Some(SearchBase::Organization(id, members)) => {
                 if let Some(word) = args.get_mut(FIRST_WORD) {
                     *word = Arg::Text(search_pattern(&members.search, members.exact));
                 }
@@ -171,12 +171,12 @@ impl Restriction {
             let (users, groups) = if self.among.is_some() { ('a', 'b') } else { ('u', 'g') };
             sets.extend([(users, &allowed.users), (groups, &allowed.groups)]);
         }
-        if let Some(Among::Users(ids)) = &self.among {
+        if let Some(SearchBase::Users(ids)) = &self.among {
             sets.push(('u', ids));
         }
         let mut entries: Vec<_> =
             sets.into_iter().flat_map(|(tag, ids)| ids.iter().map(move |id| (tag, id.as_str()))).collect();
-        if let Some(Among::Group(id)) = &self.among {
+        if let Some(SearchBase::Group(id)) = &self.among {
             entries.push(('g', id.as_str()));
         }
         entries

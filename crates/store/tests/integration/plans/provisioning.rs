@@ -6,7 +6,7 @@ use keyraft_model::{
 };
 use keyraft_store::{
     Db, change_times,
-    filter::{Scope, find_users},
+    filter::{FilterScope, find_users},
     users::{self, holdings, search::IdSets, statistics},
 };
 use sqlx::{AssertSqlSafe, Connection as _, Executor as _, PgConnection};
@@ -46,7 +46,7 @@ async fn provision(db: &Db, realm: &RealmId, name: &str) {
     ];
     let allowed = Some(IdSets { users: Vec::new(), groups: vec!["all".into()] });
     for scope in
-        [Scope::Realm, Scope::ManagedBy("org".into()), Scope::Granted { allowed, denied: IdSets::default() }]
+        [FilterScope::Realm, FilterScope::ManagedBy("org".into()), FilterScope::Granted { allowed, denied: IdSets::default() }]
     {
         for filter in &filters {
             // A full page is also counted.
@@ -98,7 +98,7 @@ async fn provisioning_reads_as_many_pages_in_a_large_realm_as_in_a_small_one() {
     assert!(many < few * 2, "{few} pages in the small realm, and {many} in the large one");
     let (db, test) = (open(&large).await, TextTest::StartsWith("last".into()));
     let broad = Filter::Is(UserCondition::LastName(test));
-    assert_eq!(find_users(&db, &"r".into(), &Scope::Realm, &broad, 0, 1).await.expect("reads"), None);
+    assert_eq!(find_users(&db, &"r".into(), &FilterScope::Realm, &broad, 0, 1).await.expect("reads"), None);
 }
 
 #[tokio::test]

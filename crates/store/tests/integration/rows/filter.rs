@@ -2,11 +2,11 @@
 
 use keyraft_model::{
     Group, GroupId, Membership, RealmId, UnixMs, User,
-    filter::{Comparison, Filter, Page, TextTest, TimeTest, Times, UserCondition},
+    filter::{Comparison, Filter, FilterPage, TextTest, TimeTest, EntityTimes, UserCondition},
 };
 use keyraft_store::{
     Db, change_times,
-    filter::{Scope, find_users, groups_with_member},
+    filter::{FilterScope, find_users, groups_with_member},
     groups,
     users::{self, search::IdSets},
 };
@@ -43,7 +43,7 @@ const TEXTS: [&str; 20] = [
 struct Person {
     user: User,
     groups: Vec<GroupId>,
-    times: Times,
+    times: EntityTimes,
 }
 
 fn short_text() -> impl Strategy<Value = String> {
@@ -98,15 +98,15 @@ fn filter() -> impl Strategy<Value = Filter<UserCondition>> {
     })
 }
 
-fn scope() -> impl Strategy<Value = Scope> {
+fn scope() -> impl Strategy<Value = FilterScope> {
     let ids = || {
         (vec(short_text(), 0..6), vec(short_text(), 0..6))
             .prop_map(|(users, groups)| IdSets { users, groups })
     };
     prop_oneof![
-        3 => Just(Scope::Realm),
-        1 => Just(Scope::ManagedBy("org0".into())),
-        1 => (option::of(ids()), ids()).prop_map(|(allowed, denied)| Scope::Granted { allowed, denied }),
+        3 => Just(FilterScope::Realm),
+        1 => Just(FilterScope::ManagedBy("org0".into())),
+        1 => (option::of(ids()), ids()).prop_map(|(allowed, denied)| FilterScope::Granted { allowed, denied }),
     ]
 }
 
@@ -147,21 +147,21 @@ async fn populate(db: &Db, realm: &RealmId, runner: &mut TestRunner) -> Vec<Pers
         if let Some(time) = modified {
             change_times::mark_user(db, realm, &user, UnixMs(time)).await.expect("marks");
         }
-        people.push(Person { user, groups, times: Times { created, modified: modified.or(created) } });
+        people.push(Person { user, groups, times: EntityTimes { created, modified: modified.or(created) } });
     }
     people.sort_by(|one, other| one.user.username.cmp(&other.user.username));
     people
 }
 
-fn is_found(Person { user, groups, times }: &Person, scope: &Scope, filter: &Filter<UserCondition>) -> bool {
+fn is_found(Person { user, groups, times }: &Person, scope: &FilterScope, filter: &Filter<UserCondition>) -> bool {
     let is_in = |ids: &IdSets| {
         ids.users.contains(&user.id.to_string())
             || groups.iter().any(|id| ids.groups.contains(&id.to_string()))
     };
     let is_in_scope = match scope {
-        Scope::Realm => true,
-        Scope::ManagedBy(id) => user.membership(id).is_some_and(|membership| membership.managed),
-        Scope::Granted { allowed, denied } => allowed.as_ref().is_none_or(is_in) && !is_in(denied),
+        FilterScope::Realm => true,
+        FilterScope::ManagedBy(id) => user.membership(id).is_some_and(|membership| membership.managed),
+        FilterScope::Granted { allowed, denied } => allowed.as_ref().is_none_or(is_in) && !is_in(denied),
     };
     is_in_scope
         && user.service_account_client.is_none()
@@ -180,7 +180,7 @@ async fn filter_pages_equal_an_evaluation_in_memory() {
         for _ in 0..600 {
             let (scope, filter, first, max) = draw(runner, &cases);
             let all = people.iter().filter(|person| is_found(person, &scope, &filter));
-            let expected = Page::of(all.map(|person| person.user.clone()).collect(), first, max);
+            let expected = FilterPage::of(all.map(|person| person.user.clone()).collect(), first, max);
             selective += usize::from((1..people.len() - 1).contains(&expected.total));
 
             let found = find_users(db, realm, &scope, &filter, first, max).await.expect("searches");

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use keyraft_model::{RealmId, User};
 use keyraft_store::{
-    Db, Error, Source as _, UserQuery, realms, statements,
+    Db, Error, ReadSource as _, UserQuery, realms, statements,
     users::{self, NewUser, prefix_cache},
 };
 

@@ -2,7 +2,7 @@
 
 use keyraft_model::action_id;
 
-use super::Version;
+use super::KeycloakVersion;
 use crate::{
     realm_data::Representation,
     realm_defaults::{self, edit, roles, scopes},
@@ -20,7 +20,7 @@ pub(super) use flows::registration_profile;
 /// One change to a realm.
 struct Migration {
     /// The first version whose exports do not need it.
-    version: Version,
+    version: KeycloakVersion,
     /// The line in the import report.
     change: &'static str,
     /// Makes the change, and returns whether anything differs afterwards.
@@ -36,7 +36,7 @@ impl Migration {
         change: &'static str,
         run: fn(&mut Representation) -> bool,
     ) -> Self {
-        Self { version: Version::new(version.0, version.1, version.2), change, run, is_pending: None }
+        Self { version: KeycloakVersion::new(version.0, version.1, version.2), change, run, is_pending: None }
     }
 
     /// Lets the migration run on a stored realm only if it shows this sign.
@@ -144,14 +144,14 @@ const MIGRATIONS: &[Migration] = &[
 ];
 
 /// Runs the migrations that are newer than a file's version, and returns a line for each that changed the realm.
-pub(super) fn of_file(realm: &mut Representation, version: Version) -> Vec<String> {
+pub(super) fn of_file(realm: &mut Representation, version: KeycloakVersion) -> Vec<String> {
     run(realm, MIGRATIONS.iter().filter(|migration| version < migration.version).collect())
 }
 
 /// Runs the migrations that a stored realm shows to be pending, and returns a line for each that changed it.
 ///
 /// A version excludes the older migrations, and includes the newer ones that leave no sign.
-pub(super) fn of_stored_realm(realm: &mut Representation, version: Option<Version>) -> Vec<String> {
+pub(super) fn of_stored_realm(realm: &mut Representation, version: Option<KeycloakVersion>) -> Vec<String> {
     let is_due = |migration: &&Migration| {
         version.is_none_or(|version| version < migration.version)
             && migration.is_pending.map_or(version.is_some(), |is_pending| is_pending(realm))
@@ -181,7 +181,7 @@ mod tests {
     #[test]
     fn migrations_are_ordered_and_none_is_newer_than_the_exports() {
         assert!(MIGRATIONS.is_sorted_by_key(|migration| migration.version));
-        assert!(MIGRATIONS.iter().all(|migration| migration.version <= Version::current()));
+        assert!(MIGRATIONS.iter().all(|migration| migration.version <= KeycloakVersion::current()));
     }
 
     #[test]

@@ -3,17 +3,17 @@
 use std::{fmt, str::FromStr};
 
 /// The Keycloak releases behind Red Hat Single Sign-On 7.0 to 7.4, whose exports state a version like `7.3.1.GA`.
-const RED_HAT_SSO: [Version; 5] = [
-    Version::new(1, 9, 8),
-    Version::new(2, 5, 5),
-    Version::new(3, 4, 3),
-    Version::new(4, 8, 3),
-    Version::new(9, 0, 3),
+const RED_HAT_SSO: [KeycloakVersion; 5] = [
+    KeycloakVersion::new(1, 9, 8),
+    KeycloakVersion::new(2, 5, 5),
+    KeycloakVersion::new(3, 4, 3),
+    KeycloakVersion::new(4, 8, 3),
+    KeycloakVersion::new(9, 0, 3),
 ];
 
 /// A Keycloak version. As in Keycloak, `4.0.0.Final` and `4.0.0.CR1` both come before `4.0.0`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Version {
+pub struct KeycloakVersion {
     numbers: [u32; 3],
     is_unqualified: bool,
 }
@@ -23,7 +23,7 @@ pub struct Version {
 #[error("not a Keycloak version such as 22.0.5")]
 pub struct NotAVersion;
 
-impl Version {
+impl KeycloakVersion {
     pub(super) const fn new(major: u32, minor: u32, micro: u32) -> Self {
         Self { numbers: [major, minor, micro], is_unqualified: true }
     }
@@ -34,7 +34,7 @@ impl Version {
     }
 }
 
-impl FromStr for Version {
+impl FromStr for KeycloakVersion {
     type Err = NotAVersion;
 
     fn from_str(text: &str) -> Result<Self, NotAVersion> {
@@ -54,7 +54,7 @@ impl FromStr for Version {
     }
 }
 
-impl fmt::Display for Version {
+impl fmt::Display for KeycloakVersion {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let [major, minor, micro] = self.numbers;
         write!(f, "{major}.{minor}.{micro}")
@@ -68,18 +68,18 @@ mod tests {
     #[test]
     fn versions_are_read_as_keycloak_reads_them() {
         for (text, expected) in [
-            ("22.0.5", Version::new(22, 0, 5)),
-            ("6", Version::new(6, 0, 0)),
-            ("26.x", Version::new(26, 0, 0)),
-            ("15.0.2.redhat-00001", Version::new(15, 0, 2)),
-            ("999.0.0-SNAPSHOT", Version::new(999, 0, 0)),
-            ("7.4.10.GA", Version::new(9, 0, 3)),
-            ("7.0.1", Version::new(7, 0, 1)),
+            ("22.0.5", KeycloakVersion::new(22, 0, 5)),
+            ("6", KeycloakVersion::new(6, 0, 0)),
+            ("26.x", KeycloakVersion::new(26, 0, 0)),
+            ("15.0.2.redhat-00001", KeycloakVersion::new(15, 0, 2)),
+            ("999.0.0-SNAPSHOT", KeycloakVersion::new(999, 0, 0)),
+            ("7.4.10.GA", KeycloakVersion::new(9, 0, 3)),
+            ("7.0.1", KeycloakVersion::new(7, 0, 1)),
         ] {
-            assert_eq!(text.parse::<Version>().expect(text), expected, "{text}");
+            assert_eq!(text.parse::<KeycloakVersion>().expect(text), expected, "{text}");
         }
-        let qualified: Version = "4.0.0.Final".parse().expect("a version");
-        assert!(Version::new(3, 4, 3) < qualified && qualified < Version::new(4, 0, 0));
-        assert!(["", "latest", "${VERSION}"].iter().all(|text| text.parse::<Version>().is_err()));
+        let qualified: KeycloakVersion = "4.0.0.Final".parse().expect("a version");
+        assert!(KeycloakVersion::new(3, 4, 3) < qualified && qualified < KeycloakVersion::new(4, 0, 0));
+        assert!(["", "latest", "${VERSION}"].iter().all(|text| text.parse::<KeycloakVersion>().is_err()));
     }
 }

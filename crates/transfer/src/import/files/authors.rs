@@ -4,7 +4,7 @@
 //! placeholders to exports too, so the rest of the file keeps them.
 
 use keyraft_model::{JsonObject, Realm, client_attribute};
-use keyraft_realm::representation::json::file::Step;
+use keyraft_realm::representation::json::file::PathStep;
 use serde_json::Value;
 
 /// The fields of a user that are no text, or that name what the operator defines elsewhere in the file.
@@ -38,7 +38,7 @@ impl Author {
     }
 
     /// The author of the string at `path` in an exported realm or users file.
-    pub(in crate::import) fn in_realm(realm: &JsonObject, path: &[Step]) -> Self {
+    pub(in crate::import) fn in_realm(realm: &JsonObject, path: &[PathStep]) -> Self {
         match element(realm, path) {
             Some(("users" | Realm::FEDERATED_USERS, user, rest)) => Self::in_user(user, rest),
             Some(("clients", client, rest)) => Self::in_client(client, rest),
@@ -50,7 +50,7 @@ impl Author {
     }
 
     /// The author of the string at `path` in a user of an export.
-    pub(in crate::import) fn in_user(user: &JsonObject, path: &[Step]) -> Self {
+    pub(in crate::import) fn in_user(user: &JsonObject, path: &[PathStep]) -> Self {
         // No server exports a password in clear text.
         let is_password = field(path, 0) == "credentials" && field(path, 2) == "value";
         let mut credentials = user.get("credentials").and_then(Value::as_array).into_iter().flatten();
@@ -64,7 +64,7 @@ impl Author {
         }
     }
 
-    fn in_client(client: &JsonObject, path: &[Step]) -> Self {
+    fn in_client(client: &JsonObject, path: &[PathStep]) -> Self {
         let text = |name| client.get(name).and_then(Value::as_str);
         // OpenID Connect registration names a client after its generated id.
         let is_registered =
@@ -87,12 +87,12 @@ impl Author {
 }
 
 /// Follows a path that starts with `list[n]`, and returns the list's name, that object and the rest of the path.
-fn element<'a>(object: &'a JsonObject, path: &'a [Step]) -> Option<(&'a str, &'a JsonObject, &'a [Step])> {
-    let [Step::Field(list), Step::Index(index), rest @ ..] = path else { return None };
+fn element<'a>(object: &'a JsonObject, path: &'a [PathStep]) -> Option<(&'a str, &'a JsonObject, &'a [PathStep])> {
+    let [PathStep::Field(list), PathStep::Index(index), rest @ ..] = path else { return None };
     Some((list, object.get(list)?.get(*index)?.as_object()?, rest))
 }
 
 /// The name at a position of a path; empty if that is no field.
-fn field(path: &[Step], position: usize) -> &str {
-    if let Some(Step::Field(name)) = path.get(position) { name } else { "" }
+fn field(path: &[PathStep], position: usize) -> &str {
+    if let Some(PathStep::Field(name)) = path.get(position) { name } else { "" }
 }

@@ -14,7 +14,7 @@ use keyraft_model::{
     AuthenticatorConfig, Client, Component, client_attribute,
     secrets::{takes_vault, vault_key},
 };
-use keyraft_realm::representation::json::file::{Step, placeholder_len};
+use keyraft_realm::representation::json::file::{PathStep, placeholder_len};
 
 use super::Author;
 
@@ -115,7 +115,7 @@ impl Placeholders {
         &self,
         author: Author,
         text: &str,
-        path: &[Step],
+        path: &[PathStep],
         place: &dyn Fn() -> String,
     ) -> Result<String, String> {
         if author == Author::Client
@@ -149,14 +149,14 @@ impl Placeholders {
     ///
     /// # Errors
     /// The cause, if a placeholder without a value would become a secret, or a default would hide a withheld value.
-    fn replace(&self, text: &str, path: &[Step], place: &dyn Fn() -> String) -> Result<String, String> {
+    fn replace(&self, text: &str, path: &[PathStep], place: &dyn Fn() -> String) -> Result<String, String> {
         self.replace_nested(text, path, place, 0)
     }
 
     fn replace_nested(
         &self,
         mut text: &str,
-        path: &[Step],
+        path: &[PathStep],
         place: &dyn Fn() -> String,
         depth: usize,
     ) -> Result<String, String> {
@@ -259,14 +259,14 @@ fn is_reserved(name: &str, is_label: bool) -> bool {
 }
 
 /// The field names of a path, innermost first.
-fn fields(path: &[Step]) -> impl Iterator<Item = &str> {
+fn fields(path: &[PathStep]) -> impl Iterator<Item = &str> {
     path.iter().rev().filter_map(|step| match step {
-        Step::Field(name) => Some(name.as_str()),
-        Step::Index(_) => None,
+        PathStep::Field(name) => Some(name.as_str()),
+        PathStep::Index(_) => None,
     })
 }
 
-fn is_secret(path: &[Step]) -> bool {
+fn is_secret(path: &[PathStep]) -> bool {
     let mut names = fields(path);
     let name = names.next().unwrap_or_default();
     SECRETS.contains(&name)
@@ -283,7 +283,7 @@ mod tests {
     fn replace(path: &str, text: &str) -> Result<String, String> {
         let set = ["HOST", "client_account", "authBaseUrl", "KC_REALM", "KC_DB_PASSWORD", "KC_HOSTNAME"];
         let variables = set.into_iter().map(|name| (name.to_owned(), "x${A}".to_owned()));
-        let path: Vec<_> = path.split('.').map(|name| Step::Field(name.to_owned())).collect();
+        let path: Vec<_> = path.split('.').map(|name| PathStep::Field(name.to_owned())).collect();
         Placeholders::of(variables, ["KC_HOSTNAME".to_owned()].into()).replace(text, &path, &String::new)
     }
 

@@ -3,10 +3,10 @@
 use std::{cell::LazyCell, sync::Arc};
 
 use keyraft_core::Error;
-use keyraft_model::{JsonObject, Realm, script::Catalog};
+use keyraft_model::{JsonObject, Realm, script::ScriptCatalog};
 use keyraft_realm::representation::json::{
     self,
-    file::{self, Dialect, Misread, Step},
+    file::{self, JsonDialect, FileFault, PathStep},
     shape::Shape,
 };
 use serde_json::{Value, json};
@@ -24,7 +24,7 @@ use crate::{
 
 /// A realm to import.
 #[derive(Debug, Default)]
-pub struct Source {
+pub struct ImportSource {
     /// The realm, with its service accounts and any users that have been loaded.
     pub(in crate::import) representation: Representation,
     pub(in crate::import) origin: Option<Origin>,
@@ -41,16 +41,16 @@ pub struct Source {
     /// The folder that holds each realm's folder of keystores. It is read only with a `vault`.
     pub keystores_folder: Option<std::path::PathBuf>,
     /// The deployed scripts, which the report does not name as missing.
-    pub scripts: Catalog,
+    pub scripts: ScriptCatalog,
 }
 
-impl From<Representation> for Source {
+impl From<Representation> for ImportSource {
     fn from(representation: Representation) -> Self {
         Self { representation, ..Self::default() }
     }
 }
 
-impl Source {
+impl ImportSource {
     /// Reads the realm at the path `inner` of a document.
     pub(super) fn read(
         document: &Arc<Document>,
@@ -70,7 +70,7 @@ impl Source {
         let (input, root) = (&document.input, format!("{}{inner}", document.root));
         let at = if inner.is_empty() { 0 } else { file::locate(&document.text, 0, &inner) };
         let text = Text { input, bytes: &document.text, at, path: &root, placeholders };
-        let author = |realm: &JsonObject, path: &[Step]| {
+        let author = |realm: &JsonObject, path: &[PathStep]| {
             if of_export || is_export(realm) { Author::in_realm(realm, path) } else { Author::Operator }
         };
         let realm = text.read("RealmRepresentation", &author).map_err(|fault| {
@@ -265,13 +265,13 @@ impl Section {
         let (input, bytes) = (&*self.input, element.text.as_slice());
         let path = format!("{}[{}]", self.list.path, element.index);
         let text = Text { input, bytes, at: 0, path: &path, placeholders: self.placeholders.as_ref() };
-        let author = |user: &JsonObject, path: &[Step]| {
+        let author = |user: &JsonObject, path: &[PathStep]| {
             if self.of_export { Author::in_user(user, path) } else { Author::Operator }
         };
         let fields = text.read(self.class, &author).map_err(|fault| {
             let line = element.line + line_breaks(&bytes[..fault.at]);
             let place = input.place(line, &file::path(&path, &fault.path));
-            let user = file::read(bytes, 0, &Shape::Any, Dialect::default()).unwrap_or_default();
+            let user = file::read(bytes, 0, &Shape::Any, JsonDialect::default()).unwrap_or_default();
             let name = user["username"].as_str().map(|name| format!(" (user {name:?})"));
             invalid_at(&(place + name.as_deref().unwrap_or_default()), &fault.cause)
         })?;
@@ -293,11 +293,11 @@ impl Text<'_> {
     fn read(
         &self,
         class: &'static str,
-        author: &dyn Fn(&JsonObject, &[Step]) -> Author,
-    ) -> Result<Option<JsonObject>, Misread> {
+        author: &dyn Fn(&JsonObject, &[PathStep]) -> Author,
+    ) -> Result<Option<JsonObject>, FileFault> {
         // The fields that tell a string's author may follow it.
-        let written = LazyCell::new(|| file::read(self.bytes, self.at, &Shape::Any, Dialect::default()));
-        let substitute = |text: &str, steps: &[Step]| {
+        let written = LazyCell::new(|| file::read(self.bytes, self.at, &Shape::Any, JsonDialect::default()));
+        let substitute = |text: &str, steps: &[PathStep]| {
             let Some(values) = self.placeholders else { return Ok(text.to_owned()) };
             // Nothing is trusted in a text that cannot be read as written.
             let written = written.as_ref().ok().and_then(Value::as_object);
@@ -309,7 +309,7 @@ impl Text<'_> {
                 &place,
             )
         };
-        let dialect = Dialect { is_yaml: self.input.is_yaml, substitute: Some(&substitute) };
+        let dialect = JsonDialect { is_yaml: self.input.is_yaml, substitute: Some(&substitute) };
         let Value::Object(mut object) = file::read(self.bytes, self.at, &Shape::Class(class), dialect)?
         else {
             return Ok(None);

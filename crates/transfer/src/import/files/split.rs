@@ -13,7 +13,7 @@ use keyraft_realm::representation::json::{file, shape::Shape};
 
 use super::input::{Input, MAX_IN_MEMORY};
 use crate::{
-    import::{Progress, shape::invalid_at},
+    import::{TransferProgress, shape::invalid_at},
     realm_defaults::roles,
 };
 
@@ -77,13 +77,13 @@ keyraft_model::redacted_debug!(Element: index, line);
 impl Element {
     fn has_uma_role(&self) -> bool {
         std::str::from_utf8(&self.text).is_ok_and(|text| text.contains(roles::UMA_AUTHORIZATION))
-            && file::read(&self.text, 0, &Shape::Any, file::Dialect::default())
+            && file::read(&self.text, 0, &Shape::Any, file::JsonDialect::default())
                 .is_ok_and(|user| roles::has_uma_role(&user))
     }
 
     fn is_service_account(&self) -> bool {
         self.mentions_service
-            && file::read(&self.text, 0, &Shape::Any, file::Dialect::default()).is_ok_and(|user| {
+            && file::read(&self.text, 0, &Shape::Any, file::JsonDialect::default()).is_ok_and(|user| {
                 let username = user["username"].as_str().unwrap_or_default().to_lowercase();
                 user["serviceAccountClientId"].is_string() || username.starts_with("service-account-")
             })
@@ -97,7 +97,7 @@ impl Element {
 pub(super) fn documents(
     input: &Arc<Input>,
     line: usize,
-    progress: &Progress,
+    progress: &TransferProgress,
 ) -> Result<Vec<Document>, Error> {
     let mut splitter = Splitter::open(input, 0, line)?;
     let mut skipped = Vec::new();
@@ -165,7 +165,7 @@ impl Splitter {
     }
 
     /// Reads one value, and returns whether it ended before the file did.
-    fn document(&mut self, root: String, progress: &Progress) -> Result<(Document, bool), Error> {
+    fn document(&mut self, root: String, progress: &TransferProgress) -> Result<(Document, bool), Error> {
         let (input, lines) = (Arc::clone(&self.input), vec![(0, self.line)]);
         let mut document = Document { input, root, text: Vec::new(), lists: Vec::new(), lines };
         let mut frames: Vec<Frame> = Vec::new();
@@ -198,7 +198,7 @@ impl Splitter {
     }
 
     /// Passes over a list, whose opening bracket has been read.
-    fn list(&mut self, path: String, of_users: bool, progress: &Progress) -> Result<List, Error> {
+    fn list(&mut self, path: String, of_users: bool, progress: &TransferProgress) -> Result<List, Error> {
         let start = (self.offset + self.at as u64, self.line);
         let mut list =
             List { start, path, count: 0, bytes: 0, service_accounts: Vec::new(), has_uma_role: false };
@@ -246,7 +246,7 @@ impl Splitter {
         }
         self.token(&mut element.text)?;
         let path = format!("{path}[{index}]");
-        Err(match file::read(&element.text, 0, &Shape::Any, file::Dialect::default()) {
+        Err(match file::read(&element.text, 0, &Shape::Any, file::JsonDialect::default()) {
             Ok(_) => self.broken(&path, "expected `,` or `]`, but the file ends"),
             Err(fault) => {
                 let line = element.line + line_breaks(&element.text[..fault.at]);

@@ -7,7 +7,7 @@ use keyraft_realm::representation::merge::{invalid, objects, text};
 use keyraft_store::users as user_rows;
 use serde_json::Value;
 
-use super::{Action, IfExists, ImportResult, Plan, Planned, conflict};
+use super::{ImportAction, IfExists, ImportResult, Plan, Planned, conflict};
 use crate::Transfer;
 
 impl Transfer<'_> {
@@ -144,7 +144,7 @@ impl Planner {
             (Some(_), IfExists::Fail) => Err(conflict(message())),
             (Some(found), IfExists::Skip) => {
                 let (name, id, input) = (name.to_owned(), found.as_id(), input.clone());
-                self.skipped.push(ImportResult { action: Action::Skipped, kind, name, id, input });
+                self.skipped.push(ImportResult { action: ImportAction::Skipped, kind, name, id, input });
                 Ok(None)
             }
             (found, _) => Ok(Some(Planned { input: input.clone(), replaces: found.cloned() })),

@@ -8,7 +8,7 @@ use std::collections::HashSet;
 use keyraft_core::{
     Error, RealmView,
     identity::actor::Actor,
-    references::{Names, Restricting},
+    references::{EntityNames, RestrictingIds},
 };
 use keyraft_model::{ClientUuid, Group, GroupId, JsonObject, RoleId, UserId};
 use keyraft_realm::representation::merge::{invalid, text};
@@ -88,14 +88,14 @@ impl Transfer<'_> {
         let roles = clients.iter().flat_map(|client| view.roles.of(Some(client)));
         let deleted_roles: Vec<_> = roles.filter(|role| !replaced.contains(&role.id)).collect();
         for role in &deleted_roles {
-            let names = Names::of_role(&self.store, view, role).await?;
+            let names = EntityNames::of_role(&self.store, view, role).await?;
             self.require_deletable(actor, view, &names, &clients).await?;
             if role.composites.iter().any(|id| rules.covers_role(view, id)) {
                 return Err(omitted("roles", &role.name));
             }
         }
         for group in &deleted_groups {
-            let names = Names::of_group(&self.store, view, group).await?;
+            let names = EntityNames::of_group(&self.store, view, group).await?;
             self.require_deletable(actor, view, &names, &clients).await?;
             if view.groups.subtree(&group.id).iter().any(|id| rules.covers_group(view, id)) {
                 return Err(omitted("groups", &view.groups.path(&group.id)));
@@ -149,7 +149,7 @@ fn keep_ids<'a, I: AsRef<str> + Clone + 'a>(
 
 /// Like [`keep_ids`], for a group and its subgroups, which are paired by name. Adds those without a replacement to `deleted`.
 fn keep_group_ids<'a>(
-    rules: &Restricting,
+    rules: &RestrictingIds,
     view: &'a RealmView,
     id: &GroupId,
     input: &mut JsonObject,

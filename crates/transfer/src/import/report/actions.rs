@@ -1,6 +1,6 @@
 //! Reports required actions that are not supported.
 
-use keyraft_realm::required_actions::{Action, unknown_providers};
+use keyraft_realm::required_actions::{BuiltInAction, unknown_providers};
 
 use super::{replacement, users::Samples};
 use crate::realm_data::RealmData;
@@ -15,7 +15,7 @@ pub(super) fn actions(data: &RealmData, unbuilt: &mut Vec<String>, ignored: &mut
     }
     for action in all.iter().filter(|action| action.enabled) {
         let alias = &action.alias;
-        if Action::parse(alias).is_none() && action.default_action {
+        if BuiltInAction::parse(alias).is_none() && action.default_action {
             unbuilt.push(format!("the required action {alias:?} is a default and is not supported"));
         }
     }

@@ -5,14 +5,14 @@ use std::collections::HashMap;
 use keyraft_core::auth::client_access;
 use keyraft_model::{Client, HasSettings as _, saml_attribute as attribute};
 use keyraft_realm::{
-    flows::providers::{self, Kind},
-    group_index::Groups,
+    flows::providers::{self, FlowProviderKind},
+    group_index::GroupIndex,
     saml_encryption, token_protection,
 };
 use keyraft_wire::saml::{
     Error,
     encryption::Encryption,
-    signature::{Certificate, SignatureMethod},
+    signature::{PeerCertificate, SignatureMethod},
     xml::{Element, SAML},
 };
 
@@ -23,7 +23,7 @@ pub(super) fn clients(data: &RealmData, unbuilt: &mut Vec<String>) {
         let (client, name) = (&entry.client, &entry.client.client_id);
         let way = client.client_authenticator_type.as_str();
         let is_built =
-            providers::find(way).is_some_and(|provider| provider.kind == Kind::ClientAuthenticator);
+            providers::find(way).is_some_and(|provider| provider.kind == FlowProviderKind::ClientAuthenticator);
         if client.is_confidential() && !is_built {
             unbuilt.push(format!("client {name:?}: the client authenticator {way:?} is not supported"));
         }
@@ -60,7 +60,7 @@ fn saml_problems(client: &Client) -> Vec<String> {
 
 /// Encrypts an empty assertion. Not every readable certificate can receive one: old Keycloak keys have 1024 bits.
 fn try_encryption(certificate: &str) -> Result<Element, Error> {
-    let recipient = Certificate::parse(certificate)?;
+    let recipient = PeerCertificate::parse(certificate)?;
     let defaults = Encryption::from_settings(None, None, None, None)?;
     defaults.encrypt(&Element::new(SAML, "Assertion"), "EncryptedAssertion", &recipient)
 }
@@ -71,7 +71,7 @@ pub(super) fn access(data: &RealmData, unbuilt: &mut Vec<String>) {
     if !clients().any(client_access::is_restricted) {
         return;
     }
-    let groups = Groups::new(data.parts.groups.clone());
+    let groups = GroupIndex::new(data.parts.groups.clone());
     let ids: HashMap<_, _> = clients().map(|client| (&client.id, client.client_id.as_str())).collect();
     for client in clients().filter(|client| client_access::is_restricted(client)) {
         let unknown =

@@ -8,10 +8,10 @@ use keyraft_model::{
 };
 use keyraft_realm::{
     client_policies::selected_flows,
-    endpoints::Endpoint as _,
+    endpoints::SignedEndpoint as _,
     flows::{
         extensions,
-        providers::{self, Config},
+        providers::{self, ExecutionConfig},
     },
     hooks::Hook,
 };
@@ -121,7 +121,7 @@ impl FlowReport<'_> {
             _ => self.unbuilt.push(format!("{subject} is not supported{advice}")),
         }
         let configs = &self.data.parts.configs;
-        let config = Config(configs.iter().find(|config| Some(&config.id) == execution.config.as_ref()));
+        let config = ExecutionConfig(configs.iter().find(|config| Some(&config.id) == execution.config.as_ref()));
         let roles = self.data.parts.roles.iter();
         if let Some(reason) =
             extensions::refusal(name, config).or_else(|| extensions::unknown_role(name, config, roles))

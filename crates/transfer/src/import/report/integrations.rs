@@ -11,13 +11,13 @@ use keyraft_model::{
     HasSettings as _, IdentityProvider, Realm, Setting,
     component::KEY_PROVIDER,
     setting::broker_config,
-    workflow::{Impact, MAX_WORKFLOWS, Workflow},
+    workflow::{FlawImpact, MAX_WORKFLOWS, Workflow},
 };
 use keyraft_realm::{
     event_senders,
-    federation::{self, Kind, Provider},
-    group_index::Groups,
-    provisioning::Target,
+    federation::{self, FederationKind, FederationProvider},
+    group_index::GroupIndex,
+    provisioning::ProvisioningTarget,
 };
 
 use super::{
@@ -47,11 +47,11 @@ pub(super) fn providers(data: &RealmData, unbuilt: &mut Vec<String>) {
         }));
     }
     let components = &data.parts.components;
-    let groups = std::cell::LazyCell::new(|| Groups::new(data.parts.groups.clone()));
+    let groups = std::cell::LazyCell::new(|| GroupIndex::new(data.parts.groups.clone()));
     for provider in components.iter().filter(|of| of.provider_type == federation::USER_STORAGE) {
         let name = provider.name.as_deref().unwrap_or_default();
         let name = format!("user federation {name:?} ({})", provider.provider_id);
-        if Provider::of(provider).kind == Kind::Other {
+        if FederationProvider::of(provider).kind == FederationKind::Other {
             unbuilt.push(format!("{name} is not supported; {DIRECTORY}; {}", replacement::USER_STORAGE));
         }
         let found = directory::defects(provider, components, &groups);
@@ -62,7 +62,7 @@ pub(super) fn providers(data: &RealmData, unbuilt: &mut Vec<String>) {
 /// Warns of SAML providers whose responses anyone can forge.
 pub(super) fn unverified_providers(data: &RealmData, ignored: &mut Vec<String>) {
     for idp in data.parts.realm.identity_providers.iter() {
-        if idp.is_enabled() && saml::is_saml(idp) && !saml::Settings(idp).validates_signatures() {
+        if idp.is_enabled() && saml::is_saml(idp) && !saml::SamlProviderSettings(idp).validates_signatures() {
             ignored.push(format!(
                 "identity provider {:?} (saml): validateSignature is off; as in Keycloak, anyone can sign in as any of its users",
                 idp.alias
@@ -101,9 +101,9 @@ pub(super) fn linked_users(
         if !provider.is_some_and(|provider| provider.enabled) {
             refused.merge(users);
         } else if let Some(users) = with_password.get(link)
-            && provider.is_some_and(|provider| provider.kind != Kind::Store)
+            && provider.is_some_and(|provider| provider.kind != FederationKind::Store)
         {
-            let is_built = provider.is_some_and(|provider| provider.kind == Kind::Ldap);
+            let is_built = provider.is_some_and(|provider| provider.kind == FederationKind::Ldap);
             if is_built { &mut checked } else { &mut local }.merge(users);
         }
     }
@@ -167,7 +167,7 @@ pub(super) fn workflows(data: &RealmData, ignored: &mut Vec<String>) {
             Ok(parsed) if valid < MAX_WORKFLOWS => {
                 valid += 1;
                 let mut flaws = parsed.unknown_fields.into_iter();
-                let Some(flaw) = flaws.find(|flaw| flaw.impact == Impact::Stops) else { continue };
+                let Some(flaw) = flaws.find(|flaw| flaw.impact == FlawImpact::Stops) else { continue };
                 flaw.message.replace(char::is_control, " ")
             }
             Ok(_) => format!("a realm has at most {MAX_WORKFLOWS} workflows"),
@@ -182,7 +182,7 @@ pub(super) fn workflows(data: &RealmData, ignored: &mut Vec<String>) {
 
 /// A backup that is imported into a test server would change the real applications.
 pub(super) fn provisioned(data: &RealmData) -> Vec<String> {
-    let targets = data.parts.components.iter().filter_map(Target::from_component);
+    let targets = data.parts.components.iter().filter_map(ProvisioningTarget::from_component);
     let urls = targets.filter(|target| target.settings.enabled).map(|target| target.settings.url);
     urls.map(|url| format!("This realm creates, changes and deactivates accounts at {url}.")).collect()
 }

@@ -2,10 +2,10 @@
 
 use keyraft_model::{
     HookKind, ProtocolMapper, Support,
-    script::{self, Catalog},
+    script::{self, ScriptCatalog},
 };
 use keyraft_realm::{
-    endpoints::Endpoint as _,
+    endpoints::SignedEndpoint as _,
     hooks::Hook,
     mappers::{blocks_tokens, bounds, external, saml},
     settings::mappers::type_of,
@@ -52,7 +52,7 @@ fn report(
 }
 
 fn of_assertions(
-    scripts: Catalog,
+    scripts: ScriptCatalog,
     owner: &str,
     all: &[ProtocolMapper],
     unbuilt: &mut Vec<String>,
@@ -76,7 +76,7 @@ fn of_assertions(
 }
 
 fn of_tokens(
-    scripts: Catalog,
+    scripts: ScriptCatalog,
     owner: &str,
     all: &[ProtocolMapper],
     unbuilt: &mut Vec<String>,

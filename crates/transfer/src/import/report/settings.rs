@@ -7,7 +7,7 @@ use keyraft_model::{
     client_attribute, locale,
 };
 use keyraft_realm::settings::{
-    Settings, client,
+    UnsupportedSettings, client,
     realm::{self, default_settings},
     saml_client,
 };
@@ -100,7 +100,7 @@ pub(super) fn realm(
 /// Adds one line for each group of settings in which any is set.
 fn report(
     kind: &str,
-    registry: &[Settings],
+    registry: &[UnsupportedSettings],
     value: impl Fn(&str) -> Option<String>,
     unbuilt: &mut Vec<String>,
     ignored: &mut Vec<String>,

@@ -3,7 +3,7 @@
 use keyraft_core::authorization::resource_servers::settings;
 use keyraft_realm::{
     representation::json::shape,
-    settings::{Settings, realm::FIELDS},
+    settings::{UnsupportedSettings, realm::FIELDS},
 };
 
 use crate::realm_data::RealmData;
@@ -13,7 +13,7 @@ pub(super) fn unread(data: &RealmData, kept: &mut Vec<String>) {
     for name in data.parts.realm.extra.keys() {
         let is_in_class =
             shape::fields("RealmRepresentation").is_some_and(|known| known.contains_key(name.as_str()));
-        if !is_in_class && Settings::find(FIELDS, name).is_none() {
+        if !is_in_class && UnsupportedSettings::find(FIELDS, name).is_none() {
             kept.push(format!("$.{name}"));
         }
     }

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use keyraft_model::credential_type;
-use keyraft_realm::{federation, flows::extensions::spare_credential, required_actions::Action};
+use keyraft_realm::{federation, flows::extensions::spare_credential, required_actions::BuiltInAction};
 
-use super::{FEW, Report, actions, integrations, remedy};
+use super::{FEW, ImportReport, actions, integrations, remedy};
 use crate::realm_data::{RealmData, UserData};
 
 /// The most distinct keys of one kind that are counted separately.
@@ -80,7 +80,7 @@ impl Tally {
                 add(&mut self.unknown, &format!("credentials[*].{name}"));
             }
         }
-        for alias in user.required_actions.iter().filter(|alias| Action::parse(alias).is_none()) {
+        for alias in user.required_actions.iter().filter(|alias| BuiltInAction::parse(alias).is_none()) {
             add(&mut self.actions, alias);
         }
         let from_file = user.extra.keys().filter(|name| !name.starts_with('_'));
@@ -90,7 +90,7 @@ impl Tally {
     }
 
     /// Reports the users who are linked to a federation provider.
-    pub(super) fn report_linked(&self, data: &RealmData, report: &mut Report) {
+    pub(super) fn report_linked(&self, data: &RealmData, report: &mut ImportReport) {
         let Self { linked, linked_with_password, .. } = self;
         integrations::linked_users(
             data,
@@ -103,7 +103,7 @@ impl Tally {
     }
 
     /// Reports everything else.
-    pub(super) fn report(&self, data: &RealmData, report: &mut Report) {
+    pub(super) fn report(&self, data: &RealmData, report: &mut ImportReport) {
         report.users += self.total;
         for (kind, owners) in &self.credentials {
             if let Some(effect) = spare_credential(kind) {

@@ -4,7 +4,7 @@
 
 use keyraft_cluster::{
     SmallMap,
-    session::{Chain, ClientSession, Kind, Notes, UserSession},
+    session::{RefreshChain, ClientSession, SessionKind, SessionNotes, UserSession},
 };
 use keyraft_core::{
     RealmView,
@@ -17,7 +17,7 @@ use keyraft_wire::oidc::claims_request::RequestedClaims;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{Context, notes::KeycloakNotes};
+use super::{MigrationContext, notes::KeycloakNotes};
 
 /// Keycloak's note with the level that the client's last login reached; -1 if the flow has no levels.
 pub(super) const LEVEL: &str = "level-of-authentication";
@@ -37,7 +37,7 @@ struct ClientData {
 
 /// Adds the live client sessions to `session`, and returns the number of unreadable ones.
 pub(super) fn attach(
-    cx: &Context<'_>,
+    cx: &MigrationContext<'_>,
     sources: &[keycloak::ClientSession],
     session: &mut UserSession,
 ) -> usize {
@@ -52,7 +52,7 @@ pub(super) fn attach(
         };
         let is_logged_out = matches!(data.action.as_deref(), Some("LOGGING_OUT" | "LOGGED_OUT"));
         // An online one stays, so that its application hears of the logout. Its tokens are refused by their age.
-        let is_revoked = session.kind == Kind::Offline && held.last_use.secs() < client.not_before;
+        let is_revoked = session.kind == SessionKind::Offline && held.last_use.secs() < client.not_before;
         if is_logged_out || is_revoked || held.expires <= cx.now {
             continue;
         }
@@ -108,7 +108,7 @@ fn scope(realm: &RealmView, source: &KeycloakNotes) -> String {
     requested.split(' ').map(named).collect::<Vec<_>>().join(" ")
 }
 
-fn saml_notes(source: &KeycloakNotes) -> Notes {
+fn saml_notes(source: &KeycloakNotes) -> SessionNotes {
     let shared = source
         .iter()
         .filter(|(name, _)| ["SAML_NAME_ID", "SAML_NAME_ID_FORMAT", "saml_binding"].contains(name));
@@ -116,7 +116,7 @@ fn saml_notes(source: &KeycloakNotes) -> Notes {
     shared.chain(binding).map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
-fn oidc_notes(realm: &RealmView, client: &Client, source: &KeycloakNotes) -> Option<Notes> {
+fn oidc_notes(realm: &RealmView, client: &Client, source: &KeycloakNotes) -> Option<SessionNotes> {
     let level = match source.get(LEVEL).unwrap_or("-1").parse::<i64>().ok()? {
         ..0 => i64::from(source.get("SSO_AUTH") != Some("true")),
         level => level,
@@ -146,7 +146,7 @@ fn requested_acr(client: &Client, source: &KeycloakNotes) -> Vec<String> {
 }
 
 /// Reads the three notes of each chain of rotating refresh tokens.
-fn chains(source: &KeycloakNotes, last_use: UnixMs) -> Option<SmallMap<String, Chain>> {
+fn chains(source: &KeycloakNotes, last_use: UnixMs) -> Option<SmallMap<String, RefreshChain>> {
     let chain = |(id, jti): (&str, &str)| {
         let uses = source.get(&format!("refreshTokenUsePrefix{id}")).unwrap_or("1").parse().ok()?;
         let refreshed = match source.get(&format!("refreshTokenLastRefreshPrefix{id}")) {

@@ -2,8 +2,8 @@
 
 use keyraft_cluster::{
     SmallMap,
-    row::{Row, Version},
-    session::{Kind, UserSession},
+    row::{BackingRow, LogVersion},
+    session::{SessionKind, UserSession},
 };
 use keyraft_core::{
     RealmView,
@@ -12,11 +12,11 @@ use keyraft_core::{
 };
 use keyraft_model::UserId;
 use keyraft_realm::{federation, limits};
-use keyraft_store::keycloak::sessions::Session;
+use keyraft_store::keycloak::sessions::KeycloakSession;
 use serde::Deserialize;
 
 use super::{
-    Context, clients,
+    MigrationContext, clients,
     factors::Executions,
     notes::{self, KeycloakNotes},
     upstream::Upstream,
@@ -40,7 +40,7 @@ pub(super) struct UserData {
 /// A session that is ready to be written.
 pub(super) struct Converted {
     /// Its row, which the loader accepts.
-    pub(super) row: Row,
+    pub(super) row: BackingRow,
     /// Its side at an identity provider.
     pub(super) upstream: Option<Upstream>,
     /// The names of the notes that were withheld although a mapper may read them.
@@ -51,9 +51,9 @@ pub(super) struct Converted {
 
 /// Converts a session, or returns the reason for skipping it. `not_before` is the user's, if Keyraft stores that user.
 pub(super) fn convert(
-    cx: &Context<'_>,
+    cx: &MigrationContext<'_>,
     executions: &Executions,
-    source: &Session,
+    source: &KeycloakSession,
     not_before: Option<i64>,
 ) -> Result<Converted, &'static str> {
     let data: UserData = serde_json::from_str(&source.data.0).map_err(|_| "unreadable or too large")?;
@@ -66,7 +66,7 @@ pub(super) fn convert(
         return Err("offline without a client session");
     }
     // The lowest version: any flush after the migration replaces the row.
-    let row = Row::of_session(&session, Version::default(), cx.now);
+    let row = BackingRow::of_session(&session, LogVersion::default(), cx.now);
     if row.payload.len() > MAX_PAYLOAD {
         return Err("unreadable or too large");
     }
@@ -79,13 +79,13 @@ pub(super) fn convert(
 
 /// Returns the session without its notes and clients, unless it has ended.
 fn live_session(
-    cx: &Context<'_>,
-    source: &Session,
+    cx: &MigrationContext<'_>,
+    source: &KeycloakSession,
     data: &UserData,
     not_before: Option<i64>,
 ) -> Result<UserSession, &'static str> {
-    let Session { id, offline, user, started, last_use, .. } = source;
-    let kind = if *offline { Kind::Offline } else { Kind::Online };
+    let KeycloakSession { id, offline, user, started, last_use, .. } = source;
+    let kind = if *offline { SessionKind::Offline } else { SessionKind::Online };
     let limits = limits::of_session(&cx.realm, kind, data.remember_me);
     let last_use = *last_use.max(started);
     let expires = limits.end(*started, last_use);

@@ -12,8 +12,8 @@ use keyraft_model::{
     credential_type::{PASSWORD, WEBAUTHN_PASSWORDLESS},
     setting::flow_config::REFERENCE_VALUE,
 };
-use keyraft_realm::flows::providers::{self, Authenticator, COMPLETED_NOTE, Config, KERBEROS, Kind};
-use keyraft_store::keycloak::sessions::Execution;
+use keyraft_realm::flows::providers::{self, Authenticator, COMPLETED_NOTE, ExecutionConfig, KERBEROS, FlowProviderKind};
+use keyraft_store::keycloak::sessions::KeycloakExecution;
 
 use super::notes::KeycloakNotes;
 
@@ -31,13 +31,13 @@ struct Step {
 }
 
 impl Executions {
-    pub(super) fn new(realm: &RealmView, executions: Vec<Execution>) -> Self {
-        let entry = |execution: Execution| {
+    pub(super) fn new(realm: &RealmView, executions: Vec<KeycloakExecution>) -> Self {
+        let entry = |execution: KeycloakExecution| {
             // Keycloak also notes a conditional OTP form that asked for no OTP.
             let provider = providers::find(&execution.authenticator).filter(|provider| {
                 !matches!(
                     provider.kind,
-                    Kind::Authenticator(
+                    FlowProviderKind::Authenticator(
                         Authenticator::ConditionalOtpForm | Authenticator::ConditionalEmailCode
                     )
                 )
@@ -85,11 +85,11 @@ impl Executions {
 }
 
 /// Finds an execution by its flow, provider and position. One that cannot be told from another gives no reference.
-fn referenced(realm: &RealmView, source: &Execution) -> Option<FlowId> {
+fn referenced(realm: &RealmView, source: &KeycloakExecution) -> Option<FlowId> {
     let mut alike = realm.flow_by_alias(&source.flow)?.executions.iter().filter(|own| {
         own.priority == source.priority && own.authenticator.as_ref() == Some(&source.authenticator)
     });
     let (Some(own), None) = (alike.next(), alike.next()) else { return None };
     let config = realm.configs.iter().find(|config| Some(&config.id) == own.config.as_ref());
-    Config(config).filled(REFERENCE_VALUE.key).map(|_| own.id.clone())
+    ExecutionConfig(config).filled(REFERENCE_VALUE.key).map(|_| own.id.clone())
 }

@@ -3,13 +3,13 @@
 use keyraft_core::Error;
 use keyraft_store::keycloak::sessions as keycloak;
 
-use super::Context;
+use super::MigrationContext;
 
 /// Compares the issuers that the sessions in Keycloak's database have noted, if the run reads that.
 ///
 /// # Errors
 /// [`Error::Invalid`] if another issuer is more frequent than Keyraft's; the database's error.
-pub async fn check(cx: &Context<'_>) -> Result<(), Error> {
+pub async fn check(cx: &MigrationContext<'_>) -> Result<(), Error> {
     let Some(snapshot) = cx.snapshot else { return Ok(()) };
     compare(cx, &keycloak::issuers(snapshot, &cx.realm.id).await?)
 }
@@ -18,12 +18,12 @@ pub async fn check(cx: &Context<'_>) -> Result<(), Error> {
 ///
 /// # Errors
 /// [`Error::Invalid`] if Keyraft's differs.
-pub fn check_issuer(cx: &Context<'_>, issuer: &str) -> Result<(), Error> {
+pub fn check_issuer(cx: &MigrationContext<'_>, issuer: &str) -> Result<(), Error> {
     compare(cx, &[(issuer.to_owned(), 1)])
 }
 
 /// `found` has the most frequent issuer first. There are several if Keycloak takes its hostname from each request.
-pub(super) fn compare(cx: &Context<'_>, found: &[(String, i64)]) -> Result<(), Error> {
+pub(super) fn compare(cx: &MigrationContext<'_>, found: &[(String, i64)]) -> Result<(), Error> {
     let Some((usual, most)) = found.first() else { return Ok(()) };
     let Some(own) = &cx.issuer else {
         cx.note(format!(

@@ -6,9 +6,9 @@ use std::{
 };
 
 use keyraft_core::storage::database_backing;
-use keyraft_store::{Error, broker_sessions::Key, migrated_sessions::rows, sessions};
+use keyraft_store::{Error, broker_sessions::BrokerSessionKey, migrated_sessions::rows, sessions};
 
-use super::Context;
+use super::MigrationContext;
 
 /// The number of logout notifications in a page.
 const NOTIFICATIONS: i64 = 500;
@@ -43,12 +43,12 @@ impl Moved {
     }
 
     /// Returns whether the key is new.
-    pub(super) fn add_brokered(&mut self, key: &Key) -> bool {
+    pub(super) fn add_brokered(&mut self, key: &BrokerSessionKey) -> bool {
         self.brokered.insert((&key.user, &key.sid, &key.alias))
     }
 
     /// Deletes the realm's other rows, and returns the number of sessions among them.
-    pub(super) async fn remove_others(&self, cx: &Context<'_>) -> Result<usize, Error> {
+    pub(super) async fn remove_others(&self, cx: &MigrationContext<'_>) -> Result<usize, Error> {
         let removed = self.remove_sessions(cx, false).await? + self.remove_sessions(cx, true).await?;
         self.remove_brokered(cx).await?;
         remove_notifications(cx).await?;
@@ -56,7 +56,7 @@ impl Moved {
         Ok(removed)
     }
 
-    async fn remove_sessions(&self, cx: &Context<'_>, offline: bool) -> Result<usize, Error> {
+    async fn remove_sessions(&self, cx: &MigrationContext<'_>, offline: bool) -> Result<usize, Error> {
         let (mut after, mut removed) = ((String::new(), String::new()), 0);
         loop {
             let mut page = rows::keys(cx.db, &cx.realm.id, offline, &after).await?;
@@ -74,7 +74,7 @@ impl Moved {
         }
     }
 
-    async fn remove_brokered(&self, cx: &Context<'_>) -> Result<(), Error> {
+    async fn remove_brokered(&self, cx: &MigrationContext<'_>) -> Result<(), Error> {
         let mut page = rows::brokered_keys(cx.db, &cx.realm.id, None).await?;
         while !page.is_empty() {
             let others: &Vec<_> = &page
@@ -91,7 +91,7 @@ impl Moved {
 }
 
 /// Deletes the realm's pending logout notifications, which would sign real users out of their applications.
-async fn remove_notifications(cx: &Context<'_>) -> Result<(), Error> {
+async fn remove_notifications(cx: &MigrationContext<'_>) -> Result<(), Error> {
     let mut page = sessions::list_deliveries(cx.db, "", NOTIFICATIONS).await?;
     while let Some(last) = page.last() {
         for row in &page {

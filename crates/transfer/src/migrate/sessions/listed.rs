@@ -1,11 +1,11 @@
 //! Sessions as Keycloak's admin API lists them.
 
-use keyraft_cluster::session::Kind;
+use keyraft_cluster::session::SessionKind;
 use keyraft_model::{ClientUuid, UnixMs, UserId};
-use keyraft_store::keycloak::sessions::{ClientSession, Data, Session};
+use keyraft_store::keycloak::sessions::{ClientSession, KeycloakSessionData, KeycloakSession};
 use serde_json::json;
 
-use super::{Context, clients::LEVEL};
+use super::{MigrationContext, clients::LEVEL};
 
 /// A session from Keycloak's admin API, which shows no notes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -13,7 +13,7 @@ pub struct ListedSession {
     /// Keycloak's id of the session.
     pub id: String,
     /// Online or offline.
-    pub kind: Kind,
+    pub kind: SessionKind,
     /// The signed-in user.
     pub user: UserId,
     /// The start time.
@@ -32,27 +32,27 @@ impl ListedSession {
     /// Returns the row that Keycloak would store, with the weakest value of all that is unknown.
     ///
     /// That includes `AUTH_TIME`: the start of an impersonation must not count as an authentication.
-    pub(super) fn to_row(&self) -> Session {
-        let data = Data(json!({"notes": {LEVEL: "0"}}).to_string());
+    pub(super) fn to_row(&self) -> KeycloakSession {
+        let data = KeycloakSessionData(json!({"notes": {LEVEL: "0"}}).to_string());
         let client = |id: &ClientUuid| ClientSession {
             client: id.clone(),
             last_use: self.last_use,
             data: data.clone(),
         };
-        Session {
+        KeycloakSession {
             id: self.id.clone(),
-            offline: self.kind == Kind::Offline,
+            offline: self.kind == SessionKind::Offline,
             user: self.user.clone(),
             started: self.started,
             last_use: self.last_use,
-            data: Data(json!({"rememberMe": self.remember_me, "ipAddress": self.ip_address}).to_string()),
+            data: KeycloakSessionData(json!({"rememberMe": self.remember_me, "ipAddress": self.ip_address}).to_string()),
             clients: self.clients.iter().map(client).collect(),
         }
     }
 }
 
 /// Says in the report what is unknown of that many sessions.
-pub(super) fn report(cx: &Context<'_>, count: usize) {
+pub(super) fn report(cx: &MigrationContext<'_>, count: usize) {
     cx.note(format!(
         "Sessions known only from the admin API: {count}. They take the weakest values: level of authentication 0, no \
          auth_time and no second factor. They have no notes for mappers and no impersonator, and their logout reaches \

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use keyraft_cluster::session::Notes;
+use keyraft_cluster::session::SessionNotes;
 use keyraft_core::broker::{mappers::is_server_note, sessions::PROVIDER_NOTE};
 use keyraft_federation::saml::{NAME_ID_NOTE, SESSION_INDEX_NOTE, name_id_note};
 use serde::Deserialize;
@@ -42,7 +42,7 @@ impl KeycloakNotes {
 }
 
 /// Adds Keycloak's notes to `notes`, and returns the names of the withheld ones.
-pub(super) fn convert(source: &KeycloakNotes, notes: &mut Notes) -> Vec<String> {
+pub(super) fn convert(source: &KeycloakNotes, notes: &mut SessionNotes) -> Vec<String> {
     let mut withheld = Vec::new();
     for (name, value) in source.iter() {
         let kept = match name {

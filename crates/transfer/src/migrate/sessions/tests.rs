@@ -12,15 +12,15 @@ use keyraft_crypto::{
 };
 use keyraft_model::{Client, UnixMs, User};
 use keyraft_store::{
-    Db, RealmParts, Settings,
-    keycloak::sessions::{ClientSession, Data, Session},
+    Db, RealmParts, DbSettings,
+    keycloak::sessions::{ClientSession, KeycloakSessionData, KeycloakSession},
     realms, users,
 };
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::Context;
-use crate::migrate::Progress;
+use super::MigrationContext;
+use crate::migrate::MigrationProgress;
 
 const NOW: i64 = 1_800_000_000;
 const ISSUER: &str = "https://sso.example.test/realms/shop";
@@ -29,7 +29,7 @@ const ISSUER: &str = "https://sso.example.test/realms/shop";
 struct Fixture {
     db: Db,
     keys: DataKeys,
-    progress: Progress,
+    progress: MigrationProgress,
     folder: PathBuf,
 }
 
@@ -37,7 +37,7 @@ impl Fixture {
     async fn new() -> Self {
         let folder = std::env::temp_dir().join(format!("keyraft-sessions-{}", random::uuid()));
         std::fs::create_dir_all(&folder).unwrap();
-        let settings = Settings::new(format!("sqlite:{}", folder.join("k.db").display()));
+        let settings = DbSettings::new(format!("sqlite:{}", folder.join("k.db").display()));
         let masters = MasterKeys::parse(["a passphrase of more than 32 characters"]).unwrap();
         let (db, keys) = seal::open_store(&settings, &masters, "test").await.unwrap();
         let realm = &parts().realm;
@@ -46,10 +46,10 @@ impl Fixture {
             let user = &User { id: name.into(), username: name.into(), not_before, ..User::default() };
             db.write(async |tx| users::insert(&tx, &realm.id, user, true).await).await.unwrap();
         }
-        Self { db, keys, progress: Progress::default(), folder }
+        Self { db, keys, progress: MigrationProgress::default(), folder }
     }
 
-    fn cx(&self) -> Context<'_> {
+    fn cx(&self) -> MigrationContext<'_> {
         let clients: Vec<Client> = parse(json!([
             {"id": "app", "clientId": "the-app"},
             {"id": "bank", "attributes": {"acr.loa.map": r#"{"silver":1,"gold":2,"high":2}"#}},
@@ -57,7 +57,7 @@ impl Fixture {
             {"id": "revoked", "notBefore": NOW},
             {"id": "sp", "protocol": "saml"},
         ]));
-        Context {
+        MigrationContext {
             db: &self.db,
             keys: &self.keys,
             snapshot: None,
@@ -111,22 +111,22 @@ fn ago(secs: i64) -> UnixMs {
 }
 
 /// An online session of alice at the client `app`.
-fn session(id: &str, data: &Value) -> Session {
-    Session {
+fn session(id: &str, data: &Value) -> KeycloakSession {
+    KeycloakSession {
         id: id.to_owned(),
         offline: false,
         user: "alice".into(),
         started: ago(5_000),
         last_use: ago(50),
-        data: Data(data.to_string()),
+        data: KeycloakSessionData(data.to_string()),
         clients: vec![client("app", &json!({}))],
     }
 }
 
 fn client(id: &str, data: &Value) -> ClientSession {
-    ClientSession { client: id.into(), last_use: ago(60), data: Data(data.to_string()) }
+    ClientSession { client: id.into(), last_use: ago(60), data: KeycloakSessionData(data.to_string()) }
 }
 
-fn report(cx: &Context<'_>) -> String {
+fn report(cx: &MigrationContext<'_>) -> String {
     cx.notes.lock().unwrap().join("\n")
 }

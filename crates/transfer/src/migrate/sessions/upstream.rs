@@ -3,7 +3,7 @@
 use keyraft_cluster::session::UserSession;
 use keyraft_core::broker::{
     sessions::{MAX_NAME, PROVIDER_NOTE, key_of, next_check, open_id_token, seal_id_token},
-    tokens::{EXPIRATION, Row},
+    tokens::{EXPIRATION, StoredTokensKey},
 };
 use keyraft_crypto::seal::DataKeys;
 use keyraft_federation::{
@@ -11,7 +11,7 @@ use keyraft_federation::{
     saml::{NAME_ID_NOTE, is_saml},
 };
 use keyraft_model::{HasSettings as _, Realm, UnixMs, setting::broker_config};
-use keyraft_store::{broker_sessions::Key, migrated_sessions::rows::Brokered};
+use keyraft_store::{broker_sessions::BrokerSessionKey, migrated_sessions::rows::BrokeredSessionRow};
 use keyraft_wire::saml::assertion::NameId;
 
 use super::{convert::UserData, notes::KeycloakNotes};
@@ -27,7 +27,7 @@ const TOKEN_NOTES: [(&str, &str); 3] = [
 
 /// A brokered session in clear text.
 pub(super) struct Upstream {
-    pub(super) key: Key,
+    pub(super) key: BrokerSessionKey,
     subject: String,
     sid: String,
     /// For the logout at the provider.
@@ -61,22 +61,22 @@ impl Upstream {
     }
 
     /// Whether a stored row has these contents.
-    pub(super) fn is_stored_as(&self, keys: &DataKeys, row: &Brokered) -> bool {
+    pub(super) fn is_stored_as(&self, keys: &DataKeys, row: &BrokeredSessionRow) -> bool {
         row.key == self.key
             && row.subject == self.subject
             && row.upstream_sid == self.sid
             && open_id_token(keys, &self.key, &row.id_token) == self.id_token
             && row.tokens.is_empty() == self.tokens.is_none()
             && (row.tokens.is_empty()
-                || Row::Session(self.key.clone()).open(keys, &row.tokens) == self.tokens)
+                || StoredTokensKey::Session(self.key.clone()).open(keys, &row.tokens) == self.tokens)
     }
 
     /// Returns its row, and the time of that row's first check.
-    pub(super) fn seal(self, keys: &DataKeys, now: UnixMs) -> (Brokered, UnixMs) {
+    pub(super) fn seal(self, keys: &DataKeys, now: UnixMs) -> (BrokeredSessionRow, UnixMs) {
         let Self { key, subject, sid, id_token, tokens, expires } = self;
         let id_token = id_token.map(|token| seal_id_token(keys, &key, &token)).unwrap_or_default();
-        let tokens = tokens.map(|tokens| Row::Session(key.clone()).seal(keys, tokens)).unwrap_or_default();
-        (Brokered { key, subject, upstream_sid: sid, id_token, tokens }, next_check(now, expires))
+        let tokens = tokens.map(|tokens| StoredTokensKey::Session(key.clone()).seal(keys, tokens)).unwrap_or_default();
+        (BrokeredSessionRow { key, subject, upstream_sid: sid, id_token, tokens }, next_check(now, expires))
     }
 }
 

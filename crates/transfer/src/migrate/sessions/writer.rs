@@ -8,15 +8,15 @@ use keyraft_core::{Error, storage::database_backing};
 use keyraft_model::UnixMs;
 use keyraft_store::{
     Tx,
-    keycloak::sessions::{Execution, Session},
+    keycloak::sessions::{KeycloakExecution, KeycloakSession},
     migrated_sessions::{
         self, CHECK_INTERVAL,
-        rows::{self, Brokered},
+        rows::{self, BrokeredSessionRow},
     },
-    sessions::{Batch, SessionRow},
+    sessions::{FlushBatch, SessionRow},
 };
 
-use super::{Context, Counts, convert::convert, factors::Executions, leftovers::Moved, upstream::Upstream};
+use super::{MigrationContext, Counts, convert::convert, factors::Executions, leftovers::Moved, upstream::Upstream};
 
 /// The number of sessions from which the planner's statistics matter.
 const MANY: usize = 2_000;
@@ -26,7 +26,7 @@ const MAX_NAME: usize = 60;
 
 /// Writes the sessions of one realm.
 pub(super) struct Writer<'a> {
-    cx: &'a Context<'a>,
+    cx: &'a MigrationContext<'a>,
     executions: Executions,
     moved: Moved,
     counts: Counts,
@@ -44,11 +44,11 @@ struct Changes<'a> {
     sessions: Vec<SessionRow>,
     /// Keycloak's id of each of `sessions`.
     ids: Vec<&'a str>,
-    brokered: Vec<(Brokered, UnixMs)>,
+    brokered: Vec<(BrokeredSessionRow, UnixMs)>,
 }
 
 impl<'a> Writer<'a> {
-    pub(super) fn new(cx: &'a Context<'a>, executions: Vec<Execution>) -> Self {
+    pub(super) fn new(cx: &'a MigrationContext<'a>, executions: Vec<KeycloakExecution>) -> Self {
         Self {
             cx,
             executions: Executions::new(&cx.realm, executions),
@@ -62,11 +62,11 @@ impl<'a> Writer<'a> {
     }
 
     /// Writes a page in one transaction. No session may be passed twice.
-    pub(super) async fn write(&mut self, page: &[Session]) -> Result<(), Error> {
+    pub(super) async fn write(&mut self, page: &[KeycloakSession]) -> Result<(), Error> {
         let cx = self.cx;
         let users: Vec<_> = page.iter().map(|session| &session.user).collect();
         let users = rows::not_before(cx.db, &cx.realm.id, &users).await?;
-        let (mut batch, mut origins) = (Batch::default(), Vec::new());
+        let (mut batch, mut origins) = (FlushBatch::default(), Vec::new());
         for source in page {
             self.has_read_online |= !source.offline;
             match convert(cx, &self.executions, source, users.get(&source.user).copied()) {
@@ -141,7 +141,7 @@ impl<'a> Writer<'a> {
 }
 
 impl Changes<'_> {
-    async fn store(&self, cx: &Context<'_>, tx: &Tx) -> Result<(), keyraft_store::Error> {
+    async fn store(&self, cx: &MigrationContext<'_>, tx: &Tx) -> Result<(), keyraft_store::Error> {
         let ids: Vec<_> =
             self.sessions.iter().zip(&self.ids).map(|(row, id)| (row.sid.as_str(), *id)).collect();
         rows::put(tx, &self.sessions).await?;

@@ -6,12 +6,12 @@ use keyraft_core::Error;
 use keyraft_model::{ClientUuid, Consent, Membership, ScopeId, UnixMs};
 use keyraft_realm::representation::json::strip_nulls;
 use keyraft_store::keycloak::{
-    Snapshot,
-    users::{self as rows, Storage},
+    KeycloakSnapshot,
+    users::{self as rows, UserTables},
 };
 use serde_json::{Value, json};
 
-use super::{Context, Counts, Digest, Digester, Entry, Staged, UserData, Writer};
+use super::{MigrationContext, Counts, Digest, Digester, Entry, Staged, UserData, Writer};
 use crate::realm_data::USER_BATCH;
 
 /// The number of ids that are listed at a time: 16 batches.
@@ -19,8 +19,8 @@ const ID_PAGE: i64 = 16_384;
 
 /// Returns the digests of those of these users that Keycloak has.
 pub(super) async fn digests(
-    cx: &Context<'_>,
-    snapshot: &Snapshot,
+    cx: &MigrationContext<'_>,
+    snapshot: &KeycloakSnapshot,
     ids: &[String],
 ) -> Result<HashMap<String, Digest>, Error> {
     let users = rows::load(snapshot, &cx.realm.id, ids).await?;
@@ -30,20 +30,20 @@ pub(super) async fn digests(
 
 /// Inserts the users that Keyraft lacks, and returns the counts of those that cannot be built.
 pub(super) async fn insert_missing(
-    cx: &Context<'_>,
-    snapshot: &Snapshot,
+    cx: &MigrationContext<'_>,
+    snapshot: &KeycloakSnapshot,
     staged: &mut Staged,
     writer: &mut Writer<'_>,
 ) -> Result<Counts, Error> {
     let (realm, mut skipped, mut batch) = (&cx.realm.id, Counts::default(), Vec::new());
-    for storage in Storage::ALL {
+    for storage in UserTables::ALL {
         let mut ids = rows::ids(snapshot, realm, storage, "", ID_PAGE).await?;
         while let Some(last) = ids.last() {
             let (next, kept) =
                 futures::join!(rows::ids(snapshot, realm, storage, last, ID_PAGE), writer.kept(&ids));
             let kept = kept?;
             // The federated storage may also index local users.
-            ids.retain(|id| !kept.contains(id) && Storage::of(id) == storage);
+            ids.retain(|id| !kept.contains(id) && UserTables::of(id) == storage);
             for missing in ids.chunks(USER_BATCH) {
                 let (written, users) =
                     futures::join!(writer.write(batch), rows::load(snapshot, realm, missing));
@@ -58,9 +58,9 @@ pub(super) async fn insert_missing(
 }
 
 fn build_all(
-    cx: &Context<'_>,
+    cx: &MigrationContext<'_>,
     staged: &mut Staged,
-    users: Vec<rows::User>,
+    users: Vec<rows::KeycloakUser>,
     skipped: &mut Counts,
 ) -> Result<Vec<Entry>, Error> {
     let (digester, mut batch) = (Digester::new(cx), Vec::with_capacity(users.len()));
@@ -71,7 +71,7 @@ fn build_all(
             continue;
         }
         let (digest, path) = (digester.digest(&user)?, format!("users[{:?}]", user.id));
-        match staged.build_user(representation(&user), &path, Storage::of(&user.id) == Storage::Federated) {
+        match staged.build_user(representation(&user), &path, UserTables::of(&user.id) == UserTables::Federated) {
             Ok(Some(data)) => batch.push(Entry::new(with_references(cx, data, user), digest)),
             Ok(None) => skipped.skip("storage provider is not LDAP"),
             Err(error @ Error::Invalid { .. }) => {
@@ -85,7 +85,7 @@ fn build_all(
 }
 
 /// Returns a user as an export has them, except for what an export refers to by name.
-fn representation(user: &rows::User) -> Value {
+fn representation(user: &rows::KeycloakUser) -> Value {
     fn text(value: &str) -> Option<&str> {
         (!value.is_empty()).then_some(value)
     }
@@ -103,7 +103,7 @@ fn representation(user: &rows::User) -> Value {
         |(alias, (id, name))| json!({"identityProvider": alias, "userId": text(id), "userName": text(name)}),
     );
     let mut attributes = user.attributes.clone();
-    if Storage::of(&user.id) == Storage::Local {
+    if UserTables::of(&user.id) == UserTables::Local {
         // Prevents account takeover: the import would let such an attribute replace the column that Keycloak uses.
         attributes
             .retain(|name, _| !matches!(name.as_str(), "username" | "email" | "firstName" | "lastName"));
@@ -131,7 +131,7 @@ fn representation(user: &rows::User) -> Value {
 }
 
 /// Adds what the rows refer to by id. They have no foreign keys, and an id that the realm lacks grants nothing.
-fn with_references(cx: &Context<'_>, mut data: UserData, user: rows::User) -> UserData {
+fn with_references(cx: &MigrationContext<'_>, mut data: UserData, user: rows::KeycloakUser) -> UserData {
     let realm = &cx.realm;
     data.user.service_account_client =
         Some(ClientUuid::from(user.service_account_client)).filter(|client| !client.is_empty());

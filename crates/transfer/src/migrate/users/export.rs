@@ -6,7 +6,7 @@ use keyraft_core::Error;
 use keyraft_crypto::{Secret, digest::sha256, password::Hasher};
 use keyraft_model::UnixMs;
 
-use super::{Context, Digest, Digester, Entry, Staged, UserData, Writer};
+use super::{MigrationContext, Digest, Digester, Entry, Staged, UserData, Writer};
 use crate::{
     import::{self, hash_passwords},
     realm_data::USER_BATCH,
@@ -17,7 +17,7 @@ pub(in crate::migrate) struct Index(Vec<(Digest, Digest)>);
 
 impl Index {
     /// Reads and checks all users.
-    pub(super) async fn read(cx: &Context<'_>, staged: &mut Staged) -> Result<Self, Error> {
+    pub(super) async fn read(cx: &MigrationContext<'_>, staged: &mut Staged) -> Result<Self, Error> {
         let mut index = Self(Vec::new());
         index.add(cx, &staged.loaded_users)?;
         let mut streamed = staged.streamed_users();
@@ -32,7 +32,7 @@ impl Index {
         Ok(index)
     }
 
-    fn add(&mut self, cx: &Context<'_>, users: &[UserData]) -> Result<(), Error> {
+    fn add(&mut self, cx: &MigrationContext<'_>, users: &[UserData]) -> Result<(), Error> {
         let digester = Digester::new(cx);
         for data in users {
             self.0.push((key(data.user.id.as_str()), digest(&digester, data, cx.now)?));
@@ -53,7 +53,7 @@ impl Index {
 
 /// Inserts the users that Keyraft lacks.
 pub(super) async fn insert_missing(
-    cx: &Context<'_>,
+    cx: &MigrationContext<'_>,
     staged: &mut Staged,
     hasher: &Hasher,
     writer: &mut Writer<'_>,
@@ -70,7 +70,7 @@ pub(super) async fn insert_missing(
 }
 
 async fn insert_batch(
-    cx: &Context<'_>,
+    cx: &MigrationContext<'_>,
     mut users: Vec<UserData>,
     hasher: &Hasher,
     writer: &mut Writer<'_>,
@@ -81,7 +81,7 @@ async fn insert_batch(
     let digester = Digester::new(cx);
     let digests = users.iter().map(|data| digest(&digester, data, cx.now)).collect::<Result<Vec<_>, _>>()?;
     let policy = cx.realm.password_policy.as_deref();
-    hash_passwords(hasher, policy, &mut users, cx.now, &import::Progress::default()).await?;
+    hash_passwords(hasher, policy, &mut users, cx.now, &import::TransferProgress::default()).await?;
     let batch = users.into_iter().zip(digests).map(|(data, digest)| Entry::new(data, digest)).collect();
     writer.write(batch).await
 }

@@ -8,14 +8,14 @@ use keyraft_store::{
     users::{self, migrated},
 };
 
-use super::{Context, Counts, Entry};
+use super::{MigrationContext, Counts, Entry};
 use crate::realm_data::USER_BATCH;
 
 /// The planner's statistics are refreshed whenever the number of written users has grown by this factor.
 const GROWTH: usize = 16;
 
 pub(super) struct Writer<'a> {
-    cx: &'a Context<'a>,
+    cx: &'a MigrationContext<'a>,
     /// Whether the first pass left any user.
     has_kept_users: bool,
     /// The number of written users at which the statistics are refreshed next.
@@ -24,7 +24,7 @@ pub(super) struct Writer<'a> {
 }
 
 impl<'a> Writer<'a> {
-    pub(super) fn new(cx: &'a Context<'a>, has_kept_users: bool) -> Self {
+    pub(super) fn new(cx: &'a MigrationContext<'a>, has_kept_users: bool) -> Self {
         Self { cx, has_kept_users, refresh_at: USER_BATCH, counts: Counts::default() }
     }
 

@@ -4,7 +4,7 @@ use keyraft_core::authorization::{
     representation::{
         PolicyInput, PolicyQuery, ResourceInput, ResourceQuery, ResourceServerInput, ScopeInput, ScopeQuery,
     },
-    requester::Origin,
+    requester::RequesterOrigin,
 };
 use keyraft_management::authorization::{EvaluationInput, PolicyView, TrialToken};
 use keyraft_model::{AuthzScopeId, JsonObject, PolicyId, ResourceId};
@@ -20,7 +20,7 @@ async fn resource_server_operations_are_denied_without_permission() {
     let (realm, api) = (&*lab.realm, &*client(&lab, "api").await);
     let alice = lab.core.user(realm, &"alice".into()).await.expect("reads").expect("exists");
     let (scope, resource, policy) = (AuthzScopeId::from("s"), ResourceId::from("r"), PolicyId::from("p"));
-    let (view, trial, origin) = (PolicyView::default(), EvaluationInput::default(), Origin::default());
+    let (view, trial, origin) = (PolicyView::default(), EvaluationInput::default(), RequesterOrigin::default());
 
     denied! { lab;
         read view_resource_server(realm, api);

@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     Error,
-    identity::{actor::Actor, fine_grained::Protected},
+    identity::{actor::Actor, fine_grained::ProtectedEntity},
 };
 use keyraft_management::AdministrationExt as _;
 use serde_json::json;
@@ -20,11 +20,11 @@ async fn admin_permission_operations_deny_unprivileged_actors() {
     let (management, permissions) = (client("realm-management").await, client("admin-permissions").await);
     let (group, role) = ("staff".into(), realm.default_role.clone());
     let all = [
-        Protected::Users,
-        Protected::Group(&group),
-        Protected::Client(&management),
-        Protected::Role(&role),
-        Protected::IdentityProvider("any"),
+        ProtectedEntity::Users,
+        ProtectedEntity::Group(&group),
+        ProtectedEntity::Client(&management),
+        ProtectedEntity::Role(&role),
+        ProtectedEntity::IdentityProvider("any"),
     ];
 
     for protected in all {
@@ -37,7 +37,7 @@ async fn admin_permission_operations_deny_unprivileged_actors() {
         write require_admin_policy_editor(realm, &management);
         write require_admin_policy_editor(realm, &permissions);
     }
-    let without_feature = lab.core.management_permissions(&Actor::system(), realm, Protected::Users).await;
+    let without_feature = lab.core.management_permissions(&Actor::system(), realm, ProtectedEntity::Users).await;
     assert!(matches!(without_feature, Err(Error::NotFound(_))), "{without_feature:?}");
 }
 

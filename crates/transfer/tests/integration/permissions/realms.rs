@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use keyraft_core::{Error, RealmView, identity::actor::Actor, services::events::Filter};
+use keyraft_core::{Error, RealmView, identity::actor::Actor, services::events::EventFilter};
 use keyraft_management::{
     AdministrationExt as _,
     client_lookups::ClientRisk,
@@ -12,7 +12,7 @@ use keyraft_management::{
     hooks::HookInput,
     identity_providers::{IdentityProviderInput, IdentityProviderMapperInput},
     provisioning::{ProvisioningInput, ReconciliationInput},
-    realms::{Cache, RealmDocument, RealmInput, RealmPatch},
+    realms::{CacheKind, RealmDocument, RealmInput, RealmPatch},
     scim_tokens::ScimTokenInput,
     webhooks::{MessageState, Outbox, WebhookInput},
 };
@@ -55,7 +55,7 @@ async fn realm_operations_deny_unprivileged_actors() {
         write patch_realm(realm, &RealmPatch::default());
         write delete_realm(realm);
         read find_migration(realm);
-        write clear_cache(realm, Cache::Realm);
+        write clear_cache(realm, CacheKind::Realm);
         write export_partially(realm, PartialExport::default());
         write import_partially(realm, &PartialImport::default(), IfExists::Fail);
         write put_localization_texts(realm, "en", &AttributesInput::default());
@@ -84,7 +84,7 @@ async fn event_and_identity_provider_operations_deny_unprivileged_actors() {
     let (provider, mapper) = (IdentityProviderInput::default(), IdentityProviderMapperInput::default());
 
     denied! { lab;
-        read list_events(realm, Filter::default(), &[], 0, 1);
+        read list_events(realm, EventFilter::default(), &[], 0, 1);
         read list_admin_events(realm, &AdminFilter::default(), 0, 1);
         read list_resource_events(realm, &[], keyraft_model::UnixMs(0), 1);
         read list_revisions(realm, "", keyraft_model::UnixMs(0), 1);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use keyraft_management::user_jobs::{JobAction, JobInput, Subjects, Submitter, Upload};
+use keyraft_management::user_jobs::{JobAction, JobInput, JobSubjects, Submitter, Upload};
 use serde_json::json;
 
 use super::{Lab, denied};
@@ -13,7 +13,7 @@ async fn user_job_operations_require_their_permission() {
     let realm = &lab.realm;
     let principal = &crate::support::principal(&lab.core, realm, "viewer").await;
     let submitter = Submitter { principal, base_url: "" };
-    let subjects = Subjects::Users(vec!["alice".into()]);
+    let subjects = JobSubjects::Users(vec!["alice".into()]);
     let input = JobInput { action: JobAction::Delete, subjects, dry_run: false, label: String::new() };
 
     denied! { lab;

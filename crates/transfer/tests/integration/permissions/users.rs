@@ -2,16 +2,16 @@
 
 use std::{future::ready, sync::Arc};
 
-use keyraft_cluster::session::Kind;
+use keyraft_cluster::session::SessionKind;
 use keyraft_core::{
     Error, UserRecord,
     auth::passwords::NewPassword,
     directory::{ConnectionTestInput, SyncKind},
     identity::actor::{Actor, RequestInfo},
     services::{
-        events::Filter,
+        events::EventFilter,
         mail::{
-            Message,
+            MailMessage,
             content::{EmailContent, EmailContext},
         },
     },
@@ -43,8 +43,8 @@ impl EmailContext for Emails {
         false
     }
 
-    fn render(&self, to: &str, _: &User, _: EmailContent<'_>) -> Message {
-        Message { to: to.to_owned(), subject: String::new(), text: String::new(), html: String::new() }
+    fn render(&self, to: &str, _: &User, _: EmailContent<'_>) -> MailMessage {
+        MailMessage { to: to.to_owned(), subject: String::new(), text: String::new(), html: String::new() }
     }
 }
 
@@ -153,15 +153,15 @@ async fn session_operations_deny_unprivileged_actors() {
         read list_consents(realm, id);
         write set_own_consent(realm, id, client, &[]);
         write revoke_consent(realm, id, client);
-        read list_user_sessions(realm, id, &[Kind::Online]);
-        read list_client_sessions(realm, &client.id, Kind::Online, 0, 1);
-        read list_realm_sessions(realm, None, Kind::Online, 0, 1);
-        read count_client_sessions(realm, &client.id, Kind::Online);
+        read list_user_sessions(realm, id, &[SessionKind::Online]);
+        read list_client_sessions(realm, &client.id, SessionKind::Online, 0, 1);
+        read list_realm_sessions(realm, None, SessionKind::Online, 0, 1);
+        read count_client_sessions(realm, &client.id, SessionKind::Online);
         read client_session_stats(realm);
-        read count_realm_sessions(realm, Kind::Online);
-        read find_session(realm, "sid", Kind::Online);
-        read search_sessions(realm, None, Kind::Online, "alice");
-        write end_session(realm, "sid", Kind::Online);
+        read count_realm_sessions(realm, SessionKind::Online);
+        read find_session(realm, "sid", SessionKind::Online);
+        read search_sessions(realm, None, SessionKind::Online, "alice");
+        write end_session(realm, "sid", SessionKind::Online);
         write end_own_sessions(realm, id, |_| true);
         write log_out_user(realm, id);
         write log_out_realm(realm, |_, _| pushed());
@@ -250,7 +250,7 @@ async fn self_service_sees_no_secrets_and_deletes_no_password() {
 async fn self_service_lists_only_its_own_events() {
     let lab = Lab::with(json!({})).await;
     let (core, realm) = (&lab.core, &*lab.realm);
-    let of = |user: &str| Filter { user_id: user.to_owned(), ..Filter::default() };
+    let of = |user: &str| EventFilter { user_id: user.to_owned(), ..EventFilter::default() };
     let owner = Actor::user(&realm.id, &"alice".into());
     let other = core.realm("other").await.expect("reads").expect("exists");
     let namesake = Actor::user(&other.id, &"alice".into());

@@ -2,14 +2,14 @@
 
 use keyraft_cluster::{
     SmallMap,
-    backing::Batch,
-    row::{Row, Version},
+    backing::RowBatch,
+    row::{BackingRow, LogVersion},
 };
 use keyraft_core::{
     housekeeping,
     runtime::supervised_tasks::TaskHeartbeat,
     services::events,
-    storage::migration::{self, OPENING_TIMEOUT, Run},
+    storage::migration::{self, OPENING_TIMEOUT, MigrationRun},
 };
 use keyraft_model::{Event, Realm};
 use keyraft_store::{Db, broker_sessions, realms};
@@ -19,29 +19,29 @@ use super::*;
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// Creates the realm with the row of an offline session from 2017, which no log knows, and begins a run.
-async fn begin_with_session(db: &Db) -> (Run, String) {
+async fn begin_with_session(db: &Db) -> (MigrationRun, String) {
     fill(db).await;
     let now = UnixMs(std::time::UNIX_EPOCH.elapsed().expect("is past").as_millis().try_into().expect("fits"));
     let session = UserSession {
         sid: handle::new_sid(&lab(), &"alice".into()),
-        kind: Kind::Offline,
+        kind: SessionKind::Offline,
         realm: lab(),
         user: "alice".into(),
         started: UnixMs(1_500_000_000_000),
         last_use: now,
         expires: now.plus(DurationMs(HOUR)),
-        limits: Limits { max: None, ..limits() },
+        limits: SessionTimeouts { max: None, ..limits() },
         remember_me: false,
         ip_address: String::new(),
-        notes: Notes::new(),
+        notes: SessionNotes::new(),
         clients: SmallMap::new(),
     };
-    let batch = Batch { rows: vec![Row::of_session(&session, Version::default(), now)], ..Batch::default() };
+    let batch = RowBatch { rows: vec![BackingRow::of_session(&session, LogVersion::default(), now)], ..RowBatch::default() };
     DatabaseBacking::new(db.clone()).flush(batch).await.expect("writes");
     (begin(db).await, session.sid)
 }
 
-async fn begin(db: &Db) -> Run {
+async fn begin(db: &Db) -> MigrationRun {
     migration::begin(db, &lab(), "lab", false).await.expect("begins")
 }
 
@@ -51,7 +51,7 @@ async fn until_open(core: &Core) {
 
 /// Whether the offline session is live; `None` if that cannot be determined.
 async fn is_live(core: &Core, sid: &str) -> Option<bool> {
-    Some(core.sessions.view_of(sid, Kind::Offline).await.ok()?.session(sid, Kind::Offline).is_some())
+    Some(core.sessions.view_of(sid, SessionKind::Offline).await.ok()?.session(sid, SessionKind::Offline).is_some())
 }
 
 async fn until_end_is_stored(core: &Core, sid: &str) {
@@ -80,14 +80,14 @@ async fn running_node_closes_a_migrated_realm_and_drops_its_rehearsal() {
         .await;
         let alice = async || core.user(&realm, &"alice".into()).await.expect("reads").expect("exists");
         let cached = alice().await;
-        core.sessions.end(&sid, Kind::Offline).await.expect("ends");
+        core.sessions.end(&sid, SessionKind::Offline).await.expect("ends");
         within(PATIENCE, "all is flushed", async || is_flushed(&core).await).await;
         migration::finish(db, &run).await.expect("finishes");
         until_open(&core).await;
 
         assert_eq!(is_live(&core, &sid).await, Some(true), "{}", database.name());
         assert!(!Arc::ptr_eq(&cached, &alice().await), "users are read again");
-        core.sessions.end(&sid, Kind::Offline).await.expect("ends");
+        core.sessions.end(&sid, SessionKind::Offline).await.expect("ends");
         until_end_is_stored(&core, &sid).await;
         stop(core).await;
     }
@@ -102,9 +102,9 @@ async fn migrated_session_survives_a_stopped_rehearsal_and_lost_disks() {
     let (run, sid) = begin_with_session(db).await;
     stop(node(&database, &home, None).await).await;
     // Without a database, the fence stays unwritten.
-    let unbacked = Cluster::open(keyraft_cluster::Settings::new(home.join("cluster"))).await.expect("opens");
+    let unbacked = Cluster::open(keyraft_cluster::ClusterSettings::new(home.join("cluster"))).await.expect("opens");
     let scope = keyraft_cluster::command::FenceScope::Realm(lab());
-    unbacked.write(Command::EndBefore { scope, kinds: vec![Kind::Offline] }).await.expect("ends");
+    unbacked.write(Command::EndBefore { scope, kinds: vec![SessionKind::Offline] }).await.expect("ends");
     assert_eq!(unbacked.local_view().dirty_count(), 1);
     unbacked.shutdown().await.expect("stops");
     migration::finish(db, &run).await.expect("finishes");
@@ -131,7 +131,7 @@ async fn backup_from_before_a_migrated_realm_opened_revives_no_session() {
     std::fs::copy(folder.join("k.db"), folder.join("backup.db")).expect("is saved");
     let core = node(&database, &home, None).await;
     until_open(&core).await;
-    core.sessions.end(&sid, Kind::Offline).await.expect("ends");
+    core.sessions.end(&sid, SessionKind::Offline).await.expect("ends");
     within(PATIENCE, "all is flushed", async || is_flushed(&core).await).await;
     stop(core).await;
 
@@ -149,7 +149,7 @@ async fn jobs_skip_a_realm_that_is_being_migrated_and_serve_the_others() {
     let database = TestDatabase::File(folder.join("k.db"));
     let db = &store(&database).await;
     let (_, sid) = begin_with_session(db).await;
-    let key = broker_sessions::Key { realm: lab(), user: "alice".into(), sid, alias: "upstream".into() };
+    let key = broker_sessions::BrokerSessionKey { realm: lab(), user: "alice".into(), sid, alias: "upstream".into() };
     let other = Realm { id: "other".into(), name: "other".into(), events_enabled: true, ..Realm::default() };
     let written = db.write(async |tx| {
         // The rotation of keys fails on this value, unless it skips the realm.
@@ -161,7 +161,7 @@ async fn jobs_skip_a_realm_that_is_being_migrated_and_serve_the_others() {
         broker_sessions::put(
             &tx,
             &key,
-            broker_sessions::Upstream { subject: "a", sid: "", sealed: "" },
+            broker_sessions::ProviderSession { subject: "a", sid: "", sealed: "" },
             UnixMs(0),
         )
         .await

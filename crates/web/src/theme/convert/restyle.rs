@@ -4,7 +4,7 @@
 //! adjusted like a realm's accent, and the label of the main button is white or black.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD_NO_PAD};
-use keyraft_model::branding::{Branding, Color, MAX_RADIUS, Palette, Scheme, Schemes};
+use keyraft_model::branding::{Branding, Color, MAX_RADIUS, Palette, ColorScheme, Schemes};
 use percent_encoding::percent_decode_str;
 
 use super::{
@@ -221,11 +221,11 @@ impl Restyle<'_> {
             let (accent, paper) = (Schemes { light: Some(color), dark: None }, Schemes::default());
             Palette::of(&Branding { accent, paper, ..Branding::default() }, scheme)
         };
-        for (scheme, name) in [(Scheme::Light, "light"), (Scheme::Dark, "dark")] {
+        for (scheme, name) in [(ColorScheme::Light, "light"), (ColorScheme::Dark, "dark")] {
             let Palette { accent, soft, .. } = palette(wanted, scheme);
             // A light colour stays as it is and gets a black label. A dark one is lightened for the dark card.
             let is_light = |color: &Color| contrast_with_white(*color) < TEXT_CONTRAST;
-            let unchanged = button.filter(|color| scheme == Scheme::Light || is_light(color));
+            let unchanged = button.filter(|color| scheme == ColorScheme::Light || is_light(color));
             let fill = unchanged.or(palette(button.unwrap_or(wanted), scheme).fill);
             let label = fill.map(|fill| if is_light(&fill) { Rgba::BLACK } else { Rgba::WHITE }.opaque());
             let tokens = [("accent", accent), ("soft", soft), ("fill", fill), ("on-fill", label)];
@@ -235,7 +235,7 @@ impl Restyle<'_> {
                 .collect();
             self.rules.push(media(&format!("prefers-color-scheme: {name}"), &rule(":root", &tokens)));
         }
-        self.report.kept.push(match palette(wanted, Scheme::Light).accent {
+        self.report.kept.push(match palette(wanted, ColorScheme::Light).accent {
             Some(accent) if accent != wanted => {
                 format!("link colour: {accent}, because {wanted} lacks contrast")
             }

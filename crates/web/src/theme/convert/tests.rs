@@ -13,7 +13,7 @@ fn converted(css: &str, more: &[(&str, &str)]) -> (String, String) {
     let files = usual.iter().chain(more).map(|&(path, text)| (path.to_owned(), Bytes::from(text.to_owned())));
     let mut library = Library::new();
     library.entry("old".to_owned()).or_default().kinds.insert("login".to_owned(), files.collect());
-    let Converted { files, report } = of_library(&library, "old").unwrap();
+    let ConvertedTheme { files, report } = of_library(&library, "old").unwrap();
     (report.to_string(), properties::text(&files["login/resources/css/keyraft.css"]).into_owned())
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Errors of reading depend only on the message and may say why. Once a private key is involved, there is one error.
 
-use keyraft_crypto::{cipher::MaskHash, digest::DigestAlgorithm, encoding::from_base64, keys::KeyMaterial};
+use keyraft_crypto::{cipher::OaepHash, digest::DigestAlgorithm, encoding::from_base64, keys::KeyMaterial};
 
 use super::algorithm::{Cipher, KeyTransport, MGF1_SHA224, Mode, XENC11, mask_from_uri};
 use crate::saml::{
@@ -24,7 +24,7 @@ pub(in crate::saml) struct Encrypted {
 
 struct EncryptedKey {
     hash: DigestAlgorithm,
-    mask: MaskHash,
+    mask: OaepHash,
     label: Vec<u8>,
     value: Vec<u8>,
 }
@@ -84,9 +84,9 @@ impl EncryptedKey {
     fn read(element: &Element) -> Result<Self, Error> {
         let method = element.required(XENC, "EncryptionMethod")?;
         let mask = match (KeyTransport::from_uri(algorithm(method))?, method.optional(XENC11, "MGF")?) {
-            (KeyTransport::Oaep, Some(mask)) if algorithm(mask) == MGF1_SHA224 => MaskHash::Sha224,
+            (KeyTransport::Oaep, Some(mask)) if algorithm(mask) == MGF1_SHA224 => OaepHash::Sha224,
             (KeyTransport::Oaep, Some(mask)) => mask_from_uri(algorithm(mask))?.into(),
-            (KeyTransport::Oaep, None) | (KeyTransport::OaepMgf1Sha1, _) => MaskHash::Sha1,
+            (KeyTransport::Oaep, None) | (KeyTransport::OaepMgf1Sha1, _) => OaepHash::Sha1,
         };
         let digest = method.optional(DSIG, "DigestMethod")?.map(algorithm);
         let hash = digest.map_or(Ok(DigestAlgorithm::Sha1), digest_from_uri)?;

@@ -1,8 +1,8 @@
 //! The algorithms of signatures and their URIs (RFC 9231).
 
-use keyraft_crypto::{digest::DigestAlgorithm, keys::Algorithm, x509::Scheme};
+use keyraft_crypto::{digest::DigestAlgorithm, keys::Algorithm, x509::X509SignatureScheme};
 
-use super::{Certificate, configured, unsupported};
+use super::{PeerCertificate, configured, unsupported};
 use crate::saml::Error;
 
 pub(super) const ENVELOPED: &str = "http://www.w3.org/2000/09/xmldsig#enveloped-signature";
@@ -102,11 +102,11 @@ impl SignatureMethod {
         }
     }
 
-    fn scheme(self) -> Scheme {
+    fn scheme(self) -> X509SignatureScheme {
         match self {
-            Self::RsaSha1 | Self::RsaSha256 | Self::RsaSha384 | Self::RsaSha512 => Scheme::RsaPkcs1,
-            Self::RsaPssSha256 | Self::RsaPssSha384 | Self::RsaPssSha512 => Scheme::RsaPss,
-            Self::EcdsaSha256 | Self::EcdsaSha384 | Self::EcdsaSha512 => Scheme::Ecdsa,
+            Self::RsaSha1 | Self::RsaSha256 | Self::RsaSha384 | Self::RsaSha512 => X509SignatureScheme::RsaPkcs1,
+            Self::RsaPssSha256 | Self::RsaPssSha384 | Self::RsaPssSha512 => X509SignatureScheme::RsaPss,
+            Self::EcdsaSha256 | Self::EcdsaSha384 | Self::EcdsaSha512 => X509SignatureScheme::Ecdsa,
         }
     }
 
@@ -128,7 +128,7 @@ impl SignatureMethod {
     /// Verifies a signature over bytes with one of the certificates.
     pub(in crate::saml) fn verify(
         self,
-        certificates: &[Certificate],
+        certificates: &[PeerCertificate],
         bytes: &[u8],
         signature: &[u8],
     ) -> Result<(), Error> {

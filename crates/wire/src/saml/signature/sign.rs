@@ -3,7 +3,7 @@
 use keyraft_crypto::{encoding::base64, keys::SigningKey};
 
 use super::{
-    Certificate, SignatureMethod,
+    PeerCertificate, SignatureMethod,
     algorithm::{ENVELOPED, EXCLUSIVE, EXCLUSIVE_WITH_COMMENTS, INCLUSIVE, INCLUSIVE_WITH_COMMENTS},
     configured, digest_uri, key_error, unsupported,
 };
@@ -37,14 +37,14 @@ impl KeyName {
 
 /// A private key with the settings for its signatures.
 #[derive(Clone, Debug)]
-pub struct Signer {
+pub struct SamlSigner {
     key: SigningKey,
     method: SignatureMethod,
     key_name: Option<String>,
     canonicalization: &'static str,
 }
 
-impl Signer {
+impl SamlSigner {
     /// Uses an RSA key, whichever JOSE algorithm it is bound to.
     ///
     /// # Errors
@@ -57,7 +57,7 @@ impl Signer {
         let key_name = match (key_name, key.certificate()) {
             (KeyName::KeyId, _) => Some(key.kid().to_owned()),
             (KeyName::CertificateSubject, Some(der)) => {
-                Some(Certificate::from_der(der)?.subject().to_owned())
+                Some(PeerCertificate::from_der(der)?.subject().to_owned())
             }
             (KeyName::CertificateSubject, None) | (KeyName::None, _) => None,
         };

@@ -6,7 +6,7 @@
 use keyraft_crypto::{digest::DigestAlgorithm, encoding::from_base64};
 
 use super::{
-    Certificate, SignatureMethod,
+    PeerCertificate, SignatureMethod,
     algorithm::{ENVELOPED, EXCLUSIVE, EXCLUSIVE_WITH_COMMENTS, INCLUSIVE, INCLUSIVE_WITH_COMMENTS},
     digest_from_uri, unsupported,
 };
@@ -28,7 +28,7 @@ pub(in crate::saml) fn signed_bytes(
     element: &Element,
     scope: &Scope,
     limits: Limits,
-    certificates: &[Certificate],
+    certificates: &[PeerCertificate],
 ) -> Result<String, Error> {
     let signature = element
         .optional(DSIG, "Signature")
@@ -55,7 +55,7 @@ fn signed_info(
     signature: &Element,
     scope: &Scope,
     limits: Limits,
-    certificates: &[Certificate],
+    certificates: &[PeerCertificate],
 ) -> Result<SignedInfo, Error> {
     let [unverified, value] = children(signature, ["SignedInfo", "SignatureValue", "KeyInfo"])
         .map(|[signed_info, value, _]| [signed_info, value])

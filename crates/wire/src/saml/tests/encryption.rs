@@ -77,7 +77,7 @@ fn weak_algorithms_and_keys_are_refused_by_name() {
     assert_refused(login(&edit(&xml, &format!("{V11}rsa-oaep"), &rsa)), "rsa-1_5");
     for pem in [include_str!("fixtures/rsa1024.crt"), include_str!("fixtures/p256.crt")] {
         let (encryption, recipient) =
-            (Encryption::from_settings(None, None, None, None), Certificate::parse(pem));
+            (Encryption::from_settings(None, None, None, None), PeerCertificate::parse(pem));
         let encrypted =
             encryption.unwrap().encrypt(&assertion("a", "alice"), "EncryptedID", &recipient.unwrap());
         assert_refused(encrypted, "RSA key of 2048");

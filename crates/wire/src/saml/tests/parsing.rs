@@ -26,11 +26,11 @@ fn each_limit_admits_its_maximum_and_no_more() {
         (512, "namespace name", |n| format!("<a xmlns='{}'/>", "u".repeat(n))),
     ];
     for (maximum, reason, make) in cases {
-        assert!(Document::parse(make(maximum).as_bytes()).is_ok(), "{reason}");
-        assert_refused(Document::parse(make(maximum + 1).as_bytes()), reason);
+        assert!(SamlDocument::parse(make(maximum).as_bytes()).is_ok(), "{reason}");
+        assert_refused(SamlDocument::parse(make(maximum + 1).as_bytes()), reason);
     }
-    assert!(Document::parse_metadata(cases[0].2(1024 * 1024 + 1).as_bytes()).is_ok());
-    assert_refused(Document::parse_metadata(&vec![b' '; 32 * 1024 * 1024 + 1]), "32 MiB");
+    assert!(SamlDocument::parse_metadata(cases[0].2(1024 * 1024 + 1).as_bytes()).is_ok());
+    assert_refused(SamlDocument::parse_metadata(&vec![b' '; 32 * 1024 * 1024 + 1]), "32 MiB");
 }
 
 #[test]
@@ -38,8 +38,8 @@ fn markup_in_comments_sections_and_values_does_not_hide_depth() {
     for level in
         ["<a>", "<a b='/>'>", "<a><!--</a>-->", "<a><!--></a>-->", "<a><![CDATA[</a>]]>", "<a><?b </a>?>"]
     {
-        assert!(Document::parse((level.repeat(64) + &"</a>".repeat(64)).as_bytes()).is_ok(), "{level}");
-        assert_refused(Document::parse(level.repeat(50_000).as_bytes()), "nested");
+        assert!(SamlDocument::parse((level.repeat(64) + &"</a>".repeat(64)).as_bytes()).is_ok(), "{level}");
+        assert_refused(SamlDocument::parse(level.repeat(50_000).as_bytes()), "nested");
     }
 }
 
@@ -50,12 +50,12 @@ fn canonicalization_cannot_multiply_a_namespace_without_limit() {
 
     assert_refused(parse(&edit(&xml, "<saml:Subject>", &repeated)).verify(&[certificate()]), "4 MiB");
     let multiplied = format!("<a xmlns='{}'>{}</a>", "u".repeat(512), "<b/>".repeat(20_000));
-    assert_refused(Document::parse_metadata(multiplied.as_bytes()), "used namespace names");
+    assert_refused(SamlDocument::parse_metadata(multiplied.as_bytes()), "used namespace names");
 }
 
 #[test]
 fn dtds_and_malformed_documents_are_refused() {
-    assert_refused(Document::parse(b"<!DOCTYPE a [<!ENTITY b 'c'>]><a>&b;</a>"), "DTD");
+    assert_refused(SamlDocument::parse(b"<!DOCTYPE a [<!ENTITY b 'c'>]><a>&b;</a>"), "DTD");
     for xml in [
         "",
         "text",
@@ -81,25 +81,25 @@ fn dtds_and_malformed_documents_are_refused() {
         "<a><!DOCTYPE b></a>",
         "<a>\u{1}</a>",
     ] {
-        assert!(matches!(Document::parse(xml.as_bytes()), Err(Error::Malformed(_))), "{xml}");
+        assert!(matches!(SamlDocument::parse(xml.as_bytes()), Err(Error::Malformed(_))), "{xml}");
     }
 }
 
 #[test]
 fn encoding_follows_the_byte_order_mark_or_else_the_declaration() {
-    let text = |document: Result<Document, Error>| document.unwrap().accept_unsigned().element().text();
+    let text = |document: Result<SamlDocument, Error>| document.unwrap().accept_unsigned().element().text();
     let declared =
         |encoding: &str, text: &str| format!("<?xml version='1.0' encoding='{encoding}'?><a>{text}</a>");
     let wide = format!("\u{feff}{}", declared("utf-16", "é😀"));
 
-    assert_eq!(text(Document::parse(format!("\u{feff}{}", declared("UTF-8", "é")).as_bytes())), "é");
-    assert_eq!(text(Document::parse(declared("ISO-8859-1", "e").as_bytes())), "e");
-    assert_eq!(text(Document::parse_metadata(wide.as_bytes())), "é😀");
+    assert_eq!(text(SamlDocument::parse(format!("\u{feff}{}", declared("UTF-8", "é")).as_bytes())), "é");
+    assert_eq!(text(SamlDocument::parse(declared("ISO-8859-1", "e").as_bytes())), "e");
+    assert_eq!(text(SamlDocument::parse_metadata(wide.as_bytes())), "é😀");
     for unit in [u16::to_le_bytes, u16::to_be_bytes] {
         let bytes: Vec<u8> = wide.encode_utf16().flat_map(unit).collect();
-        assert_eq!(text(Document::parse_metadata(&bytes)), "é😀");
-        assert_eq!(text(Document::parse(&bytes)), "é😀");
-        assert_refused(Document::parse_metadata(&bytes[2..]), "UTF-8");
+        assert_eq!(text(SamlDocument::parse_metadata(&bytes)), "é😀");
+        assert_eq!(text(SamlDocument::parse(&bytes)), "é😀");
+        assert_refused(SamlDocument::parse_metadata(&bytes[2..]), "UTF-8");
     }
     let encoded = |encoding: &str, content: &[u8]| {
         [format!("<?xml version='1.0' encoding='{encoding}'?><a>").as_bytes(), content, b"</a>"].concat()
@@ -112,18 +112,18 @@ fn encoding_follows_the_byte_order_mark_or_else_the_declaration() {
         ("ISO-8859-2", b"\xa3\xf3", "Łó"),
         ("Shift_JIS", b"\x93\x63", "田"),
     ] {
-        assert_eq!(text(Document::parse(&encoded(encoding, content))), expected);
-        assert_eq!(text(Document::parse_metadata(&encoded(encoding, content))), expected);
-        assert_eq!(text(Document::parse_metadata(declared(encoding, expected).as_bytes())), expected);
+        assert_eq!(text(SamlDocument::parse(&encoded(encoding, content))), expected);
+        assert_eq!(text(SamlDocument::parse_metadata(&encoded(encoding, content))), expected);
+        assert_eq!(text(SamlDocument::parse_metadata(declared(encoding, expected).as_bytes())), expected);
     }
-    assert_eq!(text(Document::parse(declared("ISO-8859-1", "é").as_bytes())), "Ã©");
-    assert_eq!(text(Document::parse(format!("\u{feff}{}", declared("ISO-8859-1", "é")).as_bytes())), "é");
-    assert_refused(Document::parse(&encoded("US-ASCII", b"\xe9")), "US-ASCII");
-    assert_refused(Document::parse(&encoded("Shift_JIS", b"\x93")), "Shift_JIS");
-    assert_refused(Document::parse(&encoded("latin1", &vec![0xe9; 600_000])), "1 MiB");
+    assert_eq!(text(SamlDocument::parse(declared("ISO-8859-1", "é").as_bytes())), "Ã©");
+    assert_eq!(text(SamlDocument::parse(format!("\u{feff}{}", declared("ISO-8859-1", "é")).as_bytes())), "é");
+    assert_refused(SamlDocument::parse(&encoded("US-ASCII", b"\xe9")), "US-ASCII");
+    assert_refused(SamlDocument::parse(&encoded("Shift_JIS", b"\x93")), "Shift_JIS");
+    assert_refused(SamlDocument::parse(&encoded("latin1", &vec![0xe9; 600_000])), "1 MiB");
     for bytes in [declared("ISO-2022-JP", "e").as_bytes(), declared("UTF-7", "e").as_bytes(), b"<a>\xe9</a>"]
     {
-        assert_refused(Document::parse(bytes), "UTF-8");
+        assert_refused(SamlDocument::parse(bytes), "UTF-8");
     }
 }
 

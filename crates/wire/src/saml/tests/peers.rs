@@ -39,14 +39,14 @@ fn inclusive_transforms_and_the_empty_uri_cover_only_their_element() {
 
 #[test]
 fn signature_of_a_latin1_response_covers_its_characters() {
-    let response = Document::parse(include_bytes!("fixtures/xmlsec-latin1.xml")).unwrap();
+    let response = SamlDocument::parse(include_bytes!("fixtures/xmlsec-latin1.xml")).unwrap();
     assert_eq!(name_in(&response.children().pop().unwrap().verify(&[certificate()]).unwrap()), "Zoë");
 }
 
 #[test]
 fn ecdsa_and_legacy_rsa_signatures_verify_only_with_their_key() {
     let certificates = fixtures!("p256.crt", "p384.crt", "p521.crt", "rsa1024.crt")
-        .map(|(_, pem)| Certificate::parse(pem).unwrap());
+        .map(|(_, pem)| PeerCertificate::parse(pem).unwrap());
     let responses = fixtures!(
         "xmlsec-p256.xml",
         "xmlsec-p384.xml",
@@ -61,7 +61,7 @@ fn ecdsa_and_legacy_rsa_signatures_verify_only_with_their_key() {
         assert_eq!(assertion.verify(&certificates).map(|it| name_in(&it)).as_deref(), Ok("alice"), "{name}");
         assert_refused(assertion.verify(&others), "does not verify");
     }
-    assert_refused(Certificate::parse(include_str!("fixtures/rsa768.crt")), "1024 to 8192 bits");
+    assert_refused(PeerCertificate::parse(include_str!("fixtures/rsa768.crt")), "1024 to 8192 bits");
 }
 
 #[test]
@@ -91,7 +91,7 @@ fn prefix_lists_and_comments_in_signed_info_are_signed() {
 fn signatures_have_the_shape_of_keycloaks() {
     let key = KEY.signing_key(Algorithm::RS256).unwrap();
     let signer =
-        Signer::new(&key, SignatureMethod::default(), KeyName::from_setting(Some("CERT_SUBJECT"))).unwrap();
+        SamlSigner::new(&key, SignatureMethod::default(), KeyName::from_setting(Some("CERT_SUBJECT"))).unwrap();
     let theirs = include_str!("fixtures/keycloak-rsa-sha256.xml");
     let unsigned = parse(theirs).accept_unsigned().element().without_signature();
 

@@ -34,7 +34,7 @@ fn unusable_signing_settings_are_refused_by_name() {
     }
     let key = KEY.signing_key(Algorithm::RS256).unwrap();
     let signer = signer_with(&KEY, SignatureMethod::default());
-    assert_refused(Signer::new(&key, SignatureMethod::RsaSha1, KeyName::None), "rsa-sha1");
+    assert_refused(SamlSigner::new(&key, SignatureMethod::RsaSha1, KeyName::None), "rsa-sha1");
     assert_refused(signer.sign(Element::new(SAML, "Assertion")), "has no ID");
     assert_refused(signer.sign(sign(assertion("a", "alice"))), "already signed");
     assert_refused(signer.with_canonicalization(Some("urn:other")), "urn:other");
@@ -44,10 +44,10 @@ fn unusable_signing_settings_are_refused_by_name() {
 fn certificates_are_read_from_base64_and_pem() {
     let bare: String = CERTIFICATE.lines().filter(|line| !line.starts_with('-')).collect();
     for text in [bare, CERTIFICATE.replace('\n', " "), CERTIFICATE.repeat(2)] {
-        assert_eq!(Certificate::parse(&text).unwrap().subject(), "C=DE,O=Example,CN=test");
+        assert_eq!(PeerCertificate::parse(&text).unwrap().subject(), "C=DE,O=Example,CN=test");
     }
     for text in ["", "AAAA", "not base64!", include_str!("fixtures/rsa.key")] {
-        assert!(matches!(Certificate::parse(text), Err(Error::Key(_))));
+        assert!(matches!(PeerCertificate::parse(text), Err(Error::Key(_))));
     }
 }
 
@@ -57,7 +57,7 @@ fn a_response_needs_the_configured_protection() {
     let unsigned = response("r", [plain()]).to_xml();
     let outer = sign(response("r", [plain()])).to_xml();
     let inner = response("r", [sign(plain())]).to_xml();
-    let is_signed = |opened: Opened| (opened.response.is_signed(), opened.assertion.map(|it| it.is_signed()));
+    let is_signed = |opened: OpenedResponse| (opened.response.is_signed(), opened.assertion.map(|it| it.is_signed()));
 
     assert_eq!(login(&unsigned), Err(Error::Unsigned("assertion")));
     assert_eq!(open_with(&outer, |_| ()).map(is_signed), Ok((true, Some(true))));
@@ -90,13 +90,13 @@ fn a_signature_around_the_response_covers_its_assertion() {
     let around = Element::new(SAMLP, "ArtifactResponse").with("ID", "x");
     let around = parse(&sign(around.with_child(response("r", [assertion("a", "alice")]))).to_xml());
     let certificates = [certificate()];
-    let protection = Protection {
+    let protection = RequiredProtection {
         certificates: Some(&certificates),
         needs_signed_assertion: false,
         needs_encrypted_assertion: false,
         keys: &[],
     };
-    let open = |outer: Trusted| {
+    let open = |outer: TrustedElement| {
         open::response(&around.children().pop().unwrap(), outer.children().pop(), protection)
     };
 

@@ -184,7 +184,7 @@ fn a_valid_signature_outside_the_profile_is_refused() {
 #[test]
 fn the_key_in_key_info_is_not_trusted() {
     let forged = signer_with(&OTHER_KEY, SignatureMethod::default()).sign(assertion("a", "admin")).unwrap();
-    let own = Certificate::from_der(OTHER_KEY.certificate().unwrap()).unwrap();
+    let own = PeerCertificate::from_der(OTHER_KEY.certificate().unwrap()).unwrap();
 
     assert!(parse(&forged.to_xml()).verify(&[certificate(), own]).is_ok());
     assert_refused(login(&response("r", [forged]).to_xml()), "does not verify");

@@ -18,10 +18,10 @@ fn upgraded() -> TestMachine {
     machine
 }
 
-fn reload_at(machine: &mut TestMachine, run: &str, read_at: Version) -> Reloading {
+fn reload_at(machine: &mut TestMachine, run: &str, read_at: LogVersion) -> Reloading {
     let reload = Reload { realm: lab(), run: run.into(), stored_until: UnixMs(NOON.0 + HOUR), read_at };
     match machine.at(0, Command::Reload(reload)) {
-        Outcome::Reloaded(reloading) => reloading,
+        CommandOutcome::Reloaded(reloading) => reloading,
         other => panic!("{other:?}"),
     }
 }
@@ -32,16 +32,16 @@ fn reload(machine: &mut TestMachine, run: &str) -> Reloading {
 }
 
 /// Returns a session of Alice that the machine under test never had, and its row.
-fn migrated() -> (UserSession, Row) {
+fn migrated() -> (UserSession, BackingRow) {
     let mut keycloak = TestMachine::default();
     let sid = keycloak.sign_in(-MINUTE);
-    let session = keycloak.alive(0, &sid, Kind::Online).unwrap();
-    let row = Row::of_session(&session, Version::default(), NOON);
+    let session = keycloak.alive(0, &sid, SessionKind::Online).unwrap();
+    let row = BackingRow::of_session(&session, LogVersion::default(), NOON);
     (session, row)
 }
 
 fn may_be_stored(machine: &TestMachine, sid: &str, after: i64) -> bool {
-    machine.state.may_be_stored(Sid::parse(sid).unwrap(), Kind::Online, UnixMs(NOON.0 + after))
+    machine.state.may_be_stored(Sid::parse(sid).unwrap(), SessionKind::Online, UnixMs(NOON.0 + after))
 }
 
 #[test]
@@ -53,7 +53,7 @@ fn reload_makes_rows_loadable_until_they_expire_without_a_new_epoch() {
 
     assert_eq!([0, HOUR].map(|after| may_be_stored(&machine, &session.sid, after)), [true, false]);
     assert_eq!(load(&mut machine, 0, &row), Loading::Loaded);
-    assert_eq!(machine.alive(0, &session.sid, Kind::Online), Some(session));
+    assert_eq!(machine.alive(0, &session.sid, SessionKind::Online), Some(session));
     assert_eq!((machine.state.epoch.number, machine.state.epoch.began), (1, None));
 }
 
@@ -64,12 +64,12 @@ fn reload_undoes_a_rehearsal_and_spares_other_realms() {
     load(&mut machine, 0, &ended);
     let notify = NotificationTargets { issuer: "https://id.test/lab".into(), clients: None };
     machine.at(0, Command::EndUser(EndUser { realm: lab(), user: alice(), notify }));
-    let (absent, read_at) = (vec![(unknown.sid, Kind::Online)], machine.state.applied);
+    let (absent, read_at) = (vec![(unknown.sid, SessionKind::Online)], machine.state.applied);
     machine.at(0, Command::Load(Load { rows: Vec::new(), absent, read_at, used: None }));
     machine
         .at(0, Command::ReserveAttempt { realm: lab(), user: alice(), attempt: 1, policy: three_attempts() });
     let tester = machine.sign_in(0);
-    machine.at(0, Command::EndBefore { scope: FenceScope::Realm("other".into()), kinds: vec![Kind::Online] });
+    machine.at(0, Command::EndBefore { scope: FenceScope::Realm("other".into()), kinds: vec![SessionKind::Online] });
     let [live, over] = [(); 2].map(|()| handle::new_sid(&"other".into(), &alice()));
     for sid in [live.clone(), over.clone()] {
         machine.at(
@@ -77,7 +77,7 @@ fn reload_undoes_a_rehearsal_and_spares_other_realms() {
             Command::StartSession(StartSession { sid, realm: "other".into(), code: None, ..start(&alice()) }),
         );
     }
-    machine.at(0, Command::EndSession { sid: over, kind: Kind::Online });
+    machine.at(0, Command::EndSession { sid: over, kind: SessionKind::Online });
     let counts = |machine: &TestMachine| {
         let maps = [Map::Sessions, Map::Tombstones, Map::Fences, Map::LoginFailures];
         (
@@ -90,10 +90,10 @@ fn reload_undoes_a_rehearsal_and_spares_other_realms() {
     reload(&mut machine, "final");
 
     assert_eq!(counts(&machine), ([1, 1, 1, 0], 0));
-    assert_eq!([tester, live].map(|sid| machine.alive(0, &sid, Kind::Online).is_some()), [false, true]);
+    assert_eq!([tester, live].map(|sid| machine.alive(0, &sid, SessionKind::Online).is_some()), [false, true]);
     check_derived(&machine.state);
     let unwritten: Vec<_> = flush(&mut machine, 0).into_iter().filter(|row| row.realm == lab()).collect();
-    assert!(matches!(unwritten[..], [Row { key: RowKey::Outbox { .. }, ended: true, .. }]), "{unwritten:?}");
+    assert!(matches!(unwritten[..], [BackingRow { key: RowKey::Outbox { .. }, ended: true, .. }]), "{unwritten:?}");
     assert_eq!([ended, added].map(|row| load(&mut machine, 0, &row)), [Loading::Loaded; 2]);
 }
 
@@ -113,7 +113,7 @@ fn repeated_or_late_reload_undoes_no_logout() {
     let before = machine.state.version();
     let done = reload(&mut machine, "final");
     load(&mut machine, 0, &row);
-    machine.at(0, Command::EndSession { sid: session.sid, kind: Kind::Online });
+    machine.at(0, Command::EndSession { sid: session.sid, kind: SessionKind::Online });
     machine.state = through_snapshot(&machine.state);
 
     assert_eq!(reload(&mut machine, "final"), done);
@@ -140,12 +140,12 @@ fn reload_forgets_a_bounded_number_of_sessions_per_entry() {
 fn offline_session_from_before_2020_loads_from_cluster_version_2_on() {
     let of = |kind, started| {
         let session = UserSession { kind, started, limits: offline().session_limits, ..migrated().0 };
-        Row::of_session(&session, Version::default(), NOON)
+        BackingRow::of_session(&session, LogVersion::default(), NOON)
     };
     let in_2017 = UnixMs(1_500_000_000_000);
 
-    assert_eq!(load(&mut durable(), 0, &of(Kind::Offline, in_2017)), Loading::Invalid);
-    assert_eq!(load(&mut upgraded(), 0, &of(Kind::Offline, in_2017)), Loading::Loaded);
-    assert_eq!(load(&mut upgraded(), 0, &of(Kind::Offline, UnixMs(0))), Loading::Invalid);
-    assert_eq!(load(&mut upgraded(), 0, &of(Kind::Online, in_2017)), Loading::Invalid);
+    assert_eq!(load(&mut durable(), 0, &of(SessionKind::Offline, in_2017)), Loading::Invalid);
+    assert_eq!(load(&mut upgraded(), 0, &of(SessionKind::Offline, in_2017)), Loading::Loaded);
+    assert_eq!(load(&mut upgraded(), 0, &of(SessionKind::Offline, UnixMs(0))), Loading::Invalid);
+    assert_eq!(load(&mut upgraded(), 0, &of(SessionKind::Online, in_2017)), Loading::Invalid);
 }

@@ -1,7 +1,7 @@
 //! The realm's flow bindings.
 
 use keyraft_core::RealmView;
-use keyraft_login::flow::review::Purpose;
+use keyraft_login::flow::review::FlowPurpose;
 use keyraft_management::flows::top_level;
 use keyraft_model::{EntityKind, Flow, IdentityProvider, Realm, text};
 
@@ -16,7 +16,7 @@ pub(super) struct Binding {
     key: &'static str,
     pub(super) label: &'static str,
     /// `None` if Keyraft stores the binding and never runs it.
-    pub(super) purpose: Option<Purpose>,
+    pub(super) purpose: Option<FlowPurpose>,
     stored: fn(&Realm) -> &str,
 }
 
@@ -24,37 +24,37 @@ pub(super) static BINDINGS: [Binding; 7] = [
     Binding {
         key: "browserFlow",
         label: "Browser flow",
-        purpose: Some(Purpose::Browser),
+        purpose: Some(FlowPurpose::Browser),
         stored: |realm| &realm.browser_flow,
     },
     Binding {
         key: "directGrantFlow",
         label: "Direct grant flow",
-        purpose: Some(Purpose::DirectGrant),
+        purpose: Some(FlowPurpose::DirectGrant),
         stored: |realm| &realm.direct_grant_flow,
     },
     Binding {
         key: "registrationFlow",
         label: "Registration flow",
-        purpose: Some(Purpose::Registration),
+        purpose: Some(FlowPurpose::Registration),
         stored: |realm| &realm.registration_flow,
     },
     Binding {
         key: "resetCredentialsFlow",
         label: "Reset credentials flow",
-        purpose: Some(Purpose::ResetCredentials),
+        purpose: Some(FlowPurpose::ResetCredentials),
         stored: |realm| &realm.reset_credentials_flow,
     },
     Binding {
         key: "clientAuthenticationFlow",
         label: "Client authentication flow",
-        purpose: Some(Purpose::Clients),
+        purpose: Some(FlowPurpose::Clients),
         stored: |realm| &realm.client_authentication_flow,
     },
     Binding {
         key: "firstBrokerLoginFlow",
         label: "First broker login flow",
-        purpose: Some(Purpose::FirstBrokerLogin),
+        purpose: Some(FlowPurpose::FirstBrokerLogin),
         stored: |realm| &realm.first_broker_login_flow,
     },
     Binding {
@@ -74,9 +74,9 @@ impl Binding {
     /// Whether requests can reach the bound flow.
     pub(super) fn is_in_use(&self, realm: &RealmView) -> bool {
         match self.purpose {
-            Some(Purpose::Registration) => realm.registration_allowed,
-            Some(Purpose::ResetCredentials) => realm.reset_password_allowed,
-            Some(Purpose::FirstBrokerLogin) => {
+            Some(FlowPurpose::Registration) => realm.registration_allowed,
+            Some(FlowPurpose::ResetCredentials) => realm.reset_password_allowed,
+            Some(FlowPurpose::FirstBrokerLogin) => {
                 realm.identity_providers.iter().any(IdentityProvider::is_enabled)
             }
             purpose => purpose.is_some(),
@@ -93,7 +93,7 @@ impl Binding {
     }
 
     fn accepts(&self, flow: &Flow) -> bool {
-        flow.top_level && (flow.provider_id == "client-flow") == (self.purpose == Some(Purpose::Clients))
+        flow.top_level && (flow.provider_id == "client-flow") == (self.purpose == Some(FlowPurpose::Clients))
     }
 }
 
@@ -130,7 +130,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
         let alias = binding.alias(&cx.realm);
         let note = match binding.purpose {
             None => Some("Stored only: Keyraft does not run it"),
-            Some(Purpose::FirstBrokerLogin) => Some("For identity providers without a flow of their own"),
+            Some(FlowPurpose::FirstBrokerLogin) => Some("For identity providers without a flow of their own"),
             Some(_) if !binding.is_in_use(&cx.realm) => Some("Turned off in the realm's login settings"),
             Some(_) => None,
         };
@@ -186,7 +186,7 @@ async fn bind(cx: Context) -> Result<Reply, Error> {
     for finding in &findings {
         form = form.consequence(Text::strong(&finding.sentence));
     }
-    if binding.purpose == Some(Purpose::Browser) && cx.principal().realm.id == cx.realm.id {
+    if binding.purpose == Some(FlowPurpose::Browser) && cx.principal().realm.id == cx.realm.id {
         form =
             form.consequence("You sign in to this console through this realm. Test it before you sign out.");
     }

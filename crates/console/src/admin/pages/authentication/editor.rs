@@ -4,7 +4,7 @@ use keyraft_management::AdministrationExt as _;
 use keyraft_model::{EntityKind, Flow, Requirement, Support};
 use keyraft_realm::flows::{
     catalog,
-    providers::{self, Kind},
+    providers::{self, FlowProviderKind},
     walk::walk,
 };
 
@@ -43,7 +43,7 @@ pub(super) fn limitation(cx: &Context, provider: &str) -> Option<String> {
 }
 
 fn is_condition(provider: &str) -> bool {
-    providers::find(provider).is_some_and(|row| matches!(row.kind, Kind::Condition(_)))
+    providers::find(provider).is_some_and(|row| matches!(row.kind, FlowProviderKind::Condition(_)))
 }
 
 /// The buttons that add to `parent`, which is `flow` or one of its subflows.

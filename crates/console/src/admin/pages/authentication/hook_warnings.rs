@@ -6,11 +6,11 @@ use keyraft_core::{RealmView, auth::admission::login_hook};
 use keyraft_login::flow::{
     Flows,
     hook_coverage::{hooks_in, is_always_asked},
-    review::Purpose,
+    review::FlowPurpose,
 };
 use keyraft_model::{
     Requirement,
-    setting::{Target, flow_config},
+    setting::{ReferenceTarget, flow_config},
 };
 use keyraft_realm::flows::walk::walk;
 
@@ -19,7 +19,7 @@ use crate::admin::ui::count;
 const REMEDY: &str = "To ask it at every login, name it under Realm settings, Login.";
 
 /// Returns the warnings of a flow, in words.
-pub(super) fn of_flow(realm: &RealmView, alias: &str, purpose: Purpose) -> Vec<String> {
+pub(super) fn of_flow(realm: &RealmView, alias: &str, purpose: FlowPurpose) -> Vec<String> {
     let missing = missing_hooks(realm, alias).into_iter().map(|name| {
         format!(
             "A step names the hook {name}, which does not exist or is of another kind. Its users are refused."
@@ -29,12 +29,12 @@ pub(super) fn of_flow(realm: &RealmView, alias: &str, purpose: Purpose) -> Vec<S
     for hook in hooks_in(realm, alias).into_iter().filter(|hook| Some(*hook) != login_hook(realm)) {
         if !is_always_asked(realm, alias, hook) {
             let example =
-                if purpose == Purpose::Browser { ", such as single sign-on by Cookie," } else { "" };
+                if purpose == FlowPurpose::Browser { ", such as single sign-on by Cookie," } else { "" };
             warnings.push(format!(
                 "Logins that take another branch{example} do not ask the hook {hook}. {REMEDY}"
             ));
         }
-        let others = if purpose == Purpose::Browser { flows_without(realm, hook) } else { Vec::new() };
+        let others = if purpose == FlowPurpose::Browser { flows_without(realm, hook) } else { Vec::new() };
         if !others.is_empty() {
             warnings.push(format!(
                 "Users can also sign in without the hook {hook}, through each of these: {}. {REMEDY}",
@@ -51,7 +51,7 @@ fn missing_hooks<'a>(realm: &'a RealmView, alias: &str) -> BTreeSet<&'a str> {
     for step in steps.iter().filter(|step| step.execution.requirement != Requirement::Disabled) {
         let config = Flows::of(realm).config(step.execution);
         for setting in flow_config::ALL {
-            if let Some((Target::Hook(kind), _)) = setting.reference {
+            if let Some((ReferenceTarget::Hook(kind), _)) = setting.reference {
                 missing.extend(config.filled(setting.key).filter(|name| realm.hook(name, kind).is_none()));
             }
         }

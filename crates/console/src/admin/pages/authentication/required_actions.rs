@@ -1,6 +1,6 @@
 //! The realm's required actions.
 
-use keyraft_management::{AdministrationExt as _, flows::Direction};
+use keyraft_management::{AdministrationExt as _, flows::MoveDirection};
 use keyraft_model::{EntityKind, ProviderDescriptor, RequiredAction, Support};
 use keyraft_realm::{flows::catalog, settings::required_actions::ACTIONS};
 
@@ -153,9 +153,9 @@ async fn settings(cx: Context) -> Result<Reply, Error> {
     .await
 }
 
-async fn shift(cx: Context, direction: Direction) -> Result<Reply, Error> {
+async fn shift(cx: Context, direction: MoveDirection) -> Result<Reply, Error> {
     let (action, actions) = (action(&cx)?, &cx.realm.required_actions);
-    let word = if direction == Direction::Raise { "up" } else { "down" };
+    let word = if direction == MoveDirection::Raise { "up" } else { "down" };
     let form = Form::action(format!("Move {word}")).cancel(cx.link("Cancel", PATH));
     form.serve(&cx, subpage(&cx, name(action), format!("Move {} {word}?", name(action))), async |_| {
         let priorities: Vec<_> = actions.iter().map(|action| action.priority).collect();

@@ -8,7 +8,7 @@ use keyraft_core::{
 };
 use keyraft_login::flow::{
     FlowFailure,
-    review::{PasswordOnly, Purpose, Warning, password_only, review},
+    review::{PasswordOnly, FlowPurpose, FlowWarning, password_only, review},
 };
 use keyraft_model::{Flow, Requirement};
 use keyraft_realm::flows::{
@@ -34,12 +34,12 @@ impl Finding {
 }
 
 /// Returns the findings for a flow with a purpose. A flow that Keyraft never runs has none.
-pub(super) fn findings(realm: &RealmView, alias: &str, purpose: Option<Purpose>) -> Vec<Finding> {
+pub(super) fn findings(realm: &RealmView, alias: &str, purpose: Option<FlowPurpose>) -> Vec<Finding> {
     let Some(purpose) = purpose else { return Vec::new() };
-    let finding = |warning: Warning| Finding {
+    let finding = |warning: FlowWarning| Finding {
         is_severe: matches!(
             warning,
-            Warning::NoEnabledStep | Warning::AdmitsNobody(_) | Warning::AdmitsAnybody
+            FlowWarning::NoEnabledStep | FlowWarning::AdmitsNobody(_) | FlowWarning::AdmitsAnybody
         ),
         sentence: sentence(&warning, purpose),
     };
@@ -75,7 +75,7 @@ fn unknown_roles<'a>(realm: &'a RealmView, alias: &str) -> BTreeSet<&'a str> {
 pub(super) fn second_factor_note(cx: &Context, flow: &Flow) -> Option<Paragraph> {
     let realm = &*cx.realm;
     let is_bound = flow.alias == realm.browser_flow;
-    if !is_bound && likely_purpose(realm, flow) != Some(Purpose::Browser) {
+    if !is_bound && likely_purpose(realm, flow) != Some(FlowPurpose::Browser) {
         return None;
     }
     let ends = password_only(realm, &flow.alias);
@@ -96,7 +96,7 @@ pub(super) fn second_factor_note(cx: &Context, flow: &Flow) -> Option<Paragraph>
         ""
     };
     let link = |text| Text::from(cx.link(text, super::second_factor::PATH));
-    let of_realm = if second_factor::Requirement::of(&realm.attributes) == second_factor::Requirement::Nobody
+    let of_realm = if second_factor::SecondFactorRequirement::of(&realm.attributes) == second_factor::SecondFactorRequirement::Nobody
     {
         link("Require a second factor") + " to enforce one whatever the flow."
     } else {
@@ -142,7 +142,7 @@ pub(super) fn of_flow(realm: &RealmView, flow: &Flow) -> Vec<Finding> {
 }
 
 /// Infers the purpose of a flow from its steps; `None` for a subflow and for a use that Keyraft does not run.
-pub(super) fn likely_purpose(realm: &RealmView, flow: &Flow) -> Option<Purpose> {
+pub(super) fn likely_purpose(realm: &RealmView, flow: &Flow) -> Option<FlowPurpose> {
     let steps = walk(realm, flow);
     let has = |prefix: &str| {
         steps
@@ -157,17 +157,17 @@ pub(super) fn likely_purpose(realm: &RealmView, flow: &Flow) -> Option<Purpose> 
     if !flow.top_level || follows_provider || has("docker-") || has("http-basic-") {
         None
     } else if flow.provider_id == "client-flow" {
-        Some(Purpose::Clients)
+        Some(FlowPurpose::Clients)
     } else if has("idp-") {
-        Some(Purpose::FirstBrokerLogin)
+        Some(FlowPurpose::FirstBrokerLogin)
     } else if has("direct-grant-") {
-        Some(Purpose::DirectGrant)
+        Some(FlowPurpose::DirectGrant)
     } else if has("reset-") {
-        Some(Purpose::ResetCredentials)
+        Some(FlowPurpose::ResetCredentials)
     } else if has("registration-") {
-        Some(Purpose::Registration)
+        Some(FlowPurpose::Registration)
     } else {
-        (!flow.built_in || flow.alias == "browser").then_some(Purpose::Browser)
+        (!flow.built_in || flow.alias == "browser").then_some(FlowPurpose::Browser)
     }
 }
 
@@ -183,58 +183,58 @@ pub(super) fn provider_name(id: &str) -> &str {
     providers::find(id).map_or(id, |provider| provider.name)
 }
 
-fn sentence(warning: &Warning, purpose: Purpose) -> String {
+fn sentence(warning: &FlowWarning, purpose: FlowPurpose) -> String {
     match warning {
-        Warning::NoEnabledStep => "This flow admits nobody, because it has no enabled step.".to_owned(),
-        Warning::AdmitsNobody(failure) => {
-            let whom = if purpose == Purpose::Browser { "nobody without a session" } else { "nobody" };
+        FlowWarning::NoEnabledStep => "This flow admits nobody, because it has no enabled step.".to_owned(),
+        FlowWarning::AdmitsNobody(failure) => {
+            let whom = if purpose == FlowPurpose::Browser { "nobody without a session" } else { "nobody" };
             format!("This flow admits {whom}, because {}.", reason(failure, purpose))
         }
-        Warning::AdmitsAnybody => {
+        FlowWarning::AdmitsAnybody => {
             "This flow admits anybody who knows a username, because it checks no credential.".to_owned()
         }
-        Warning::SkipsCredentials => "Some users reach the end of this flow without a credential check, such as \
+        FlowWarning::SkipsCredentials => "Some users reach the end of this flow without a credential check, such as \
             those who skip a conditional subflow or have no OTP yet. Keyraft refuses them; Keycloak would admit them."
             .to_owned(),
-        Warning::SkipsEmail => "This flow resets credentials without the emailed link.".to_owned(),
-        Warning::NoMailServer => "This flow sends codes or links by email, but the realm has no mail server.".to_owned(),
-        Warning::EmailIsOnlyFactor => "A password and an emailed code or link are one factor here, because users can \
+        FlowWarning::SkipsEmail => "This flow resets credentials without the emailed link.".to_owned(),
+        FlowWarning::NoMailServer => "This flow sends codes or links by email, but the realm has no mail server.".to_owned(),
+        FlowWarning::EmailIsOnlyFactor => "A password and an emailed code or link are one factor here, because users can \
             reset the password by email too."
             .to_owned(),
-        Warning::NotOffered => {
-            let is_reset = purpose == Purpose::ResetCredentials;
+        FlowWarning::NotOffered => {
+            let is_reset = purpose == FlowPurpose::ResetCredentials;
             let first = if is_reset { "Choose User" } else { "a registration form" };
             format!("The sign-in page does not link to this flow, because it does not begin with {first}.")
         }
-        Warning::NotRun(id) => {
+        FlowWarning::NotRun(id) => {
             format!("Keyraft cannot run {} here, and refuses the users who reach it.", provider_name(id))
         }
-        Warning::Misconfigured(id) => {
+        FlowWarning::Misconfigured(id) => {
             format!("{} is not configured correctly, so the users who reach it are refused.", provider_name(id))
         }
-        Warning::NoCondition(alias) => {
+        FlowWarning::NoCondition(alias) => {
             format!("The conditional subflow {alias} has no enabled condition, so its steps never run.")
         }
-        Warning::IgnoredAlternatives(alias) => {
+        FlowWarning::IgnoredAlternatives(alias) => {
             format!("The alternatives in {alias} never run, because it also has a required or conditional step.")
         }
-        Warning::TrustNeverOffered => "Trust this device is never offered. It must be a required step of a browser \
+        FlowWarning::TrustNeverOffered => "Trust this device is never offered. It must be a required step of a browser \
             flow, after a first and a second factor."
             .to_owned(),
-        Warning::TrustNeverChecked => "Trusted devices skip nothing in this flow. Add Condition - trusted device, \
+        FlowWarning::TrustNeverChecked => "Trusted devices skip nothing in this flow. Add Condition - trusted device, \
             negated, to the subflow of the second factor."
             .to_owned(),
-        Warning::TrustSkipsWrongDevices => "Condition - trusted device is not negated, so its second factor is asked \
+        FlowWarning::TrustSkipsWrongDevices => "Condition - trusted device is not negated, so its second factor is asked \
             only on trusted devices, and skipped on all others."
             .to_owned(),
-        Warning::RefusesPublicClients => format!(
+        FlowWarning::RefusesPublicClients => format!(
             "This flow refuses public clients and client secrets, because {} does not run.",
             provider_name("client-secret")
         ),
     }
 }
 
-fn reason(failure: &FlowFailure, purpose: Purpose) -> String {
+fn reason(failure: &FlowFailure, purpose: FlowPurpose) -> String {
     match failure {
         FlowFailure::NotBuilt(id) => format!("Keyraft cannot run {} here", provider_name(id)),
         FlowFailure::Denied(_) => "Deny access is reached".to_owned(),
@@ -242,10 +242,10 @@ fn reason(failure: &FlowFailure, purpose: Purpose) -> String {
         FlowFailure::Broken(name) => {
             format!("{} is missing or not configured correctly", provider_name(name))
         }
-        FlowFailure::NoCredential if purpose == Purpose::ResetCredentials => {
+        FlowFailure::NoCredential if purpose == FlowPurpose::ResetCredentials => {
             "Send Reset Email does not follow Choose User".to_owned()
         }
-        FlowFailure::NoCredential if purpose == Purpose::FirstBrokerLogin => {
+        FlowFailure::NoCredential if purpose == FlowPurpose::FirstBrokerLogin => {
             "no step creates an account or proves that the user owns one".to_owned()
         }
         FlowFailure::NoCredential => {

@@ -1,6 +1,6 @@
 //! The requirement of a second factor, for the realm and for single clients.
 
-use keyraft_core::auth::second_factor::{LISTS, Requirement};
+use keyraft_core::auth::second_factor::{LISTS, SecondFactorRequirement};
 use keyraft_management::{
     AdministrationExt as _,
     clients::{ClientPatch, ClientSearch},
@@ -115,17 +115,17 @@ fn form<'a>(stored: &Attributes) -> Form<'a> {
 }
 
 pub(super) fn subjects(attributes: &Attributes) -> &'static str {
-    match Requirement::of(attributes) {
-        Requirement::Nobody => "nobody",
-        Requirement::Listed(_) => "some roles or groups",
-        Requirement::Everybody => "everybody",
+    match SecondFactorRequirement::of(attributes) {
+        SecondFactorRequirement::Nobody => "nobody",
+        SecondFactorRequirement::Listed(_) => "some roles or groups",
+        SecondFactorRequirement::Everybody => "everybody",
     }
 }
 
 /// Refuses a role or group that does not exist. The admin API accepts one, because tools create a realm before its roles.
 async fn check_names(cx: &Context, body: &Value) -> Result<(), Error> {
     let attributes = attributes_of(body);
-    match cx.core.unknown_name_in(&cx.realm, &Requirement::parse(&attributes)?).await? {
+    match cx.core.unknown_name_in(&cx.realm, &SecondFactorRequirement::parse(&attributes)?).await? {
         Some((field, name)) => Err(invalid(field, format!("This realm has no {name}."))),
         None => Ok(()),
     }
@@ -134,8 +134,8 @@ async fn check_names(cx: &Context, body: &Value) -> Result<(), Error> {
 /// Adds the effects of the form's current contents.
 async fn with_preview<'a>(cx: &Context, form: Form<'a>) -> Result<Form<'a>, Error> {
     let attributes = attributes_of(&form.typed(cx));
-    let requirement = match Requirement::parse(&attributes) {
-        Ok(Requirement::Nobody) | Err(_) => return Ok(form.consequence("No user is affected.")),
+    let requirement = match SecondFactorRequirement::parse(&attributes) {
+        Ok(SecondFactorRequirement::Nobody) | Err(_) => return Ok(form.consequence("No user is affected.")),
         Ok(requirement) => requirement,
     };
     if let Some((_, name)) = cx.core.unknown_name_in(&cx.realm, &requirement).await? {
@@ -174,7 +174,7 @@ async fn clients(cx: &Context) -> Result<Section, Error> {
     let found =
         cx.core.admin().search_clients(&cx.actor, &cx.realm, search, 0, Some(MAX_NAMED.into())).await?;
     let others = found.into_iter().filter(|one| !one.is_management).map(|one| one.client);
-    clients.extend(others.filter(|client| Requirement::of(&client.attributes) == Requirement::Nobody));
+    clients.extend(others.filter(|client| SecondFactorRequirement::of(&client.attributes) == SecondFactorRequirement::Nobody));
     let row = |client: &Client| {
         Row::new(cx.link(&client.client_id, &path!("clients/{}/second-factor", client.id)))
             .cell(subjects(&client.attributes))

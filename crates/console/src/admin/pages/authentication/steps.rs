@@ -1,11 +1,11 @@
 //! Changes, moves and removes one step of a flow.
 
-use keyraft_management::{AdministrationExt as _, flows::Direction};
+use keyraft_management::{AdministrationExt as _, flows::MoveDirection};
 use keyraft_model::{AuthenticatorConfig, EntityKind, Flow, Requirement};
 use keyraft_realm::flows::{
     catalog,
-    providers::{self, Kind, Provider},
-    walk::{Step, walk},
+    providers::{self, FlowProviderKind, FlowProvider},
+    walk::{FlowStep, walk},
 };
 
 use super::{MOVES, check_move, editor::limitation, flow, flow_path, flows, refused, review::provider_name};
@@ -53,9 +53,9 @@ pub(super) struct PlacedStep<'a> {
     pub(super) flow: &'a Flow,
     /// That flow, or the subflow that directly contains the step.
     pub(super) parent: &'a Flow,
-    pub(super) step: Step<'a>,
+    pub(super) step: FlowStep<'a>,
     /// Its provider, if the admin API offers that.
-    pub(super) provider: Option<Provider>,
+    pub(super) provider: Option<FlowProvider>,
 }
 
 impl PlacedStep<'_> {
@@ -80,7 +80,7 @@ impl PlacedStep<'_> {
     pub(super) fn takes_reference(&self) -> bool {
         let row =
             self.step.execution.authenticator.as_deref().and_then(providers::find).or(self.provider.as_ref());
-        row.is_some_and(|row| matches!(row.kind, Kind::Authenticator(_)))
+        row.is_some_and(|row| matches!(row.kind, FlowProviderKind::Authenticator(_)))
     }
 
     pub(super) fn is_configurable(&self) -> bool {
@@ -132,7 +132,7 @@ impl PlacedStep<'_> {
 /// Returns the steps of a flow and its subflows, in order.
 pub(super) fn all<'a>(cx: &'a Context, flow: &'a Flow) -> Vec<PlacedStep<'a>> {
     let mut parents = vec![flow];
-    let place = |step: Step<'a>| {
+    let place = |step: FlowStep<'a>| {
         parents.truncate(step.level + 1);
         let parent = parents.last().copied().unwrap_or(flow);
         parents.extend(step.flow);
@@ -202,9 +202,9 @@ async fn settings(cx: Context) -> Result<Reply, Error> {
     .await
 }
 
-async fn shift(cx: Context, direction: Direction) -> Result<Reply, Error> {
+async fn shift(cx: Context, direction: MoveDirection) -> Result<Reply, Error> {
     let placed = step(&cx)?;
-    let word = if direction == Direction::Raise { "up" } else { "down" };
+    let word = if direction == MoveDirection::Raise { "up" } else { "down" };
     let page = flows::subpage(&cx, placed.flow, placed.name(), format!("Move {} {word}?", placed.name()));
     let form = Form::action(format!("Move {word}")).cancel(cx.link("Cancel", &flow_path(placed.flow)));
     form.serve(&cx, page, async |_| {

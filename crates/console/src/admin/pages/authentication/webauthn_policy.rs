@@ -1,6 +1,6 @@
 //! The realm's two WebAuthn policies.
 
-use keyraft_crypto::webauthn::Algorithm;
+use keyraft_crypto::webauthn::CoseAlgorithm;
 use keyraft_model::{WebAuthnPolicy, WebAuthnPolicyKind as Kind};
 
 use super::frame;
@@ -82,7 +82,7 @@ fn registration_fields(kind: Kind) -> Vec<Field> {
         Field::text(key("RpEntityName"), "Relying party name")
             .hint("The name that the browser or authenticator may show.")
             .required(),
-        Field::checkboxes(key("SignatureAlgorithms"), "Signature algorithms", Algorithm::ALL.map(Algorithm::name))
+        Field::checkboxes(key("SignatureAlgorithms"), "Signature algorithms", CoseAlgorithm::ALL.map(CoseAlgorithm::name))
             .hint("ES256 and RS256 cover nearly all authenticators. RS1 uses SHA-1: avoid it.")
             .required(),
         Field::select(key("AuthenticatorAttachment"), "Authenticator attachment", attachments)
@@ -126,7 +126,7 @@ async fn edit(cx: Context, kind: Kind) -> Result<Reply, Error> {
             validate(&policy, &stored).map_err(|(name, message)| invalid(&key(kind, name), message))?;
             // The list is an order of preference, and checkboxes are sorted by name.
             if policy.signature_algorithms != stored.signature_algorithms {
-                let rank = |name: &str| Algorithm::ALL.iter().position(|known| known.name() == name);
+                let rank = |name: &str| CoseAlgorithm::ALL.iter().position(|known| known.name() == name);
                 policy.signature_algorithms.sort_by_key(|name| rank(name));
             }
             // Keycloak compares AAGUIDs in lower case.

@@ -1,6 +1,6 @@
 //! Shows a decision: scope by scope, then permission by permission and policy by policy.
 
-use keyraft_management::authorization::{PolicyVerdict, Verdict};
+use keyraft_management::authorization::{PolicyVerdict, AccessVerdict};
 
 use super::{policies::type_label, server::Server};
 use crate::admin::prelude::*;
@@ -25,7 +25,7 @@ fn rows(server: &Server, permissions: &[PolicyVerdict]) -> Vec<Row> {
 }
 
 /// The section for the decision on one resource.
-pub(super) fn section(server: &Server, decision: &Verdict) -> Section {
+pub(super) fn section(server: &Server, decision: &AccessVerdict) -> Section {
     let name = decision.resource.as_ref().map_or("Without a resource", |(_, name)| name);
     let scopes = decision.scopes.iter().take(MAX_ROWS).map(|scope| {
         let is_granted = decision.granted_scopes.iter().any(|granted| granted.id == scope.id);

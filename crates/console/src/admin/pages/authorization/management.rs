@@ -1,6 +1,6 @@
 //! Admin permissions of version 1: the Permissions tab of clients, groups, roles, identity providers and all users.
 
-use keyraft_core::identity::fine_grained::Protected;
+use keyraft_core::identity::fine_grained::ProtectedEntity;
 use keyraft_realm::features::AdminPermissions;
 
 use super::server::tab_path;
@@ -39,14 +39,14 @@ where
 }
 
 /// The description of the permission for a scope.
-fn meaning(protected: Protected<'_>, scope: &str) -> &'static str {
+fn meaning(protected: ProtectedEntity<'_>, scope: &str) -> &'static str {
     match (scope, protected) {
         ("view", _) => "View it.",
         ("manage", _) => "Change and delete it.",
         ("configure", _) => "Change it, except for its scope mappings and mappers.",
-        ("token-exchange", Protected::Client(_)) => "Exchange a token for one that is issued to this client.",
+        ("token-exchange", ProtectedEntity::Client(_)) => "Exchange a token for one that is issued to this client.",
         ("token-exchange", _) => "Exchange tokens of this provider, and get them by exchange.",
-        ("map-roles", Protected::Users) => "Assign roles to users.",
+        ("map-roles", ProtectedEntity::Users) => "Assign roles to users.",
         ("map-roles", _) => "Assign its roles to users and groups.",
         ("map-roles-client-scope", _) => "Add its roles to the scope of a client.",
         ("map-roles-composite", _) => "Include its roles in other roles.",
@@ -67,15 +67,15 @@ fn meaning(protected: Protected<'_>, scope: &str) -> &'static str {
 pub(in crate::admin::pages) async fn serve(
     cx: &Context,
     page: Page,
-    protected: Protected<'_>,
+    protected: ProtectedEntity<'_>,
 ) -> Result<Reply, Error> {
     let found = cx.core.management_permissions(&cx.actor, &cx.realm, protected).await?;
     let table = found.as_ref().map(|found| {
         let rows = found.scope_permissions.iter().map(|(scope, id)| {
             let link = cx.link(*scope, &(tab_path(&found.client) + &path!("/permissions/{}", id)));
             Row::new(link).cell(match (*scope, protected) {
-                ("view", Protected::Users) => "View all users.",
-                ("manage", Protected::Users) => "Create, change and delete all users.",
+                ("view", ProtectedEntity::Users) => "View all users.",
+                ("manage", ProtectedEntity::Users) => "Create, change and delete all users.",
                 _ => meaning(protected, scope),
             })
         });
@@ -98,5 +98,5 @@ pub(super) async fn of_users(cx: Context) -> Result<Reply, Error> {
     let page = Page::new("Permissions", "These permissions apply to all users.")
         .named()
         .crumb(cx.link("Users", "users"));
-    serve(&cx, page, Protected::Users).await
+    serve(&cx, page, ProtectedEntity::Users).await
 }

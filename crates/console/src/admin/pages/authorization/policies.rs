@@ -36,7 +36,7 @@ pub(super) fn type_label(policy: &Policy) -> &str {
 
 /// The types that have a form, each with its label and purpose: the built-in ones and the deployed scripts.
 fn types(server: &Server) -> Vec<(&'static str, &'static str, &'static str)> {
-    let scripts = server.scripts.of(script::Kind::Policy).map(|script| {
+    let scripts = server.scripts.of(script::ScriptKind::Policy).map(|script| {
         let purpose = Some(script.description.as_str()).filter(|text| !text.is_empty());
         (script.id.as_str(), script.name.as_str(), purpose.unwrap_or("Grants if the deployed script does."))
     });

@@ -1,9 +1,9 @@
 //! Deletes a resource, scope, policy or permission, after showing what else changes.
 
-use keyraft_authz::Edit;
+use keyraft_authz::PolicySetEdit;
 use keyraft_model::{
     EntityKind,
-    authorization::{Entity, EntityId},
+    authorization::{AuthorizationEntity, EntityId},
 };
 
 use super::server::{Server, first_few};
@@ -11,7 +11,7 @@ use crate::admin::prelude::*;
 
 /// Tries the removal on a copy of the resource server, and describes its effects on other entities.
 fn effects(server: &Server, id: &EntityId) -> Vec<Text> {
-    let mut edit = Edit::of(&server.set);
+    let mut edit = PolicySetEdit::of(&server.set);
     match id {
         EntityId::Scope(id) => edit.remove_scope(id),
         EntityId::Resource(id) => edit.remove_resource(id),
@@ -28,7 +28,7 @@ fn effects(server: &Server, id: &EntityId) -> Vec<Text> {
         }
     }
     let policies = changes.put.iter().filter_map(|changed| match changed {
-        Entity::Policy(policy) => Some(&**policy),
+        AuthorizationEntity::Policy(policy) => Some(&**policy),
         _ => None,
     });
     let policies: Vec<_> = policies.collect();

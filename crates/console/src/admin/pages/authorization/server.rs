@@ -8,7 +8,7 @@ use keyraft_management::AdministrationExt as _;
 use keyraft_model::{
     AuthzScopeId, EntityKind, PolicyId, ResourceId,
     authorization::{Policy, Resource, Scope},
-    script::Catalog,
+    script::ScriptCatalog,
     text,
 };
 
@@ -31,7 +31,7 @@ pub(super) struct Server {
     /// Whether it holds the admin permissions of version 2.
     pub(super) is_admin: bool,
     /// The scripts that its policies can run.
-    pub(super) scripts: Catalog,
+    pub(super) scripts: ScriptCatalog,
 }
 
 /// The path of a client's Authorization tab.

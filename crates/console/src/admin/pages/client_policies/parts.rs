@@ -2,7 +2,7 @@
 //!
 //! A part has no id. Its path has its position and its provider, so that a stale link cannot reach another provider.
 
-use keyraft_model::{EntityKind, ProviderDescriptor, Setting, Support, setting::Kind};
+use keyraft_model::{EntityKind, ProviderDescriptor, Setting, Support, setting::SettingKind};
 use keyraft_realm::client_policies::descriptions;
 
 use super::{
@@ -61,7 +61,7 @@ fn base(cx: &Context, list: &List) -> String {
 fn fields(description: &ProviderDescriptor) -> Vec<Field> {
     let field = |setting: &Setting| {
         let field = provider::field("configuration", *setting).native().when_empty(Value::Null);
-        if setting.kind == Kind::Map {
+        if setting.kind == SettingKind::Map {
             // Keycloak stores a map as JSON text.
             Field::json(field.key, field.label).hint(field.hint).joined_by("").when_empty(Value::Null)
         } else {

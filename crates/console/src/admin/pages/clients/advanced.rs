@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use keyraft_crypto::jose::jwe::{ContentEncryption, KeyManagement};
 use keyraft_model::{Client, Flow, JsonObject, Setting, Support, client_attribute as names};
-use keyraft_realm::settings::{Settings, client::ATTRIBUTES, saml_client};
+use keyraft_realm::settings::{UnsupportedSettings, client::ATTRIBUTES, saml_client};
 use keyraft_wire::oidc::discovery::CIBA_REQUEST_ALGORITHMS;
 
 use super::{
@@ -99,7 +99,7 @@ fn with_others(
 fn unsupported(client: &Client) -> Vec<Notice> {
     let known = if client.is_saml() { saml_client::ATTRIBUTES } else { ATTRIBUTES };
     let notice = |(name, value): (&String, &String)| {
-        let settings = Settings::find(known, name).filter(|settings| settings.is_reported(value))?;
+        let settings = UnsupportedSettings::find(known, name).filter(|settings| settings.is_reported(value))?;
         let sentence = match settings.support {
             Support::Run => return None,
             Support::Harmless(reason) => format!(" has no effect: {reason}."),
@@ -279,7 +279,7 @@ mod tests {
                 .filter_map(Value::as_str)
                 .chain(declared.iter().map(|setting| setting.key));
             let missing: Vec<_> =
-                all.filter(|name| is_other(name) && Settings::find(not_running, name).is_none()).collect();
+                all.filter(|name| is_other(name) && UnsupportedSettings::find(not_running, name).is_none()).collect();
             assert!(missing.is_empty(), "{missing:?}");
         }
     }

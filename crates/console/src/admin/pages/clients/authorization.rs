@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     ClientView,
-    identity::fine_grained::{Protected, schema::is_admin_permissions_client},
+    identity::fine_grained::{ProtectedEntity, schema::is_admin_permissions_client},
 };
 use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Client, EntityKind};
@@ -116,5 +116,5 @@ async fn disable(cx: Context) -> Result<Reply, Error> {
 
 async fn permissions(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    management::serve(&cx, frame(&cx, &view).await?, Protected::Client(&view.client.id)).await
+    management::serve(&cx, frame(&cx, &view).await?, ProtectedEntity::Client(&view.client.id)).await
 }

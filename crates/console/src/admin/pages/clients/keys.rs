@@ -4,7 +4,7 @@ use keyraft_crypto::{Secret, digest, encoding, keystore::KeystoreError};
 use keyraft_management::{
     AdministrationExt as _,
     clients::ClientKeys,
-    key_files::{self, Entry, KEYSTORE_FORMATS, KeyFileError},
+    key_files::{self, KeystoreEntry, KEYSTORE_FORMATS, KeyFileError},
 };
 use keyraft_model::{Client, EntityKind, HasSettings as _, JsonObject, client_attribute as names};
 
@@ -205,7 +205,7 @@ async fn upload(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page, async |submission| {
         let file = submission.file("file").cloned().unwrap_or_default();
         let password = |name: &str| Some(Secret::new(submission.text(name))).filter(|text| !text.is_empty());
-        let entry = Entry {
+        let entry = KeystoreEntry {
             alias: submission.text("keyAlias").to_owned(),
             store_password: password("storePassword"),
             key_password: password("keyPassword"),

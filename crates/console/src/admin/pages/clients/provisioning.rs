@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     ClientView,
-    provisioning::{Affected, Preview},
+    provisioning::{AffectedSubjects, ReconciliationPreview},
 };
 use keyraft_management::{AdministrationExt as _, webhooks::Outbox};
 use keyraft_model::Client;
@@ -155,7 +155,7 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
     .await
 }
 
-fn changes(Preview { users, groups, .. }: &Preview) -> Table {
+fn changes(ReconciliationPreview { users, groups, .. }: &ReconciliationPreview) -> Table {
     let all = [
         ("Deactivate users", &users.remove),
         ("Delete groups", &groups.remove),
@@ -164,7 +164,7 @@ fn changes(Preview { users, groups, .. }: &Preview) -> Table {
         ("Update users", &users.update),
         ("Update groups", &groups.update),
     ];
-    let row = |(change, affected): (&str, &Affected)| {
+    let row = |(change, affected): (&str, &AffectedSubjects)| {
         let is_whole = u32::try_from(affected.names.len()) == Ok(affected.count);
         Row::new(change)
             .cell(number(affected.count))

@@ -10,7 +10,7 @@ use keyraft_crypto::keys::Algorithm;
 use keyraft_management::{
     AdministrationExt as _,
     clients::{self, ClientPatch},
-    references::Names,
+    references::EntityNames,
 };
 use keyraft_model::{Client, HasSettings as _, JsonObject, Setting, client_attribute as names};
 
@@ -152,7 +152,7 @@ async fn settings(cx: Context) -> Result<Reply, Error> {
     let form = form(&cx, &view.client, Groups::new(), JsonObject::new()).await?;
     let form = with_groups(form, groups, |heading| is_essential(&view.client, heading));
     let unknown = access::unknown_names(&cx, &view.client).await?;
-    let uses = used_by::sentence(&cx, Ok(Names::of_client(&cx.realm, &view.client))).await;
+    let uses = used_by::sentence(&cx, Ok(EntityNames::of_client(&cx.realm, &view.client))).await;
     let mut page = frame(&cx, &view).await?.with_all(unknown).with_all(uses);
     if view.client.is_saml() {
         page = page.with_all(saml::notices(&cx, &view.client)).with(saml::setup::links(&cx, &view.client));

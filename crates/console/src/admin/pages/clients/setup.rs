@@ -85,7 +85,7 @@ async fn setup(cx: Context) -> Result<Page, Error> {
     let endpoints = Section::new("Endpoints")
         .with(Paragraph::new("For applications that do not read the discovery document."))
         .with(copyable(ENDPOINTS.map(|(name, path)| (name, values.endpoint(path)))));
-    let download = |format: &installation::Format| {
+    let download = |format: &installation::InstallationFormat| {
         cx.link(format.filename, &client_path(client, &path!("/setup/{}", format.id))).button()
     };
     let adapters = Rows::default()

@@ -2,12 +2,12 @@
 
 use std::{fmt::Display, sync::Arc};
 
-use keyraft_core::{RealmView, services::events::Filter};
+use keyraft_core::{RealmView, services::events::EventFilter};
 use keyraft_management::{
     AdministrationExt as _,
     events::{AdminFilter, refusals::MAX_SCANNED},
 };
-use keyraft_model::{EventType, Operation, ResourceType};
+use keyraft_model::{EventType, OperationType, ResourceType};
 use keyraft_web::time;
 
 use crate::admin::{prelude::*, ui::number};
@@ -40,7 +40,7 @@ pub(super) fn user_controls(cx: &Context) -> Filters {
 
 pub(super) fn admin_controls(cx: &Context) -> Filters {
     let filters = Filters::new(cx)
-        .select("operation", "Operation", options(Operation::ALL))
+        .select("operation", "Operation", options(OperationType::ALL))
         .select("resource", "Resource type", options(ResourceType::ALL))
         .input("path", "Resource path", "text")
         .input("realm", "Signed in to realm", "text")
@@ -101,8 +101,8 @@ async fn is_user_id(cx: &Context, realm: &RealmView, text: &str) -> Result<bool,
 }
 
 /// Filters by a user's id or name, by the id of a deleted user, or else by an unknown name as it was entered.
-async fn of_user(cx: &Context, text: &str) -> Result<Filter, Error> {
-    let by_id = |id: &str| Filter { user_id: id.to_owned(), ..Filter::default() };
+async fn of_user(cx: &Context, text: &str) -> Result<EventFilter, Error> {
+    let by_id = |id: &str| EventFilter { user_id: id.to_owned(), ..EventFilter::default() };
     if text.is_empty() || !cx.has(Permission::ViewUsers) || is_user_id(cx, &cx.realm, text).await? {
         return Ok(by_id(text));
     }
@@ -112,11 +112,11 @@ async fn of_user(cx: &Context, text: &str) -> Result<Filter, Error> {
     if !cx.core.admin().list_events(&cx.actor, &cx.realm, by_id(text), &[], 0, 1).await?.is_empty() {
         return Ok(by_id(text));
     }
-    Ok(Filter { entered_name: text.to_owned(), only_failures: true, ..Filter::default() })
+    Ok(EventFilter { entered_name: text.to_owned(), only_failures: true, ..EventFilter::default() })
 }
 
 /// The notice that a filter by an unknown name reads only some events.
-pub(super) fn scan_notice(filter: &Filter) -> Option<Notice> {
+pub(super) fn scan_notice(filter: &EventFilter) -> Option<Notice> {
     let (end, limit) = (if filter.ascending { "oldest" } else { "newest" }, number(MAX_SCANNED));
     let text = format!(
         "An unknown name is found only in the {end} {limit} failures. Choose dates to search others."
@@ -124,10 +124,10 @@ pub(super) fn scan_notice(filter: &Filter) -> Option<Notice> {
     (!filter.entered_name.is_empty()).then(|| Notice::warning(text))
 }
 
-pub(super) async fn of_user_events(cx: &Context) -> Result<(Filter, Vec<EventType>), Error> {
+pub(super) async fn of_user_events(cx: &Context) -> Result<(EventFilter, Vec<EventType>), Error> {
     let ((from, to), user) = (period(cx)?, text(cx, "user")?);
     let of_user = of_user(cx, user).await?;
-    let filter = Filter {
+    let filter = EventFilter {
         client_id: text(cx, "client")?.to_owned(),
         ip: text(cx, "ip")?.to_owned(),
         only_failures: of_user.only_failures || cx.query.get("result") == Some("failed"),
@@ -153,7 +153,7 @@ pub(super) async fn of_admin_events(cx: &Context) -> Result<AdminFilter, Error> 
     let (from, to) = period(cx)?;
     let named_realm = realms.first().filter(|_| !realm.is_empty());
     Ok(AdminFilter {
-        operations: named(cx, "operation", Operation::from_name)?,
+        operations: named(cx, "operation", OperationType::from_name)?,
         resources: named(cx, "resource", ResourceType::from_name)?,
         path: text(cx, "path")?.to_owned(),
         realm: named_realm.map_or(realm, |view| view.id.as_str()).to_owned(),
@@ -177,7 +177,7 @@ fn api_query(pairs: Vec<(&str, &str)>, from: Option<i64>, to: Option<i64>, ascen
 }
 
 /// Returns `None` for an unknown name, by which the admin API cannot filter.
-pub(super) fn user_api_query(filter: &Filter, kinds: &[EventType]) -> Option<String> {
+pub(super) fn user_api_query(filter: &EventFilter, kinds: &[EventType]) -> Option<String> {
     let mut pairs =
         vec![("user", &*filter.user_id), ("client", &filter.client_id), ("ipAddress", &filter.ip)];
     let kinds = if kinds.is_empty() && filter.only_failures { EventType::ALL } else { kinds };

@@ -1,7 +1,7 @@
 //! A realm's entities as search results, each kind only for callers who may view it.
 
-use keyraft_cluster::session::Kind;
-use keyraft_core::identity::actor::Resource;
+use keyraft_cluster::session::SessionKind;
+use keyraft_core::identity::actor::AdminResource;
 use keyraft_management::{AdministrationExt as _, users::UserQuery};
 use keyraft_model::{Role, User};
 use keyraft_realm::admin_roles::MASTER;
@@ -22,7 +22,7 @@ const CANDIDATES_OF_WORDS: i64 = 200;
 ///
 /// Only one word without wildcards goes to the database, because any other search scans all users.
 pub(super) async fn users(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, Error> {
-    if !cx.actor.may_have(Permission::ViewUsers) || !cx.may(Permission::QueryUsers, Resource::AllUsers) {
+    if !cx.actor.may_have(Permission::ViewUsers) || !cx.may(Permission::QueryUsers, AdminResource::AllUsers) {
         return Ok(Vec::new());
     }
     let exact = [
@@ -50,7 +50,7 @@ pub(super) async fn users(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, E
 pub(super) async fn clients(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, Error> {
     let mut clients = if cx.has(Permission::ViewClients) {
         cx.core.admin().list_clients(&cx.realm, Some(query.text), 0, Some(CANDIDATES)).await?
-    } else if cx.actor.has_grants() && cx.may(Permission::QueryClients, Resource::AllClients) {
+    } else if cx.actor.has_grants() && cx.may(Permission::QueryClients, AdminResource::AllClients) {
         let search = keyraft_management::clients::ClientSearch::Containing(query.text);
         let found = cx.core.admin().search_clients(&cx.actor, &cx.realm, search, 0, Some(CANDIDATES)).await?;
         found.into_iter().map(|visible| visible.client).collect()
@@ -60,7 +60,7 @@ pub(super) async fn clients(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>,
     let by_id = cx.core.client_by_id(&cx.realm, &query.text.into()).await?;
     let by_name = cx.core.client(&cx.realm, query.text).await?;
     clients.extend(by_id.into_iter().chain(by_name).map(|view| view.client.clone()));
-    clients.retain(|client| cx.may(Permission::ViewClients, Resource::Client(&client.id)));
+    clients.retain(|client| cx.may(Permission::ViewClients, AdminResource::Client(&client.id)));
     clients.sort_by(|a, b| a.client_id.cmp(&b.client_id));
     clients.dedup_by(|a, b| a.id == b.id);
     let found = best(clients, |client| query.rank(client.id.as_str(), &[&client.client_id]));
@@ -89,7 +89,7 @@ pub(super) fn of_realm(cx: &Context, query: &Query<'_>) -> Vec<Hit> {
     let mut add = |kind, name: &str, path: String| hits.push(Hit::new(cx, kind, name, &path));
     if cx.actor.may_have(Permission::ViewGroups) {
         let groups =
-            realm.groups.iter().filter(|group| cx.may(Permission::ViewGroups, Resource::Group(&group.id)));
+            realm.groups.iter().filter(|group| cx.may(Permission::ViewGroups, AdminResource::Group(&group.id)));
         for group in best(groups, |group| query.rank(group.id.as_str(), &[&group.name])) {
             add("Group", &realm.groups.path(&group.id), path!("groups/{}", group.id));
         }
@@ -162,7 +162,7 @@ pub(super) async fn by_id(cx: &Context, id: &str) -> Result<Vec<Hit>, Error> {
     let (core, actor, realm, mut hits) = (&cx.core, &cx.actor, &cx.realm, Vec::new());
     if cx.has(Permission::ViewRealm) || cx.has(Permission::ViewUsers) {
         for (kind, label, name) in
-            [(Kind::Online, "Session", ""), (Kind::Offline, "Offline session", "offline")]
+            [(SessionKind::Online, "Session", ""), (SessionKind::Offline, "Offline session", "offline")]
         {
             let Some(session) = core.admin().find_session(actor, realm, id, kind).await? else { continue };
             let Some(record) = core.user(realm, &session.user).await? else { continue };

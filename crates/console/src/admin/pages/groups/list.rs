@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use keyraft_model::{Group, GroupId};
-use keyraft_realm::group_index::Groups;
+use keyraft_realm::group_index::GroupIndex;
 
 use super::Tree;
 use crate::admin::{pages::organizations, prelude::*, ui::number};
@@ -46,7 +46,7 @@ fn flatten<'a>(
 
 /// Returns at least the first `reach` rows of the tree below `root`, and the number of all rows. `open` includes ancestors.
 fn first_rows<'a>(
-    index: &'a Groups,
+    index: &'a GroupIndex,
     root: Option<&'a GroupId>,
     open: &HashSet<&'a GroupId>,
     reach: usize,
@@ -198,7 +198,7 @@ mod tests {
         assert_eq!(describe(flatten(&all, None, |group| group.name != "a2")), ["a 0 2", "a1 1 0", "b 0 0"]);
         assert_eq!(describe(flatten(&all, Some(&groups[1].id), |_| true)), ["x 0 0"]);
 
-        let index = Groups::new(groups.to_vec());
+        let index = GroupIndex::new(groups.to_vec());
         let rows = |root: Option<usize>, open: &[usize], reach| {
             let open = open.iter().map(|at| &groups[*at].id).collect();
             let (nodes, total) = first_rows(&index, root.map(|at| &groups[at].id), &open, reach);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use keyraft_core::{UserRecord, identity::memberships::may_join};
 use keyraft_management::{AdministrationExt as _, organizations::Members, users::UserQuery};
 use keyraft_model::{Group, User, user_attribute};
-use keyraft_realm::user_profile::Editor;
+use keyraft_realm::user_profile::ProfileEditor;
 
 use super::{Tree, more_hint};
 use crate::admin::prelude::*;
@@ -23,7 +23,7 @@ pub(in crate::admin::pages) const HIDDEN: &str = "Your roles do not allow viewin
 
 /// The value of an attribute, unless the user profile hides it from administrators.
 fn visible<'a>(cx: &Context, name: &str, value: Option<&'a str>) -> Option<&'a str> {
-    value.filter(|_| cx.realm.profile().may_view(name, Editor::Admin))
+    value.filter(|_| cx.realm.profile().may_view(name, ProfileEditor::Admin))
 }
 
 /// The user's email address, if administrators may view it.

@@ -1,13 +1,13 @@
 //! Creates, edits, moves and deletes a group.
 
-use keyraft_core::identity::{actor::Resource, memberships::may_join};
+use keyraft_core::identity::{actor::AdminResource, memberships::may_join};
 use keyraft_management::{
     AdministrationExt as _,
     groups::{
         GroupInput,
         representation::{self, GroupShape},
     },
-    references::Names,
+    references::EntityNames,
 };
 use keyraft_model::Group;
 
@@ -55,7 +55,7 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     let mut current = representation::group(&cx.realm, group, shape);
     current["attributes"] = json!(group.attributes);
     let form = Form::edit(current).fields(fields());
-    let uses = used_by::sentence(&cx, Names::of_group(&cx.core.store, &cx.realm, group).await).await;
+    let uses = used_by::sentence(&cx, EntityNames::of_group(&cx.core.store, &cx.realm, group).await).await;
     form.serve(&cx, tree.frame(group).with_all(uses), async |submission| {
         cx.core.admin().update_group(&cx.actor, &cx.realm, group, &submission.input()?).await?;
         Ok(cx.saved())
@@ -71,7 +71,7 @@ pub(super) async fn relocate(cx: Context) -> Result<Reply, Error> {
         group.parent.as_ref() != Some(&other.id)
             && !tree.is_within(&other.id, group)
             && may_join(&cx.realm, &other.id, &cx.actor)
-            && (tree.organization.is_some() || cx.may(Permission::ManageUsers, Resource::Group(&other.id)))
+            && (tree.organization.is_some() || cx.may(Permission::ManageUsers, AdminResource::Group(&other.id)))
     });
     let top = tree.parent_of(group).map(|_| Choice::new(TOP, "The top level"));
     let chosen = |body: &Value| -> Result<Option<&Group>, Error> {

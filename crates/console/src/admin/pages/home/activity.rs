@@ -3,7 +3,7 @@
 use askama::Template;
 use keyraft_management::{
     AdministrationExt as _,
-    events::activity::{Activity, HourlySignIns, MAX_COUNTED},
+    events::activity::{SignInActivity, HourlySignIns, MAX_COUNTED},
     session_lists::SessionCount,
 };
 use keyraft_model::EventType;
@@ -60,14 +60,14 @@ impl Chart {
 }
 
 /// The sign-ins of the last day; `None` if the realm does not store them or the caller may not view them.
-pub(super) async fn load(cx: &Context) -> Result<Option<Activity>, Error> {
+pub(super) async fn load(cx: &Context) -> Result<Option<SignInActivity>, Error> {
     if !cx.has(Permission::ViewEvents) || !is_stored(cx, EventType::Login) {
         return Ok(None);
     }
     cx.core.admin().sign_in_activity(&cx.actor, &cx.realm, HOURS).await.map(Some)
 }
 
-pub(super) fn section(cx: &Context, activity: Option<&Activity>) -> Option<Section> {
+pub(super) fn section(cx: &Context, activity: Option<&SignInActivity>) -> Option<Section> {
     if !cx.has(Permission::ViewEvents) {
         return None;
     }
@@ -101,7 +101,7 @@ pub(super) fn section(cx: &Context, activity: Option<&Activity>) -> Option<Secti
 /// The clients with the most sign-ins, or with the most sessions if sign-ins are unknown.
 pub(super) async fn busiest_clients(
     cx: &Context,
-    activity: Option<&Activity>,
+    activity: Option<&SignInActivity>,
     online: Option<SessionCount>,
 ) -> Result<Option<Section>, Error> {
     let (mut clients, heading, list): (Vec<(String, u64)>, _, _) = if let Some(activity) = activity {
@@ -130,7 +130,7 @@ pub(super) async fn busiest_clients(
 
 /// Whether counting sessions by client reads few offline sessions from the database, or none.
 async fn is_cheap(cx: &Context) -> Result<bool, Error> {
-    let kind = keyraft_cluster::session::Kind::Offline;
+    let kind = keyraft_cluster::session::SessionKind::Offline;
     Ok(cx.core.admin().count_realm_sessions(&cx.actor, &cx.realm, kind).await?.is_exact)
 }
 

@@ -1,6 +1,6 @@
 //! The first steps in a new installation or realm. Each is done when the realm's state shows it.
 
-use keyraft_core::services::events::Filter;
+use keyraft_core::services::events::EventFilter;
 use keyraft_management::{AdministrationExt as _, clients::is_built_in, users::UserQuery};
 use keyraft_model::{EventType, UserId};
 use keyraft_realm::admin_roles::MASTER;
@@ -69,7 +69,7 @@ async fn has_recorded_sign_in(cx: &Context, users: &[UserId]) -> Result<bool, Er
     let found = cx
         .core
         .admin()
-        .list_events(&cx.actor, &cx.realm, Filter::default(), &[EventType::Login], 0, 1)
+        .list_events(&cx.actor, &cx.realm, EventFilter::default(), &[EventType::Login], 0, 1)
         .await?;
     Ok(!found.is_empty())
 }

@@ -3,7 +3,7 @@
 use keyraft_management::{
     AdministrationExt as _,
     identity_providers::{
-        self as providers, IdentityProviderInput, Provider, connection::signs_in, discovery::propose,
+        self as providers, IdentityProviderInput, IdentityProviderType, connection::signs_in, discovery::propose,
     },
 };
 use keyraft_model::{EntityKind, JsonObject, setting::broker_config};
@@ -67,7 +67,7 @@ async fn choose(cx: Context) -> Result<Page, Error> {
 }
 
 /// The configuration that an import left in the query. It never has a secret.
-fn imported(cx: &Context, kind: &Provider) -> Value {
+fn imported(cx: &Context, kind: &IdentityProviderType) -> Value {
     let public = kind.common_settings().filter(|setting| !setting.is_secret);
     let names = public.map(|setting| setting.key).chain([SOURCE]);
     let entries = names.filter_map(|name| Some((name.to_owned(), Value::from(cx.query.filled(name)?))));
@@ -104,14 +104,14 @@ async fn create(cx: Context) -> Result<Reply, Error> {
 }
 
 /// Lists the settings from the query. Their fields are folded, so a forged link could otherwise hide a token URL.
-fn imported_facts(kind: &Provider, config: &Value) -> Facts {
+fn imported_facts(kind: &IdentityProviderType, config: &Value) -> Facts {
     let values =
         kind.common_settings().filter_map(|setting| Some((setting.label, config[setting.key].as_str()?)));
     values.fold(Facts::new(), |facts, (label, value)| facts.with(label, Text::code(value)))
 }
 
 /// Converts the form's body into the provider to test or store.
-async fn input(cx: &Context, kind: &Provider, mut body: Value) -> Result<NewProvider, Error> {
+async fn input(cx: &Context, kind: &IdentityProviderType, mut body: Value) -> Result<NewProvider, Error> {
     if let Some(Value::String(url)) = take(&mut body, discovery::URL) {
         return discovery::complete(cx, body, &url).await;
     }

@@ -1,6 +1,6 @@
 //! Completes a new provider from its discovery document.
 
-use keyraft_management::{AdministrationExt as _, identity_providers::discovery::Proposal};
+use keyraft_management::{AdministrationExt as _, identity_providers::discovery::ProviderProposal};
 
 use super::create::NewProvider;
 use crate::admin::prelude::*;
@@ -49,7 +49,7 @@ pub(in crate::admin::pages) async fn complete(
     url: &str,
 ) -> Result<NewProvider, Error> {
     let (kind, url) = (provider["providerId"].as_str().unwrap_or_default(), document_url(url));
-    let Proposal { config, internal_url } =
+    let ProviderProposal { config, internal_url } =
         cx.core.admin().propose_provider_config(&cx.actor, &cx.realm, kind, &url).await.map_err(at(URL))?;
     let Some(issuer) = config.get("issuer").and_then(Value::as_str) else {
         return Err(invalid(URL, "This is not a discovery document: it has no issuer."));
@@ -68,7 +68,7 @@ pub(in crate::admin::pages) async fn complete(
     Ok(NewProvider { input: parse_body(&provider)?, warning })
 }
 
-/// Describes [`Proposal::internal_url`].
+/// Describes [`ProviderProposal::internal_url`].
 pub(super) fn internal_warning(url: &str) -> String {
     format!("The document points to {url}, whose address is internal or unknown.")
 }

@@ -1,6 +1,6 @@
 //! The fields of an identity provider, in sections.
 
-use keyraft_management::identity_providers::{self as providers, Provider, connection::signs_in};
+use keyraft_management::identity_providers::{self as providers, IdentityProviderType, connection::signs_in};
 use keyraft_model::{IdentityProvider, Setting, setting::broker_config as config, settings};
 
 use super::{SAML, described, discovery, endpoint, saml, undescribed};
@@ -73,7 +73,7 @@ const SECTIONS: [(&str, &[Setting]); 4] = [
 ];
 
 /// The settings that a type requires, and those that it also asks for at once.
-fn essentials(kind: &Provider) -> (Vec<Setting>, Vec<Setting>) {
+fn essentials(kind: &IdentityProviderType) -> (Vec<Setting>, Vec<Setting>) {
     let (id, secret) = (config::CLIENT_ID, config::CLIENT_SECRET);
     match kind.id {
         "oidc" | "keycloak-oidc" => (vec![id], vec![secret]),
@@ -131,7 +131,7 @@ fn field(setting: &Setting, is_new: bool) -> Field {
 }
 
 /// The fields of `config` that a type of provider has. A stored provider may lack values that a new one requires.
-fn groups(kind: &Provider, is_new: bool) -> Groups {
+fn groups(kind: &IdentityProviderType, is_new: bool) -> Groups {
     let (required, optional) = essentials(kind);
     let is_essential = |setting: &Setting| has(&required, setting.key) || has(&optional, setting.key);
     let under = |heading| {
@@ -169,7 +169,7 @@ pub(in crate::admin::pages) fn redirect_uri(cx: &Context) -> Field {
 }
 
 /// The form that creates a provider, starting with `config`. `source` is the field of its discovery URL.
-pub(super) fn new<'a>(cx: &'a Context, kind: &Provider, config: &Value, source: Option<Field>) -> Form<'a> {
+pub(super) fn new<'a>(cx: &'a Context, kind: &IdentityProviderType, config: &Value, source: Option<Field>) -> Form<'a> {
     let form = Form::action("Add identity provider")
         .initial(json!({"alias": kind.id, "providerId": kind.id, "enabled": true, "config": config}))
         .field(alias())

@@ -5,7 +5,7 @@ use keyraft_management::{
     AdministrationExt as _,
     identity_providers::{self as providers, MapperType},
 };
-use keyraft_model::{Conflict, EntityKind, IdentityProvider, IdentityProviderMapper, setting::Kind};
+use keyraft_model::{Conflict, EntityKind, IdentityProvider, IdentityProviderMapper, setting::SettingKind};
 
 use super::{API, PATH, described, frame, idp, idp_path, undescribed};
 use crate::admin::{history, prelude::*};
@@ -90,9 +90,9 @@ fn fields(kind: Option<&MapperType>) -> Vec<Field> {
         Field::select("config/syncMode", "Sync mode override", SYNC_MODES),
     ];
     fields.extend(kind.into_iter().flat_map(|kind| kind.settings).map(|property| match property.kind {
-        Kind::Role => described(property).required().hint("A realm role's name, or client-id.role-name."),
-        Kind::Group => described(property).required().hint("The group's path, such as /staff/sales."),
-        Kind::Map => described(property).hint(r#"JSON such as [{"key": "team", "value": "sales"}]."#),
+        SettingKind::Role => described(property).required().hint("A realm role's name, or client-id.role-name."),
+        SettingKind::Group => described(property).required().hint("The group's path, such as /staff/sales."),
+        SettingKind::Map => described(property).hint(r#"JSON such as [{"key": "team", "value": "sales"}]."#),
         _ => described(property),
     }));
     fields

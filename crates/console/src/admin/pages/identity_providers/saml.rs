@@ -3,7 +3,7 @@
 pub(super) mod fields;
 mod import;
 
-use keyraft_core::broker::saml::{Settings, is_saml};
+use keyraft_core::broker::saml::{SamlProviderSettings, is_saml};
 use keyraft_management::AdministrationExt as _;
 use keyraft_model::{EntityKind, IdentityProvider};
 use keyraft_saml::broker_descriptor;
@@ -36,7 +36,7 @@ fn provider(cx: &Context) -> Result<IdentityProvider, Error> {
 
 /// Adds the values that the provider needs of this realm, and a warning if its responses are not verified.
 pub(super) fn with_usage(cx: &Context, page: Page, idp: &IdentityProvider) -> Page {
-    let (settings, endpoint) = (Settings(idp), redirect_uri(cx, &idp.alias));
+    let (settings, endpoint) = (SamlProviderSettings(idp), redirect_uri(cx, &idp.alias));
     let facts = Facts::new()
         .with(
             "Redirect URI",

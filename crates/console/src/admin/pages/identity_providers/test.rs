@@ -4,7 +4,7 @@ use keyraft_management::{
     AdministrationExt as _,
     identity_providers::{
         IdentityProviderInput,
-        connection::{Finding, Outcome, Step},
+        connection::{UpstreamTestFinding, UpstreamTestOutcome, UpstreamTestStep},
     },
 };
 
@@ -41,16 +41,16 @@ pub(in crate::admin::pages) async fn stored(cx: &Context, alias: &str) -> Result
     Ok(notices(&cx.core.admin().test_identity_provider(&cx.actor, &cx.realm, alias, &uri).await?))
 }
 
-fn notices(findings: &[Finding]) -> Vec<Notice> {
-    let notice = |finding: &Finding| {
+fn notices(findings: &[UpstreamTestFinding]) -> Vec<Notice> {
+    let notice = |finding: &UpstreamTestFinding| {
         let text = format!("{}: {}", label(finding.step), finding.reason);
         match finding.outcome {
-            Outcome::Failed => Some(Notice::error(text)),
-            Outcome::Doubtful => Some(Notice::warning(text)),
-            Outcome::Passed | Outcome::Skipped => None,
+            UpstreamTestOutcome::Failed => Some(Notice::error(text)),
+            UpstreamTestOutcome::Doubtful => Some(Notice::warning(text)),
+            UpstreamTestOutcome::Passed | UpstreamTestOutcome::Skipped => None,
         }
     };
-    let has_passed = findings.iter().all(|finding| finding.outcome != Outcome::Failed);
+    let has_passed = findings.iter().all(|finding| finding.outcome != UpstreamTestOutcome::Failed);
     let summary = has_passed.then(|| Notice::success(NO_FAILURE));
     summary.into_iter().chain(findings.iter().filter_map(notice)).collect()
 }
@@ -73,7 +73,7 @@ pub(super) async fn test(cx: Context) -> Result<Reply, Error> {
         let redirect_uri = redirect_uri(&cx, &idp.alias);
         let findings =
             cx.core.admin().test_identity_provider(&cx.actor, &cx.realm, &idp.alias, &redirect_uri).await?;
-        let lede = match findings.iter().find(|finding| finding.outcome == Outcome::Failed) {
+        let lede = match findings.iter().find(|finding| finding.outcome == UpstreamTestOutcome::Failed) {
             Some(finding) => format!("The test failed at this step: {}.", label(finding.step)),
             None => NO_FAILURE.to_owned(),
         };
@@ -86,21 +86,21 @@ pub(super) async fn test(cx: Context) -> Result<Reply, Error> {
     .await
 }
 
-fn row(finding: &Finding) -> Row {
+fn row(finding: &UpstreamTestFinding) -> Row {
     let result = match finding.outcome {
-        Outcome::Passed => Text::state(State::On, "Passed"),
-        Outcome::Doubtful => Text::state(State::Care, "Needs attention"),
-        Outcome::Failed => Text::state(State::Failed, "Failed"),
-        Outcome::Skipped => Text::state(State::Off, "Skipped"),
+        UpstreamTestOutcome::Passed => Text::state(State::On, "Passed"),
+        UpstreamTestOutcome::Doubtful => Text::state(State::Care, "Needs attention"),
+        UpstreamTestOutcome::Failed => Text::state(State::Failed, "Failed"),
+        UpstreamTestOutcome::Skipped => Text::state(State::Off, "Skipped"),
     };
     Row::new(label(finding.step)).cell(Text::join([result, Text::meta(finding.reason.as_str())], " "))
 }
 
-fn label(step: Step) -> &'static str {
+fn label(step: UpstreamTestStep) -> &'static str {
     match step {
-        Step::Settings => "Settings",
-        Step::Reachability => "Reachability",
-        Step::Keys => "Keys",
-        Step::ClientAuthentication => "Client authentication",
+        UpstreamTestStep::Settings => "Settings",
+        UpstreamTestStep::Reachability => "Reachability",
+        UpstreamTestStep::Keys => "Keys",
+        UpstreamTestStep::ClientAuthentication => "Client authentication",
     }
 }

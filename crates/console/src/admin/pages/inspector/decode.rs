@@ -1,8 +1,8 @@
 //! Decodes a pasted token. The token arrives in a `POST`, and the result does not repeat it.
 
 use keyraft_oidc::{
-    inspect::{Inspection, Refusal, inspect},
-    tokens::verify::Kind,
+    inspect::{TokenInspection, TokenRefusal, inspect},
+    tokens::verify::TokenKind,
 };
 
 use super::{claims, frame};
@@ -27,18 +27,18 @@ pub(super) async fn show(cx: Context) -> Result<Reply, Error> {
     .await
 }
 
-fn kind_name(found: &Inspection) -> &'static str {
+fn kind_name(found: &TokenInspection) -> &'static str {
     match found.kind {
-        Some(Kind::Access | Kind::BoundAccess) => "access token",
-        Some(Kind::PermissionTicket) => "permission ticket",
-        Some(Kind::Id | Kind::IdHint) => "ID token",
-        Some(Kind::Refresh | Kind::RefreshHint) if found.token.is_offline() => "offline token",
-        Some(Kind::Refresh | Kind::RefreshHint) => "refresh token",
+        Some(TokenKind::Access | TokenKind::BoundAccess) => "access token",
+        Some(TokenKind::PermissionTicket) => "permission ticket",
+        Some(TokenKind::Id | TokenKind::IdHint) => "ID token",
+        Some(TokenKind::Refresh | TokenKind::RefreshHint) if found.token.is_offline() => "offline token",
+        Some(TokenKind::Refresh | TokenKind::RefreshHint) => "refresh token",
         None => "token",
     }
 }
 
-fn result(cx: &Context, found: &Inspection, issuer: &str) -> Page {
+fn result(cx: &Context, found: &TokenInspection, issuer: &str) -> Page {
     let (kind, sees_users) = (kind_name(found), cx.has(Permission::ViewUsers));
     let lede = match found.refusals.first() {
         Some(refusal) => format!("This {kind} would be refused: {refusal}."),
@@ -63,7 +63,7 @@ fn result(cx: &Context, found: &Inspection, issuer: &str) -> Page {
         .with(Section::new("Header").with(Code::json("the header", &found.header)))
 }
 
-fn facts(cx: &Context, found: &Inspection, issuer: &str) -> Facts {
+fn facts(cx: &Context, found: &TokenInspection, issuer: &str) -> Facts {
     let token = &found.token;
     let signature = if found.is_signed {
         Text::state(State::On, "Valid, by a key of this realm")
@@ -72,7 +72,7 @@ fn facts(cx: &Context, found: &Inspection, issuer: &str) -> Facts {
     };
     let expected = found
         .refusals
-        .contains(&Refusal::Issuer)
+        .contains(&TokenRefusal::Issuer)
         .then(|| Text::meta(format!("This realm's issuer is {issuer}.")));
     let time = |name| token.number(name).and_then(|seconds| claims::time(cx, seconds));
     let binding = token.key().map_or_else(

@@ -8,8 +8,8 @@ use keyraft_management::AdministrationExt as _;
 use keyraft_model::setting::mapper_config;
 use keyraft_oidc::{
     example::{
-        Example, ExampleRequest,
-        explain::{Effect, ExplainedClaim, Explanation, explain},
+        ExampleKind, ExampleRequest,
+        explain::{MapperEffect, ExplainedClaim, ExplainedExample, explain},
     },
     tokens::GrantedScopes,
 };
@@ -21,10 +21,10 @@ use crate::admin::prelude::*;
 const MAX_SUGGESTED: i64 = 100;
 
 /// The kinds of example with their values of the parameter `token`, their labels and their API operations.
-const KINDS: [(Example, &str, &str, &str); 3] = [
-    (Example::AccessToken, "", "Access token", "generate-example-access-token"),
-    (Example::IdToken, "id", "ID token", "generate-example-id-token"),
-    (Example::UserInfo, "userinfo", "Userinfo", "generate-example-userinfo"),
+const KINDS: [(ExampleKind, &str, &str, &str); 3] = [
+    (ExampleKind::AccessToken, "", "Access token", "generate-example-access-token"),
+    (ExampleKind::IdToken, "id", "ID token", "generate-example-id-token"),
+    (ExampleKind::UserInfo, "userinfo", "Userinfo", "generate-example-userinfo"),
 ];
 
 /// The form that chooses client, user and scopes. It sends a `GET`, so that a result can be shared.
@@ -168,7 +168,7 @@ async fn with_claims(
     if let Some(cause) = &explained.refusal {
         columns = columns.first(Notice::error(format!("A real request is refused: {cause}.")));
     }
-    if kind != Example::AccessToken && !scope.split(' ').any(|word| word == "openid") {
+    if kind != ExampleKind::AccessToken && !scope.split(' ').any(|word| word == "openid") {
         columns = columns.first(Notice::warning("A real request gets this only with the scope openid."));
     }
     let row = |claim: &ExplainedClaim| {
@@ -193,14 +193,14 @@ async fn with_claims(
         Folded::new("Show as API call", Code::new("the API call", ApiCall::new("GET", call).command(cx)));
     columns = columns.first(claims.with(json).with(call));
     let without_claim: Vec<_> =
-        explained.mappers.iter().filter(|mapper| mapper.effect != Effect::Wrote).collect();
+        explained.mappers.iter().filter(|mapper| mapper.effect != MapperEffect::Wrote).collect();
     if !without_claim.is_empty() {
         columns = columns.first(reasons::mappers(cx, client, &without_claim));
     }
     Ok((frame(cx, lede).detail("Nothing is issued: this token has no signature and works nowhere."), columns))
 }
 
-fn origins(cx: &Context, client: &ClientView, explained: &Explanation, claim: &ExplainedClaim) -> Text {
+fn origins(cx: &Context, client: &ClientView, explained: &ExplainedExample, claim: &ExplainedClaim) -> Text {
     let mappers = claim.mappers.iter().filter_map(|index| explained.mappers.get(*index));
     let links = mappers
         .map(|mapper| reasons::mapper_link(cx, client, mapper.scope.as_ref(), &mapper.id, &mapper.name));

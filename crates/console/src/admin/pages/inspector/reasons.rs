@@ -3,7 +3,7 @@
 use keyraft_core::{ClientView, UserRecord};
 use keyraft_model::{ClientScope, Role, ScopeId};
 use keyraft_oidc::{
-    example::explain::{Effect, ExplainedMapper},
+    example::explain::{MapperEffect, ExplainedMapper},
     tokens::GrantedScopes,
 };
 use keyraft_realm::authz;
@@ -37,21 +37,21 @@ pub(super) fn mapper_link(
 pub(super) fn mappers(cx: &Context, client: &ClientView, mappers: &[&ExplainedMapper]) -> Section {
     let row = |mapper: &&ExplainedMapper| {
         let reason = match &mapper.effect {
-            Effect::Wrote => Text::default(),
-            Effect::ChangesRoles => "It changes the roles that role mappers write.".into(),
-            Effect::Idle(reason) => Text::state(State::Care, "Does not run") + Text::meta(reason),
-            Effect::OtherTarget => "It is not set to add to this kind of token.".into(),
-            Effect::NotLightweight => {
+            MapperEffect::Wrote => Text::default(),
+            MapperEffect::ChangesRoles => "It changes the roles that role mappers write.".into(),
+            MapperEffect::Idle(reason) => Text::state(State::Care, "Does not run") + Text::meta(reason),
+            MapperEffect::OtherTarget => "It is not set to add to this kind of token.".into(),
+            MapperEffect::NotLightweight => {
                 "The client gets lightweight access tokens, and it is not set to add to them.".into()
             }
-            Effect::NoAttribute(name) => {
+            MapperEffect::NoAttribute(name) => {
                 Text::from("The user has no usable value in the attribute ") + Text::code(name) + "."
             }
-            Effect::NoSessionNote(name) => {
+            MapperEffect::NoSessionNote(name) => {
                 Text::from("Only a real session can have the note ") + Text::code(name) + "."
             }
-            Effect::NoValue => "It has nothing to add for this user, or may not set its claim.".into(),
-            Effect::Replaced => "A later mapper replaces its value.".into(),
+            MapperEffect::NoValue => "It has nothing to add for this user, or may not set its claim.".into(),
+            MapperEffect::Replaced => "A later mapper replaces its value.".into(),
         };
         Row::new(mapper_link(cx, client, mapper.scope.as_ref(), &mapper.id, &mapper.name)).cell(reason)
     };

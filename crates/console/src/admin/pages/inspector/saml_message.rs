@@ -5,11 +5,11 @@
 
 mod pasted;
 
-use keyraft_core::broker::saml::{Settings, is_saml};
+use keyraft_core::broker::saml::{SamlProviderSettings, is_saml};
 use keyraft_management::{AdministrationExt as _, identity_providers as providers};
 use keyraft_model::IdentityProvider;
-use keyraft_saml::incoming::{self, Failure};
-use keyraft_wire::saml::binding::Received;
+use keyraft_saml::incoming::{self, SamlFailure};
+use keyraft_wire::saml::binding::ReceivedMessage;
 
 use super::frame;
 use crate::admin::{pages::identity_providers::redirect_uri, prelude::*};
@@ -29,7 +29,7 @@ pub(in crate::admin::pages) struct Report {
     caveat: &'static str,
     /// The reasons for a refusal after the first.
     further: Vec<String>,
-    message: Option<Received>,
+    message: Option<ReceivedMessage>,
     /// The user whom a response names.
     user: Option<Facts>,
     /// The XML of the assertion in a response, after decryption.
@@ -83,11 +83,11 @@ pub(super) async fn show(cx: Context) -> Result<Reply, Error> {
 }
 
 /// Finds the sender of a message, and runs the checks of the endpoint that the sender uses.
-async fn judge(cx: &Context, text: &str, received: &Received) -> Result<Report, Error> {
+async fn judge(cx: &Context, text: &str, received: &ReceivedMessage) -> Result<Report, Error> {
     let issuer = received.document.claimed_issuer().unwrap_or_default();
     let may_decrypt = cx.has(Permission::ManageIdentityProviders);
     let mut senders = providers::all(&cx.realm.settings);
-    senders.retain(|idp| may_decrypt && is_saml(idp) && Settings(idp).idp_entity_id() == Some(&issuer));
+    senders.retain(|idp| may_decrypt && is_saml(idp) && SamlProviderSettings(idp).idp_entity_id() == Some(&issuer));
     if received.document.name() == "Response" {
         return match senders.as_slice() {
             [idp] => of_provider(cx, idp, text).await,
@@ -110,7 +110,7 @@ async fn judge(cx: &Context, text: &str, received: &Received) -> Result<Report, 
     of_client(cx, received).await
 }
 
-async fn of_client(cx: &Context, received: &Received) -> Result<Report, Error> {
+async fn of_client(cx: &Context, received: &ReceivedMessage) -> Result<Report, Error> {
     let (issuer, kind) = (cx.origin.issuer(&cx.realm.settings), received.document.name());
     let (verdict, caveat) = match incoming::examine(&cx.core, &cx.realm, &issuer, received).await {
         Ok(client_id) if kind == "AuthnRequest" => {
@@ -120,8 +120,8 @@ async fn of_client(cx: &Context, received: &Received) -> Result<Report, Error> {
             format!("This {kind} from {client_id} would be accepted."),
             "The session, logout or artifact that it refers to was not looked up.",
         ),
-        Err(Failure::Refused(refusal)) => (format!("This {kind} would be refused: {}.", refusal.reason), ""),
-        Err(Failure::Server(error)) => return Err(error),
+        Err(SamlFailure::Refused(refusal)) => (format!("This {kind} would be refused: {}.", refusal.reason), ""),
+        Err(SamlFailure::Server(error)) => return Err(error),
     };
     Ok(Report { verdict, caveat, ..Report::default() })
 }

@@ -1,6 +1,6 @@
 //! Reads an uploaded JSON file, and explains why it cannot be read.
 
-use keyraft_realm::representation::json::{self, Fault};
+use keyraft_realm::representation::json::{self, JsonFault};
 use serde::de::IgnoredAny;
 
 use crate::admin::prelude::*;
@@ -8,26 +8,26 @@ use crate::admin::prelude::*;
 /// Passes the upload in the field `file` to one of the admin API's readers.
 pub(in crate::admin::pages) fn read_upload<T>(
     submission: &Submission,
-    read: impl FnOnce(&[u8]) -> Result<T, Fault>,
+    read: impl FnOnce(&[u8]) -> Result<T, JsonFault>,
 ) -> Result<T, Error> {
     let bytes = json::without_bom(submission.file("file").map_or(&[][..], |bytes| &bytes[..]));
     read(bytes).map_err(|fault| invalid("file", describe(&fault, bytes)))
 }
 
-fn describe(fault: &Fault, bytes: &[u8]) -> String {
+fn describe(fault: &JsonFault, bytes: &[u8]) -> String {
     match (fault, serde_json::from_slice::<IgnoredAny>(bytes)) {
-        (Fault::Unrecognized { class, field, .. }, _) => {
+        (JsonFault::Unrecognized { class, field, .. }, _) => {
             let field: String = field.chars().take(100).collect();
             format!("The file has the field {field:?}, which a {class} does not have. Remove or correct it.")
         }
         (_, Err(error)) => format!("The file is not JSON: {error}."),
-        (Fault::Broken, _) => "The file is nested too deeply, or has a broken character.".to_owned(),
-        (Fault::TooLarge, _) => "A number in the file is too large for its field.".to_owned(),
-        (Fault::Mismatch, _) if bytes.trim_ascii_start().starts_with(b"{") => {
+        (JsonFault::Broken, _) => "The file is nested too deeply, or has a broken character.".to_owned(),
+        (JsonFault::TooLarge, _) => "A number in the file is too large for its field.".to_owned(),
+        (JsonFault::Mismatch, _) if bytes.trim_ascii_start().starts_with(b"{") => {
             "A value in the file has the wrong type, such as a word where a number or a list belongs."
                 .to_owned()
         }
-        (Fault::Mismatch | Fault::Empty, _) => "The file must hold one JSON object.".to_owned(),
+        (JsonFault::Mismatch | JsonFault::Empty, _) => "The file must hold one JSON object.".to_owned(),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use keyraft_management::{
     AdministrationExt as _,
-    realms::{Cache, RealmPatch},
+    realms::{CacheKind, RealmPatch},
     users::UserQuery,
 };
 use keyraft_model::Realm;
@@ -118,7 +118,7 @@ pub(super) async fn clear_caches(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", "settings"));
     let page = page(&cx, "Clear caches", format!("Clear the caches of {}?", cx.realm.name));
     form.serve(&cx, page, async |_| {
-        cx.core.admin().clear_cache(&cx.actor, &cx.realm, Cache::Realm).await?;
+        cx.core.admin().clear_cache(&cx.actor, &cx.realm, CacheKind::Realm).await?;
         Ok(cx.done("settings", "The caches are cleared."))
     })
     .await

@@ -1,8 +1,8 @@
 //! The pages on which an import ends.
 
 use keyraft_transfer::import::{
-    Report,
-    partial::{Action, ImportResult},
+    ImportReport,
+    partial::{ImportAction, ImportResult},
 };
 
 use crate::admin::{pages::identity_providers::alias_path, prelude::*, ui::number};
@@ -11,7 +11,7 @@ use crate::admin::{pages::identity_providers::alias_path, prelude::*, ui::number
 const MAX_RESULTS: usize = 1_000;
 
 /// The report of an imported realm. Protections that do not run come first.
-pub(super) fn of_realm(cx: &Context, report: &Report) -> Page {
+pub(super) fn of_realm(cx: &Context, report: &ImportReport) -> Page {
     let (clients, users) = (count(report.clients, "client", "clients"), count(report.users, "user", "users"));
     let lede = format!("{} is imported with {clients} and {users}.", report.realm);
     let summary = if report.unbuilt.is_empty() {
@@ -45,7 +45,7 @@ pub(super) fn of_realm(cx: &Context, report: &Report) -> Page {
         .action(Link::to(format!("Open {}", report.realm), cx.url_in(&report.realm, "home")).primary())
         .with(summary)
         .with_all(report.provisioned.iter().map(Notice::warning))
-        .with_all(report.has_cut_off.then(|| Paragraph::new(Report::CUT_OFF)))
+        .with_all(report.has_cut_off.then(|| Paragraph::new(ImportReport::CUT_OFF)))
         .with_all(sections)
 }
 
@@ -54,14 +54,14 @@ pub(super) fn of_parts(cx: &Context, results: &[ImportResult]) -> Page {
     // A replaced role is listed as added and then as overwritten.
     let is_repeated = |index: usize, result: &ImportResult| {
         results.get(index + 1).is_some_and(|next| {
-            (result.action, next.action) == (Action::Added, Action::Overwritten)
+            (result.action, next.action) == (ImportAction::Added, ImportAction::Overwritten)
                 && (result.kind, &result.name) == (next.kind, &next.name)
         })
     };
     let distinct = results.iter().enumerate().filter(|(index, result)| !is_repeated(*index, result));
     let mut results: Vec<_> = distinct.map(|(_, result)| result).collect();
-    results.sort_by_key(|result| result.action == Action::Added);
-    let [added, overwritten, skipped] = [Action::Added, Action::Overwritten, Action::Skipped]
+    results.sort_by_key(|result| result.action == ImportAction::Added);
+    let [added, overwritten, skipped] = [ImportAction::Added, ImportAction::Overwritten, ImportAction::Skipped]
         .map(|action| number(results.iter().filter(|result| result.action == action).count()));
     let table = Table::new("Results", [Column::new("Name"), Column::new("Kind"), Column::new("Result")])
         .rows(results.iter().take(MAX_RESULTS).map(|result| row(cx, result)))
@@ -86,9 +86,9 @@ fn row(cx: &Context, result: &ImportResult) -> Row {
         _ => ("Identity provider mapper", "identity-providers".to_owned()),
     };
     let state = match result.action {
-        Action::Added => Text::state(State::On, "Added"),
-        Action::Overwritten => Text::state(State::Care, "Overwritten"),
-        Action::Skipped => Text::state(State::Off, "Skipped"),
+        ImportAction::Added => Text::state(State::On, "Added"),
+        ImportAction::Overwritten => Text::state(State::Care, "Overwritten"),
+        ImportAction::Skipped => Text::state(State::Off, "Skipped"),
     };
     Row::new(cx.link(&result.name, &path).only_if(!id.is_empty())).cell(kind).cell(state)
 }

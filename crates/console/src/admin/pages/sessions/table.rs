@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_core::auth::migrated::public_sid;
 use keyraft_model::ClientUuid;
 
@@ -19,7 +19,7 @@ pub(super) enum Origin<'a> {
 impl Origin<'_> {
     /// The path of the form that ends a session. Its query names the list to return to.
     fn sign_out_path(self, session: &UserSession) -> String {
-        let kind = if session.kind == Kind::Offline { "offline" } else { "online" };
+        let kind = if session.kind == SessionKind::Offline { "offline" } else { "online" };
         let list = match self {
             Self::Realm => "&list=realm".to_owned(),
             Self::User => String::new(),
@@ -30,7 +30,7 @@ impl Origin<'_> {
 
     /// The path of the list that the form was opened from.
     pub(super) fn list_path(cx: &Context, session: &UserSession) -> String {
-        let kind = if session.kind == Kind::Offline { "?type=offline" } else { "" };
+        let kind = if session.kind == SessionKind::Offline { "?type=offline" } else { "" };
         match cx.query.filled("client").and_then(|id| session.clients.keys().find(|own| own.as_str() == id)) {
             Some(client) => path!("clients/{}/sessions", client) + kind,
             None if cx.query.get("list") == Some("realm") => format!("sessions{kind}"),
@@ -41,7 +41,7 @@ impl Origin<'_> {
 
 /// Whether the administrator uses the console with this session.
 pub(super) fn is_own(cx: &Context, session: &UserSession) -> bool {
-    session.kind == Kind::Online && session.sid == cx.session.ticket.sid
+    session.kind == SessionKind::Online && session.sid == cx.session.ticket.sid
 }
 
 /// Lists sessions. As in the admin API, a caller who may list them sees their usernames.
@@ -59,10 +59,10 @@ pub(super) async fn sessions_table(
         let Some(record) = cx.core.user(&cx.realm, &session.user).await? else { continue };
         let user = cx.link(&record.user.username, &path!("users/{}/sessions", session.user));
         let note = match session.kind {
-            Kind::Offline => "Offline",
-            Kind::Online if is_own(cx, session) => "Your session",
-            Kind::Online if session.remember_me => "Remembered",
-            Kind::Online => "",
+            SessionKind::Offline => "Offline",
+            SessionKind::Online if is_own(cx, session) => "Your session",
+            SessionKind::Online if session.remember_me => "Remembered",
+            SessionKind::Online => "",
         };
         let link = |id: &ClientUuid| Some(cx.link(names.get(id)?, &path!("clients/{}/sessions", id)));
         let sign_out = cx.link("Sign out…", &origin.sign_out_path(session));

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use http::{HeaderMap, StatusCode};
-use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_core::{ClientView, UserRecord};
 use keyraft_crypto::jose;
 use keyraft_management::AdministrationExt as _;
 use keyraft_model::EntityKind;
 use keyraft_oidc::{
-    local_client::{self, Redemption},
+    local_client::{self, CodeRedemption},
     realm_request::RealmRequest,
     tokens::issue::TokenSet,
 };
@@ -41,7 +41,7 @@ pub(super) async fn show(cx: Context) -> Result<Page, Error> {
         headers: HeaderMap::new(),
         id: Some(cx.id),
     };
-    let redemption = Redemption {
+    let redemption = CodeRedemption {
         client_id: &view.client.client_id,
         code,
         redirect_uri: &pending.redirect_uri,
@@ -112,7 +112,7 @@ fn is_own_session(cx: &Context, sid: &str) -> bool {
 /// The online and offline sessions with an id.
 async fn sessions(cx: &Context, sid: &str) -> Result<Vec<Arc<UserSession>>, Error> {
     let mut found = Vec::new();
-    for kind in [Kind::Online, Kind::Offline] {
+    for kind in [SessionKind::Online, SessionKind::Offline] {
         found.extend(cx.core.sessions.find(&cx.realm, sid, kind).await?);
     }
     Ok(found)
@@ -133,7 +133,7 @@ pub(super) async fn sign_out(cx: Context) -> Result<Reply, Error> {
     let username = &user.user.username;
     let clients = sessions.iter().map(|session| session.clients.len()).max().unwrap_or_default();
     let call = |session: &Arc<UserSession>| {
-        ApiCall::new("DELETE", path!("sessions/{}?isOffline={}", sid, session.kind == Kind::Offline))
+        ApiCall::new("DELETE", path!("sessions/{}?isOffline={}", sid, session.kind == SessionKind::Offline))
     };
     let form = Form::action(format!("Sign {username} out"))
         .consequence(format!("This session ends at {}.", count(clients, "client", "clients")))

@@ -2,7 +2,7 @@
 
 use keyraft_model::{
     Setting,
-    setting::{Kind, directory_config, user_store_config as store},
+    setting::{SettingKind, directory_config, user_store_config as store},
 };
 
 use crate::admin::{form::provider, prelude::*};
@@ -181,8 +181,8 @@ fn connection(is_new: bool) -> Vec<Field> {
         needed(directory_config::CONNECTION_URL, is_new),
         start_tls,
         pooling,
-        field(directory_config::CONNECTION_TIMEOUT.kind(Kind::Integer)),
-        field(directory_config::READ_TIMEOUT.kind(Kind::Integer)),
+        field(directory_config::CONNECTION_TIMEOUT.kind(SettingKind::Integer)),
+        field(directory_config::READ_TIMEOUT.kind(SettingKind::Integer)),
         Field::select("config/authType", "Bind type", [("simple", "DN and password"), ("none", "Anonymous")])
             .default("simple"),
         needed(directory_config::BIND_DN, is_new),

@@ -1,6 +1,6 @@
 //! Tests the stored or the typed settings of a user federation provider.
 
-use keyraft_core::directory::{Step, StepResult, kerberos::takes_tickets};
+use keyraft_core::directory::{LdapTestStep, StepResult, kerberos::takes_tickets};
 use keyraft_management::AdministrationExt as _;
 use keyraft_model::{ComponentId, setting::directory_config};
 use keyraft_realm::federation::is_ldap;
@@ -32,16 +32,16 @@ fn summary(steps: &[StepResult]) -> Vec<Notice> {
     notices
 }
 
-fn step_name(step: Step) -> &'static str {
+fn step_name(step: LdapTestStep) -> &'static str {
     match step {
-        Step::Url => "Read the connection settings",
-        Step::Connection => "Connect",
-        Step::Tls => "Encrypt the connection",
-        Step::Bind => "Bind",
-        Step::UsersDn => "Read the users DN",
-        Step::FirstUser => "Read a user",
-        Step::Keytab => "Read the keytab",
-        Step::Kdc => "Ask the KDC",
+        LdapTestStep::Url => "Read the connection settings",
+        LdapTestStep::Connection => "Connect",
+        LdapTestStep::Tls => "Encrypt the connection",
+        LdapTestStep::Bind => "Bind",
+        LdapTestStep::UsersDn => "Read the users DN",
+        LdapTestStep::FirstUser => "Read a user",
+        LdapTestStep::Keytab => "Read the keytab",
+        LdapTestStep::Kdc => "Ask the KDC",
     }
 }
 

@@ -2,7 +2,7 @@
 
 mod selection;
 
-use keyraft_core::identity::actor::Resource;
+use keyraft_core::identity::actor::AdminResource;
 use keyraft_management::user_jobs::{JobAction, JobInput};
 use keyraft_model::GroupId;
 
@@ -149,7 +149,7 @@ fn group_ids(cx: &Context, body: &Value) -> Result<Vec<GroupId>, Error> {
     let typed = strings(&body[PATHS_FIELD]).map(|path| {
         let group = cx.realm.groups.find_by_path(path);
         group
-            .filter(|group| cx.may(Permission::ManageGroupMembership, Resource::Group(&group.id)))
+            .filter(|group| cx.may(Permission::ManageGroupMembership, AdminResource::Group(&group.id)))
             .ok_or_else(|| {
                 invalid(PATHS_FIELD, format!("There is no group {path} whose members you manage."))
             })

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use keyraft_cluster::session::Kind;
+use keyraft_cluster::session::SessionKind;
 use keyraft_management::AdministrationExt as _;
 use keyraft_model::{ClientUuid, Consent, EntityKind, User};
 
@@ -37,7 +37,7 @@ async fn grants(cx: &Context, user: &User) -> Result<BTreeMap<ClientUuid, Grant>
         grant.consent = Some(consent);
     }
     for session in
-        cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, &user.id, &[Kind::Offline]).await?
+        cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, &user.id, &[SessionKind::Offline]).await?
     {
         for client in session.clients.keys() {
             grants.entry(client.clone()).or_default().offline_sessions += 1;

@@ -1,6 +1,6 @@
 //! Creates, edits and deletes a user.
 
-use keyraft_cluster::session::Kind;
+use keyraft_cluster::session::SessionKind;
 use keyraft_management::{AdministrationExt as _, users::UserPatch};
 use keyraft_model::credential_type;
 use keyraft_realm::federation;
@@ -99,7 +99,7 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
 async fn delete(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let (user, name) = (&record.user, &record.user.username);
-    let kinds = [Kind::Online, Kind::Offline];
+    let kinds = [SessionKind::Online, SessionKind::Offline];
     let sessions = cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, &user.id, &kinds).await?.len();
     let held = cx.core.list_credentials(&cx.actor, &cx.realm, &user.id).await?.len();
     let mut form = Form::destructive(format!("Delete {name}"))

@@ -6,7 +6,7 @@ use keyraft_model::{
     UnixMs, User,
     user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, LOCALE, USERNAME},
 };
-use keyraft_realm::user_profile::{self, Editor, ROOT};
+use keyraft_realm::user_profile::{self, ProfileEditor, ROOT};
 use keyraft_web::time::rfc3339;
 
 use super::list::{View, with_filters};
@@ -86,7 +86,7 @@ fn attributes(cx: &Context) -> impl Iterator<Item = &str> {
     let managed = profile.attributes().map(|attribute| attribute.name.as_str());
     let others = managed.filter(|name| !ROOT.contains(name) && *name != LOCALE);
     let names = [EMAIL, FIRST_NAME, LAST_NAME, LOCALE].into_iter().chain(others);
-    names.filter(|name| profile.may_view(name, Editor::Admin))
+    names.filter(|name| profile.may_view(name, ProfileEditor::Admin))
 }
 
 fn has_unmanaged(cx: &Context) -> bool {
@@ -116,7 +116,7 @@ fn cells(cx: &Context, user: &User, last_sign_in: Option<UnixMs>) -> Vec<String>
             .map(|name| values.get(name).map(|list| list.join(VALUE_SEPARATOR)).unwrap_or_default()),
     );
     if has_unmanaged(cx) {
-        cells.push(json!(cx.realm.profile().unmanaged(user, Editor::Admin)).to_string());
+        cells.push(json!(cx.realm.profile().unmanaged(user, ProfileEditor::Admin)).to_string());
     }
     cells
 }

@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     UserRecord,
-    identity::{actor::Resource, memberships::may_join},
+    identity::{actor::AdminResource, memberships::may_join},
 };
 use keyraft_management::AdministrationExt as _;
 use keyraft_model::{EntityKind, Group, GroupId, User, text};
@@ -35,12 +35,12 @@ fn list_path(user: &User) -> String {
 /// The realm's groups of which the user is a direct member. Groups of organizations are left out.
 pub(super) fn of_user<'a>(cx: &'a Context, record: &'a UserRecord) -> impl Iterator<Item = &'a Group> {
     let groups = record.groups.iter().filter_map(|id| cx.realm.groups.find(id));
-    groups.filter(|group| cx.may(Permission::ViewGroups, Resource::Group(&group.id)))
+    groups.filter(|group| cx.may(Permission::ViewGroups, AdminResource::Group(&group.id)))
 }
 
 /// Whether the administrator may add users to a group, and remove them.
 fn may_change(cx: &Context, id: &GroupId) -> bool {
-    cx.may(Permission::ManageGroupMembership, Resource::Group(id)) && may_join(&cx.realm, id, &cx.actor)
+    cx.may(Permission::ManageGroupMembership, AdminResource::Group(id)) && may_join(&cx.realm, id, &cx.actor)
 }
 
 /// The groups whose paths match the search, with those paths, in their order.

@@ -3,14 +3,14 @@
 use keyraft_core::runtime::slots::{Slot, Slots};
 use keyraft_management::{
     AdministrationExt as _,
-    user_jobs::{Existing, JobAction, JobInput, Subjects, Upload},
+    user_jobs::{ExistingUserPolicy, JobAction, JobInput, JobSubjects, Upload},
 };
 use keyraft_web::body::{BodyLimit, reserve};
 
 use super::{invitation, jobs};
 use crate::{
     admin::{error::refused_body, prelude::*, ui::number},
-    spreadsheet::{self, Format, MAX_BYTES, MAX_ROWS, Mapping, Sheet, Target, Unreadable, excerpt},
+    spreadsheet::{self, SheetFormat, MAX_BYTES, MAX_ROWS, SheetMapping, Sheet, ColumnTarget, Unreadable, excerpt},
 };
 
 const TITLE: &str = "Import users";
@@ -78,13 +78,13 @@ async fn upload(cx: Context) -> Result<Reply, Error> {
     .await
 }
 
-fn format<'a>(value: impl Fn(&str) -> &'a str) -> Result<Format, Error> {
+fn format<'a>(value: impl Fn(&str) -> &'a str) -> Result<SheetFormat, Error> {
     let [separator, encoding, row] =
         FORMAT_FIELDS.map(|key| Some(value(key).to_owned()).filter(|text| !text.is_empty()));
     let [.., row_field] = FORMAT_FIELDS;
     let header_row =
         row.map(|row| row.parse()).transpose().map_err(|_| invalid(row_field, "Write a row's number."))?;
-    Ok(Format { separator, encoding, header_row })
+    Ok(SheetFormat { separator, encoding, header_row })
 }
 
 /// Reads a file on a thread that serves no requests.
@@ -122,15 +122,15 @@ async fn map(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page, async |submission| {
         let target = |column: &spreadsheet::Column| {
             let key = column_key(column);
-            Target::from_key(submission.text(&key), cx.realm.profile())
+            ColumnTarget::from_key(submission.text(&key), cx.realm.profile())
                 .ok_or_else(|| invalid(&key, "Choose a field."))
         };
         let targets = sheet.columns.iter().map(target).collect::<Result<_, _>>()?;
-        let (mapping, realm) = (Mapping { targets, grants: submission.input()? }, cx.realm.clone());
+        let (mapping, realm) = (SheetMapping { targets, grants: submission.input()? }, cx.realm.clone());
         let measure = move || Ok((mapping.memory(&sheet, realm.profile())?, mapping, sheet, realm));
         let (memory, mapping, sheet, realm) = blocking(&slot, measure).await?;
         reserve(memory).await.map_err(refused_body)?;
-        let subjects = Subjects::Rows(blocking(&slot, move || mapping.rows(&sheet, realm.profile())).await?);
+        let subjects = JobSubjects::Rows(blocking(&slot, move || mapping.rows(&sheet, realm.profile())).await?);
         let input = JobInput { action: action(&submission.body), subjects, dry_run: true, label: name };
         let job_page = jobs::start(&cx, input).await?;
         Ok(cx.done(&(job_page + &path!("?{}={}", jobs::UPLOAD, id)), ""))
@@ -147,7 +147,7 @@ fn unrecognized(cx: &Context, sheet: &Sheet) -> Option<Notice> {
     let unknown = sheet
         .columns
         .iter()
-        .filter(|column| Target::of_heading(&column.heading, cx.realm.profile()).is_none());
+        .filter(|column| ColumnTarget::of_heading(&column.heading, cx.realm.profile()).is_none());
     let names = unknown.map(ToString::to_string).collect::<Vec<_>>().join(", ");
     let text = Text::from(format!(
         "Not imported unless you choose a field: column {names}. Add further fields in the "
@@ -161,8 +161,8 @@ fn column_fields(cx: &Context, sheet: &Sheet) -> Vec<Field> {
     let (profile, rows) = (cx.realm.profile(), sheet.rows().take(PREVIEW_ROWS).collect::<Vec<_>>());
     let field = |(index, column): (usize, &spreadsheet::Column)| {
         let heading = column.heading.as_str();
-        let target = Target::of_heading(heading, profile).unwrap_or(Target::Skip);
-        let preview = if target == Target::Password || heading.to_lowercase().contains("password") {
+        let target = ColumnTarget::of_heading(heading, profile).unwrap_or(ColumnTarget::Skip);
+        let preview = if target == ColumnTarget::Password || heading.to_lowercase().contains("password") {
             "Passwords are not shown. The dry run counts the masks and hashes among them.".to_owned()
         } else {
             let show = |cell: &str| if cell.is_empty() { "(empty)".to_owned() } else { excerpt(cell) };
@@ -171,7 +171,7 @@ fn column_fields(cx: &Context, sheet: &Sheet) -> Vec<Field> {
         let label =
             if heading.is_empty() { format!("Column {}", column.letters()) } else { excerpt(heading) };
         let choices =
-            Target::offered(heading, profile).into_iter().map(|target| (target.key(), target.label()));
+            ColumnTarget::offered(heading, profile).into_iter().map(|target| (target.key(), target.label()));
         Field::select(column_key(column), label, choices).default(target.key()).hint(preview)
     };
     sheet.columns.iter().enumerate().map(field).collect()
@@ -198,7 +198,7 @@ fn options(cx: &Context) -> [Field; 5] {
 
 fn action(body: &Value) -> JobAction {
     JobAction::Import {
-        existing: Existing::deserialize(&body[EXISTING_FIELD]).unwrap_or_default(),
+        existing: ExistingUserPolicy::deserialize(&body[EXISTING_FIELD]).unwrap_or_default(),
         invitation: (body[INVITE_FIELD] == true).then(|| invitation::of(body)),
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use askama::Template;
 use keyraft_management::{
     AdministrationExt as _,
-    user_jobs::{JobAction, JobInput, JobState, Outcome, RowResult, Submitter, UserJob},
+    user_jobs::{JobAction, JobInput, JobState, RowOutcome, RowResult, Submitter, UserJob},
 };
 
 use super::bulk::Action;
@@ -198,8 +198,8 @@ fn offer_run(cx: &Context, job: &UserJob, page: Page) -> Page {
 
 /// Appends the rows. If they fill several pages, it starts with the failed ones.
 async fn with_results(cx: &Context, job: &UserJob, page: Page) -> Result<Page, Error> {
-    let initial = (job.counts.failed > 0 && i64::from(job.total) >= Paging::LIMIT).then_some(Outcome::Failed);
-    let (shown, paging) = (cx.query.filled(OUTCOME).map_or(initial, Outcome::from_name), Paging::of(cx));
+    let initial = (job.counts.failed > 0 && i64::from(job.total) >= Paging::LIMIT).then_some(RowOutcome::Failed);
+    let (shown, paging) = (cx.query.filled(OUTCOME).map_or(initial, RowOutcome::from_name), Paging::of(cx));
     let (rows, pager) = paging.queried(
         cx,
         cx.core
@@ -207,7 +207,7 @@ async fn with_results(cx: &Context, job: &UserJob, page: Page) -> Result<Page, E
             .user_job_rows(&cx.actor, &cx.realm, &job.id, shown, paging.offset(), Paging::LIMIT)
             .await?,
     );
-    let tab = |outcome: Option<Outcome>, rows: u32| {
+    let tab = |outcome: Option<RowOutcome>, rows: u32| {
         let (name, value) =
             outcome.map_or(("All", "all"), |own| (report::outcome_name(job, own), own.as_str()));
         cx.link(name, &cx.here_with(&[(OUTCOME, value), ("first", "")]))
@@ -227,9 +227,9 @@ fn result(cx: &Context, job: &UserJob, row: &RowResult) -> Row {
         _ => Text::from(&row.username),
     };
     let (state, reason) = match row.outcome {
-        Outcome::Created | Outcome::Done => (State::On, report::missing_password(row).map(str::to_owned)),
-        Outcome::Skipped => (State::Off, Some("The user exists already.".to_owned())),
-        Outcome::Failed => (State::Failed, Some(report::problems(row))),
+        RowOutcome::Created | RowOutcome::Done => (State::On, report::missing_password(row).map(str::to_owned)),
+        RowOutcome::Skipped => (State::Off, Some("The user exists already.".to_owned())),
+        RowOutcome::Failed => (State::Failed, Some(report::problems(row))),
     };
     let outcome = Text::state(state, report::outcome_name(job, row.outcome)) + reason.map(Text::meta);
     Row::new(row.line.to_string()).cell(user).cell(outcome)
@@ -245,7 +245,7 @@ async fn errors(cx: Context) -> Result<Reply, Error> {
                     &cx.actor,
                     &cx.realm,
                     &job.id,
-                    Some(Outcome::Failed),
+                    Some(RowOutcome::Failed),
                     first.into(),
                     report::BATCH.into(),
                 )

@@ -7,14 +7,14 @@ use keyraft_management::{
     login_failures::MAX_LOCKED_OUT,
     users::{
         UserQuery,
-        search::{Among, Restriction},
+        search::{SearchBase, SearchRestriction},
     },
 };
 use keyraft_model::{
     UnixMs, User, UserId,
     user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, USERNAME},
 };
-use keyraft_realm::user_profile::Editor;
+use keyraft_realm::user_profile::ProfileEditor;
 
 use super::{bulk, lockout::Lockout, state, user_path};
 use crate::admin::{pages::authorization::management, prelude::*};
@@ -89,10 +89,10 @@ impl View {
 
 /// Limits a search to one user, if it may find that user at all.
 fn narrow(query: &mut UserQuery, user: &UserId) {
-    let Restriction { among, .. } = &mut **query.restriction.get_or_insert_default();
+    let SearchRestriction { among, .. } = &mut **query.restriction.get_or_insert_default();
     match among {
-        Some(Among::Users(ids)) => ids.retain(|id| id == user.as_str()),
-        _ => *among = Some(Among::Users(vec![user.to_string()])),
+        Some(SearchBase::Users(ids)) => ids.retain(|id| id == user.as_str()),
+        _ => *among = Some(SearchBase::Users(vec![user.to_string()])),
     }
 }
 
@@ -170,7 +170,7 @@ async fn table(cx: &Context, users: &[User]) -> Result<Table, Error> {
     let ids: Vec<_> = users.iter().map(|user| user.id.clone()).collect();
     let statuses = cx.core.admin().brute_force_statuses(&cx.actor, &cx.realm, &ids).await?;
     let sign_ins = cx.core.admin().last_sign_ins(&cx.actor, &cx.realm, &ids).await?;
-    let is_visible = |name: &str| cx.realm.profile().may_view(name, Editor::Admin);
+    let is_visible = |name: &str| cx.realm.profile().may_view(name, ProfileEditor::Admin);
     let rows = users.iter().zip(&statuses).map(|(user, status)| {
         let names = [(FIRST_NAME, &user.first_name), (LAST_NAME, &user.last_name)];
         let names = names.into_iter().filter(|(name, _)| is_visible(name));

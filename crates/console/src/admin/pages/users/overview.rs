@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use keyraft_cluster::session::Kind;
+use keyraft_cluster::session::SessionKind;
 use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Credential, UnixMs, User, credential_type};
 use keyraft_web::device;
@@ -68,7 +68,7 @@ fn second_factors(held: &[Credential]) -> String {
 }
 
 async fn sessions(cx: &Context, user: &User) -> Result<Section, Error> {
-    let kinds = [Kind::Online, Kind::Offline];
+    let kinds = [SessionKind::Online, SessionKind::Offline];
     let mut all = cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, &user.id, &kinds).await?;
     let link = cx.link(count(all.len(), "session", "sessions"), &format!("{}/sessions", user_path(user)));
     let section = Section::new("Sessions").action(link);
@@ -79,7 +79,7 @@ async fn sessions(cx: &Context, user: &User) -> Result<Section, Error> {
     let facts = all.iter().take(MAX_NAMED).fold(Facts::new(), |facts, session| {
         let device = session.notes.get(device::NOTE).map(|name| name.trim_matches('/').replace('/', " on "));
         let device = device.filter(|name| !name.is_empty()).unwrap_or_else(|| "Unknown device".to_owned());
-        let offline = (session.kind == Kind::Offline).then_some(", offline");
+        let offline = (session.kind == SessionKind::Offline).then_some(", offline");
         facts.with(
             device,
             Text::from(format!("{}, last used ", session.ip_address))

@@ -7,7 +7,7 @@ use keyraft_model::{
     MultiAttributes, User,
     user_attribute::{EMAIL, LOCALE, USERNAME},
 };
-use keyraft_realm::user_profile::{self, Attribute, Editor, ROOT, Unmanaged, UserProfile};
+use keyraft_realm::user_profile::{self, Attribute, ProfileEditor, ROOT, UnmanagedPolicy, UserProfile};
 use keyraft_web::{Locales, Messages, messages::autonym};
 
 use crate::admin::{form::patch_attributes, prelude::*};
@@ -21,11 +21,11 @@ pub(super) fn values(profile: &UserProfile, user: &User) -> Value {
         "enabled": user.enabled,
         "emailVerified": user.email_verified,
         "requiredActions": user.required_actions,
-        "attributes": profile.visible(user, Editor::Admin),
-        UNMANAGED: profile.unmanaged(user, Editor::Admin),
+        "attributes": profile.visible(user, ProfileEditor::Admin),
+        UNMANAGED: profile.unmanaged(user, ProfileEditor::Admin),
     });
     for (name, list) in user_profile::values_of(user) {
-        if name == USERNAME || ROOT.contains(&name.as_str()) && profile.may_view(&name, Editor::Admin) {
+        if name == USERNAME || ROOT.contains(&name.as_str()) && profile.may_view(&name, ProfileEditor::Admin) {
             values[name] = json!(list.first());
         }
     }
@@ -51,7 +51,7 @@ pub(super) fn with_fields<'a>(form: Form<'a>, realm: &RealmView, user: Option<&U
 
 /// The keys of the fields that a new user's form shows unfolded: the names, the email address and whatever is required.
 pub(super) fn essential_keys(profile: &UserProfile) -> Vec<String> {
-    let required = profile.attributes().filter(|attribute| attribute.is_required(Editor::Admin, &[]));
+    let required = profile.attributes().filter(|attribute| attribute.is_required(ProfileEditor::Admin, &[]));
     let required = required.map(|attribute| Field::key_in("attributes", &attribute.name));
     ROOT.into_iter().map(str::to_owned).chain(required).collect()
 }
@@ -104,7 +104,7 @@ impl<'a> ProfileFields<'a> {
             ..Attribute::default()
         });
         let mut attributes: Vec<_> = omitted.chain(profile.attributes().cloned()).collect();
-        attributes.retain(|attribute| profile.may_view(&attribute.name, Editor::Admin));
+        attributes.retain(|attribute| profile.may_view(&attribute.name, ProfileEditor::Admin));
         attributes.sort_by_key(is_language);
         attributes
     }
@@ -115,7 +115,7 @@ impl<'a> ProfileFields<'a> {
         let is_username_fixed =
             self.is_email_username || self.stored.is_some() && !self.realm.edit_username_allowed;
         let is_read_only =
-            managed.is_some_and(|own| !own.may_edit(Editor::Admin)) || name == USERNAME && is_username_fixed;
+            managed.is_some_and(|own| !own.may_edit(ProfileEditor::Admin)) || name == USERNAME && is_username_fixed;
         if is_read_only && self.stored.is_none() {
             return None;
         }
@@ -129,7 +129,7 @@ impl<'a> ProfileFields<'a> {
             EMAIL if self.is_email_username => "This is also the username.".to_owned(),
             _ => self.t.resolve(annotation(attribute, "inputHelperTextBefore").unwrap_or("")).into_owned(),
         };
-        let is_required = managed.map_or(name == USERNAME, |own| own.is_required(Editor::Admin, &[]))
+        let is_required = managed.map_or(name == USERNAME, |own| own.is_required(ProfileEditor::Admin, &[]))
             || name == EMAIL && self.is_email_username;
         let field = self.control(attribute, is_required).read_only(is_read_only);
         let hint = format!("{hint} {}", field.hint).trim().to_owned();
@@ -190,10 +190,10 @@ impl<'a> ProfileFields<'a> {
 /// The field for the attributes that the profile does not define; `None` if there is nothing to view or edit.
 fn unmanaged_field(profile: &UserProfile, user: Option<&User>) -> Option<Field> {
     let field = Field::attributes(UNMANAGED, "Unmanaged attributes");
-    if matches!(profile.unmanaged_attribute_policy, Some(Unmanaged::Enabled | Unmanaged::AdminEdit)) {
+    if matches!(profile.unmanaged_attribute_policy, Some(UnmanagedPolicy::Enabled | UnmanagedPolicy::AdminEdit)) {
         return Some(field);
     }
-    let has_any = user.is_some_and(|user| !profile.unmanaged(user, Editor::Admin).is_empty());
+    let has_any = user.is_some_and(|user| !profile.unmanaged(user, ProfileEditor::Admin).is_empty());
     has_any.then(|| field.read_only(true).hint("The user profile does not let administrators change these."))
 }
 
@@ -203,7 +203,7 @@ pub(super) fn move_unmanaged(
     user: Option<&User>,
     mut body: Value,
 ) -> Result<Value, Error> {
-    let stored = user.into_iter().flat_map(|user| profile.unmanaged(user, Editor::Admin));
+    let stored = user.into_iter().flat_map(|user| profile.unmanaged(user, ProfileEditor::Admin));
     let stored = stored.map(|(name, values)| (name, values.into())).collect();
     patch_attributes(&mut body, UNMANAGED, &stored, |name| {
         let is_managed = profile.attribute(name).is_some() || ROOT.contains(&name) || name == LOCALE;
@@ -219,7 +219,7 @@ mod tests {
     #[test]
     fn unmanaged_attributes_become_a_merge_patch() {
         let mut profile = UserProfile::standard();
-        profile.unmanaged_attribute_policy = Some(Unmanaged::AdminEdit);
+        profile.unmanaged_attribute_policy = Some(UnmanagedPolicy::AdminEdit);
         let attributes = ["kept", "changed", "removed"].map(|name| (name.to_owned(), vec!["1".to_owned()]));
         let user = User { attributes: attributes.into_iter().collect(), ..User::default() };
         let patch = |submitted: Value| move_unmanaged(&profile, Some(&user), json!({ UNMANAGED: submitted }));

@@ -2,8 +2,8 @@
 
 use keyraft_management::{
     AdministrationExt as _,
-    workflow_runs::Preview,
-    workflows::{Definition, Draft},
+    workflow_runs::WorkflowPreview,
+    workflows::{Definition, WorkflowDraft},
 };
 use keyraft_model::workflow::{NameKind, Workflow};
 
@@ -21,14 +21,14 @@ pub(super) fn with_preview<'a>(cx: &'a Context, form: Form<'a>) -> Form<'a> {
     )
 }
 
-async fn examine(cx: &Context, definition: &Definition) -> Result<(Workflow, Preview), Error> {
-    let workflow = Draft::new(&cx.realm, &cx.parameter("id").into(), definition)?.workflow;
+async fn examine(cx: &Context, definition: &Definition) -> Result<(Workflow, WorkflowPreview), Error> {
+    let workflow = WorkflowDraft::new(&cx.realm, &cx.parameter("id").into(), definition)?.workflow;
     let preview = cx.core.admin().preview_workflow(&cx.actor, &cx.realm, &workflow).await?;
     Ok((workflow, preview))
 }
 
 /// Returns a sentence for each name that leads nowhere, after its noun, which is also its field in a template.
-fn missing(preview: &Preview) -> impl Iterator<Item = (&'static str, String)> {
+fn missing(preview: &WorkflowPreview) -> impl Iterator<Item = (&'static str, String)> {
     preview.missing.iter().map(|(kind, name)| {
         let noun = match kind {
             NameKind::Role => "role",
@@ -62,7 +62,7 @@ pub(super) async fn notices(cx: &Context, definition: &Definition) -> Result<Vec
     Ok(warnings.chain([Notice::success(all)]).chain(administrators).collect())
 }
 
-fn summary(definition: &Definition, workflow: &Workflow, preview: &Preview) -> Text {
+fn summary(definition: &Definition, workflow: &Workflow, preview: &WorkflowPreview) -> Text {
     let (one, many) = nouns(workflow);
     let least = if preview.is_complete { "" } else { "at least " };
     let first = workflow.steps.first().map(|step| format!(", and runs {} {}", step.kind, delay(step)));

@@ -1,9 +1,9 @@
 //! The scheduled steps of a workflow or a user, and the forms that start, cancel and move them.
 
-use keyraft_management::{AdministrationExt as _, workflow_runs::Run};
+use keyraft_management::{AdministrationExt as _, workflow_runs::WorkflowRun};
 use keyraft_model::{
     ComponentId, EntityKind, User,
-    workflow::{ResourceKind, Step, Workflow, key},
+    workflow::{ResourceKind, WorkflowStep, Workflow, key},
 };
 
 use super::{Stored, occasions};
@@ -22,7 +22,7 @@ pub(super) fn resource_link(cx: &Context, workflow: &Workflow, id: &str, name: &
 }
 
 /// The wait before a step, in words.
-pub(super) fn delay(step: &Step) -> String {
+pub(super) fn delay(step: &WorkflowStep) -> String {
     match step.after.0 / 1000 {
         0 => "at once".to_owned(),
         seconds => format!("after {}", duration::format(seconds)),
@@ -46,7 +46,7 @@ fn table(first_column: &str) -> Table {
     Table::new("Scheduled steps", [Column::new(first_column), Column::new("Next step"), Column::new("Due")])
 }
 
-fn row(cx: &Context, header: Link, workflow: &Workflow, run: &Run) -> Row {
+fn row(cx: &Context, header: Link, workflow: &Workflow, run: &WorkflowRun) -> Row {
     let failure = (!run.error.is_empty()).then(|| {
         let attempts = count(run.attempts, "attempt failed", "attempts failed");
         Text::line_break() + Text::state(State::Failed, attempts) + Text::meta(&run.error)

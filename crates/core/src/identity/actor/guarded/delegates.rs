@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use keyraft_authz::{
     PolicySet,
-    evaluation::{self, Context},
+    evaluation::{self, EvaluationContext},
 };
 use keyraft_model::{
     PolicyId, UnixMs,
@@ -44,7 +44,7 @@ impl Delegates {
     pub(super) fn include(&self, realm: &RealmView, record: &UserRecord) -> bool {
         let requester = requester::of_possible_administrator(realm, record, None, self.now);
         let grants = |policy: &Policy| {
-            evaluation::grants(Context { set: &self.set, realm, requester: &requester }, policy)
+            evaluation::grants(EvaluationContext { set: &self.set, realm, requester: &requester }, policy)
                 .unwrap_or(true)
         };
         self.guarded.admitted.has_user(realm, record)

@@ -13,7 +13,7 @@ fn refusal(realm: &str, kind: &str, id: &str) -> Event {
 }
 
 fn by_id(id: &str) -> Query {
-    Query { realm: None, now: NOW, client_id: None, terms: vec![Term::ErrorId(id.to_owned())] }
+    Query { realm: None, now: NOW, client_id: None, terms: vec![RefusalSearchTerm::ErrorId(id.to_owned())] }
 }
 
 fn held(memory: &Memory) -> usize {

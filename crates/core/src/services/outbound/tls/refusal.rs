@@ -7,7 +7,7 @@ use std::{
     task::{Context, Poll},
 };
 
-use keyraft_crypto::pkix::server::Fault;
+use keyraft_crypto::pkix::server::ServerCertificateFault;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::{
     client::TlsStream,
@@ -23,7 +23,7 @@ type Cause = dyn StdError + 'static;
 #[expect(missing_docs, reason = "the messages describe the variants")]
 pub enum TlsRefusal {
     #[error(transparent)]
-    Certificate(Fault),
+    Certificate(ServerCertificateFault),
     #[error("the host is no name under which the server offers TLS; use the DNS name in its certificate")]
     Host,
     #[error(
@@ -92,17 +92,17 @@ impl TlsRefusal {
     }
 }
 
-fn fault(error: &CertificateError) -> Fault {
+fn fault(error: &CertificateError) -> ServerCertificateFault {
     match error {
-        CertificateError::UnknownIssuer => Fault::UnknownIssuer,
-        CertificateError::Expired | CertificateError::ExpiredContext { .. } => Fault::Expired,
-        CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. } => Fault::NotValidYet,
-        CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => Fault::Name,
+        CertificateError::UnknownIssuer => ServerCertificateFault::UnknownIssuer,
+        CertificateError::Expired | CertificateError::ExpiredContext { .. } => ServerCertificateFault::Expired,
+        CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. } => ServerCertificateFault::NotValidYet,
+        CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => ServerCertificateFault::Name,
         CertificateError::UnsupportedSignatureAlgorithmContext { .. }
-        | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => Fault::Algorithm,
-        CertificateError::BadSignature => Fault::Signature,
-        CertificateError::Other(other) => Fault::of(&*other.0),
-        _ => Fault::Unusable,
+        | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => ServerCertificateFault::Algorithm,
+        CertificateError::BadSignature => ServerCertificateFault::Signature,
+        CertificateError::Other(other) => ServerCertificateFault::of(&*other.0),
+        _ => ServerCertificateFault::Unusable,
     }
 }
 

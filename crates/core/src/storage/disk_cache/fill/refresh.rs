@@ -1,13 +1,13 @@
 //! Copies single entities from the database to the disk cache. `copy_*` always reads; `refresh_*` skips current files.
 
 use keyraft_model::{ClientUuid, RealmId, UserId};
-use keyraft_store::{Error, Versioned, changes::Kind, clients::records, realm_journal, realm_parts, users};
+use keyraft_store::{Error, Versioned, changes::ChangeKind, clients::records, realm_journal, realm_parts, users};
 use serde::de::{DeserializeOwned, IgnoredAny};
 
 use super::{Fill, skip_unreadable};
 use crate::{
     UserRecord,
-    storage::disk_cache::{Entry, Job, Key, RealmDelta, Stamped, entry::Area},
+    storage::disk_cache::{Entry, Job, DiskCacheKey, RealmDelta, Stamped, entry::Area},
 };
 
 impl Fill {
@@ -25,8 +25,8 @@ impl Fill {
     /// The file of a key if it is current and, where the database's version is known, has that version.
     async fn current<T: DeserializeOwned>(
         &self,
-        key: &Key<'_>,
-        kind: Kind,
+        key: &DiskCacheKey<'_>,
+        kind: ChangeKind,
         realm: &RealmId,
         entity: &str,
         ver: Option<i64>,
@@ -40,8 +40,8 @@ impl Fill {
 
     /// Whether a realm's files are current. Only the small one is read, which is written after the large one.
     pub(super) async fn has_realm(&self, id: &RealmId, ver: Option<i64>) -> bool {
-        match self.current::<String>(&Key::RealmId(id.as_str()), Kind::Realm, id, id.as_str(), ver).await {
-            Some(name) => self.core.disk_cache.has(Area::Realms, &Key::Realm(&name)).await,
+        match self.current::<String>(&DiskCacheKey::RealmId(id.as_str()), ChangeKind::Realm, id, id.as_str(), ver).await {
+            Some(name) => self.core.disk_cache.has(Area::Realms, &DiskCacheKey::Realm(&name)).await,
             None => false,
         }
     }
@@ -82,11 +82,11 @@ impl Fill {
     /// The name of a realm and its changes on this disk, if they continue the realm's file.
     async fn realm_delta(&self, id: &RealmId) -> Option<(String, RealmDelta)> {
         let disk_cache = &self.core.disk_cache;
-        let name: Stamped<String> = disk_cache.find(&Key::RealmId(id.as_str())).await?;
-        let file = disk_cache.find::<RealmDelta>(&Key::RealmDelta(&name.doc)).await?.doc;
+        let name: Stamped<String> = disk_cache.find(&DiskCacheKey::RealmId(id.as_str())).await?;
+        let file = disk_cache.find::<RealmDelta>(&DiskCacheKey::RealmDelta(&name.doc)).await?.doc;
         let fits = file.realm == *id
             && file.from.ver == name.ver
-            && disk_cache.has(Area::Realms, &Key::Realm(&name.doc)).await;
+            && disk_cache.has(Area::Realms, &DiskCacheKey::Realm(&name.doc)).await;
         fits.then_some((name.doc, file))
     }
 
@@ -112,7 +112,7 @@ impl Fill {
         &self,
         realm: &RealmId,
         after: &ClientUuid,
-        exists: &mut (dyn FnMut(&Key<'_>) + Send),
+        exists: &mut (dyn FnMut(&DiskCacheKey<'_>) + Send),
     ) -> Result<Option<ClientUuid>, Error> {
         let (core, invalidations) = (&self.core, self.core.caches.invalidations());
         let as_of = invalidations.seq();
@@ -126,12 +126,12 @@ impl Fill {
                 }
             };
             let (id, name) = (found.value.client.id.as_str(), &found.value.client.client_id);
-            let (by_id, by_name) = (Key::ClientId(realm.as_str(), id), Key::Client(realm.as_str(), name));
+            let (by_id, by_name) = (DiskCacheKey::ClientId(realm.as_str(), id), DiskCacheKey::Client(realm.as_str(), name));
             exists(&by_id);
             exists(&by_name);
             let is_current = core.disk_cache.has(Area::Realms, &by_name).await
                 && self
-                    .current::<IgnoredAny>(&by_id, Kind::Client, realm, id, Some(found.ver))
+                    .current::<IgnoredAny>(&by_id, ChangeKind::Client, realm, id, Some(found.ver))
                     .await
                     .is_some();
             if !is_current {
@@ -141,8 +141,8 @@ impl Fill {
             }
         }
         for (client, account) in &page.service_accounts {
-            exists(&Key::Service(realm.as_str(), client.as_str()));
-            exists(&Key::User(realm.as_str(), account.value.as_str()));
+            exists(&DiskCacheKey::Service(realm.as_str(), client.as_str()));
+            exists(&DiskCacheKey::User(realm.as_str(), account.value.as_str()));
             skip_unreadable(self.refresh_service_account(realm, client, account).await)?;
         }
         Ok(page.next)
@@ -155,14 +155,14 @@ impl Fill {
         account: &Versioned<UserId>,
     ) -> Result<(), Error> {
         let is_current =
-            self.core.disk_cache.has(Area::Realms, &Key::Service(realm.as_str(), client.as_str())).await
+            self.core.disk_cache.has(Area::Realms, &DiskCacheKey::Service(realm.as_str(), client.as_str())).await
                 && self.has_user(realm, &account.value, Some(account.ver)).await;
         if is_current { Ok(()) } else { self.copy_user(realm, &account.value).await }
     }
 
     async fn has_user(&self, realm: &RealmId, id: &UserId, ver: Option<i64>) -> bool {
-        let key = Key::User(realm.as_str(), id.as_str());
-        let found = self.current::<UserRecord>(&key, Kind::User, realm, id.as_str(), ver).await;
+        let key = DiskCacheKey::User(realm.as_str(), id.as_str());
+        let found = self.current::<UserRecord>(&key, ChangeKind::User, realm, id.as_str(), ver).await;
         found.is_some_and(|record| record.credentials.is_some())
     }
 

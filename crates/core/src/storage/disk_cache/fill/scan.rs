@@ -7,7 +7,7 @@ use keyraft_store::{Error, realm_lists};
 use tokio::time::sleep;
 
 use super::{Fill, TICK, lock, skip_unreadable};
-use crate::storage::disk_cache::{Job, Key, folder::CAPACITY};
+use crate::storage::disk_cache::{Job, DiskCacheKey, folder::CAPACITY};
 
 /// The interval between scans when nothing calls for one.
 const EVERY: Duration = Duration::from_hours(1);
@@ -84,16 +84,16 @@ impl Fill {
         // Files are listed before the database is read, so that none of an entity that is created meanwhile is pruned.
         let mut unclaimed = disk_cache.list_realms().await;
         let mut realms = realm_lists::versions(store, &RealmId::default()).await?;
-        let mut claim = |key: &Key<'_>| {
+        let mut claim = |key: &DiskCacheKey<'_>| {
             unclaimed.remove(&disk_cache.name(key));
         };
         let mut scan = Scan::new();
         while let Some(last) = realms.last().map(|realm| realm.value.0.clone()) {
             for realm in realms {
                 let (id, name) = &realm.value;
-                claim(&Key::RealmId(id.as_str()));
-                claim(&Key::Realm(name));
-                claim(&Key::RealmDelta(name));
+                claim(&DiskCacheKey::RealmId(id.as_str()));
+                claim(&DiskCacheKey::Realm(name));
+                claim(&DiskCacheKey::RealmDelta(name));
                 self.scan_realm(&mut scan, id, Some(realm.ver), &mut claim).await?;
                 self.scan_backlog().await?;
             }
@@ -118,7 +118,7 @@ impl Fill {
         scan: &mut Scan,
         id: &RealmId,
         ver: Option<i64>,
-        exists: &mut (dyn FnMut(&Key<'_>) + Send),
+        exists: &mut (dyn FnMut(&DiskCacheKey<'_>) + Send),
     ) -> Result<(), Error> {
         if !self.has_realm(id, ver).await {
             skip_unreadable(self.copy_realm(id).await)?;

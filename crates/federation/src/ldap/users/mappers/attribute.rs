@@ -4,11 +4,11 @@ use keyraft_crypto::encoding::{base64, from_base64};
 use keyraft_model::{Component, HasSettings as _, User, setting::ldap_mapper_config};
 
 use crate::ldap::{
-    Entry, LdapError,
+    LdapEntry, LdapError,
     entry::text,
     settings::{attribute, required, setting},
     users::{
-        Read,
+        ReadExtent,
         field::Field,
         id::{Format, Id},
     },
@@ -57,9 +57,9 @@ impl AttributeMapper {
         })
     }
 
-    pub(super) fn read(&self, entry: &Entry, read: Read, user: &mut User) {
+    pub(super) fn read(&self, entry: &LdapEntry, read: ReadExtent, user: &mut User) {
         // As in Keycloak, a binary attribute is never imported.
-        if !self.is_always_read && (read == Read::Always || self.binary.is_some()) {
+        if !self.is_always_read && (read == ReadExtent::Always || self.binary.is_some()) {
             return;
         }
         let values = entry.bytes(&self.attribute).iter().map(|value| {

@@ -3,7 +3,7 @@
 use keyraft_model::{Component, HasSettings as _, User, setting::ldap_mapper_config};
 
 use super::attribute::BLANK;
-use crate::ldap::{Entry, LdapError, settings::attribute, users::field::Field};
+use crate::ldap::{LdapEntry, LdapError, settings::attribute, users::field::Field};
 
 /// The fields that make up a full name.
 pub(super) static NAMES: [Field; 2] = [Field::FirstName, Field::LastName];
@@ -29,7 +29,7 @@ impl FullNameMapper {
     }
 
     /// Splits the name at its last space. A single word is the last name.
-    pub(super) fn read(&self, entry: &Entry, user: &mut User) {
+    pub(super) fn read(&self, entry: &LdapEntry, user: &mut User) {
         let name = entry.first(&self.attribute).map(str::trim).filter(|name| !name.is_empty());
         let Some(name) = name.filter(|_| !self.is_write_only) else { return };
         if let Some((first, last)) = name.rsplit_once(' ') {

@@ -3,13 +3,13 @@
 use keyraft_cluster::{
     command::{AttachClient, NewClientSession, StartSession},
     handle,
-    session::{Kind, Notes, UserSession},
+    session::{SessionKind, SessionNotes, UserSession},
 };
 use keyraft_core::{
     Error,
     auth::{
         admission::Admitted,
-        sessions::{Started, new_limits},
+        sessions::{SessionStart, new_limits},
     },
     broker::mappers,
 };
@@ -50,7 +50,7 @@ pub(super) async fn enter(
     let (session, now) = match &subject.origin {
         Origin::Token(presented) => resume(cx, &subject.user, presented, target, scope).await?,
         Origin::Impersonation(_) | Origin::External(_) => {
-            let kind = if has_offline && wants_refresh { Kind::Offline } else { Kind::Online };
+            let kind = if has_offline && wants_refresh { SessionKind::Offline } else { SessionKind::Online };
             let (session, now) = start(cx, subject, target, scope, kind).await?;
             (Some(session), now)
         }
@@ -59,7 +59,7 @@ pub(super) async fn enter(
         return Ok(Entered { session: None, now, is_guest: false, is_refreshable: false });
     };
     let is_guest = !session.clients.contains_key(&cx.client.client.id);
-    let is_refreshable = !is_guest && (session.kind == Kind::Online || has_offline);
+    let is_refreshable = !is_guest && (session.kind == SessionKind::Online || has_offline);
     if !session.clients.contains_key(&target.id) {
         session = with_guest(session, target, scope.to_owned(), now);
     }
@@ -77,7 +77,7 @@ pub(super) async fn add_service_provider(
     client: NewClientSession,
 ) -> Result<(), GrantError> {
     let session =
-        entered.session.as_ref().filter(|session| session.kind == Kind::Online && !entered.is_guest);
+        entered.session.as_ref().filter(|session| session.kind == SessionKind::Online && !entered.is_guest);
     let Some(session) = session.filter(|session| !is_live(cx, session, target, entered.now)) else {
         return Ok(());
     };
@@ -88,11 +88,11 @@ pub(super) async fn add_service_provider(
         client,
         code: None,
         login: None,
-        notes: Notes::new(),
+        notes: SessionNotes::new(),
     };
     match cx.oidc.core.sessions.attach(user, command).await? {
-        Started::Started { .. } => Ok(()),
-        Started::NoSession | Started::OtherUser | Started::LoginTaken => Err(ExchangeError::Subject.into()),
+        SessionStart::Started { .. } => Ok(()),
+        SessionStart::NoSession | SessionStart::OtherUser | SessionStart::LoginTaken => Err(ExchangeError::Subject.into()),
     }
 }
 
@@ -119,7 +119,7 @@ async fn resume(
         if is_live(cx, &session, client, now) {
             continue;
         }
-        if session.kind == Kind::Online {
+        if session.kind == SessionKind::Online {
             (session, now) = join(cx, user, client, &session, subject, scope.to_owned()).await?;
         } else {
             session.clients.remove(&client.id);
@@ -139,7 +139,7 @@ async fn start(
     subject: &Subject,
     target: &Client,
     scope: &str,
-    kind: Kind,
+    kind: SessionKind,
 ) -> Result<(UserSession, UnixMs), GrantError> {
     let (core, realm, user) = (&cx.oidc.core, &cx.req.realm, &subject.user.user.id);
     let command = StartSession {
@@ -156,7 +156,7 @@ async fn start(
     };
     let (mut session, mut now) =
         started(core.sessions.start_unauthenticated(&subject.user, command, kind).await?)?;
-    if kind == Kind::Online && target.id != cx.client.client.id {
+    if kind == SessionKind::Online && target.id != cx.client.client.id {
         let command = AttachClient {
             sid: session.sid.clone(),
             realm: realm.id.clone(),
@@ -164,7 +164,7 @@ async fn start(
             client: client_session(cx, target, kind, scope.to_owned()),
             code: None,
             login: None,
-            notes: Notes::new(),
+            notes: SessionNotes::new(),
         };
         (session, now) = started(
             core.sessions.attach_exchange_client(&subject.user, command, &cx.client.client.id).await?,
@@ -176,16 +176,16 @@ async fn start(
     Ok((session, now))
 }
 
-fn started(outcome: Started) -> Result<(UserSession, UnixMs), Error> {
+fn started(outcome: SessionStart) -> Result<(UserSession, UnixMs), Error> {
     match outcome {
-        Started::Started { session, now } => Ok((*session, now)),
+        SessionStart::Started { session, now } => Ok((*session, now)),
         other => Err(Error::Internal(format!("failed to start the session of an exchange: {other:?}"))),
     }
 }
 
 /// Returns Keycloak's notes of a new session, which mappers can read.
-fn notes(cx: &GrantContext<'_>, origin: &Origin) -> Notes {
-    let mut notes = Notes::new();
+fn notes(cx: &GrantContext<'_>, origin: &Origin) -> SessionNotes {
+    let mut notes = SessionNotes::new();
     if let Origin::External(external) = origin {
         notes.extend(mappers::session_notes(&cx.req.realm, &external.0, &external.1));
         notes.insert("EXTERNAL_IDENTITY_PROVIDER".into(), external.0.alias.clone());

@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use keyraft_cluster::session::Kind;
+use keyraft_cluster::session::SessionKind;
 use keyraft_core::{
     Error,
-    auth::admission::{Admitted, Evidence, Path},
+    auth::admission::{Admitted, AdmissionEvidence, AdmissionPath},
     broker::{
         exchange,
         exchange::{BrokeredIdentity, ExternalToken},
     },
-    directory::Purpose,
+    directory::ReadPurpose,
 };
 use keyraft_crypto::jose;
 use keyraft_model::{EventType, IdentityProvider, UserId, text};
@@ -79,7 +79,7 @@ impl Subject {
             (None, Some(presented)) => {
                 let own = &presented.live.user;
                 Self {
-                    user: cx.admit(Path::TokenExchange, &own.user.id, own.evidence()).await?,
+                    user: cx.admit(AdmissionPath::TokenExchange, &own.user.id, own.evidence()).await?,
                     origin: Origin::Token(presented),
                 }
             }
@@ -100,7 +100,7 @@ impl Subject {
     /// Whether the new tokens join the subject token's session, and that is not an offline one.
     pub(super) fn continues_online(&self) -> bool {
         matches!(&self.origin, Origin::Token(presented)
-            if presented.live.session.as_ref().is_none_or(|session| session.kind == Kind::Online))
+            if presented.live.session.as_ref().is_none_or(|session| session.kind == SessionKind::Online))
     }
 }
 
@@ -144,7 +144,7 @@ async fn impersonated(
     }
     let by_name = core.find_user(realm, name).await?.filter(|found| found.user.username == text::lower(name));
     let id = by_name.map_or_else(|| UserId::from(name), |found| found.user.id.clone());
-    let user = core.current_user(realm, &id, Purpose::SignIn).await?;
+    let user = core.current_user(realm, &id, ReadPurpose::SignIn).await?;
     let user = user.filter(|user| user.user.service_account_client.is_none() && cx.is_eligible(user));
     let user = user.ok_or(Refusal::NotAllowed("requested_subject not found"))?;
     let (mut impersonator, mut is_accepted) = (None, true);
@@ -160,7 +160,7 @@ async fn impersonated(
     if is_accepted && core.may_impersonate_by_exchange(realm, impersonator.as_ref(), cx.client, &user).await?
     {
         let evidence = presented.map(|impersonator| impersonator.live.user.evidence()).unwrap_or_default();
-        return cx.admit(Path::ImpersonationExchange, &user.user.id, evidence).await;
+        return cx.admit(AdmissionPath::ImpersonationExchange, &user.user.id, evidence).await;
     }
     let reason = if presented.is_some() {
         "subject not allowed to impersonate"
@@ -202,6 +202,6 @@ async fn external(cx: &GrantContext<'_>, issuer: &str, token: &str) -> Result<Su
         event.user_id = Some(user.id.to_string());
         core.events.emit(&event);
     }
-    let user = cx.admit(Path::ExternalExchange, &user.id, Evidence::of_provider(realm, &provider)).await?;
+    let user = cx.admit(AdmissionPath::ExternalExchange, &user.id, AdmissionEvidence::of_provider(realm, &provider)).await?;
     Ok(Subject { user, origin: Origin::External(Box::new((provider, found.identity))) })
 }

@@ -4,7 +4,7 @@ use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use keyraft_core::auth::migrated::public_sid;
 use keyraft_crypto::encoding;
-use keyraft_login::protocol::{AssertionRequest, Exchanged};
+use keyraft_login::protocol::{AssertionRequest, ExchangeOutcome};
 use keyraft_wire::oauth::token_request::GrantType;
 use serde_json::{Value, json};
 
@@ -69,9 +69,9 @@ async fn issue(cx: GrantContext<'_>) -> Result<(Value, Option<String>), GrantErr
     };
     let (xml, lifespan, client) =
         match cx.oidc.login.protocol(&target.client).exchange_assertion(request).await? {
-            Exchanged::Issued { xml, lifespan, client } => (xml, lifespan, client),
-            Exchanged::NoRecipient => return Err(Refusal::NoRecipient.into()),
-            Exchanged::Refused(reason) => return Err(Refusal::NoAssertion(reason).into()),
+            ExchangeOutcome::Issued { xml, lifespan, client } => (xml, lifespan, client),
+            ExchangeOutcome::NoRecipient => return Err(Refusal::NoRecipient.into()),
+            ExchangeOutcome::Refused(reason) => return Err(Refusal::NoAssertion(reason).into()),
         };
     session::add_service_provider(&cx, user, &entered, &target.client, client).await?;
     let body = json!({

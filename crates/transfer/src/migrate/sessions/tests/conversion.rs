@@ -4,13 +4,13 @@ use keyraft_cluster::session::{ClientSession, UserSession};
 use keyraft_core::auth::migrated::{self, SID_NOTE};
 use keyraft_crypto::encoding;
 use keyraft_model::UnixMs;
-use keyraft_store::keycloak::sessions::{Data, Execution, Session};
+use keyraft_store::keycloak::sessions::{KeycloakSessionData, KeycloakExecution, KeycloakSession};
 use serde_json::{Value, json};
 
-use super::{Context, Fixture, ISSUER, NOW, ago, client, report, session};
+use super::{MigrationContext, Fixture, ISSUER, NOW, ago, client, report, session};
 use crate::migrate::sessions::{convert::convert, factors::Executions, issuer, upstream};
 
-fn outcome(cx: &Context<'_>, source: &Session, not_before: Option<i64>) -> Result<UserSession, &'static str> {
+fn outcome(cx: &MigrationContext<'_>, source: &KeycloakSession, not_before: Option<i64>) -> Result<UserSession, &'static str> {
     let executions = [
         ("password", "auth-username-password-form"),
         ("otp", "auth-otp-form"),
@@ -19,7 +19,7 @@ fn outcome(cx: &Context<'_>, source: &Session, not_before: Option<i64>) -> Resul
         ("key", "webauthn-authenticator"),
         ("cookie", "auth-cookie"),
     ]
-    .map(|(id, provider)| Execution {
+    .map(|(id, provider)| KeycloakExecution {
         id: id.into(),
         flow: "forms".into(),
         authenticator: provider.into(),
@@ -30,14 +30,14 @@ fn outcome(cx: &Context<'_>, source: &Session, not_before: Option<i64>) -> Resul
 }
 
 /// Converts a user session's notes, and leaves out Keycloak's id.
-fn user_notes(cx: &Context<'_>, notes: &Value) -> Value {
+fn user_notes(cx: &MigrationContext<'_>, notes: &Value) -> Value {
     let mut notes = outcome(cx, &session("s", &json!({"notes": notes})), Some(0)).unwrap().notes;
     assert_eq!(notes.remove(SID_NOTE).as_deref(), Some("s"));
     notes.into_iter().collect()
 }
 
-fn held(cx: &Context<'_>, id: &str, data: &Value) -> Option<ClientSession> {
-    let source = Session { clients: vec![client(id, data)], ..session("s", &json!({})) };
+fn held(cx: &MigrationContext<'_>, id: &str, data: &Value) -> Option<ClientSession> {
+    let source = KeycloakSession { clients: vec![client(id, data)], ..session("s", &json!({})) };
     outcome(cx, &source, Some(0)).unwrap().clients.values().next().cloned()
 }
 
@@ -68,29 +68,29 @@ async fn ended_and_malformed_sessions_are_skipped_with_their_reason() {
     let table = [
         (live(), Some(NOW - 50), ""),
         (live(), Some(NOW - 49), "revoked by not-before"),
-        (Session { last_use: ago(1_001), ..live() }, Some(0), "revoked by not-before"),
-        (Session { last_use: ago(1_800), ..live() }, Some(0), "expired"),
-        (Session { started: ago(36_000), ..live() }, Some(0), "expired"),
-        (Session { started: ago(36_000), offline: true, ..live() }, Some(0), ""),
-        (Session { started: ago(-60), ..live() }, Some(0), "started in the future"),
+        (KeycloakSession { last_use: ago(1_001), ..live() }, Some(0), "revoked by not-before"),
+        (KeycloakSession { last_use: ago(1_800), ..live() }, Some(0), "expired"),
+        (KeycloakSession { started: ago(36_000), ..live() }, Some(0), "expired"),
+        (KeycloakSession { started: ago(36_000), offline: true, ..live() }, Some(0), ""),
+        (KeycloakSession { started: ago(-60), ..live() }, Some(0), "started in the future"),
         (
-            Session { clients: revoked(), offline: true, ..live() },
+            KeycloakSession { clients: revoked(), offline: true, ..live() },
             Some(0),
             "offline without a client session",
         ),
-        (Session { clients: Vec::new(), ..live() }, Some(0), ""),
+        (KeycloakSession { clients: Vec::new(), ..live() }, Some(0), ""),
         (live(), None, "unknown user"),
         (
             session("s", &json!({"notes": {"identity_provider": "gone"}})),
             Some(0),
             "identity provider deleted",
         ),
-        (Session { user: "f:dir:carol".into(), ..live() }, None, ""),
-        (Session { user: "f:custom:carol".into(), ..live() }, None, "unknown user"),
+        (KeycloakSession { user: "f:dir:carol".into(), ..live() }, None, ""),
+        (KeycloakSession { user: "f:custom:carol".into(), ..live() }, None, "unknown user"),
         (session("s", &json!({"state": "LOGGING_OUT"})), Some(0), "logging out"),
         (session("s", &json!({"state": "LOGGED_OUT_UNCONFIRMED"})), Some(0), "logging out"),
         (session("a b", &json!({})), Some(0), "malformed id"),
-        (Session { data: Data::default(), ..live() }, Some(0), "unreadable or too large"),
+        (KeycloakSession { data: KeycloakSessionData::default(), ..live() }, Some(0), "unreadable or too large"),
         (session("s", &json!({"notes": {"n": "x".repeat(256 << 10)}})), Some(0), "unreadable or too large"),
     ];
     for (source, not_before, reason) in table {
@@ -187,7 +187,7 @@ async fn chains_claims_the_chosen_organization_and_exchanges_are_translated() {
         "claims": r#"{"userinfo":{"email":{"essential":true}}}"#, "token_exchange_subject_clientthe-app": "jti",
     });
     let source =
-        Session { clients: vec![client("bank", &json!({"notes": notes}))], ..session("s", &json!({})) };
+        KeycloakSession { clients: vec![client("bank", &json!({"notes": notes}))], ..session("s", &json!({})) };
 
     let moved = outcome(&fixture.cx(), &source, Some(0)).unwrap();
 
@@ -224,7 +224,7 @@ async fn another_issuer_is_refused_unless_it_is_rare() {
     issuer::compare(&cx, &[(ISSUER.into(), 9), (other.into(), 1)]).unwrap();
     assert!(report(&cx).contains(other));
 
-    let dynamic = Context { issuer: None, ..fixture.cx() };
+    let dynamic = MigrationContext { issuer: None, ..fixture.cx() };
     issuer::check_issuer(&dynamic, other).unwrap();
     assert!(report(&dynamic).contains("not compared"));
 }

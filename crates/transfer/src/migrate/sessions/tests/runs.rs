@@ -1,25 +1,25 @@
 //! Tests first and repeated runs against a database.
 
 use futures::{StreamExt as _, stream};
-use keyraft_cluster::{backing::Backing as _, session::Kind};
+use keyraft_cluster::{backing::Backing as _, session::SessionKind};
 use keyraft_core::{
     Error,
     auth::migrated::internal_sid,
-    broker::{sessions::open_id_token, tokens::Row},
+    broker::{sessions::open_id_token, tokens::StoredTokensKey},
     storage::database_backing::DatabaseBacking,
 };
 use keyraft_store::{
-    keycloak::sessions::Session,
+    keycloak::sessions::KeycloakSession,
     migrated_sessions::{self, rows},
-    sessions::{self, Batch, FenceRow, SessionRow, Version},
+    sessions::{self, FlushBatch, FenceRow, SessionRow, RowVersion},
 };
 use serde_json::json;
 
-use super::{Context, Fixture, NOW, ago, report, session};
+use super::{MigrationContext, Fixture, NOW, ago, report, session};
 use crate::migrate::sessions::{ListedSession, complete_volatile, sync, writer::Writer};
 
 /// Returns the numbers of written, unchanged and removed sessions.
-async fn run(cx: &Context<'_>, sessions: &[Session]) -> [usize; 3] {
+async fn run(cx: &MigrationContext<'_>, sessions: &[KeycloakSession]) -> [usize; 3] {
     let mut writer = Writer::new(cx, Vec::new());
     for page in sessions.chunks(500) {
         writer.write(page).await.unwrap();
@@ -35,7 +35,7 @@ fn sid(id: &str) -> String {
 fn listed(id: &str, user: &str) -> ListedSession {
     ListedSession {
         id: id.into(),
-        kind: Kind::Online,
+        kind: SessionKind::Online,
         user: user.into(),
         started: ago(500),
         last_use: ago(50),
@@ -50,13 +50,13 @@ async fn a_repeat_in_another_order_writes_only_changes_and_removes_what_ended() 
     let fixture = Fixture::new().await;
     let cx = fixture.cx();
     let mut all: Vec<_> = (0..2_100).map(|number| session(&format!("s{number}"), &json!({}))).collect();
-    all.push(Session { offline: true, ..all[0].clone() });
+    all.push(KeycloakSession { offline: true, ..all[0].clone() });
     assert_eq!(run(&cx, &all).await, [2_101, 0, 0]);
 
     all.drain(..300);
     all[0].last_use = ago(1);
     all.reverse();
-    assert_eq!(run(&Context { now: ago(-10), ..fixture.cx() }, &all).await, [1, 1_800, 300]);
+    assert_eq!(run(&MigrationContext { now: ago(-10), ..fixture.cx() }, &all).await, [1, 1_800, 300]);
 
     assert_eq!(sessions::find(cx.db, &sid("s0"), false).await.unwrap(), None);
     assert_eq!(migrated_sessions::find_sid(cx.db, &cx.realm.id, "s0").await.unwrap(), Some(sid("s0")));
@@ -69,7 +69,7 @@ async fn a_repeat_undoes_a_rehearsal_and_spares_other_realms() {
     let (cx, all) = (fixture.cx(), [session("s", &json!({}))]);
     run(&cx, &all).await;
     let moved = sessions::find(cx.db, &sid("s"), false).await.unwrap().unwrap();
-    let version = Version { epoch: 0, index: 9 };
+    let version = RowVersion { epoch: 0, index: 9 };
     let ended = |sid: &str, realm: &str| SessionRow {
         sid: sid.into(),
         realm: realm.into(),
@@ -85,10 +85,10 @@ async fn a_repeat_undoes_a_rehearsal_and_spares_other_realms() {
         at: ago(0),
         version,
     };
-    let batch = Batch {
+    let batch = FlushBatch {
         sessions: vec![ended(&moved.sid, "shop"), ended("tester", "shop"), ended("neighbour", "other")],
         fences: vec![fence("shop"), fence("other")],
-        ..Batch::default()
+        ..FlushBatch::default()
     };
     sessions::flush(cx.db, &batch).await.unwrap();
 
@@ -109,9 +109,9 @@ async fn a_run_removes_the_realms_pending_logout_notifications() {
         id: format!("{id:020}"),
         expires: ago(-60),
         doc: Some(keyraft_crypto::encoding::base64(&[&[1, id, 0, 4][..], realm, &[0; 8]].concat())),
-        version: Version::default(),
+        version: RowVersion::default(),
     };
-    let batch = Batch { deliveries: vec![pending(1, b"shop"), pending(2, b"blog")], ..Batch::default() };
+    let batch = FlushBatch { deliveries: vec![pending(1, b"shop"), pending(2, b"blog")], ..FlushBatch::default() };
     sessions::flush(&fixture.db, &batch).await.unwrap();
 
     run(&fixture.cx(), &[]).await;
@@ -135,7 +135,7 @@ async fn a_brokered_session_is_indexed_with_sealed_tokens() {
         assert_eq!(keys.len(), 1);
         rows::brokered(cx.db, &cx.realm.id, &[&keys[0]]).await.unwrap().remove(0)
     };
-    let both = |id_token| [brokered(id_token), Session { offline: true, ..brokered("oldest") }];
+    let both = |id_token| [brokered(id_token), KeycloakSession { offline: true, ..brokered("oldest") }];
 
     assert_eq!(run(&cx, &both("old")).await, [2, 0, 0]);
     assert_eq!(run(&cx, &both("old")).await, [0, 2, 0]);
@@ -145,7 +145,7 @@ async fn a_brokered_session_is_indexed_with_sealed_tokens() {
     assert_eq!((row.subject.as_str(), row.upstream_sid.as_str()), ("a.b", "up"));
     assert_eq!(open_id_token(cx.keys, &row.key, &row.id_token).as_deref(), Some("new"));
     assert_eq!(
-        json!(Row::Session(row.key).open(cx.keys, &row.tokens)),
+        json!(StoredTokensKey::Session(row.key).open(cx.keys, &row.tokens)),
         json!({"access_token": "access", "id_token": "new", "accessTokenExpiration": NOW})
     );
     assert!(report(&cx).ends_with(r#"were left out: "api_token"."#), "{}", report(&cx));
@@ -169,7 +169,7 @@ async fn listed_sessions_move_once_with_the_weakest_values() {
 
     assert_eq!((counts.written, counts.unchanged), (1, 0));
     assert_eq!(json!(counts.skipped), json!({"revoked by not-before": 1, "unknown user": 1}));
-    let found = DatabaseBacking::new(cx.db.clone()).find(vec![(sid("s"), Kind::Online)]).await.unwrap();
+    let found = DatabaseBacking::new(cx.db.clone()).find(vec![(sid("s"), SessionKind::Online)]).await.unwrap();
     let moved = found.rows[0].row.loadable(cx.now).unwrap();
     let held = moved.clients.values().next().unwrap();
     assert_eq!((moved.notes.len(), held.started, held.notes["acr"].as_str()), (1, ago(500), "0"));
@@ -184,7 +184,7 @@ async fn listed_sessions_move_once_with_the_weakest_values() {
 async fn an_offline_session_in_use_survives_a_client_row_that_was_never_updated() {
     let fixture = Fixture::new().await;
     let cx = fixture.cx();
-    let mut page = [Session {
+    let mut page = [KeycloakSession {
         offline: true,
         clients: vec![super::client("brief", &json!({}))],
         ..session("s", &json!({}))

@@ -4,7 +4,7 @@ use keyraft_management::{AdministrationExt as _, clients::ClientInput};
 use keyraft_model::saml_attribute as names;
 use keyraft_realm::representation::input::Input as _;
 use keyraft_saml::client_description;
-use keyraft_wire::saml::signature::Certificate;
+use keyraft_wire::saml::signature::PeerCertificate;
 
 use crate::admin::{
     pages::{
@@ -83,7 +83,7 @@ fn complete(mut client: ClientInput) -> Result<Value, Error> {
     }
     if let Some(Some(text)) = attributes.get_mut(names::SIGNING_CERTIFICATE) {
         let base64: String = text.split("-----").nth(2).unwrap_or(text).split_whitespace().collect();
-        Certificate::parse(&base64)
+        PeerCertificate::parse(&base64)
             .map_err(|error| invalid(names::SIGNING_CERTIFICATE, format!("It cannot be used: {error}.")))?;
         *text = base64;
     }

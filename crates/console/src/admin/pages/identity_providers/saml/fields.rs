@@ -2,9 +2,9 @@
 
 use keyraft_model::{
     Attributes, HasSettings as _, Setting,
-    setting::{Kind, broker_config},
+    setting::{SettingKind, broker_config},
 };
-use keyraft_wire::saml::signature::Certificate;
+use keyraft_wire::saml::signature::PeerCertificate;
 
 use crate::admin::{
     form::provider,
@@ -45,7 +45,7 @@ pub(in crate::admin::pages::identity_providers) fn check_new(config: &Attributes
     let Some(certificates) = config.get(CERTIFICATES) else {
         return Err(invalid(CERTIFICATES, "Enter the provider's certificate, or use its metadata URL."));
     };
-    match certificates.split(',').find_map(|text| Certificate::parse(text.trim()).err()) {
+    match certificates.split(',').find_map(|text| PeerCertificate::parse(text.trim()).err()) {
         Some(error) => Err(invalid(CERTIFICATES, format!("A certificate cannot be used: {error}."))),
         None => Ok(()),
     }
@@ -75,7 +75,7 @@ fn responses() -> Vec<Field> {
         field(broker_config::POST_BINDING_RESPONSE),
         field(broker_config::ARTIFACT_BINDING_RESPONSE),
         field(broker_config::ARTIFACT_RESOLUTION_SERVICE_URL),
-        field(broker_config::ALLOWED_CLOCK_SKEW.help("At most a day.").kind(Kind::Duration)),
+        field(broker_config::ALLOWED_CLOCK_SKEW.help("At most a day.").kind(SettingKind::Duration)),
     ]
 }
 

@@ -86,7 +86,7 @@ pub(in crate::admin::pages) async fn from_url(
     url: &str,
 ) -> Result<NewProvider, Error> {
     let proposal = cx.core.admin().propose_provider_config(&cx.actor, &cx.realm, PROTOCOL, url).await;
-    let discovery::Proposal { config, internal_url } = proposal.map_err(at(key))?;
+    let discovery::ProviderProposal { config, internal_url } = proposal.map_err(at(key))?;
     let warning = internal_url.as_deref().map(internal_warning);
     Ok(NewProvider { input: provider(form, key, config)?, warning })
 }

@@ -3,8 +3,8 @@
 use keyraft_crypto::encoding;
 use keyraft_web::Fields;
 use keyraft_wire::saml::{
-    Document, Error,
-    binding::{Binding, Received},
+    SamlDocument, Error,
+    binding::{Binding, ReceivedMessage},
     soap,
     xml::{Element, SAML, SAMLP},
 };
@@ -29,7 +29,7 @@ const ATTRIBUTES: [(&str, &str); 9] = [
 ];
 
 /// Decodes XML, a SOAP envelope, a URL, a query, a form body, or the value of its parameter.
-pub(super) fn decode(text: &str) -> Result<Received, Error> {
+pub(super) fn decode(text: &str) -> Result<ReceivedMessage, Error> {
     if text.starts_with('<') {
         // The byte order mark overrides the declared encoding, which pasted text no longer has.
         return from_xml(format!("\u{feff}{text}").as_bytes());
@@ -38,7 +38,7 @@ pub(super) fn decode(text: &str) -> Result<Received, Error> {
     let text: String = text.split_whitespace().collect();
     let received = match text.find("SAMLRequest=").or_else(|| text.find("SAMLResponse=")) {
         Some(start) => match text[..start].find('?') {
-            Some(mark) => Received::from_query(text[mark + 1..].split('#').next().unwrap_or_default())?,
+            Some(mark) => ReceivedMessage::from_query(text[mark + 1..].split('#').next().unwrap_or_default())?,
             None => from_body(&text)?,
         },
         None => from_value(&text)?,
@@ -46,37 +46,37 @@ pub(super) fn decode(text: &str) -> Result<Received, Error> {
     received.ok_or_else(|| Error::Malformed("it has no parameter SAMLRequest or SAMLResponse".to_owned()))
 }
 
-fn from_xml(xml: &[u8]) -> Result<Received, Error> {
-    let document = Document::parse(xml)?;
+fn from_xml(xml: &[u8]) -> Result<ReceivedMessage, Error> {
+    let document = SamlDocument::parse(xml)?;
     Ok(if document.name() == "Envelope" {
-        Received::from_document(Binding::Soap, soap::open(xml)?, None)
+        ReceivedMessage::from_document(Binding::Soap, soap::open(xml)?, None)
     } else {
-        Received::from_document(Binding::Post, document, None)
+        ReceivedMessage::from_document(Binding::Post, document, None)
     })
 }
 
 /// A form body and a query differ only in whether the message is compressed.
-fn from_body(text: &str) -> Result<Option<Received>, Error> {
+fn from_body(text: &str) -> Result<Option<ReceivedMessage>, Error> {
     let fields = Fields::read_up_to(text.as_bytes(), MAX_FIELDS).ok_or(Error::TooLarge("100 parameters"))?;
-    Received::from_form(fields.iter()).or_else(|error| Received::from_query(text).map_err(|_| error))
+    ReceivedMessage::from_form(fields.iter()).or_else(|error| ReceivedMessage::from_query(text).map_err(|_| error))
 }
 
-fn from_value(text: &str) -> Result<Option<Received>, Error> {
+fn from_value(text: &str) -> Result<Option<ReceivedMessage>, Error> {
     let bytes = encoding::from_base64(&percent_decode_str(text).decode_utf8_lossy())
         .ok_or_else(|| Error::Malformed("it is neither XML, base64, a URL nor a form body".to_owned()))?;
-    let inflated = |name: &str| Received::from_query(&format!("{name}={text}"));
+    let inflated = |name: &str| ReceivedMessage::from_query(&format!("{name}={text}"));
     from_xml(&bytes)
         .map(Some)
         .or_else(|error| inflated("SAMLRequest").or_else(|_| inflated("SAMLResponse")).map_err(|_| error))
 }
 
 /// Whether checking a client's message would use the realm's decryption keys.
-pub(super) fn has_encrypted_name(document: &Document) -> bool {
+pub(super) fn has_encrypted_name(document: &SamlDocument) -> bool {
     document.children().iter().any(|child| child.name().starts_with("Encrypted"))
 }
 
 /// Lists the main values of a message. They are only shown, so they need no signature.
-pub(super) fn facts(received: &Received) -> Facts {
+pub(super) fn facts(received: &ReceivedMessage) -> Facts {
     let (document, unverified) = (&received.document, received.document.accept_unsigned());
     let root = unverified.element();
     let binding = match received.binding {

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use keyraft_management::{AdministrationExt as _, user_jobs::Subjects, users::UserQuery};
+use keyraft_management::{AdministrationExt as _, user_jobs::JobSubjects, users::UserQuery};
 use keyraft_model::{JsonObject, User, UserId};
 
 use crate::admin::{
@@ -72,10 +72,10 @@ impl Selection {
         self.shown.iter().map(|user| user.id.clone()).collect()
     }
 
-    pub(super) fn subjects(&self) -> Subjects {
+    pub(super) fn subjects(&self) -> JobSubjects {
         self.query
             .clone()
-            .map_or_else(|| Subjects::Users(self.ids()), |query| Subjects::Matching(Box::new(query)))
+            .map_or_else(|| JobSubjects::Users(self.ids()), |query| JobSubjects::Matching(Box::new(query)))
     }
 
     /// The field of an admin API request that selects the same users; `None` if the API lacks one of the filters.
