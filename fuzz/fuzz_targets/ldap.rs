@@ -5,7 +5,7 @@
 #[path = "../../crates/federation/src/ldap/message.rs"]
 mod message;
 
-use keyraft_federation::ldap::{Dn, SearchFilter, LdapError};
+use keyraft_federation::ldap::{Dn, LdapError, SearchFilter};
 use libfuzzer_sys::fuzz_target;
 
 /// The length up to which every escaped value fits into a DN.

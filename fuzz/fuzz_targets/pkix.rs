@@ -5,7 +5,7 @@
 use std::sync::{Arc, LazyLock};
 
 use keyraft_crypto::{
-    client_certificate::{self, ClientCertificate, DistinguishedName, CertificateSource},
+    client_certificate::{self, CertificateSource, ClientCertificate, DistinguishedName},
     der::{self, BIT_STRING, ENUMERATED, OCTET_STRING, OID, SEQUENCE, element},
     keys::{Algorithm, KeyMaterial, PublicKey, SigningKey},
     pkix::{
@@ -43,7 +43,8 @@ fuzz_target!(|data: &[u8]| {
 
 fn certificate(data: &[u8]) {
     let _ = x509::Certificate::from_der(data);
-    if let Ok(client) = ClientCertificate::new(vec![data.to_vec()], CertificateSource::Proxy, Arc::default()) {
+    if let Ok(client) = ClientCertificate::new(vec![data.to_vec()], CertificateSource::Proxy, Arc::default())
+    {
         let _ = (client.subject().to_java(), client.issuer().to_bouncy_castle(), client.is_verified(NOW));
     }
     let Some(read) = Certificate::read(data) else { return };
@@ -55,7 +56,8 @@ fn certificate(data: &[u8]) {
 
 fn ocsp(data: &[u8]) {
     let leaf = Certificate::read(LEAF).unwrap();
-    let query = OcspQuery { certificate: &leaf, issuer: &leaf, responder: None, nonce: [0; 16], now_secs: NOW };
+    let query =
+        OcspQuery { certificate: &leaf, issuer: &leaf, responder: None, nonce: [0; 16], now_secs: NOW };
     let _ = query.status(data);
     // `ResponseData` is read only behind a valid signature, so an input that starts like one gets signed.
     if matches!(der::split(data), Some((SEQUENCE, [0xa0..=0xa2, ..], []))) {

@@ -7,8 +7,8 @@ use std::sync::LazyLock;
 use keyraft_crypto::{
     encoding::from_base64url,
     webauthn::{
-        CoseAlgorithm, AttestationPolicy, ClientData, CeremonyExpectations, ExpectedRegistration, StoredCredential,
-        verify_assertion, verify_registration,
+        AttestationPolicy, CeremonyExpectations, ClientData, CoseAlgorithm, ExpectedRegistration,
+        StoredCredential, verify_assertion, verify_registration,
     },
 };
 use libfuzzer_sys::fuzz_target;
@@ -35,7 +35,8 @@ static STORED: LazyLock<StoredCredential> =
 
 fuzz_target!(|data: &[u8]| {
     let origins = ["https://id.example.com".to_owned()];
-    let ceremony = CeremonyExpectations { rp_id: "example.com", origins: &origins, requires_user_verification: false };
+    let ceremony =
+        CeremonyExpectations { rp_id: "example.com", origins: &origins, requires_user_verification: false };
     let attestation = AttestationPolicy {
         conveyance: "none",
         acceptable_aaguids: &[],

@@ -6,8 +6,8 @@ use std::sync::LazyLock;
 
 use keyraft_crypto::keys::{Algorithm, KeyMaterial};
 use keyraft_wire::saml::{
-    SamlDocument, Error,
-    signature::{PeerCertificate, KeyName, SignatureMethod, SamlSigner},
+    Error, SamlDocument,
+    signature::{KeyName, PeerCertificate, SamlSigner, SignatureMethod},
     xml::{self, Element, SAMLP},
     xpath::XPath,
 };
@@ -59,6 +59,7 @@ fn assert_signature_survives_writing(element: Element) {
     let Ok(signed) = SIGNER.sign(Element::new(SAMLP, "Response").with("ID", "a").with_child(element)) else {
         return;
     };
-    let verified = SamlDocument::parse(signed.to_xml().as_bytes()).and_then(|read| read.verify(&*CERTIFICATES));
+    let verified =
+        SamlDocument::parse(signed.to_xml().as_bytes()).and_then(|read| read.verify(&*CERTIFICATES));
     assert!(!matches!(verified, Err(Error::Signature(_))), "{verified:?}");
 }

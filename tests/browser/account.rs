@@ -16,7 +16,8 @@ async fn account_page_signs_out_all_other_devices() -> Result<()> {
         return Ok(()); // Keycloak's account console is a separate application
     }
     let realm = keyraft.realm("devices", json!({})).await?;
-    let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
+    let alice = realm.person("alice").await?;
+    let shop = App::start(&realm, "shop", json!({})).await?;
     let Some(desktop) = Browser::open(Window::default()).await? else { return Ok(()) };
     let Some(phone) = Browser::open(Window { size: (320, 640), ..Window::default() }).await? else {
         return Ok(());

@@ -8,7 +8,8 @@ use crate::{KEYRAFT, every_page::check_page};
 
 #[tokio::test]
 async fn email_code_and_link_pages_are_accessible_in_arabic_at_320_pixels() -> Result<()> {
-    let (keyraft, mailbox) = (Keyraft::reuse(KEYRAFT).await?, Mailbox::start().await?);
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
+    let mailbox = Mailbox::start().await?;
     if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak does not have these authenticators
     }

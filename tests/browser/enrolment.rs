@@ -25,7 +25,8 @@ async fn enrolment_is_accessible_in_dark_mode() -> Result<()> {
 }
 
 async fn enrolment(window: Window) -> Result<()> {
-    let (keyraft, mailbox) = (Keyraft::reuse(KEYRAFT).await?, Mailbox::start().await?);
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
+    let mailbox = Mailbox::start().await?;
     let settings = json!({ "registrationAllowed": true, "smtpServer": mailbox.settings() });
     let realm = keyraft.realm("enrolment", settings).await?;
     offer_terms(&keyraft, &realm).await?;

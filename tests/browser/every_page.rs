@@ -49,7 +49,8 @@ async fn two_step_login_and_expired_page_are_accessible() -> Result<()> {
     let flow = json!({ "alias": "steps", "providerId": "basic-flow", "topLevel": true, "authenticationExecutions": steps });
     let realm =
         keyraft.realm("steps", json!({ "authenticationFlows": [flow], "browserFlow": "steps" })).await?;
-    let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
+    let alice = realm.person("alice").await?;
+    let shop = App::start(&realm, "shop", json!({})).await?;
     let Some(browser) = Browser::open(Window { size: SMALL, ..Window::default() }).await? else {
         return Ok(());
     };

@@ -12,8 +12,9 @@ use crate::every_page::check_page;
 
 #[tokio::test]
 async fn first_login_pages_are_accessible_and_link_an_account() -> Result<()> {
-    let (keyraft, mailbox, provider) =
-        (Keyraft::reuse(KEYRAFT).await?, Mailbox::start().await?, Provider::start().await?);
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
+    let mailbox = Mailbox::start().await?;
+    let provider = Provider::start().await?;
     let settings = json!({
         "identityProviders": [provider.representation("partner", &json!({}))], "smtpServer": mailbox.settings(),
     });

@@ -11,7 +11,8 @@ async fn kerberos_challenge_leads_to_the_login_form_with_and_without_script() ->
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("kerberos", json!({})).await?;
     realm.create("/components", kerberos::provider(&json!({ "kerberosRealm": kerberos::REALM }))).await?;
-    let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
+    let alice = realm.person("alice").await?;
+    let shop = App::start(&realm, "shop", json!({})).await?;
 
     for script in [true, false] {
         let Some(browser) = Browser::open(Window { script, ..Window::default() }).await? else {

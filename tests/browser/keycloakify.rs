@@ -36,7 +36,8 @@ async fn keycloakify_theme_runs_unchanged() -> Result<()> {
     if skip_without(&["npm", "mvn", "chromedriver"]) {
         return Ok(());
     }
-    let (providers, mailbox) = (build()?, Mailbox::start().await?);
+    let providers = build()?;
+    let mailbox = Mailbox::start().await?;
     let settings = [("KEYRAFT_PROVIDERS_DIR", providers.to_str().context("no path")?)];
     let keyraft = Keyraft::start_with(KEYRAFT, &["start-dev"], &settings).await?;
     let settings = json!({
@@ -161,8 +162,8 @@ impl Visit<'_> {
 
     /// Enables the recovery code form, which the built-in flow has disabled.
     async fn allow_recovery_codes(&self) -> Result<()> {
-        let (keyraft, path) =
-            (self.realm.keyraft(), self.realm.path("/authentication/flows/browser/executions"));
+        let keyraft = self.realm.keyraft();
+        let path = self.realm.path("/authentication/flows/browser/executions");
         let steps = keyraft.read(&path).await?;
         let step = steps
             .as_array()

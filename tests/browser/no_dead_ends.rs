@@ -43,8 +43,8 @@ async fn two_tabs_may_sign_in_one_after_the_other() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("tabs", json!({})).await?;
     let alice = realm.person("alice").await?;
-    let (shop, bank) =
-        (App::start(&realm, "shop", json!({})).await?, App::start(&realm, "bank", json!({})).await?);
+    let shop = App::start(&realm, "shop", json!({})).await?;
+    let bank = App::start(&realm, "bank", json!({})).await?;
     let Some(browser) = Browser::open(Window { script: false, ..Window::default() }).await? else {
         return Ok(());
     };
@@ -104,7 +104,8 @@ async fn login_survives_back_and_forward_navigation() -> Result<()> {
 async fn a_form_may_be_sent_twice() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("twice", json!({})).await?;
-    let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
+    let alice = realm.person("alice").await?;
+    let shop = App::start(&realm, "shop", json!({})).await?;
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
 
     // The first response never reaches the browser, as with a double click.
@@ -136,7 +137,8 @@ async fn a_form_may_be_sent_twice() -> Result<()> {
 async fn a_page_may_be_loaded_again() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("reload", json!({})).await?;
-    let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
+    let alice = realm.person("alice").await?;
+    let shop = App::start(&realm, "shop", json!({})).await?;
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
 
     browser.go(&shop.sign_in()).await?;
@@ -160,7 +162,8 @@ async fn form_from_another_browser_restarts_the_request() -> Result<()> {
         return Ok(()); // Keycloak shows an error page without a link to continue
     }
     let realm = keyraft.realm("foreign", json!({})).await?;
-    let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
+    let alice = realm.person("alice").await?;
+    let shop = App::start(&realm, "shop", json!({})).await?;
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
 
     browser.go(&shop.sign_in()).await?;

@@ -118,7 +118,8 @@ async fn security_key_pages_are_accessible_in_arabic_and_survive_a_cancelled_pro
         "internationalizationEnabled": true, "supportedLocales": ["ar"], "defaultLocale": "ar",
     });
     let realm = keyraft.realm("keys", settings).await?;
-    let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
+    let alice = realm.person("alice").await?;
+    let shop = App::start(&realm, "shop", json!({})).await?;
     let Some(browser) = Browser::open(SMALL).await? else { return Ok(()) };
     let authenticator = Authenticator::add(&browser).await?;
 

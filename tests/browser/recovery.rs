@@ -20,7 +20,8 @@ async fn password_reset_is_accessible_in_dark_mode() -> Result<()> {
 }
 
 async fn forgotten(window: Window) -> Result<()> {
-    let (keyraft, mailbox) = (Keyraft::reuse(KEYRAFT).await?, Mailbox::start().await?);
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
+    let mailbox = Mailbox::start().await?;
     let settings = json!({
         "registrationAllowed": true, "resetPasswordAllowed": true, "smtpServer": mailbox.settings(),
     });
@@ -43,7 +44,8 @@ async fn forgotten(window: Window) -> Result<()> {
 
 #[tokio::test]
 async fn recovery_works_without_script() -> Result<()> {
-    let (keyraft, mailbox) = (Keyraft::reuse(KEYRAFT).await?, Mailbox::start().await?);
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
+    let mailbox = Mailbox::start().await?;
     let settings = json!({ "resetPasswordAllowed": true, "smtpServer": mailbox.settings() });
     let realm = keyraft.realm("plain", settings).await?;
     let shop = App::start(&realm, "shop", json!({})).await?;
@@ -69,7 +71,8 @@ async fn recovery_works_without_script() -> Result<()> {
 
 #[tokio::test]
 async fn execute_actions_link_leads_through_the_requested_actions() -> Result<()> {
-    let (keyraft, mailbox) = (Keyraft::reuse(KEYRAFT).await?, Mailbox::start().await?);
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
+    let mailbox = Mailbox::start().await?;
     let realm = keyraft.realm("asked", json!({ "smtpServer": mailbox.settings() })).await?;
     let shop = App::start(&realm, "shop", json!({})).await?;
     let carol = realm.person("carol").await?;

@@ -30,7 +30,8 @@ async fn account_action_pages_are_accessible_in_arabic() -> Result<()> {
         })
     }));
     keyraft.admin(Method::PUT, &realm.path("/users/profile"), Some(profile)).await?;
-    let (alice, shop) = (realm.person_with_otp("alice").await?, App::start(&realm, "shop", json!({})).await?);
+    let alice = realm.person_with_otp("alice").await?;
+    let shop = App::start(&realm, "shop", json!({})).await?;
     let held = keyraft.read(&realm.path(&format!("/users/{}/credentials", alice.id))).await?;
     let otp = held.as_array().context("a list")?.iter().find(|held| held["type"] == "otp");
     let otp = otp.and_then(|otp| otp["id"].as_str()).context("no OTP")?;

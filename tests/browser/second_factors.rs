@@ -34,10 +34,8 @@ async fn recovery_code_and_trust_pages_are_accessible() -> Result<()> {
     };
 
     for locale in ["en", "ar"] {
-        let (person, start) = (
-            realm.person(&format!("user-{locale}")).await?,
-            format!("{}?ui_locales={locale}", shop.sign_in()),
-        );
+        let person = realm.person(&format!("user-{locale}")).await?;
+        let start = format!("{}?ui_locales={locale}", shop.sign_in());
         browser.go(&start).await?;
         browser.sign_in(&person).await?;
         let list = browser.text("#kc-recovery-codes-list li").await?;

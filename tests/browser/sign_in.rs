@@ -13,7 +13,8 @@ pub(crate) const ALERT: &str = "[role=alert], [id^=input-error], .pf-m-danger";
 async fn sign_in_works_across_origins() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("signin", json!({})).await?;
-    let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
+    let alice = realm.person("alice").await?;
+    let shop = App::start(&realm, "shop", json!({})).await?;
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
 
     browser.go(&shop.sign_in()).await?;
@@ -29,7 +30,8 @@ async fn sign_in_works_across_origins() -> Result<()> {
 async fn wrong_password_keeps_the_username_and_looks_like_an_unknown_user() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("wrong", json!({})).await?;
-    let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
+    let alice = realm.person("alice").await?;
+    let shop = App::start(&realm, "shop", json!({})).await?;
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
 
     let mut said = Vec::new();
@@ -57,7 +59,8 @@ async fn wrong_password_keeps_the_username_and_looks_like_an_unknown_user() -> R
 async fn otp_is_required_and_a_wrong_one_is_rejected() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("code", json!({})).await?;
-    let (alice, shop) = (realm.person_with_otp("alice").await?, App::start(&realm, "shop", json!({})).await?);
+    let alice = realm.person_with_otp("alice").await?;
+    let shop = App::start(&realm, "shop", json!({})).await?;
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
 
     browser.go(&shop.sign_in()).await?;
@@ -80,7 +83,8 @@ async fn otp_is_required_and_a_wrong_one_is_rejected() -> Result<()> {
 async fn only_remember_me_outlives_the_browser() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("remember", json!({ "rememberMe": true })).await?;
-    let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
+    let alice = realm.person("alice").await?;
+    let shop = App::start(&realm, "shop", json!({})).await?;
 
     for remember in [false, true] {
         let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };

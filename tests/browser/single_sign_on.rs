@@ -12,8 +12,8 @@ async fn single_sign_on_shows_no_login_page_for_a_second_application() -> Result
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("sso", json!({})).await?;
     let alice = realm.person("alice").await?;
-    let (shop, bank) =
-        (App::start(&realm, "shop", json!({})).await?, App::start(&realm, "bank", json!({})).await?);
+    let shop = App::start(&realm, "shop", json!({})).await?;
+    let bank = App::start(&realm, "bank", json!({})).await?;
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
 
     browser.go(&shop.sign_in()).await?;
@@ -34,7 +34,8 @@ async fn single_sign_on_shows_no_login_page_for_a_second_application() -> Result
 async fn login_page_whose_cookie_another_tab_replaced_accepts_the_first_password() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("racing-tabs", json!({})).await?;
-    let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
+    let alice = realm.person("alice").await?;
+    let shop = App::start(&realm, "shop", json!({})).await?;
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
     browser.go(&shop.sign_in()).await?;
     browser.driver().delete_cookie(&format!("keyraft-browser.{}", realm.name())).await?;
@@ -56,8 +57,8 @@ async fn signing_out_of_one_application_signs_out_of_all() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("signout", json!({})).await?;
     let alice = realm.person("alice").await?;
-    let (shop, bank) =
-        (App::start(&realm, "shop", json!({})).await?, App::start(&realm, "bank", json!({})).await?);
+    let shop = App::start(&realm, "shop", json!({})).await?;
+    let bank = App::start(&realm, "bank", json!({})).await?;
     bank.enable_back_channel_logout(&realm).await?;
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
     browser.go(&shop.sign_in()).await?;
@@ -82,7 +83,8 @@ async fn signing_out_of_one_application_signs_out_of_all() -> Result<()> {
 async fn logout_without_id_token_hint_needs_confirmation() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("asks", json!({})).await?;
-    let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
+    let alice = realm.person("alice").await?;
+    let shop = App::start(&realm, "shop", json!({})).await?;
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
     browser.go(&shop.sign_in()).await?;
     browser.sign_in(&alice).await?;
@@ -104,7 +106,8 @@ async fn logout_without_id_token_hint_needs_confirmation() -> Result<()> {
 async fn admin_logout_ends_all_sessions_of_a_user() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("everywhere", json!({})).await?;
-    let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
+    let alice = realm.person("alice").await?;
+    let shop = App::start(&realm, "shop", json!({})).await?;
     let Some(desktop) = Browser::open(Window::default()).await? else { return Ok(()) };
     let Some(phone) = Browser::open(Window { size: (390, 800), ..Window::default() }).await? else {
         return Ok(());

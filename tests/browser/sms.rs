@@ -23,7 +23,8 @@ async fn sms_pages_are_accessible_in_arabic_at_320_pixels() -> Result<()> {
         )
         .await?;
     let gateway = Gateway::start(&realm).await?;
-    let (shop, alice) = (App::start(&realm, "shop", json!({})).await?, realm.person("alice").await?);
+    let shop = App::start(&realm, "shop", json!({})).await?;
+    let alice = realm.person("alice").await?;
 
     for (has_number, button) in [(false, "#kc-save"), (true, "#kc-login")] {
         let Some(browser) = Browser::open(Window { size: (320, 640), ..Window::default() }).await? else {

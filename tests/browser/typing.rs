@@ -44,7 +44,8 @@ async fn fields_have_input_hints_and_a_caps_lock_warning() -> Result<()> {
         return Ok(()); // Keycloak's page has different elements
     }
     let realm = keyraft.realm("typing", json!({})).await?;
-    let (alice, shop) = (realm.person_with_otp("alice").await?, App::start(&realm, "shop", json!({})).await?);
+    let alice = realm.person_with_otp("alice").await?;
+    let shop = App::start(&realm, "shop", json!({})).await?;
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
     browser.go(&shop.sign_in()).await?;
 

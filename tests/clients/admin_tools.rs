@@ -25,7 +25,8 @@ pub(crate) fn tool_folder(name: &str) -> Result<PathBuf> {
 /// Runs a program that must succeed, and returns its standard output.
 pub(crate) fn run(command: &mut Command) -> Result<String> {
     let output = command.output().with_context(|| format!("starting {command:?}"))?;
-    let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    let stderr = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success(), "{command:?}: {}\n{stdout}\n{stderr}", output.status);
     Ok(stdout.into_owned())
 }

@@ -66,7 +66,9 @@ fn write_site(folder: &Path, port: u16, realm: &Realm<'_>) -> Result<()> {
     for name in ["mpm_event", "authn_core", "authz_core", "authz_user", "mime", "auth_openidc"] {
         writeln!(text, "LoadModule {name}_module {MODULES}/mod_{name}.so")?;
     }
-    let (folder, root, issuer) = (folder.display(), root.display(), realm.issuer());
+    let folder = folder.display();
+    let root = root.display();
+    let issuer = realm.issuer();
     write!(
         text,
         r#"

@@ -16,8 +16,11 @@ fn identity() -> Result<Value> {
 #[tokio::test]
 async fn openid_client_conforms_to_each_global_profile() -> Result<()> {
     let Some(mut application) = program("openid_client_fapi.js")? else { return Ok(()) };
-    let (folder, port) = (Child::folder("fapi")?, free_port()?.to_string());
-    let (server, own, foreign) = (identity()?, identity()?, identity()?);
+    let folder = Child::folder("fapi")?;
+    let port = free_port()?.to_string();
+    let server = identity()?;
+    let own = identity()?;
+    let foreign = identity()?;
     let write = |name: &str, parts: [&Value; 2]| -> Result<String> {
         let path = folder.join(name);
         std::fs::write(&path, parts.map(|part| part.as_str().unwrap_or_default()).concat())?;

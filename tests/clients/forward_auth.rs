@@ -130,7 +130,8 @@ async fn protects_a_page(program: PathBuf, name: &str, setup: Setup) -> Result<(
     let off = json!({ "alias": "VERIFY_PROFILE", "providerId": "VERIFY_PROFILE", "enabled": false });
     keyraft.admin(Method::PUT, &profile, Some(off)).await?;
     // The server is on `localhost`, which makes the application another site.
-    let (port, folder) = (free_port()?, Child::folder("proxy")?);
+    let port = free_port()?;
+    let folder = Child::folder("proxy")?;
     let site = format!("http://127.0.0.1:{port}");
     let attributes = json!({
         "keyraft.forward-auth.enabled": "true", "keyraft.forward-auth.preflights": "true",

@@ -7,19 +7,16 @@ mod clients;
 mod later;
 mod realm;
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use anyhow::{Context as _, Result};
-use base64::Engine as _;
-use base64::prelude::BASE64_URL_SAFE_NO_PAD as URL_SAFE_NO_PAD;
+use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD as URL_SAFE_NO_PAD};
 use keycloak::{DefaultResponse, KeycloakAdmin, KeycloakAdminToken, KeycloakError};
 use keyraft_harness::{Keyraft, Mailbox, Realm};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use crate::recorder::Recorder;
-use crate::server_binary;
+use crate::{recorder::Recorder, server_binary};
 
 /// Reads that fail, by the crate's method names: not implemented (501) or not found.
 const REFUSED: &str = include_str!("keycloak_crate/refused.txt");

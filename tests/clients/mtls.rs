@@ -42,14 +42,17 @@ impl Application {
 
     /// Starts a server that trusts the CA and has its public URL at this port.
     async fn server(&self, port: u16, more: &[(&str, &str)]) -> Result<Keyraft> {
-        let (url, ca) = (format!("https://localhost:{port}"), self.file("ca.crt"));
+        let url = format!("https://localhost:{port}");
+        let ca = self.file("ca.crt");
         let settings = [("KC_HOSTNAME", url.as_str()), ("KC_HTTPS_TRUST_STORE_FILE", ca.as_str())];
         Keyraft::start_with(KEYRAFT, &["start-dev"], &[settings.as_slice(), more].concat()).await
     }
 
     /// Like [`Self::server`], with HTTPS.
     async fn tls_server(&self, port: u16, more: (&str, &str)) -> Result<Keyraft> {
-        let (text, certificate, key) = (port.to_string(), self.file("server.crt"), self.file("server.key"));
+        let text = port.to_string();
+        let certificate = self.file("server.crt");
+        let key = self.file("server.key");
         let settings = [
             ("KC_HTTPS_PORT", text.as_str()),
             ("KC_HTTPS_CERTIFICATE_FILE", certificate.as_str()),
@@ -74,7 +77,8 @@ impl Application {
 #[tokio::test]
 async fn openid_client_uses_mtls_on_a_port_of_its_own() -> Result<()> {
     let Some(mut application) = Application::start()? else { return Ok(()) };
-    let (port, alias) = (free_port()?, free_port()?);
+    let port = free_port()?;
+    let alias = free_port()?;
     let keyraft = application.tls_server(port, ("KEYRAFT_MTLS_PORT", &alias.to_string())).await?;
     application.run(&keyraft, (port, alias), false)
 }
@@ -98,11 +102,13 @@ async fn openid_client_uses_mtls_through_nginx() -> Result<()> {
         ("KC_SPI_X509CERT_LOOKUP__PROVIDER", "nginx"),
         ("KC_SPI_X509CERT_LOOKUP__NGINX__SSL_CLIENT_CERT", "ssl-client-cert"),
     ];
-    let (port, folder) = (free_port()?, Child::folder("mtls-nginx")?);
+    let port = free_port()?;
+    let folder = Child::folder("mtls-nginx")?;
     let keyraft = application.server(port, &settings).await?;
     let paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
     let paths = paths.map(|name| format!("{name}_temp_path {name};")).concat();
-    let (certificate, key) = (application.file("server.crt"), application.file("server.key"));
+    let certificate = application.file("server.crt");
+    let key = application.file("server.key");
     let upstream = keyraft.url();
     let text = format!(
         "daemon off; master_process off; pid pid; events {{}} http {{ access_log off; {paths} server {{

@@ -19,7 +19,8 @@ async fn oauth2_proxy_shows_a_page_only_to_users_with_the_role() -> Result<()> {
     };
     let keyraft = Keyraft::start(KEYRAFT).await?;
     let realm = keyraft.realm("proxied", json!({})).await?;
-    let (alice, bob) = (realm.person("alice").await?, realm.person("bob").await?);
+    let alice = realm.person("alice").await?;
+    let bob = realm.person("bob").await?;
     realm.create("/roles", json!({ "name": "reader" })).await?;
     let roles = json!([keyraft.read(&realm.path("/roles/reader")).await?]);
     let mappings = realm.path(&format!("/users/{}/role-mappings/realm", alice.id));
@@ -71,7 +72,8 @@ async fn start(mut command: Command, realm: &Realm<'_>) -> Result<(Child, String
         .arg(format!("--http-address=127.0.0.1:{port}"))
         .arg(format!("--upstream=file://{}/#/", root.display()));
     let mut proxy = Child::start("oauth2-proxy", folder, &mut command)?;
-    let (http, ping) = (realm.keyraft().http(), format!("{site}/ping"));
+    let http = realm.keyraft().http();
+    let ping = format!("{site}/ping");
     proxy
         .wait_until(async || http.get(&ping).send().await.is_ok_and(|answer| answer.status() == 200))
         .await?;

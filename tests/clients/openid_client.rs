@@ -140,7 +140,8 @@ async fn openid_client_requests_claims_and_a_resource() -> Result<()> {
     let Some(mut application) = program("openid_client_claims.js")? else { return Ok(()) };
     let keyraft = Keyraft::start_with(KEYRAFT, &["start-dev", "--features=resource-indicators"], &[]).await?;
     let realm = keyraft.realm("requested", json!({})).await?;
-    let (alice, resource) = (realm.person("alice").await?, "https://tools.example/mcp");
+    let alice = realm.person("alice").await?;
+    let resource = "https://tools.example/mcp";
     realm.client("tools", json!({ "attributes": { "resource_url": resource } })).await?;
     let mappers = [
         (

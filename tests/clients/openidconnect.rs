@@ -106,8 +106,8 @@ async fn client_credentials_and_password_grants_need_no_browser() -> Result<()> 
     assert!(own.expires_in().is_some());
     assert!(own.refresh_token().is_none());
 
-    let (name, password) =
-        (ResourceOwnerUsername::new(alice.name), ResourceOwnerPassword::new(alice.password));
+    let name = ResourceOwnerUsername::new(alice.name);
+    let password = ResourceOwnerPassword::new(alice.password);
     let request =
         shop.library.exchange_password(&name, &password)?.add_scope(Scope::new("openid".to_owned()));
     let hers = request.request_async(&|r| shop.send(r)).await?;
@@ -163,7 +163,8 @@ async fn openidconnect_crate_reads_the_claims_of_a_script_and_a_hook() -> Result
     let settings = [("KC_FEATURES", "scripts"), ("KEYRAFT_PROVIDERS_DIR", providers)];
     let keyraft = Keyraft::start_with(KEYRAFT, &["start-dev"], &settings).await?;
     let realm = keyraft.realm("extended", json!({})).await?;
-    let (hook, alice) = (MockHook::start().await?, realm.person("alice").await?);
+    let hook = MockHook::start().await?;
+    let alice = realm.person("alice").await?;
     let mappers = hook.claims_beside_script(&realm).await?;
     let client = json!({ "clientId": "shop", "secret": SECRET, "redirectUris": [CALLBACK], "protocolMappers": mappers });
     realm.create("/clients", client).await?;

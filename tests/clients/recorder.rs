@@ -141,7 +141,8 @@ impl Upstream {
         let question = self.http.request(parts.method.clone(), format!("{}{target}", self.server));
         let answer = question.headers(parts.headers).body(sent.clone()).send().await?;
 
-        let (status, mut headers) = (answer.status(), answer.headers().clone());
+        let status = answer.status();
+        let mut headers = answer.headers().clone();
         for name in [CONNECTION, CONTENT_LENGTH, TRANSFER_ENCODING] {
             headers.remove(name);
         }

@@ -37,7 +37,8 @@ async fn standard_webhooks_library_verifies_events_across_a_rotation() -> Result
     let received = receiver.until("crm", 204, 3).await?;
     let of =
         |kind: &str| received.iter().find(|one| one["payload"]["type"] == kind).context("a type is missing");
-    let (login, created) = (of("user.login")?, &of("admin.user.create")?["payload"]);
+    let login = of("user.login")?;
+    let created = &of("admin.user.create")?["payload"];
     assert_eq!(
         (&login["payload"]["data"]["userId"], &login["payload"]["data"]["id"]),
         (&json!(zoe.id), &login["id"])

@@ -29,7 +29,8 @@ async fn terraform_provider_examples_apply_without_drift() -> Result<()> {
     let keyraft = Keyraft::start(KEYRAFT).await?;
     let (_, home) = keyraft.inside().context("the server is not this test's own")?;
     // It is compiled as if it lay in the provider's module, which is left as it is.
-    let (story, overlay) = (home.join("story"), home.join("overlay.json"));
+    let story = home.join("story");
+    let overlay = home.join("overlay.json");
     let place = provider.join("story/main.go").display().to_string();
     let main = folder().join("clients/terraform/main.go");
     std::fs::write(&overlay, json!({ "Replace": { place: main } }).to_string())?;

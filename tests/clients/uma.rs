@@ -63,7 +63,8 @@ async fn keycloak_authz_client_upgrades_an_rpt_and_shares_a_resource() -> Result
         skip("a JDK and Maven are not installed");
         return Ok(());
     }
-    let (source, tools) = (folder().join("clients/uma"), tool_folder("authz-client")?);
+    let source = folder().join("clients/uma");
+    let tools = tool_folder("authz-client")?;
     std::fs::copy(source.join("pom.xml"), tools.join("pom.xml"))?;
     let jars = tools.join("lib");
     if jars.exists() {

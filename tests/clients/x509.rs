@@ -22,8 +22,11 @@ async fn curl_signs_in_with_an_x509_certificate_unless_a_check_refuses_it() -> R
         Script::start(Command::new(python).arg("-B").arg(source.join("x509_login.py")).arg(&home))?;
     script.hear()?;
     let file = |name: &str| home.join(name).display().to_string();
-    let (port, trusted) = (free_port()?.to_string(), file("trusted.pem"));
-    let (certificate, key, keycloak_home) = (file("server.crt"), file("server.key"), file(""));
+    let port = free_port()?.to_string();
+    let trusted = file("trusted.pem");
+    let certificate = file("server.crt");
+    let key = file("server.key");
+    let keycloak_home = file("");
     let settings = [
         ("KC_HTTPS_PORT", port.as_str()),
         ("KC_HTTPS_CERTIFICATE_FILE", certificate.as_str()),

@@ -47,10 +47,12 @@ pub(crate) async fn failed_logins_are_counted_across_nodes(nodes: &Nodes) -> Res
 #[tokio::test(flavor = "multi_thread")]
 async fn event_mail_about_failed_logins_is_limited_across_nodes() -> Result<()> {
     let Some(nodes) = three().await? else { return Ok(()) };
-    let (server, mailbox) = (nodes.server(0)?, Mailbox::start().await?);
+    let server = nodes.server(0)?;
+    let mailbox = Mailbox::start().await?;
     let settings = json!({ "eventsListeners": ["email"], "smtpServer": mailbox.settings() });
     let realm = server.realm("notices", settings).await?;
-    let (shop, alice) = (Shop::open(&nodes, &realm, "shop", json!({})).await?, realm.person("alice").await?);
+    let shop = Shop::open(&nodes, &realm, "shop", json!({})).await?;
+    let alice = realm.person("alice").await?;
 
     // A node sends in order, so its email to the other user shows that it has decided about Alice's.
     for place in 0..3 {

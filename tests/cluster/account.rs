@@ -15,7 +15,8 @@ async fn account_page_sign_out_ends_the_session_on_every_node() -> Result<()> {
     };
     let server = nodes.server(0)?;
     let realm = server.realm("devices", json!({})).await?;
-    let (shop, alice) = (Shop::open(&nodes, &realm, "shop", json!({})).await?, realm.person("alice").await?);
+    let shop = Shop::open(&nodes, &realm, "shop", json!({})).await?;
+    let alice = realm.person("alice").await?;
     let phone = shop.sign_in(1, &alice, "openid").await?;
     let status = async |node| {
         retry(async || {

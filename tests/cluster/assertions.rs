@@ -25,7 +25,8 @@ async fn assertions_claims_resources_and_encryption_hold_across_nodes() -> Resul
         skipped();
         return Ok(());
     };
-    let (server, provider) = (nodes.server(0)?, Provider::start().await?);
+    let server = nodes.server(0)?;
+    let provider = Provider::start().await?;
     let config = json!({ "jwtAuthorizationGrantEnabled": "true", "supportsClientAssertions": "true" });
     let providers = [provider.representation("upstream", &json!({ "config": config }))];
     let realm = server.realm("assertions", json!({ "identityProviders": providers })).await?;

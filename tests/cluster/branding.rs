@@ -12,7 +12,9 @@ const LOGO: &str = r#"<svg xmlns="http://www.w3.org/2000/svg"/>"#;
 async fn image_uploaded_on_one_node_is_served_by_another() -> Result<()> {
     let Some(nodes) = three().await? else { return Ok(()) };
     nodes.until(0, "all are healthy", is_healthy).await?;
-    let (first, second, third) = (nodes.server(0)?, nodes.server(1)?, nodes.server(2)?);
+    let first = nodes.server(0)?;
+    let second = nodes.server(1)?;
+    let third = nodes.server(2)?;
 
     let upload = first.http().post(format!("{}/admin/realms/master/branding/images", first.url()));
     let image: Value = upload.bearer_auth(first.token().await?).body(LOGO).send().await?.json().await?;

@@ -15,7 +15,8 @@ async fn brokered_login_starts_on_one_node_ends_on_another_and_is_not_replayed()
         skipped();
         return Ok(());
     };
-    let (server, provider) = (nodes.server(0)?, Provider::start().await?);
+    let server = nodes.server(0)?;
+    let provider = Provider::start().await?;
     let providers = [provider.representation("upstream", &json!({}))];
     let realm = server.realm("brokered", json!({ "identityProviders": providers })).await?;
     let shop = Shop::open(&nodes, &realm, "shop", json!({})).await?;

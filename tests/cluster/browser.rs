@@ -19,7 +19,8 @@ async fn browser_login_continues_on_another_node_after_a_crash() -> Result<()> {
     };
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
     let first = nodes.leader().await?;
-    let (second, third) = ((first + 1) % 3, (first + 2) % 3);
+    let second = (first + 1) % 3;
+    let third = (first + 2) % 3;
     nodes.lead(&front, first)?;
     let server = nodes.in_public()?;
     let realm = server.realm("across", json!({})).await?;

@@ -14,7 +14,8 @@ async fn client_policy_level_and_pushed_request_hold_across_nodes() -> Result<()
     let Some(nodes) = three().await? else { return Ok(()) };
     let server = nodes.server(0)?;
     let realm = server.realm("policies", json!({})).await?;
-    let (shop, alice) = (Shop::open(&nodes, &realm, "shop", json!({})).await?, realm.person("alice").await?);
+    let shop = Shop::open(&nodes, &realm, "shop", json!({})).await?;
+    let alice = realm.person("alice").await?;
     let executors = json!([
         { "executor": "secure-par-content", "configuration": {} },
         { "executor": "auth-flow-enforcer", "configuration": { "auth-flow-alias": "browser", "auth-flow-loa": 2 } },
@@ -29,7 +30,8 @@ async fn client_policy_level_and_pushed_request_hold_across_nodes() -> Result<()
     }
 
     let second = nodes.server(1)?;
-    let (mut browser, mut request) = (Agent::new(&second), shop.request(second.url())?);
+    let mut browser = Agent::new(&second);
+    let mut request = shop.request(second.url())?;
     ensure!(browser.open(request.as_str()).await?.status == 400, "a request that was not pushed");
     let form =
         [("response_type", "code"), ("redirect_uri", "http://127.0.0.1:9/callback"), ("scope", "openid")];

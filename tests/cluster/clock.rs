@@ -72,7 +72,8 @@ async fn clock_skew_expires_nothing_early_and_moves_leadership() -> Result<()> {
     let leader = nodes.leader().await?;
     for (place, off) in [(leader, HOUR), ((leader + 1) % 3, -HOUR)] {
         nodes.step_clock(place, off)?;
-        let (other, name) = ((place + 2) % 3, nodes.name(place).to_owned());
+        let other = (place + 2) % 3;
+        let name = nodes.name(place).to_owned();
         nodes.until(other, "the clock is noticed", |status| is_noticed(status, &name)).await?;
         nodes.until(other, "another leads", |status| status["leader"] != name.as_str()).await?;
         ensure!(nodes.log(place).contains("clock is off"), "no alarm:\n{}", nodes.log(place));

@@ -64,7 +64,8 @@ async fn admin_write_is_visible_on_all_nodes_once_acknowledged() -> Result<()> {
 
     for round in 0..15 {
         for (enabled, good) in [(true, 200), (false, 401)] {
-            let (path, asked) = (format!("/clients/{}", shop.uuid), Instant::now());
+            let path = format!("/clients/{}", shop.uuid);
+            let asked = Instant::now();
             change(&server, &realm, &path, json!({ "clientId": "shop", "enabled": enabled })).await?;
             slowest = slowest.max(asked.elapsed());
 
@@ -158,7 +159,8 @@ async fn check_during_outage(
     ensure!(began.elapsed() < Duration::from_millis(500), "a refresh waits: {:?}", began.elapsed());
     let known = shop.sign_in(place, known, "openid").await?;
     ensure!(known.status == 200, "node {place}: {known:?}");
-    let (began, reply) = (Instant::now(), shop.sign_in(place, unknown, "openid").await?);
+    let began = Instant::now();
+    let reply = shop.sign_in(place, unknown, "openid").await?;
     ensure!((reply.status, reply.again.is_some()) == (503, true), "node {place}: {reply:?}");
     let took = began.elapsed();
     ensure!(took < IN_TIME, "node {place}: not in time: {took:?}");
@@ -175,14 +177,16 @@ async fn database_outage_serves_cached_users_and_persists_afterwards() -> Result
     let server = nodes.server(0)?;
     let realm = server.realm("away", json!({})).await?;
     let shop = Shop::open(&nodes, &realm, "shop", json!({})).await?;
-    let (alice, bob) = (realm.person("alice").await?, realm.person("bob").await?);
+    let alice = realm.person("alice").await?;
+    let bob = realm.person("bob").await?;
     let mut early = Vec::new();
     for place in 0..3 {
         early.push(shop.sign_in(place, &alice, "openid").await?);
     }
 
     let away = Instant::now();
-    let (mut late, mut slowest) = (Vec::new(), Duration::ZERO);
+    let mut late = Vec::new();
+    let mut slowest = Duration::ZERO;
     for weather in [Condition::Silent, Condition::Broken] {
         nodes.set_database_condition(weather);
         let until = away.elapsed() + Duration::from_millis(7_500);

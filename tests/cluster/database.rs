@@ -83,7 +83,8 @@ async fn read_only(nodes: &Nodes, shop: &Shop, alice: &Person, path: &str) -> Re
 /// An older backup is restored under running nodes: sessions that ended since stay ended, and newer ones remain.
 async fn put_back(nodes: &Nodes, shop: &Shop, alice: &Person) -> Result<()> {
     let began = Instant::now();
-    let (ended, kept) = (signed_in(shop, 0, alice).await?, signed_in(shop, 1, alice).await?);
+    let ended = signed_in(shop, 0, alice).await?;
+    let kept = signed_in(shop, 1, alice).await?;
     for tokens in [&ended, &kept] {
         followed(nodes, &sid(tokens)?, false, false).await?;
     }
@@ -103,7 +104,8 @@ async fn put_back(nodes: &Nodes, shop: &Shop, alice: &Person) -> Result<()> {
     ensure!(is_older, "the backup is of before");
     nodes.set_database_condition(Condition::Clear);
 
-    let (ended_sid, late_sid) = (sid(&ended)?, sid(&late)?);
+    let ended_sid = sid(&ended)?;
+    let late_sid = sid(&late)?;
     retry(async || followed(nodes, &ended_sid, false, true).await).await?;
     retry(async || followed(nodes, &late_sid, false, false).await).await?;
     expect_everywhere(shop, &ended, 400).await?;
@@ -123,7 +125,8 @@ async fn sessions_survive_an_unreachable_read_only_or_restored_database() -> Res
     };
     let server = nodes.server(0)?;
     let realm = server.realm("odd", json!({})).await?;
-    let (shop, alice) = (Shop::open(&nodes, &realm, "shop", json!({})).await?, realm.person("alice").await?);
+    let shop = Shop::open(&nodes, &realm, "shop", json!({})).await?;
+    let alice = realm.person("alice").await?;
     for place in 0..3 {
         signed_in(&shop, place, &alice).await?;
     }

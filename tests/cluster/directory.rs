@@ -10,7 +10,8 @@ use super::{shop::Shop, three};
 #[tokio::test(flavor = "multi_thread")]
 async fn directory_user_is_imported_once_and_removed_on_every_node() -> Result<()> {
     let (Some(ldap), Some(nodes)) = (OpenLdap::start().await?, three().await?) else { return Ok(()) };
-    let (dn, _) = (ldap.person("alice")?, ldap.person("bob")?);
+    let dn = ldap.person("alice")?;
+    ldap.person("bob")?;
     let server = nodes.server(0)?;
     let realm = server.realm("directory", json!({})).await?;
     realm.create("/components", ldap.provider(&json!({}))).await?;

@@ -48,7 +48,8 @@ async fn eligibility_holds_on_every_node_and_without_the_database() -> Result<()
     let sign_in = async |name: &str| {
         shop.token(0, &[("grant_type", "password"), ("username", name), ("password", "long walks")]).await
     };
-    let (managed, unmanaged) = (sign_in("alice").await?, sign_in("bob").await?);
+    let managed = sign_in("alice").await?;
+    let unmanaged = sign_in("bob").await?;
     // Fills each node's cache with the enabled organization.
     expect_everywhere(&shop, &managed, 200).await?;
 
@@ -82,7 +83,8 @@ async fn client_access_ends_with_the_role_on_every_node_and_without_the_database
         let form = [("grant_type", "password"), ("username", name), ("password", &person.password)];
         anyhow::Ok((shop.token(0, &form).await?, person.id))
     };
-    let ((leaving, id), (staying, _)) = (sign_in("alice").await?, sign_in("bob").await?);
+    let (leaving, id) = sign_in("alice").await?;
+    let (staying, _) = sign_in("bob").await?;
     expect_everywhere(&shop, &leaving, 200).await?;
 
     server.admin(Method::DELETE, &realm.path(&format!("/users/{id}/groups/staff")), None).await?;

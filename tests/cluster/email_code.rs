@@ -11,7 +11,8 @@ use super::three;
 #[tokio::test(flavor = "multi_thread")]
 async fn email_code_requested_on_one_node_signs_in_on_another_and_is_not_replayed_on_a_third() -> Result<()> {
     let Some(nodes) = three().await? else { return Ok(()) };
-    let (server, mailbox) = (nodes.server(0)?, Mailbox::start().await?);
+    let server = nodes.server(0)?;
+    let mailbox = Mailbox::start().await?;
     // With a step after the code, the login is not finished yet, so only the code's marker can stop the replay.
     let steps = [("auth-username-form", 1), ("keyraft-email-code", 2), ("auth-password-form", 3)].map(
         |(step, priority)| json!({ "authenticator": step, "requirement": "REQUIRED", "priority": priority }),
@@ -20,7 +21,8 @@ async fn email_code_requested_on_one_node_signs_in_on_another_and_is_not_replaye
     let settings =
         json!({ "authenticationFlows": [flow], "browserFlow": "email", "smtpServer": mailbox.settings() });
     let realm = server.realm("email", settings).await?;
-    let (shop, alice) = (Shop::open(&nodes, &realm, "shop", json!({})).await?, realm.person("alice").await?);
+    let shop = Shop::open(&nodes, &realm, "shop", json!({})).await?;
+    let alice = realm.person("alice").await?;
 
     let mut agent = Agent::new(&server);
     let mut form = agent.open(shop.request(server.url())?.as_str()).await?.form()?;

@@ -21,7 +21,8 @@ async fn themed_login_yields_script_and_hook_claims_on_every_node() -> Result<()
     };
     let server = nodes.server(0)?;
     let realm = server.realm("extended", json!({ "loginTheme": "acme-wide" })).await?;
-    let (hook, alice) = (MockHook::start().await?, realm.person("alice").await?);
+    let hook = MockHook::start().await?;
+    let alice = realm.person("alice").await?;
     let mappers = hook.claims_beside_script(&realm).await?;
     let shop = Shop::open(&nodes, &realm, "shop", json!({})).await?;
     for mapper in mappers {

@@ -78,7 +78,8 @@ struct History {
 
 impl History {
     fn new() -> Arc<Self> {
-        let (seen, over) = (Mutex::default(), AtomicBool::new(false));
+        let seen = Mutex::default();
+        let over = AtomicBool::new(false);
         Arc::new(Self {
             began: Instant::now(),
             seen,
@@ -148,7 +149,8 @@ async fn visit(shop: &Shop, history_log: &History, alice: &Person, number: u64) 
     let mut rng = Rng(number);
     let Some(reply) = definite(shop.sign_in(rng.below(3), alice, "openid").await)? else { return Ok(()) };
     ensure!(reply.status == 200, "signing in: {reply:?}");
-    let (token, key) = (reply.text("refresh_token")?.to_owned(), format!("session-{number}"));
+    let token = reply.text("refresh_token")?.to_owned();
+    let key = format!("session-{number}");
     let at = |place| read(shop, history_log, (&key, place), &token);
     for _ in 0..2 + rng.below(3) {
         at(rng.below(3)).await?;
@@ -269,7 +271,8 @@ async fn round(
     alice: &Person,
     (number, rng): (u64, &mut Rng),
 ) -> Result<(u64, u64)> {
-    let (fault, place) = (FAULTS[rng.below(FAULTS.len())], rng.below(3));
+    let fault = FAULTS[rng.below(FAULTS.len())];
+    let place = rng.below(3);
     let began = Instant::now();
     check_admin_write(shop, nodes, realm, number).await?;
     let mut codes = Vec::new();
@@ -282,13 +285,16 @@ async fn round(
     let history_log = History::new();
     let crowds: Vec<_> = (0..4)
         .map(|first| {
-            let (shop, history_log, alice) = (Arc::clone(shop), Arc::clone(&history_log), alice.clone());
+            let shop = Arc::clone(shop);
+            let history_log = Arc::clone(&history_log);
+            let alice = alice.clone();
             let first = number * 1_000_000 + first * 10_000;
             tokio::spawn(async move { crowd(&shop, &history_log, &alice, first).await })
         })
         .collect();
     let redeeming = {
-        let (shop, history_log) = (Arc::clone(shop), Arc::clone(&history_log));
+        let shop = Arc::clone(shop);
+        let history_log = Arc::clone(&history_log);
         tokio::spawn(async move {
             for (place, code) in (0..).zip(codes) {
                 tokio::time::sleep(Duration::from_millis(900)).await;
@@ -365,7 +371,9 @@ async fn history_is_linearizable_under_random_faults() -> Result<()> {
     let alice = realm.person("alice").await?;
     let shop = Arc::new(Shop::open(&nodes, &realm, "shop", json!({})).await?);
     let mut rng = Rng(seed);
-    let (mut rounds, mut answered, mut refused) = (0, 0, 0);
+    let mut rounds = 0;
+    let mut answered = 0;
+    let mut refused = 0;
     while until.map_or(rounds < ROUNDS, |until| Instant::now() < until) {
         let counts = round(&mut nodes, (&shop, &realm), &alice, (rounds, &mut rng)).await?;
         (answered, refused, rounds) = (answered + counts.0, refused + counts.1, rounds + 1);

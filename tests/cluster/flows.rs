@@ -25,10 +25,12 @@ async fn session_limit_ends_the_session_of_another_node() -> Result<()> {
     });
     let server = nodes.server(0)?;
     let realm = server.realm("limited", settings).await?;
-    let (shop, alice) = (Shop::open(&nodes, &realm, "shop", json!({})).await?, realm.person("alice").await?);
+    let shop = Shop::open(&nodes, &realm, "shop", json!({})).await?;
+    let alice = realm.person("alice").await?;
     let form = [("grant_type", "password"), ("username", "alice"), ("password", &alice.password)];
 
-    let (first, second) = (shop.token(0, &form).await?, shop.token(1, &form).await?);
+    let first = shop.token(0, &form).await?;
+    let second = shop.token(1, &form).await?;
 
     for (tokens, status) in [(first, 400), (second, 200)] {
         let reply = shop.refresh(2, tokens.text("refresh_token")?).await?;

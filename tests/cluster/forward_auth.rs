@@ -38,10 +38,12 @@ async fn forward_auth_works_on_every_node_without_the_database_and_the_leader() 
     let at =
         |place: usize| ProxiedBrowser::new(&servers[place], realm.name(), "wiki", "https://wiki.example");
     let mut endpoints: Vec<String> = (0..3).map(|place| at(place).endpoint).collect();
-    let (alice, bob) = (realm.person("alice").await?, realm.person("bob").await?);
+    let alice = realm.person("alice").await?;
+    let bob = realm.person("bob").await?;
 
     // One node starts the sign-in, another shows the login, and the third redeems the code.
-    let (mut staying, mut leaving) = (at(1), at(0));
+    let mut staying = at(1);
+    let mut leaving = at(0);
     staying.endpoint.clone_from(&endpoints[0]);
     let callback = staying.callback("/page", &alice).await?;
     staying.endpoint.clone_from(&endpoints[2]);

@@ -14,7 +14,8 @@ async fn every_node_signs_hook_calls_with_the_current_secret() -> Result<()> {
         skipped();
         return Ok(());
     };
-    let (server, mock) = (nodes.server(0)?, MockHook::start().await?);
+    let server = nodes.server(0)?;
+    let mock = MockHook::start().await?;
     let realm = server.realm("hooked", json!({})).await?;
     mock.register(&realm, "risk", "login").await?;
 

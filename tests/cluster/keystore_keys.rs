@@ -19,7 +19,9 @@ async fn keystore_key_signs_and_is_retired_on_nodes_without_the_file() -> Result
     nodes.start_again(0)?;
     nodes.ready(0).await?;
     nodes.until(0, "all are healthy", is_healthy).await?;
-    let (first, second, third) = (nodes.server(0)?, nodes.server(1)?, nodes.server(2)?);
+    let first = nodes.server(0)?;
+    let second = nodes.server(1)?;
+    let third = nodes.server(2)?;
 
     let config = json!({"keystore": ["keys.p12"], "keystorePassword": ["store-secret"], "keyAlias": ["rsa"],
         "keyPassword": ["store-secret"], "priority": ["200"], "kid": ["from-file"]});

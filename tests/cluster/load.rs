@@ -59,7 +59,9 @@ impl Load {
             }
         });
         let people = (0..PEOPLE).map(|number| {
-            let (way, shop, alice) = (Arc::clone(&way), Arc::clone(shop), alice.clone());
+            let way = Arc::clone(&way);
+            let shop = Arc::clone(shop);
+            let alice = alice.clone();
             tokio::spawn(async move { way.walk(&shop, &alice, number).await })
         });
         Self { people: people.collect(), way, looking }
@@ -91,7 +93,9 @@ impl Balancer {
 
     /// Repeatedly signs in and refreshes a few times, at one node after another.
     async fn walk(&self, shop: &Shop, alice: &Person, first: usize) -> Tally {
-        let (mut tally, mut place, mut token) = (Tally::default(), first, None::<String>);
+        let mut tally = Tally::default();
+        let mut place = first;
+        let mut token = None::<String>;
         for number in 0_u32.. {
             if self.is_over.load(Ordering::Relaxed) {
                 break;

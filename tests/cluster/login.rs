@@ -18,7 +18,8 @@ use super::{ran, skipped};
 /// Kills the leader at the login page; the password goes to another node. Like all steps, returns whether a request was
 /// lost.
 async fn at_the_page(stage: &mut Stage<'_>, cut: Cut) -> Result<bool> {
-    let (node, url) = (stage.begin().await?, stage.request()?);
+    let node = stage.begin().await?;
+    let url = stage.request()?;
     let mut browser = Agent::new(stage.realm.keyraft());
     let mut first = browser.clone();
     let (page, others) =
@@ -49,7 +50,9 @@ async fn sent(stage: &Stage<'_>, browser: &mut Agent, page: &Answer) -> Result<A
 
 /// Kills the leader at the password check: code and session both exist, or neither.
 async fn at_the_password(stage: &mut Stage<'_>, cut: Cut) -> Result<bool> {
-    let (node, url, before) = (stage.begin().await?, stage.request()?, stage.sessions().await?);
+    let node = stage.begin().await?;
+    let url = stage.request()?;
+    let before = stage.sessions().await?;
     let mut browser = Agent::new(stage.realm.keyraft());
     let page = browser.open(&url).await?;
     let mut form = page.form()?;
@@ -85,7 +88,8 @@ async fn at_the_password(stage: &mut Stage<'_>, cut: Cut) -> Result<bool> {
 
 /// Kills the leader at the code exchange: at most one set of tokens is issued, and no new login is needed.
 async fn at_the_code(stage: &mut Stage<'_>, cut: Cut) -> Result<bool> {
-    let (node, url) = (stage.begin().await?, stage.request()?);
+    let node = stage.begin().await?;
+    let url = stage.request()?;
     let mut browser = Agent::new(stage.realm.keyraft());
     let back = browser.sign_in(&url, stage.alice).await?;
     let code = back.query_pairs().find(|(name, _)| name == "code").context("a code")?.1.into_owned();
@@ -108,12 +112,14 @@ async fn at_the_code(stage: &mut Stage<'_>, cut: Cut) -> Result<bool> {
 
 /// Kills the leader at the refresh: the same token works on another node.
 async fn at_the_refresh(stage: &mut Stage<'_>, cut: Cut) -> Result<bool> {
-    let (node, url) = (stage.begin().await?, stage.request()?);
+    let node = stage.begin().await?;
+    let url = stage.request()?;
     let mut browser = Agent::new(stage.realm.keyraft());
     let back = browser.sign_in(&url, stage.alice).await?;
     let code = back.query_pairs().find(|(name, _)| name == "code").context("a code")?.1.into_owned();
     let tokens = stage.redeem([node; 2], &code, Fate::Known).await?.context("a fresh code is good")?;
-    let (shop, token) = (stage.shop, tokens.text("refresh_token")?);
+    let shop = stage.shop;
+    let token = tokens.text("refresh_token")?;
     let (reply, others) = stage.ask(node, cut, shop.refresh(node, token)).await?;
     let is_lost = reply.is_none();
     stage.refresh(others, &tokens).await?;

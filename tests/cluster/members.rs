@@ -43,7 +43,8 @@ async fn rolled_back_disk_is_fenced_and_rejoins() -> Result<()> {
     let began = Instant::now();
     let Some(mut nodes) = three().await? else { return Ok(()) };
     let leader = nodes.leader().await?;
-    let (place, name) = ((leader + 1) % 3, nodes.name((leader + 1) % 3).to_owned());
+    let place = (leader + 1) % 3;
+    let name = nodes.name((leader + 1) % 3).to_owned();
     let older = nodes.folder(place).join("older");
     nodes.kill(place)?;
     copy(&nodes.data(place), &older)?;
@@ -77,7 +78,8 @@ async fn member_address_change_is_picked_up() -> Result<()> {
     let Some(mut nodes) = three().await? else { return Ok(()) };
     let tokens = sign_in_everywhere(&nodes).await?;
     let leader = nodes.leader().await?;
-    let (place, name) = ((leader + 1) % 3, nodes.name((leader + 1) % 3).to_owned());
+    let place = (leader + 1) % 3;
+    let name = nodes.name((leader + 1) % 3).to_owned();
 
     nodes.terminate(place).await?;
     let address = nodes.move_to_another_port(place)?;
@@ -162,7 +164,8 @@ async fn unauthorized_peers_are_rejected_with_bounded_memory() -> Result<()> {
     ran("a peer of another CA, and one of another cluster", began);
 
     let began = Instant::now();
-    let (port, process) = (nodes.cluster_port(0), nodes.process(0)?);
+    let port = nodes.cluster_port(0);
+    let process = nodes.process(0)?;
     let before = memory(process)?;
     // Noise, the beginning of TLS that promises more than comes, a frame of four gigabytes, and HTTP.
     let noise: Vec<u8> =
@@ -206,9 +209,12 @@ async fn scaling_to_five_nodes_and_back_fails_no_login() -> Result<()> {
     let token = signed_in(&nodes, 0).await?;
     let stop = Arc::new(AtomicBool::new(false));
     let load = {
-        let (client, stop) = (nodes.client(), Arc::clone(&stop));
+        let client = nodes.client();
+        let stop = Arc::clone(&stop);
         tokio::spawn(async move {
-            let (mut served, mut again, mut failed) = (0_u32, 0_u32, Vec::new());
+            let mut served = 0_u32;
+            let mut again = 0_u32;
+            let mut failed = Vec::new();
             while !stop.load(Ordering::Relaxed) {
                 for place in 0..3 {
                     for _ in 0..2 {

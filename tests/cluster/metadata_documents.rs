@@ -17,9 +17,11 @@ async fn metadata_document_makes_one_client_for_all_nodes() -> Result<()> {
         skipped();
         return Ok(());
     };
-    let (server, documents) = (nodes.server(0)?, Documents::start().await?);
+    let server = nodes.server(0)?;
+    let documents = Documents::start().await?;
     let realm = server.realm("documents", Documents::realm_settings(&json!({}))).await?;
-    let (alice, id) = (realm.person("alice").await?, documents.publish("agent", &json!({})));
+    let alice = realm.person("alice").await?;
+    let id = documents.publish("agent", &json!({}));
     let at = |place: usize, url: &Url| -> Result<Url> {
         Ok(Url::parse(nodes.server(place)?.url())?.join(&url[Position::BeforePath..])?)
     };

@@ -27,7 +27,8 @@ async fn mtls_bound_tokens_need_their_certificate_on_every_node() -> Result<()> 
     let attributes = json!({ "tls.client.certificate.bound.access.tokens": "true" });
     let client = json!({ "publicClient": true, "directAccessGrantsEnabled": true, "attributes": attributes });
     realm.client("app", client).await?;
-    let (own, other) = (certificate()?, certificate()?);
+    let own = certificate()?;
+    let other = certificate()?;
     let post = |place: usize, endpoint: &str, certificate: &str, form: &[(&str, &str)]| -> RequestBuilder {
         let url =
             format!("{}/realms/{}/protocol/openid-connect/{endpoint}", servers[place].url(), realm.name());

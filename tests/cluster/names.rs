@@ -30,7 +30,8 @@ async fn dns_discovery_tolerates_bad_answers() -> Result<()> {
     ];
     for (number, (what, mood)) in moods.into_iter().enumerate() {
         nodes.dns().set_mode(mood);
-        let (place, other) = (number % 3, (number + 1) % 3);
+        let place = number % 3;
+        let other = (number + 1) % 3;
         nodes.kill(place)?;
         nodes.start_again(place)?;
         nodes.ready(place).await?;

@@ -2,16 +2,17 @@
 //!
 //! `reform` is carried out where all disks are lost (`data.rs`); here it is refused, as it must be.
 
-use std::collections::BTreeSet;
-use std::path::Path;
-use std::time::Instant;
+use std::{collections::BTreeSet, path::Path, time::Instant};
 
 use anyhow::{Result, bail, ensure};
 use keyraft_harness::{Agent, Nodes, Setup};
 use serde_json::{Value, json};
 
-use super::shop::{SECRET, Shop};
-use super::{all_stay_signed_in, is_healthy, ran, retry, sign_in_everywhere, skipped};
+use super::{
+    all_stay_signed_in, is_healthy, ran, retry,
+    shop::{SECRET, Shop},
+    sign_in_everywhere, skipped,
+};
 
 /// The first node, and the one that comes later.
 const FIRST: usize = 0;
@@ -87,7 +88,8 @@ async fn keeps_no_secret(nodes: &Nodes) -> Result<()> {
         json!({ "revokeRefreshToken": true, "refreshTokenMaxReuse": 0, "bruteForceProtected": true });
     let realm = server.realm("secrets", settings).await?;
     let shop = Shop::open(nodes, &realm, "shop", json!({})).await?;
-    let (alice, bob) = (realm.person_with_otp("alice").await?, realm.person("bob").await?);
+    let alice = realm.person_with_otp("alice").await?;
+    let bob = realm.person("bob").await?;
     let mut browser = Agent::new(&server);
     let code = retry(async || shop.code(FIRST, &mut Agent::new(&server), &alice).await).await?;
     let redeemed = shop.redeem(1, &code).await?;
@@ -130,8 +132,10 @@ async fn keeps_no_secret(nodes: &Nodes) -> Result<()> {
 /// that left and rejoined.
 async fn takes_in_and_out(nodes: &mut Nodes) -> Result<[usize; 3]> {
     let leader = nodes.leader().await?;
-    let (leaving, dead) = ((leader + 1) % 3, (leader + 2) % 3);
-    let (leaving_name, dead_name) = (nodes.name(leaving).to_owned(), nodes.name(dead).to_owned());
+    let leaving = (leader + 1) % 3;
+    let dead = (leader + 2) % 3;
+    let leaving_name = nodes.name(leaving).to_owned();
+    let dead_name = nodes.name(dead).to_owned();
     let why = refusal(nodes, leaving, &["leave"])?;
     ensure!(why.contains("2 voters would be left"), "{why}");
 

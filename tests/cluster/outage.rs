@@ -47,7 +47,8 @@ async fn sessions_survive_node_restarts_during_a_database_outage() -> Result<()>
     let server = nodes.server(0)?;
     let realm = server.realm("dark", json!({})).await?;
     let shop = Shop::open(&nodes, &realm, "shop", json!({})).await?;
-    let (alice, bob) = (realm.person("alice").await?, realm.person("bob").await?);
+    let alice = realm.person("alice").await?;
+    let bob = realm.person("bob").await?;
     let mut kept = Vec::new();
     for place in 0..3 {
         kept.push(shop.sign_in(place, &alice, "openid").await?);
@@ -162,14 +163,17 @@ async fn every_node_serves_signed_in_users_and_unused_clients_without_the_databa
     // A node that starts later learns of these from its scan, and the others from the log.
     nodes.terminate(2).await?;
     let server = nodes.server(0)?;
-    let (realm, idle) = (server.realm("used", json!({})).await?, server.realm("idle", json!({})).await?);
+    let realm = server.realm("used", json!({})).await?;
+    let idle = server.realm("idle", json!({})).await?;
     let shop = Shop::open(&nodes, &realm, "shop", json!({})).await?;
     let mut unused = vec![
         Shop::open(&nodes, &realm, "blog", json!({})).await?,
         Shop::open(&nodes, &idle, "wiki", json!({})).await?,
     ];
-    let (alice, bob) = (realm.person_with_otp("alice").await?, realm.person("bob").await?);
-    let (alices, bobs) = (browser_of(&nodes, &shop, &alice).await?, browser_of(&nodes, &shop, &bob).await?);
+    let alice = realm.person_with_otp("alice").await?;
+    let bob = realm.person("bob").await?;
+    let alices = browser_of(&nodes, &shop, &alice).await?;
+    let bobs = browser_of(&nodes, &shop, &bob).await?;
     nodes.start_again(2)?;
     nodes.ready(2).await?;
     for place in [1, 2] {
@@ -245,9 +249,11 @@ async fn stale_disk_cache_bypasses_no_check_during_a_database_outage() -> Result
     let realm = server.realm("strict", step_up()).await?;
     let shop = Shop::open(&nodes, &realm, "shop", json!({})).await?;
     let closed = Shop::open(&nodes, &realm, "closed", json!({})).await?;
-    let (alice, bob) = (realm.person_with_otp("alice").await?, realm.person("bob").await?);
+    let alice = realm.person_with_otp("alice").await?;
+    let bob = realm.person("bob").await?;
     let carol = realm.person("carol").await?;
-    let (alices, bobs) = (browser_of(&nodes, &shop, &alice).await?, browser_of(&nodes, &shop, &bob).await?);
+    let alices = browser_of(&nodes, &shop, &alice).await?;
+    let bobs = browser_of(&nodes, &shop, &bob).await?;
     let carols = browser_of(&nodes, &shop, &carol).await?;
     let bobs_tokens = shop.sign_in(0, &bob, "openid").await?;
     ensure!(token(&closed, 2, &CLIENT_CREDENTIALS).await?.status == 200);

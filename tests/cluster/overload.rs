@@ -39,12 +39,15 @@ async fn overload_causes_no_leader_election() -> Result<()> {
     let shop = Arc::new(Shop::open(&nodes, &realm, "shop", json!({})).await?);
     let before = term(&nodes, 0).await?;
 
-    let (is_over, served) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU32::new(0)));
+    let is_over = Arc::new(AtomicBool::new(false));
+    let served = Arc::new(AtomicU32::new(0));
     // The probes must not wait behind the crowd in this process.
     let apart = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let crowd: Vec<_> = (0..3 * AT_ONCE)
         .map(|number| {
-            let (shop, is_over, served) = (Arc::clone(&shop), Arc::clone(&is_over), Arc::clone(&served));
+            let shop = Arc::clone(&shop);
+            let is_over = Arc::clone(&is_over);
+            let served = Arc::clone(&served);
             apart.spawn(async move {
                 while !is_over.load(Ordering::Relaxed) {
                     let reply = shop.token(number % 3, &[("grant_type", "client_credentials")]).await;
@@ -56,7 +59,8 @@ async fn overload_causes_no_leader_election() -> Result<()> {
             })
         })
         .collect();
-    let (visitor, mut unwell) = (nodes.client(), 0);
+    let visitor = nodes.client();
+    let mut unwell = 0;
     let until = Instant::now() + SPAN;
     while Instant::now() < until {
         let looks = join_all((0..3).map(|place| visitor.is_ready(place))).await;

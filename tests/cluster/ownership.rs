@@ -68,7 +68,8 @@ async fn replaced_node_hands_over_and_does_not_take_the_database_back() -> Resul
 
     // Logins and logouts go on until the first refusal.
     nodes.start_again(1)?;
-    let (mut kept, mut ended) = (Vec::new(), Vec::new());
+    let mut kept = Vec::new();
+    let mut ended = Vec::new();
     while let Ok(token) = nodes.sign_in(0).await? {
         ensure!(began.elapsed() < Duration::from_mins(3), "both nodes serve");
         if kept.len() <= ended.len() {
@@ -227,7 +228,8 @@ async fn cluster_that_was_cut_off_takes_its_database_back() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn cluster_that_was_down_while_a_node_served_must_drop_its_log() -> Result<()> {
     let Some(mut nodes) = servers(1).await? else { return Ok(()) };
-    let (ended, kept) = (signed_in(&nodes, 0).await?, [signed_in(&nodes, 0).await?]);
+    let ended = signed_in(&nodes, 0).await?;
+    let kept = [signed_in(&nodes, 0).await?];
     until_stored(&nodes, 2).await?;
     nodes.terminate(0).await?;
     start(&mut nodes, 1).await?;

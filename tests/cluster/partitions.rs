@@ -75,7 +75,8 @@ async fn partitioned_leader_serves_no_stale_data() -> Result<()> {
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
-    let (cut_off, other) = (ask(leader).await?, ask(others[0]).await?);
+    let cut_off = ask(leader).await?;
+    let other = ask(others[0]).await?;
     ensure!((cut_off.status, other.status) == (503, 401), "cut off: {cut_off:?}, another: {other:?}");
     heals(&nodes, others[0]).await?;
     nodes.ready(leader).await?;
@@ -91,7 +92,8 @@ async fn one_way_partition_causes_no_election_storm() -> Result<()> {
     let Some(nodes) = three_quick().await? else { return Ok(()) };
     let tokens = sign_in_everywhere(&nodes).await?;
     let leader = nodes.leader().await?;
-    let (one, other) = ((leader + 1) % 3, (leader + 2) % 3);
+    let one = (leader + 1) % 3;
+    let other = (leader + 2) % 3;
 
     // First the follower's messages to the leader are blocked, then the leader's to the follower.
     for (from, to) in [(one, leader), (leader, one)] {
@@ -161,7 +163,8 @@ async fn latency_and_jitter_cause_no_election_storm() -> Result<()> {
     nodes.edges().delay(Duration::from_millis(50), Duration::from_millis(150));
     nodes.edges().lose(1);
     let slow = Instant::now();
-    let (mut served, mut unsure) = (0, 0);
+    let mut served = 0;
+    let mut unsure = 0;
     while slow.elapsed() < Duration::from_secs(6) {
         for (place, token) in tokens.iter().enumerate() {
             // With this latency, leader contact may sometimes be too old. That gives 503, never a rejection.
@@ -212,7 +215,8 @@ async fn paused_leader_serves_no_stale_data_after_resuming() -> Result<()> {
     let shop = Arc::new(shop);
     let asked: Vec<_> = (0..8)
         .map(|_| {
-            let (shop, token) = (Arc::clone(&shop), token.clone());
+            let shop = Arc::clone(&shop);
+            let token = token.clone();
             tokio::spawn(async move { shop.refresh(leader, &token).await })
         })
         .collect();

@@ -19,7 +19,8 @@ async fn passkey_registered_on_one_node_signs_in_on_another_and_is_not_replayed_
         "webAuthnPolicyPasswordlessRpEntityName": "Example", "webAuthnPolicyPasswordlessPasskeysEnabled": true,
     });
     let realm = server.realm("passkeys", settings).await?;
-    let (shop, alice) = (Shop::open(&nodes, &realm, "shop", json!({})).await?, realm.person("alice").await?);
+    let shop = Shop::open(&nodes, &realm, "shop", json!({})).await?;
+    let alice = realm.person("alice").await?;
     let request = shop.request(server.url())?.to_string();
     let mut key = SecurityKey::new(KeyAlgorithm::Es256)?;
     // Without a counter, only the challenge can stop the replay.

@@ -76,8 +76,8 @@ async fn taken_once(nodes: &mut Nodes, kill: bool) -> Result<()> {
     let server = nodes.server(0)?;
     let settings = json!({ "revokeRefreshToken": true, "refreshTokenMaxReuse": 0 });
     let realm = server.realm("once", settings).await?;
-    let (shop, alice) =
-        (Arc::new(Shop::open(nodes, &realm, "shop", json!({})).await?), realm.person("alice").await?);
+    let shop = Arc::new(Shop::open(nodes, &realm, "shop", json!({})).await?);
+    let alice = realm.person("alice").await?;
     for what in ["refreshes of one token", "redeems of one code"] {
         let began = Instant::now();
         let is_code = what.ends_with("code");
@@ -92,7 +92,8 @@ async fn taken_once(nodes: &mut Nodes, kill: bool) -> Result<()> {
             signed_in.await?.text("refresh_token")?.to_owned()
         };
         let ask = |place| {
-            let (shop, secret) = (Arc::clone(&shop), secret.clone());
+            let shop = Arc::clone(&shop);
+            let secret = secret.clone();
             async move {
                 if is_code { shop.redeem(place, &secret).await } else { shop.refresh(place, &secret).await }
             }
@@ -118,7 +119,8 @@ async fn taken_once(nodes: &mut Nodes, kill: bool) -> Result<()> {
 async fn pushed_request_yields_one_code(nodes: &Nodes) -> Result<()> {
     let server = nodes.server(0)?;
     let realm = server.realm("pushed", json!({})).await?;
-    let (shop, alice) = (Shop::open(nodes, &realm, "shop", json!({})).await?, realm.person("alice").await?);
+    let shop = Shop::open(nodes, &realm, "shop", json!({})).await?;
+    let alice = realm.person("alice").await?;
     let form = [("response_type", "code"), ("redirect_uri", "http://127.0.0.1:9/callback")];
     let pushed = shop.post(0, "ext/par/request", &form).await?;
     let mut logins = Vec::new();
@@ -144,14 +146,16 @@ async fn pushed_request_yields_one_code(nodes: &Nodes) -> Result<()> {
 
 /// Guesses at a limit of five, and as many right passwords as one likes.
 async fn guesses(nodes: &Nodes) -> Result<()> {
-    let (began, server) = (Instant::now(), nodes.server(0)?);
+    let began = Instant::now();
+    let server = nodes.server(0)?;
     let limit = json!({
         "bruteForceProtected": true, "failureFactor": 5, "waitIncrementSeconds": 600, "maxFailureWaitSeconds": 900,
         "quickLoginCheckMilliSeconds": 0,
     });
     let realm = server.realm("guesses", limit).await?;
     let shop = Shop::open(nodes, &realm, "shop", json!({})).await?;
-    let (alice, bob) = (realm.person("alice").await?, realm.person("bob").await?);
+    let alice = realm.person("alice").await?;
+    let bob = realm.person("bob").await?;
     let guess = |number: usize| Person { password: format!("guess {number}"), ..alice.clone() };
     let guessed: Vec<Person> = (0..200).map(guess).collect();
     let asked = guessed.iter().enumerate().map(|(number, who)| shop.sign_in(number % 3, who, "openid"));
@@ -188,18 +192,22 @@ async fn used_until_over(
     end: impl Future<Output = Result<Reply>>,
 ) -> Result<()> {
     let is_over = Arc::new(AtomicBool::new(false));
-    let (access, refresh) = (first.text("access_token")?.to_owned(), first.text("refresh_token")?.to_owned());
+    let access = first.text("access_token")?.to_owned();
+    let refresh = first.text("refresh_token")?.to_owned();
     let loops: Vec<_> = (0..8_usize)
         .map(|number| {
-            let (shop, is_over) = (Arc::clone(shop), Arc::clone(&is_over));
-            let (access, mut refresh) = (access.clone(), refresh.clone());
+            let shop = Arc::clone(shop);
+            let is_over = Arc::clone(&is_over);
+            let access = access.clone();
+            let mut refresh = refresh.clone();
             tokio::spawn(async move {
                 let mut good = Vec::new();
                 for round in 0.. {
                     if is_over.load(Ordering::Relaxed) {
                         break;
                     }
-                    let (place, asked) = ((number + round) % 3, Instant::now());
+                    let place = (number + round) % 3;
+                    let asked = Instant::now();
                     let is_good = if number % 2 == 0 {
                         let reply = shop.post(place, "token/introspect", &[("token", &access)]).await?;
                         reply.body["active"] == true
@@ -243,8 +251,8 @@ async fn used_until_over(
 async fn over_everywhere(nodes: &Nodes) -> Result<()> {
     let server = nodes.server(0)?;
     let realm = server.realm("over", json!({})).await?;
-    let (shop, alice) =
-        (Arc::new(Shop::open(nodes, &realm, "shop", json!({})).await?), realm.person("alice").await?);
+    let shop = Arc::new(Shop::open(nodes, &realm, "shop", json!({})).await?);
+    let alice = realm.person("alice").await?;
     for (endpoint, field, row) in [
         ("logout", "refresh_token", "logout at one node while 8 loops introspect and refresh at all"),
         ("revoke", "token", "revocation at one node racing refreshes at all"),
@@ -277,7 +285,8 @@ async fn over_everywhere(nodes: &Nodes) -> Result<()> {
 
 /// Checks that copied cookies stop working once the user is signed out everywhere.
 async fn copied_cookies(nodes: &Nodes, realm: &Realm<'_>, shop: &Shop, alice: &Person) -> Result<()> {
-    let (began, server) = (Instant::now(), nodes.server(0)?);
+    let began = Instant::now();
+    let server = nodes.server(0)?;
     let mut browser = Agent::new(&server);
     shop.code(0, &mut browser, alice).await?;
     let is_sent_back = |answer: &keyraft_harness::Answer| {

@@ -24,7 +24,8 @@ pub(super) async fn refuse_on_every_node(nodes: &Nodes) -> Result<()> {
 
 /// Signs in to the console, and returns the page with the refusals of `lena`.
 pub(super) async fn search(server: &Keyraft) -> Result<String> {
-    let (mut agent, administrator) = (Agent::new(server), server.administrator());
+    let mut agent = Agent::new(server);
+    let administrator = server.administrator();
     let console = format!("{}/admin/master/console/", server.url());
     let mut form = agent.open(&console).await?.form()?;
     form.fill("username", &administrator.name);
@@ -35,7 +36,8 @@ pub(super) async fn search(server: &Keyraft) -> Result<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn refusals_are_gathered_from_all_nodes_and_a_lost_node_is_reported() -> Result<()> {
-    let (began, front) = (Instant::now(), LoadBalancer::start().await?);
+    let began = Instant::now();
+    let front = LoadBalancer::start().await?;
     let setup = Setup::three().with("KC_HOSTNAME", &front.url());
     let Some(mut nodes) = Nodes::start_as(env!("CARGO_BIN_EXE_keyraft"), &setup).await? else {
         skipped();
@@ -43,7 +45,8 @@ async fn refusals_are_gathered_from_all_nodes_and_a_lost_node_is_reported() -> R
     };
     nodes.until(0, "all are healthy", is_healthy).await?;
     let leader = nodes.leader().await?;
-    let (asking, lost) = ((leader + 1) % 3, (leader + 2) % 3);
+    let asking = (leader + 1) % 3;
+    let lost = (leader + 2) % 3;
     nodes.lead(&front, asking)?;
     signed_in(&nodes, asking).await?;
     refuse_on_every_node(&nodes).await?;

@@ -22,7 +22,8 @@ async fn patches_on_three_nodes_lose_nothing_and_end_sessions_everywhere() -> Re
     let issued =
         servers[0].admin(Method::POST, &realm.path("/scim-tokens"), Some(json!({"name": "HR"}))).await?;
     let issued: Value = issued.json().await?;
-    let (token, person) = (issued["token"].as_str().context("no token")?, realm.person("ada").await?);
+    let token = issued["token"].as_str().context("no token")?;
+    let person = realm.person("ada").await?;
     let login = [
         ("grant_type", "password"),
         ("client_id", "admin-cli"),

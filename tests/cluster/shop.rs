@@ -60,7 +60,8 @@ impl Shop {
             .map(|place| Ok(nodes.server(place)?.url().to_owned()))
             .collect::<Result<_>>()?;
         let http = realm.keyraft().http().clone();
-        let (realm, client_id) = (realm.name().to_owned(), client_id.to_owned());
+        let realm = realm.name().to_owned();
+        let client_id = client_id.to_owned();
         Ok(Self { http, urls, realm, client_id, uuid })
     }
 

@@ -24,7 +24,8 @@ async fn sms_code_and_its_sending_limit_hold_on_every_node() -> Result<()> {
     settings["attributes"] = json!({ "keyraft.abuseLimits.smsPerNumber": "2/1h" });
     let realm = server.realm("sms", settings).await?;
     let gateway = Gateway::start(&realm).await?;
-    let (shop, alice) = (Shop::open(&nodes, &realm, "shop", json!({})).await?, realm.person("alice").await?);
+    let shop = Shop::open(&nodes, &realm, "shop", json!({})).await?;
+    let alice = realm.person("alice").await?;
     sms::add_number(&realm, &alice.id, sms::NUMBER).await?;
     let mut agent = Agent::new(&server);
     let mut form = agent.open(shop.request(server.url())?.as_str()).await?.form()?;
@@ -40,7 +41,8 @@ async fn sms_code_and_its_sending_limit_hold_on_every_node() -> Result<()> {
 
     agent.send(&on_node(1, "send", "on")?).await?;
     let limited = agent.send(&on_node(2, "send", "on")?).await?;
-    let (code, mut replay) = (gateway.last("code")?, agent.clone());
+    let code = gateway.last("code")?;
+    let mut replay = agent.clone();
     let accepted = agent.send(&on_node(2, "code", &code)?).await?;
     let refused = replay.send(&on_node(0, "code", &code)?).await?;
 

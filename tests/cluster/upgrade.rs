@@ -78,7 +78,8 @@ impl Deployment {
     }
 
     async fn make_leader(&self, place: usize) -> Result<()> {
-        let (leader, name) = (self.nodes.leader().await?, self.nodes.name(place));
+        let leader = self.nodes.leader().await?;
+        let name = self.nodes.name(place);
         if leader != place {
             self.nodes.command(leader, &["transfer", "--to", name])?;
         }
@@ -119,7 +120,8 @@ impl Deployment {
 ///
 /// Each kind has one user, because the mock provider and the CIBA channel serve one login at a time.
 async fn keep_signing_in(site: &Site<'_>, user: usize, is_replaced: &Cell<bool>) -> Result<usize> {
-    let (mut count, mut is_last) = (0, false);
+    let mut count = 0;
+    let mut is_last = false;
     while !is_last {
         is_last = is_replaced.get();
         for (kind, login) in LOGINS.iter().skip(user).step_by(USERS) {
@@ -132,11 +134,14 @@ async fn keep_signing_in(site: &Site<'_>, user: usize, is_replaced: &Cell<bool>)
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rolling_upgrade_and_rollback_fail_no_login_and_end_no_session() -> Result<()> {
-    let (began, channel) = (Instant::now(), CibaChannel::start().await?);
+    let began = Instant::now();
+    let channel = CibaChannel::start().await?;
     let Some(mut deployment) = Deployment::start(&channel).await? else { return Ok(()) };
-    let (server, last_release) = (deployment.nodes.in_public()?, deployment.last_release.clone());
+    let server = deployment.nodes.in_public()?;
+    let last_release = deployment.last_release.clone();
     let site = Site::create(&server, channel).await?;
-    let (mut sessions, mut logins) = (Vec::new(), 0);
+    let mut sessions = Vec::new();
+    let mut logins = 0;
 
     for binary in [THIS_BUILD, last_release.as_str()] {
         sessions.push(Sessions::start(site.visit().await?).await?);
@@ -144,7 +149,8 @@ async fn rolling_upgrade_and_rollback_fail_no_login_and_end_no_session() -> Resu
         deployment.make_leader(0).await?;
         deployment.nodes.command(0, &["snapshot"])?;
         for place in 0..3 {
-            let (step, is_replaced) = (format!("node {place} changes to {binary}"), Cell::new(false));
+            let step = format!("node {place} changes to {binary}");
+            let is_replaced = Cell::new(false);
             let load = try_join_all((0..USERS).map(|user| keep_signing_in(&site, user, &is_replaced)));
             let replacing = async { deployment.replace(place, binary).await.map(|()| is_replaced.set(true)) };
             let outcome = futures::future::try_join(load, replacing).await;
@@ -163,7 +169,8 @@ async fn rolling_upgrade_and_rollback_fail_no_login_and_end_no_session() -> Resu
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_step_of_a_login_continues_on_the_other_release_under_either_leader() -> Result<()> {
-    let (began, channel) = (Instant::now(), CibaChannel::start().await?);
+    let began = Instant::now();
+    let channel = CibaChannel::start().await?;
     let Some(mut deployment) = Deployment::start(&channel).await? else { return Ok(()) };
     let server = deployment.nodes.in_public()?;
     deployment.replace(1, THIS_BUILD).await?;
@@ -194,7 +201,8 @@ async fn every_step_of_a_login_continues_on_the_other_release_under_either_leade
 
 #[tokio::test(flavor = "multi_thread")]
 async fn search_for_refusals_includes_a_node_of_the_last_release() -> Result<()> {
-    let (began, channel) = (Instant::now(), CibaChannel::start().await?);
+    let began = Instant::now();
+    let channel = CibaChannel::start().await?;
     let Some(mut deployment) = Deployment::start(&channel).await? else { return Ok(()) };
     for place in [1, 2] {
         deployment.replace(place, THIS_BUILD).await?;

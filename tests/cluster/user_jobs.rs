@@ -29,8 +29,9 @@ async fn import_survives_the_loss_of_its_node_without_a_duplicate() -> Result<()
         return Ok(());
     };
     nodes.until(0, "all are healthy", is_healthy).await?;
-    let (silent, mailbox, server) =
-        (SilentMailServer::start().await?, Mailbox::start().await?, nodes.server(0)?);
+    let silent = SilentMailServer::start().await?;
+    let mailbox = Mailbox::start().await?;
+    let server = nodes.server(0)?;
     let realm =
         server.realm("staff", json!({"smtpServer": silent.settings(), "adminEventsEnabled": true})).await?;
     // The first user is disabled and gets no email, so the job is held in its second row.

@@ -14,7 +14,8 @@ async fn user_store_moves_a_user_once_for_all_nodes() -> Result<()> {
         skipped();
         return Ok(());
     };
-    let (server, hook) = (nodes.server(0)?, MockHook::start().await?);
+    let server = nodes.server(0)?;
+    let hook = MockHook::start().await?;
     let realm = server.realm("store", json!({})).await?;
     let shop = Shop::open(&nodes, &realm, "shop", json!({})).await?;
     hook.register(&realm, "legacy", "user-store").await?;

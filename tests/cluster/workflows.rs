@@ -50,7 +50,8 @@ async fn workflow_steps_take_effect_once_when_nodes_are_killed() -> Result<()> {
     let leader = nodes.leader().await?;
 
     for (round, group) in ["a", "b", "c"].into_iter().enumerate() {
-        let (killed, survivor) = ((leader + round) % 3, (leader + round + 1) % 3);
+        let killed = (leader + round) % 3;
+        let survivor = (leader + round + 1) % 3;
         // The second step undoes the first, so that a repeated first step would change something again.
         let steps = json!([
             {"uses": "join-group", "with": {"group": group}},

@@ -117,7 +117,8 @@ async fn refusals(realm: &Realm<'_>, kind: &str, count: usize) -> Result<Vec<Val
 #[tokio::test]
 async fn abuse_limits_apply_per_forwarded_ip_address() -> Result<()> {
     let proxy = [("KC_PROXY_HEADERS", "xforwarded"), ("KC_PROXY_TRUSTED_ADDRESSES", "127.0.0.0/8,::1")];
-    let (server, mailbox) = (Counted::start_with(&proxy).await?, Mailbox::start().await?);
+    let server = Counted::start_with(&proxy).await?;
+    let mailbox = Mailbox::start().await?;
     let settings = json!({
         "sslRequired": "none", "eventsEnabled": true, "smtpServer": mailbox.settings(),
         "resetPasswordAllowed": true, "registrationAllowed": true,
@@ -161,7 +162,8 @@ async fn check_default_mail_limits(caller: Caller<'_>, mailbox: &Mailbox) -> Res
 async fn check_reset_requests_per_address(caller: Caller<'_>, mailbox: &Mailbox) -> Result<()> {
     caller.realm.change(limits(&[("mailsPerAddress", "2/1h")])).await?;
     caller.realm.person("forgetful").await?;
-    let (sent, limited) = (mailbox.all().len(), caller.at("192.0.2.3"));
+    let sent = mailbox.all().len();
+    let limited = caller.at("192.0.2.3");
 
     // Unknown usernames count, or the counter would reveal which ones exist.
     let usual = limited.reset("unknown").await?;
@@ -176,7 +178,8 @@ async fn check_reset_requests_per_address(caller: Caller<'_>, mailbox: &Mailbox)
 async fn check_verification_mails(caller: Caller<'_>, mailbox: &Mailbox) -> Result<()> {
     caller.realm.change(limits(&[("mailsPerAddress", "1/1h"), ("mailsPerUser", "2/1h")])).await?;
     let unverified = json!({ "emailVerified": false, "requiredActions": ["VERIFY_EMAIL"] });
-    let (user, sent) = (caller.realm.person_with("unverified", unverified).await?, mailbox.all().len());
+    let user = caller.realm.person_with("unverified", unverified).await?;
+    let sent = mailbox.all().len();
 
     for (ip, status) in [("192.0.2.5", 200), ("192.0.2.5", 429), ("192.0.2.6", 200), ("192.0.2.7", 429)] {
         let page = caller.at(ip).login(&user.name, &user.password).await?;
@@ -200,7 +203,8 @@ async fn check_registrations(caller: Caller<'_>) -> Result<()> {
 
 async fn check_failed_logins(caller: Caller<'_>, server: &Counted) -> Result<()> {
     caller.realm.change(limits(&[("failedLoginsPerAddress", "4/1h")])).await?;
-    let (alice, bob) = (caller.realm.person("alice").await?, caller.realm.person_with_otp("bob").await?);
+    let alice = caller.realm.person("alice").await?;
+    let bob = caller.realm.person_with_otp("bob").await?;
     let office = caller.at("198.51.100.1");
 
     let before = server.sum(&[COMMANDS]).await?;
@@ -262,7 +266,8 @@ async fn abuse_limit_holds_for_parallel_guesses_and_recovers_after_its_window() 
         return Ok(());
     }
     let realm = keyraft.realm("parallel", on_loopback("failedLoginsPerAddress", "3/1h")).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let caller = Caller::new(&realm, &shop);
 
     let guesses: Vec<_> = (0..10).map(|number| format!("guess {number}")).collect();
@@ -360,7 +365,8 @@ async fn wrong_client_secrets_are_limited_without_locking_the_client_out() -> Re
             reply(request.basic_auth("shop", Some(secret)).header("x-forwarded-for", ip)).await?.status,
         )
     };
-    let (shared, foreign) = ("192.0.2.1", "192.0.2.2");
+    let shared = "192.0.2.1";
+    let foreign = "192.0.2.2";
     assert_eq!(grant(shared, SECRET).await?, 200);
     for ip in [shared, foreign] {
         for status in [401, 401, 401, 429] {

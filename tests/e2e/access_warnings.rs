@@ -8,7 +8,8 @@ use crate::{brokering::Broker, console::agent::Console, shop::Shop};
 
 #[tokio::test]
 async fn doctor_and_the_home_page_name_each_weak_setting() -> Result<()> {
-    let (binary, lookup) = (env!("CARGO_BIN_EXE_keyraft"), [("KEYRAFT_MTLS_LOOKUP", "rfc9440")]);
+    let binary = env!("CARGO_BIN_EXE_keyraft");
+    let lookup = [("KEYRAFT_MTLS_LOOKUP", "rfc9440")];
     let keyraft = Keyraft::start_with(binary, &["start-dev"], &lookup).await?;
     let receivers = json!({
         "_providerConfig.ext-event-http.0": r#"{"sharedSecret": "hunter2"}"#,

@@ -36,7 +36,8 @@ impl<'a> AccountClient<'a> {
             request = request.json(&body);
         }
         let answer = request.send().await?;
-        let (status, text) = (answer.status().as_u16(), answer.text().await?);
+        let status = answer.status().as_u16();
+        let text = answer.text().await?;
         Ok((status, serde_json::from_str(&text).unwrap_or(Value::Null)))
     }
 }
@@ -89,11 +90,9 @@ async fn account_api_requires_account_roles_in_the_client_scope() -> Result<()> 
     let elsewhere = Shop::open(&other, "wide").await?;
     other.person("alice").await?;
 
-    let (wide, narrow, mut foreign) = (
-        account_client(&wide, "alice").await?,
-        account_client(&narrow, "alice").await?,
-        account_client(&elsewhere, "alice").await?,
-    );
+    let wide = account_client(&wide, "alice").await?;
+    let narrow = account_client(&narrow, "alice").await?;
+    let mut foreign = account_client(&elsewhere, "alice").await?;
     foreign.base.clone_from(&wide.base);
     let roles = keyraft.read(&realm.path(&format!("/users/{}/role-mappings/realm", alice.id))).await?;
     let before = wide.ask(Method::GET, "/sessions", None).await?;
@@ -117,11 +116,9 @@ async fn account_api_lists_and_ends_only_own_sessions_and_consents() -> Result<(
     Shop::open_with(&realm, "bank", json!({ "consentRequired": true })).await?;
     realm.person("alice").await?;
     realm.person("bob").await?;
-    let (first, second, bob) = (
-        account_client(&shop, "alice").await?,
-        account_client(&shop, "alice").await?,
-        account_client(&shop, "bob").await?,
-    );
+    let first = account_client(&shop, "alice").await?;
+    let second = account_client(&shop, "alice").await?;
+    let bob = account_client(&shop, "bob").await?;
     let scopes = keyraft.read(&realm.path("/client-scopes")).await?;
     let profile = scopes.as_array().context("a list")?.iter().find(|scope| scope["name"] == "profile");
     let granted = json!({ "grantedScopes": [{ "id": profile.context("a scope")?["id"] }] });
@@ -131,8 +128,8 @@ async fn account_api_lists_and_ends_only_own_sessions_and_consents() -> Result<(
     second.ask(Method::DELETE, &format!("/sessions/{}", of_bob.as_str().context("an id")?), None).await?;
     let bob_after = bob.ask(Method::GET, "/sessions", None).await?;
     let ended = second.ask(Method::DELETE, "/sessions", None).await?;
-    let (gone, stays) =
-        (first.ask(Method::GET, "/sessions", None).await?, second.ask(Method::GET, "/sessions", None).await?);
+    let gone = first.ask(Method::GET, "/sessions", None).await?;
+    let stays = second.ask(Method::GET, "/sessions", None).await?;
     let given = second.ask(Method::PUT, "/applications/bank/consent", Some(granted)).await?;
     let listed = second.ask(Method::GET, "/applications", None).await?;
     second.ask(Method::DELETE, "/applications/bank/consent", None).await?;
@@ -151,9 +148,12 @@ async fn account_api_lists_and_ends_only_own_sessions_and_consents() -> Result<(
 async fn offline_sessions_are_seen_and_ended_like_others() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("offline", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
-    let (phone, tablet) = (offline(&shop, &alice).await?, offline(&shop, &alice).await?);
-    let (account_client, sid) = (account_client(&shop, "alice").await?, phone.text("session_state")?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
+    let phone = offline(&shop, &alice).await?;
+    let tablet = offline(&shop, &alice).await?;
+    let account_client = account_client(&shop, "alice").await?;
+    let sid = phone.text("session_state")?;
 
     assert!(account_client.ask(Method::GET, "/sessions/devices", None).await?.1.to_string().contains(sid));
     account_client.ask(Method::DELETE, &format!("/sessions/{sid}"), None).await?;
@@ -171,8 +171,10 @@ async fn the_page_of_devices_ends_offline_sessions() -> Result<()> {
         return Ok(()); // Keycloak's account console is a separate application
     }
     let realm = keyraft.realm("devices", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
-    let (phone, mut agent) = (offline(&shop, &alice).await?, Agent::new(&keyraft));
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
+    let phone = offline(&shop, &alice).await?;
+    let mut agent = Agent::new(&keyraft);
     shop.code(&mut agent, &alice).await?;
 
     let form = agent.open(&format!("{}/account/devices", realm.issuer())).await?.form()?;
@@ -204,12 +206,14 @@ async fn account_api_rejects_a_token_without_its_audience() -> Result<()> {
 async fn profile_update_leaves_the_email_to_the_update_email_action() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("address", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let path = realm.path("/authentication/required-actions/UPDATE_EMAIL");
     let mut action = keyraft.read(&path).await?;
     action["enabled"] = json!(true);
     keyraft.admin(Method::PUT, &path, Some(action)).await?;
-    let (account_client, mut agent) = (account_client(&shop, "alice").await?, Agent::new(&keyraft));
+    let account_client = account_client(&shop, "alice").await?;
+    let mut agent = Agent::new(&keyraft);
     shop.code(&mut agent, &alice).await?;
     let mut profile = json!({ "username": "alice", "firstName": "A", "lastName": "B" });
 
@@ -233,8 +237,10 @@ async fn account_pages_require_the_account_client_and_its_roles() -> Result<()> 
         return Ok(()); // Keycloak's account console is a separate application
     }
     let realm = keyraft.realm("pages", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
-    let (home, mut agent) = (format!("{}/account/", realm.issuer()), Agent::new(&keyraft));
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
+    let home = format!("{}/account/", realm.issuer());
+    let mut agent = Agent::new(&keyraft);
     shop.code(&mut agent, &alice).await?;
     let elsewhere = shop.sign_in(&alice).await?;
     let form = agent.open(&format!("{home}devices")).await?.form()?;
@@ -272,7 +278,8 @@ async fn account_api_errors_are_readable_across_origins() -> Result<()> {
 async fn profile_update_ignores_the_enabled_field() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("enabled", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let account_client = AccountClient::with(&shop, &shop.sign_in(&alice).await?)?;
     let mut profile = account_client.ask(Method::GET, "/", None).await?.1;
     profile["enabled"] = json!(false);
@@ -286,7 +293,8 @@ async fn profile_update_ignores_the_enabled_field() -> Result<()> {
 async fn account_api_can_list_an_unused_application() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("shown", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     realm.client("wiki", json!({ "alwaysDisplayInConsole": true })).await?;
     let restricted = json!({ "keyraft.access.groups": "/finance" });
     realm.client("payroll", json!({ "alwaysDisplayInConsole": true, "attributes": restricted })).await?;
@@ -305,7 +313,8 @@ async fn account_api_can_list_an_unused_application() -> Result<()> {
 async fn links_into_the_console_lead_to_a_page() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("links", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let accept = [(http::header::ACCEPT, "text/html".parse()?)];
     let mut agent = Agent::new(&keyraft).with_headers(accept.into_iter().collect());
     shop.code(&mut agent, &alice).await?;
@@ -320,7 +329,8 @@ async fn links_into_the_console_lead_to_a_page() -> Result<()> {
 async fn account_changes_emit_events() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("recorded", json!({ "eventsEnabled": true })).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person_with_otp("alice").await?;
     let account_client = AccountClient::with(&shop, &shop.sign_in(&alice).await?)?;
     let profile = json!({ "username": "alice", "email": "a@example.com", "firstName": "A", "lastName": "B" });
 
@@ -368,8 +378,10 @@ async fn the_page_of_devices_leads_to_a_new_password_and_back() -> Result<()> {
         return Ok(()); // Keycloak's account console is a separate application
     }
     let realm = keyraft.realm("stolen", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
-    let (devices, mut agent) = (format!("{}/account/devices", realm.issuer()), Agent::new(&keyraft));
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
+    let devices = format!("{}/account/devices", realm.issuer());
+    let mut agent = Agent::new(&keyraft);
     shop.code(&mut agent, &alice).await?;
 
     let page = agent.open(&devices).await?;
@@ -392,7 +404,8 @@ async fn well_known_change_password_works_with_a_single_realm() -> Result<()> {
         return Ok(());
     }
     let realm = keyraft.realm("only", json!({})).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&keyraft);
     let address = format!("{}/.well-known/change-password", keyraft.url());
 
     let mut form = agent.open(&address).await?.form()?;

@@ -114,7 +114,8 @@ async fn terms_are_accepted_once_or_the_client_gets_an_error() -> Result<()> {
     let realm = keyraft.realm("terms", json!({ "requiredActions": [terms] })).await?;
     let shop = Shop::open(&realm, "shop").await?;
     let alice = realm.person_with("alice", json!({ "requiredActions": ["TERMS_AND_CONDITIONS"] })).await?;
-    let (mut first, mut second) = (Agent::new(&keyraft), Agent::new(&keyraft));
+    let mut first = Agent::new(&keyraft);
+    let mut second = Agent::new(&keyraft);
 
     let page = enter(&mut first, &shop, &alice, &[]).await?;
     let declined = press(&mut first, &page, "cancel").await?;
@@ -139,7 +140,8 @@ async fn password_update_fails_after_logout_or_disabling() -> Result<()> {
     for (name, method, path, body) in
         [("alice", Method::POST, "/logout", None), ("bob", Method::PUT, "", disable)]
     {
-        let (person, mut agent) = (realm.person(name).await?, Agent::new(&keyraft));
+        let person = realm.person(name).await?;
+        let mut agent = Agent::new(&keyraft);
         let user = realm.path(&format!("/users/{}", person.id));
         let mut form =
             enter(&mut agent, &shop, &person, &[("kc_action", "UPDATE_PASSWORD")]).await?.form()?;
@@ -158,10 +160,12 @@ async fn password_update_fails_after_logout_or_disabling() -> Result<()> {
 async fn password_update_rejects_a_replayed_finished_login() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("copied", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let page = enter(&mut agent, &shop, &alice, &[("kc_action", "UPDATE_PASSWORD")]).await?;
-    let (mut thief, mut form) = (agent.clone(), page.form()?);
+    let mut thief = agent.clone();
+    let mut form = page.form()?;
     form.fields = vec![("password-new".to_owned(), "of a thief".to_owned())];
     let mut cancel = page.form()?;
     cancel.fields.push(("cancel-aia".to_owned(), "true".to_owned()));
@@ -177,7 +181,8 @@ async fn password_update_rejects_a_replayed_finished_login() -> Result<()> {
 async fn application_initiated_action_requires_recent_authentication() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     let realm = keyraft.realm("recent", json!({ "passwordPolicy": "maxAuthAge(30)" })).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let config = realm.path("/authentication/required-actions/CONFIGURE_TOTP/config");
     keyraft.admin(Method::PUT, &config, Some(json!({ "config": { "max_auth_age": "30" } }))).await?;
     let mut agent = Agent::new(&keyraft);
@@ -198,7 +203,8 @@ async fn application_initiated_action_requires_recent_authentication() -> Result
 async fn otp_used_for_setup_cannot_be_reused_to_sign_in() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("first", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let mut form = enter(&mut agent, &shop, &alice, &[("kc_action", "CONFIGURE_TOTP")]).await?.form()?;
     form.fields.retain(|(name, _)| name != "cancel-aia");
@@ -219,8 +225,10 @@ async fn the_form_of_an_action_lasts_for_its_own_lifespan() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     let policy = json!({ "passwordPolicy": "maxAuthAge(30)" });
     let realm = keyraft.realm("slow", policy).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
-    let (asked, mut agent) = (shop.authorize(&[("kc_action", "UPDATE_PASSWORD")])?, Agent::new(&keyraft));
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
+    let asked = shop.authorize(&[("kc_action", "UPDATE_PASSWORD")])?;
+    let mut agent = Agent::new(&keyraft);
     shop.code(&mut agent, &alice).await?;
     let mut form = agent.open(&asked).await?.form()?;
     form.fields = vec![("password-new".to_owned(), "typed slowly".to_owned())];
@@ -241,9 +249,11 @@ async fn the_form_of_an_action_lasts_for_its_own_lifespan() -> Result<()> {
 async fn impersonation_does_not_count_as_recent_authentication() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("posing", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let path = realm.path(&format!("/users/{}/impersonation", alice.id));
-    let (answer, mut agent) = (keyraft.admin(Method::POST, &path, None).await?, Agent::new(&keyraft));
+    let answer = keyraft.admin(Method::POST, &path, None).await?;
+    let mut agent = Agent::new(&keyraft);
     for line in answer.headers().get_all("set-cookie") {
         let cookie = line.to_str()?.split(';').next().and_then(|pair| pair.split_once('='));
         let (name, value) = cookie.context("a cookie")?;

@@ -13,7 +13,8 @@ const NEW: &str = "new@example.com";
 async fn email_as_username_follows_an_admin_email_change() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("addresses", json!({ "registrationEmailAsUsername": true })).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let path = realm.path(&format!("/users/{}", alice.id));
 
     let moved = json!({ "email": NEW, "firstName": "Alice", "lastName": "Example" });
@@ -32,7 +33,8 @@ async fn email_as_username_follows_an_admin_email_change() -> Result<()> {
 async fn email_as_username_is_editable_only_if_the_username_is() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("addresses", json!({ "registrationEmailAsUsername": true })).await?;
-    let (shop, mut alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let mut alice = realm.person("alice").await?;
     OLD.clone_into(&mut alice.name);
     let asker = AccountClient::with(&shop, &shop.sign_in(&alice).await?)?;
     let moved = json!({ "username": OLD, "email": NEW, "firstName": "Alice", "lastName": "Example" });

@@ -31,7 +31,8 @@ async fn admin_changes_take_effect_immediately() -> Result<()> {
 async fn role_mapping_appears_in_the_next_token() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("role", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let roles = async |token: &str| {
         let told = shop.post("token/introspect", &[("token", token)]).await?;
         Ok::<_, anyhow::Error>(told.body["realm_access"]["roles"].to_string())
@@ -53,7 +54,8 @@ async fn role_mapping_appears_in_the_next_token() -> Result<()> {
 async fn admin_api_rejects_anonymous_and_roleless_callers() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("stranger", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let tokens = shop.sign_in(&alice).await?;
     let users = format!("{}{}", keyraft.url(), realm.path("/users"));
 

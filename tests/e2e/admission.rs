@@ -79,7 +79,8 @@ async fn realm(keyraft: &Keyraft, rule: Option<Rule>) -> Result<Realm<'_>> {
 /// Makes a rule refuse the users at every client under test.
 async fn violate(site: &Site<'_>, rule: Rule) -> Result<()> {
     const CLIENTS: [&str; 4] = ["shop", "proxied", "security-admin-console", "account-console"];
-    let (realm, off) = (site.broker.realm, json!({ "enabled": false }));
+    let realm = site.broker.realm;
+    let off = json!({ "enabled": false });
     let read = async |path: &str| realm.keyraft().read(&realm.path(path)).await;
     let change_clients = async |names: &[&str], change: Value| {
         for name in names {
@@ -155,7 +156,8 @@ async fn server(channel: &CibaChannel) -> Result<Keyraft> {
 #[tokio::test]
 async fn every_path_treats_every_rule_as_the_table_says() -> Result<()> {
     let channel = CibaChannel::start().await?;
-    let (keyraft, mut wrong) = (server(&channel).await?, Vec::new());
+    let keyraft = server(&channel).await?;
+    let mut wrong = Vec::new();
     for rule in [None].into_iter().chain(Rule::ALL.map(Some)) {
         let realm = realm(&keyraft, rule).await?;
         let mut site = Site::open(&realm, &channel).await?;
@@ -188,7 +190,9 @@ async fn realm_login_hook_is_asked_once_by_each_login_and_by_no_other_path() -> 
         let calls = site.hook.calls().split_off(before);
         let flows: Vec<_> = calls.iter().filter_map(|call| call["data"]["login"]["flow"].as_str()).collect();
         let expected = match path {
-            AdmissionPath::Login | AdmissionPath::SingleSignOn | AdmissionPath::RequiredAction => Some("browser"),
+            AdmissionPath::Login | AdmissionPath::SingleSignOn | AdmissionPath::RequiredAction => {
+                Some("browser")
+            }
             AdmissionPath::BrokeredLogin => Some("post-broker-login"),
             AdmissionPath::PasswordGrant => Some("direct-grant"),
             AdmissionPath::CibaGrant => Some("ciba"),
@@ -222,7 +226,12 @@ async fn grants_respect_email_verification_sign_out_and_the_providers_organizati
     let mut site = Site::open(&realm, &channel).await?;
 
     realm.change(json!({ "verifyEmail": true })).await?;
-    for path in [AdmissionPath::CibaGrant, AdmissionPath::JwtGrant, AdmissionPath::ExternalExchange, AdmissionPath::PasswordGrant] {
+    for path in [
+        AdmissionPath::CibaGrant,
+        AdmissionPath::JwtGrant,
+        AdmissionPath::ExternalExchange,
+        AdmissionPath::PasswordGrant,
+    ] {
         assert!(!site.admits(path).await?, "{path:?} with an unverified address");
     }
     realm.change(json!({ "verifyEmail": false })).await?;
@@ -231,7 +240,8 @@ async fn grants_respect_email_verification_sign_out_and_the_providers_organizati
 
     let owner = json!({ "name": "owner", "enabled": false, "domains": [{ "name": "owner.example" }] });
     let owner = realm.create("/organizations", owner).await?;
-    for (alias, path) in [("partner", AdmissionPath::JwtGrant), ("upstream", AdmissionPath::ExternalExchange)] {
+    for (alias, path) in [("partner", AdmissionPath::JwtGrant), ("upstream", AdmissionPath::ExternalExchange)]
+    {
         assert!(site.admits(path).await?, "{path:?}");
         admin(&realm, Method::POST, &format!("/organizations/{owner}/identity-providers"), json!(alias))
             .await?;

@@ -29,7 +29,8 @@ fn heard_by(ear: &App) -> Value {
 async fn revoking_consent_sends_a_back_channel_logout() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("told", json!({})).await?;
-    let (ear, alice) = (App::start(&realm, "ear", json!({})).await?, realm.person("alice").await?);
+    let ear = App::start(&realm, "ear", json!({})).await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let shop = Shop::open_with(&realm, "shop", heard_by(&ear)).await?;
     let asker = AccountClient::with(&shop, &shop.redeem(&shop.code(&mut agent, &alice).await?).await?)?;
@@ -51,7 +52,8 @@ async fn revoking_consent_sends_a_back_channel_logout() -> Result<()> {
 async fn back_channel_logout_resolves_relative_urls_and_skips_disabled_clients() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("told", json!({})).await?;
-    let (ear, alice) = (App::start(&realm, "ear", json!({})).await?, realm.person("alice").await?);
+    let ear = App::start(&realm, "ear", json!({})).await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let path =
         json!({ "rootUrl": ear.url, "attributes": { "backchannel.logout.url": "/backchannel-logout" } });
@@ -76,10 +78,12 @@ async fn back_channel_logout_resolves_relative_urls_and_skips_disabled_clients()
 async fn hanging_clients_do_not_delay_other_back_channel_logouts() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("hanging", json!({})).await?;
-    let (ear, alice) = (App::start(&realm, "ear", json!({})).await?, realm.person("alice").await?);
+    let ear = App::start(&realm, "ear", json!({})).await?;
+    let alice = realm.person("alice").await?;
     let other =
         Shop::open_with(&realm, "shop", heard_by(&ear)).await?.sign_in(&realm.person("bob").await?).await?;
-    let (silent, mut agent) = (tokio::net::TcpListener::bind("127.0.0.1:0").await?, Agent::new(&keyraft));
+    let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
+    let mut agent = Agent::new(&keyraft);
     let hangs =
         json!({ "attributes": { "backchannel.logout.url": format!("http://{}/", silent.local_addr()?) } });
     // Sent sequentially, they would exceed the test's timeout.
@@ -105,8 +109,8 @@ async fn hanging_client_uses_bounded_resources_for_back_channel_logouts() -> Res
     const SESSIONS: usize = 80;
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("hanging", json!({})).await?;
-    let (ear, silent) =
-        (App::start(&realm, "ear", json!({})).await?, std::net::TcpListener::bind("127.0.0.1:0")?);
+    let ear = App::start(&realm, "ear", json!({})).await?;
+    let silent = std::net::TcpListener::bind("127.0.0.1:0")?;
     let other =
         Shop::open_with(&realm, "shop", heard_by(&ear)).await?.sign_in(&realm.person("bob").await?).await?;
     let hangs = json!({ "attributes": {

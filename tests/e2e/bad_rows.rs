@@ -26,7 +26,8 @@ async fn open() -> Result<Option<(Database, Keyraft)>> {
 async fn user_applications_are_listed_without_reading_other_clients() -> Result<()> {
     let Some((database, keyraft)) = open().await? else { return Ok(()) };
     let realm = keyraft.realm("many", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     realm.client("wiki", json!({ "alwaysDisplayInConsole": true })).await?;
     realm.client("other", json!({})).await?;
     let asker = AccountClient::with(&shop, &shop.sign_in(&alice).await?)?;

@@ -80,7 +80,8 @@ async fn ciba_issues_tokens_once_after_approval_and_refuses_all_else() -> Result
 }
 
 async fn poll_mode(shop: &Shop<'_>, channel: &CibaChannel) -> Result<()> {
-    let (keyraft, realm) = (shop.realm.keyraft(), shop.realm);
+    let keyraft = shop.realm.keyraft();
+    let realm = shop.realm;
     let more = [
         ("scope", "openid offline_access"),
         ("login_hint", "ALICE@example.com"),
@@ -120,7 +121,8 @@ async fn poll_mode(shop: &Shop<'_>, channel: &CibaChannel) -> Result<()> {
     assert_eq!(call.approve(keyraft, realm.name()).await?, 403, "a request is decided once");
     assert_eq!(poll(&till(realm, "thief", json!({})).await?, &id).await?.refusal(), (400, "invalid_grant"));
     let tokens = poll(shop, &id).await?;
-    let (access, identity) = (tokens.text("access_token")?, claims(tokens.text("id_token")?)?);
+    let access = tokens.text("access_token")?;
+    let identity = claims(tokens.text("id_token")?)?;
     assert!(claims(access)?["jti"].as_str().is_some_and(|id| id.starts_with("ofrtci:")));
     assert!(identity["sub"] == bearer["sub"] && identity["auth_time"].is_i64(), "{identity}");
     assert_eq!(shop.refresh(tokens.text("refresh_token")?).await?.status, 200, "consent is stored");

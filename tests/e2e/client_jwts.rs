@@ -31,7 +31,8 @@ async fn client_assertion_names_the_issuer_or_an_endpoint_and_may_have_fractiona
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("assertions", json!({})).await?;
     Shop::open_with(&realm, "shop", json!({ "clientAuthenticatorType": "client-secret-jwt" })).await?;
-    let (now, introspect) = (now()?, "token/introspect");
+    let now = now()?;
+    let introspect = "token/introspect";
 
     for (jti, (endpoint, claims, is_accepted)) in (0..).zip([
         (PUSH, json!({}), true),

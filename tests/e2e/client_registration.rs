@@ -157,7 +157,8 @@ async fn registration_update_resets_booleans_and_keeps_the_subjects() -> Result<
     let switch = "require_pushed_authorization_requests";
     let mut wishes = json!({ "redirect_uris": [REDIRECT], "subject_type": "pairwise", switch: true });
     let made = ask(&realm, (Method::POST, "openid-connect"), &token, &wishes).await?;
-    let (id, own) = (made.text("client_id")?, made.text("registration_access_token")?);
+    let id = made.text("client_id")?;
+    let own = made.text("registration_access_token")?;
     let found = keyraft.read(&realm.path(&format!("/clients?clientId={id}"))).await?;
     let mappers = format!("/clients/{}/protocol-mappers/models", found[0]["id"].as_str().unwrap_or_default());
     realm.create(&mappers, tenant("mine")).await?;
@@ -203,7 +204,8 @@ async fn registration_update_defaults_to_public_subjects() -> Result<()> {
     for subjects in [Some("public"), None] {
         let wishes = json!({ "redirect_uris": [REDIRECT], "subject_type": "pairwise" });
         let made = ask(&realm, (Method::POST, "openid-connect"), &token, &wishes).await?;
-        let (id, own) = (made.text("client_id")?, made.text("registration_access_token")?);
+        let id = made.text("client_id")?;
+        let own = made.text("registration_access_token")?;
         let wishes = json!({ "client_id": id, "redirect_uris": [REDIRECT], "subject_type": subjects });
         let changed = ask(&realm, (Method::PUT, &format!("openid-connect/{id}")), own, &wishes).await?;
 
@@ -219,8 +221,8 @@ async fn a_client_cannot_choose_its_secret() -> Result<()> {
     let token = initial(&keyraft, &realm, 1).await?;
     let mut metadata = json!({ "redirect_uris": [REDIRECT], "client_secret": "chosen" });
     let made = ask(&realm, (Method::POST, "openid-connect"), &token, &metadata).await?;
-    let (path, own) =
-        (format!("openid-connect/{}", made.text("client_id")?), made.text("registration_access_token")?);
+    let path = format!("openid-connect/{}", made.text("client_id")?);
+    let own = made.text("registration_access_token")?;
     metadata["client_id"] = made.body["client_id"].clone();
 
     let chosen = ask(&realm, (Method::PUT, &path), own, &metadata).await?;
@@ -269,7 +271,8 @@ async fn an_update_keeps_repeated_metadata_and_deletes_omitted_metadata() -> Res
 async fn secret_of_a_more_privileged_client_is_hidden_from_view_clients() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("registering", json!({})).await?;
-    let (plain, robot) = (Shop::open(&realm, "plain").await?, Shop::open(&realm, "robot").await?);
+    let plain = Shop::open(&realm, "plain").await?;
+    let robot = Shop::open(&realm, "robot").await?;
     let account = keyraft.read(&realm.path(&format!("/clients/{}/service-account-user", robot.uuid))).await?;
     give_admin_roles(&realm, account["id"].as_str().unwrap_or_default(), &["realm-admin"]).await?;
     let viewer = realm.person("viewer").await?;

@@ -13,7 +13,8 @@ use crate::{
 async fn code_flow_identifies_the_user() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("code", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
 
     let back = Agent::new(&keyraft).sign_in(&shop.authorize(&[])?, &alice).await?;
     let tokens = shop.redeem(&parameter(&back, "code")?).await?;
@@ -32,7 +33,8 @@ async fn code_flow_identifies_the_user() -> Result<()> {
 async fn a_code_is_redeemed_once() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("once", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let code = shop.code(&mut Agent::new(&keyraft), &alice).await?;
 
     let first = shop.redeem(&code).await?;
@@ -50,7 +52,8 @@ async fn a_code_is_redeemed_once() -> Result<()> {
 async fn code_is_bound_to_its_client_and_redirect_uri() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("other", json!({})).await?;
-    let (shop, thief) = (Shop::open(&realm, "shop").await?, Shop::open(&realm, "thief").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let thief = Shop::open(&realm, "thief").await?;
     let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
 
@@ -72,7 +75,8 @@ async fn code_is_bound_to_its_client_and_redirect_uri() -> Result<()> {
 async fn a_code_with_a_challenge_needs_its_verifier() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("pkce", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     // Appendix B of RFC 7636.
     let verifier = "dBjftJeZ4CVP-mB92K27uhbUJU1p1r_wW1gFWFOEjXk";
     let challenge = "E9Melhoa2OwvFrEMTJguCHaoeK1t8URWbuGJSstw-cM";
@@ -113,7 +117,8 @@ async fn unregistered_redirect_uri_is_never_followed() -> Result<()> {
 async fn prompt_none_without_a_session_returns_login_required() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("silent", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let silent = shop.authorize(&[("prompt", "none")])?;
     let mut agent = Agent::new(&keyraft);
 

@@ -68,9 +68,11 @@ async fn each_step_is_one_command_and_a_protected_login_two() -> Result<()> {
     for (name, is_protected, login) in [("plain", false, 1), ("protected", true, 2)] {
         let settings = json!({ "bruteForceProtected": is_protected, "revokeRefreshToken": true });
         let realm = server.keyraft.realm(name, settings).await?;
-        let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+        let shop = Shop::open(&realm, "shop").await?;
+        let alice = realm.person("alice").await?;
         for scope in ["openid", "openid offline_access"] {
-            let (mut agent, request) = (Agent::new(&server.keyraft), shop.authorize(&[("scope", scope)])?);
+            let mut agent = Agent::new(&server.keyraft);
+            let request = shop.authorize(&[("scope", scope)])?;
             let form = [
                 ("grant_type", "password"),
                 ("username", "alice"),
@@ -98,7 +100,8 @@ async fn each_step_is_one_command_and_a_protected_login_two() -> Result<()> {
 async fn sign_in_command_clears_earlier_failures() -> Result<()> {
     let server = Counted::start().await?;
     let realm = server.keyraft.realm("slip", json!({ "bruteForceProtected": true })).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let count = realm.path(&format!("/attack-detection/brute-force/users/{}", alice.id));
     let mut agent = Agent::new(&server.keyraft);
     let page = agent.open(&shop.authorize(&[])?).await?;
@@ -117,7 +120,8 @@ async fn a_right_password_that_starts_no_session_leaves_no_attempt_in_flight() -
     // One attempt at a time: a leaked reservation would block the next one and then lock the user out.
     let realm =
         server.keyraft.realm("one", json!({ "bruteForceProtected": true, "failureFactor": 1 })).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person_with_otp("alice").await?;
     let bob = realm.person_with("bob", json!({ "requiredActions": ["UPDATE_PASSWORD"] })).await?;
     let mut agent = Agent::new(&server.keyraft);
     let page = agent.open(&shop.authorize(&[])?).await?;
@@ -141,7 +145,8 @@ async fn unauthenticated_requests_write_no_command() -> Result<()> {
     let server = Counted::start().await?;
     let realm = server.keyraft.realm("strange", json!({ "bruteForceProtected": true })).await?;
     let public = json!({ "publicClient": true, "serviceAccountsEnabled": false });
-    let (kiosk, alice) = (Shop::open_with(&realm, "kiosk", public).await?, realm.person("alice").await?);
+    let kiosk = Shop::open_with(&realm, "kiosk", public).await?;
+    let alice = realm.person("alice").await?;
     let mut made_up = kiosk.code(&mut Agent::new(&server.keyraft), &alice).await?;
     made_up.replace_range(..8, "00000000");
     let mut agent = Agent::new(&server.keyraft);
@@ -161,7 +166,8 @@ async fn totp_needs_no_extra_command() -> Result<()> {
         let realm = server.keyraft.realm(name, json!({ "bruteForceProtected": is_protected })).await?;
         for (name, asks) in [("alice", false), ("bob", true)] {
             let shop = Shop::open_with(&realm, name, json!({ "consentRequired": asks })).await?;
-            let (person, mut agent) = (realm.person_with_otp(name).await?, Agent::new(&server.keyraft));
+            let person = realm.person_with_otp(name).await?;
+            let mut agent = Agent::new(&server.keyraft);
             let page = agent.open(&shop.authorize(&[])?).await?;
             let mut form = try_password(&mut agent, &page, name, &person.password).await?.form()?;
             form.fill("otp", &code_now(&person.otp_secret));
@@ -170,7 +176,8 @@ async fn totp_needs_no_extra_command() -> Result<()> {
 
             assert!(if asks { !next.form()?.has("otp") } else { parameter(&next.url, "code").is_ok() });
         }
-        let (shop, carol) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("carol").await?);
+        let shop = Shop::open(&realm, "shop").await?;
+        let carol = realm.person_with_otp("carol").await?;
         let code = code_now(&carol.otp_secret);
         let both = [
             ("grant_type", "password"),
@@ -189,7 +196,8 @@ async fn hotp_needs_no_extra_command_and_stays_spent() -> Result<()> {
     let server = Counted::start().await?;
     for (name, is_protected, login) in [("plain", false, 1), ("protected", true, 2)] {
         let realm = server.keyraft.realm(name, json!({ "bruteForceProtected": is_protected })).await?;
-        let (shop, alice) = (Shop::open(&realm, "shop").await?, with_counter(&realm).await?);
+        let shop = Shop::open(&realm, "shop").await?;
+        let alice = with_counter(&realm).await?;
         let mut agent = Agent::new(&server.keyraft);
         let page = agent.open(&shop.authorize(&[])?).await?;
         let mut form = try_password(&mut agent, &page, "alice", &alice.password).await?.form()?;

@@ -43,10 +43,12 @@ async fn stall(name: &str, port: u16, first: Vec<u8>, repeated: &[u8]) -> Result
 async fn connection_timeouts_close_stalled_clients_and_free_their_slots() -> Result<()> {
     let folder = Child::folder("tls")?;
     let made = rcgen::generate_simple_self_signed(["localhost".to_owned()])?;
-    let (certificate, key) = (folder.join("tls.crt"), folder.join("tls.key"));
+    let certificate = folder.join("tls.crt");
+    let key = folder.join("tls.key");
     std::fs::write(&certificate, made.cert.pem())?;
     std::fs::write(&key, made.signing_key.serialize_pem())?;
-    let (https, management) = (free_port()?, free_port()?);
+    let https = free_port()?;
+    let management = free_port()?;
     let settings = [
         ("KC_HTTPS_PORT", &*https.to_string()),
         ("KC_HTTPS_CERTIFICATE_FILE", &certificate.display().to_string()),

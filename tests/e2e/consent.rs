@@ -81,7 +81,8 @@ async fn consent_page_has_the_lifespan_of_an_action_page() -> Result<()> {
     }
     let realm = keyraft.realm("late", json!({ "accessCodeLifespanUserAction": 30 })).await?;
     let shop = asking(&realm, "shop", &["basic", "profile"], json!({})).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&keyraft);
     let page = agent.open(&shop.authorize(&[])?).await?;
     let shown = try_password(&mut agent, &page, "alice", &alice.password).await?;
     let mut form = shown.form()?;
@@ -104,7 +105,8 @@ async fn a_client_inherits_no_consent_with_the_id_of_a_deleted_one() -> Result<(
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("heir", json!({})).await?;
     let shop = asking(&realm, "shop", &["profile"], json!({})).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&keyraft);
     let page = agent.open(&shop.authorize(&[])?).await?;
     let mut form = try_password(&mut agent, &page, "alice", &alice.password).await?.form()?;
     form.fields.retain(|(name, _)| name != "cancel");
@@ -127,7 +129,8 @@ async fn consent_page_shows_the_shared_data() -> Result<()> {
     let realm = keyraft.realm("shown", json!({})).await?;
     let shop = asking(&realm, "shop", &["profile", "email", "offline_access"], json!({})).await?;
     let names = json!({ "firstName": "Alice", "lastName": "Berg", "email": "berg@example.com" });
-    let (alice, mut agent) = (realm.person_with("alice", names).await?, Agent::new(&keyraft));
+    let alice = realm.person_with("alice", names).await?;
+    let mut agent = Agent::new(&keyraft);
 
     let page = agent.open(&shop.authorize(&[])?).await?;
     let page = try_password(&mut agent, &page, "alice", &alice.password).await?;

@@ -30,7 +30,8 @@ async fn mortal() -> Result<Option<Keyraft>> {
 async fn session_survives_a_crash() -> Result<()> {
     let Some(keyraft) = mortal().await? else { return Ok(()) };
     let realm = keyraft.realm("stay", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let tokens = shop.redeem(&shop.code(&mut agent, &alice).await?).await?;
 
@@ -48,7 +49,8 @@ async fn spent_single_use_values_stay_spent_after_a_crash() -> Result<()> {
     let Some(keyraft) = mortal().await? else { return Ok(()) };
     let settings = json!({ "revokeRefreshToken": true, "refreshTokenMaxReuse": 0 });
     let realm = keyraft.realm("used", settings).await?;
-    let (shop, wiki) = (Shop::open(&realm, "shop").await?, Shop::open(&realm, "wiki").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let wiki = Shop::open(&realm, "wiki").await?;
     let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let code = shop.code(&mut agent, &alice).await?;
@@ -70,8 +72,10 @@ async fn spent_single_use_values_stay_spent_after_a_crash() -> Result<()> {
 async fn ended_sessions_stay_ended_after_a_crash() -> Result<()> {
     let Some(keyraft) = mortal().await? else { return Ok(()) };
     let realm = keyraft.realm("ended", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
-    let (desk, phone) = (shop.sign_in(&alice).await?, shop.sign_in(&alice).await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
+    let desk = shop.sign_in(&alice).await?;
+    let phone = shop.sign_in(&alice).await?;
     shop.post("revoke", &[("token", desk.text("access_token")?)]).await?;
     assert_eq!(shop.post("logout", &[("refresh_token", phone.text("refresh_token")?)]).await?.status, 204);
 
@@ -91,7 +95,8 @@ async fn failures_stay_counted_over_a_crash() -> Result<()> {
         "bruteForceProtected": true, "failureFactor": 3, "waitIncrementSeconds": 600, "quickLoginCheckMilliSeconds": 0,
     });
     let realm = keyraft.realm("counted", settings).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let ask = async |password: &str| {
         shop.token(&[("grant_type", "password"), ("username", "alice"), ("password", password)]).await
     };

@@ -26,8 +26,10 @@ fn check(verb: &str, settings: &[(&str, &str)], failure: Option<&str>) -> Result
 async fn a_named_database_ca_is_the_only_one_trusted() -> Result<()> {
     let Some(server) = Postgres::start().await? else { return Ok(()) };
     let [ca, der, other] = ["ca.pem", "ca.der", "other-ca.pem"].map(|name| server.file(name));
-    let (unknown, misnamed) = (Some("UnknownIssuer"), Some("not valid for name"));
-    let (system, verify) = (("SSL_CERT_FILE", ca.as_str()), ("KC_DB_TLS_MODE", "verify-server"));
+    let unknown = Some("UnknownIssuer");
+    let misnamed = Some("not valid for name");
+    let system = ("SSL_CERT_FILE", ca.as_str());
+    let verify = ("KC_DB_TLS_MODE", "verify-server");
     let paths = ("KC_TRUSTSTORE_PATHS", ca.as_str());
 
     for (host, query, settings, failure) in [
@@ -64,7 +66,8 @@ async fn database_credentials_may_be_any_text_or_a_client_certificate() -> Resul
     let password: String = (' '..='~').chain("%41%c3 ä€hunter2".chars()).collect();
     server.sql(&format!("CREATE USER \"{user}\" PASSWORD '{}'", password.replace('\'', "''")))?;
     let encode = |text: &str| url::form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
-    let (name, secret) = (encode(user), encode(&password));
+    let name = encode(user);
+    let secret = encode(&password);
 
     for prefix in ["KC", "KEYRAFT"] {
         let names = ["URL", "USERNAME", "PASSWORD"].map(|name| format!("{prefix}_DB_{name}"));
@@ -91,7 +94,8 @@ async fn database_credentials_may_be_any_text_or_a_client_certificate() -> Resul
     server.sql("ALTER USER app PASSWORD 'hunter2%25'")?;
     check("plan", &[("KC_DB_URL", &jdbc), APP[0], ("KC_DB_PASSWORD", "hunter2%25")], None)?;
     for (key, failure) in [("client.pk8", None), ("client.key", None), ("ca.der", Some("unencrypted key"))] {
-        let (certificate, key) = (server.file("client.pem"), server.file(key));
+        let certificate = server.file("client.pem");
+        let key = server.file(key);
         let url = format!("{jdbc}?user=certified&sslcert={certificate}&sslkey={key}&sslpassword=hunter2");
         check("plan", &[("KC_DB_URL", &url)], failure)?;
     }

@@ -141,7 +141,8 @@ async fn device_code_is_bound_to_its_client_verifier_and_lifespan() -> Result<()
 async fn a_consent_that_adds_nothing_is_not_stored_again() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("second-television", json!({})).await?;
-    let (shop, alice) = (television(&realm, "600").await?, realm.person("alice").await?);
+    let shop = television(&realm, "600").await?;
+    let alice = realm.person("alice").await?;
     let mut dates = Vec::new();
 
     for _ in 0..2 {

@@ -22,7 +22,8 @@ async fn everything_works_at_150_ms_to_the_database_without_a_disk_cache() -> Re
     proxy.set(Condition::Slow(Duration::from_millis(150)));
 
     let realm = keyraft.realm("far", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     realm.change(json!({ "displayName": "Far" })).await?;
     // A file in the folder's place keeps the disk cache empty.
     let (_, data) = keyraft.inside().context("a server of the test's own")?;

@@ -51,7 +51,8 @@ struct Block {
 
 /// Splits a Markdown page into its prose and its fenced code blocks.
 fn split(page: &str) -> (String, Vec<Block>) {
-    let (mut prose, mut blocks) = (String::new(), Vec::new());
+    let mut prose = String::new();
+    let mut blocks = Vec::new();
     let mut open: Option<Block> = None;
     for line in page.lines() {
         if let Some(language) = line.trim().strip_prefix("```") {
@@ -114,7 +115,8 @@ fn run(folder: &Path, steps: &[Step], variables: &[(&str, &str)]) -> Result<Stri
     let blocks: Vec<&str> = steps.iter().map(|step| step.commands.as_str()).collect();
     let script = blocks.join(&format!("echo '{SEPARATOR}'\n"));
     let ran = bash(folder, &script).envs(variables.iter().copied()).output()?;
-    let (stdout, stderr) = (String::from_utf8_lossy(&ran.stdout), String::from_utf8_lossy(&ran.stderr));
+    let stdout = String::from_utf8_lossy(&ran.stdout);
+    let stderr = String::from_utf8_lossy(&ran.stderr);
     ensure!(ran.status.success(), "the commands failed:\n{stdout}\n{stderr}");
 
     let outputs: Vec<&str> = stdout.split(SEPARATOR).collect();
@@ -130,7 +132,8 @@ async fn commands_of_getting_started_and_the_guides_print_what_the_pages_show() 
     if keyraft_harness::skip_without(&["base64", "bash", "curl"]) {
         return Ok(());
     }
-    let (port, management) = (free_port()?, free_port()?);
+    let port = free_port()?;
+    let management = free_port()?;
     let steps_of = |page: &str| -> Result<Vec<Step>> {
         let page = read(&root().join(page))?.replace("localhost:8080", &format!("localhost:{port}"));
         Ok(steps(&page.replace("cargo run --", "\"$BINARY\"")))
@@ -178,7 +181,8 @@ async fn commands_of_getting_started_and_the_guides_print_what_the_pages_show() 
 async fn set_up_help_desk(keyraft: &Keyraft) -> Result<()> {
     let page = format!("{}/admin/master/console/shop/help-desk", keyraft.url());
     let mut agent = Agent::new(keyraft);
-    let (mut login, admin) = (agent.open(&page).await?.form()?, keyraft.administrator());
+    let mut login = agent.open(&page).await?.form()?;
+    let admin = keyraft.administrator();
     login.fill("username", &admin.name);
     login.fill("password", &admin.password);
     let mut form = Screen::new(agent.send(&login).await?)?.form()?;
@@ -236,7 +240,8 @@ fn readme_steps_are_commands_of_the_getting_started_page() -> Result<()> {
 fn find_files(folder: &Path, extension: &str, files: &mut Vec<PathBuf>) -> Result<()> {
     for entry in std::fs::read_dir(folder)? {
         let entry = entry?;
-        let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
+        let path = entry.path();
+        let name = entry.file_name().to_string_lossy().into_owned();
         let is_hidden = name.starts_with('.') && !HIDDEN_BUT_OURS.contains(&name.as_str());
         if entry.file_type()?.is_dir() {
             if !is_hidden && !SKIPPED.contains(&name.as_str()) {
@@ -277,7 +282,8 @@ fn anchors(page: &str) -> HashSet<String> {
         let Some(title) = line.trim_start_matches('#').strip_prefix(' ') else { continue };
         let mut slug = title.trim().to_lowercase().replace(' ', "-");
         slug.retain(|character| character.is_alphanumeric() || matches!(character, '-' | '_'));
-        let (mut anchor, mut repeats) = (slug.clone(), 0);
+        let mut anchor = slug.clone();
+        let mut repeats = 0;
         while !found.insert(anchor) {
             repeats += 1;
             anchor = format!("{slug}-{repeats}");

@@ -69,7 +69,8 @@ async fn dpop_bound_token_requires_its_key() -> Result<()> {
     let realm = keyraft.realm("holders", json!({})).await?;
     let alice = realm.person("alice").await?;
     let shop = Shop::open(&realm, "shop").await?;
-    let (owner, thief) = (Holder::new(&realm)?, Holder::new(&realm)?);
+    let owner = Holder::new(&realm)?;
+    let thief = Holder::new(&realm)?;
     let login = [
         ("grant_type", "password"),
         ("username", "alice"),
@@ -127,7 +128,8 @@ async fn dpop_refresh_of_a_public_client_requires_the_same_key() -> Result<()> {
     let realm = keyraft.realm("public", json!({})).await?;
     let alice = realm.person("alice").await?;
     realm.client("app", json!({ "publicClient": true, "directAccessGrantsEnabled": true })).await?;
-    let (owner, thief) = (Holder::new(&realm)?, Holder::new(&realm)?);
+    let owner = Holder::new(&realm)?;
+    let thief = Holder::new(&realm)?;
     let login = [("grant_type", "password"), ("username", "alice"), ("password", alice.password.as_str())];
     let tokens = owner.token("app", &owner.proof("POST", "token", &json!({}))?, &login).await?;
     let refresh = [("grant_type", "refresh_token"), ("refresh_token", tokens.text("refresh_token")?)];
@@ -144,8 +146,10 @@ async fn dpop_refresh_of_a_public_client_requires_the_same_key() -> Result<()> {
 async fn dpop_proof_on_a_pushed_request_binds_its_code() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("possession", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
-    let (owner, thief) = (Holder::new(&realm)?, Holder::new(&realm)?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
+    let owner = Holder::new(&realm)?;
+    let thief = Holder::new(&realm)?;
 
     for (holder, status) in [(&thief, 400), (&owner, 200)] {
         let pushed = owner.post("shop", PUSH, &WISHES).await?;
@@ -198,7 +202,8 @@ async fn dpop_bound_refresh_token_requires_its_key_for_logout() -> Result<()> {
     let alice = realm.person("alice").await?;
     let settings = json!({ "publicClient": true, "serviceAccountsEnabled": false });
     let app = Shop::open_with(&realm, "app", settings).await?;
-    let (owner, thief) = (Holder::new(&realm)?, Holder::new(&realm)?);
+    let owner = Holder::new(&realm)?;
+    let thief = Holder::new(&realm)?;
     let login = [("grant_type", "password"), ("username", "alice"), ("password", alice.password.as_str())];
     let tokens = owner.post("app", "token", &login).await?;
     let form = [("refresh_token", tokens.text("refresh_token")?)];
@@ -237,7 +242,8 @@ async fn the_admin_and_account_apis_serve_the_holder_of_a_bound_token() -> Resul
     let role = keyraft.read(&realm.path(&format!("/clients/{id}/roles/view-users"))).await?;
     let hers = realm.path(&format!("/users/{}/role-mappings/clients/{id}", alice.id));
     keyraft.admin(http::Method::POST, &hers, Some(json!([role]))).await?;
-    let (owner, thief) = (Holder::new(&realm)?, Holder::new(&realm)?);
+    let owner = Holder::new(&realm)?;
+    let thief = Holder::new(&realm)?;
     let login = [("grant_type", "password"), ("username", "alice"), ("password", alice.password.as_str())];
     let tokens = owner.post("shop", "token", &login).await?;
     let token = tokens.text("access_token")?;
@@ -276,7 +282,8 @@ async fn a_bound_token_is_exchanged_by_its_own_client_and_key() -> Result<()> {
     let alice = realm.person("alice").await?;
     service(&realm, "orders", &[]).await?;
     let shop = service(&realm, "shop", &["orders"]).await?;
-    let (owner, thief) = (Holder::new(&realm)?, Holder::new(&realm)?);
+    let owner = Holder::new(&realm)?;
+    let thief = Holder::new(&realm)?;
     let login = [("grant_type", "password"), ("username", "alice"), ("password", alice.password.as_str())];
     let tokens = owner.post("shop", "token", &login).await?;
     let token = tokens.text("access_token")?;

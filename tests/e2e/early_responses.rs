@@ -40,7 +40,8 @@ impl RawConnection {
 
     /// Reads one answer and returns its status.
     async fn status(&mut self) -> Result<u16> {
-        let (mut status, mut length) = (None, 0);
+        let mut status = None;
+        let mut length = 0;
         loop {
             let mut line = String::new();
             ensure!(self.stream.read_line(&mut line).await? > 0, "no answer, but the end");
@@ -66,7 +67,8 @@ async fn connect(keyraft: &Keyraft) -> Result<TcpStream> {
 /// Requests that are refused before their body was read: the head, the size of the body, the status.
 async fn refused(keyraft: &Keyraft) -> Result<Vec<(String, usize, u16)>> {
     let realm = keyraft.realm("refusals", json!({})).await?;
-    let (users, bearer) = (realm.path("/users"), format!("authorization: Bearer {}", keyraft.token().await?));
+    let users = realm.path("/users");
+    let bearer = format!("authorization: Bearer {}", keyraft.token().await?);
     let json = "content-type: application/json";
     let form = "content-type: application/x-www-form-urlencoded";
     let token = "/realms/refusals/protocol/openid-connect/token";

@@ -30,7 +30,8 @@ pub(crate) const CHEAP_HASH: &str = "hashAlgorithm(pbkdf2-sha256) and hashIterat
 
 /// A user of [`realm`], whose id and password follow from the name.
 pub(crate) fn person(name: &str) -> Person {
-    let (id, password) = (format!("id-{name}"), format!("{name} likes long walks"));
+    let id = format!("id-{name}");
+    let password = format!("{name} likes long walks");
     Person { id, name: name.to_owned(), password, otp_secret: String::new() }
 }
 
@@ -107,7 +108,8 @@ pub(crate) async fn enable_organization(realm: &Realm<'_>, enabled: bool) -> Res
 }
 
 pub(crate) async fn password_grant(shop: &Shop<'_>, person: &Person, scope: &str) -> Result<Reply> {
-    let (name, password) = (person.name.as_str(), person.password.as_str());
+    let name = person.name.as_str();
+    let password = person.password.as_str();
     shop.token(&[("grant_type", "password"), ("username", name), ("password", password), ("scope", scope)])
         .await
 }
@@ -147,13 +149,15 @@ async fn request_reset(shop: &Shop<'_>, name: &str) -> Result<Answer> {
 
 #[tokio::test]
 async fn eligibility_of_a_managed_member_is_shown_but_never_stored() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     if keyraft.skip_unless_own() {
         return Ok(());
     }
     let users = [("alice", json!({})), ("bob", json!({}))];
     let realm = realm(&keyraft, "managed", &users, json!({ "smtpServer": mailbox.settings() })).await?;
-    let (shop, path) = (Shop::open(&realm, "shop").await?, "/users/id-alice");
+    let shop = Shop::open(&realm, "shop").await?;
+    let path = "/users/id-alice";
     let read = async |path: &str| keyraft.read(&realm.path(path)).await;
     enable_organization(&realm, false).await?;
 
@@ -191,7 +195,8 @@ async fn eligibility_of_a_service_account_ends_with_its_user_or_its_client() -> 
         return Ok(());
     }
     let realm = keyraft.realm("robots", json!({})).await?;
-    let (api, robot) = (service(&realm, "api", &[]).await?, service(&realm, "robot", &["api"]).await?);
+    let api = service(&realm, "api", &[]).await?;
+    let robot = service(&realm, "robot", &["api"]).await?;
     let client = format!("/clients/{}", robot.uuid);
     let account = admin(&realm, Method::GET, &format!("{client}/service-account-user"), Value::Null).await?;
     let grant = [("grant_type", "client_credentials")];

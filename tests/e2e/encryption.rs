@@ -4,7 +4,7 @@ use anyhow::{Context as _, Result};
 use http::Method;
 use keyraft_crypto::{
     encoding::base64url,
-    jose::jwe::{self, ContentEncryption, EncryptedToken, KeyManagement, JweRecipient},
+    jose::jwe::{self, ContentEncryption, EncryptedToken, JweRecipient, KeyManagement},
     keys::{Curve, KeyMaterial},
 };
 use keyraft_harness::Agent;
@@ -28,8 +28,8 @@ async fn missing_encryption_key_consumes_no_refresh_token() -> Result<()> {
     let attributes = json!({ "use.jwks.string": "true", "jwks.string": set });
     let shop = Shop::open_with(&realm, "shop", json!({ "attributes": attributes })).await?;
     let tokens = shop.sign_in(&alice).await?;
-    let (path, refresh_token) =
-        (realm.path(&format!("/clients/{}", shop.uuid)), tokens.text("refresh_token")?);
+    let path = realm.path(&format!("/clients/{}", shop.uuid));
+    let refresh_token = tokens.text("refresh_token")?;
     let change = |algorithm: &str| Some(json!({ "attributes": { ID_TOKEN_ALG: algorithm } }));
 
     for algorithm in ["RSA1_5", "RSA-OAEP"] {

@@ -60,7 +60,8 @@ impl<'a> Scene<'a> {
         let wanted = role(WANTED).await?;
 
         let mallory = realm.person("mallory").await?;
-        let (friend, boss) = (realm.person("friend").await?.id, realm.person("boss").await?.id);
+        let friend = realm.person("friend").await?.id;
+        let boss = realm.person("boss").await?.id;
         let rights = json!([
             role("manage-users").await?,
             role("manage-clients").await?,
@@ -73,7 +74,8 @@ impl<'a> Scene<'a> {
         post("/roles", json!({"name": "plain"})).await?;
         let inside = json!({"client": {"realm-management": [WANTED]}});
         post("/roles", json!({"name": "wrapper", "composite": true, "composites": inside})).await?;
-        let (plain, wrapper) = (read("/roles/plain").await?, read("/roles/wrapper").await?);
+        let plain = read("/roles/plain").await?;
+        let wrapper = read("/roles/wrapper").await?;
 
         let admins = realm.create("/groups", json!({"name": "admins"})).await?;
         post(&format!("/groups/{admins}/role-mappings/realm"), json!([wrapper])).await?;
@@ -185,8 +187,10 @@ impl<'a> Scene<'a> {
 
     /// Returns Mallory's attempts as method, path and body.
     fn attempts(&self) -> Vec<(Method, String, Value)> {
-        let (post, put) = (|| Method::POST, || Method::PUT);
-        let (wanted, wrapper) = (json!([self.wanted]), json!([self.wrapper]));
+        let post = || Method::POST;
+        let put = || Method::PUT;
+        let wanted = json!([self.wanted]);
+        let wrapper = json!([self.wrapper]);
         let Self { management, mallory, friend, boss, admins, friends, shop, robot, scope, .. } = self;
         let mut tried = vec![
             (put(), format!("/users/{mallory}/groups/{admins}"), json!({})),
@@ -375,7 +379,8 @@ async fn manage_realm_controls_how_users_authenticate() -> Result<()> {
 async fn callers_can_grant_held_and_unprivileged_roles() -> Result<()> {
     let keyraft = super::keyraft().await?;
     let scene = Scene::set(&keyraft).await?;
-    let (friend, management) = (&scene.friend, &scene.management);
+    let friend = &scene.friend;
+    let management = &scene.management;
     let manage_users =
         keyraft.read(&scene.realm.path(&format!("/clients/{management}/roles/manage-users"))).await?;
 

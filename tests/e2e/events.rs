@@ -23,7 +23,8 @@ fn last(keyraft: &Keyraft, error: &str) -> Result<String> {
 async fn login_error_event_names_the_user_only_if_known() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("events", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let bob = json!({ "username": "bob", "enabled": false, "credentials": [
         { "type": "password", "value": "the right one", "temporary": false }] });
     let bob = realm.create("/users", bob).await?;
@@ -86,7 +87,8 @@ async fn stored_event_has_the_details_of_the_request() -> Result<()> {
 async fn unauthenticated_input_cannot_stop_event_storage() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("kept", json!({ "eventsEnabled": true })).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let odd = [("grant_type", "password"), ("client_id", "a\0b")];
     keyraft.http().post(realm.endpoint("token")).form(&odd).send().await?;
 

@@ -132,7 +132,8 @@ async fn introspection_does_not_widen_a_narrowed_token() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("exchange", json!({})).await?;
     let alice = realm.person("alice").await?;
-    let (orders, stock) = (service(&realm, "orders", &[]).await?, service(&realm, "stock", &[]).await?);
+    let orders = service(&realm, "orders", &[]).await?;
+    let stock = service(&realm, "stock", &[]).await?;
     let shop = service(&realm, "shop", &["orders", "stock"]).await?;
     let wide = shop.sign_in(&alice).await?;
 
@@ -150,10 +151,12 @@ async fn introspection_does_not_widen_a_narrowed_token() -> Result<()> {
 async fn an_actor_token_must_be_a_valid_access_token() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("exchange", json!({})).await?;
-    let (shop, alice) = (service(&realm, "shop", &[]).await?, realm.person("alice").await?);
-    let (subject, actor) =
-        (shop.sign_in(&alice).await?, shop.token(&[("grant_type", "client_credentials")]).await?);
-    let (subject, actor) = (subject.text("access_token")?, actor.text("access_token")?);
+    let shop = service(&realm, "shop", &[]).await?;
+    let alice = realm.person("alice").await?;
+    let subject = shop.sign_in(&alice).await?;
+    let actor = shop.token(&[("grant_type", "client_credentials")]).await?;
+    let subject = subject.text("access_token")?;
+    let actor = actor.text("access_token")?;
     let valid = [("actor_token", actor), ("actor_token_type", ACCESS_TOKEN)];
 
     assert_eq!(exchange(&shop, subject, &valid).await?.status, 200);

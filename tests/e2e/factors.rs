@@ -90,7 +90,8 @@ async fn concurrent_hotps_are_single_use_and_advance_the_counter() -> Result<()>
         return Ok(()); // Keycloak does not guarantee this
     }
     let realm = keyraft.realm("counter", json!({ "otpPolicyType": "hotp" })).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, with_counter(&realm).await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = with_counter(&realm).await?;
     let ask = |counter| by_count(&shop, &alice, counter);
 
     for low in (0..40).step_by(2) {
@@ -118,7 +119,8 @@ async fn username_first_login_shows_two_forms() -> Result<()> {
     ];
     let settings = json!({ "authenticationFlows": flows, "browserFlow": "steps" });
     let realm = keyraft.realm("steps", settings).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
 
     let name = agent.open(&shop.authorize(&[])?).await?;
@@ -154,7 +156,8 @@ async fn unknown_username_gets_the_otp_form_too() -> Result<()> {
         ];
         let settings = json!({ "authenticationFlows": flows, "browserFlow": "named" });
         let realm = keyraft.realm(&requirement.to_lowercase(), settings).await?;
-        let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
+        let shop = Shop::open(&realm, "shop").await?;
+        let alice = realm.person_with_otp("alice").await?;
         let mut seen = Vec::new();
 
         for name in ["alice", "alike"] {

@@ -35,7 +35,8 @@ pub(crate) async fn realm_with<'a>(
     bound: &[(&str, &str)],
     mut settings: Value,
 ) -> Result<Realm<'a>> {
-    let (mut flows, mut configs) = (Vec::new(), Vec::new());
+    let mut flows = Vec::new();
+    let mut configs = Vec::new();
     for (binding, tree) in bound {
         let alias = |name: &str| format!("{binding}-{name}");
         for flow in notation::parse(tree) {

@@ -48,7 +48,8 @@ fn files(folder: &Path) -> Result<Vec<(String, u64)>> {
     let mut found = Vec::new();
     for entry in std::fs::read_dir(folder)? {
         let entry = entry?;
-        let (path, meta) = (entry.path(), entry.metadata()?);
+        let path = entry.path();
+        let meta = entry.metadata()?;
         if meta.is_dir() {
             found.extend(files(&path)?);
         } else {
@@ -81,7 +82,8 @@ async fn leave_no_trace(times: usize) -> Result<()> {
     let shop = Shop::open(&realm, "shop").await?;
     let url = shop.authorize(&[])?;
     tokio::try_join!(settle(&server), walk(keyraft, &url, 1_000))?;
-    let (memory, disk) = (resident(process)?, files(&data)?);
+    let memory = resident(process)?;
+    let disk = files(&data)?;
 
     walk(keyraft, &url, times).await?;
 

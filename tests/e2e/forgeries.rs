@@ -121,7 +121,8 @@ impl<'a> Template<'a> {
             ("azp", json!("shop")),
             ("sid", json!("x")),
         ];
-        let (header, mut made) = (self.header.to_string(), Vec::new());
+        let header = self.header.to_string();
+        let mut made = Vec::new();
         for (name, value) in lies {
             for first in [true, false] {
                 let claims = (self.claims)()?;
@@ -129,7 +130,8 @@ impl<'a> Template<'a> {
                 if !claims.contains(&format!("{}:", json!(name))) {
                     continue;
                 }
-                let (lie, inner) = (format!("{}:{value}", json!(name)), &claims[1..claims.len() - 1]);
+                let lie = format!("{}:{value}", json!(name));
+                let inner = &claims[1..claims.len() - 1];
                 let claims = if first { format!("{{{lie},{inner}}}") } else { format!("{{{inner},{lie}}}") };
                 made.push((format!("{name} twice"), self.sign(&header, &claims)?));
             }

@@ -84,7 +84,8 @@ async fn forward_auth_signs_in_and_passes_encoded_identity_headers() -> Result<(
     assert_eq!(browser.request("/", &[("remote_user", "root")]).await?.status, 403);
     assert_eq!(browser.navigate(&callback).await?.header("location")?, back.header("location")?);
 
-    let (bob, mut other) = (realm.person("bob").await?, visitor(&keyraft, &realm));
+    let bob = realm.person("bob").await?;
+    let mut other = visitor(&keyraft, &realm);
     let long = format!("/page?q={}", "x".repeat(2_100));
     assert_eq!(other.sign_in(&long, &bob).await?, "https://wiki.example/page");
     assert_eq!(other.navigate("/").await?.header("remote-groups")?, "");
@@ -98,9 +99,11 @@ async fn forward_auth_binds_cookies_and_codes_to_browser_client_and_host() -> Re
     protect(&realm, "wiki", json!({})).await?;
     protect(&realm, "other", json!({})).await?;
     realm.client("plain", json!({ "redirectUris": ["https://wiki.example/*"] })).await?;
-    let (alice, mut browser) = (realm.person("alice").await?, visitor(&keyraft, &realm));
+    let alice = realm.person("alice").await?;
+    let mut browser = visitor(&keyraft, &realm);
 
-    let (callback, mut victim) = (browser.callback("/", &alice).await?, visitor(&keyraft, &realm));
+    let callback = browser.callback("/", &alice).await?;
+    let mut victim = visitor(&keyraft, &realm);
     let restarted = victim.navigate(&callback).await?;
     assert_eq!(victim.status().await?, 401);
     let back = victim.agent.sign_in(restarted.header("location")?, &alice).await?;
@@ -148,7 +151,8 @@ async fn forward_auth_ends_with_the_group_the_session_and_not_before() -> Result
     let attributes = json!({ "keyraft.access.groups": "/staff", "keyraft.forward-auth.path": "/wiki/_auth" });
     let client = realm.path(&format!("/clients/{}", protect(&realm, "wiki", attributes).await?));
     let alice = realm.person_with("alice", json!({ "groups": ["/staff"] })).await?;
-    let (user, mut browser) = (realm.path(&format!("/users/{}", alice.id)), visitor(&keyraft, &realm));
+    let user = realm.path(&format!("/users/{}", alice.id));
+    let mut browser = visitor(&keyraft, &realm);
     browser.sign_in("/wiki/", &alice).await?;
 
     keyraft.admin(Method::DELETE, &format!("{user}/groups/staff"), None).await?;
@@ -179,7 +183,8 @@ async fn forward_auth_request_cannot_lower_the_clients_default_acr() -> Result<(
     let keyraft = keyraft().await?;
     let realm = climbing(&keyraft, 600).await?;
     protect(&realm, "wiki", json!({ "default.acr.values": "2" })).await?;
-    let (alice, mut browser) = (realm.person_with_otp("alice").await?, visitor(&keyraft, &realm));
+    let alice = realm.person_with_otp("alice").await?;
+    let mut browser = visitor(&keyraft, &realm);
 
     let edited = format!("{}&acr_values=1", browser.navigate("/").await?.header("location")?);
     let page = browser.agent.open(&edited).await?;

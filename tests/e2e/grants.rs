@@ -27,7 +27,8 @@ async fn client_credentials_grant_issues_a_token() -> Result<()> {
 async fn password_grant_accepts_only_the_right_password() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("direct", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let ask = |name: &str, password: &str| {
         let form = [("grant_type", "password"), ("username", name), ("password", password)]
             .map(|(key, value)| (key, value.to_owned()));

@@ -20,7 +20,8 @@ async fn error_of_test(realm: &Realm<'_>) -> Result<Value> {
 
 #[tokio::test]
 async fn hook_inputs_are_validated_and_its_name_and_kind_are_fixed() -> Result<()> {
-    let (keyraft, mock) = (keyraft().await?, MockHook::start().await?);
+    let keyraft = keyraft().await?;
+    let mock = MockHook::start().await?;
     let realm = keyraft.realm("hook-inputs", json!({})).await?;
     let valid = json!({"name": "risk", "kind": "login", "url": mock.url()});
     for wrong in [
@@ -58,7 +59,8 @@ async fn hook_inputs_are_validated_and_its_name_and_kind_are_fixed() -> Result<(
 
 #[tokio::test]
 async fn hook_test_names_each_failure_and_passes_during_a_rotation() -> Result<()> {
-    let (keyraft, mock) = (keyraft().await?, MockHook::start().await?);
+    let keyraft = keyraft().await?;
+    let mock = MockHook::start().await?;
     let realm = keyraft.realm("hook-test", json!({})).await?;
     mock.register(&realm, "risk", "login").await?;
     call(&realm, Method::POST, "/hooks/risk/secret", &json!({})).await?.text("secret")?;
@@ -83,7 +85,8 @@ async fn hook_test_names_each_failure_and_passes_during_a_rotation() -> Result<(
 
 #[tokio::test]
 async fn hook_is_imported_and_exported_and_its_secret_is_never_shown() -> Result<()> {
-    let (keyraft, mock) = (keyraft().await?, MockHook::start().await?);
+    let keyraft = keyraft().await?;
+    let mock = MockHook::start().await?;
     let attributes = json!({"keyraft.hook.risk.kind": "login", "keyraft.hook.risk.url": mock.url(), "keyraft.hook.risk.secret": SECRET, "keyraft.hook.risk.timeoutMs": 9_000});
     let file =
         json!({"attributes": attributes, "adminEventsEnabled": true, "adminEventsDetailsEnabled": true});
@@ -105,7 +108,8 @@ async fn hook_is_imported_and_exported_and_its_secret_is_never_shown() -> Result
 
 #[tokio::test]
 async fn console_creates_suggests_and_tests_a_hook() -> Result<()> {
-    let (keyraft, mock) = (keyraft().await?, MockHook::start().await?);
+    let keyraft = keyraft().await?;
+    let mock = MockHook::start().await?;
     let realm = keyraft.realm("hook-console", json!({})).await?;
     let mut console = Console::of(&realm).await?;
 

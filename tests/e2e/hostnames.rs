@@ -242,7 +242,8 @@ async fn everything_works_below_a_path() -> Result<()> {
     let keyraft =
         production(&[("KC_HTTP_RELATIVE_PATH", "/auth"), ("KC_HOSTNAME", "https://sso.example.com")]).await?;
     let realm = keyraft.realm("below", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
 
     let back = Agent::new(&keyraft).sign_in(&shop.authorize(&[])?, &alice).await?;
     let tokens = shop.redeem(&parameter(&back, "code")?).await?;
@@ -265,7 +266,8 @@ async fn everything_works_below_a_path() -> Result<()> {
 async fn cookies_over_https_are_bound_to_the_host_and_to_the_realm() -> Result<()> {
     let keyraft = production(&[]).await?;
     let realm = keyraft.realm("jar", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let asked = keyraft.http().get(shop.authorize(&[])?).send().await?;
     let mut lines: Vec<String> = set_cookies(&asked);
     let mut agent = Agent::new(&keyraft);
@@ -297,7 +299,8 @@ async fn cookies_over_https_are_bound_to_the_host_and_to_the_realm() -> Result<(
 async fn a_cookie_with_two_values_or_without_its_prefix_counts_as_absent() -> Result<()> {
     let keyraft = production(&[]).await?;
     let realm = keyraft.realm("jar", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
     agent.sign_in(&shop.authorize(&[])?, &alice).await?;
     let cookies = agent.cookies();
@@ -330,7 +333,8 @@ async fn a_cookie_with_two_values_or_without_its_prefix_counts_as_absent() -> Re
 async fn cookies_reveal_neither_request_parameters_nor_user_input() -> Result<()> {
     let keyraft = production(&[]).await?;
     let realm = keyraft.realm("sealed", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person_with_otp("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let asked = [("state", "the-clients-state"), ("nonce", "the-clients-nonce")];
     let page = agent.open(&shop.authorize(&asked)?).await?;

@@ -261,7 +261,9 @@ fn named(path: &str, before: &str, variable: &str) -> Result<Result<&'static str
 
 /// Fills a route's path with `own` names of one realm and the rest of another. Also returns the number of variables.
 fn fill(path: &str, own: usize, (here, there): (&Entities, &Entities)) -> Result<(String, usize)> {
-    let (mut filled, mut names, mut before) = (Vec::new(), 0, "");
+    let mut filled = Vec::new();
+    let mut names = 0;
+    let mut before = "";
     for part in path.split('/') {
         filled.push(match part.strip_prefix('{').and_then(|part| part.strip_suffix('}')) {
             None => part,
@@ -321,12 +323,14 @@ impl Sweep<'_> {
 
 /// Returns the other realm's state, as its administrator sees it.
 async fn all_of(realm: &Realm<'_>, things: &Entities) -> Result<Vec<Value>> {
-    let (user, organization) = (things.get("user")?, things.get("organization")?);
+    let user = things.get("user")?;
+    let organization = things.get("organization")?;
     let mut seen = vec![picture(realm).await?];
     for part in ["role-mappings", "groups", "credentials", "sessions", "federated-identity", "consents"] {
         seen.push(realm.keyraft().read(&realm.path(&format!("/users/{user}/{part}"))).await?);
     }
-    let (flow, provider) = (things.get("flow name")?, things.get("provider")?);
+    let flow = things.get("flow name")?;
+    let provider = things.get("provider")?;
     for path in [
         "/authentication/flows".to_owned(),
         "/scim-tokens".to_owned(),
@@ -352,21 +356,25 @@ async fn all_of(realm: &Realm<'_>, things: &Entities) -> Result<Vec<Value>> {
 
 #[tokio::test]
 async fn ids_of_another_realm_look_like_nonexistent_ids_on_every_route() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let settings = json!({
         "organizationsEnabled": true, "accessTokenLifespan": 3600, "smtpServer": mailbox.settings(),
     });
-    let (home, abroad) =
-        (keyraft.realm("home", settings.clone()).await?, keyraft.realm("abroad", settings).await?);
-    let (own, foreign) = (Entities::lay_out(&home).await?, Entities::lay_out(&abroad).await?);
-    let (shop, ann) = (Shop::open(&home, "shop").await?, home.person("ann").await?);
+    let home = keyraft.realm("home", settings.clone()).await?;
+    let abroad = keyraft.realm("abroad", settings).await?;
+    let own = Entities::lay_out(&home).await?;
+    let foreign = Entities::lay_out(&abroad).await?;
+    let shop = Shop::open(&home, "shop").await?;
+    let ann = home.person("ann").await?;
     give_admin_roles(&home, &ann.id, &["realm-admin"]).await?;
     let token = shop.sign_in(&ann).await?.text("access_token")?.to_owned();
     let nobodys = foreign.nowhere();
     let sweep = Sweep { realm: &home, token, own, foreign, nobodys };
     let before = all_of(&abroad, &sweep.foreign).await?;
 
-    let (mut asked, mut wrong) = (0, Vec::new());
+    let mut asked = 0;
+    let mut wrong = Vec::new();
     for row in
         table()?.iter().filter(|row| row.is_built && row.path.starts_with("~/") && row.path.contains('{'))
     {

@@ -10,7 +10,8 @@ use crate::{
 
 #[tokio::test]
 async fn file_is_checked_before_it_is_imported_and_the_exit_code_tells_the_result() -> Result<()> {
-    let (keyraft, folder) = (keyraft().await?, Folder::new()?);
+    let keyraft = keyraft().await?;
+    let folder = Folder::new()?;
     let settings = json!({"groups": [{"name": "sales"}], "internationalizationEnabled": true, "supportedLocales": ["de"]});
     let realm = keyraft.realm("csv-command", settings).await?;
     let run = async |file: &[u8], options: &str, code: i32, expected: &str| {

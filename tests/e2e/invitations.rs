@@ -82,7 +82,8 @@ fn member(name: &str, kind: &str) -> (String, String) {
 
 #[tokio::test]
 async fn invited_user_confirms_and_becomes_a_member() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = realm_with(&keyraft, "confirm", &mailbox).await?;
     let club = Organization::found(&realm, "acme").await?;
     realm.person("alice").await?;
@@ -119,7 +120,8 @@ async fn invited_user_confirms_and_becomes_a_member() -> Result<()> {
 
 #[tokio::test]
 async fn invitation_allows_registration_when_it_is_disabled() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = realm_with(&keyraft, "stranger", &mailbox).await?;
     let club = Organization::found(&realm, "acme").await?;
     club.invite(&[("email", "zoe@example.com"), ("firstName", "Zoe"), ("lastName", "Zed")]).await?;
@@ -153,7 +155,8 @@ async fn invitation_allows_registration_when_it_is_disabled() -> Result<()> {
 
 #[tokio::test]
 async fn invitation_creates_only_one_account() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = realm_with(&keyraft, "single", &mailbox).await?;
     // Only the invitation prevents a second account with this email address.
     realm.change(json!({ "loginWithEmailAllowed": false, "duplicateEmailsAllowed": true })).await?;
@@ -178,7 +181,8 @@ async fn invitation_creates_only_one_account() -> Result<()> {
 
 #[tokio::test]
 async fn revoked_replaced_or_expired_invitation_is_rejected() -> Result<()> {
-    let (keyraft, mailbox) = (crate::in_process(&[]).await?, Mailbox::start().await?);
+    let keyraft = crate::in_process(&[]).await?;
+    let mailbox = Mailbox::start().await?;
     let realm = realm_with(&keyraft, "void", &mailbox).await?;
     let club = Organization::found(&realm, "acme").await?;
     realm.person("alice").await?;
@@ -225,16 +229,18 @@ async fn revoked_replaced_or_expired_invitation_is_rejected() -> Result<()> {
 
 #[tokio::test]
 async fn invitation_is_bound_to_its_organization_email_and_realm() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
-    let (realm, other) =
-        (realm_with(&keyraft, "here", &mailbox).await?, realm_with(&keyraft, "there", &mailbox).await?);
-    let (acme, beta) =
-        (Organization::found(&realm, "acme").await?, Organization::found(&realm, "beta").await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
+    let realm = realm_with(&keyraft, "here", &mailbox).await?;
+    let other = realm_with(&keyraft, "there", &mailbox).await?;
+    let acme = Organization::found(&realm, "acme").await?;
+    let beta = Organization::found(&realm, "beta").await?;
     let elsewhere = Organization::found(&other, "acme").await?;
     let alice = realm.person("alice").await?;
     acme.invite(&[("email", "zoe@example.com")]).await?;
     acme.invite(&[("email", "alice@example.com")]).await?;
-    let (stranger, user) = (mailbox.get(0).await?.link()?, mailbox.get(1).await?.link()?);
+    let stranger = mailbox.get(0).await?.link()?;
+    let user = mailbox.get(1).await?.link()?;
 
     // The other organization's name in the claims, under the old signature, under none, and with a header that asks for none.
     let key = |link: &str| link.rsplit('=').next().unwrap_or_default().to_owned();

@@ -50,7 +50,8 @@ async fn keys_missing_from_an_export_are_generated_on_import() -> Result<()> {
 
     let realm = keyraft.realm("partial", keys).await?;
     let active = active(&realm).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
 
     for algorithm in ["HS512", "AES", "RS256", "RSA-OAEP"] {
         assert!(active.iter().any(|has| has == algorithm), "{algorithm}: {active:?}");
@@ -66,7 +67,8 @@ async fn old_export_without_a_needed_key_still_signs_users_in() -> Result<()> {
     let realm = keyraft.realm("old", keys).await?;
 
     let published: Value = keyraft.http().get(realm.endpoint("certs")).send().await?.json().await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let tokens = shop.sign_in(&alice).await?;
 
     assert_eq!(tokens.status, 200, "{:?}", tokens.body);
@@ -80,7 +82,8 @@ async fn old_export_without_a_needed_key_still_signs_users_in() -> Result<()> {
 async fn tokens_are_issued_when_the_last_key_of_an_algorithm_is_passive() -> Result<()> {
     let keyraft = fresh_keyraft().await?;
     let realm = keyraft.realm("passive", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let before = shop.sign_in(&alice).await?;
 
     let listed = keyraft.read(&realm.path(&format!("/components?type={KEYS}"))).await?;
@@ -111,7 +114,8 @@ async fn rotated_key_still_verifies_its_tokens() -> Result<()> {
         "accessTokenLifespan": long, "ssoSessionIdleTimeout": long, "ssoSessionMaxLifespan": long,
     });
     let realm = keyraft.realm("ageing", settings).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let before = shop.sign_in(&alice).await?;
     let old = kid(before.text("access_token")?)?;
 
@@ -153,7 +157,8 @@ async fn publish(listener: TcpListener, keys: [Value; 2]) -> Result<()> {
 async fn clearing_the_key_cache_drops_a_withdrawn_client_key() -> Result<()> {
     let keyraft = fresh_keyraft().await?;
     let realm = keyraft.realm("withdrawn", json!({})).await?;
-    let (listener, stolen) = (TcpListener::bind("127.0.0.1:0").await?, Forge::new()?);
+    let listener = TcpListener::bind("127.0.0.1:0").await?;
+    let stolen = Forge::new()?;
     let attributes =
         json!({ "use.jwks.url": "true", "jwks.url": format!("http://{}/", listener.local_addr()?) });
     let shop = Shop::open_with(&realm, "shop", json!({ "attributes": attributes })).await?;

@@ -81,7 +81,8 @@ async fn keystore_keys_of_every_algorithm_are_listed_and_sign() -> Result<()> {
     ] {
         for name in algorithms.split(' ') {
             add(&realm, &[("keyAlias", alias), ("algorithm", name), ("kid", name)]).await?;
-            let (key, jwk) = (find(&keys(&realm).await?, "kid", name), published(&realm, name).await?);
+            let key = find(&keys(&realm).await?, "kid", name);
+            let jwk = published(&realm, name).await?;
             assert!(key["algorithm"] == name && key["use"] == used, "{name}: {key}");
             assert_eq!([jwk.is_null(), key["certificate"].is_null()], [key["type"] == "OCT"; 2], "{name}");
             assert_eq!(jwk["x5c"].as_array().map_or(0, Vec::len), certificates, "{name}");
@@ -201,7 +202,8 @@ async fn keystore_paths_stay_in_the_realms_folder_and_reveal_no_other_file() -> 
 #[tokio::test]
 async fn keystore_key_is_added_retired_and_reloaded_in_the_console() -> Result<()> {
     let root = Child::folder("keystores")?;
-    let (file, vault) = (root.join("shop/keys"), root.join("vault"));
+    let file = root.join("shop/keys");
+    let vault = root.join("vault");
     fs::create_dir(root.join("shop"))?;
     fs::create_dir(&vault)?;
     fs::write(&file, PKCS12)?;

@@ -63,7 +63,8 @@ async fn large_body_of_a_caller_without_the_permission_is_never_read() -> Result
     let keyraft = in_process(&[]).await?;
     let realm = realm_with_resource_server(&keyraft).await?;
     let shop = Shop::open(&realm, "shop").await?;
-    let (user, helper) = (realm.person("user").await?, realm.person("helper").await?);
+    let user = realm.person("user").await?;
+    let helper = realm.person("helper").await?;
     let viewer = administrator(&realm, "viewer", &["view-clients", "view-users", "view-realm"]).await?;
     Console::of(&realm).await?.submit("help-desk", &[("members", "helper")]).await?;
 
@@ -100,7 +101,8 @@ async fn large_bodies_that_do_not_fit_together_take_turns() -> Result<()> {
 async fn large_body_that_stalls_gives_way_and_delays_no_login() -> Result<()> {
     let keyraft = in_process(&["--http-body-memory-mib=64", "--http-body-timeout=10m"]).await?;
     let realm = keyraft.realm("stalled", json!({})).await?;
-    let (shop, path) = (Shop::open(&realm, "shop").await?, realm.path("/partialImport"));
+    let shop = Shop::open(&realm, "shop").await?;
+    let path = realm.path("/partialImport");
     let mut stalled = announce(&keyraft, &path, &keyraft.token().await?, 21 * MIB).await?;
     stalled.write_all(&vec![b' '; 20 * MIB]).await?;
 
@@ -117,7 +119,8 @@ async fn import_that_would_repeat_a_long_name_or_list_for_many_entities_is_refus
     let realm = keyraft.realm("repeats", json!({})).await?;
     let long = "x".repeat(20_000);
     let many = |field: &str| (0..1_000).map(|n| json!({field: n.to_string()})).collect::<Value>();
-    let (whole, partial) = ("/admin/realms", realm.path("/partialImport"));
+    let whole = "/admin/realms";
+    let partial = realm.path("/partialImport");
 
     for (path, mut body, cause) in [
         (whole, json!({"groups": [{"name": long, "subGroups": many("name")}]}), "repeats"),

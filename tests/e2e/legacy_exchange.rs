@@ -75,7 +75,8 @@ async fn client_exchanges_a_token_for_an_audience_that_permits_it() -> Result<()
         "config": { "claim.name": "tier", "claim.value": "stock", "access.token.claim": "true" },
     });
     let stock = Shop::open_with(&realm, "stock", json!({ "protocolMappers": [mapper] })).await?;
-    let (shop, orders) = (Shop::open(&realm, "shop").await?, Shop::open(&realm, "orders").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let orders = Shop::open(&realm, "orders").await?;
     let spa =
         Shop::open_with(&realm, "spa", json!({ "publicClient": true, "serviceAccountsEnabled": false }))
             .await?;
@@ -151,16 +152,19 @@ async fn client_exchanges_a_token_for_an_audience_that_permits_it() -> Result<()
 async fn impersonation_needs_the_permission_of_the_user_or_the_client() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("impersonation", json!({})).await?;
-    let (alice, helper, root) =
-        (realm.person("alice").await?, realm.person("helper").await?, realm.person("root").await?);
+    let alice = realm.person("alice").await?;
+    let helper = realm.person("helper").await?;
+    let root = realm.person("root").await?;
     realm.person_with("gone", json!({ "enabled": false })).await?;
     give_admin_role(&realm, &helper.id, "impersonation").await?;
     give_admin_role(&realm, &root.id, "realm-admin").await?;
-    let (desk, batch) = (Shop::open(&realm, "desk").await?, Shop::open(&realm, "batch").await?);
-    let (helpers, alices) = (desk.sign_in(&helper).await?, desk.sign_in(&alice).await?);
+    let desk = Shop::open(&realm, "desk").await?;
+    let batch = Shop::open(&realm, "batch").await?;
+    let helpers = desk.sign_in(&helper).await?;
+    let alices = desk.sign_in(&alice).await?;
     let as_helper = ("subject_token", helpers.text("access_token")?);
-    let (as_alice, for_alice) =
-        (("subject_token", alices.text("access_token")?), ("requested_subject", "alice"));
+    let as_alice = ("subject_token", alices.text("access_token")?);
+    let for_alice = ("requested_subject", "alice");
 
     let impersonated = access_claims(&exchange(&desk, &[as_helper, for_alice]).await?)?;
     assert_eq!(impersonated["sub"], alice.id);

@@ -39,8 +39,10 @@ async fn idle_session_expires() -> Result<()> {
     let realm = keyraft
         .realm("idle", json!({ "ssoSessionIdleTimeout": LIFESPAN, "accessTokenLifespan": 600 }))
         .await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
-    let (mut agent, begun) = (Agent::new(&keyraft), Instant::now());
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&keyraft);
+    let begun = Instant::now();
     let tokens = shop.redeem(&shop.code(&mut agent, &alice).await?).await?;
 
     // Introspection does not count as session activity.
@@ -56,8 +58,10 @@ async fn idle_session_expires() -> Result<()> {
 async fn active_session_expires_at_its_maximum_lifespan() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     let realm = keyraft.realm("longest", json!({ "ssoSessionMaxLifespan": LIFESPAN })).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
-    let (mut agent, begun) = (Agent::new(&keyraft), Instant::now());
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&keyraft);
+    let begun = Instant::now();
     let tokens = shop.redeem(&shop.code(&mut agent, &alice).await?).await?;
 
     let mut token = tokens.text("refresh_token")?.to_owned();
@@ -81,9 +85,11 @@ async fn client_session_can_expire_before_the_user_session() -> Result<()> {
         let keyraft = crate::in_process(&[]).await?;
         let realm = keyraft.realm("part", json!({})).await?;
         let short = json!({ "attributes": { limit: LIFESPAN.to_string() } });
-        let (bank, shop) = (Shop::open_with(&realm, "bank", short).await?, Shop::open(&realm, "shop").await?);
+        let bank = Shop::open_with(&realm, "bank", short).await?;
+        let shop = Shop::open(&realm, "shop").await?;
         let alice = realm.person("alice").await?;
-        let (mut agent, begun) = (Agent::new(&keyraft), Instant::now());
+        let mut agent = Agent::new(&keyraft);
+        let begun = Instant::now();
         let banks = bank.redeem(&bank.code(&mut agent, &alice).await?).await?;
         let shops = shop.redeem(&shop.code(&mut agent, &alice).await?).await?;
 
@@ -167,7 +173,8 @@ async fn refresh_token_keeps_its_expiry_after_a_limit_is_raised() -> Result<()> 
     let keyraft = crate::in_process(&[]).await?;
     let case = async |limit: &str, revokes: bool| {
         let realm = keyraft.realm(limit, json!({ limit: LIFESPAN, "revokeRefreshToken": revokes })).await?;
-        let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+        let shop = Shop::open(&realm, "shop").await?;
+        let alice = realm.person("alice").await?;
         let tokens = shop.sign_in(&alice).await?;
         realm.change(json!({ limit: 600 })).await?;
         let tokens = shop.refresh(tokens.text("refresh_token")?).await?;
@@ -202,7 +209,8 @@ async fn remember_me_lifespans_apply_while_the_realm_enables_it() -> Result<()> 
         "ssoSessionIdleTimeoutRememberMe": 5_000, "ssoSessionMaxLifespanRememberMe": 50_000,
     });
     let realm = keyraft.realm("remembered", settings).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let mut form = agent.open(&shop.authorize(&[])?).await?.form()?;
     form.fill("username", &alice.name);

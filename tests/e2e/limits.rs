@@ -60,7 +60,8 @@ async fn a_query_of_more_than_100_fields_is_refused() -> Result<()> {
 async fn password_over_1_kib_is_treated_as_wrong() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("passwords", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let ask = async |password: &str| {
         shop.token(&[("grant_type", "password"), ("username", "alice"), ("password", password)]).await
     };
@@ -92,7 +93,8 @@ async fn password_over_1_kib_is_treated_as_wrong() -> Result<()> {
 async fn long_names_and_parameters_cause_no_server_error() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("long", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
 
     for size in [255, 256, 4_000, 4_001, 20_000] {
         let text = "x".repeat(size);
@@ -262,7 +264,8 @@ async fn user_input_cannot_inject_log_lines() -> Result<()> {
 async fn submitted_secrets_are_not_logged() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("secrets", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let code = shop.code(&mut Agent::new(&keyraft), &alice).await?;
     let tokens = shop.redeem(&code).await?;
     shop.redeem(&code).await?;
@@ -335,7 +338,8 @@ async fn many_multivalued_fields_cause_no_server_error() -> Result<()> {
 async fn request_too_large_for_the_login_form_is_rejected_up_front() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("large", json!({})).await?;
-    let (shop, long) = (Shop::open(&realm, "shop").await?, "x".repeat(4_000));
+    let shop = Shop::open(&realm, "shop").await?;
+    let long = "x".repeat(4_000);
     let claims = json!({ "id_token": { "acr": { "value": long[..3_900] } } }).to_string();
     let asked = [("state", &*long), ("nonce", &long), ("acr_values", &long), ("claims", &claims)];
 
@@ -350,7 +354,8 @@ async fn request_too_large_for_the_login_form_is_rejected_up_front() -> Result<(
 async fn the_longest_state_and_nonce_come_back_together() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("large", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let long = "x".repeat(4_000);
     let asked = shop.authorize(&[("state", &long), ("nonce", &long), ("acr_values", &long)])?;
 

@@ -26,7 +26,8 @@ pub(crate) async fn try_password(
 async fn wrong_password_and_unknown_username_show_the_form_again() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("wrong", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let page = agent.open(&shop.authorize(&[])?).await?;
 
@@ -46,7 +47,8 @@ async fn wrong_password_and_unknown_username_show_the_form_again() -> Result<()>
 async fn single_sign_on_works_across_clients() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("sso", json!({})).await?;
-    let (shop, wiki) = (Shop::open(&realm, "shop").await?, Shop::open(&realm, "wiki").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let wiki = Shop::open(&realm, "wiki").await?;
     let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
 
@@ -62,7 +64,8 @@ async fn single_sign_on_works_across_clients() -> Result<()> {
 async fn disabled_user_cannot_sign_in() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("disabled", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let tokens = shop.sign_in(&alice).await?;
     assert!(shop.is_active(tokens.text("access_token")?).await?);
 
@@ -78,7 +81,8 @@ async fn disabled_user_cannot_sign_in() -> Result<()> {
 async fn otp_is_required_of_users_who_have_one() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("otp", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person_with_otp("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let page = agent.open(&shop.authorize(&[])?).await?;
 
@@ -102,7 +106,8 @@ async fn brute_force_lockout_rejects_even_the_right_password() -> Result<()> {
         "quickLoginCheckMilliSeconds": 0,
     });
     let realm = keyraft.realm("brute", protection).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let ask = async |password: &str| {
         shop.token(&[("grant_type", "password"), ("username", "alice"), ("password", password)]).await
     };
@@ -124,7 +129,8 @@ async fn brute_force_lockout_rejects_even_the_right_password() -> Result<()> {
 async fn cancelled_login_returns_an_error_to_the_client() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("cancel", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let page = agent.open(&shop.authorize(&[])?).await?;
     let mut form = page.form()?;

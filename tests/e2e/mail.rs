@@ -61,9 +61,11 @@ async fn user(realm: &Realm<'_>, id: &str) -> Result<Value> {
 
 #[tokio::test]
 async fn password_reset_sets_a_password_and_signs_in() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = realm_with(&keyraft, "forgot", &mailbox).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
 
     let sent = forget(&mut agent, &shop, "ALICE@example.com").await?;
@@ -84,9 +86,11 @@ async fn password_reset_sets_a_password_and_signs_in() -> Result<()> {
 
 #[tokio::test]
 async fn password_reset_in_another_browser_starts_no_session() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = realm_with(&keyraft, "elsewhere", &mailbox).await?;
-    let (shop, _) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    realm.person("alice").await?;
     let mut other = Agent::new(&keyraft);
 
     forget(&mut Agent::new(&keyraft), &shop, "alice").await?;
@@ -103,9 +107,11 @@ async fn password_reset_in_another_browser_starts_no_session() -> Result<()> {
 
 #[tokio::test]
 async fn reset_link_changes_the_password_only_once() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = realm_with(&keyraft, "once", &mailbox).await?;
-    let (shop, _) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    realm.person("alice").await?;
     forget(&mut Agent::new(&keyraft), &shop, "alice").await?;
     let link = mailbox.get(0).await?.link()?;
 
@@ -131,7 +137,8 @@ async fn reset_link_changes_the_password_only_once() -> Result<()> {
 
 #[tokio::test]
 async fn reset_response_reveals_neither_accounts_nor_delivery() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = realm_with(&keyraft, "sameness", &mailbox).await?;
     let shop = Shop::open(&realm, "shop").await?;
     realm.person("alice").await?;
@@ -164,9 +171,11 @@ fn without_secrets(page: &str, name: &str) -> String {
 
 #[tokio::test]
 async fn reset_link_is_invalid_after_an_email_change() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = realm_with(&keyraft, "moved", &mailbox).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     forget(&mut Agent::new(&keyraft), &shop, "alice").await?;
     let link = mailbox.get(0).await?.link()?;
 
@@ -181,13 +190,16 @@ async fn reset_link_is_invalid_after_an_email_change() -> Result<()> {
 
 #[tokio::test]
 async fn password_cannot_be_reset_without_the_link() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = realm_with(&keyraft, "forged", &mailbox).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let page = agent.open(&shop.authorize(&[])?).await?;
     let page = agent.open(&page.link("reset-credentials")?).await?;
-    let (asked, action) = (page.form()?, page.form()?.action);
+    let asked = page.form()?;
+    let action = page.form()?.action;
     forget(&mut agent, &shop, "alice").await?;
 
     // Requests the steps after the email directly, with the parameters of the earlier page.
@@ -218,10 +230,12 @@ async fn password_cannot_be_reset_without_the_link() -> Result<()> {
 
 #[tokio::test]
 async fn action_tokens_of_other_realms_kinds_or_signers_are_rejected() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
-    let (realm, other) =
-        (realm_with(&keyraft, "here", &mailbox).await?, realm_with(&keyraft, "there", &mailbox).await?);
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
+    let realm = realm_with(&keyraft, "here", &mailbox).await?;
+    let other = realm_with(&keyraft, "there", &mailbox).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     Shop::open(&other, "shop").await?;
     other.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
@@ -244,7 +258,8 @@ async fn action_tokens_of_other_realms_kinds_or_signers_are_rejected() -> Result
 
 #[tokio::test]
 async fn email_verification_continues_the_login() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = realm_with(&keyraft, "verify", &mailbox).await?;
     realm.change(json!({ "verifyEmail": true })).await?;
     let shop = Shop::open(&realm, "shop").await?;
@@ -269,12 +284,14 @@ async fn email_verification_continues_the_login() -> Result<()> {
 
 #[tokio::test]
 async fn email_verification_in_another_browser_needs_a_confirmation() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = realm_with(&keyraft, "scanner", &mailbox).await?;
     let shop = Shop::open(&realm, "shop").await?;
     let more = json!({ "emailVerified": false, "requiredActions": ["VERIFY_EMAIL"] });
     let alice = realm.person_with("alice", more).await?;
-    let (mut first, mut other) = (Agent::new(&keyraft), Agent::new(&keyraft));
+    let mut first = Agent::new(&keyraft);
+    let mut other = Agent::new(&keyraft);
 
     let page = enter(&mut first, &shop, &alice).await?;
     let link = mailbox.get(0).await?.link()?;
@@ -310,7 +327,8 @@ async fn email_verification_without_a_mail_server_shows_an_error() -> Result<()>
 
 #[tokio::test]
 async fn execute_actions_link_works_once() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = realm_with(&keyraft, "execute", &mailbox).await?;
     let shop = Shop::open(&realm, "shop").await?;
     let alice = realm.person_with("alice", json!({ "emailVerified": false })).await?;
@@ -323,7 +341,8 @@ async fn execute_actions_link_works_once() -> Result<()> {
     let mut agent = Agent::new(&keyraft);
     let confirm = agent.open(&mail.link()?).await?;
     let page = agent.open(&confirm.link("action-token")?).await?;
-    let (mut page, mut codes) = (page, 0);
+    let mut page = page;
+    let mut codes = 0;
     for _ in 0..2 {
         let mut form = page.form()?;
         if form.has("totp") {
@@ -350,7 +369,9 @@ async fn execute_actions_link_works_once() -> Result<()> {
 
 #[tokio::test]
 async fn smtp_test_works_and_does_not_leak_the_stored_password() -> Result<()> {
-    let (keyraft, mailbox, thief) = (keyraft().await?, Mailbox::start().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
+    let thief = Mailbox::start().await?;
     let realm = keyraft.realm("trial", json!({})).await?;
     let mut settings = mailbox.settings();
     for (name, value) in [("auth", "true"), ("user", "door"), ("password", "s3cret")] {
@@ -387,7 +408,8 @@ async fn action_link_performs_only_its_own_actions() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
     let realm = realm_with(&keyraft, "more", &mailbox).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let path = realm.path(&format!("/users/{}/execute-actions-email?client_id=shop", alice.id));
     keyraft.admin(Method::PUT, &path, Some(json!(["VERIFY_EMAIL"]))).await?;
     let mut agent = Agent::new(&keyraft);
@@ -423,7 +445,8 @@ async fn reset_with_a_code(first: &str, second: &str) -> Result<()> {
         "authenticationFlows": [flow("careful", true, steps.map(|name| step(name, "REQUIRED")).into())],
     });
     let realm = keyraft.realm("careful", settings).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person_with_otp("alice").await?;
     let mut agent = Agent::new(&keyraft);
     forget(&mut agent, &shop, "alice").await?;
 

@@ -48,7 +48,8 @@ async fn register(realm: &Realm<'_>, client: &Value) -> Result<Reply> {
 
 #[tokio::test]
 async fn metadata_document_creates_a_client_that_is_cached_and_updated() -> Result<()> {
-    let (keyraft, documents) = (start(&[]).await?, Documents::start().await?);
+    let keyraft = start(&[]).await?;
+    let documents = Documents::start().await?;
     let realm = keyraft.realm("documents", Documents::realm_settings(&json!({}))).await?;
     let alice = realm.person("alice").await?;
     realm.create("/client-scopes", json!({ "name": "internal", "protocol": "openid-connect" })).await?;
@@ -99,7 +100,8 @@ async fn metadata_document_creates_a_client_that_is_cached_and_updated() -> Resu
 
 #[tokio::test]
 async fn metadata_document_that_breaks_a_rule_creates_no_client() -> Result<()> {
-    let (keyraft, documents) = (start(&[]).await?, Documents::start().await?);
+    let keyraft = start(&[]).await?;
+    let documents = Documents::start().await?;
     let settings = Documents::realm_settings(&json!({ "cimd-required-properties": ["client_name"] }));
     let realm = keyraft.realm("documents", settings).await?;
     let id = documents.publish("agent", &json!({}));

@@ -47,13 +47,15 @@ async fn command(folder: &Folder, line: &str, variables: &[(&str, &str)]) -> Res
     command.args(line.split_whitespace()).current_dir(folder.path()).stdin(std::process::Stdio::null());
     command.env("KEYRAFT_DATA_DIR", folder.path().join("data")).envs(variables.iter().copied());
     let output = command.output().await?;
-    let (stdout, stderr) = (String::from_utf8(output.stdout)?, String::from_utf8(output.stderr)?);
+    let stdout = String::from_utf8(output.stdout)?;
+    let stderr = String::from_utf8(output.stderr)?;
     Ok(Ended { code: output.status.code(), stdout, stderr })
 }
 
 #[tokio::test]
 async fn invalid_options_exit_with_2_and_show_no_secret() -> Result<()> {
-    let (folder, silent) = (Folder::new()?, std::net::TcpListener::bind("127.0.0.1:0")?);
+    let folder = Folder::new()?;
+    let silent = std::net::TcpListener::bind("127.0.0.1:0")?;
     let by_file = ("KEYRAFT_MIGRATE_PASSWORD_FILE", "missing");
     for (line, variables, reason) in [
         ("check", &[][..], "--export, --keycloak-url: neither is set"),

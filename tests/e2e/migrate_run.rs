@@ -41,7 +41,8 @@ struct Move {
 
 impl Move {
     async fn from_export() -> Result<Self> {
-        let (recording, database) = (KeycloakRecording::open("final")?, Database::of_this_test()?);
+        let recording = KeycloakRecording::open("final")?;
+        let database = Database::of_this_test()?;
         let file = format!("sqlite:{}", recording.export().with_file_name("keyraft.db").display());
         let settings = DbSettings::new(database.as_ref().map_or(file, Database::url));
         let masters = MasterKeys::parse(["a passphrase of more than 32 characters"])?;
@@ -64,7 +65,11 @@ impl Move {
     async fn from_database() -> Result<Option<Self>> {
         let this = Self::from_export().await?;
         let Some(keycloak) = this.recording.database()? else { return Ok(None) };
-        Ok(Some(Self { keycloak_db: Some(DbSettings::new(keycloak.url())), keycloak: Some(keycloak), ..this }))
+        Ok(Some(Self {
+            keycloak_db: Some(DbSettings::new(keycloak.url())),
+            keycloak: Some(keycloak),
+            ..this
+        }))
     }
 
     async fn run(&self) -> Result<Report> {

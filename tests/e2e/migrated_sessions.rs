@@ -15,7 +15,7 @@ use keyraft_cluster::{
 };
 use keyraft_core::{
     auth::{
-        cut_off::{CutOff, Revocations, ArrivalRoute},
+        cut_off::{ArrivalRoute, CutOff, Revocations},
         migrated,
     },
     storage::{migration, seal},
@@ -82,7 +82,8 @@ struct Moved<'a> {
 
 impl Moved<'_> {
     fn session(&self, sid: &str, kind: SessionKind, client: &str) -> UserSession {
-        let (started, expires) = (UnixMs::from_secs(self.then), UnixMs::from_secs(self.then + 1_800));
+        let started = UnixMs::from_secs(self.then);
+        let expires = UnixMs::from_secs(self.then + 1_800);
         let held = ClientSession { started, last_use: started, expires, ..ClientSession::default() };
         let user = UserId::from(self.alice.id.as_str());
         let notes = [(migrated::SID_NOTE, sid.to_owned()), ("AUTH_TIME", self.then.to_string())];
@@ -111,7 +112,8 @@ impl Moved<'_> {
 
         let mut realm = realms::find(&db, &self.id).await?.context("no realm")?;
         let at = UnixMs::from_secs(self.then + 50);
-        CutOff { at, route: ArrivalRoute::Rehearsal, revocations: Revocations::Tokens }.store_in(&mut realm.value);
+        CutOff { at, route: ArrivalRoute::Rehearsal, revocations: Revocations::Tokens }
+            .store_in(&mut realm.value);
         realm.value.display_name = Some("Migrated".to_owned());
         let rows: Vec<_> = sessions.iter().map(row).collect();
         let mut ids: Vec<_> =
@@ -125,7 +127,8 @@ impl Moved<'_> {
         })
         .await?;
         migration::finish(&db, &run).await?;
-        let (keyraft, path) = (self.realm.keyraft(), self.realm.path(""));
+        let keyraft = self.realm.keyraft();
+        let path = self.realm.path("");
         eventually(async || {
             let realm = keyraft.read(&path).await.map_err(not_yet)?;
             ready_if!(realm["displayName"] == "Migrated", "the server has not noticed the migration")

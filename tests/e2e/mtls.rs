@@ -12,7 +12,8 @@ type Case<'a> = (&'a [(&'a str, &'a str)], bool);
 
 /// Issues a certificate with this common name. All but that of `shop` are CAs.
 pub(crate) fn issue(name: &str, issuer: Option<&Signer>) -> Result<(Certificate, Signer)> {
-    let (mut params, key) = (CertificateParams::default(), KeyPair::generate()?);
+    let mut params = CertificateParams::default();
+    let key = KeyPair::generate()?;
     params.distinguished_name.push(DnType::CommonName, name);
     if name != "shop" {
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -53,13 +54,17 @@ async fn check(ca: &str, provider: &str, more: &[(&str, &str)], cases: &[Case<'_
 async fn mtls_headers_count_only_from_trusted_proxies_and_with_a_verified_chain() -> Result<()> {
     let (root, by_root) = issue("root", None)?;
     let (middle, by_middle) = issue("middle", Some(&by_root))?;
-    let (leaf, untrusted) = (issue("shop", Some(&by_middle))?.0, escaped(&issue("shop", None)?.0.pem()));
+    let leaf = issue("shop", Some(&by_middle))?.0;
+    let untrusted = escaped(&issue("shop", None)?.0.pem());
     let folder = Child::folder("mtls")?;
     let ca = folder.join("ca.pem").display().to_string();
     tokio::fs::write(&ca, root.pem()).await?;
-    let (own, issuer) = (STANDARD.encode(leaf.der()), STANDARD.encode(middle.der()));
-    let (first, second) = (format!(":{own}:"), format!(":{issuer}:"));
-    let (certificate, chain) = (("client-cert", first.as_str()), ("client-cert-chain", second.as_str()));
+    let own = STANDARD.encode(leaf.der());
+    let issuer = STANDARD.encode(middle.der());
+    let first = format!(":{own}:");
+    let second = format!(":{issuer}:");
+    let certificate = ("client-cert", first.as_str());
+    let chain = ("client-cert-chain", second.as_str());
 
     let cases: [Case<'_>; 4] = [
         (&[certificate, chain], true),
@@ -75,9 +80,10 @@ async fn mtls_headers_count_only_from_trusted_proxies_and_with_a_verified_chain(
     check(&ca, "traefik", &[], &[(&[("x-forwarded-tls-client-cert", &list)], true)]).await?;
 
     let pair = format!("Chain=\"{}\"", escaped(&[leaf.pem(), middle.pem()].concat()));
-    let (plain, two_hops) = (format!("Hash=1;Subject=\"CN=a,O=b\";{pair}"), format!("{pair},{pair}"));
-    let (in_subject, name) =
-        (format!("Subject=\"CN=a;{}\"", pair.replace('"', "")), "x-forwarded-client-cert");
+    let plain = format!("Hash=1;Subject=\"CN=a,O=b\";{pair}");
+    let two_hops = format!("{pair},{pair}");
+    let in_subject = format!("Subject=\"CN=a;{}\"", pair.replace('"', ""));
+    let name = "x-forwarded-client-cert";
     let cases: [Case<'_>; 3] =
         [(&[(name, &plain)], true), (&[(name, &two_hops)], false), (&[(name, &in_subject)], false)];
     check(&ca, "envoy", &[], &cases).await?;

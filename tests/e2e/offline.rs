@@ -18,7 +18,8 @@ async fn code(shop: &Shop<'_>, agent: &mut Agent, person: &Person) -> Result<Str
 async fn code_exchange_fails_without_the_required_consent() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("unasked", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let code = code(&shop, &mut Agent::new(&keyraft), &alice).await?;
 
     let client = realm.path(&format!("/clients/{}", shop.uuid));
@@ -32,7 +33,8 @@ async fn code_exchange_fails_without_the_required_consent() -> Result<()> {
 async fn admin_logout_makes_offline_tokens_stale() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     let realm = keyraft.realm("stale", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let tokens = shop.redeem(&code(&shop, &mut Agent::new(&keyraft), &alice).await?).await?;
     // Token times have a resolution of one second.
     keyraft.advance(std::time::Duration::from_millis(1_100)).await?;
@@ -47,9 +49,11 @@ async fn admin_logout_makes_offline_tokens_stale() -> Result<()> {
 async fn a_login_for_offline_access_alone_leaves_no_session() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("alone", json!({})).await?;
-    let (shop, blog) = (Shop::open(&realm, "shop").await?, Shop::open(&realm, "blog").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let blog = Shop::open(&realm, "blog").await?;
     for (name, left) in [("alone", 0), ("before", 1), ("again", 1), ("joined", 1)] {
-        let (person, mut agent) = (realm.person(name).await?, Agent::new(&keyraft));
+        let person = realm.person(name).await?;
+        let mut agent = Agent::new(&keyraft);
         if name == "before" {
             shop.code(&mut agent, &person).await?;
             tokio::time::sleep(std::time::Duration::from_millis(2)).await;
@@ -80,7 +84,8 @@ async fn a_spent_offline_token_stays_spent_while_another_keeps_its_session_alive
     let realm = keyraft
         .realm("spent", json!({ "revokeRefreshToken": true, "offlineSessionIdleTimeout": 50 }))
         .await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
     shop.code(&mut agent, &alice).await?;
     let spent = shop.redeem(&code(&shop, &mut agent, &alice).await?).await?;
@@ -100,7 +105,8 @@ async fn a_spent_offline_token_stays_spent_while_another_keeps_its_session_alive
 async fn admin_revocation_applies_to_codes_and_introspection() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("back", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let tokens = shop.redeem(&code(&shop, &mut Agent::new(&keyraft), &alice).await?).await?;
     let pending = shop.code(&mut Agent::new(&keyraft), &alice).await?;
     assert!(shop.is_active(tokens.text("access_token")?).await?);
@@ -128,7 +134,8 @@ async fn realm_with_custom_scopes_has_offline_access_and_defaults_on_request() -
             "attributes": { "CreateDefaultClientScopes": asks },
         });
         let realm = keyraft.realm(&format!("scopes-{asks}"), contents).await?;
-        let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+        let shop = Shop::open(&realm, "shop").await?;
+        let alice = realm.person("alice").await?;
 
         let tokens = shop.redeem(&code(&shop, &mut Agent::new(&keyraft), &alice).await?).await?;
 

@@ -61,8 +61,11 @@ async fn tokens_contain_organizations_with_their_groups_and_roles() -> Result<()
         ];
         shop.token(&form).await
     };
-    let (all, one, which) = (ask("team:*").await?, ask("openid team:beta").await?, ask("team").await?);
-    let (stranger, other) = (ask("team:nobody").await?, ask("organization:* team").await?);
+    let all = ask("team:*").await?;
+    let one = ask("openid team:beta").await?;
+    let which = ask("team").await?;
+    let stranger = ask("team:nobody").await?;
+    let other = ask("organization:* team").await?;
 
     let acme = json!({ "groups": ["/staff"], "realm_access": { "roles": ["buyer"] } });
     let beta = json!({ "groups": ["/staff/night"] });

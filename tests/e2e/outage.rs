@@ -76,10 +76,8 @@ async fn ask(
     let http = fixture.keyraft.http();
     let base = fixture.keyraft.url();
     let someone = format!("somebody-{round}");
-    let (form, users) = (
-        [("grant_type", "password"), ("username", &someone), ("password", "guess")],
-        shop.realm.path("/users"),
-    );
+    let form = [("grant_type", "password"), ("username", &someone), ("password", "guess")];
+    let users = shop.realm.path("/users");
     let requests = [
         (
             "token",
@@ -111,7 +109,8 @@ async fn hanging_database_returns_503_in_time_without_leaks_and_recovers() -> Re
     }
     let Some(fixture) = Fixture::open().await? else { return Ok(()) };
     let realm = fixture.keyraft.realm("outage", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let token = fixture.keyraft.token().await?;
     shop.sign_in(&alice).await?;
     ask(&fixture, &shop, &token, 0).await?;
@@ -211,7 +210,8 @@ async fn a_first_start_waits_for_a_database_that_comes_later() -> Result<()> {
 async fn code_remains_valid_after_a_503() -> Result<()> {
     let Some(fixture) = Fixture::open().await? else { return Ok(()) };
     let realm = fixture.keyraft.realm("later", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let code = shop.code(&mut Agent::new(&fixture.keyraft), &alice).await?;
 
     fixture.proxy.set(Condition::Broken);
@@ -244,7 +244,8 @@ async fn consent_is_honoured_during_a_database_outage() -> Result<()> {
     let Some(fixture) = Fixture::open().await? else { return Ok(()) };
     let realm = fixture.keyraft.realm("allowed", json!({})).await?;
     let bank = Shop::open_with(&realm, "bank", json!({ "consentRequired": true })).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&fixture.keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&fixture.keyraft);
     let page = agent.open(&bank.authorize(&[])?).await?;
     let mut form = try_password(&mut agent, &page, "alice", &alice.password).await?.form()?;
     form.fields.retain(|(name, _)| name != "cancel");
@@ -307,7 +308,8 @@ async fn disabled_email_login_is_not_served_from_cache_during_an_outage() -> Res
 async fn cockroach_outages_lose_no_event_and_do_not_stop_a_restart() -> Result<()> {
     let Some(fixture) = Fixture::open().await? else { return Ok(()) };
     let realm = fixture.keyraft.realm("ranges", json!({ "eventsEnabled": true })).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let password = [("grant_type", "password"), ("username", "alice"), ("password", alice.password.as_str())];
     let tokens = shop.token(&password).await?;
     let outages =

@@ -90,7 +90,8 @@ async fn fetched(shop: &Shop<'_>, mock: &Mock) -> Result<Vec<String>> {
 async fn outbound_guard_keeps_registered_clients_out_of_unlisted_networks() -> Result<()> {
     let settings = [("KEYRAFT_OUTBOUND_ALLOWED_NETWORKS", "127.0.0.2")];
     let keyraft = Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &["start-dev"], &settings).await?;
-    let (realm, mock) = (keyraft.realm("outbound", json!({})).await?, Mock::start().await?);
+    let realm = keyraft.realm("outbound", json!({})).await?;
+    let mock = Mock::start().await?;
     let mut client = mock.settings();
     (client["clientId"], client["secret"]) = (json!("registered"), json!(SECRET));
     client["redirectUris"] = json!([REDIRECT]);
@@ -106,7 +107,8 @@ async fn outbound_guard_keeps_registered_clients_out_of_unlisted_networks() -> R
     assert_eq!(register_with_sector(&realm, &mock).await?.refusal(), (400, "invalid_client_metadata"));
 
     let refusals = || keyraft.whole_log().matches("outbound connection refused").count();
-    let (before, alice) = (refusals(), realm.person("alice").await?);
+    let before = refusals();
+    let alice = realm.person("alice").await?;
     registered.sign_in(&alice).await?;
     keyraft.admin(Method::POST, &realm.path(&format!("/users/{}/logout", alice.id)), None).await?;
     eventually(async || ready_if!(refusals() != before, "the back-channel logout was not refused")).await?;
@@ -121,7 +123,8 @@ async fn outbound_guard_keeps_registered_clients_out_of_unlisted_networks() -> R
 #[tokio::test]
 async fn outbound_guard_allows_listed_networks_for_registered_clients() -> Result<()> {
     let keyraft = keyraft().await?;
-    let (realm, mock) = (keyraft.realm("outbound", json!({})).await?, Mock::start().await?);
+    let realm = keyraft.realm("outbound", json!({})).await?;
+    let mock = Mock::start().await?;
 
     let made = register_with_sector(&realm, &mock).await?;
 

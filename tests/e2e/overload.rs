@@ -62,7 +62,8 @@ async fn submit(agent: &mut Agent, page: &Answer, values: &[(&str, &str)]) -> Re
 async fn shed_login_keeps_its_form_and_looks_the_same_for_an_unknown_user() -> Result<()> {
     let (keyraft, hasher) = with_hasher(&[]).await?;
     let realm = keyraft.realm("shed", strict()).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let mut page = agent.open(&shop.authorize(&[])?).await?;
 
@@ -84,7 +85,8 @@ async fn shed_login_keeps_its_form_and_looks_the_same_for_an_unknown_user() -> R
 async fn shed_password_grant_has_retry_after_and_is_no_failed_login() -> Result<()> {
     let (keyraft, hasher) = with_hasher(&[]).await?;
     let realm = keyraft.realm("shed", strict()).await?;
-    let (_, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
 
     for (name, password) in [("alice", alice.password.as_str()), ("alice", "wrong"), ("nobody", "wrong")] {
         let answer = overloaded(&hasher, grant(&realm, name, password)).await?;
@@ -105,7 +107,8 @@ async fn shed_password_grant_has_retry_after_and_is_no_failed_login() -> Result<
 async fn login_after_an_overflow_is_shed_before_its_attempt_is_reserved() -> Result<()> {
     let (keyraft, hasher) = with_hasher(&[]).await?;
     let realm = keyraft.realm("early", strict()).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let page = agent.open(&shop.authorize(&[])?).await?;
     // From now on, a login that gets as far as the abuse limit is answered with 429.
@@ -127,7 +130,8 @@ async fn login_after_an_overflow_is_shed_before_its_attempt_is_reserved() -> Res
 async fn login_whose_client_stops_waiting_is_no_failed_login() -> Result<()> {
     let (keyraft, hasher) = with_hasher(&[]).await?;
     let realm = keyraft.realm("gone", strict()).await?;
-    let (_, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     hasher.set_paused(true);
 
     // Alice has one attempt, so the second login is queued only once the first has released it.
@@ -150,7 +154,8 @@ async fn waiting_and_shed_logins_leave_connections_for_refreshes() -> Result<()>
     let places = std::thread::available_parallelism()?.get().max(4);
     let (keyraft, hasher) = with_hasher(&[&format!("--http-max-connections={}", 4 * places)]).await?;
     let realm = keyraft.realm("crowd", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let tokens = shop.sign_in(&alice).await?;
     // Each client keeps its own connection open, as a browser does.
     let client = |_| reqwest::Client::builder().no_proxy().timeout(Duration::from_secs(30)).build();
@@ -186,7 +191,8 @@ async fn shed_registration_keeps_its_values_and_does_not_count() -> Result<()> {
     let url = Shop::open(&realm, "shop").await?.authorize(&[("prompt", "create")])?;
     let password = ("password", "correct horse");
     let register = async |name: &str| {
-        let (mut agent, email) = (Agent::new(&keyraft), format!("{name}@example.com"));
+        let mut agent = Agent::new(&keyraft);
+        let email = format!("{name}@example.com");
         let page = agent.open(&url).await?;
         let values = [("username", name), ("email", &email), ("firstName", "A"), ("lastName", "B"), password];
         let page = overloaded(&hasher, submit(&mut agent, &page, &values)).await?;
@@ -209,8 +215,10 @@ async fn shed_password_change_uses_up_neither_its_link_nor_its_form() -> Result<
         let mailbox = Mailbox::start().await?;
         let settings = json!({ "smtpServer": mailbox.settings(), "resetPasswordAllowed": true, "passwordPolicy": policy });
         let realm = keyraft.realm(name, settings).await?;
-        let (shop, _) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
-        let (mut agent, new) = (Agent::new(&keyraft), [("password-new", "another password")]);
+        let shop = Shop::open(&realm, "shop").await?;
+        realm.person("alice").await?;
+        let mut agent = Agent::new(&keyraft);
+        let new = [("password-new", "another password")];
         request_reset(&mut agent, &shop, "alice").await?;
         let page = agent.open(&mailbox.get(0).await?.link()?).await?;
 

@@ -30,7 +30,9 @@ async fn scope(realm: &Realm<'_>, name: &str, kind: &str, mapper: &str, more: &V
 async fn parameterized_scope_values_are_validated_and_mapped() -> Result<()> {
     let keyraft = start().await?;
     let realm = keyraft.realm("values", json!({})).await?;
-    let (alice, bob, none) = (realm.person("alice").await?, realm.person("bob").await?, json!({}));
+    let alice = realm.person("alice").await?;
+    let bob = realm.person("bob").await?;
+    let none = json!({});
     scope(&realm, "order", "integer", VALUES, &none).await?;
     scope(&realm, "draft", "boolean", VALUES, &none).await?;
     scope(&realm, "zone", "custom", VALUES, &json!({ "parameterized.scope.regexp": "[a-z]{2}" })).await?;
@@ -86,7 +88,8 @@ async fn parameterized_scope_needs_consent_for_each_value() -> Result<()> {
     scope(&realm, "pay", "integer", VALUES, &json!({ "always.display.consent": "true" })).await?;
     let settings = json!({ "consentRequired": true, "defaultClientScopes": ["basic"], "optionalClientScopes": ["order", "pay"] });
     let shop = Shop::open_with(&realm, "shop", settings).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&keyraft);
     shop.code(&mut agent, &alice).await?;
 
     for (scope, text) in [

@@ -40,7 +40,8 @@ async fn password_blacklist_rejects_listed_passwords_and_follows_its_file() -> R
         json!({ "realm": "other", "passwordPolicy": "passwordBlacklist(common.txt)", "users": [bob] });
     assert_eq!(admin(&keyraft, Method::POST, "/admin/realms", import).await?.status, 400);
 
-    let (shop, mut agent) = (Shop::open(&realm, "shop").await?, Agent::new(&keyraft));
+    let shop = Shop::open(&realm, "shop").await?;
+    let mut agent = Agent::new(&keyraft);
     let mut form = agent.open(&shop.authorize(&[("prompt", "create")])?).await?.form()?;
     for name in ["username", "firstName", "lastName"] {
         form.fill(name, "carol");

@@ -56,7 +56,8 @@ impl<'a> Caller<'a> {
 async fn removed_admin_role_stops_working_despite_the_token() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("taken", json!({})).await?;
-    let (shop, ann) = (Shop::open(&realm, "shop").await?, realm.person("ann").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let ann = realm.person("ann").await?;
     give_admin_roles(&realm, &ann.id, &["view-users"]).await?;
     let caller = Caller::new(&shop, &ann).await?;
     let users = realm.path("/users");
@@ -80,7 +81,8 @@ async fn admin_permissions_come_from_stored_roles_not_claims() -> Result<()> {
         "claim.name": "resource_access.realm-management.roles", "jsonType.label": "JSON",
         "claim.value": r#"["realm-admin","view-users","manage-users"]"#, "access.token.claim": "true" } });
     let shop = Shop::open_with(&realm, "shop", json!({ "protocolMappers": [lie] })).await?;
-    let (mallory, ann) = (realm.person("mallory").await?, realm.person("ann").await?);
+    let mallory = realm.person("mallory").await?;
+    let ann = realm.person("ann").await?;
 
     let liar = Caller::new(&shop, &mallory).await?;
     let honest = Caller::new(&shop, &ann).await?;
@@ -96,10 +98,12 @@ async fn admin_permissions_are_limited_by_the_client_scope() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("scope", json!({})).await?;
     let narrow = Shop::open_with(&realm, "narrow", json!({ "fullScopeAllowed": false })).await?;
-    let (wide, ann) = (Shop::open(&realm, "wide").await?, realm.person("ann").await?);
+    let wide = Shop::open(&realm, "wide").await?;
+    let ann = realm.person("ann").await?;
     give_admin_roles(&realm, &ann.id, &["view-users"]).await?;
 
-    let (narrow, wide) = (Caller::new(&narrow, &ann).await?, Caller::new(&wide, &ann).await?);
+    let narrow = Caller::new(&narrow, &ann).await?;
+    let wide = Caller::new(&wide, &ann).await?;
 
     assert_eq!(narrow.call(Method::GET, &realm.path("/users"), None).await?.status, 403);
     assert_eq!(wide.call(Method::GET, &realm.path("/users"), None).await?.status, 200);
@@ -110,9 +114,11 @@ async fn admin_permissions_are_limited_by_the_client_scope() -> Result<()> {
 async fn disabled_or_signed_out_administrator_is_rejected() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("gone", json!({})).await?;
-    let (shop, ann) = (Shop::open(&realm, "shop").await?, realm.person("ann").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let ann = realm.person("ann").await?;
     give_admin_roles(&realm, &ann.id, &["view-users"]).await?;
-    let (first, second) = (Caller::new(&shop, &ann).await?, Caller::new(&shop, &ann).await?);
+    let first = Caller::new(&shop, &ann).await?;
+    let second = Caller::new(&shop, &ann).await?;
     let users = realm.path("/users");
 
     let ann_path = realm.path(&format!("/users/{}", ann.id));
@@ -301,7 +307,8 @@ async fn privilege_escalation_fails_on_every_route() -> Result<()> {
     ] {
         let keyraft = keyraft().await?;
         let realm = keyraft.realm("loot", json!({})).await?;
-        let (shop, ann) = (Shop::open(&realm, "shop").await?, realm.person("ann").await?);
+        let shop = Shop::open(&realm, "shop").await?;
+        let ann = realm.person("ann").await?;
         give_admin_roles(&realm, &ann.id, held).await?;
         let loot = Targets::lay_out(&realm).await?;
         let before = authority_of(&realm, &loot, &ann.id).await?;
@@ -353,7 +360,8 @@ async fn privilege_escalation_fails_on_every_route() -> Result<()> {
 async fn escalation_requests_succeed_for_a_full_administrator() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("open", json!({})).await?;
-    let (shop, ann) = (Shop::open(&realm, "shop").await?, realm.person("ann").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let ann = realm.person("ann").await?;
     give_admin_roles(&realm, &ann.id, &["realm-admin"]).await?;
     let loot = Targets::lay_out(&realm).await?;
     let caller = Caller::new(&shop, &ann).await?;
@@ -373,12 +381,17 @@ async fn escalation_requests_succeed_for_a_full_administrator() -> Result<()> {
 #[tokio::test]
 async fn ids_of_one_realm_are_unknown_in_another() -> Result<()> {
     let keyraft = keyraft().await?;
-    let (home, abroad) = (keyraft.realm("home", json!({})).await?, keyraft.realm("abroad", json!({})).await?);
+    let home = keyraft.realm("home", json!({})).await?;
+    let abroad = keyraft.realm("abroad", json!({})).await?;
     let loot = Targets::lay_out(&home).await?;
-    let (shop, ann) = (Shop::open(&abroad, "shop").await?, abroad.person("ann").await?);
+    let shop = Shop::open(&abroad, "shop").await?;
+    let ann = abroad.person("ann").await?;
     give_admin_roles(&abroad, &ann.id, &["realm-admin"]).await?;
     let caller = Caller::new(&shop, &ann).await?;
-    let (user, client, group, scope) = (&loot.friend, &loot.client, &loot.group, &loot.scope);
+    let user = &loot.friend;
+    let client = &loot.client;
+    let group = &loot.group;
+    let scope = &loot.scope;
     let role = loot.plain["id"].as_str().context("no id")?;
     let bad = json!([loot.plain]);
     let reads = [

@@ -33,7 +33,8 @@ async fn concurrent_searches_get_their_own_results_through_pgbouncer() -> Result
         }))
         .await?;
 
-        let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+        let shop = Shop::open(&realm, "shop").await?;
+        let alice = realm.person("alice").await?;
         assert_eq!(shop.sign_in(&alice).await?.status, 200, "{mode}");
         assert_eq!(database.rows("SELECT count(*) FROM \"Sso\".realm")?, ["2"], "{mode}");
     }

@@ -152,7 +152,8 @@ async fn with_flow<'a>(
 async fn unknown_authenticator_fails_the_login() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = with_flow(&keyraft, "browserFlow", "auth-username-password-form", "REQUIRED").await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
 
     assert_refused(&shop, "alice", &alice.password, "acme-risk").await
 }
@@ -161,7 +162,8 @@ async fn unknown_authenticator_fails_the_login() -> Result<()> {
 async fn unknown_authenticator_fails_the_direct_grant() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = with_flow(&keyraft, "directGrantFlow", "direct-grant-validate-username", "REQUIRED").await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
 
     let grant = direct(&shop, "alice", &alice.password).await?;
 
@@ -174,7 +176,8 @@ async fn unknown_authenticator_fails_the_direct_grant() -> Result<()> {
 async fn disabled_unknown_authenticator_is_ignored() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = with_flow(&keyraft, "browserFlow", "auth-username-password-form", "DISABLED").await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
 
     assert_eq!(shop.sign_in(&alice).await?.status, 200);
     Ok(())
@@ -280,7 +283,8 @@ async fn a_password_that_has_expired_gets_no_tokens() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm =
         keyraft.realm("expired", json!({ "passwordPolicy": "forceExpiredPasswordChange(1)" })).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     assert_eq!(direct(&shop, "alice", &alice.password).await?.status, 200);
 
     let old = json!({
@@ -353,7 +357,8 @@ async fn pkce_is_not_required_without_a_code() -> Result<()> {
     let realm = keyraft.realm("implicit", json!({})).await?;
     let client =
         json!({ "implicitFlowEnabled": true, "attributes": { "pkce.code.challenge.method": "S256" } });
-    let (shop, alice) = (Shop::open_with(&realm, "shop", client).await?, realm.person("alice").await?);
+    let shop = Shop::open_with(&realm, "shop", client).await?;
+    let alice = realm.person("alice").await?;
 
     for (kind, answer) in [("id_token", "id_token="), ("code id_token", "error=invalid_request")] {
         let request = shop.authorize(&[("response_type", kind), ("nonce", "n")])?;

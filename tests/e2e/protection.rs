@@ -78,11 +78,10 @@ async fn client_policies_require_pkce_and_reject_the_password_grant() -> Result<
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policies", json!({})).await?;
     let alice = realm.person("alice").await?;
-    let (shop, kiosk) = (
-        Shop::open(&realm, "shop").await?,
+    let shop = Shop::open(&realm, "shop").await?;
+    let kiosk =
         Shop::open_with(&realm, "kiosk", json!({ "publicClient": true, "serviceAccountsEnabled": false }))
-            .await?,
-    );
+            .await?;
     let executors =
         ["pkce-enforcer", "reject-ropc-grant"].map(|name| json!({ "executor": name, "configuration": {} }));
     let profiles = json!({ "profiles": [{ "name": "strict", "executors": executors }] });
@@ -94,7 +93,8 @@ async fn client_policies_require_pkce_and_reject_the_password_grant() -> Result<
     keyraft.admin(Method::PUT, &realm.path("/client-policies/policies"), Some(policies)).await?;
 
     let login = [("grant_type", "password"), ("username", "alice"), ("password", &alice.password)];
-    let (by_shop, by_kiosk) = (shop.token(&login).await?, kiosk.token(&login).await?);
+    let by_shop = shop.token(&login).await?;
+    let by_kiosk = kiosk.token(&login).await?;
     let bare = Agent::new(&keyraft).open(&shop.authorize(&[])?).await?;
     let free = Agent::new(&keyraft).open(&kiosk.authorize(&[])?).await?;
 
@@ -118,7 +118,8 @@ async fn pairwise_subjects_differ_between_sectors() -> Result<()> {
         let more = json!({ "redirectUris": [uri], "protocolMappers": [mapper] });
         Shop::open_with(&realm, name, more).await
     };
-    let (shop, other) = (open("shop", REDIRECT).await?, open("other", "http://localhost/*").await?);
+    let shop = open("shop", REDIRECT).await?;
+    let other = open("other", "http://localhost/*").await?;
     let login = |scope| {
         [("grant_type", "password"), ("username", "alice"), ("password", &alice.password), ("scope", scope)]
     };

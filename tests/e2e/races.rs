@@ -26,7 +26,8 @@ async fn password_grant(shop: &Shop<'_>, password: &str) -> Result<Reply> {
 async fn only_five_of_two_hundred_concurrent_guesses_are_checked() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("guesses", limit_of_five()).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
 
     let guesses: Vec<String> = (0..200).map(|number| format!("guess {number}")).collect();
     let answers = try_join_all(guesses.iter().map(|guess| password_grant(&shop, guess))).await?;
@@ -45,7 +46,8 @@ async fn only_five_of_two_hundred_concurrent_guesses_are_checked() -> Result<()>
 async fn right_guess_after_the_limit_is_rejected() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("behind", limit_of_five()).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
 
     // Forty guesses first: in any order, five of them cause the lockout.
     let wrong: Vec<String> = (0..40).map(|number| format!("guess {number}")).collect();
@@ -61,7 +63,8 @@ async fn right_guess_after_the_limit_is_rejected() -> Result<()> {
 async fn fifty_concurrent_right_passwords_all_succeed() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("right", limit_of_five()).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
 
     let right = vec![alice.password.as_str(); 50];
     let answers = try_join_all(right.iter().map(|password| password_grant(&shop, password))).await?;
@@ -75,7 +78,8 @@ async fn fifty_concurrent_right_passwords_all_succeed() -> Result<()> {
 async fn a_code_is_redeemed_once_by_sixty_four_at_once() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("codes", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let code = shop.code(&mut Agent::new(&keyraft), &alice).await?;
 
     let answers = try_join_all((0..64).map(|_| shop.redeem(&code))).await?;
@@ -94,7 +98,8 @@ async fn a_refresh_token_is_used_once_by_fifty_at_once() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings = json!({ "revokeRefreshToken": true, "refreshTokenMaxReuse": 0 });
     let realm = keyraft.realm("refresh", settings).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let token = shop.sign_in(&alice).await?.text("refresh_token")?.to_owned();
 
     let answers = try_join_all((0..50).map(|_| shop.refresh(&token))).await?;
@@ -154,7 +159,8 @@ async fn otp_is_accepted_once_among_twenty_concurrent_browsers() -> Result<()> {
 async fn concurrent_submissions_of_one_form_cause_no_server_error() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("forms", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let mut form = agent.open(&shop.authorize(&[])?).await?.form()?;
     form.fill("username", "alice");
@@ -174,7 +180,8 @@ async fn concurrent_submissions_of_one_form_cause_no_server_error() -> Result<()
 async fn single_sign_on_that_races_a_logout_starts_no_session() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("outrun", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let silent = shop.authorize(&[("prompt", "none")])?;
     for _ in 0..10 {
         let mut agent = Agent::new(&keyraft);

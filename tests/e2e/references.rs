@@ -27,7 +27,8 @@ async fn a_flows_role_survives_renames_and_cannot_be_deleted() -> Result<()> {
     });
     let flow = "R up, C { R conditional-user-role(condUserRole=hr.staff), R otp }";
     let realm = realm_with(&keyraft, &[("browserFlow", flow)], settings).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person_with_otp("alice").await?;
     admin(
         &realm,
         Method::POST,

@@ -13,7 +13,8 @@ use crate::{
 async fn a_refresh_token_may_be_used_again_where_the_realm_does_not_revoke_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("keep", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let first = shop.sign_in(&alice).await?;
 
     let second = shop.refresh(first.text("refresh_token")?).await?;
@@ -30,7 +31,8 @@ async fn a_refresh_token_used_twice_ends_the_session_at_that_client_where_the_re
     let keyraft = keyraft().await?;
     let realm =
         keyraft.realm("revoke", json!({ "revokeRefreshToken": true, "refreshTokenMaxReuse": 0 })).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let first = shop.sign_in(&alice).await?;
 
     let second = shop.refresh(first.text("refresh_token")?).await?;
@@ -48,7 +50,8 @@ async fn one_of_many_parallel_uses_of_a_revoked_on_use_token_succeeds() -> Resul
     let keyraft = keyraft().await?;
     let realm =
         keyraft.realm("race", json!({ "revokeRefreshToken": true, "refreshTokenMaxReuse": 0 })).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let first = shop.sign_in(&alice).await?;
     let token = first.text("refresh_token")?;
 
@@ -65,7 +68,8 @@ async fn one_of_many_parallel_uses_of_a_revoked_on_use_token_succeeds() -> Resul
 async fn a_refresh_token_is_of_no_use_to_another_client_or_after_a_change() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("thief", json!({})).await?;
-    let (shop, thief) = (Shop::open(&realm, "shop").await?, Shop::open(&realm, "thief").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let thief = Shop::open(&realm, "thief").await?;
     let tokens = shop.sign_in(&realm.person("alice").await?).await?;
     let token = tokens.text("refresh_token")?;
     let mut changed = token.to_owned();
@@ -83,7 +87,8 @@ async fn a_refresh_token_is_of_no_use_to_another_client_or_after_a_change() -> R
 async fn earlier_tokens_stay_valid_after_a_silent_login() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("again", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut agent = keyraft_harness::Agent::new(&keyraft);
     let first = shop.redeem(&shop.code(&mut agent, &alice).await?).await?;
     let (_, claims) = crate::forge::opened(first.text("access_token")?)?;
@@ -104,7 +109,8 @@ async fn earlier_tokens_stay_valid_after_a_silent_login() -> Result<()> {
 async fn a_refresh_token_that_is_spent_is_not_active() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("spent", json!({ "revokeRefreshToken": true })).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let first = shop.sign_in(&alice).await?;
 
     let second = shop.refresh(first.text("refresh_token")?).await?;
@@ -120,13 +126,15 @@ async fn a_refresh_token_that_is_spent_is_not_active() -> Result<()> {
 async fn offline_token_revocation_is_per_client_and_its_logout_ends_all() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("refresh", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let blog = Shop::open(&realm, "blog").await?;
 
     for (endpoint, name, expected) in
         [("revoke", "token", [400, 400, 200, 200]), ("logout", "refresh_token", [400; 4])]
     {
-        let (mut agent, mut held) = (Agent::new(&keyraft), Vec::new());
+        let mut agent = Agent::new(&keyraft);
+        let mut held = Vec::new();
         for client in [&shop, &blog] {
             for scope in ["openid", "openid offline_access"] {
                 let back = agent.sign_in(&client.authorize(&[("scope", scope)])?, &alice).await?;
@@ -150,7 +158,8 @@ async fn offline_token_revocation_is_per_client_and_its_logout_ends_all() -> Res
 async fn a_token_whose_successor_was_used_is_stale() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("stale", json!({ "revokeRefreshToken": true })).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let first = shop.sign_in(&alice).await?;
     let second = shop.refresh(first.text("refresh_token")?).await?;
     let third = shop.refresh(second.text("refresh_token")?).await?;

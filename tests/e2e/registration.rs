@@ -58,7 +58,8 @@ async fn a_new_account_is_made_once_and_signed_in() -> Result<()> {
 
 #[tokio::test]
 async fn registration_uses_the_email_as_username_and_verifies_it() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let settings = json!({
         "registrationAllowed": true, "registrationEmailAsUsername": true, "verifyEmail": true,
         "smtpServer": mailbox.settings(),

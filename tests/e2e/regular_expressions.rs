@@ -166,7 +166,8 @@ fn doctor_names_an_authorization_policy_with_an_unsupported_pattern() -> Result<
 
 #[test]
 fn import_and_doctor_report_unsupported_patterns() -> Result<()> {
-    let (site, mut file) = (Site::new()?, realm_with(POSSESSIVE));
+    let site = Site::new()?;
+    let mut file = realm_with(POSSESSIVE);
     (file["realm"], file["passwordPolicy"]) = ("shop".into(), format!("regexPattern({POSSESSIVE})").into());
 
     let report = site.import(&file)?;

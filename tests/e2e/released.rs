@@ -67,7 +67,8 @@ impl List {
     }
 
     fn require_none_missing(&self, missing: &[String]) -> Result<()> {
-        let (name, lines) = (self.name, missing.join("\n  "));
+        let name = self.name;
+        let lines = missing.join("\n  ");
         ensure!(
             missing.is_empty(),
             "released, but gone or changed (tests/fixtures/released/{name}):\n  {lines}"

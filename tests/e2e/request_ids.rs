@@ -26,7 +26,8 @@ async fn an_id_leads_to_one_line_of_the_log() -> Result<()> {
             "authenticationFlowBindingOverrides": { "direct_grant": "a flow that is gone" },
         });
         let realm = keyraft.realm("ids", json!({ "clients": [lost] })).await?;
-        let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+        let shop = Shop::open(&realm, "shop").await?;
+        let alice = realm.person("alice").await?;
         let mut agent = Agent::new(&keyraft);
 
         let page = agent.open(&shop.authorize(&[])?).await?;

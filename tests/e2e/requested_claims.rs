@@ -24,7 +24,8 @@ async fn claims_parameter_binds_the_subject_and_an_essential_acr() -> Result<()>
     let realm = keyraft.realm("requested", json!({})).await?;
     let mappers = [mapper("oidc-claims-param-value-idtoken-mapper", &[("claim.name", "auth_time")])];
     let shop = Shop::open_with(&realm, "shop", json!({ "protocolMappers": mappers })).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&keyraft);
     let request =
         |id_token: Value| shop.authorize(&[("claims", &json!({ "id_token": id_token }).to_string())]);
 
@@ -86,7 +87,8 @@ async fn amr_lists_the_completed_steps_until_their_maximum_age() -> Result<()> {
     let shop =
         Shop::open_with(&realm, "shop", json!({ "protocolMappers": [mapper("oidc-amr-mapper", &[])] }))
             .await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&keyraft);
 
     for expected in [json!(["pwd"]), json!(["pwd", "sso"])] {
         let tokens = shop.redeem(&shop.code(&mut agent, &alice).await?).await?;
@@ -111,7 +113,8 @@ async fn resource_restricts_the_audience_in_tokens_and_introspection() -> Result
     let shop =
         Shop::open_with(&realm, "shop", json!({ "protocolMappers": mappers, "implicitFlowEnabled": true }))
             .await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&keyraft);
     let login = |resource| {
         [
             ("grant_type", "password"),

@@ -32,8 +32,8 @@ async fn reset_link(keyraft: &Keyraft, shop: &Shop<'_>, mailbox: &Mailbox) -> Re
 }
 
 async fn actions_link(realm: &Realm<'_>, mailbox: &Mailbox, user: &Person, action: &str) -> Result<String> {
-    let (number, path) =
-        (mailbox.all().len(), realm.path(&format!("/users/{}/execute-actions-email", user.id)));
+    let number = mailbox.all().len();
+    let path = realm.path(&format!("/users/{}/execute-actions-email", user.id));
     realm.keyraft().admin(Method::PUT, &path, Some(json!([action]))).await?;
     mailbox.get(number).await?.link()
 }
@@ -57,13 +57,17 @@ async fn password_credential(realm: &Realm<'_>, user: &Person) -> Result<Value> 
 
 #[tokio::test]
 async fn reset_link_is_void_after_a_newer_one_is_used() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = realm_with(&keyraft, &mailbox, json!({})).await?;
-    let (shop, _) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
-    let (older, newer) =
-        (reset_link(&keyraft, &shop, &mailbox).await?, reset_link(&keyraft, &shop, &mailbox).await?);
-    let (mut first, mut second) = (Agent::new(&keyraft), Agent::new(&keyraft));
-    let (older_page, newer_page) = (first.open(&older).await?, second.open(&newer).await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    realm.person("alice").await?;
+    let older = reset_link(&keyraft, &shop, &mailbox).await?;
+    let newer = reset_link(&keyraft, &shop, &mailbox).await?;
+    let mut first = Agent::new(&keyraft);
+    let mut second = Agent::new(&keyraft);
+    let older_page = first.open(&older).await?;
+    let newer_page = second.open(&newer).await?;
 
     assert!(older_page.form()?.has("password-new"), "a third party's request must not void a link");
     assert!(set_password(&mut second, &newer_page, "the second password").await?);
@@ -76,14 +80,16 @@ async fn reset_link_is_void_after_a_newer_one_is_used() -> Result<()> {
 
 #[tokio::test]
 async fn reset_link_is_void_after_a_newer_one_is_used_without_setting_a_password() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let steps =
         ["reset-credentials-choose-user", "reset-credential-email"].map(|name| step(name, "REQUIRED"));
     let settings = json!({ "resetCredentialsFlow": "mail only", "authenticationFlows": [flow("mail only", true, steps.into())] });
     let realm = realm_with(&keyraft, &mailbox, settings).await?;
-    let (shop, _) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
-    let (older, newer) =
-        (reset_link(&keyraft, &shop, &mailbox).await?, reset_link(&keyraft, &shop, &mailbox).await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    realm.person("alice").await?;
+    let older = reset_link(&keyraft, &shop, &mailbox).await?;
+    let newer = reset_link(&keyraft, &shop, &mailbox).await?;
 
     // This flow has no page, so opening a link uses it.
     assert!(is_valid(&keyraft, &newer).await?);
@@ -94,9 +100,11 @@ async fn reset_link_is_void_after_a_newer_one_is_used_without_setting_a_password
 
 #[tokio::test]
 async fn reset_link_is_void_after_any_password_change() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = realm_with(&keyraft, &mailbox, json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let unrelated = actions_link(&realm, &mailbox, &alice, "UPDATE_PROFILE").await?;
     let password = json!({ "type": "password", "value": "another password" });
     let old_hash = json!({
@@ -129,9 +137,11 @@ async fn reset_link_is_void_after_any_password_change() -> Result<()> {
 
 #[tokio::test]
 async fn reset_link_survives_a_password_hash_upgrade() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = realm_with(&keyraft, &mailbox, json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let link = reset_link(&keyraft, &shop, &mailbox).await?;
 
     realm

@@ -63,7 +63,9 @@ impl Chain {
 
 async fn sign_in(keyraft: &Keyraft) -> Result<Vec<Chain>> {
     let realm = keyraft.realm("shop", json!({ "revokeRefreshToken": true })).await?;
-    let (alice, mut agent, mut chains) = (realm.person("alice").await?, Agent::new(keyraft), Vec::new());
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(keyraft);
+    let mut chains = Vec::new();
     for client in CLIENTS {
         let shop = Shop::open(&realm, client).await?;
         for scope in ["openid", "offline_access", "openid", "offline_access"] {
@@ -156,8 +158,8 @@ fn doctor_reports_a_missing_master_realm() -> Result<()> {
     fs::create_dir(data.path().join("import"))?;
     fs::write(data.path().join("import/shop.json"), "{")?;
     let run = |arguments: &[&str]| binary().args(arguments).env("KEYRAFT_DATA_DIR", data.path()).output();
-    let (http, management) =
-        (keyraft_harness::free_port()?.to_string(), keyraft_harness::free_port()?.to_string());
+    let http = keyraft_harness::free_port()?.to_string();
+    let management = keyraft_harness::free_port()?.to_string();
     let start =
         run(&["start-dev", "--import-realm", "--http-port", &http, "--http-management-port", &management])?;
     assert!(!start.status.success());

@@ -67,7 +67,8 @@ async fn derived(app: &Shop<'_>, tokens: &Reply) -> Result<Vec<(&'static str, Re
 
 /// Returns the results of every chain of up to three derivations, with the names of their steps.
 async fn chains(app: &Shop<'_>, first: Reply) -> Result<Vec<(String, Reply)>> {
-    let (mut all, mut seen) = (vec![(String::from("first"), first)], 0);
+    let mut all = vec![(String::from("first"), first)];
+    let mut seen = 0;
     for _ in 0..3 {
         for at in std::mem::replace(&mut seen, all.len())..all.len() {
             for (step, reply) in derived(app, &all[at].1).await? {
@@ -86,10 +87,8 @@ async fn no_chain_of_derivations_gains_an_audience_a_scope_or_time() -> Result<(
     for name in ["api", "other"] {
         resource_server(&realm, name).await?;
     }
-    let (app, ada) = (
-        service(&realm, "app", &["api", "other"]).await?,
-        administrator(&realm, "ada", &["view-users"]).await?,
-    );
+    let app = service(&realm, "app", &["api", "other"]).await?;
+    let ada = administrator(&realm, "ada", &["view-users"]).await?;
     let wide = password_grant(&app, &ada, "openid").await?;
     let for_admin_api =
         exchange(&app, wide.text("access_token")?, &[("audience", "realm-management")]).await?;
@@ -139,7 +138,8 @@ async fn no_derivation_gains_the_level_of_another_login() -> Result<()> {
     let flows = [("browserFlow", "A cookie, A { C { R loa1, R up }, C { R loa2, R otp } }")];
     let realm = realm_with(&keyraft, &flows, json!({})).await?;
     resource_server(&realm, "api").await?;
-    let (app, alice) = (service(&realm, "app", &[]).await?, realm.person_with_otp("alice").await?);
+    let app = service(&realm, "app", &[]).await?;
+    let alice = realm.person_with_otp("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let mut weak = app.redeem(&app.code(&mut agent, &alice).await?).await?;
     agent.sign_in(&app.authorize(&[("acr_values", "2")])?, &alice).await?;
@@ -158,7 +158,8 @@ async fn a_refresh_admits_its_audience_again() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("audiences", json!({})).await?;
     let api = resource_server(&realm, "api").await?;
-    let (app, alice) = (service(&realm, "app", &["api"]).await?, realm.person("alice").await?);
+    let app = service(&realm, "app", &["api"]).await?;
+    let alice = realm.person("alice").await?;
     let wide = password_grant(&app, &alice, "openid").await?;
     let login = [
         ("grant_type", "password"),

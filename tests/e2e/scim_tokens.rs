@@ -100,8 +100,8 @@ fn user(name: &str, more: &Value) -> Value {
 #[tokio::test]
 async fn token_is_shown_once_and_opens_only_its_own_scim_endpoint_until_revoked() -> Result<()> {
     let keyraft = in_process(&[]).await?;
-    let (realm, other) =
-        (scim_realm(&keyraft, "own", json!({})).await?, scim_realm(&keyraft, "other", json!({})).await?);
+    let realm = scim_realm(&keyraft, "own", json!({})).await?;
+    let other = scim_realm(&keyraft, "other", json!({})).await?;
     let directory = Directory::connect(&realm, json!({})).await?;
 
     let listed = keyraft.read(&realm.path("/scim-tokens")).await?;
@@ -188,7 +188,8 @@ async fn admin_events_name_the_token_and_never_hold_it() -> Result<()> {
 async fn console_turns_scim_on_and_maps_an_attribute() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("mapped", json!({})).await?;
-    let (mut console, directory) = (Console::of(&realm).await?, Directory::connect(&realm, json!({})).await?);
+    let mut console = Console::of(&realm).await?;
+    let directory = Directory::connect(&realm, json!({})).await?;
     assert_eq!(directory.get("Users").await?.status, 404);
 
     console.submit("scim", &[("scimApiEnabled", "true")]).await?;

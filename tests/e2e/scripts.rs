@@ -157,7 +157,8 @@ async fn script_at_a_limit_refuses_and_the_next_call_runs() -> Result<()> {
         let keyraft =
             Scripts::new().mapper("bad.js", source).mapper("good.js", "'ok'").start_with(&[limit]).await?;
         let realm = keyraft.realm("scripts", json!({})).await?;
-        let (bad, good) = (client_of(&realm, "bad.js").await?, client_of(&realm, "good.js").await?);
+        let bad = client_of(&realm, "bad.js").await?;
+        let good = client_of(&realm, "good.js").await?;
 
         assert_eq!(token(&bad).await?.status, 503, "{source}");
 
@@ -172,7 +173,8 @@ async fn endless_script_holds_only_its_share_of_the_workers() -> Result<()> {
     let scripts = Scripts::new().mapper("endless.js", ENDLESS).mapper("good.js", "'ok'");
     let keyraft = scripts.start_with(&["--scripts-workers=4", "--scripts-time-limit=5m"]).await?;
     let realm = keyraft.realm("scripts", json!({})).await?;
-    let (endless, good) = (client_of(&realm, "endless.js").await?, client_of(&realm, "good.js").await?);
+    let endless = client_of(&realm, "endless.js").await?;
+    let good = client_of(&realm, "good.js").await?;
     let ann = realm.person("ann").await?;
     let running = || keyraft.whole_log().matches("spinning").count();
     let login = async {

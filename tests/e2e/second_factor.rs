@@ -54,7 +54,8 @@ async fn start_linking(broker: &Broker<'_>, name: &str) -> Result<(Agent, Answer
 
 /// Opens the link of "Forgot password".
 async fn start_reset(shop: &Shop<'_>, name: &str, mailbox: &Mailbox) -> Result<(Agent, Answer)> {
-    let (mut agent, sent) = (Agent::new(shop.realm.keyraft()), mailbox.all().len());
+    let mut agent = Agent::new(shop.realm.keyraft());
+    let sent = mailbox.all().len();
     let page = agent.open(&shop.authorize(&[])?).await?;
     let page = agent.open(&page.link("reset-credentials")?).await?;
     submit(&mut agent, &page, &[("username", name)]).await?;
@@ -74,8 +75,8 @@ async fn enrol(agent: &mut Agent, page: &Answer) -> Result<Answer> {
 async fn a_clients_requirement_holds_under_single_sign_on_and_in_the_password_grant() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_with(&keyraft, &PASSWORD_ONLY, json!({})).await?;
-    let (blog, bank) =
-        (Shop::open(&realm, "blog").await?, Shop::open_with(&realm, "bank", of_everybody()).await?);
+    let blog = Shop::open(&realm, "blog").await?;
+    let bank = Shop::open_with(&realm, "bank", of_everybody()).await?;
     let alice = realm.person_with_otp("alice").await?;
     let (mut agent, back) = after_password(&blog, &alice, &[]).await?;
     assert!(has_code(&back));
@@ -111,7 +112,8 @@ async fn listed_users_enrol_a_factor_and_enrol_again_after_it_is_deleted() -> Re
         "attributes": { REQUIRED: "listed", "keyraft.second-factor.groups": "/staff" },
     });
     let realm = keyraft.realm("listed", settings).await?;
-    let (shop, bob) = (Shop::open(&realm, "shop").await?, realm.person("bob").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let bob = realm.person("bob").await?;
     let alice = realm.person_with("alice", json!({ "groups": ["/staff/night"] })).await?;
     assert!(has_code(&after_password(&shop, &bob, &[]).await?.1));
     for _ in 0..2 {
@@ -157,11 +159,13 @@ async fn listed_users_enrol_a_factor_and_enrol_again_after_it_is_deleted() -> Re
 
 #[tokio::test]
 async fn neither_a_weaker_client_nor_a_password_reset_replaces_a_required_factor() -> Result<()> {
-    let (keyraft, mailbox) = (in_process(&[]).await?, Mailbox::start().await?);
+    let keyraft = in_process(&[]).await?;
+    let mailbox = Mailbox::start().await?;
     let settings = json!({ "resetPasswordAllowed": true, "smtpServer": mailbox.settings() });
     let realm = realm_with(&keyraft, &PASSWORD_ONLY, settings).await?;
     Shop::open_with(&realm, "bank", of_everybody()).await?;
-    let (blog, alice) = (Shop::open(&realm, "blog").await?, realm.person_with_otp("alice").await?);
+    let blog = Shop::open(&realm, "blog").await?;
+    let alice = realm.person_with_otp("alice").await?;
     for action in ["CONFIGURE_TOTP", "webauthn-register", "CONFIGURE_RECOVERY_AUTHN_CODES"] {
         assert!(asks(&after_password(&blog, &alice, &[("kc_action", action)]).await?.1, "otp"), "{action}");
     }
@@ -198,16 +202,18 @@ async fn one_otp_does_not_count_twice() -> Result<()> {
     let realm =
         realm_with(&keyraft, &[("browserFlow", "A cookie, A { R auth-username-form, R otp }")], json!({}))
             .await?;
-    let (blog, bank) =
-        (Shop::open(&realm, "blog").await?, Shop::open_with(&realm, "bank", of_everybody()).await?);
-    let (mut agent, alice) = (Agent::new(&keyraft), realm.person_with_otp("alice").await?);
+    let blog = Shop::open(&realm, "blog").await?;
+    let bank = Shop::open_with(&realm, "bank", of_everybody()).await?;
+    let mut agent = Agent::new(&keyraft);
+    let alice = realm.person_with_otp("alice").await?;
     blog.code(&mut agent, &alice).await?;
     let page = agent.open(&bank.authorize(&[])?).await?;
     assert!(asks(&page, "password"), "the OTP alone enrols no further factor: {}", page.body);
     assert!(!has_code(&submit(&mut agent, &page, &[("password", "wrong")]).await?));
     assert!(has_code(&submit(&mut agent, &page, &[("password", &alice.password)]).await?));
 
-    let (mut agent, bob) = (Agent::new(&keyraft), realm.person_with_otp("bob").await?);
+    let mut agent = Agent::new(&keyraft);
+    let bob = realm.person_with_otp("bob").await?;
     let path = format!("/users/{}/credentials", bob.id);
     let held = keyraft.read(&realm.path(&path)).await?;
     let password = held.as_array().into_iter().flatten().find(|held| held["type"] == "password");
@@ -223,14 +229,14 @@ async fn one_otp_does_not_count_twice() -> Result<()> {
 async fn the_console_shows_who_is_affected_and_refuses_unknown_roles() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("page", json!({ "groups": [{ "name": "desk" }] })).await?;
-    let (shop, mut console) = (Shop::open(&realm, "shop").await?, Console::of(&realm).await?);
-    let (helen, bob) = (administrator(&realm, "helen", &["manage-users"]).await?, realm.person("bob").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let mut console = Console::of(&realm).await?;
+    let helen = administrator(&realm, "helen", &["manage-users"]).await?;
+    let bob = realm.person("bob").await?;
     let overview = console.open("authentication/second-factor").await?;
     let page = console.follow(&overview, "shop").await?;
-    let (mode, roles) = (
-        ("attributes/keyraft.second-factor.required", "listed"),
-        "attributes/keyraft.second-factor.client-roles",
-    );
+    let mode = ("attributes/keyraft.second-factor.required", "listed");
+    let roles = "attributes/keyraft.second-factor.client-roles";
     let fields = [mode, (roles, "realm-management.manage-users")];
 
     let preview = console
@@ -261,8 +267,8 @@ async fn the_console_shows_who_is_affected_and_refuses_unknown_roles() -> Result
 async fn a_password_login_does_not_clear_wrong_codes() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_with(&keyraft, &PASSWORD_ONLY, json!({ "bruteForceProtected": true })).await?;
-    let (blog, bank) =
-        (Shop::open(&realm, "blog").await?, Shop::open_with(&realm, "bank", of_everybody()).await?);
+    let blog = Shop::open(&realm, "blog").await?;
+    let bank = Shop::open_with(&realm, "bank", of_everybody()).await?;
     let alice = realm.person_with_otp("alice").await?;
     let failures = realm.path(&format!("/attack-detection/brute-force/users/{}", alice.id));
     let (mut agent, page) = after_password(&bank, &alice, &[]).await?;
@@ -280,8 +286,8 @@ async fn a_password_login_does_not_clear_wrong_codes() -> Result<()> {
 async fn a_consoles_requirement_holds_at_its_api() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("apis", json!({})).await?;
-    let (shop, helen) =
-        (Shop::open(&realm, "shop").await?, administrator(&realm, "helen", &["view-users"]).await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let helen = administrator(&realm, "helen", &["view-users"]).await?;
     let tokens = password_grant(&shop, &helen, "openid").await?;
     for (console, url) in [
         ("security-admin-console", format!("{}{}", keyraft.url(), realm.path("/users"))),
@@ -304,8 +310,8 @@ async fn a_consoles_requirement_holds_at_its_api() -> Result<()> {
 async fn the_admin_consoles_requirement_holds_for_impersonation_by_exchange() -> Result<()> {
     let keyraft = in_process(&["--features=token-exchange,admin-fine-grained-authz:v1"]).await?;
     let realm = keyraft.realm("exchange", json!({})).await?;
-    let (shop, helen) =
-        (Shop::open(&realm, "shop").await?, administrator(&realm, "helen", &["impersonation"]).await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let helen = administrator(&realm, "helen", &["impersonation"]).await?;
     realm.person("bob").await?;
     let tokens = password_grant(&shop, &helen, "openid").await?;
     let form = [("subject_token", tokens.text("access_token")?), ("requested_subject", "bob")];
@@ -323,7 +329,8 @@ async fn the_admin_consoles_requirement_holds_for_impersonation_by_exchange() ->
 async fn an_earlier_offline_session_gains_the_second_factor() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_with(&keyraft, &PASSWORD_ONLY, json!({})).await?;
-    let (mut agent, alice) = (Agent::new(&keyraft), realm.person_with_otp("alice").await?);
+    let mut agent = Agent::new(&keyraft);
+    let alice = realm.person_with_otp("alice").await?;
     for shop in [Shop::open(&realm, "blog").await?, Shop::open_with(&realm, "bank", of_everybody()).await?] {
         let page = agent.open(&shop.authorize(&[("scope", "openid offline_access")])?).await?;
         let back = crate::flow_engine::answer_all(&mut agent, page, &alice).await?;

@@ -33,7 +33,8 @@ async fn serve(documents: Vec<(&'static str, String)>) -> Result<String> {
 #[tokio::test]
 async fn registered_client_gets_its_urls_back_and_signs_in_with_them() -> Result<()> {
     let keyraft = keyraft().await?;
-    let (realm, http) = (keyraft.realm("self-registered", json!({})).await?, keyraft.http());
+    let realm = keyraft.realm("self-registered", json!({})).await?;
+    let http = keyraft.http();
     let alice = realm.person("alice").await?;
     let key = KeyMaterial::generate_ecdh(Curve::P256)?;
     let object = json!({ "redirect_uri": REDIRECT, "state": "inside", "nonce": "n" }).to_string();

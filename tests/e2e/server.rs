@@ -46,7 +46,8 @@ pub(crate) async fn in_process(options: &[&str]) -> Result<Keyraft> {
 pub(crate) async fn with_hasher(options: &[&str]) -> Result<(Keyraft, Hasher)> {
     // Both ends of every connection are in this process.
     many_files()?;
-    let (folder, database) = (Folder::new()?, Database::of_this_test()?);
+    let folder = Folder::new()?;
+    let database = Database::of_this_test()?;
     let url = database.as_ref().map(|database| format!("--db-url={}", database.url()));
     let mut options = [&["--bootstrap-admin-password=admin"], options].concat();
     match &url {
@@ -143,7 +144,8 @@ impl InProcess for Running {
 #[tokio::test]
 async fn in_process_servers_share_no_data_clock_or_log() -> Result<()> {
     let options = ["--http-enabled=true"];
-    let (one, other) = (in_process(&options).await?, in_process(&options).await?);
+    let one = in_process(&options).await?;
+    let other = in_process(&options).await?;
     let issued_at = async |server: &Keyraft| {
         anyhow::Ok(crate::shop::claims(&server.token().await?)?["iat"].as_i64().unwrap_or_default())
     };

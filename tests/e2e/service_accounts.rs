@@ -37,7 +37,8 @@ async fn service_account_cannot_be_given_a_password() -> Result<()> {
 #[tokio::test]
 async fn service_account_cannot_sign_in_with_an_imported_password() -> Result<()> {
     let keyraft = keyraft().await?;
-    let (name, password) = ("service-account-shop", "mine now");
+    let name = "service-account-shop";
+    let password = "mine now";
     let contents = json!({
         "clients": [{
             "clientId": "shop", "secret": SECRET, "redirectUris": [REDIRECT],
@@ -51,7 +52,8 @@ async fn service_account_cannot_sign_in_with_an_imported_password() -> Result<()
     });
     let realm = keyraft.realm("accounts", contents).await?;
     let shop = Shop { realm: &realm, client_id: "shop".to_owned(), uuid: String::new() };
-    let (id, otp_secret) = (String::new(), String::new());
+    let id = String::new();
+    let otp_secret = String::new();
     let account = Person { id, name: name.to_owned(), password: password.to_owned(), otp_secret };
 
     let granted =
@@ -69,7 +71,8 @@ async fn disabled_or_deleted_service_account_is_reported_and_restored_by_an_upda
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("accounts", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
-    let (account, client) = (account_of(&shop).await?, realm.path(&format!("/clients/{}", shop.uuid)));
+    let account = account_of(&shop).await?;
+    let client = realm.path(&format!("/clients/{}", shop.uuid));
     let ask = async || shop.token(&[("grant_type", "client_credentials")]).await;
 
     keyraft.admin(Method::PUT, &account, Some(json!({ "enabled": false }))).await?;

@@ -81,7 +81,8 @@ async fn near_miss_is_refused_on_every_entity_unless_it_is_stored() -> Result<()
     let realm = keyraft.realm("spelling", export).await?;
     let overwrite = |section| with(section, json!({ "ifResourceExists": "OVERWRITE" }));
 
-    let (new, config) = (Entities::new("new", "/staff"), json!({ "config": { WRONG: "/all" } }));
+    let new = Entities::new("new", "/staff");
+    let config = json!({ "config": { WRONG: "/all" } });
     let holding = |entity: Value| {
         with(entity, json!({ "protocol": "openid-connect", "protocolMappers": [new.mapper] }))
     };

@@ -58,7 +58,8 @@ async fn settings_with_an_incomplete_role_name_mapper_refuse_the_tokens_that_it_
 
 #[tokio::test]
 async fn settings_set_the_cooldown_of_verification_emails() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let action = json!({
         "alias": "VERIFY_EMAIL", "name": "Verify Email", "providerId": "VERIFY_EMAIL", "enabled": true,
         "config": { "emailResendCooldownSeconds": "900" },

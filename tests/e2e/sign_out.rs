@@ -15,7 +15,8 @@ use crate::{
 async fn logout_invalidates_all_tokens_of_the_session() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("out", json!({})).await?;
-    let (shop, wiki) = (Shop::open(&realm, "shop").await?, Shop::open(&realm, "wiki").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let wiki = Shop::open(&realm, "wiki").await?;
     let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let tokens = shop.redeem(&shop.code(&mut agent, &alice).await?).await?;
@@ -40,7 +41,8 @@ async fn logout_invalidates_all_tokens_of_the_session() -> Result<()> {
 async fn an_application_may_end_the_session_without_a_browser() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("back", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let tokens = shop.sign_in(&alice).await?;
 
     assert!(shop.is_active(tokens.text("access_token")?).await?);
@@ -56,7 +58,8 @@ async fn an_application_may_end_the_session_without_a_browser() -> Result<()> {
 async fn revocation_invalidates_the_token_and_reveals_nothing() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("revoked", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let tokens = shop.sign_in(&alice).await?;
 
     let revoked = shop.post("revoke", &[("token", tokens.text("refresh_token")?)]).await?;
@@ -70,8 +73,10 @@ async fn revocation_invalidates_the_token_and_reveals_nothing() -> Result<()> {
 async fn admin_logout_ends_all_sessions_of_the_user() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("everywhere", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
-    let (desk, phone) = (shop.sign_in(&alice).await?, shop.sign_in(&alice).await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
+    let desk = shop.sign_in(&alice).await?;
+    let phone = shop.sign_in(&alice).await?;
 
     keyraft.admin(Method::POST, &realm.path(&format!("/users/{}/logout", alice.id)), None).await?;
 
@@ -109,7 +114,8 @@ async fn post_logout_redirect_uri_must_be_registered() -> Result<()> {
 async fn realm_not_before_invalidates_cookies() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("revoked", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let tokens = shop.redeem(&shop.code(&mut agent, &alice).await?).await?;
     let issued = claims(tokens.text("id_token")?)?["iat"].as_i64();
@@ -125,7 +131,8 @@ async fn realm_not_before_invalidates_cookies() -> Result<()> {
 async fn password_change_logout_uses_each_clients_subject() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("others", json!({})).await?;
-    let (ear, alice) = (App::start(&realm, "ear", json!({})).await?, realm.person("alice").await?);
+    let ear = App::start(&realm, "ear", json!({})).await?;
+    let alice = realm.person("alice").await?;
     let client = json!({
         "attributes": { "backchannel.logout.url": format!("{}/backchannel-logout", ear.url) },
         "protocolMappers": [{
@@ -133,7 +140,8 @@ async fn password_change_logout_uses_each_clients_subject() -> Result<()> {
             "config": { "pairwiseSubAlgorithmSalt": "salt" },
         }],
     });
-    let (shop, mut agent) = (Shop::open_with(&realm, "shop", client).await?, Agent::new(&keyraft));
+    let shop = Shop::open_with(&realm, "shop", client).await?;
+    let mut agent = Agent::new(&keyraft);
     let elsewhere = claims(shop.sign_in(&alice).await?.text("id_token")?)?;
 
     let page = agent.open(&shop.authorize(&[("kc_action", "UPDATE_PASSWORD")])?).await?;
@@ -155,7 +163,8 @@ async fn client_can_enable_a_logout_confirmation_page() -> Result<()> {
     let realm = keyraft.realm("confirmed", json!({})).await?;
     let client =
         json!({ "attributes": { "logout.confirmation.enabled": "true", "post.logout.redirect.uris": "+" } });
-    let (shop, alice) = (Shop::open_with(&realm, "shop", client).await?, realm.person("alice").await?);
+    let shop = Shop::open_with(&realm, "shop", client).await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let tokens = shop.redeem(&shop.code(&mut agent, &alice).await?).await?;
     let out = format!("{}?id_token_hint={}", realm.endpoint("logout"), tokens.text("id_token")?);

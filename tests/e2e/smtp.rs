@@ -33,8 +33,8 @@ async fn try_out(keyraft: &Keyraft, mailbox: &Mailbox, more: Value) -> Result<()
 async fn smtp_uses_tls_when_the_realm_requires_it() -> Result<()> {
     let certificate = Certificate::new()?;
     let keyraft = trusting(&certificate).await?;
-    let (offered, wrapped) =
-        (Mailbox::start_with_offer(&certificate).await?, Mailbox::start_wrapped(&certificate).await?);
+    let offered = Mailbox::start_with_offer(&certificate).await?;
+    let wrapped = Mailbox::start_wrapped(&certificate).await?;
     let login = json!({ "auth": "true", "user": "door", "password": "s3cret" });
     let with = |kind: &str| {
         let mut login = login.clone();
@@ -57,7 +57,8 @@ async fn smtp_uses_tls_when_the_realm_requires_it() -> Result<()> {
 
 #[tokio::test]
 async fn untrusted_smtp_server_gets_neither_message_nor_password() -> Result<()> {
-    let (known, unknown) = (Certificate::new()?, Certificate::new()?);
+    let known = Certificate::new()?;
+    let unknown = Certificate::new()?;
     let keyraft = trusting(&known).await?;
     let stranger = Mailbox::start_wrapped(&unknown).await?;
     let downgraded = Mailbox::start().await?;
@@ -79,7 +80,8 @@ async fn untrusted_smtp_server_gets_neither_message_nor_password() -> Result<()>
 
 #[tokio::test]
 async fn ehlo_names_the_public_host_of_the_realm() -> Result<()> {
-    let (keyraft, mailbox) = (crate::keyraft().await?, Mailbox::start().await?);
+    let keyraft = crate::keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let settings = json!({ "smtpServer": mailbox.settings(), "attributes": { "frontendUrl": "https://id.example.com/auth" } });
     let realm = keyraft.realm("ehlo", settings).await?;
     let alice = realm.person("alice").await?;

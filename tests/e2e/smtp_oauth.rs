@@ -26,7 +26,8 @@ struct Issuer {
 impl Issuer {
     /// Starts it, and returns it with `smtpServer` settings that use it.
     async fn start(mailbox: &Mailbox) -> Result<(Self, Value)> {
-        let (issuer, listener) = (Self::default(), TcpListener::bind("127.0.0.1:0").await?);
+        let issuer = Self::default();
+        let listener = TcpListener::bind("127.0.0.1:0").await?;
         let mut settings = mailbox.settings();
         for (name, value) in [
             ("auth", "true"),
@@ -68,7 +69,8 @@ impl Issuer {
 
 #[tokio::test]
 async fn smtp_token_is_cached_until_it_expires_and_replaced_once_if_refused() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let (issuer, settings) = Issuer::start(&mailbox).await?;
     let realm = keyraft.realm("xoauth", json!({ "smtpServer": settings })).await?;
     let path = realm.path(&format!("/users/{}/send-verify-email", realm.person("alice").await?.id));
@@ -97,7 +99,8 @@ async fn smtp_token_is_cached_until_it_expires_and_replaced_once_if_refused() ->
 
 #[tokio::test]
 async fn masked_smtp_client_secret_is_used_only_with_the_stored_url_and_server() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let (issuer, settings) = Issuer::start(&mailbox).await?;
     let realm = keyraft.realm("xoauth-masked", json!({ "smtpServer": settings })).await?;
     let admins = keyraft.read("/admin/realms/master/users?username=admin").await?;

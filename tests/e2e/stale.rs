@@ -16,7 +16,8 @@ use crate::{
 async fn form_of_an_earlier_step_continues_to_the_same_client() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("stale", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person_with_otp("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let first = agent.open(&shop.authorize(&[("state", "the basket")])?).await?;
     let asked = try_password(&mut agent, &first, "alice", &alice.password).await?;
@@ -43,7 +44,8 @@ async fn form_of_an_earlier_step_continues_to_the_same_client() -> Result<()> {
 async fn form_without_cookies_reports_it_and_continues_to_the_same_client() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("lost", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let page = Agent::new(&keyraft).open(&shop.authorize(&[("state", "the basket")])?).await?;
 
     let mut another = Agent::new(&keyraft);
@@ -116,7 +118,8 @@ async fn old_form_is_checked_against_the_current_client_settings() -> Result<()>
             0,
         ),
     ] {
-        let (shop, mut agent) = (Shop::open(&realm, name).await?, Agent::new(&keyraft));
+        let shop = Shop::open(&realm, name).await?;
+        let mut agent = Agent::new(&keyraft);
         let page = agent.open(&shop.authorize(&[])?).await?;
 
         keyraft.admin(Method::PUT, &realm.path(&format!("/clients/{}", shop.uuid)), Some(change)).await?;
@@ -132,7 +135,8 @@ async fn old_form_is_checked_against_the_current_client_settings() -> Result<()>
 async fn realm_that_requires_https_accepts_no_password_over_http() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("plain", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let page = agent.open(&shop.authorize(&[])?).await?;
 

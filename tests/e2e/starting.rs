@@ -59,7 +59,8 @@ impl Server {
         flags: &[&str],
         settings: &[(&str, &str)],
     ) -> Result<Self> {
-        let (port, management) = (free_port()?, free_port()?);
+        let port = free_port()?;
+        let management = free_port()?;
         let mut command = binary();
         command
             .arg("start-dev")
@@ -216,8 +217,8 @@ async fn bare_hostname_keeps_the_request_port_in_development() -> Result<()> {
         Ok(said["issuer"].as_str().unwrap_or_default().to_owned())
     };
 
-    let (direct, behind) =
-        (ask(&[]).await?, ask(&[("x-forwarded-proto", "https"), ("x-forwarded-host", "front.test")]).await?);
+    let direct = ask(&[]).await?;
+    let behind = ask(&[("x-forwarded-proto", "https"), ("x-forwarded-host", "front.test")]).await?;
 
     assert_eq!(direct, format!("{}/realms/master", server.base.replace("localhost", "sso.test")));
     assert_eq!(behind, "https://sso.test/realms/master");
@@ -243,7 +244,8 @@ async fn everything_moves_below_the_relative_path() -> Result<()> {
 #[tokio::test]
 async fn a_production_start_with_safe_settings_serves_under_its_own_name_alone() -> Result<()> {
     let folder = Folder::new()?;
-    let (port, management) = (free_port()?, free_port()?);
+    let port = free_port()?;
+    let management = free_port()?;
     let mut command = binary();
     command
         .arg("start")
@@ -279,7 +281,8 @@ fn signal(process: &std::process::Child, name: &str) -> Result<()> {
 #[tokio::test]
 async fn graceful_shutdown_finishes_requests_in_flight() -> Result<()> {
     let folder = Folder::new()?;
-    let (port, management) = (free_port()?, free_port()?);
+    let port = free_port()?;
+    let management = free_port()?;
     let mut command = binary();
     command
         .arg("start-dev")
@@ -320,7 +323,8 @@ async fn graceful_shutdown_finishes_requests_in_flight() -> Result<()> {
 async fn https_is_served_with_the_given_certificate() -> Result<()> {
     let folder = Folder::new()?;
     let made = rcgen::generate_simple_self_signed(["localhost".to_owned()])?;
-    let (certificate, key) = (folder.path().join("tls.crt"), folder.path().join("tls.key"));
+    let certificate = folder.path().join("tls.crt");
+    let key = folder.path().join("tls.key");
     std::fs::write(&certificate, made.cert.pem())?;
     std::fs::write(&key, made.signing_key.serialize_pem())?;
     let port = free_port()?;
@@ -345,11 +349,10 @@ async fn https_is_served_with_the_given_certificate() -> Result<()> {
 #[test]
 fn a_key_of_another_certificate_stops_the_start() -> Result<()> {
     let folder = Folder::new()?;
-    let (one, other) = (
-        rcgen::generate_simple_self_signed(["localhost".to_owned()])?,
-        rcgen::generate_simple_self_signed(["localhost".to_owned()])?,
-    );
-    let (certificate, key) = (folder.path().join("tls.crt"), folder.path().join("tls.key"));
+    let one = rcgen::generate_simple_self_signed(["localhost".to_owned()])?;
+    let other = rcgen::generate_simple_self_signed(["localhost".to_owned()])?;
+    let certificate = folder.path().join("tls.crt");
+    let key = folder.path().join("tls.key");
     std::fs::write(&certificate, one.cert.pem())?;
     std::fs::write(&key, other.signing_key.serialize_pem())?;
 

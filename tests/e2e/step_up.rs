@@ -51,7 +51,8 @@ pub(crate) async fn give_code(agent: &mut Agent, page: &Answer, person: &Person)
 async fn step_up_requires_only_the_missing_level() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = climbing(&keyraft, 600).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person_with_otp("alice").await?;
     let mut agent = Agent::new(&keyraft);
 
     let page = agent.open(&shop.authorize(&[])?).await?;
@@ -74,7 +75,8 @@ async fn step_up_requires_only_the_missing_level() -> Result<()> {
 async fn new_login_reaches_the_requested_level() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = climbing(&keyraft, 600).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person_with_otp("alice").await?;
     let demands =
         |level: &str| json!({ "id_token": { "acr": { "essential": true, "values": [level] } } }).to_string();
 
@@ -102,7 +104,8 @@ async fn new_login_reaches_the_requested_level() -> Result<()> {
 async fn expired_level_requires_authentication_again() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     let realm = climbing(&keyraft, 30).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
     shop.code(&mut agent, &alice).await?;
 
@@ -126,7 +129,8 @@ async fn expired_level_requires_authentication_again() -> Result<()> {
 async fn step_up_enrols_a_missing_factor_first() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = climbing(&keyraft, 600).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let bank = Shop::open_with(&realm, "bank", json!({ "attributes": { "minimum.acr.value": "2" } })).await?;
     let mut agent = Agent::new(&keyraft);
     shop.code(&mut agent, &alice).await?;
@@ -136,7 +140,8 @@ async fn step_up_enrols_a_missing_factor_first() -> Result<()> {
     assert_eq!(acr(&bank, &set_up(&mut agent, &page).await?.1).await?, "2");
     assert_eq!(acr(&bank, &agent.open(&bank.authorize(&[])?).await?).await?, "2");
 
-    let (bob, mut agent) = (realm.person("bob").await?, Agent::new(&keyraft));
+    let bob = realm.person("bob").await?;
+    let mut agent = Agent::new(&keyraft);
     let demands = json!({ "id_token": { "acr": { "essential": true, "values": ["2"] } } }).to_string();
     let page = agent.open(&shop.authorize(&[("claims", &demands)])?).await?;
     let page = try_password(&mut agent, &page, "bob", &bob.password).await?;
@@ -148,8 +153,10 @@ async fn step_up_enrols_a_missing_factor_first() -> Result<()> {
 async fn a_password_alone_adds_no_second_device() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = climbing(&keyraft, 600).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
-    let (adding, mut agent) = (shop.authorize(&[("kc_action", "CONFIGURE_TOTP")])?, Agent::new(&keyraft));
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person_with_otp("alice").await?;
+    let adding = shop.authorize(&[("kc_action", "CONFIGURE_TOTP")])?;
+    let mut agent = Agent::new(&keyraft);
 
     let page = agent.open(&adding).await?;
     let fresh = try_password(&mut agent, &page, "alice", &alice.password).await?;
@@ -160,7 +167,8 @@ async fn a_password_alone_adds_no_second_device() -> Result<()> {
     let page = give_code(&mut agent, &signed_in, &alice).await?;
     assert_eq!(acr(&shop, &set_up(&mut agent, &page).await?.1).await?, "2");
     // A first device needs no other, and reaches no level.
-    let (bob, mut agent) = (realm.person("bob").await?, Agent::new(&keyraft));
+    let bob = realm.person("bob").await?;
+    let mut agent = Agent::new(&keyraft);
     shop.code(&mut agent, &bob).await?;
     let page = agent.open(&adding).await?;
     assert_eq!(acr(&shop, &set_up(&mut agent, &page).await?.1).await?, "1");
@@ -179,8 +187,10 @@ async fn username_with_a_cookie_is_not_fresh_authentication() -> Result<()> {
     let settings =
         json!({ "authenticationFlows": flows, "authenticatorConfig": configs, "browserFlow": "named" });
     let realm = keyraft.realm("named", settings).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
-    let (mut agent, mut thief) = (Agent::new(&keyraft), Agent::new(&keyraft));
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&keyraft);
+    let mut thief = Agent::new(&keyraft);
     shop.code(&mut agent, &alice).await?;
 
     let page = thief.open(&shop.authorize(&[])?).await?;
@@ -204,7 +214,8 @@ async fn device_grant_requires_the_clients_minimum_level() -> Result<()> {
     let realm = climbing(&keyraft, 600).await?;
     let attributes = json!({ "oauth2.device.authorization.grant.enabled": "true", "minimum.acr.value": "2" });
     let shop = Shop::open_with(&realm, "shop", json!({ "attributes": attributes })).await?;
-    let (mut agent, alice) = (Agent::new(&keyraft), realm.person_with_otp("alice").await?);
+    let mut agent = Agent::new(&keyraft);
+    let alice = realm.person_with_otp("alice").await?;
     let begun = shop.post("auth/device", &[("scope", "openid")]).await?;
 
     let page = agent.open(begun.text("verification_uri_complete")?).await?;
@@ -224,7 +235,8 @@ async fn device_grant_requires_the_clients_minimum_level() -> Result<()> {
 async fn a_password_alone_removes_no_device() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = climbing(&keyraft, 600).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person_with_otp("alice").await?;
     let low = AccountClient::with(&shop, &shop.sign_in(&alice).await?)?;
     let back = Agent::new(&keyraft).sign_in(&shop.authorize(&[("acr_values", "2")])?, &alice).await?;
     let high = AccountClient::with(&shop, &shop.redeem(&parameter(&back, "code")?).await?)?;
@@ -248,7 +260,8 @@ async fn password_grant_requires_the_clients_minimum_level() -> Result<()> {
     let settings =
         json!({ "authenticationFlows": flows, "authenticatorConfig": configs, "directGrantFlow": "climb" });
     let realm = keyraft.realm("direct", settings).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person_with_otp("alice").await?;
     let attributes = json!({ "acr.loa.map": r#"{"gold":2}"#, "minimum.acr.value": "gold" });
     let bank = Shop::open_with(&realm, "bank", json!({ "attributes": attributes })).await?;
     let code = code_now(&alice.otp_secret);
@@ -278,8 +291,10 @@ async fn password_alone_changes_no_otp_device_that_another_client_requires() -> 
     let keyraft = keyraft().await?;
     let realm = climbing(&keyraft, 600).await?;
     realm.change(json!({ "browserFlow": "plain" })).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
-    let (adding, mut agent) = (shop.authorize(&[("kc_action", "CONFIGURE_TOTP")])?, Agent::new(&keyraft));
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person_with_otp("alice").await?;
+    let adding = shop.authorize(&[("kc_action", "CONFIGURE_TOTP")])?;
+    let mut agent = Agent::new(&keyraft);
     let page = agent.open(&adding).await?;
     let offered = try_password(&mut agent, &page, "alice", &alice.password).await?;
     assert!(offered.form()?.has("totp"), "a flow that nobody uses guards nothing");
@@ -304,9 +319,11 @@ async fn second_otp_device_can_be_added_right_after_the_first() -> Result<()> {
     let realm = climbing(&keyraft, 600).await?;
     realm.change(json!({ "browserFlow": "browser" })).await?;
     bound(&realm, "climb").await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let adding = shop.authorize(&[("kc_action", "CONFIGURE_TOTP")])?;
-    let (mut hers, mut other) = (Agent::new(&keyraft), Agent::new(&keyraft));
+    let mut hers = Agent::new(&keyraft);
+    let mut other = Agent::new(&keyraft);
     shop.code(&mut hers, &alice).await?;
     shop.code(&mut other, &alice).await?;
 

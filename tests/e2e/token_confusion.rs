@@ -82,7 +82,8 @@ impl<'a> Fixture<'a> {
         Shop::open_with(realm, "keeper", keeper).await?;
         let mailbox = Mailbox::start().await?;
         realm.change(json!({ "smtpServer": mailbox.settings() })).await?;
-        let (alice, bob) = (realm.person("alice").await?, realm.person("bob").await?);
+        let alice = realm.person("alice").await?;
+        let bob = realm.person("bob").await?;
         let shop = Shop::open_with(realm, "shop", seen).await?;
         let mut bobs = Agent::new(realm.keyraft());
         bobs.sign_in(&shop.authorize(&[])?, &bob).await?;
@@ -161,8 +162,8 @@ impl<'a> Fixture<'a> {
     }
 
     async fn initial_access_token(&self) -> Result<String> {
-        let (path, wanted) =
-            (self.realm.path("/clients-initial-access"), json!({ "count": 1, "expiration": 600 }));
+        let path = self.realm.path("/clients-initial-access");
+        let wanted = json!({ "count": 1, "expiration": 600 });
         let made: Value = self.realm.keyraft().admin(Method::POST, &path, Some(wanted)).await?.json().await?;
         Ok(made["token"].as_str().context("no token")?.to_owned())
     }
@@ -264,7 +265,8 @@ async fn two_realms<'a>(forge: &Forge, keyraft: &'a Keyraft) -> Result<(Realm<'a
 
 #[tokio::test]
 async fn each_token_kind_is_accepted_only_at_its_own_endpoints() -> Result<()> {
-    let (keyraft, forge) = (keyraft().await?, Forge::new()?);
+    let keyraft = keyraft().await?;
+    let forge = Forge::new()?;
     let realm = forge.realm(&keyraft, "home").await?;
     let fixture = Fixture::build(&realm, &forge).await?;
     let things = fixture.things().await?;
@@ -288,9 +290,11 @@ async fn each_token_kind_is_accepted_only_at_its_own_endpoints() -> Result<()> {
 
 #[tokio::test]
 async fn tokens_are_rejected_by_another_realm_with_the_same_keys() -> Result<()> {
-    let (keyraft, forge) = (keyraft().await?, Forge::new()?);
+    let keyraft = keyraft().await?;
+    let forge = Forge::new()?;
     let (home, abroad) = two_realms(&forge, &keyraft).await?;
-    let (here, there) = (Fixture::build(&home, &forge).await?, Fixture::build(&abroad, &forge).await?);
+    let here = Fixture::build(&home, &forge).await?;
+    let there = Fixture::build(&abroad, &forge).await?;
     let things = here.things().await?;
 
     let mut wrong = Vec::new();
@@ -309,7 +313,8 @@ async fn tokens_are_rejected_by_another_realm_with_the_same_keys() -> Result<()>
 
 #[tokio::test]
 async fn the_wrong_kind_revokes_nothing() -> Result<()> {
-    let (keyraft, forge) = (keyraft().await?, Forge::new()?);
+    let keyraft = keyraft().await?;
+    let forge = Forge::new()?;
     let realm = forge.realm(&keyraft, "home").await?;
     let fixture = Fixture::build(&realm, &forge).await?;
     let things = fixture.things().await?;
@@ -344,10 +349,12 @@ const SIGNED: [(&str, &str); 14] = [
 
 #[tokio::test]
 async fn forged_signatures_are_rejected_at_every_endpoint() -> Result<()> {
-    let (keyraft, forge) = (keyraft().await?, Forge::new()?);
+    let keyraft = keyraft().await?;
+    let forge = Forge::new()?;
     let realm = forge.realm(&keyraft, "home").await?;
     let fixture = Fixture::build(&realm, &forge).await?;
-    let (things, kid) = (fixture.things().await?, shown_kid(&realm).await?);
+    let things = fixture.things().await?;
+    let kid = shown_kid(&realm).await?;
 
     for (kind, endpoint) in SIGNED {
         let good = &things.iter().find(|(other, _)| *other == kind).context("no such kind")?.1;
@@ -386,7 +393,8 @@ fn changed(forge: &Forge, token: &str, changes: &Value) -> Result<String> {
 
 #[tokio::test]
 async fn invalid_claims_are_rejected_despite_a_valid_signature() -> Result<()> {
-    let (keyraft, forge) = (keyraft().await?, Forge::new()?);
+    let keyraft = keyraft().await?;
+    let forge = Forge::new()?;
     let (home, abroad) = two_realms(&forge, &keyraft).await?;
     let fixture = Fixture::build(&home, &forge).await?;
     let things = fixture.things().await?;
@@ -427,7 +435,8 @@ async fn invalid_claims_are_rejected_despite_a_valid_signature() -> Result<()> {
 
 #[tokio::test]
 async fn changed_token_type_is_detected_by_key_or_header() -> Result<()> {
-    let (keyraft, forge) = (keyraft().await?, Forge::new()?);
+    let keyraft = keyraft().await?;
+    let forge = Forge::new()?;
     let realm = forge.realm(&keyraft, "home").await?;
     let fixture = Fixture::build(&realm, &forge).await?;
     let tokens = fixture.shop.sign_in(&fixture.alice).await?;
@@ -456,7 +465,8 @@ async fn changed_token_type_is_detected_by_key_or_header() -> Result<()> {
 
 #[tokio::test]
 async fn token_session_must_belong_to_its_subject() -> Result<()> {
-    let (keyraft, forge) = (keyraft().await?, Forge::new()?);
+    let keyraft = keyraft().await?;
+    let forge = Forge::new()?;
     let realm = forge.realm(&keyraft, "home").await?;
     let fixture = Fixture::build(&realm, &forge).await?;
     let carol = realm.person("carol").await?;
@@ -472,7 +482,8 @@ async fn token_session_must_belong_to_its_subject() -> Result<()> {
 
 #[tokio::test]
 async fn client_assertion_is_single_use_and_bound_to_client_and_realm() -> Result<()> {
-    let (keyraft, forge) = (keyraft().await?, Forge::new()?);
+    let keyraft = keyraft().await?;
+    let forge = Forge::new()?;
     let realm = forge.realm(&keyraft, "home").await?;
     let fixture = Fixture::build(&realm, &forge).await?;
     let assertion = fixture.assertion("signer");

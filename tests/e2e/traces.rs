@@ -116,7 +116,8 @@ fn traceparent(trace: u128, flags: u8) -> String {
 
 /// Requests a token in the trace [`TRACE`], makes the server call an application and send a mail, and stops it.
 async fn exports_at_shutdown(settings: &[(&str, &str)], path: &str) -> Result<()> {
-    let (collector, application) = (Recorder::start().await?, Recorder::start().await?);
+    let collector = Recorder::start().await?;
+    let application = Recorder::start().await?;
     let common = [
         // An hour, so that the spans leave only with the flush at shutdown.
         ("OTEL_BSP_SCHEDULE_DELAY", "3600000"),
@@ -131,7 +132,8 @@ async fn exports_at_shutdown(settings: &[(&str, &str)], path: &str) -> Result<()
     let realm = keyraft.realm("traces", json!({ "smtpServer": mailbox.settings() })).await?;
     let client =
         json!({ "directAccessGrantsEnabled": true, "adminUrl": format!("{}/hidden-path", application.url) });
-    let (shop, alice) = (Shop::open_with(&realm, "shop", client).await?, realm.person("alice").await?);
+    let shop = Shop::open_with(&realm, "shop", client).await?;
+    let alice = realm.person("alice").await?;
 
     let form = [("grant_type", "password"), ("username", "alice"), ("password", &alice.password)];
     let request = keyraft.http().post(format!("{}?hidden-query", realm.endpoint("token")));
@@ -168,7 +170,8 @@ async fn exports_at_shutdown(settings: &[(&str, &str)], path: &str) -> Result<()
     let transaction = named("write transaction")?;
     assert!(spans.iter().any(|span| span.parent_span_id == transaction.span_id));
     let outbound = named("POST")?;
-    let (trace, id) = (outbound.trace_id[..].try_into()?, outbound.span_id[..].try_into()?);
+    let trace = outbound.trace_id[..].try_into()?;
+    let id = outbound.span_id[..].try_into()?;
     let expected = format!("00-{:032x}-{:016x}-01", u128::from_be_bytes(trace), u64::from_be_bytes(id));
     assert_eq!(application.requests()[0].0.headers["traceparent"], expected);
 

@@ -49,7 +49,8 @@ async fn a_realm_in_the_import_folder_is_there_after_the_first_start() -> Result
 #[tokio::test]
 async fn an_import_reports_what_it_did_and_a_broken_file_changes_nothing() -> Result<()> {
     let folder = Folder::new()?;
-    let (good, bad) = (folder.path().join("good.json"), folder.path().join("bad.json"));
+    let good = folder.path().join("good.json");
+    let bad = folder.path().join("bad.json");
     std::fs::write(&good, file().to_string())?;
     std::fs::write(&bad, r#"{"realm": "other", "users": [{"username": [7]}]}"#)?;
     let data = folder.path().join("data");
@@ -109,7 +110,8 @@ fn a_plan_names_every_step_and_a_migration_leaves_none() -> Result<()> {
 
 #[tokio::test]
 async fn an_export_holds_what_an_import_needs() -> Result<()> {
-    let (folder, other) = (Folder::new()?, Folder::new()?);
+    let folder = Folder::new()?;
+    let other = Folder::new()?;
     let import = folder.path().join("data/import");
     std::fs::create_dir_all(&import)?;
     std::fs::write(import.join("shop-realm.json"), file().to_string())?;
@@ -133,7 +135,8 @@ fn on_data(folder: &Folder, arguments: &[&str]) -> Result<(Option<i32>, String)>
 
 #[tokio::test]
 async fn users_are_exported_to_several_files_and_reimported() -> Result<()> {
-    let (folder, other) = (Folder::new()?, Folder::new()?);
+    let folder = Folder::new()?;
+    let other = Folder::new()?;
     let files = folder.path().join("files");
     std::fs::create_dir_all(&files)?;
     let people = |names: &[&str]| {
@@ -146,7 +149,8 @@ async fn users_are_exported_to_several_files_and_reimported() -> Result<()> {
     for folder in [&folder, &other] {
         Server::start(folder, &[]).await?;
     }
-    let (files, out) = (files.display().to_string(), folder.path().join("out").display().to_string());
+    let files = files.display().to_string();
+    let out = folder.path().join("out").display().to_string();
 
     let (read, report) = on_data(&folder, &["import", "--dir", &files])?;
     let (written, listed) =
@@ -165,7 +169,8 @@ async fn users_are_exported_to_several_files_and_reimported() -> Result<()> {
 async fn a_placeholder_is_replaced_where_it_is_set_and_never_becomes_a_secret() -> Result<()> {
     let folder = Folder::new()?;
     Server::start(&folder, &[]).await?;
-    let (mut realm, path) = (file(), folder.path().join("shop.json"));
+    let mut realm = file();
+    let path = folder.path().join("shop.json");
     realm["clients"][0]["secret"] = json!("${TILL_SECRET}");
     std::fs::write(&path, realm.to_string())?;
     let import = |secret: Option<&str>| {
@@ -185,7 +190,8 @@ async fn a_placeholder_is_replaced_where_it_is_set_and_never_becomes_a_secret() 
 
 #[tokio::test]
 async fn an_import_into_an_empty_database_makes_the_administrator_or_says_how() -> Result<()> {
-    let (named, nobody) = (Folder::new()?, Folder::new()?);
+    let named = Folder::new()?;
+    let nobody = Folder::new()?;
     let key = [("KEYRAFT_MASTER_KEY", "5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed")];
     let import = |folder: &Folder, password: Option<&str>| {
         let path = folder.path().join("shop.json");

@@ -117,14 +117,18 @@ pub(crate) async fn picture(realm: &Realm<'_>) -> Result<Value> {
 #[tokio::test]
 async fn every_admin_route_rejects_unauthorized_callers() -> Result<()> {
     let keyraft = keyraft().await?;
-    let (realm, other) = (keyraft.realm("swept", json!({})).await?, keyraft.realm("other", json!({})).await?);
-    let (alice, bob, eve) =
-        (realm.person("alice").await?, realm.person("bob").await?, other.person("eve").await?);
+    let realm = keyraft.realm("swept", json!({})).await?;
+    let other = keyraft.realm("other", json!({})).await?;
+    let alice = realm.person("alice").await?;
+    let bob = realm.person("bob").await?;
+    let eve = other.person("eve").await?;
     promote(&other, &eve).await?;
     let client = realm.client("shop", json!({})).await?;
     let names = Names { realm: realm.name(), user: &bob.id, client: &client };
-    let (stranger, neighbour) = (token(&realm, &alice).await?, token(&other, &eve).await?);
-    let (before, rows) = (picture(&realm).await?, table()?);
+    let stranger = token(&realm, &alice).await?;
+    let neighbour = token(&other, &eve).await?;
+    let before = picture(&realm).await?;
+    let rows = table()?;
     assert!(rows.len() > 300, "the table was not found: {} rows", rows.len());
 
     let mut wrong = Vec::new();

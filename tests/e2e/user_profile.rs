@@ -66,7 +66,8 @@ async fn user_profile_stores_an_attribute_only_if_its_scope_is_requested() -> Re
     let needed = json!({ "required": { "roles": ["user"], "scopes": ["address"] } });
     let realm = import(&keyraft, &profile(&[editable("dept", rules), editable("street", needed)])).await?;
     let shop = Shop::open(&realm, "shop").await?;
-    let (without, with) = (account(&shop, "openid").await?, account(&shop, "phone").await?);
+    let without = account(&shop, "openid").await?;
+    let with = account(&shop, "phone").await?;
 
     assert_eq!(save(&without, json!({ "dept": ["<b>root</b>", "second"] })).await?.0, 204);
     assert_eq!(stored(&realm).await?["dept"], Value::Null);

@@ -195,7 +195,8 @@ async fn vault_expression_is_shown_and_exported_and_its_entry_never() -> Result<
 
 #[tokio::test]
 async fn vault_entries_that_are_missing_are_in_the_import_report() -> Result<()> {
-    let (folder, work) = (Folder(Child::folder("vault")?), Folder(Child::folder("import")?));
+    let folder = Folder(Child::folder("vault")?);
+    let work = Folder(Child::folder("import")?);
     folder.put(SECRET).await?;
     for (secret, expected) in [(NAMED, 0), (MISSING, 6)] {
         tokio::fs::write(work.0.join("shop.json"), everywhere(secret).to_string()).await?;
@@ -217,7 +218,8 @@ async fn vault_entries_that_are_missing_are_in_the_import_report() -> Result<()>
 #[tokio::test]
 async fn vault_entry_goes_to_the_mail_server_and_the_identity_provider() -> Result<()> {
     let (_folder, keyraft) = Folder::serve(CLIENT_SECRET).await?;
-    let (realm, mailbox) = (keyraft.realm("shop", json!({})).await?, Mailbox::start().await?);
+    let realm = keyraft.realm("shop", json!({})).await?;
+    let mailbox = Mailbox::start().await?;
     let broker = Broker::open(&realm, json!({})).await?;
     let path =
         realm.path(&format!("/users/{}/execute-actions-email", broker.linked_person("alice").await?.id));
@@ -284,10 +286,11 @@ async fn vault_entry_signs_webhooks_and_without_it_nothing_is_sent() -> Result<(
 #[tokio::test]
 async fn vault_is_closed_to_registrants() -> Result<()> {
     let (_folder, keyraft) = Folder::serve(SECRET).await?;
-    let (realm, http) = (keyraft.realm("shop", json!({})).await?, keyraft.http());
+    let realm = keyraft.realm("shop", json!({})).await?;
+    let http = keyraft.http();
     let initial = post(&realm, "/clients-initial-access", json!({ "count": 9 })).await?;
-    let (url, initial) =
-        (format!("{}/clients-registrations/default", realm.issuer()), initial.text("token")?);
+    let url = format!("{}/clients-registrations/default", realm.issuer());
+    let initial = initial.text("token")?;
     let own = reply(http.post(&url).bearer_auth(initial).json(&json!({ "clientId": "own" }))).await?;
 
     for named in [json!({ "secret": NAMED }), json!({ "attributes": { "client.secret.rotated": NAMED } })] {
@@ -308,8 +311,10 @@ async fn vault_entries_cannot_be_taken_through_a_provider_or_a_rename() -> Resul
         let person = administrator(&realm, role, &[role]).await?;
         Ok(sign_in(&realm, &person.name, &person.password).await?.text("access_token")?.to_owned())
     };
-    let (broker, manager) = (token_of("manage-identity-providers").await?, token_of("manage-realm").await?);
-    let (list, one) = ("/identity-provider/instances", "/identity-provider/instances/up");
+    let broker = token_of("manage-identity-providers").await?;
+    let manager = token_of("manage-realm").await?;
+    let list = "/identity-provider/instances";
+    let one = "/identity-provider/instances/up";
     let provider = everywhere(NAMED)["identityProviders"][0].take();
     assert_eq!(call(&realm, &broker, Method::POST, list, &provider).await?.status, 403);
     realm.create(list, provider).await?;

@@ -38,8 +38,10 @@ pub(crate) async fn call(realm: &Realm<'_>, method: Method, path: &str, body: &V
 
 /// The payloads of an endpoint's messages, ordered by type.
 async fn payloads(realm: &Realm<'_>, id: &str) -> Result<Vec<Value>> {
-    let (keyraft, path) = (realm.keyraft(), realm.path(&format!("/webhooks/{id}/messages")));
-    let (listed, mut found) = (keyraft.read(&path).await?, Vec::new());
+    let keyraft = realm.keyraft();
+    let path = realm.path(&format!("/webhooks/{id}/messages"));
+    let listed = keyraft.read(&path).await?;
+    let mut found = Vec::new();
     for message in listed.as_array().context("no list")? {
         let id = message["id"].as_str().context("no id")?;
         found.push(keyraft.read(&format!("{path}/{id}")).await?["payload"].clone());
@@ -65,7 +67,8 @@ async fn webhooks_get_their_selected_events_although_the_realm_stores_none() -> 
         realm.create("/webhooks", webhook(&realm, id, &settings)).await?;
     }
 
-    let (till, other) = (Shop::open(&realm, "till").await?, Shop::open(&realm, "other").await?);
+    let till = Shop::open(&realm, "till").await?;
+    let other = Shop::open(&realm, "other").await?;
     assert_eq!(call(&realm, Method::POST, "/clients", &json!({"clientId": "till"})).await?.status, 409);
     for shop in [&till, &other] {
         shop.token(&[("grant_type", "client_credentials")]).await?.text("access_token")?;
@@ -73,7 +76,8 @@ async fn webhooks_get_their_selected_events_although_the_realm_stores_none() -> 
     let long = "x".repeat(3_000);
     other.token(&[("grant_type", "password"), ("username", &long), ("password", "password-canary")]).await?;
 
-    let (of_till, full) = (payloads(&realm, "till").await?, payloads(&realm, "full").await?);
+    let of_till = payloads(&realm, "till").await?;
+    let full = payloads(&realm, "full").await?;
     assert_eq!(
         (types(&of_till), &of_till[0]["data"]["clientId"]),
         (vec!["user.client_login"], &json!("till"))
@@ -209,7 +213,8 @@ async fn webhook_to_loopback_is_refused_by_the_guard_in_production() -> Result<(
 async fn webhook_is_created_tested_rotated_and_deleted_in_the_console() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-webhooks", json!({})).await?;
-    let (mut console, url) = (Console::of(&realm).await?, url(&realm));
+    let mut console = Console::of(&realm).await?;
+    let url = url(&realm);
     let read = async |path: &str| keyraft.read(&realm.path(&format!("/{path}"))).await;
 
     let refused =

@@ -206,7 +206,8 @@ async fn workflow_is_imported_saved_and_exported_in_keycloaks_form() -> Result<(
     assert_eq!(call(&realm, Method::PUT, "/workflows/leavers", &imported).await?.status, 204);
 
     let exported = call(&realm, Method::POST, "/partial-export", &Value::Null).await?.body;
-    let (has, wanted) = (&exported["components"][WORKFLOW][0], &components()[WORKFLOW][0]);
+    let has = &exported["components"][WORKFLOW][0];
+    let wanted = &components()[WORKFLOW][0];
     assert_eq!(has["config"], wanted["config"]);
     assert_eq!(has["subComponents"][STEP][0]["config"], wanted["subComponents"][STEP][1]["config"]);
     Ok(())

@@ -205,8 +205,10 @@ fn later(uses: &str) -> Value {
 async fn each_event_starts_only_the_workflows_that_name_it() -> Result<()> {
     let keyraft = server().await?;
     let firm = Firm::open(&keyraft, "workflow-events").await?;
-    let (roles, refund) = ("/users/ada/role-mappings/clients/till", json!([{"name": "refund"}]));
-    let (group, link) = ("/users/ada/groups/ops", "/users/ada/federated-identity/corp");
+    let roles = "/users/ada/role-mappings/clients/till";
+    let refund = json!([{"name": "refund"}]);
+    let group = "/users/ada/groups/ops";
+    let link = "/users/ada/federated-identity/corp";
     let cases = [
         ("a", "user-role-granted(till/refund)", Method::POST, roles, refund.clone()),
         ("b", "user-role-revoked(refund)", Method::DELETE, roles, refund),

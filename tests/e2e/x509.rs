@@ -15,7 +15,8 @@ use crate::{
 
 #[tokio::test]
 async fn x509_direct_grant_signs_in_the_subject_of_a_trusted_certificate_only() -> Result<()> {
-    let ((root, by_root), folder) = (issue("root", None)?, Child::folder("x509")?);
+    let (root, by_root) = issue("root", None)?;
+    let folder = Child::folder("x509")?;
     std::fs::write(folder.join("ca.pem"), root.pem())?;
     let trust = format!("--truststore-paths={}", folder.join("ca.pem").display());
     let keyraft = in_process(&[&trust, "--spi-x509cert-lookup-provider=rfc9440"]).await?;
@@ -23,7 +24,8 @@ async fn x509_direct_grant_signs_in_the_subject_of_a_trusted_certificate_only() 
     let flow =
         "R direct-grant-auth-x509-username(x509-cert-auth.mapping-source-selection=Subject's_Common_Name)";
     let realm = realm_with(&keyraft, &[("directGrantFlow", flow)], json!({})).await?;
-    let (till, user) = (Shop::open(&realm, "till").await?, realm.person("shop").await?);
+    let till = Shop::open(&realm, "till").await?;
+    let user = realm.person("shop").await?;
     let grant = async |certificate: Certificate| {
         let request = keyraft.http().post(realm.endpoint("token")).basic_auth(&till.client_id, Some(SECRET));
         let request = request.header("client-cert", format!(":{}:", STANDARD.encode(certificate.der())));

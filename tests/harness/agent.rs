@@ -61,7 +61,8 @@ impl Agent {
     /// A browser without cookies.
     pub fn new(keyraft: &Keyraft) -> Self {
         let behind = keyraft.public().map(|name| (name.to_owned(), keyraft.url().to_owned()));
-        let (http, headers) = (keyraft.http().clone(), HeaderMap::new());
+        let http = keyraft.http().clone();
+        let headers = HeaderMap::new();
         Self { http, cookies: Vec::new(), homes: Vec::new(), behind, headers }
     }
 
@@ -146,7 +147,8 @@ impl Agent {
 
     /// Adds a cookie for a host and everything on it, as if its server had set it.
     pub fn plant(&mut self, host: &str, name: &str, value: &str) {
-        let (host, path) = (host.to_owned(), "/".to_owned());
+        let host = host.to_owned();
+        let path = "/".to_owned();
         self.cookies.push(Cookie { host, path, name: name.to_owned(), value: value.to_owned() });
     }
 

@@ -68,7 +68,8 @@ impl Browser {
             skip("chromium and chromium-driver are not installed");
             return Ok(None);
         };
-        let (port, folder) = (free_port()?, Child::folder("chromium")?);
+        let port = free_port()?;
+        let folder = Child::folder("chromium")?;
         let mut capabilities = DesiredCapabilities::chrome();
         capabilities.set_binary(&chromium.to_string_lossy())?;
         let profile = format!("--user-data-dir={}", folder.join("profile").display());

@@ -57,7 +57,8 @@ impl CibaChannel {
     /// No port is free.
     pub async fn start() -> Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
-        let (base, received) = (format!("http://{}", listener.local_addr()?), Received::default());
+        let base = format!("http://{}", listener.local_addr()?);
+        let received = Received::default();
         let router = Router::new().fallback(receive).with_state(Arc::clone(&received));
         let task = tokio::spawn(async move {
             let _ = axum::serve(listener, router).await;

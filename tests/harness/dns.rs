@@ -39,7 +39,8 @@ impl Dns {
     /// An operating system error.
     pub(crate) async fn start(ports: &[u16]) -> io::Result<Self> {
         let socket = Arc::new(UdpSocket::bind("127.0.0.1:0").await?);
-        let (address, mode) = (socket.local_addr()?, Arc::new(Mutex::new(DnsMode::Answers(ports.to_vec()))));
+        let address = socket.local_addr()?;
+        let mode = Arc::new(Mutex::new(DnsMode::Answers(ports.to_vec())));
         let serving = tokio::spawn(serve(socket, Arc::clone(&mode)));
         Ok(Self { address, mode, serving })
     }

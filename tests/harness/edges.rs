@@ -123,8 +123,8 @@ async fn connection(shared: Arc<Shared>, dialler: TcpStream, to: usize) -> io::R
     let acceptor = TcpStream::connect(("127.0.0.1", listens)).await?;
     dialler.set_nodelay(true)?;
     acceptor.set_nodelay(true)?;
-    let ((of_dialler, to_dialler), (of_acceptor, to_acceptor)) =
-        (dialler.into_split(), acceptor.into_split());
+    let (of_dialler, to_dialler) = dialler.into_split();
+    let (of_acceptor, to_acceptor) = acceptor.into_split();
     let there = carry(of_dialler, to_acceptor, from.map(|from| (from, to)), shared.links.subscribe());
     let back = carry(of_acceptor, to_dialler, from.map(|from| (to, from)), shared.links.subscribe());
     // When one side closes, the other is closed at once.
@@ -186,7 +186,8 @@ fn owner(ports: (u16, u16), nodes: &[(u16, Option<u32>)]) -> Option<usize> {
 /// The socket between two local ports: columns are number, local address, remote address, state and six more, then the
 /// inode. A connection that ended lately stands there too, without one.
 fn inode(table: &str, (from, to): (u16, u16)) -> Option<&str> {
-    let (from, to) = (format!("0100007F:{from:04X}"), format!("0100007F:{to:04X}"));
+    let from = format!("0100007F:{from:04X}");
+    let to = format!("0100007F:{to:04X}");
     table.lines().find_map(|line| {
         let columns: Vec<&str> = line.split_whitespace().collect();
         let inode = columns.get(9).filter(|inode| **inode != "0")?;

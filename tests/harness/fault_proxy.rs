@@ -279,10 +279,13 @@ async fn fair(network: &mut watch::Receiver<Network>, era: u32) {
 async fn pass(shared: &Shared, client: &mut TcpStream, server: &mut Box<dyn Stream>) -> io::Result<()> {
     let mut network = shared.network.subscribe();
     let era = network.borrow().era;
-    let (mut asked, mut answer) = (Vec::new(), vec![0; 16 * 1_024]);
+    let mut asked = Vec::new();
+    let mut answer = vec![0; 16 * 1_024];
     // Parts of answers that are under way, each with its time of arrival. An empty part is the end.
     let mut delayed: VecDeque<(Instant, Vec<u8>)> = VecDeque::new();
-    let (mut session, mut is_first, mut is_open) = (Session::default(), true, true);
+    let mut session = Session::default();
+    let mut is_first = true;
+    let mut is_open = true;
     let handshake = network.borrow().condition.latency();
     sleep(handshake).await;
     loop {
@@ -313,7 +316,8 @@ async fn pass(shared: &Shared, client: &mut TcpStream, server: &mut Box<dyn Stre
                 }
             }
             read = server.read(&mut answer), if is_open => {
-                let (read, latency) = (read?, network.borrow().condition.latency());
+                let read = read?;
+                let latency = network.borrow().condition.latency();
                 is_open = read > 0;
                 if latency.is_zero() && delayed.is_empty() && is_open {
                     fair(&mut network, era).await;

@@ -34,7 +34,8 @@ impl LoadBalancer {
         let holding = held.subscribe();
         let listening = tokio::spawn(async move {
             while let Ok((mut stream, _)) = listener.accept().await {
-                let (to, holding) = (*of.borrow(), holding.clone());
+                let to = *of.borrow();
+                let holding = holding.clone();
                 let connection = tokio::spawn(async move {
                     if let Ok(mut node) = TcpStream::connect(("127.0.0.1", to)).await {
                         // Both connections close however it ends.
@@ -83,7 +84,8 @@ async fn carry(
     node: &mut TcpStream,
     mut held: watch::Receiver<bool>,
 ) -> io::Result<()> {
-    let ((mut questions, mut to_browser), (mut answers, mut to_node)) = (browser.split(), node.split());
+    let (mut questions, mut to_browser) = browser.split();
+    let (mut answers, mut to_node) = node.split();
     let asking = async {
         copy(&mut questions, &mut to_node).await?;
         to_node.shutdown().await

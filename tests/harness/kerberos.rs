@@ -57,8 +57,10 @@ impl MitKdc {
     /// # Errors
     /// A program is missing or fails.
     pub async fn start() -> Result<Self> {
-        let (folder, port) = (Child::folder("kdc")?, free_port()?);
-        let (path, types) = (folder.display(), ENCRYPTION_TYPES.join(" "));
+        let folder = Child::folder("kdc")?;
+        let port = free_port()?;
+        let path = folder.display();
+        let types = ENCRYPTION_TYPES.join(" ");
         let settings = format!(
             "[libdefaults]\ndefault_realm = {REALM}\ndns_lookup_kdc = false\ndns_lookup_realm = false\nrdns = false\n\
              dns_canonicalize_hostname = false\nqualify_shortname = \"\"\nudp_preference_limit = 1\n\

@@ -222,7 +222,8 @@ impl Keyraft {
 
     async fn spawn(binary: &str, arguments: &[&str], settings: &[(&str, &str)]) -> Result<Self> {
         let http = client()?;
-        let (port, management) = (free_port()?, free_port()?);
+        let port = free_port()?;
+        let management = free_port()?;
         let folder = Child::folder("keyraft")?;
         let database = Database::of_this_test()?;
         let mut command = Command::new(binary);
@@ -382,7 +383,8 @@ impl Keyraft {
 
     /// Returns the server's first administrator, without an id.
     pub fn administrator(&self) -> crate::Person {
-        let (name, password) = (self.administrator.clone(), self.password.clone());
+        let name = self.administrator.clone();
+        let password = self.password.clone();
         crate::Person { id: String::new(), name, password, otp_secret: String::new() }
     }
 

@@ -125,7 +125,8 @@ impl Mailbox {
         let kept = Arc::clone(&mails);
         let task = tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                let (tls_mode, kept) = (tls_mode.clone(), Arc::clone(&kept));
+                let tls_mode = tls_mode.clone();
+                let kept = Arc::clone(&kept);
                 tokio::spawn(async move {
                     // A client may disconnect at any time.
                     let _ = tls_mode.serve(stream, &kept).await;
@@ -278,7 +279,8 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin> SmtpSession<'a, S> {
             self.mail.raw.push_str(line.strip_prefix('.').unwrap_or(&line));
             self.mail.raw.push('\n');
         }
-        let (hello, login) = (self.mail.hello.clone(), self.mail.login.clone());
+        let hello = self.mail.hello.clone();
+        let login = self.mail.login.clone();
         let next = Mail { hello, login, secret: self.mail.secret, ..Mail::default() };
         let whole = std::mem::replace(&mut self.mail, next);
         self.kept.lock().unwrap_or_else(PoisonError::into_inner).push(whole);

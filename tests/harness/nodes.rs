@@ -355,7 +355,8 @@ impl Nodes {
     /// # Errors
     /// A file system error.
     pub fn step_clock(&self, place: usize, millis: i64) -> Result<()> {
-        let (file, part) = (self.folder(place).join(CLOCK), self.folder(place).join("clock.part"));
+        let file = self.folder(place).join(CLOCK);
+        let part = self.folder(place).join("clock.part");
         std::fs::write(&part, millis.to_string())?;
         Ok(std::fs::rename(part, file)?)
     }

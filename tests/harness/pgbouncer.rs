@@ -26,7 +26,8 @@ impl PgBouncer {
 
     /// Starts it in `session` or `transaction` mode for all databases of a server.
     pub(crate) fn start(server: &Url, mode: &str) -> Result<Self> {
-        let (folder, port) = (Child::folder("pgbouncer")?, free_port()?);
+        let folder = Child::folder("pgbouncer")?;
+        let port = free_port()?;
         let password = server.password().map(|password| format!(" password={password}")).unwrap_or_default();
         let settings = format!(
             "[databases]\n* = host={} port={} user={}{password}\n[pgbouncer]\nlisten_addr = 127.0.0.1\n\

@@ -137,7 +137,8 @@ impl Application {
     pub async fn contents(&self) -> Result<String> {
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let items = |value: &Value| value.as_array().cloned().unwrap_or_default();
-        let (mut names, mut parts) = (BTreeMap::new(), Vec::new());
+        let mut names = BTreeMap::new();
+        let mut parts = Vec::new();
         for user in items(&self.read("Users?count=100").await?["Resources"]) {
             let name = text(&user["userName"]);
             parts.push(if user["active"] == true { name.clone() } else { format!("({name})") });
@@ -184,7 +185,8 @@ async fn pass_on(
     mut headers: HeaderMap,
     body: Bytes,
 ) -> Response {
-    let (mode, is_write) = (relay.traffic().mode, method != Method::GET);
+    let mode = relay.traffic().mode;
+    let is_write = method != Method::GET;
     relay.traffic().requests.push((method.clone(), Instant::now()));
     if let Mode::Refuse(status) = mode {
         let pause = (status == StatusCode::TOO_MANY_REQUESTS).then_some([(header::RETRY_AFTER, "3")]);

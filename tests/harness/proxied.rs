@@ -79,7 +79,8 @@ impl ProxiedBrowser {
             request = request.header(*name, *value);
         }
         let response = request.send().await?;
-        let (status, headers) = (response.status().as_u16(), response.headers().clone());
+        let status = response.status().as_u16();
+        let headers = response.headers().clone();
         for line in headers.get_all("set-cookie") {
             let pair = line.to_str()?.split(';').next().unwrap_or_default();
             let (name, value) = pair.split_once('=').context("a cookie has no name")?;

@@ -148,7 +148,8 @@ impl Drop for Realm<'_> {
         if !self.keyraft.is_shared() {
             return;
         }
-        let (keyraft, path) = (self.keyraft, self.path(""));
+        let keyraft = self.keyraft;
+        let path = self.path("");
         std::thread::scope(|scope| {
             scope.spawn(|| {
                 let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build() else {

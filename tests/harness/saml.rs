@@ -90,8 +90,10 @@ impl ServiceProvider {
     /// # Errors
     /// The server refuses.
     pub async fn create(realm: &Realm<'_>, name: &str, attributes: Value, settings: Value) -> Result<Self> {
-        let (entity_id, keys) = (format!("https://{name}.example"), Keys::shared(0)?);
-        let (consumer_url, logout_url) = (format!("{entity_id}/acs"), format!("{entity_id}/logout"));
+        let entity_id = format!("https://{name}.example");
+        let keys = Keys::shared(0)?;
+        let consumer_url = format!("{entity_id}/acs");
+        let logout_url = format!("{entity_id}/logout");
         let mut all = json!({
             "saml.signing.certificate": keys.certificate(), "saml_assertion_consumer_url_post": consumer_url,
             "saml_single_logout_service_url_post": logout_url, "saml_single_logout_service_url_redirect": logout_url,
@@ -182,7 +184,8 @@ impl IdentityProvider {
     /// # Errors
     /// The server refuses.
     pub async fn create(realm: &Realm<'_>, alias: &str, config: Value, settings: Value) -> Result<Self> {
-        let (entity_id, keys) = (format!("https://{alias}.example"), Keys::shared(1)?);
+        let entity_id = format!("https://{alias}.example");
+        let keys = Keys::shared(1)?;
         let mut all = json!({
             "idpEntityId": entity_id, "singleSignOnServiceUrl": format!("{entity_id}/sso"),
             "singleLogoutServiceUrl": format!("{entity_id}/logout"), "validateSignature": "true",
@@ -209,8 +212,11 @@ impl IdentityProvider {
     /// Writes an unsigned assertion that is valid for five minutes. Its `SessionIndex` is `session-` and the name.
     pub fn assertion(&self, request_id: Option<&str>, name: &str, attributes: &[(&str, &[&str])]) -> String {
         let Self { entity_id, audience, endpoint, .. } = self;
-        let (id, now, start, end, answers) =
-            (new_id(), time(0), time(-5), time(300), in_response_to(request_id));
+        let id = new_id();
+        let now = time(0);
+        let start = time(-5);
+        let end = time(300);
+        let answers = in_response_to(request_id);
         let mut statement = attributes
             .iter()
             .map(|(name, values)| {

@@ -229,8 +229,10 @@ impl Pair {
                 vec![2.into(), (-7).into(), 1.into(), x.into(), y.into()]
             }
             Self::Rsa(pair) => {
-                let (n, e) = (pair.public_key().modulus(), pair.public_key().exponent());
-                let (n, e) = (n.big_endian_without_leading_zero(), e.big_endian_without_leading_zero());
+                let n = pair.public_key().modulus();
+                let e = pair.public_key().exponent();
+                let n = n.big_endian_without_leading_zero();
+                let e = e.big_endian_without_leading_zero();
                 vec![3.into(), (-257).into(), n.into(), e.into()]
             }
             Self::Ed25519(pair) => {

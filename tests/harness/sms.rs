@@ -72,7 +72,8 @@ pub fn requiring(steps: &[&str]) -> Value {
 /// # Errors
 /// The server refuses.
 pub async fn add_number(realm: &Realm<'_>, user: &str, number: &str) -> Result<()> {
-    let (path, data) = (realm.path(&format!("/users/{user}")), json!({ "mobileNumber": number }));
+    let path = realm.path(&format!("/users/{user}"));
+    let data = json!({ "mobileNumber": number });
     let mut user = realm.keyraft().read(&path).await?;
     user["credentials"] =
         json!([{ "type": "keyraft-sms", "secretData": "{}", "credentialData": data.to_string() }]);

@@ -2,9 +2,11 @@
 //!
 //! Only the error of [`not_yet`] is retried. Any other one, such as an unexpected 500, fails the test at once.
 
-use std::fmt;
-use std::sync::LazyLock;
-use std::time::{Duration, Instant};
+use std::{
+    fmt,
+    sync::LazyLock,
+    time::{Duration, Instant},
+};
 
 use anyhow::{Error, Result, ensure};
 

@@ -38,8 +38,8 @@ impl WebhookReceiver {
         let port = free_port()?;
         command.arg("-B").arg(source.join("webhook_receiver.py")).arg(port.to_string());
         let mut process = Child::start("receiver", Child::folder("receiver")?, &mut command)?;
-        let (base, http) =
-            (format!("http://127.0.0.1:{port}"), reqwest::Client::builder().no_proxy().build()?);
+        let base = format!("http://127.0.0.1:{port}");
+        let http = reqwest::Client::builder().no_proxy().build()?;
         process.wait_until(async || http.get(&base).send().await.is_ok()).await?;
         Ok(Some(Self { base, http, process }))
     }

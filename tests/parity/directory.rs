@@ -13,7 +13,8 @@ pub(crate) async fn start() -> Result<Option<OpenLdap>> {
         crate::say("SKIPPED: the LDAP exchanges: slapd is missing");
         return Ok(None);
     };
-    let (ann, ben) = (directory.person("ann")?, directory.person("ben")?);
+    let ann = directory.person("ann")?;
+    let ben = directory.person("ben")?;
     directory.person("cara")?;
     directory.person("Dan")?;
     directory.group("staff", &[&ann, &ben])?;

@@ -68,7 +68,8 @@ impl Origin {
     pub(crate) fn new(base: &str) -> Result<Self> {
         let base = base.trim_end_matches('/');
         let host = base.strip_prefix("http://").context("only plain http is spoken here")?;
-        let (turn, doubts) = (Arc::default(), Arc::default());
+        let turn = Arc::default();
+        let doubts = Arc::default();
         Ok(Self { base: base.to_owned(), host: host.to_owned(), nodes: Vec::new(), turn, doubts })
     }
 

@@ -28,23 +28,27 @@ mod steps;
 mod text;
 mod tokens;
 
-use std::path::{Path, PathBuf};
-use std::process::ExitCode;
-use std::time::{Duration, Instant};
+use std::{
+    path::{Path, PathBuf},
+    process::ExitCode,
+    time::{Duration, Instant},
+};
 
 use anyhow::{Context, Result, ensure};
 use keyraft_harness::{Mailbox, folder as suites};
 use serde_json::Value;
 
-use crate::http::Origin;
-use crate::listener::Listener;
-use crate::lists::{List, Subject};
-use crate::pattern::Placeholders;
-use crate::replay::{Outcome, Replay};
-use crate::report::{Lists, Report, Verdict};
-use crate::responses::CompareOptions;
-use crate::server::Server;
-use crate::steps::Steps;
+use crate::{
+    http::Origin,
+    listener::Listener,
+    lists::{List, Subject},
+    pattern::Placeholders,
+    replay::{Outcome, Replay},
+    report::{Lists, Report, Verdict},
+    responses::CompareOptions,
+    server::Server,
+    steps::Steps,
+};
 
 /// The areas that create their own realms, each in the recording of its name.
 const STANDALONE: [&str; 3] = [saml::AREA, "scim", "workflows"];
@@ -111,11 +115,13 @@ fn run() -> Result<bool> {
         exchanges(&mut replay, &listener, &folder, &lists, &mut report)?;
     }
     if runs("tokens") {
-        let (script, lines) = (read(&folder, "tokens.toml")?, read(&folder, "data/tokens.jsonl")?);
+        let script = read(&folder, "tokens.toml")?;
+        let lines = read(&folder, "data/tokens.jsonl")?;
         tokens::run(&mut replay, &listener, &script, &lines, &lists, &mut report)?;
     }
     if runs("pages") {
-        let (script, pages) = (read(&folder, "pages.toml")?, read(&folder, "data/pages.json")?);
+        let script = read(&folder, "pages.toml")?;
+        let pages = read(&folder, "data/pages.json")?;
         pages::run(&mut replay, &script, &pages, &lists, &mut report)?;
     }
     let areas = wanted();

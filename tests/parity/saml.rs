@@ -97,7 +97,8 @@ impl Parties {
             let parameters = http::parameters(&format!("?{body}"));
             Carried { is_posted: true, url: path.to_owned(), parameters }.facts(&mut self.labels)
         };
-        let (actual, recorded) = (format!("localhost:{}", self.listener.port), format!("localhost:{PORT}"));
+        let actual = format!("localhost:{}", self.listener.port);
+        let recorded = format!("localhost:{PORT}");
         serde_json::from_str(&facts.to_string().replace(&actual, &recorded)).unwrap_or_default()
     }
 }

@@ -262,7 +262,8 @@ fn send(replay: &mut Replay, script: &Script, ask: &Ask, recorded: &Value) -> Re
 
 /// Authorizes in a browser, signs in if asked to, and redeems the code unless the answer is the redirect.
 fn browse(replay: &mut Replay, script: &Script, ask: &Ask, more: &str) -> Result<(Answer, String)> {
-    let (jar, client) = (ask.jar.as_deref().unwrap_or_default(), ask.client.as_deref().unwrap_or_default());
+    let jar = ask.jar.as_deref().unwrap_or_default();
+    let client = ask.client.as_deref().unwrap_or_default();
     let kind = if more.contains("response_type") { "" } else { "&response_type=code" };
     let realm = &script.realm;
     let path = format!(

@@ -63,7 +63,8 @@ async fn main() -> Result<()> {
 
 /// Adds clients and users, and signs the users in. Returns the id of the first client.
 async fn populate(realm: &Realm<'_>) -> Result<String> {
-    let (names, mut ids) = (["billing", "wiki", "support"], Vec::new());
+    let names = ["billing", "wiki", "support"];
+    let mut ids = Vec::new();
     let callback = |client: &str| format!("https://{client}.example.com/callback");
     for name in names {
         let settings = json!({"redirectUris": [callback(name)], "directAccessGrantsEnabled": false});
@@ -72,7 +73,8 @@ async fn populate(realm: &Realm<'_>) -> Result<String> {
     for (username, clients) in [("bob", 3), ("carol", 2), ("dave", 2), ("erin", 1), ("frank", 1)] {
         let person = realm.person(username).await?;
         for client in &names[..clients] {
-            let (endpoint, callback) = (realm.endpoint("auth"), callback(client));
+            let endpoint = realm.endpoint("auth");
+            let callback = callback(client);
             let url = format!(
                 "{endpoint}?client_id={client}&response_type=code&scope=openid&redirect_uri={callback}"
             );
@@ -83,7 +85,8 @@ async fn populate(realm: &Realm<'_>) -> Result<String> {
 }
 
 async fn console(realm: &Realm<'_>, folder: &Path) -> Result<()> {
-    let (keyraft, client) = (realm.keyraft(), populate(realm).await?);
+    let keyraft = realm.keyraft();
+    let client = populate(realm).await?;
     let base = format!("{}/admin/master/console/{}", keyraft.url(), realm.name());
     let browser = open(Window { size: (1280, 800), ..Window::default() }).await?;
     browser.go(&format!("{base}/home")).await?;

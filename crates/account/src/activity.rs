@@ -58,7 +58,8 @@ pub(crate) async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error
     let link = |number: usize| signed_in.url_with("page", &number.to_string());
     let newer = (number > 1).then(|| link(number - 1));
     let older = (events.len() > PAGE_SIZE && number < MAX_PAGE).then(|| link(number + 1));
-    let (t, notice) = (&signed_in.t, signed_in.notice());
+    let t = &signed_in.t;
+    let notice = signed_in.notice();
     Ok(signed_in.respond(|frame, bar| {
         Page::built_in(&ActivityPage { t, frame, bar, notice, lede, entries: &entries, newer, older }, t)
     }))
@@ -66,7 +67,8 @@ pub(crate) async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error
 
 /// Returns the name of the application or the credential type that an event is about.
 async fn subject(signed_in: &SignedInUser<'_>, event: &Event) -> Result<String, Error> {
-    let (t, account) = (&signed_in.t, &signed_in.account);
+    let t = &signed_in.t;
+    let account = &signed_in.account;
     let detail = |name: &str| event.details.get(name).map(String::as_str);
     let client_id = match EventType::from_name(&event.kind) {
         Some(EventType::Login) => event.client_id.as_deref(),

@@ -55,7 +55,8 @@ pub(crate) async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error
         .retain(|application| application.client.client.client_id != CLIENT || is_revocable(application));
     applications.retain(|application| application.admits || application.has_access());
     applications.sort_by_key(|application| std::cmp::Reverse(application.last_use));
-    let (mut tiles, mut entries) = (Vec::new(), Vec::new());
+    let mut tiles = Vec::new();
+    let mut entries = Vec::new();
     for application in &applications {
         let tile = tile(signed_in, application);
         if application.has_access() || tile.is_none() && application.client.client.enabled {
@@ -65,7 +66,9 @@ pub(crate) async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error
     }
     tiles.sort_by_cached_key(|tile| tile.name.to_lowercase());
     let action = signed_in.account.may(MANAGES_CONSENT).then(|| signed_in.url("/revoke"));
-    let (t, notice, token) = (&signed_in.t, signed_in.notice(), signed_in.token());
+    let t = &signed_in.t;
+    let notice = signed_in.notice();
+    let token = signed_in.token();
     Ok(signed_in.respond(|frame, bar| {
         Page::built_in(
             &ApplicationsPage { t, frame, bar, notice, tiles: &tiles, entries: &entries, action, token },
@@ -86,8 +89,10 @@ fn is_revocable(application: &Application) -> bool {
 
 /// Returns the link to an application's home page, or else to its IdP-initiated SAML login, if the user can sign in.
 fn tile(signed_in: &SignedInUser<'_>, application: &Application) -> Option<Tile> {
-    let (t, client) = (&signed_in.t, &application.client.client);
-    let (origin, realm) = (&signed_in.account.origin, &signed_in.account.realm.settings);
+    let t = &signed_in.t;
+    let client = &application.client.client;
+    let origin = &signed_in.account.origin;
+    let realm = &signed_in.account.realm.settings;
     let href = effective_url(origin, realm, client).or_else(|| {
         let name = client.attribute(saml_attribute::IDP_INITIATED_URL_NAME)?;
         Some(format!("{}/clients/{}", descriptor::endpoint(&origin.issuer(realm)), segment(name)))
@@ -101,7 +106,9 @@ fn tile(signed_in: &SignedInUser<'_>, application: &Application) -> Option<Tile>
 }
 
 fn entry(signed_in: &SignedInUser<'_>, application: &Application) -> Entry {
-    let (t, account, client) = (&signed_in.t, &signed_in.account, &application.client.client);
+    let t = &signed_in.t;
+    let account = &signed_in.account;
+    let client = &application.client.client;
     let home = effective_url(&account.origin, &account.realm.settings, client);
     let host = home.as_deref().and_then(web_host).map(Html::escaped);
     let used = application.last_use.map(|at| t.with_time("lastUsed", at));

@@ -108,14 +108,20 @@ pub(crate) async fn authenticate<'a>(
         identity::find(core, &realm, &issuer, &cookies).await.map_err(failed)?.ok_or_else(sign_in)?;
     // The cookie may come from a login to any client, so the user is admitted to this one.
     let evidence = AdmissionEvidence::of_session(&identity.session.notes, identity.session.started);
-    let admitted =
-        core.admit(admission::AdmissionPath::AccountPages, &realm, Some(&console), &identity.session.user, evidence);
+    let admitted = core.admit(
+        admission::AdmissionPath::AccountPages,
+        &realm,
+        Some(&console),
+        &identity.session.user,
+        evidence,
+    );
     let user = match admitted.await.map_err(failed)? {
         Ok(user) => Arc::clone(&user),
         Err(AdmissionRefusal::SecondFactor) => return Err(sign_in()),
         Err(refusal) => {
             let user_id = Some(identity.session.user.to_string());
-            let cause = ErrorCause { user_id, ..ErrorCause::new(message_of(refusal).as_str(), &refusal.to_string()) };
+            let cause =
+                ErrorCause { user_id, ..ErrorCause::new(message_of(refusal).as_str(), &refusal.to_string()) };
             return Err(Box::new(error_page(&realm, request, None, StatusCode::FORBIDDEN, &cause)));
         }
     };

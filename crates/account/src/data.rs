@@ -45,12 +45,15 @@ enum Authentication {
 
 /// `GET /realms/{realm}/account/data`.
 pub(crate) async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error> {
-    let (account, authentication) = (&signed_in.account, authentication(signed_in).await?);
+    let account = &signed_in.account;
+    let authentication = authentication(signed_in).await?;
     let may_download = authentication == Authentication::Recent;
     let sign_in = (authentication == Authentication::Old).then(|| signed_in.login_url("prompt", "login"));
     let may_delete = account.may(DELETES_ACCOUNT) && account.is_enabled(BuiltInAction::DeleteAccount);
     let delete = may_delete.then(|| signed_in.login_url("kc_action", BuiltInAction::DeleteAccount.alias()));
-    let (t, notice, token) = (&signed_in.t, signed_in.notice(), signed_in.token());
+    let t = &signed_in.t;
+    let notice = signed_in.notice();
+    let token = signed_in.token();
     Ok(signed_in.respond(|frame, bar| {
         Page::built_in(&DataPage { t, frame, bar, notice, may_download, sign_in, delete, token }, t)
     }))
@@ -76,7 +79,7 @@ pub(crate) async fn download(signed_in: &SignedInUser<'_>) -> Result<Response, E
 /// Compares the last authentication with the realm's time for an action, which protects an unattended browser.
 async fn authentication(signed_in: &SignedInUser<'_>) -> Result<Authentication, Error> {
     let account = &signed_in.account;
-    let now = account.core.sessions.view().await?.now();
+    let now = account.core.now().await?;
 
     let max_age = DurationMs::from_secs(account.realm.access_code_lifespan_user_action.max(1));
     Ok(match local_client::authenticated(&signed_in.identity.session) {

@@ -33,9 +33,11 @@ pub(crate) async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error
     for session in sessions.iter().take(MAX_SHOWN) {
         devices.push(to_device(signed_in, session).await?);
     }
-    let (t, notice, token) = (&signed_in.t, signed_in.notice(), &signed_in.token());
-    let (password, may_manage) =
-        (signed_in.action_url(BuiltInAction::UpdatePassword), signed_in.account.may(MANAGES));
+    let t = &signed_in.t;
+    let notice = signed_in.notice();
+    let token = &signed_in.token();
+    let password = signed_in.action_url(BuiltInAction::UpdatePassword);
+    let may_manage = signed_in.account.may(MANAGES);
     Ok(signed_in.respond(|frame, bar| {
         Page::built_in(
             &DevicesPage { t, frame, bar, notice, devices: &devices, password, may_manage, token },
@@ -46,7 +48,9 @@ pub(crate) async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error
 
 /// `POST /realms/{realm}/account/devices`: ends one other session, or all others.
 pub(crate) async fn sign_out(signed_in: &SignedInUser<'_>, form: &Fields) -> Result<Response, Error> {
-    let (own, others, chosen) = (&signed_in.identity.session, form.has("others"), form.filled("device"));
+    let own = &signed_in.identity.session;
+    let others = form.has("others");
+    let chosen = form.filled("device");
     let is_chosen = |session: &UserSession| {
         session.sid != own.sid && (others || chosen == Some(&device_id(&session.sid)))
     };
@@ -58,7 +62,8 @@ pub(crate) async fn sign_out(signed_in: &SignedInUser<'_>, form: &Fields) -> Res
 }
 
 async fn to_device(signed_in: &SignedInUser<'_>, session: &UserSession) -> Result<Device, Error> {
-    let (t, account) = (&signed_in.t, &signed_in.account);
+    let t = &signed_in.t;
+    let account = &signed_in.account;
     let mut applications = Vec::new();
     for id in session.clients.keys() {
         if let Some(client) = account.core.client_by_id(&account.realm, id).await? {

@@ -106,7 +106,8 @@ async fn serve_below(
             }
             place => place,
         };
-        let (realm, path) = (request.origin.realm_path(&realm.settings), place.path());
+        let realm = request.origin.realm_path(&realm.settings);
+        let path = place.path();
         let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
         let path = if path.is_empty() { "/" } else { path };
         return page::redirect(StatusCode::FOUND, &format!("{realm}/account{path}{query}"));

@@ -47,11 +47,12 @@ fn row(
     LinkedAccount { provider, link }: LinkedAccount,
     has_credential: bool,
 ) -> LinkRow {
-    let (t, account) = (&signed_in.t, &signed_in.account);
+    let t = &signed_in.t;
+    let account = &signed_in.account;
     let name = t.resolve(links::display_name(&provider)).into_owned();
     let Some(link) = link else {
-        let href =
-            signed_in.login_url("kc_action", &format!("{}:{}", BuiltInAction::IdpLink.alias(), provider.alias));
+        let href = signed_in
+            .login_url("kc_action", &format!("{}:{}", BuiltInAction::IdpLink.alias(), provider.alias));
         let add = Some(Button { is_quiet: false, ..Button::quiet(t, "accountSetUp", &name, href) });
         return LinkRow {
             name,

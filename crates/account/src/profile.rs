@@ -5,7 +5,7 @@ use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::{Error, services::mail::Smtp};
 use keyraft_login::{
-    pages::{ProfileControl, FieldOption, ProfileField},
+    pages::{FieldOption, ProfileControl, ProfileField},
     profile_form::{self, ProfileForm},
 };
 use keyraft_model::{
@@ -104,7 +104,8 @@ pub(crate) async fn save(signed_in: &SignedInUser<'_>, form: &Fields) -> Result<
 
 /// Returns a row with the email address, and the buttons that confirm and change it.
 pub(crate) fn email_row(signed_in: &SignedInUser<'_>, name_key: &str) -> Row {
-    let (t, account) = (&signed_in.t, &signed_in.account);
+    let t = &signed_in.t;
+    let account = &signed_in.account;
     let href = if account.has_email_action() {
         signed_in.action_url(BuiltInAction::UpdateEmail)
     } else {
@@ -147,7 +148,8 @@ fn scopes(signed_in: &SignedInUser<'_>) -> Vec<String> {
 }
 
 fn render(signed_in: &SignedInUser<'_>, values: &MultiAttributes, faults: &[ProfileFault]) -> Response {
-    let (t, account) = (&signed_in.t, &signed_in.account);
+    let t = &signed_in.t;
+    let account = &signed_in.account;
     let mut fields = fields(signed_in, values, faults);
     let has_row = account.has_email_action() || confirm_button(signed_in).is_some();
     let email = (has_row && account.may_view(EMAIL)).then(|| email_row(signed_in, "email"));
@@ -162,16 +164,23 @@ fn render(signed_in: &SignedInUser<'_>, values: &MultiAttributes, faults: &[Prof
         });
         (Some(notice), StatusCode::BAD_REQUEST)
     };
-    let (action, token) = (is_editable(signed_in).then(|| signed_in.url("/profile")), signed_in.token());
+    let action = is_editable(signed_in).then(|| signed_in.url("/profile"));
+    let token = signed_in.token();
     signed_in.respond(|frame, bar| {
         Page::built_in(&ProfilePage { t, frame, bar, notice, fields: &fields, email, action, token }, t)
             .status(status)
     })
 }
 
-fn fields(signed_in: &SignedInUser<'_>, values: &MultiAttributes, faults: &[ProfileFault]) -> Vec<ProfileField> {
-    let (t, realm) = (&signed_in.t, &signed_in.account.realm);
-    let (profile, scopes) = (realm.profile(), scopes(signed_in));
+fn fields(
+    signed_in: &SignedInUser<'_>,
+    values: &MultiAttributes,
+    faults: &[ProfileFault],
+) -> Vec<ProfileField> {
+    let t = &signed_in.t;
+    let realm = &signed_in.account.realm;
+    let profile = realm.profile();
+    let scopes = scopes(signed_in);
     let has_username = !realm.registration_email_as_username;
     let mut fields =
         profile_form::fields(profile, t, &ProfileForm { values, faults, scopes: &scopes, has_username });
@@ -192,7 +201,8 @@ fn fields(signed_in: &SignedInUser<'_>, values: &MultiAttributes, faults: &[Prof
             LOCALE if !languages.is_empty() && !field.read_only && field.control == ProfileControl::Input => {
                 let option =
                     |tag: &&str| FieldOption { value: (*tag).to_owned(), label: autonym(tag).to_owned() };
-                (field.control, field.options) = (ProfileControl::Select, languages.iter().map(option).collect());
+                (field.control, field.options) =
+                    (ProfileControl::Select, languages.iter().map(option).collect());
             }
             _ => {}
         }

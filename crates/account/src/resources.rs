@@ -56,7 +56,8 @@ struct Entry {
 
 /// `GET /realms/{realm}/account/resources`, for a browser.
 pub(crate) async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error> {
-    let (t, query) = (&signed_in.t, &signed_in.request.query);
+    let t = &signed_in.t;
+    let query = &signed_in.request.query;
     if let Some(id) = query.get("resource") {
         return sharing::show(signed_in, id).await;
     }
@@ -85,7 +86,8 @@ pub(crate) async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error
 }
 
 fn entry(signed_in: &SignedInUser<'_>, found: &UserResource, selection: ResourceSelection) -> Entry {
-    let (account, client) = (&signed_in.account, &found.client.client);
+    let account = &signed_in.account;
+    let client = &found.client.client;
     let is_own = selection == ResourceSelection::Owned;
     let count = |granted| if is_own { found.access(granted).len() } else { 0 };
     let own_access = || found.access(selection == ResourceSelection::SharedWithMe).remove(account.id());

@@ -58,8 +58,8 @@ pub(crate) async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error
 /// `POST /realms/{realm}/account/security`: sets a credential's label.
 pub(crate) async fn rename(signed_in: &SignedInUser<'_>, form: &Fields) -> Result<Response, Error> {
     signed_in.account.require(MANAGES)?;
-    let (id, label) =
-        (form.get("credential").unwrap_or_default(), form.get("label").unwrap_or_default().trim());
+    let id = form.get("credential").unwrap_or_default();
+    let label = form.get("label").unwrap_or_default().trim();
     let error = if label.is_empty() {
         "error-empty"
     } else {
@@ -75,7 +75,8 @@ pub(crate) async fn rename(signed_in: &SignedInUser<'_>, form: &Fields) -> Resul
 }
 
 async fn render(signed_in: &SignedInUser<'_>, edit: Option<Edit<'_>>) -> Result<Response, Error> {
-    let (t, containers) = (&signed_in.t, signed_in.account.containers().await?);
+    let t = &signed_in.t;
+    let containers = signed_in.account.containers().await?;
     let sections = Builder { signed_in, containers: &containers, edit }.sections();
     let links = &links::rows(signed_in).await?;
     let (notice, status) = if edit.is_some_and(|edit| edit.rejected.is_some()) {
@@ -141,7 +142,8 @@ impl Builder<'_> {
     }
 
     fn password(&self) -> Option<Row> {
-        let (t, kind) = (&self.signed_in.t, credential_type::PASSWORD);
+        let t = &self.signed_in.t;
+        let kind = credential_type::PASSWORD;
         let Some(held) = self.container(kind)?.held.first() else {
             return Some(self.offer("password", self.add(kind, "accountSetUp")?, true));
         };
@@ -154,7 +156,9 @@ impl Builder<'_> {
     }
 
     fn phone_number(&self) -> Option<Row> {
-        let (t, kind, name_key) = (&self.signed_in.t, credential_type::SMS, "keyraft-sms-display-name");
+        let t = &self.signed_in.t;
+        let kind = credential_type::SMS;
+        let name_key = "keyraft-sms-display-name";
         let container = self.container(kind)?;
         let Some(held) = container.held.first() else {
             return Some(self.offer(name_key, self.add(kind, "accountSetUp")?, true));
@@ -171,13 +175,16 @@ impl Builder<'_> {
     }
 
     fn recovery_codes(&self) -> Option<Row> {
-        let (t, kind) = (&self.signed_in.t, credential_type::RECOVERY_CODES);
+        let t = &self.signed_in.t;
+        let kind = credential_type::RECOVERY_CODES;
         let container = self.container(kind)?;
         let Some(held) = container.held.first() else {
             return Some(self.offer("accountRecoveryCodes", self.add(kind, "accountSetUp")?, true));
         };
-        let (name, details) = (t.get("accountRecoveryCodes").into_owned(), Details::of(held));
-        let (left, total) = (details.remaining_codes.to_string(), details.total_codes.to_string());
+        let name = t.get("accountRecoveryCodes").into_owned();
+        let details = Details::of(held);
+        let left = details.remaining_codes.to_string();
+        let total = details.total_codes.to_string();
         let status = Status {
             text: t.with("accountCodesLeft", &[&left, &total]).into_owned(),
             good: !self.signed_in.account.are_codes_low(&details),
@@ -203,7 +210,9 @@ impl Builder<'_> {
     }
 
     fn row(&self, container: &Container, held: &Credential) -> Row {
-        let (signed_in, t, id) = (self.signed_in, &self.signed_in.t, held.id.as_str());
+        let signed_in = self.signed_in;
+        let t = &self.signed_in.t;
+        let id = held.id.as_str();
         let label = held.user_label.as_deref().filter(|label| !label.trim().is_empty());
         let type_key = match held.kind.as_str() {
             credential_type::OTP => "otp-display-name",

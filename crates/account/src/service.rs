@@ -57,7 +57,8 @@ impl Account {
         user: Arc<UserRecord>,
         origin: &RequestOrigin,
     ) -> Self {
-        let (ip, issuer) = (origin.client_ip.to_string(), Some(origin.issuer(&realm.settings)));
+        let ip = origin.client_ip.to_string();
+        let issuer = Some(origin.issuer(&realm.settings));
         let request = RequestInfo { ip, issuer, ..RequestInfo::default() };
         let actor = Actor::user(&realm.id, &user.user.id).with_request(request);
         Self { core: core.clone(), realm, user, origin: origin.clone(), actor, roles: Vec::new() }

@@ -48,8 +48,10 @@ pub(crate) fn error_page(
 ) -> Response {
     let home = format!("{}/account", request.origin.realm_path(&realm.settings));
     with_frame(realm, request, user, |frame| {
-        let (t, key) = (frame.t, cause.key.as_str());
-        let (sentence, advice) = (t.get(key), keyraft_web::pages::advice(t, key, ""));
+        let t = frame.t;
+        let key = cause.key.as_str();
+        let sentence = t.get(key);
+        let advice = keyraft_web::pages::advice(t, key, "");
         let page = ErrorPage {
             t,
             frame,
@@ -84,7 +86,8 @@ pub(crate) struct SignedInUser<'a> {
 impl SignedInUser<'_> {
     /// Responds with the page that `render` makes from the layout and the navigation bar.
     pub(crate) fn respond(&self, render: impl FnOnce(&Frame<'_>, &NavBar) -> Page) -> Response {
-        let (realm, user) = (&self.account.realm, &self.account.user);
+        let realm = &self.account.realm;
+        let user = &self.account.user;
         let page = with_frame(realm, self.request, Some(user), |frame| render(frame, &self.bar()));
         let mut response = page.policy(ContentPolicy::SameOriginForms).into_response();
         self.cookies.apply(response.headers_mut());
@@ -92,8 +95,10 @@ impl SignedInUser<'_> {
     }
 
     pub(crate) fn error_page(&self, status: StatusCode, key: PageError, about: &str) -> Response {
-        let cause =
-            ErrorCause { user_id: Some(self.account.user.user.id.to_string()), ..ErrorCause::new(key.as_str(), about) };
+        let cause = ErrorCause {
+            user_id: Some(self.account.user.user.id.to_string()),
+            ..ErrorCause::new(key.as_str(), about)
+        };
         error_page(&self.account.realm, self.request, Some(&self.account.user), status, &cause)
     }
 
@@ -155,7 +160,8 @@ impl SignedInUser<'_> {
     }
 
     fn bar(&self) -> NavBar {
-        let (t, account) = (&self.t, &self.account);
+        let t = &self.t;
+        let account = &self.account;
         let tab = |place: Place| NavTab {
             text: t.get(place.title()).into_owned(),
             href: self.url(place.path()),

@@ -13,7 +13,8 @@ const FORMATS: [&str; 3] = ["JKS", "BCFKS", "PKCS12"];
 
 /// `POST …/download`: the key that the server stores.
 pub(crate) async fn download(cx: Context) -> Result<Reply, Error> {
-    let (view, input) = (cx.client().await?, input(&cx)?);
+    let view = cx.client().await?;
+    let input = input(&cx)?;
     let admin = cx.core.admin();
     let file = admin.export_client_keystore(&cx.actor, &cx.realm, &view.client, cx.parameter("attr"), &input);
     Ok(Reply::File(file.await.map_err(refused)?))
@@ -21,7 +22,8 @@ pub(crate) async fn download(cx: Context) -> Result<Reply, Error> {
 
 /// `POST …/generate-and-download`: generates a key and stores only its certificate.
 pub(crate) async fn generate_and_download(cx: Context) -> Result<Reply, Error> {
-    let (view, input) = (cx.client().await?, input(&cx)?);
+    let view = cx.client().await?;
+    let input = input(&cx)?;
     let admin = cx.core.admin();
     let file = admin.generate_client_keystore(&cx.actor, &cx.realm, &view, cx.parameter("attr"), &input);
     Ok(Reply::File(file.await.map_err(refused)?))

@@ -22,7 +22,8 @@ pub(crate) async fn profiles(cx: Context) -> Result<Reply, Error> {
 }
 
 fn list_stored(cx: &Context, kind: PolicyList, flag: &str, global: &str) -> Result<Reply, Error> {
-    let (member, list) = (kind.field(), kind.name());
+    let member = kind.field();
+    let list = kind.name();
     let stored = cx.realm.stored_policy_list(kind).and_then(|kept| kept.get(list)).cloned();
     let mut shown = json!({});
     shown[list] = stored.unwrap_or_else(|| json!([]));

@@ -13,7 +13,8 @@ const CONSOLE: &str = "security-admin-console";
 
 /// `GET /admin/{realm}/console/whoami`: accepts only tokens issued to that realm's admin console.
 pub(crate) async fn whoami(cx: Context) -> Result<Reply, Error> {
-    let (user, own) = (&cx.principal.user.user, &cx.principal.realm);
+    let user = &cx.principal.user.user;
+    let own = &cx.principal.realm;
     if own.settings.name != cx.parameter("realm") {
         return Err(Error::unauthorized());
     }

@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     Core, RealmView,
-    identity::actor::{Actor, EntityCollection, AdminResource, PermissionTarget},
+    identity::actor::{Actor, AdminResource, EntityCollection, PermissionTarget},
 };
 use keyraft_model::RoleId;
 use keyraft_realm::admin_roles::Permission;
@@ -25,7 +25,9 @@ pub(crate) async fn admits(
     };
     let value = |name: &str| parameters.get(name).map_or("", String::as_str);
     let (permission, target) = match pattern {
-        "ui-ext/brute-force-user" => (Permission::QueryUsers, PermissionTarget::Fixed(EntityCollection::Users)),
+        "ui-ext/brute-force-user" => {
+            (Permission::QueryUsers, PermissionTarget::Fixed(EntityCollection::Users))
+        }
         "ui-ext/available-roles/{kind}/{id}" | "ui-ext/effective-roles/{kind}/{id}" => {
             let (view, _, target) = role_holder(value("kind"), value("id"));
             (view, target)
@@ -39,12 +41,20 @@ pub(crate) async fn admits(
             (change, target)
         }
         // Each row of a job checks its own user.
-        _ if pattern.starts_with("user-jobs") => (Permission::QueryUsers, PermissionTarget::Fixed(EntityCollection::Users)),
+        _ if pattern.starts_with("user-jobs") => {
+            (Permission::QueryUsers, PermissionTarget::Fixed(EntityCollection::Users))
+        }
         _ => (route.permission, PermissionTarget::of(pattern, value)),
     };
-    let PermissionTarget::User(id) = &target else { return Ok(actor.may(realm, permission, target.resource(None))) };
+    let PermissionTarget::User(id) = &target else {
+        return Ok(actor.may(realm, permission, target.resource(None)));
+    };
     let record = core.user(realm, id).await?;
-    Ok(actor.may(realm, permission, record.as_deref().map_or(AdminResource::AllUsers, AdminResource::UserRecord)))
+    Ok(actor.may(
+        realm,
+        permission,
+        record.as_deref().map_or(AdminResource::AllUsers, AdminResource::UserRecord),
+    ))
 }
 
 /// The permissions to read and to change the roles of a holder that a `ui-ext` path names, and that holder.
@@ -54,7 +64,9 @@ fn role_holder(kind: &str, id: &str) -> (Permission, Permission, PermissionTarge
         "users" => (P::ViewUsers, P::MapRoles, PermissionTarget::User(id.into())),
         "groups" => (P::ViewGroups, P::MapRoles, PermissionTarget::Group(id.into())),
         "clients" => (P::ViewClients, P::ManageClients, PermissionTarget::Client(id.into())),
-        "clientScopes" => (P::ViewClients, P::ManageClients, PermissionTarget::Fixed(EntityCollection::Clients)),
+        "clientScopes" => {
+            (P::ViewClients, P::ManageClients, PermissionTarget::Fixed(EntityCollection::Clients))
+        }
         _ => (P::ViewRealm, P::ManageRealm, PermissionTarget::Fixed(EntityCollection::Realm)),
     }
 }

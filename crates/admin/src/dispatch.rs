@@ -13,7 +13,7 @@ use axum::{
 use http::{HeaderValue, Method, StatusCode, header, request::Parts};
 use keyraft_core::{
     RealmView,
-    identity::actor::{Actor, RequestInfo, AdminResource},
+    identity::actor::{Actor, AdminResource, RequestInfo},
 };
 use keyraft_management::AdministrationExt as _;
 use keyraft_model::{ClientUuid, GroupId, OrganizationId, ScopeId, UserId};
@@ -61,7 +61,8 @@ pub(crate) async fn serve(State(oidc): State<Oidc>, request: Request) -> Respons
 }
 
 async fn authenticate(oidc: &Oidc, origin: &RequestOrigin, parts: &Parts) -> Result<Bearer, Error> {
-    let (method, path) = (&parts.method, parts.uri.path());
+    let method = &parts.method;
+    let path = parts.uri.path();
     bearer::bearer_or_holder(oidc, origin, &parts.headers, method, path).await.map_err(|error| match error {
         BearerError::Unauthorized => Error::unauthorized(),
         BearerError::ForeignOrigin => Error::Plain(StatusCode::FORBIDDEN, "Invalid origin".to_owned()),
@@ -160,8 +161,9 @@ async fn denied(
     actor: &Actor,
     parameters: &Parameters,
 ) -> Result<Error, Error> {
-    if let Some(id) =
-        parameters.get("user-id").filter(|_| actor.may(realm, Permission::QueryUsers, AdminResource::AllUsers))
+    if let Some(id) = parameters
+        .get("user-id")
+        .filter(|_| actor.may(realm, Permission::QueryUsers, AdminResource::AllUsers))
         && oidc.core.user(realm, &UserId::from(id.as_str())).await?.is_none()
     {
         return Ok(Error::not_found("User not found"));
@@ -174,8 +176,8 @@ async fn denied(
         return Ok(Error::not_found("Could not find client"));
     }
     let organization = parameters.get("org-id").map(|id| OrganizationId::from(id.as_str()));
-    if let Some(id) =
-        organization.filter(|_| actor.may(realm, Permission::QueryOrganizations, AdminResource::AllOrganizations))
+    if let Some(id) = organization
+        .filter(|_| actor.may(realm, Permission::QueryOrganizations, AdminResource::AllOrganizations))
         && realm.organizations.find(&id).is_none()
     {
         return Ok(Error::Message(StatusCode::NOT_FOUND, "Organization not found.".to_owned()));

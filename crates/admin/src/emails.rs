@@ -13,7 +13,8 @@ use crate::{context::Context, error::Error, json::JsonFault, reply::Reply};
 
 /// `PUT users/{id}/execute-actions-email`: emails the user a link to perform required actions.
 pub(crate) async fn execute_actions(cx: Context) -> Result<Reply, Error> {
-    let (record, options) = (cx.user().await?, link_options(&cx)?);
+    let record = cx.user().await?;
+    let options = link_options(&cx)?;
     let listed = match cx.list("t") {
         Ok(listed) => listed,
         Err(Error::Body(JsonFault::Empty)) => Vec::new(),
@@ -35,7 +36,8 @@ pub(crate) async fn execute_actions(cx: Context) -> Result<Reply, Error> {
 
 /// `PUT users/{id}/reset-password-email`: emails the user a link to set a new password.
 pub(crate) async fn reset_password(cx: Context) -> Result<Reply, Error> {
-    let (record, options) = (cx.user().await?, link_options(&cx)?);
+    let record = cx.user().await?;
+    let options = link_options(&cx)?;
     let action = LinkAction::ResetPassword;
     actions_reply(
         cx.core
@@ -47,7 +49,8 @@ pub(crate) async fn reset_password(cx: Context) -> Result<Reply, Error> {
 
 /// `PUT users/{id}/send-verify-email`: emails the user a link to verify their email address.
 pub(crate) async fn verify(cx: Context) -> Result<Reply, Error> {
-    let (record, options) = (cx.user().await?, link_options(&cx)?);
+    let record = cx.user().await?;
+    let options = link_options(&cx)?;
     let action = LinkAction::VerifyEmail;
     let sent = cx
         .core

@@ -96,7 +96,8 @@ fn is_listed(cx: &Context, group: &Group) -> bool {
 
 /// Returns the groups that match `search` or `q`, sorted by name; `None` if the query has neither.
 fn search_groups(cx: &Context, exact: bool) -> Option<Vec<&Group>> {
-    let (q, search) = (cx.query.filled("q"), cx.query.filled("search").map(str::trim));
+    let q = cx.query.filled("q");
+    let search = cx.query.filled("search").map(str::trim);
     if q.is_none() && search.is_none() {
         return None;
     }
@@ -263,11 +264,13 @@ pub(crate) async fn children(cx: Context) -> Result<Reply, Error> {
     let exact = cx.query.flag("exact").unwrap_or(false);
     // Subgroups are searched by name prefix.
     let (first, rest) = search.split_once('*').unwrap_or((search, ""));
-    let (first, rest) = (first.to_lowercase(), rest.to_lowercase());
+    let first = first.to_lowercase();
+    let rest = rest.to_lowercase();
     let fits = |child: &&Group| {
         child.name.to_lowercase().strip_prefix(&first).is_some_and(|name| contains_pattern(name, &rest))
     };
-    let (groups, parent) = (&cx.realm.groups, Some(&group.id));
+    let groups = &cx.realm.groups;
+    let parent = Some(&group.id);
     let children = if exact {
         page.of(listed(&cx, groups.find_by_name(parent, search)))
     } else {

@@ -47,7 +47,8 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
         Some(word) if !all.contains(&word) => Err(Error::malformed()),
         word => Ok(word.map(str::to_owned)),
     };
-    let (of_type, can) = (known("type", &TYPES)?, known("capability", &CAPABILITIES)?);
+    let of_type = known("type", &TYPES)?;
+    let can = known("capability", &CAPABILITIES)?;
     let search = cx.query.filled("search").map(str::trim).map(str::to_lowercase);
     let realm_only = cx.query.flag("realmOnly") == Some(true);
     let fits = |identity_provider: &IdentityProvider| {

@@ -2,7 +2,9 @@
 
 mod schema;
 
-pub(crate) use keyraft_realm::representation::json::{JsonFault, ClassObject, lenient_object, list, object, ordered};
+pub(crate) use keyraft_realm::representation::json::{
+    ClassObject, JsonFault, lenient_object, list, object, ordered,
+};
 pub(crate) use schema::{schema, schemas};
 
 /// Returns the string field `name`.

@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 use keyraft_crypto::{Secret, keystore::KeystoreError};
-use keyraft_management::key_files::{self, KeystoreEntry, KeyFile, KeyFileError};
+use keyraft_management::key_files::{self, KeyFile, KeyFileError, KeystoreEntry};
 
 use crate::{context::Context, error::Error, form::Form};
 

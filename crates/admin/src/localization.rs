@@ -94,7 +94,8 @@ pub(crate) async fn put(cx: Context) -> Result<Reply, Error> {
 
 /// `DELETE localization/{locale}/{key}`.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
-    let (locale, name) = (cx.parameter("locale"), cx.parameter("key"));
+    let locale = cx.parameter("locale");
+    let name = cx.parameter("key");
     cx.core.admin().remove_localization_text(&cx.actor, &cx.realm, locale, name).await.map_err(|error| {
         match error {
             CoreError::NotFound(EntityKind::LocalizationText) => no_text(),

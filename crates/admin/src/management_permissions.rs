@@ -39,7 +39,8 @@ pub(crate) async fn group(cx: Context) -> Result<Reply, Error> {
     if is_off(&cx) {
         return unbuilt::feature_off(cx).await;
     }
-    answer(&cx, ProtectedEntity::Group(&cx.group_from_path("group-id", "Could not find group by id")?.id)).await
+    answer(&cx, ProtectedEntity::Group(&cx.group_from_path("group-id", "Could not find group by id")?.id))
+        .await
 }
 
 /// `GET` and `PUT clients/{client-uuid}/management/permissions`.

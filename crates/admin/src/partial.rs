@@ -6,7 +6,7 @@ use keyraft_model::{Conflict, EntityKind};
 use keyraft_transfer::{
     Transfer,
     export::PartialExport,
-    import::partial::{ImportAction, IfExists, ImportResult, PartialImport},
+    import::partial::{IfExists, ImportAction, ImportResult, PartialImport},
     memory,
 };
 use serde_json::{Value, json};

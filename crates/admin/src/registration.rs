@@ -89,7 +89,8 @@ async fn route(
         return Err(Error::Described(StatusCode::FORBIDDEN, "access_denied", "Realm not enabled".to_owned()));
     }
     let path = crate::dispatch::segments(request.uri().path()).ok_or_else(Error::no_path)?;
-    let (provider, id) = (path.get(3).map(String::as_str), path.get(4).map(String::as_str));
+    let provider = path.get(3).map(String::as_str);
+    let id = path.get(4).map(String::as_str);
     let method = request.method().clone();
     let format = match provider {
         Some("openid-connect") => MetadataFormat::OpenIdConnect,
@@ -195,7 +196,7 @@ impl RegistrationContext {
             .admin()
             .register_client(&caller.actor, &self.realm_request.realm, proposal.registration)
             .await?;
-        let issued_at = Some(core.sessions.view().await?.now().secs());
+        let issued_at = Some(core.now().await?.secs());
         let extras = ResponseExtras { issued_at, token: created.token.as_deref(), openid: proposal.openid };
         Ok(Reply::CreatedJson(self.url_of(&created), self.represent(&created, extras)))
     }
@@ -215,7 +216,8 @@ impl RegistrationContext {
     }
 
     async fn update(&self, caller: Caller, id: &str, proposal: Proposal) -> Result<Reply, Error> {
-        let (core, realm) = (&self.oidc.core, &self.realm_request.realm);
+        let core = &self.oidc.core;
+        let realm = &self.realm_request.realm;
         let updated =
             core.admin().update_registered_client(&caller.actor, realm, id, proposal.registration).await?;
         let token = updated.token.as_deref().or(caller.token.as_deref());
@@ -239,7 +241,8 @@ impl RegistrationContext {
     }
 
     fn represent(&self, registered: &RegisteredClient, extras: ResponseExtras<'_>) -> Value {
-        let (realm, client) = (&self.realm_request.realm, &registered.client);
+        let realm = &self.realm_request.realm;
+        let client = &registered.client;
         if self.format == MetadataFormat::OpenIdConnect {
             let mut shown = metadata::client(realm, client, &self.url_of(registered), extras);
             if !registered.shows_secrets {

@@ -106,34 +106,39 @@ pub(crate) async fn by_container(cx: &Context, ids: &[RoleId]) -> Result<Reply, 
 }
 
 pub(crate) async fn direct(cx: Context) -> Result<Reply, Error> {
-    let (mapped, container) = (load_mappings(&cx).await?, viewed_container(&cx).await?);
+    let mapped = load_mappings(&cx).await?;
+    let container = viewed_container(&cx).await?;
     let roles = in_container(&cx, &mapped.direct, container.as_ref());
     Ok(Reply::Json(representation::roles(&cx.realm, roles, true)))
 }
 
 /// Lists the container's roles that are not mapped directly and that the caller may grant.
 pub(crate) async fn available(cx: Context) -> Result<Reply, Error> {
-    let (mapped, container) = (load_mappings(&cx).await?, container(&cx).await?);
+    let mapped = load_mappings(&cx).await?;
+    let container = container(&cx).await?;
     let free = cx.realm.roles.of(container.as_ref()).filter(|role| !mapped.direct.contains(&role.id));
     let may = free.filter(|role| cx.actor.may_map(&cx.realm, mapped.holder.list(), &role.id));
     Ok(Reply::Json(representation::roles(&cx.realm, may, true)))
 }
 
 pub(crate) async fn composite(cx: Context) -> Result<Reply, Error> {
-    let (mapped, container) = (load_mappings(&cx).await?, viewed_container(&cx).await?);
+    let mapped = load_mappings(&cx).await?;
+    let container = viewed_container(&cx).await?;
     let brief = cx.query.flag("briefRepresentation").unwrap_or(true);
     let roles = in_container(&cx, &mapped.effective, container.as_ref());
     Ok(Reply::Json(representation::roles(&cx.realm, roles, brief)))
 }
 
 pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
-    let (mapped, container) = (load_mappings(&cx).await?, container(&cx).await?);
+    let mapped = load_mappings(&cx).await?;
+    let container = container(&cx).await?;
     give(&cx, RoleList { holder: mapped.holder.list(), client: container.as_ref() }).await
 }
 
 /// Removes the listed roles, or all of the container's roles if there is no body.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
-    let (mapped, container) = (load_mappings(&cx).await?, container(&cx).await?);
+    let mapped = load_mappings(&cx).await?;
+    let container = container(&cx).await?;
     take(&cx, RoleList { holder: mapped.holder.list(), client: container.as_ref() }).await
 }
 

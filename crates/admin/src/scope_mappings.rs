@@ -44,7 +44,8 @@ impl Mapped {
 async fn mapped(cx: &Context) -> Result<Mapped, Error> {
     if cx.parameters.contains_key("client-uuid") {
         let view = cx.client().await?;
-        let (owner, full) = (Owner::Client(view.client.id.clone()), view.client.full_scope_allowed);
+        let owner = Owner::Client(view.client.id.clone());
+        let full = view.client.full_scope_allowed;
         return Ok(Mapped { owner, roles: view.scope_mappings.clone(), full });
     }
     let scope = cx.scope_from_path("client-scope-id", "Could not find client scope")?;
@@ -72,13 +73,15 @@ pub(crate) async fn all(cx: Context) -> Result<Reply, Error> {
 }
 
 pub(crate) async fn mapped_roles(cx: Context) -> Result<Reply, Error> {
-    let (mapped, container) = (mapped(&cx).await?, container(&cx).await?);
+    let mapped = mapped(&cx).await?;
+    let container = container(&cx).await?;
     let roles = mapped.roles.iter().filter_map(|id| cx.realm.roles.find(id));
     Ok(Reply::Json(representation::roles(&cx.realm, in_container(roles, container.as_ref()), true)))
 }
 
 pub(crate) async fn available(cx: Context) -> Result<Reply, Error> {
-    let (mapped, container) = (mapped(&cx).await?, container(&cx).await?);
+    let mapped = mapped(&cx).await?;
+    let container = container(&cx).await?;
     // A client's tokens always carry its own roles, regardless of mappings.
     let free = cx.realm.roles.of(container.as_ref()).filter(|_| !mapped.is_of(container.as_ref()));
     let free = free.filter(|role| {
@@ -88,7 +91,8 @@ pub(crate) async fn available(cx: Context) -> Result<Reply, Error> {
 }
 
 pub(crate) async fn composite(cx: Context) -> Result<Reply, Error> {
-    let (mapped, container) = (mapped(&cx).await?, container(&cx).await?);
+    let mapped = mapped(&cx).await?;
+    let container = container(&cx).await?;
     let brief = cx.query.flag("briefRepresentation").unwrap_or(true);
     let roles: Vec<&Role> = if mapped.full || mapped.is_of(container.as_ref()) {
         cx.realm.roles.of(container.as_ref()).collect()
@@ -107,12 +111,14 @@ pub(crate) async fn composite(cx: Context) -> Result<Reply, Error> {
 }
 
 pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
-    let (mapped, container) = (mapped(&cx).await?, container(&cx).await?);
+    let mapped = mapped(&cx).await?;
+    let container = container(&cx).await?;
     give(&cx, RoleList { holder: mapped.owner.list(), client: container.as_ref() }).await
 }
 
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
-    let (mapped, container) = (mapped(&cx).await?, container(&cx).await?);
+    let mapped = mapped(&cx).await?;
+    let container = container(&cx).await?;
     take(&cx, RoleList { holder: mapped.owner.list(), client: container.as_ref() }).await
 }
 

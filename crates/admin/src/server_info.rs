@@ -28,7 +28,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     }
     let mut shown = Map::new();
     if manages {
-        let now = cx.core.sessions.view().await?.now();
+        let now = cx.core.now().await?;
         shown.insert("systemInfo".to_owned(), system(now.0));
         shown.insert("cpuInfo".to_owned(), json!({"processorCount": processors()}));
     }

@@ -13,7 +13,8 @@ use crate::{context::Context, error::Error, reply::Reply};
 /// `DELETE sessions/{session}`.
 pub(crate) async fn end(cx: Context) -> Result<Reply, Error> {
     let sid = cx.parameter("session");
-    let kind = if cx.query.flag("isOffline") == Some(true) { SessionKind::Offline } else { SessionKind::Online };
+    let kind =
+        if cx.query.flag("isOffline") == Some(true) { SessionKind::Offline } else { SessionKind::Online };
     cx.core.admin().end_session(&cx.actor, &cx.realm, sid, kind).await.map_err(|error| match error {
         CoreError::NotFound(_) => Error::not_found("Sesssion not found"),
         other => other.into(),
@@ -32,7 +33,8 @@ pub(crate) async fn logout_all(cx: Context) -> Result<Reply, Error> {
 
 /// `POST push-revocation`: sends the realm's not-before time to its clients.
 pub(crate) async fn push_revocation(cx: Context) -> Result<Reply, Error> {
-    let (cx, word) = (&cx, AdminAction::NotBefore(cx.realm.not_before));
+    let word = AdminAction::NotBefore(cx.realm.not_before);
+    let cx = &cx;
     let push =
         |clients: Vec<Client>| async move { notify_clients(&cx.core, &cx.realm, &clients, |_| word).await };
     Ok(Reply::Json(cx.core.admin().push_realm_revocation(&cx.actor, &cx.realm, push).await?))

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use keyraft_management::{
     AdministrationExt as _,
-    user_jobs::{ImportRow, JobAction, JobInput, MAX_PAGE, MAX_ROWS, RowOutcome, JobSubjects, Submitter},
+    user_jobs::{ImportRow, JobAction, JobInput, JobSubjects, MAX_PAGE, MAX_ROWS, RowOutcome, Submitter},
     users::UserQuery,
 };
 use keyraft_model::{JsonObject, UserId};

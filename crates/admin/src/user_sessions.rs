@@ -14,8 +14,11 @@ use crate::{context::Context, error::Error, reply::Reply, representation};
 /// `GET …/sessions`.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let sessions =
-        cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, &record.user.id, &[SessionKind::Online]).await?;
+    let sessions = cx
+        .core
+        .admin()
+        .list_user_sessions(&cx.actor, &cx.realm, &record.user.id, &[SessionKind::Online])
+        .await?;
     represent(&cx, &record, &sessions).await
 }
 
@@ -23,8 +26,11 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn offline(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let client = cx.client_from_path("clientUuid", "Client not found").await?;
-    let mut sessions =
-        cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, &record.user.id, &[SessionKind::Offline]).await?;
+    let mut sessions = cx
+        .core
+        .admin()
+        .list_user_sessions(&cx.actor, &cx.realm, &record.user.id, &[SessionKind::Offline])
+        .await?;
     sessions.retain(|session| session.clients.contains_key(&client.client.id));
     represent(&cx, &record, &sessions).await
 }
@@ -66,8 +72,11 @@ pub(crate) async fn logout(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn consents(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let granted = cx.core.admin().list_consents(&cx.actor, &cx.realm, &record.user.id).await?;
-    let offline =
-        cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, &record.user.id, &[SessionKind::Offline]).await?;
+    let offline = cx
+        .core
+        .admin()
+        .list_user_sessions(&cx.actor, &cx.realm, &record.user.id, &[SessionKind::Offline])
+        .await?;
     let mut with_tokens: Vec<_> =
         offline.iter().flat_map(|session| session.clients.keys().cloned()).collect();
     with_tokens.sort();

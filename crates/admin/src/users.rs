@@ -126,7 +126,8 @@ fn query(query: &Query) -> Result<Option<UserQuery>, Error> {
     let search = text("search").map(|search| search.trim().to_owned()).filter(|search| !search.is_empty());
     // As in Keycloak, `search` overrides the parameters for the fields that it covers.
     let field = |name: &str| text(name).filter(|_| search.is_none());
-    let (provider, subject) = (text("idpAlias"), text("idpUserId"));
+    let provider = text("idpAlias");
+    let subject = text("idpUserId");
     let linked = provider.is_some() || subject.is_some();
     let linked = linked
         .then(|| LinkQuery { provider: provider.unwrap_or_default(), subject: subject.unwrap_or_default() });

@@ -92,7 +92,8 @@ pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
 
 /// `GET webhooks/{id}/messages/{message-id}`.
 pub(crate) async fn message(cx: Context) -> Result<Reply, Error> {
-    let (outbox, message) = (&outbox(&cx), cx.parameter("message-id"));
+    let outbox = &outbox(&cx);
+    let message = cx.parameter("message-id");
     Ok(Reply::Json(represent_message(
         &cx.core.admin().webhook_message(&cx.actor, &cx.realm, outbox, message).await?,
     )))
@@ -100,7 +101,8 @@ pub(crate) async fn message(cx: Context) -> Result<Reply, Error> {
 
 /// `POST webhooks/{id}/messages/{message-id}/resend`.
 pub(crate) async fn resend(cx: Context) -> Result<Reply, Error> {
-    let (outbox, message) = (&outbox(&cx), cx.parameter("message-id"));
+    let outbox = &outbox(&cx);
+    let message = cx.parameter("message-id");
     cx.core.admin().resend_webhook_message(&cx.actor, &cx.realm, outbox, message).await?;
     Ok(Reply::NoContent)
 }

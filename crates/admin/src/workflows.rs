@@ -62,7 +62,8 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 
 /// `PUT workflows/{id}`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
-    let (id, definition) = (workflow_id(&cx)?, read_body(&cx)?);
+    let id = workflow_id(&cx)?;
+    let definition = read_body(&cx)?;
     cx.core.admin().update_workflow(&cx.actor, &cx.realm, submitter(&cx), id, &definition).await?;
     Ok(Reply::NoContent)
 }
@@ -75,7 +76,8 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
 
 /// `POST workflows/{id}/activate/{type}/{resourceId}`.
 pub(crate) async fn activate(cx: Context) -> Result<Reply, Error> {
-    let ((workflow, kind), resource) = (target(&cx)?, cx.parameter("resourceId"));
+    let (workflow, kind) = target(&cx)?;
+    let resource = cx.parameter("resourceId");
     cx.core
         .admin()
         .activate_workflow(&cx.actor, &cx.realm, workflow, kind, resource, cx.query.filled("notBefore"))
@@ -86,7 +88,8 @@ pub(crate) async fn activate(cx: Context) -> Result<Reply, Error> {
 
 /// `POST workflows/{id}/deactivate/{type}/{resourceId}`.
 pub(crate) async fn deactivate(cx: Context) -> Result<Reply, Error> {
-    let ((workflow, kind), resource) = (target(&cx)?, cx.parameter("resourceId"));
+    let (workflow, kind) = target(&cx)?;
+    let resource = cx.parameter("resourceId");
     cx.core
         .admin()
         .deactivate_workflow(&cx.actor, &cx.realm, workflow, kind, resource)
@@ -101,7 +104,8 @@ pub(crate) async fn migrate(cx: Context) -> Result<Reply, Error> {
         return Err(Error::message("Both 'from' and 'to' step ids must be provided for migration."));
     };
     if from != to {
-        let (from, to) = (existing(&cx, STEP_PROVIDER, from)?, existing(&cx, STEP_PROVIDER, to)?);
+        let from = existing(&cx, STEP_PROVIDER, from)?;
+        let to = existing(&cx, STEP_PROVIDER, to)?;
         cx.core.admin().migrate_workflow_runs(&cx.actor, &cx.realm, from, to).await?;
     }
     Ok(Reply::NoContent)
@@ -157,17 +161,23 @@ fn read_body(cx: &Context) -> Result<Definition, Error> {
         Definition::from_yaml(&cx.body)
     };
     read.map_err(|fault| match fault {
-        UnreadableWorkflow::Syntax(cause) => Error::Described(StatusCode::BAD_REQUEST, "invalid_request", cause),
-        UnreadableWorkflow::Mismatch(_) if is_json => match json::object(&cx.body, "WorkflowRepresentation") {
-            // Keycloak names an unknown field only in the classes that refuse all of them.
-            Err(JsonFault::Unrecognized { class, .. })
-                if matches!(class.as_str(), "WorkflowRepresentation" | "WorkflowStepRepresentation") =>
-            {
-                JsonFault::Mismatch.into()
+        UnreadableWorkflow::Syntax(cause) => {
+            Error::Described(StatusCode::BAD_REQUEST, "invalid_request", cause)
+        }
+        UnreadableWorkflow::Mismatch(_) if is_json => {
+            match json::object(&cx.body, "WorkflowRepresentation") {
+                // Keycloak names an unknown field only in the classes that refuse all of them.
+                Err(JsonFault::Unrecognized { class, .. })
+                    if matches!(class.as_str(), "WorkflowRepresentation" | "WorkflowStepRepresentation") =>
+                {
+                    JsonFault::Mismatch.into()
+                }
+                strict => strict.err().unwrap_or(JsonFault::Mismatch).into(),
             }
-            strict => strict.err().unwrap_or(JsonFault::Mismatch).into(),
-        },
-        UnreadableWorkflow::Mismatch(cause) => Error::Described(StatusCode::BAD_REQUEST, "unknown_error", cause),
+        }
+        UnreadableWorkflow::Mismatch(cause) => {
+            Error::Described(StatusCode::BAD_REQUEST, "unknown_error", cause)
+        }
     })
 }
 

@@ -360,7 +360,8 @@ mod tests {
             is_client: false,
         };
 
-        let error = AdminClient::new(&address, login).expect("is created").token().await.expect_err("is refused");
+        let error =
+            AdminClient::new(&address, login).expect("is created").token().await.expect_err("is refused");
 
         assert!(format!("{error:#}").contains("refused a redirect"), "{error:#}");
     }

@@ -62,7 +62,8 @@ pub(crate) fn defer(client: &Client, body: &mut Value) {
 /// Applies the settings of each client that has them in the file.
 pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     for client in pass.realm.objects(|realm| &realm.clients) {
-        let (name, settings) = (&client.full.client_id, client.full.authorization_settings.as_ref());
+        let name = &client.full.client_id;
+        let settings = client.full.authorization_settings.as_ref();
         let Some(settings) = settings.filter(|_| client.file.authorization_settings.is_some()) else {
             continue;
         };
@@ -88,7 +89,8 @@ async fn reconcile_one(
         pass.skip(title, "the client has no resource server");
         return Ok(());
     }
-    let (wanted_settings, has_settings) = (only(&wanted.json, &SETTINGS), only(&has.json, &SETTINGS));
+    let wanted_settings = only(&wanted.json, &SETTINGS);
+    let has_settings = only(&has.json, &SETTINGS);
     let changed = if exists { pass.changed(title, &wanted_settings, &has_settings) } else { None };
     let mut is_changed = changed.is_some();
     // An import resets the settings that it omits.

@@ -71,8 +71,10 @@ pub(crate) async fn update(pass: &mut Pass<'_>) -> anyhow::Result<()> {
 }
 
 async fn update_one(pass: &mut Pass<'_>, client: &Node<'_, Client>, has: Client) -> anyhow::Result<()> {
-    let (file, full) = (client.file, client.full);
-    let (title, path) = (format!("client {}", full.client_id), path_of("clients", &has.id));
+    let file = client.file;
+    let full = client.full;
+    let title = format!("client {}", full.client_id);
+    let path = path_of("clients", &has.id);
     let mut wanted = comparable(client, &has)?;
     let mut lines = diff::lines(&wanted, &has.json);
     if pass.is_management(&full.client_id) {
@@ -95,11 +97,13 @@ async fn update_one(pass: &mut Pass<'_>, client: &Node<'_, Client>, has: Client)
         put(pass, &current, &wanted).await?;
     }
     let [default, optional] = SCOPE_LISTS.map(|(kind, list)| {
-        let (mut wanted, has) = (list(full).to_vec(), list(&current).to_vec());
+        let mut wanted = list(full).to_vec();
+        let has = list(&current).to_vec();
         if current.service_accounts_enabled == Some(true) {
             wanted.extend(has.iter().find(|scope| *scope == "service_account").cloned());
         }
-        let (title, path) = (format!("{title}: {kind} scope"), format!("{path}/{kind}-client-scopes"));
+        let title = format!("{title}: {kind} scope");
+        let path = format!("{path}/{kind}-client-scopes");
         Assignment { title, path, wanted: list(file).is_present().then_some(wanted), has }
     });
     scopes::assign(pass, &default, &optional, Some(current.protocol.as_deref().unwrap_or(mappers::OIDC)))
@@ -162,11 +166,13 @@ async fn overrides(
     fn with_id<'a>(flows: &'a [FlowDefinition], id: &str) -> Option<&'a FlowDefinition> {
         flows.iter().find(|flow| !id.is_empty() && flow.id == id)
     }
-    let (wanted, prunes) = (&client.full.overrides, pass.prunes && !client.file.overrides.is_null());
+    let wanted = &client.full.overrides;
+    let prunes = pass.prunes && !client.file.overrides.is_null();
     let removed = fields(has).filter(|(binding, _)| prunes && wanted.get(binding).is_none());
     let mut changes = json!({});
     for (binding, _) in fields(wanted).chain(removed) {
-        let (reference, current) = (text(wanted, binding), text(has, binding));
+        let reference = text(wanted, binding);
+        let current = text(has, binding);
         if reference == current || reference.is_empty() && !pass.prunes {
             continue;
         }
@@ -193,7 +199,8 @@ async fn overrides(
 /// Creates the missing clients, each complete with its flow overrides, mappers, scopes and roles.
 pub(crate) async fn create(pass: &mut Pass<'_>, has_policies: bool) -> anyhow::Result<()> {
     for client in pass.realm.objects(|realm| &realm.clients) {
-        let (full, name) = (client.full, &client.full.client_id);
+        let full = client.full;
+        let name = &client.full.client_id;
         if pass.is_management(name) || pass.client_path(name).await?.is_some() {
             continue;
         }

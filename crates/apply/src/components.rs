@@ -52,14 +52,15 @@ pub(crate) async fn federation(pass: &mut Pass<'_>) -> anyhow::Result<()> {
 }
 
 async fn families(pass: &mut Pass<'_>, is_federation: bool) -> anyhow::Result<()> {
-    let (realm, current) = (pass.realm, pass.read::<Realm>("").await?);
+    let realm = pass.realm;
+    let current = pass.read::<Realm>("").await?;
     let parent = current.id.as_deref().unwrap_or(PLANNED);
     for (kind, wanted) in realm.full.components.iter() {
         if (kind == USER_STORAGE) != is_federation || is_internal(kind) {
             continue;
         }
-        let (in_file, stock) =
-            (realm.file.components.get(kind).as_option(), realm.stock.components.get(kind));
+        let in_file = realm.file.components.get(kind).as_option();
+        let stock = realm.stock.components.get(kind);
         let is_stock = wanted.iter().map(Component::json).eq(stock.iter().map(Component::json));
         if in_file.is_some() || !(is_stock || kind == REGISTRATION_POLICY || kind == KEY_PROVIDER) {
             family(pass, &Family { kind, parent, wanted, in_file, has_new_parent: false }).await?;
@@ -120,7 +121,8 @@ async fn create(
     family: &Family<'_>,
     wanted: &Component,
 ) -> anyhow::Result<Option<String>> {
-    let (title, id) = (title(family.kind, wanted), &wanted.provider_id);
+    let title = title(family.kind, wanted);
+    let id = &wanted.provider_id;
     if !pass.has_provider(|info| info.component_types.as_ref(), family.kind, id).await? {
         ensure!(
             pass.is_new() || family.kind != REGISTRATION_POLICY,

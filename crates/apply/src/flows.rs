@@ -51,7 +51,8 @@ pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
         has.retain(|flow| !is_temporary(flow));
     }
     let wanted = wanted(pass, &has).await?;
-    let (mut rebuilt, mut edits) = (Vec::new(), Vec::new());
+    let mut rebuilt = Vec::new();
+    let mut edits = Vec::new();
     for flow in &wanted {
         let Some(current) = has.iter().find(|has| has.alias == flow.alias) else {
             pass.announce(&format!("flow {} with {} steps", flow.alias, flow.all_steps().len()));
@@ -109,7 +110,8 @@ async fn wanted(pass: &mut Pass<'_>, has: &[Flow]) -> anyhow::Result<Vec<Flow>> 
     let current = |alias: &str| has.iter().flat_map(Flow::flows).find(|flow| flow.alias == alias);
     let is_mentioned = |alias: &str| mentioned.iter().any(|flow| flow.full.alias == alias);
     let existing = |alias: &str| current(alias).filter(|_| !is_mentioned(alias)).cloned();
-    let (available, prunes) = (authenticators(pass).await?, pass.prunes);
+    let available = authenticators(pass).await?;
+    let prunes = pass.prunes;
     let mut flows = Vec::new();
     for alias in aliases {
         let mut flow = Flow::parse(&realm.full, alias, &existing, 0)?;
@@ -305,7 +307,9 @@ pub(crate) async fn prune(pass: &mut Pass<'_>) -> anyhow::Result<()> {
 
 /// Whether a flow or one of its sub-flows is bound after the pass. A dry pass has not changed the bindings, so it consults the file.
 async fn is_bound(pass: &mut Pass<'_>, flow: &Flow) -> anyhow::Result<bool> {
-    let (realm, settings, is_dry) = (pass.realm, settings::effective(pass).await?, !pass.writes());
+    let realm = pass.realm;
+    let settings = settings::effective(pass).await?;
+    let is_dry = !pass.writes();
     let parts = flow.flows();
     let is_part = |alias: &Value| parts.iter().any(|part| *alias == part.alias);
     let mut is_bound = BINDINGS.iter().any(|binding| is_part(&settings.json[binding]));

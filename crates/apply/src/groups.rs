@@ -63,8 +63,8 @@ impl Tree<'_> {
             if parent.is_empty() { self.suffix.to_owned() } else { format!(" in {parent}{}", self.suffix) };
         for group in wanted {
             let name = &group.name;
-            let (title, changes) =
-                (format!("group {name}{within}"), without(&group.json, &separate_fields()));
+            let title = format!("group {name}{within}");
+            let changes = without(&group.json, &separate_fields());
             let id = if let Some(has) = find(&has, name) {
                 if let Some(body) = pass.changed(&title, &changes, &has.json) {
                     let body = without(&body, &separate_fields());
@@ -74,7 +74,8 @@ impl Tree<'_> {
             } else {
                 pass.create(&title, children, &changes).await?
             };
-            let (path, at) = (format!("{parent}/{name}"), path_of(self.base, &id));
+            let path = format!("{parent}/{name}");
+            let at = path_of(self.base, &id);
             self.ids.insert(path.clone(), id.clone());
             self.ids.extend((!group.id.is_empty()).then(|| (group.id.clone(), id)));
             let title = format!("group {path}{}", self.suffix);

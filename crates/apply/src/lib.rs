@@ -138,7 +138,8 @@ async fn check(
     let scripts = scripts::deployed(server, &file).await;
     let preview = validation::preview(hasher, &file, current.as_ref(), scripts, options.now).await?;
     let job = Job { desired: Desired::of(file)?, preview, prunes: options.prune };
-    let (exists, mut plan) = (current.is_some(), Plan::default());
+    let exists = current.is_some();
+    let mut plan = Plan::default();
     let mode = if exists { Mode::Compare } else { Mode::Describe };
     Pass::new(server, &job, mode, &mut plan).run().await?;
     Ok(Checked { job, exists, plan })

@@ -8,7 +8,8 @@ use super::{catalog::path_of, desired::fields, diff, objects::List, pass::Pass};
 pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     let texts = &pass.realm.full.localization_texts;
     for (locale, wanted) in fields(texts) {
-        let (title, path) = (format!("texts of locale {locale}"), path_of("localization", locale));
+        let title = format!("texts of locale {locale}");
+        let path = path_of("localization", locale);
         let has: Value = pass.read(&path).await?;
         let lines = diff::lines(wanted, &has);
         if !lines.is_empty() {

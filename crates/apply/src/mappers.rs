@@ -71,7 +71,8 @@ pub(crate) async fn reconcile(
         if candidates().any(|has| diff::satisfies(&changes, &has.json)) {
             continue;
         }
-        let (protocol, provider) = (mapper.protocol.as_deref().unwrap_or(OIDC), &mapper.protocol_mapper);
+        let protocol = mapper.protocol.as_deref().unwrap_or(OIDC);
+        let provider = &mapper.protocol_mapper;
         if let Some(current) = candidates().next() {
             if let Some(body) = pass.changed(&title(mapper), &changes, &current.json) {
                 pass.put(&path_of(&path, &current.id), "ProtocolMapperRepresentation", body).await?;

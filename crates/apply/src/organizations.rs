@@ -53,7 +53,8 @@ pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
         } else {
             path_of("organizations", &pass.create(&title, "organizations", &changes).await?)
         };
-        let (base, suffix) = (format!("{path}/groups"), format!(" of {title}"));
+        let base = format!("{path}/groups");
+        let suffix = format!(" of {title}");
         let mut tree = Tree { base: &base, suffix: &suffix, ids: HashMap::new() };
         if let Some(groups) = organization.groups.as_option() {
             tree.level(pass, "", &base, groups).await?;
@@ -77,7 +78,8 @@ async fn members(
 ) -> anyhow::Result<()> {
     let path = format!("{organization}/members");
     let has: Vec<User> = pass.list(&path).await?;
-    let (mut kept, prunes) = (Vec::new(), pass.prunes);
+    let mut kept = Vec::new();
+    let prunes = pass.prunes;
     for member in wanted {
         let name = member.username.to_lowercase();
         let title = format!("{title}: member {name}");

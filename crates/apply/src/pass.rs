@@ -53,7 +53,9 @@ pub(crate) struct Pass<'a> {
 
 impl<'a> Pass<'a> {
     pub(crate) fn new(server: &'a mut AdminClient, job: &'a Job, mode: Mode, plan: &'a mut Plan) -> Self {
-        let (realm, preview, catalog) = (&job.desired, &job.preview, Catalog::default());
+        let realm = &job.desired;
+        let preview = &job.preview;
+        let catalog = Catalog::default();
         Self { server, realm, preview, mode, prunes: job.prunes, plan, catalog, deletions: Vec::new() }
     }
 

@@ -35,9 +35,11 @@ pub(crate) async fn are_enforced(pass: &mut Pass<'_>) -> anyhow::Result<bool> {
 
 pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     let realm = pass.read("").await?;
-    let (mut changes, mut is_changed) = (json!({}), false);
+    let mut changes = json!({});
+    let mut is_changed = false;
     for (section, attribute) in SECTIONS {
-        let (file, name) = (&pass.realm.file, section.name());
+        let file = &pass.realm.file;
+        let name = section.name();
         let is_mentioned = !file.json[section.field()].is_null() || !file.attributes[attribute].is_null();
         let wanted = if is_mentioned { entries(&pass.realm.full.json, section) } else { &[] };
         let (all, lines) = merge(wanted, entries(&realm, section), pass.prunes && is_mentioned);
@@ -58,7 +60,8 @@ pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
 
 /// Returns the resulting list, and a line for each difference.
 fn merge(wanted: &[Value], has: &[Value], prunes: bool) -> (Vec<Value>, Vec<String>) {
-    let (mut all, mut lines) = (Vec::new(), Vec::new());
+    let mut all = Vec::new();
+    let mut lines = Vec::new();
     for one in wanted {
         let name = text(one, "name");
         let current = find(has, name).unwrap_or(&Value::Null);

@@ -23,7 +23,8 @@ const IGNORED: [&str; 4] = ["internalId", "organizationId", "types", "updateProf
 
 pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     let realm = pass.realm;
-    let (wanted, mappers) = (&realm.full.identity_providers, &realm.full.identity_provider_mappers);
+    let wanted = &realm.full.identity_providers;
+    let mappers = &realm.full.identity_provider_mappers;
     let prunes = pass.prunes && realm.file.identity_providers.is_present();
     if wanted.is_empty() && mappers.is_empty() && !prunes {
         return Ok(());
@@ -101,7 +102,8 @@ async fn check(pass: &mut Pass<'_>, title: &str, body: &Value, has: &Value) -> a
 }
 
 async fn mappers(pass: &mut Pass<'_>, alias: &str, provider_path: &str) -> anyhow::Result<()> {
-    let (realm, path) = (pass.realm, format!("{provider_path}/mappers"));
+    let realm = pass.realm;
+    let path = format!("{provider_path}/mappers");
     let title = |mapper: &ProviderMapper| format!("mapper {} of identity provider {alias}", mapper.key());
     let mut unmatched: Vec<ProviderMapper> = pass.list(&path).await?;
     // Earlier releases imported mappers without giving them an ID.

@@ -277,7 +277,8 @@ async fn link(
         let path = format!("{base}/{}", roles.strip_suffix("/roles").unwrap_or("realm"));
         let has: List<Role> = pass.read(&path).await?;
         let target = if is_composite { base } else { &path };
-        let (mut added, mut kept) = (Vec::new(), Vec::new());
+        let mut added = Vec::new();
+        let mut kept = Vec::new();
         for name in &granted.names {
             let Some(role) = resolve(pass, *client, name, is_composite).await? else { continue };
             kept.push(role.name.clone());
@@ -305,7 +306,8 @@ pub(crate) async fn prune(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     if !pass.prunes {
         return Ok(());
     }
-    let (realm, default) = (pass.realm, pass.read::<Realm>("").await?.default_role);
+    let realm = pass.realm;
+    let default = pass.read::<Realm>("").await?.default_role;
     for (client, wanted) in realm.full.roles.iter() {
         let is_built_in = client.is_some_and(|client| super::clients::is_built_in(pass, client));
         if !realm.file.roles.of(client).is_present() || is_built_in {

@@ -38,12 +38,14 @@ pub(crate) struct Assignment {
 /// Applies the client scopes and the realm's default lists.
 pub(crate) async fn definitions(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     for scope in pass.realm.objects(|realm| &realm.client_scopes) {
-        let (file, full) = (scope.file, scope.full);
+        let file = scope.file;
+        let full = scope.full;
         let Some(has) = pass.lookup::<Scope>(SCOPES, &full.name).await? else {
             create(pass, full).await?;
             continue;
         };
-        let (title, path) = (format!("client scope {}", full.name), path_of(SCOPES, &has.id));
+        let title = format!("client scope {}", full.name);
+        let path = path_of(SCOPES, &has.id);
         if let Some(body) = pass.changed(&title, &scope.wanted(&["id", "protocolMappers"]), &has.json) {
             pass.put(&path, "ClientScopeRepresentation", without(&body, &["protocolMappers"])).await?;
         }
@@ -59,7 +61,8 @@ pub(crate) async fn definitions(pass: &mut Pass<'_>) -> anyhow::Result<()> {
 }
 
 async fn create(pass: &mut Pass<'_>, scope: &Scope) -> anyhow::Result<Scope> {
-    let (name, protocol) = (&scope.name, scope.protocol.as_deref());
+    let name = &scope.name;
+    let protocol = scope.protocol.as_deref();
     let title = format!("client scope {name}");
     ensure!(
         !pass.validates() || name.chars().all(|c| c.is_ascii_graphic() && c != '"' && c != '\\'),
@@ -90,7 +93,8 @@ pub(crate) async fn resolve(pass: &mut Pass<'_>, title: &str, name: &str) -> any
 }
 
 async fn prune(pass: &mut Pass<'_>) -> anyhow::Result<()> {
-    let (realm, file) = (pass.realm, &pass.realm.file);
+    let realm = pass.realm;
+    let file = &pass.realm.file;
     let assigned =
         file.clients.iter().flat_map(|one| [&one.default_client_scopes, &one.optional_client_scopes]);
     let used: Vec<_> = assigned.chain(REALM_LISTS.map(|(.., list)| list(file))).collect();

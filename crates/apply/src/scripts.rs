@@ -1,6 +1,6 @@
 //! Asks a server which script providers it has, so that the report does not name them as missing.
 
-use keyraft_model::script::{ScriptCatalog, ID_PREFIX, ScriptKind, Script};
+use keyraft_model::script::{ID_PREFIX, Script, ScriptCatalog, ScriptKind};
 use keyraft_transfer::realm_data::Representation;
 use serde_json::Value;
 
@@ -13,7 +13,9 @@ pub(crate) async fn deployed(server: &mut AdminClient, file: &Representation) ->
     }
     let info: Value = server.get("/admin/serverinfo").await.unwrap_or_default();
     let mut scripts = Vec::new();
-    for kind in [ScriptKind::Authenticator, ScriptKind::OidcMapper, ScriptKind::SamlMapper, ScriptKind::Policy] {
+    for kind in
+        [ScriptKind::Authenticator, ScriptKind::OidcMapper, ScriptKind::SamlMapper, ScriptKind::Policy]
+    {
         let providers = info["providers"][kind.spi()]["providers"].as_object();
         scripts.extend(providers.into_iter().flatten().filter_map(|(id, _)| {
             let file = id.strip_prefix(ID_PREFIX)?.to_owned();

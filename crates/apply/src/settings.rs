@@ -125,7 +125,8 @@ pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
 async fn add_images(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     for (name, url) in fields(&pass.realm.file.attributes) {
         let Some(id) = name.strip_prefix(IMAGE_DATA_PREFIX) else { continue };
-        let (has, stored): (Realm, List<Entry>) = (pass.read("").await?, pass.read("branding/images").await?);
+        let has: Realm = pass.read("").await?;
+        let stored: List<Entry> = pass.read("branding/images").await?;
         if find(&stored, id).is_none() && has.attributes.get(name).is_none() {
             pass.announce(&format!("branding image {id}"));
             update(pass, &json!({"attributes": {name: url}}), &has.json).await?;
@@ -137,7 +138,8 @@ async fn add_images(pass: &mut Pass<'_>) -> anyhow::Result<()> {
 /// Enables the realm, which is the last step of a pass.
 pub(crate) async fn enable(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     if pass.mode != Mode::Describe && pass.realm.file.enabled {
-        let (wanted, has) = (json!({ "enabled": true }), pass.read("").await?);
+        let wanted = json!({ "enabled": true });
+        let has = pass.read("").await?;
         if pass.changed("realm settings", &wanted, &has).is_some() {
             update(pass, &wanted, &has).await?;
         }

@@ -46,7 +46,8 @@ pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
         return Ok(());
     }
     let email_is_username = settings::effective(pass).await?.registration_email_as_username;
-    let (mut existing, mut new) = (Vec::new(), Vec::new());
+    let mut existing = Vec::new();
+    let mut new = Vec::new();
     for user in users.iter() {
         match current(pass, user, email_is_username).await? {
             Some(has) => existing.push((user, has)),
@@ -138,7 +139,8 @@ async fn prune(pass: &mut Pass<'_>, kept: &HashSet<&str>) -> anyhow::Result<()> 
 }
 
 async fn update(pass: &mut Pass<'_>, user: &User, has: &User) -> anyhow::Result<()> {
-    let (title, path) = (title(user), path_of("users", &has.id));
+    let title = title(user);
+    let path = path_of("users", &has.id);
     if has.id != PLANNED {
         let wanted = comparable(pass, user, has).await?;
         if let Some(body) = pass.changed(&title, &wanted, &has.json) {
@@ -171,7 +173,8 @@ async fn comparable(pass: &mut Pass<'_>, user: &User, has: &User) -> anyhow::Res
         *email = email.to_lowercase();
     }
     if !diff::satisfies(&json!(user.required_actions.as_option()), &json!(*has.required_actions)) {
-        let (registered, current) = (pass.cached_list::<Action>(ACTIONS).await?, &has.required_actions);
+        let registered = pass.cached_list::<Action>(ACTIONS).await?;
+        let current = &has.required_actions;
         let mut actions = user.required_actions.to_vec();
         actions.retain(|alias| current.contains(alias) || find(&registered, alias).is_some());
         // The action that a temporary password implies stays until the user has changed the password.
@@ -203,7 +206,10 @@ async fn comparable(pass: &mut Pass<'_>, user: &User, has: &User) -> anyhow::Res
 fn is_editable(profile: &UserProfileInput, name: &str) -> bool {
     let mut attributes = profile.attributes.iter().flatten().flatten();
     let Some(attribute) = attributes.find(|attribute| attribute.name.as_deref() == Some(name)) else {
-        return matches!(profile.unmanaged_attribute_policy, Some(UnmanagedPolicy::Enabled | UnmanagedPolicy::AdminEdit));
+        return matches!(
+            profile.unmanaged_attribute_policy,
+            Some(UnmanagedPolicy::Enabled | UnmanagedPolicy::AdminEdit)
+        );
     };
     let editors = attribute.permissions.as_ref().and_then(|permissions| permissions.edit.as_ref());
     editors.is_some_and(|editors| editors.iter().flatten().any(|editor| editor == "admin"))
@@ -262,7 +268,8 @@ async fn check_new(pass: &mut Pass<'_>, new: &[&User], kept: &HashSet<&str>) -> 
 
 /// Creates users by a partial import, which keeps their IDs, hashes and attributes and includes their roles and groups.
 async fn create(pass: &mut Pass<'_>, users: &[&User]) -> anyhow::Result<()> {
-    let (mut bodies, mut mappings) = (Vec::new(), Vec::new());
+    let mut bodies = Vec::new();
+    let mut mappings = Vec::new();
     for user in users {
         let title = title(user);
         pass.announce(&title);

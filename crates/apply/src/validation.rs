@@ -54,7 +54,8 @@ struct References<'a> {
 
 impl<'a> References<'a> {
     fn of(desired: &'a Desired) -> Self {
-        let (mut all, realm) = (Self::default(), &desired.full);
+        let mut all = Self::default();
+        let realm = &desired.full;
         for (client, roles) in realm.roles.iter() {
             all.clients.extend(client);
             for (client, names) in

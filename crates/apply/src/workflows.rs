@@ -22,7 +22,8 @@ pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     if matches!(pass.mode, Mode::Complete { .. }) {
         return Ok(());
     }
-    let (mut unmatched, mut is_complete) = (pass.list::<Definition>(PATH).await?, true);
+    let mut unmatched = pass.list::<Definition>(PATH).await?;
+    let mut is_complete = true;
     for component in in_file {
         // Keycloak's partial export omits the settings of workflows.
         if fields(&component.config).next().is_none() {
@@ -31,7 +32,8 @@ pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
             continue;
         }
         let wanted = definition(component)?;
-        let (title, body) = (format!("workflow {}", wanted.name), wanted.to_json());
+        let title = format!("workflow {}", wanted.name);
+        let body = wanted.to_json();
         let Some(at) = unmatched.iter().position(|has| has.name == wanted.name) else {
             pass.create(&title, PATH, &body).await?;
             continue;

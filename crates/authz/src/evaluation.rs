@@ -22,7 +22,7 @@ use keyraft_model::{
 use self::{budget::Budget, inheritance::Inheritance, policies::Evaluator};
 pub use self::{
     budget::{MAX_DEPTH, MAX_STEPS},
-    deployed::{MAX_SCRIPT_CALLS, ScriptCall, ScriptDecision, PolicyScripts},
+    deployed::{MAX_SCRIPT_CALLS, PolicyScripts, ScriptCall, ScriptDecision},
     paths::resources_at,
 };
 use crate::{PolicySet, RealmNames, Requester, pattern::Pattern};
@@ -138,36 +138,33 @@ pub enum Error {
 }
 
 /// Returns the part of `asked` that is granted: Keycloak's `DefaultPolicyEvaluator` with `DecisionPermissionCollector`.
-///
-/// # Errors
-/// [`Error::OverBudget`].
-pub fn evaluate<'a>(context: EvaluationContext<'a>, asked: &[ResourceAccess<'a>]) -> Result<Vec<ResourceAccess<'a>>, Error> {
+pub fn evaluate<'a>(
+    context: EvaluationContext<'a>,
+    asked: &[ResourceAccess<'a>],
+) -> Result<Vec<ResourceAccess<'a>>, Error> {
     Evaluator::new(context).granted(asked)
 }
 
 /// Decides like [`evaluate`], and returns the reasons.
-///
-/// # Errors
-/// [`Error::OverBudget`].
-pub fn explain<'a>(context: EvaluationContext<'a>, asked: &[ResourceAccess<'a>]) -> Result<Vec<AccessExplanation<'a>>, Error> {
+pub fn explain<'a>(
+    context: EvaluationContext<'a>,
+    asked: &[ResourceAccess<'a>],
+) -> Result<Vec<AccessExplanation<'a>>, Error> {
     let mut evaluator = Evaluator::new(context);
     asked.iter().map(|access| evaluator.explain(access)).collect()
 }
 
 /// Returns the scripts that must run before `asked` can be decided.
-///
-/// # Errors
-/// [`Error::OverBudget`].
-pub fn script_calls<'a>(context: EvaluationContext<'a>, asked: &[ResourceAccess<'a>]) -> Result<Vec<ScriptCall>, Error> {
+pub fn script_calls<'a>(
+    context: EvaluationContext<'a>,
+    asked: &[ResourceAccess<'a>],
+) -> Result<Vec<ScriptCall>, Error> {
     let mut evaluator = Evaluator::new(context);
     evaluator.granted(asked)?;
     Ok(evaluator.scripts.into_calls())
 }
 
 /// Returns everything that a requester can ask for: Keycloak's `Permissions.all`.
-///
-/// # Errors
-/// [`Error::OverBudget`].
 pub fn everything(context: EvaluationContext<'_>) -> Result<Vec<ResourceAccess<'_>>, Error> {
     request::everything(&mut Evaluator::new(context), usize::MAX)
 }
@@ -187,26 +184,20 @@ pub fn authorize<'a>(context: EvaluationContext<'a>, request: &UmaRequest) -> Re
 }
 
 /// Evaluates one permission or policy, with the policies that it applies.
-///
-/// # Errors
-/// [`Error::OverBudget`].
 pub fn grants(context: EvaluationContext<'_>, policy: &Policy) -> Result<bool, Error> {
     Ok(Evaluator::new(context).verdict(policy, 0)?.is_granted())
 }
 
 /// Evaluates like [`grants`], but also returns true if the result depends on what the requester leaves unknown.
-///
-/// # Errors
-/// [`Error::OverBudget`].
 pub fn may_grant(context: EvaluationContext<'_>, policy: &Policy) -> Result<bool, Error> {
     Ok(Evaluator::new(context).verdict(policy, 0)?.grants != Some(false))
 }
 
 /// Evaluates like [`grants`], and returns the reasons.
-///
-/// # Errors
-/// [`Error::OverBudget`].
-pub fn explain_policy<'a>(context: EvaluationContext<'a>, policy: &'a Policy) -> Result<PolicyResult<'a>, Error> {
+pub fn explain_policy<'a>(
+    context: EvaluationContext<'a>,
+    policy: &'a Policy,
+) -> Result<PolicyResult<'a>, Error> {
     Evaluator::new(context).explain_policy(policy, &mut Vec::new())
 }
 

@@ -10,7 +10,7 @@ pub mod pattern;
 mod policy_set;
 mod requester;
 
-pub use edit::{PolicySetChanges, PolicySetEdit, EditError};
+pub use edit::{EditError, PolicySetChanges, PolicySetEdit};
 pub use evaluation::evaluate;
 pub use policy_set::PolicySet;
 pub use requester::{RealmNames, Requester};

@@ -90,7 +90,9 @@ fn compile(text: &str, size: usize) -> Option<Regex> {
 
 /// Returns the position that closes the group that was opened just before `text`.
 pub fn group_end(text: &str) -> Option<usize> {
-    let (mut depth, mut in_class, mut escaped) = (0usize, false, false);
+    let mut depth = 0usize;
+    let mut in_class = false;
+    let mut escaped = false;
     for (at, c) in text.char_indices() {
         match c {
             _ if escaped => escaped = false,

@@ -6,7 +6,7 @@ use anyhow::Result;
 use keyraft_crypto::{
     Secret,
     keys::{Algorithm, Curve, KeyMaterial, RsaBits, SigningKey},
-    password::{PasswordHash, HashParameters, Argon2Memory},
+    password::{Argon2Memory, HashParameters, PasswordHash},
 };
 use rustix::time::{ClockId, clock_gettime};
 

@@ -139,7 +139,8 @@ pub(crate) async fn run(options: Options) -> Result<()> {
         ensure!(all.iter().any(|(nodes, _)| nodes[0].name == *name), "--database-pid: no provider {name:?}");
     }
     tokio::time::sleep(Duration::from_secs_f64(options.idle)).await;
-    let (mut deployments, mut providers) = (Vec::new(), Vec::new());
+    let mut deployments = Vec::new();
+    let mut providers = Vec::new();
     for (nodes, admin) in &all {
         let name = nodes[0].name.clone();
         print_line(&format!("preparing {name}"));

@@ -85,7 +85,8 @@ pub(crate) async fn run(options: &Options) -> Result<()> {
         targets: vec![Target { check: Some(check), ..target.clone() }],
         pids: vec![pid],
     };
-    let (mut names, mut contenders) = (vec!["Keyraft"], vec![contender(keyraft(&peer.url).await?, peer.pid)]);
+    let mut names = vec!["Keyraft"];
+    let mut contenders = vec![contender(keyraft(&peer.url).await?, peer.pid)];
     let mut proxies = Vec::new();
     if let Some(binary) = &options.oauth2_proxy {
         for (name, is_minimal) in [("oauth2-proxy", false), ("oauth2-proxy, minimal cookie", true)] {
@@ -130,7 +131,8 @@ async fn keyraft(base: &str) -> Result<Check> {
     });
     AdminClient::open(base, ADMIN).await?.post(&format!("realms/{REALM}/clients"), client).await?;
     let url = Url::parse(&format!("{base}/realms/{REALM}/forward-auth/app"))?;
-    let (mut http, mut jar) = (Http::default(), Browser::default());
+    let mut http = Http::default();
+    let mut jar = Browser::default();
     let login = jar.redirected(&http.get(&url, forwarded("/", &[])).await?)?;
     let callback = Browser::default().sign_in_at(&mut http, &login).await?;
     let response = http.get(&url, forwarded(&callback[Position::BeforePath..], jar.cookies())).await?;
@@ -142,7 +144,8 @@ async fn keyraft(base: &str) -> Result<Check> {
 /// no tokens.
 async fn oauth2_proxy(binary: &Path, base: &str, is_minimal: bool) -> Result<(Oauth2Proxy, Check)> {
     let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
-    let (client_id, site) = (format!("proxy-{is_minimal}"), format!("http://{address}/oauth2"));
+    let client_id = format!("proxy-{is_minimal}");
+    let site = format!("http://{address}/oauth2");
     let client =
         json!({ "clientId": client_id, "secret": SECRET, "redirectUris": [format!("{site}/callback")] });
     AdminClient::open(base, ADMIN).await?.post(&format!("realms/{REALM}/clients"), client).await?;
@@ -159,8 +162,10 @@ async fn oauth2_proxy(binary: &Path, base: &str, is_minimal: bool) -> Result<(Oa
         .stdout(Stdio::null())
         .spawn();
     let proxy = Oauth2Proxy(child.with_context(|| format!("cannot start {}", binary.display()))?);
-    let (mut http, mut jar) = (Http::default(), Browser::default());
-    let (start, began) = (Url::parse(&format!("{site}/start"))?, Instant::now());
+    let mut http = Http::default();
+    let mut jar = Browser::default();
+    let start = Url::parse(&format!("{site}/start"))?;
+    let began = Instant::now();
     while let Err(error) = http.get(&start, HttpRequest::plain()).await {
         ensure!(began.elapsed() < TIMEOUT, "oauth2-proxy does not respond: {error:#}");
         tokio::time::sleep(Duration::from_millis(20)).await;
@@ -169,6 +174,7 @@ async fn oauth2_proxy(binary: &Path, base: &str, is_minimal: bool) -> Result<(Oa
     let callback = Browser::default().sign_in_at(&mut http, &login).await?;
     let response = http.get(&callback, HttpRequest::plain().with_cookies(jar.cookies())).await?;
     jar.take_cookies(&response);
-    let (url, header) = (Url::parse(&format!("{site}/auth"))?, "x-auth-request-preferred-username");
+    let url = Url::parse(&format!("{site}/auth"))?;
+    let header = "x-auth-request-preferred-username";
     Ok((proxy, Check { url, cookies: jar.cookies().to_vec(), header }))
 }

@@ -192,7 +192,8 @@ impl Driver {
     /// Returns the milliseconds of each column. The token after a change makes the server read what has changed.
     async fn measure(&mut self, kind: Kind, size: u32, operations: u32) -> Result<Vec<f64>> {
         let (target, list) = self.prepare(kind, size).await?;
-        let (pid, mut created) = (self.peer.pid, Vec::new());
+        let pid = self.peer.pid;
+        let mut created = Vec::new();
         let mut marks = vec![process::cpu_seconds(pid)?];
         for number in size..size + operations {
             created.push((number, self.create(kind, &list, number).await?));

@@ -69,7 +69,8 @@ impl Directory {
     async fn start(options: &Options) -> Result<Self> {
         let folder = std::env::temp_dir().join(format!("keyraft-ldap-{}", std::process::id()));
         std::fs::create_dir_all(&folder)?;
-        let (config, entries) = (folder.join("slapd.conf"), folder.join("entries.ldif"));
+        let config = folder.join("slapd.conf");
+        let entries = folder.join("entries.ldif");
         let schemas = ["core", "cosine", "inetorgperson"]
             .map(|name| format!("include /etc/ldap/schema/{name}.schema\n"));
         let database = format!(
@@ -112,7 +113,8 @@ fn write_entries(path: &Path, options: &Options) -> Result<()> {
         writeln!(file, "dn: ou={unit},{SUFFIX}\nobjectClass: organizationalUnit\nou: {unit}\n")?;
     }
     for number in 0..options.users {
-        let (name, (first, last)) = (user_search::username(number), user_search::names(number));
+        let name = user_search::username(number);
+        let (first, last) = user_search::names(number);
         writeln!(file, "dn: {}\nobjectClass: inetOrgPerson\nuid: {name}", dn(number))?;
         writeln!(file, "cn: {first}\nsn: {last}\nmail: {name}@bench.test\n")?;
     }
@@ -167,7 +169,8 @@ async fn call(
 
 async fn measure(peer: &Peer, directory: &Directory, options: &Options) -> Result<()> {
     let post = async |path: &str, body: Value| call(peer, options, Method::POST, path, &body).await?.ok();
-    let (realm, components) = (format!("/{REALM}"), format!("/{REALM}/components"));
+    let realm = format!("/{REALM}");
+    let components = format!("/{REALM}/components");
     let id = keyraft_crypto::random::uuid();
     call(peer, options, Method::DELETE, &realm, &Value::Null).await?;
     post("", json!({"realm": REALM, "enabled": true})).await?;
@@ -198,11 +201,13 @@ async fn measure(peer: &Peer, directory: &Directory, options: &Options) -> Resul
         mebibytes(process::resident_bytes(peer.pid)?)
     ));
     for (name, counted) in [("first sync", "added"), ("second sync", "updated")] {
-        let (began, cpu) = (Instant::now(), process::cpu_seconds(peer.pid)?);
+        let began = Instant::now();
+        let cpu = process::cpu_seconds(peer.pid)?;
         let result = post(&format!("{realm}/user-storage/{id}/sync?action=triggerFullSync"), Value::Null)
             .await?
             .json()?;
-        let (seconds, cpu) = (began.elapsed().as_secs_f64(), process::cpu_seconds(peer.pid)? - cpu);
+        let seconds = began.elapsed().as_secs_f64();
+        let cpu = process::cpu_seconds(peer.pid)? - cpu;
         ensure!(result[counted] == options.users, "{name} of {} users: {result}", options.users);
         print_line(&format!(
             "  {name}: {} entries in {seconds:.1} s, {:.0}/s; server CPU time {cpu:.1} s, peak resident memory {:.0} MiB",

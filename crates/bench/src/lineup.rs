@@ -48,7 +48,8 @@ impl Lineup {
 
     /// Returns the settings of three rounds after `warm_up` seconds.
     pub(crate) fn settings(&self, connections: usize, warm_up: f64) -> RunSettings {
-        let (warm_up, round) = (Duration::from_secs_f64(warm_up), Duration::from_secs_f64(self.seconds));
+        let warm_up = Duration::from_secs_f64(warm_up);
+        let round = Duration::from_secs_f64(self.seconds);
         RunSettings { connections, warm_up, round, rounds: 3 }
     }
 }

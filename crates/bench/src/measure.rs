@@ -108,9 +108,11 @@ impl Runner {
 
     /// Runs one round and records it if it is the best or the worst so far.
     async fn round(&mut self, span: Duration) -> Result<()> {
-        let (cpu, began) = (self.spent()?, Instant::now());
+        let cpu = self.spent()?;
+        let began = Instant::now();
         let done = round(&self.workers, span).await?.len() as f64;
-        let (cpu, wall) = (self.spent()? - cpu, began.elapsed().as_secs_f64());
+        let cpu = self.spent()? - cpu;
+        let wall = began.elapsed().as_secs_f64();
         ensure!(
             cpu > MIN_CPU_SECONDS,
             "{:?} spent only {cpu:.2} s on {done} operations; are these the provider's process ids?",
@@ -136,7 +138,8 @@ pub(crate) async fn round(workers: &[SharedWorker], span: Duration) -> Result<Ve
     for worker in workers {
         let worker = Arc::clone(worker);
         tasks.spawn(async move {
-            let (mut worker, mut latencies) = (worker.lock().await, Vec::new());
+            let mut worker = worker.lock().await;
+            let mut latencies = Vec::new();
             while Instant::now() < deadline {
                 let began = Instant::now();
                 worker.once().await.with_context(|| format!("after {} operations", latencies.len()))?;

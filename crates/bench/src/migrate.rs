@@ -97,8 +97,9 @@ fn timed(name: &str, command: &mut Command, folder: &Path) -> Result<[u64; 3]> {
     let count = |step: &str, what: &str| {
         report["realms"][0]["steps"][step][what].as_u64().context("the report lacks a count")
     };
-    let (users, sessions, removed) =
-        (count("users", "written")?, count("sessions", "written")?, count("sessions", "removed")?);
+    let users = count("users", "written")?;
+    let sessions = count("sessions", "written")?;
+    let removed = count("sessions", "removed")?;
     print_line(&format!(
         "{name}: {seconds:.1} s, peak {mib:.1} MiB; wrote {users} users and {sessions} sessions, removed {removed} sessions"
     ));
@@ -129,7 +130,8 @@ struct Database<'a> {
 
 impl<'a> Database<'a> {
     fn create(server: &'a Url, purpose: &str) -> Result<Self> {
-        let (name, mut url) = (format!("bench_{purpose}_{}", std::process::id()), server.clone());
+        let name = format!("bench_{purpose}_{}", std::process::id());
+        let mut url = server.clone();
         psql(server, &[], format!("CREATE DATABASE {name}").as_bytes())?;
         url.set_path(&name);
         Ok(Self { server, name, url })

@@ -179,7 +179,9 @@ where
     T: Send + 'static,
     F: Future<Output = Result<T>> + Send + 'static,
 {
-    let (began, mut running, mut ended) = (Instant::now(), JoinSet::new(), Vec::new());
+    let began = Instant::now();
+    let mut running = JoinSet::new();
+    let mut ended = Vec::new();
     let schedule = (0..u32::MAX).map(|number| (number, Duration::from_secs_f64(f64::from(number) / rate)));
     for (number, after) in schedule.take_while(|(_, after)| *after < span) {
         tokio::time::sleep_until(began + after).await;

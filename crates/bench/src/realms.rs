@@ -51,7 +51,8 @@ pub(crate) struct Options {
 pub(crate) async fn run(options: &Options) -> Result<()> {
     print_line(&format!("{}; load {}", process::machine(), process::load()));
     let folder = std::env::temp_dir().join(format!("keyraft-realms-{}", std::process::id()));
-    let (data, files) = (folder.join("data"), folder.join("realms"));
+    let data = folder.join("data");
+    let files = folder.join("realms");
     std::fs::create_dir_all(&data)?;
     let key = encoding::base64(&random::bytes::<32>());
     let url = options.database.as_deref().map(|url| ("KEYRAFT_DB_URL", url));
@@ -99,7 +100,8 @@ async fn measure(
         ("resident memory, idle", format!("{:.0} MiB", process::resident_bytes(peer.pid)? / 1_048_576.0)),
     ];
     for (name, query) in [("brief realm list", "?briefRepresentation=true"), ("full realm list", "")] {
-        let (url, mut best) = (Url::parse(&format!("{}/admin/realms{query}", peer.url))?, Duration::MAX);
+        let url = Url::parse(&format!("{}/admin/realms{query}", peer.url))?;
+        let mut best = Duration::MAX;
         for _ in 0..ROUNDS {
             let mut http = Http::default();
             let token = format!("Bearer {}", setup::admin_token(&mut http, &peer.url, ADMIN).await?);
@@ -116,7 +118,8 @@ async fn measure(
 
 /// Waits until the server has finished its background work.
 async fn until_idle(server: &Server) -> Result<()> {
-    let (pid, span) = (server.peer().pid, Duration::from_secs(3));
+    let pid = server.peer().pid;
+    let span = Duration::from_secs(3);
     loop {
         let before = process::cpu_seconds(pid)?;
         tokio::time::sleep(span).await;

@@ -37,7 +37,8 @@ pub(crate) struct Options {
 /// Prints the logins per CPU-second of each server.
 pub(crate) async fn run(options: &Options) -> Result<()> {
     let (_server, peers) = options.lineup.start(&[]).await?;
-    let (admin, settings) = (options.lineup.admin(), options.lineup.settings(CONNECTIONS, options.warm_up));
+    let admin = options.lineup.admin();
+    let settings = options.lineup.settings(CONNECTIONS, options.warm_up);
     let mut contenders = Vec::new();
     for peer in &peers {
         contenders.push(Contender { targets: vec![prepare(peer, admin).await?], pids: vec![peer.pid] });

@@ -67,14 +67,18 @@ async fn measure(options: &Options, peer: &Peer) -> Result<()> {
     let mut sizes = [options.sizes.as_slice(), &[options.users]].concat();
     sizes.sort_unstable();
     sizes.dedup();
-    let (mut present, mut wall, mut cpu) = (0, 0.0, 0.0);
+    let mut present = 0;
+    let mut wall = 0.0;
+    let mut cpu = 0.0;
     for size in sizes {
         if size <= options.users {
-            let (began, spent) = (Instant::now(), process::cpu_seconds(peer.pid)?);
+            let began = Instant::now();
+            let spent = process::cpu_seconds(peer.pid)?;
             provision(&client, present..size).await?;
             wall += began.elapsed().as_secs_f64();
             cpu += process::cpu_seconds(peer.pid)? - spent;
-            let (users, rate) = (count(size as f64), count(size as f64 / wall));
+            let users = count(size as f64);
+            let rate = count(size as f64 / wall);
             print_line(&format!(
                 "  {users} users: created in {wall:.1} s, {rate}/s, server CPU time {cpu:.1} s"
             ));
@@ -115,7 +119,9 @@ async fn check_membership(client: &mut Client) -> Result<()> {
 }
 
 async fn print_latencies(client: &mut Client, size: u64, settings: RunSettings) -> Result<()> {
-    let (began, mut turn, mut samples) = (Instant::now(), 0, Vec::new());
+    let began = Instant::now();
+    let mut turn = 0;
+    let mut samples = Vec::new();
     let end = settings.warm_up + settings.round * u32::try_from(settings.rounds)?;
     while began.elapsed() < end || samples.is_empty() {
         turn += 1;

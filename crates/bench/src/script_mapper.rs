@@ -40,8 +40,8 @@ pub(crate) struct Options {
 pub(crate) async fn run(options: &Options) -> Result<()> {
     let variables = [("KC_FEATURES", "scripts"), ("KEYRAFT_PROVIDERS_DIR", options.providers.as_str())];
     let (_server, peers) = options.lineup.start(&variables).await?;
-    let (admin, settings) =
-        (options.lineup.admin(), options.lineup.settings(options.connections, options.warm_up));
+    let admin = options.lineup.admin();
+    let settings = options.lineup.settings(options.connections, options.warm_up);
     let mut table = table_head(&["Per CPU-second"], &peers);
     for (row, has_script) in [(SCENARIO.name, false), ("The same with a script mapper", true)] {
         let mut contenders = Vec::new();

@@ -118,7 +118,8 @@ impl Server {
         admin: (&str, &str),
     ) -> Result<Restart> {
         self.stop();
-        let (began, url) = (Instant::now(), url::Url::parse(&format!("{}/robots.txt", self.peer().url))?);
+        let began = Instant::now();
+        let url = url::Url::parse(&format!("{}/robots.txt", self.peer().url))?;
         self.process = launch(binary, "start-dev", &self.folder, self.port, admin, variables)?;
         while Http::default().get(&url, HttpRequest::plain()).await.is_err() && began.elapsed() < TIMEOUT {
             tokio::time::sleep(Duration::from_millis(2)).await;
@@ -135,7 +136,8 @@ impl Server {
     }
 
     async fn first_token(&mut self, admin: (&str, &str)) -> Result<()> {
-        let (began, base) = (Instant::now(), format!("http://127.0.0.1:{}", self.port));
+        let began = Instant::now();
+        let base = format!("http://127.0.0.1:{}", self.port);
         while let Err(error) = setup::admin_token(&mut Http::default(), &base, admin).await {
             if let Some(status) = self.process.try_wait()? {
                 bail!("the server exited: {status}; see {}", self.folder.join("log").display());

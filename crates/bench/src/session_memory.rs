@@ -42,7 +42,8 @@ impl Growth {
     pub(crate) fn slope(&self) -> f64 {
         let count = self.points.len() as f64;
         let mean = |of: fn(&(f64, f64)) -> f64| self.points.iter().map(of).sum::<f64>() / count;
-        let (sessions, bytes) = (mean(|point| point.0), mean(|point| point.1));
+        let sessions = mean(|point| point.0);
+        let bytes = mean(|point| point.1);
         let over = self.points.iter().map(|(at, of)| (at - sessions) * (of - bytes)).sum::<f64>();
         over / self.points.iter().map(|(at, _)| (at - sessions).powi(2)).sum::<f64>()
     }
@@ -81,7 +82,8 @@ async fn start(target: &Target, count: u64, connections: usize) -> Result<()> {
     let next = Arc::new(AtomicU64::new(0));
     let mut tasks = JoinSet::new();
     for _ in 0..connections {
-        let (next, target) = (Arc::clone(&next), target.clone());
+        let next = Arc::clone(&next);
+        let target = target.clone();
         tasks.spawn(async move {
             let mut http = Http::default();
             loop {

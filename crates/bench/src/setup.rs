@@ -5,7 +5,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use hyper::Method;
 use keyraft_crypto::{
     Secret,
-    password::{PasswordHash, HashParameters, Argon2Memory},
+    password::{Argon2Memory, HashParameters, PasswordHash},
 };
 use serde_json::{Value, json};
 use url::Url;
@@ -114,7 +114,8 @@ pub(crate) async fn large_realm(peer: &Peer, admin: (&str, &str), users: u64) ->
 
 /// Imports numbered users. They share one hash with Keycloak's default parameters, so the server computes none.
 pub(crate) async fn add_users(peer: &Peer, admin: (&str, &str), realm: &str, count: u64) -> Result<()> {
-    let hash = PasswordHash::create(HashParameters::default(), &Secret::new(USER.1), &mut Argon2Memory::default())?;
+    let hash =
+        PasswordHash::create(HashParameters::default(), &Secret::new(USER.1), &mut Argon2Memory::default())?;
     let user = |number| {
         let mut user = user_representation(&numbered_username(number));
         user["realmRoles"] = json!([format!("default-roles-{realm}")]);

@@ -118,7 +118,8 @@ pub(crate) fn details_row(scenario: &str, provider: &str, outcome: &Outcome) -> 
         true => " †".to_owned(),
         false => String::new(),
     };
-    let (rate, warm_up) = (count(usage.operations / usage.wall), warm_up.as_secs());
+    let rate = count(usage.operations / usage.wall);
+    let warm_up = warm_up.as_secs();
     format!("| {scenario} | {provider} | {rate} | {p50} | {p99} | {server} | {database} | {warm_up} s{cap} |")
 }
 

@@ -41,7 +41,8 @@ pub(crate) struct Options {
 /// Prints the operations per CPU-second of each server.
 pub(crate) async fn run(options: &Options) -> Result<()> {
     let (_server, peers) = options.lineup.start(&[]).await?;
-    let (admin, settings) = (options.lineup.admin(), options.lineup.settings(CONNECTIONS, options.warm_up));
+    let admin = options.lineup.admin();
+    let settings = options.lineup.settings(CONNECTIONS, options.warm_up);
     let mut table = table_head(&["Per CPU-second", "Resources"], &peers);
     for &resources in &options.resources {
         let mut contenders = Vec::new();

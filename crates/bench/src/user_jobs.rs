@@ -35,7 +35,8 @@ pub(crate) async fn run(options: &Options) -> Result<()> {
         Some(url) => Server::start_on(&options.server, url, ADMIN).await?,
         None => Server::start(&options.server, ADMIN).await?,
     };
-    let (peer, mut idle) = (server.peer(), Vec::new());
+    let peer = server.peer();
+    let mut idle = Vec::new();
     let realm = json!({"realm": "bench-jobs", "enabled": true, "adminEventsEnabled": true});
     AdminClient::open(&peer.url, ADMIN).await?.post("realms", realm).await?;
     for _ in 0..10 {
@@ -56,7 +57,8 @@ pub(crate) async fn run(options: &Options) -> Result<()> {
 }
 
 fn row(number: usize) -> Value {
-    let (name, (first, last)) = (user_search::username(number), user_search::names(number));
+    let name = user_search::username(number);
+    let (first, last) = user_search::names(number);
     json!({"user": {"username": name, "email": format!("{name}@bench.test"), "firstName": first, "lastName": last}})
 }
 
@@ -77,9 +79,12 @@ fn summary(mut logins: Vec<Duration>) -> String {
 /// Runs one job. The time at which half of its rows are done shows whether the cost of a row grows.
 async fn measure(peer: &Peer, job: Value, counted: &str, users: usize) -> Result<String> {
     let mut admin = AdminClient::open(&peer.url, ADMIN).await?;
-    let (began, cpu) = (Instant::now(), process::cpu_seconds(peer.pid)?);
+    let began = Instant::now();
+    let cpu = process::cpu_seconds(peer.pid)?;
     admin.post("realms/bench-jobs/user-jobs", job).await?;
-    let (submitted, mut half, mut logins) = (began.elapsed().as_secs_f64(), None, Vec::new());
+    let submitted = began.elapsed().as_secs_f64();
+    let mut half = None;
+    let mut logins = Vec::new();
     loop {
         let mut admin = timed_login(peer, &mut logins).await?;
         let job = &admin.get("realms/bench-jobs/user-jobs?max=1").await?.ok()?.json()?[0];
@@ -91,7 +96,8 @@ async fn measure(peer: &Peer, job: Value, counted: &str, users: usize) -> Result
             break;
         }
     }
-    let (seconds, cpu) = (began.elapsed().as_secs_f64(), process::cpu_seconds(peer.pid)? - cpu);
+    let seconds = began.elapsed().as_secs_f64();
+    let cpu = process::cpu_seconds(peer.pid)? - cpu;
     Ok(format!(
         "{users} rows in {seconds:.1} s, {:.0}/s; submitted after {submitted:.1} s, half after {:.1} s; {}; \
          server CPU time with the logins {cpu:.1} s, peak resident memory {:.0} MiB",

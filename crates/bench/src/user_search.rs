@@ -74,7 +74,8 @@ pub(crate) async fn measure(server: &Peer, admin: (&str, &str), users: usize) ->
     admin_client.time("user count", |_| "users/count".to_owned()).await?;
     admin_client.time("one user by id", |number| format!("users/{}", ids[number % ids.len()])).await?;
 
-    let (mut http, mut browser) = (Http::default(), Browser::default());
+    let mut http = Http::default();
+    let mut browser = Browser::default();
     let console = Url::parse(&format!("{}/admin/master/console/crowd/", server.url))?;
     browser.sign_in_to_console(&mut http, &console.join("users")?, admin).await?;
     for (path, expected) in
@@ -97,7 +98,8 @@ async fn time(server: &Peer, what: &str, mut request: impl AsyncFnMut(usize) -> 
     for number in 0..before {
         request(number).await?;
     }
-    let (mut took, cpu) = (Vec::new(), process::cpu_seconds(server.pid)?);
+    let mut took = Vec::new();
+    let cpu = process::cpu_seconds(server.pid)?;
     for number in before..before + counted {
         let began = Instant::now();
         request(number).await?;

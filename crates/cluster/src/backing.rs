@@ -8,7 +8,7 @@ use futures::future::BoxFuture;
 use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
 
 use crate::{
-    row::{LoadRow, BackingRow, LogVersion},
+    row::{BackingRow, LoadRow, LogVersion},
     session::SessionKind,
 };
 

@@ -8,7 +8,7 @@ use postcard::ser_flavors::Size;
 use tokio::runtime::Handle;
 
 use crate::{
-    Error, ClusterView,
+    ClusterView, Error,
     backing::Backing,
     command::{Command, CommandOutcome, SessionStep, SignIn},
     engine::{Engine, housekeeping},
@@ -148,7 +148,8 @@ impl Cluster {
     /// sessions.
     pub fn open(settings: ClusterSettings) -> BoxFuture<'static, Result<Self, Error>> {
         Box::pin(async move {
-            let (backing, is_alone) = (settings.backing.clone(), matches!(settings.group, RaftGroup::Alone));
+            let backing = settings.backing.clone();
+            let is_alone = matches!(settings.group, RaftGroup::Alone);
             let (engine, shared) = match settings.runtime.clone() {
                 Some(runtime) => {
                     runtime.spawn(Engine::open(settings)).await.map_err(|_| Error::Stopped)??

@@ -54,7 +54,8 @@ impl Sid {
 
     /// Returns the lowest and highest ID with this prefix.
     pub(crate) fn with_prefix(prefix: [u8; 8]) -> (Self, Self) {
-        let (mut low, mut high) = (Self::MIN, Self::MAX);
+        let mut low = Self::MIN;
+        let mut high = Self::MAX;
         low.0[..8].copy_from_slice(&prefix);
         high.0[..8].copy_from_slice(&prefix);
         (low, high)
@@ -147,7 +148,8 @@ mod tests {
 
     #[test]
     fn session_id_encodes_the_slot_of_its_user() {
-        let (realm, user) = (RealmId::from("lab"), UserId::from("alice"));
+        let realm = RealmId::from("lab");
+        let user = UserId::from("alice");
 
         let sid = new_sid(&realm, &user);
 

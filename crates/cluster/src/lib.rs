@@ -36,19 +36,20 @@ mod time;
 mod versions;
 mod view;
 
-pub use cluster::{Cluster, RaftGroup, MapUsage, Metrics, ClusterSettings, RaftTiming};
-pub use discovery::{PeerDiscovery, DnsNames};
+pub use cluster::{Cluster, ClusterSettings, MapUsage, Metrics, RaftGroup, RaftTiming};
+pub use discovery::{DnsNames, PeerDiscovery};
 pub use engine::peer_queries::{CacheSource, RefusalSource};
 pub use engine::types::Member;
 pub use error::Error;
 pub use log_targets::NOISY_LOG_TARGETS;
 pub use machine::journal::AppliedEvent;
 pub use members::{
-    ClusterRow, Founder, FoundingSettings, MemberTimeouts, Node, MemberRegistry, RegistryError, RaftRole, Status,
+    ClusterRow, Founder, FoundingSettings, MemberRegistry, MemberTimeouts, Node, RaftRole, RegistryError,
+    Status,
 };
 pub use net::{CaSeed, Formation, NetworkSettings, PeerTls, bind};
 pub use operations::{ClusterOperation, OperatorHandle};
 pub use peer_probe::{PeerInfo, ProbeResult, probe_peers};
 pub use presented::PresentedCode;
 pub use small_map::SmallMap;
-pub use view::{Found, ClusterView};
+pub use view::{ClusterView, Found};

@@ -6,7 +6,7 @@ use futures::future::BoxFuture;
 use keyraft_model::{ClientUuid, RealmId, UserId};
 
 use crate::{
-    AppliedEvent, CacheSource, Cluster, Error, RefusalSource, ClusterView,
+    AppliedEvent, CacheSource, Cluster, ClusterView, Error, RefusalSource,
     backing::SessionOwner,
     command::{ChangeRecord, SessionUse},
     session::{SessionKind, UserSession},
@@ -59,7 +59,12 @@ impl Cluster {
     ///
     /// # Errors
     /// As [`Cluster::view_of`].
-    pub async fn view_of_user(&self, realm: &RealmId, user: &UserId, kind: SessionKind) -> Result<ClusterView, Error> {
+    pub async fn view_of_user(
+        &self,
+        realm: &RealmId,
+        user: &UserId,
+        kind: SessionKind,
+    ) -> Result<ClusterView, Error> {
         let view = self.view().await?;
         if !view.may_be_stored_of_realm(realm) {
             return Ok(view);

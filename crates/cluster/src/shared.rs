@@ -37,7 +37,8 @@ impl Shared {
 
     /// Like [`Shared::new`], with a time source provided by the caller.
     pub(crate) fn at(time: LeaderTime, state: State, skips: Skips) -> Self {
-        let (changes_seq, epoch) = (AtomicU64::new(state.changes.seq()), AtomicU64::new(state.epoch.number));
+        let changes_seq = AtomicU64::new(state.changes.seq());
+        let epoch = AtomicU64::new(state.epoch.number);
         Self {
             state: RwLock::new(state),
             time,
@@ -79,7 +80,8 @@ impl Shared {
 
     /// Replaces the state with one from a snapshot.
     pub(crate) fn install(&self, new: State) {
-        let (seq, epoch) = (new.changes.seq(), new.epoch.number);
+        let seq = new.changes.seq();
+        let epoch = new.epoch.number;
         *self.write() = new;
         self.changes_seq.store(seq, Ordering::Release);
         self.epoch.store(epoch, Ordering::Release);

@@ -222,7 +222,8 @@ mod tests {
     proptest! {
         #[test]
         fn small_map_matches_btreemap(steps in prop::collection::vec((0_u8..12, any::<bool>(), 0_u8..9), 0..60)) {
-            let (mut small, mut standard) = (SmallMap::new(), BTreeMap::new());
+            let mut small = SmallMap::new();
+            let mut standard = BTreeMap::new();
 
             for (key, is_insert, value) in steps {
                 if is_insert {

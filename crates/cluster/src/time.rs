@@ -175,7 +175,8 @@ impl<C: Clocks> LeaderTime<C> {
     /// # Errors
     /// [`ClockOff`] if this node must not be leader. The time then follows its peers.
     pub(crate) fn take_over(&self, clock: UnixMs, begin: LeadershipStart) -> Result<(), ClockOff> {
-        let (wall, peers) = (self.wall_us(), self.peers());
+        let wall = self.wall_us();
+        let peers = self.peers();
         let is_off = check(wall, &peers);
         let heard = self.now();
         let goes_on = matches!(begin, LeadershipStart::AfterFailover) && self.lock().is_heard;
@@ -231,7 +232,8 @@ fn slewed(now: i64, elapsed: i64, wall: i64) -> i64 {
 fn agreed(wall: i64, peers: &[UnixMs]) -> i64 {
     let mut all: Vec<i64> = peers.iter().map(|peer| micros_of(*peer)).chain([wall]).collect();
     all.sort_unstable();
-    let (low, high) = (all[(all.len() - 1) / 2], all[all.len() / 2]);
+    let low = all[(all.len() - 1) / 2];
+    let high = all[all.len() / 2];
     if low.abs_diff(wall) <= high.abs_diff(wall) { low } else { high }
 }
 
@@ -244,7 +246,8 @@ fn check(wall: i64, peers: &[UnixMs]) -> Result<(), ClockOff> {
         count if count % 2 == 1 => micros_of(peers[count / 2]),
         // Between the two in the middle.
         count => {
-            let (low, high) = (micros_of(peers[count / 2 - 1]), micros_of(peers[count / 2]));
+            let low = micros_of(peers[count / 2 - 1]);
+            let high = micros_of(peers[count / 2]);
             low.saturating_add(high.saturating_sub(low) / 2)
         }
     };

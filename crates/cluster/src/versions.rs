@@ -62,7 +62,8 @@ pub(crate) fn next(now: u32, wanted: u32, members: &[Option<u32>]) -> Option<u32
 /// The incompatibility and how to resolve it.
 pub(crate) fn check(peer: &Hello, own: &Hello) -> Result<(), Rejection> {
     let reject = |reason: String| Err(Rejection::NotAdmitted(reason));
-    let ((oldest, newest), (from, to)) = (own.protocol, peer.protocol);
+    let (oldest, newest) = own.protocol;
+    let (from, to) = peer.protocol;
     if to < oldest || from > newest {
         return reject(format!(
             "{} ({}) speaks protocols {from} to {to}, {} ({}) speaks {oldest} to {newest}: upgrade one release at a time",

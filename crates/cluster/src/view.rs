@@ -13,8 +13,8 @@ use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
 
 use crate::{
     command::{
-        DeviceRequest, HandleHash, LeaseState, LoginFailures, LogoutNotification, OnceKey, CommandOutcome, PendingKind,
-        PollOutcome,
+        CommandOutcome, DeviceRequest, HandleHash, LeaseState, LoginFailures, LogoutNotification, OnceKey,
+        PendingKind, PollOutcome,
     },
     handle::Sid,
     maps::{
@@ -65,7 +65,8 @@ impl ClusterView {
 
     /// Like [`ClusterView::session`] for an ID whose slot is unknown. It costs one lookup in each slot.
     pub fn session_in_any_slot(&self, sid: &str, kind: SessionKind) -> Option<Arc<UserSession>> {
-        let (mut sids, state) = (Sid::parse(sid)?.in_every_slot(), self.shared.read());
+        let mut sids = Sid::parse(sid)?.in_every_slot();
+        let state = self.shared.read();
         sids.find_map(|sid| user_sessions::live(&state, sid, kind, self.now)).map(Arc::new)
     }
 

@@ -92,7 +92,13 @@ pub trait ProvisioningProtocol: Sync {
     ///
     /// # Errors
     /// A short reason for the delivery log.
-    fn answer(&self, subject: &ProvisioningSubject, call: ProvisioningCall<'_>, status: u16, body: &[u8]) -> Result<ProvisioningAnswer, String>;
+    fn answer(
+        &self,
+        subject: &ProvisioningSubject,
+        call: ProvisioningCall<'_>,
+        status: u16,
+        body: &[u8],
+    ) -> Result<ProvisioningAnswer, String>;
 }
 
 impl Core {

@@ -149,7 +149,9 @@ impl ReferenceOwner {
         match self {
             Self::Client(id, _) => actor.may(realm, Permission::ViewClients, AdminResource::Client(id)),
             Self::Policy(id, _) => actor.may(realm, Permission::ViewAuthorization, AdminResource::Client(id)),
-            Self::ClientScope(id, _) => actor.may(realm, Permission::ViewClients, AdminResource::ClientScope(id)),
+            Self::ClientScope(id, _) => {
+                actor.may(realm, Permission::ViewClients, AdminResource::ClientScope(id))
+            }
             Self::IdentityProvider(_) | Self::ProviderMapper(_) => {
                 actor.may(realm, Permission::ViewIdentityProviders, AdminResource::Realm)
             }

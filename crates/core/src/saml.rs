@@ -10,10 +10,10 @@ use keyraft_crypto::{
     keys::{Algorithm, KeyMaterial},
 };
 use keyraft_model::{Client, DurationMs, RealmId, UnixMs};
-use keyraft_wire::saml::signature::{KeyName, SignatureMethod, SamlSigner};
+use keyraft_wire::saml::signature::{KeyName, SamlSigner, SignatureMethod};
 
-pub use self::metadata::MetadataFreshness;
 pub(crate) use self::metadata::MetadataCache;
+pub use self::metadata::MetadataFreshness;
 use crate::{Core, Error, RealmView, services::outbound::UrlSource};
 
 /// The time for which a consumed `ID` is remembered beyond its validity, which covers requests in progress.
@@ -91,9 +91,6 @@ impl Core {
     /// Consumes the `ID` of a message or assertion from one peer, cluster-wide. Returns `true` on its first use.
     ///
     /// `peer` is the client's id or the provider's alias. `valid` is the period in which the message is accepted.
-    ///
-    /// # Errors
-    /// [`Error::Busy`]; [`Error::Unavailable`].
     pub async fn take_saml_id(
         &self,
         realm: &RealmId,
@@ -101,7 +98,7 @@ impl Core {
         id: &str,
         valid: Range<UnixMs>,
     ) -> Result<bool, Error> {
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let key = OnceKey {
             kind: OnceKind::ClientAssertion,
             realm: realm.clone(),

@@ -12,7 +12,7 @@ mod tickets;
 
 use std::sync::{Arc, OnceLock};
 
-use keyraft_authz::{PolicySetEdit, PolicySet};
+use keyraft_authz::{PolicySet, PolicySetEdit};
 use keyraft_model::{ClientUuid, UserId, authorization::Resource, text};
 use keyraft_realm::{admin_roles::Principal, webhooks::Webhook};
 use keyraft_store::users;
@@ -29,7 +29,7 @@ use crate::{
 };
 
 pub use self::{
-    account::{ShareGrant, ResourceSelection, Share, UnlistedScopes, UserResource},
+    account::{ResourceSelection, Share, ShareGrant, UnlistedScopes, UserResource},
     error::SharingError,
     policies::UmaPolicyInput,
     tickets::{TicketFilter, TicketInput},

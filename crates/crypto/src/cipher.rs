@@ -122,7 +122,8 @@ const WRAP_IV: [u8; 8] = [0xa6; 8];
 /// Wraps a key of whole 64-bit blocks (RFC 3394 section 2.2.1). The library's own key wrap lacks AES-192.
 pub(crate) fn wrap_key(wrapping_key: &[u8], key: &[u8]) -> Option<Vec<u8>> {
     let aes = EncryptingKey::ecb(aes_key(wrapping_key)?).ok()?;
-    let (mut check, mut wrapped) = (WRAP_IV, key.to_vec());
+    let mut check = WRAP_IV;
+    let mut wrapped = key.to_vec();
     let mut block = Zeroizing::new([0; BLOCK_BYTES]);
     let count = key.len() / 8;
     for step in 0..6 * count {
@@ -143,7 +144,8 @@ pub(crate) fn unwrap_key(wrapping_key: &[u8], wrapped: &[u8]) -> Option<Zeroizin
         return None;
     }
     let aes = DecryptingKey::ecb(aes_key(wrapping_key)?).ok()?;
-    let (mut check, mut key) = (*check, Zeroizing::new(rest.to_vec()));
+    let mut check = *check;
+    let mut key = Zeroizing::new(rest.to_vec());
     let mut block = Zeroizing::new([0; BLOCK_BYTES]);
     let count = rest.len() / 8;
     for step in (0..6 * count).rev() {
@@ -174,7 +176,8 @@ pub fn gcm_encrypt(key: &[u8], associated: &[u8], plaintext: &[u8]) -> Result<Ve
 /// Reverses [`gcm_encrypt`].
 pub fn gcm_decrypt(key: &[u8], associated: &[u8], encrypted: &[u8]) -> Option<Vec<u8>> {
     let (nonce, sealed) = encrypted.split_first_chunk()?;
-    let (nonce, mut buffer) = (Nonce::assume_unique_for_key(*nonce), sealed.to_vec());
+    let nonce = Nonce::assume_unique_for_key(*nonce);
+    let mut buffer = sealed.to_vec();
     let length = gcm_key(key)?.open_in_place(nonce, Aad::from(associated), &mut buffer).ok()?.len();
     buffer.truncate(length);
     Some(buffer)

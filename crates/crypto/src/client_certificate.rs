@@ -83,7 +83,11 @@ impl ClientCertificate {
     /// # Errors
     /// `KeyUnusable` if the chain is empty or has more than 10 certificates, one exceeds 32 KiB, or the first is
     /// malformed.
-    pub fn new(chain: Vec<Vec<u8>>, source: CertificateSource, trust: Arc<TrustStore>) -> Result<Self, Error> {
+    pub fn new(
+        chain: Vec<Vec<u8>>,
+        source: CertificateSource,
+        trust: Arc<TrustStore>,
+    ) -> Result<Self, Error> {
         if chain.len() > MAX_CHAIN || chain.iter().any(|it| it.len() > MAX_BYTES) {
             return Err(Error::KeyUnusable("the chain exceeds 10 certificates of 32 KiB"));
         }
@@ -167,7 +171,8 @@ impl ClientCertificate {
     /// Whether the certificate's names can be believed at `now`: it has a path to the trust store, or a verifying proxy
     /// vouches for it. Revocation is not checked.
     pub fn is_verified(&self, now: i64) -> bool {
-        self.is_valid_at(now) && (self.0.source == CertificateSource::VerifyingProxy || self.trusted_path(now).is_some())
+        self.is_valid_at(now)
+            && (self.0.source == CertificateSource::VerifyingProxy || self.trusted_path(now).is_some())
     }
 }
 

@@ -1,7 +1,9 @@
 //! Encodes and decodes base64url, base64, hex and base32, and quotes strings.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD, URL_SAFE_NO_PAD};
+use base64::{
+    Engine as _,
+    engine::general_purpose::{STANDARD, STANDARD_NO_PAD, URL_SAFE_NO_PAD},
+};
 
 const BASE32: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 
@@ -81,7 +83,9 @@ pub fn base32(bytes: &[u8]) -> String {
 
 /// Decodes base32 of either case, skipping the spaces and padding that users type.
 pub fn from_base32(text: &str) -> Option<Vec<u8>> {
-    let (mut out, mut bits, mut held) = (Vec::with_capacity(text.len() * 5 / 8), 0u32, 0u32);
+    let mut out = Vec::with_capacity(text.len() * 5 / 8);
+    let mut bits = 0u32;
+    let mut held = 0u32;
     for c in text.bytes().filter(|c| !matches!(c, b' ' | b'-' | b'=')) {
         let value = BASE32.iter().position(|letter| *letter == c.to_ascii_uppercase())?;
         bits = bits << 5 | u32::try_from(value).ok()?;

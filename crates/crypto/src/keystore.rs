@@ -18,7 +18,7 @@ use std::fmt;
 
 pub use self::{
     error::KeystoreError,
-    file::{KeystoreFormat, KeystoreFile, MAX_BYTES, decrypt_pkcs8},
+    file::{KeystoreFile, KeystoreFormat, MAX_BYTES, decrypt_pkcs8},
 };
 use crate::{Error, Secret};
 

@@ -186,7 +186,8 @@ impl Otp {
     ///
     /// The caller must record the step to prevent replay (RFC 6238 §5.2).
     pub fn matched_step(&self, code: &str, now_secs: u64, window: u32) -> Option<u64> {
-        let (now, window) = (self.step_at(now_secs), u64::from(window.min(MAX_WINDOW)));
+        let now = self.step_at(now_secs);
+        let window = u64::from(window.min(MAX_WINDOW));
         self.matched(code, now.saturating_sub(window)..=now.saturating_add(window))
     }
 

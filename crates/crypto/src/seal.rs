@@ -348,7 +348,8 @@ mod tests {
     fn rotated_master_key_still_opens_and_unwraps() {
         let before = MasterKeys::parse([OLD]).unwrap();
         let data_key = DataKey::generate();
-        let (text, wrapped) = (before.seal(b"", b"x"), before.wrap(&data_key));
+        let text = before.seal(b"", b"x");
+        let wrapped = before.wrap(&data_key);
 
         let after = MasterKeys::parse([NEW, OLD]).unwrap();
 

@@ -83,7 +83,13 @@ impl Certificate {
     }
 
     /// Whether a signature is valid. An ECDSA signature is `r` and `s` at full length, or their DER sequence.
-    pub fn verifies(&self, scheme: X509SignatureScheme, hash: DigestAlgorithm, message: &[u8], signature: &[u8]) -> bool {
+    pub fn verifies(
+        &self,
+        scheme: X509SignatureScheme,
+        hash: DigestAlgorithm,
+        message: &[u8],
+        signature: &[u8],
+    ) -> bool {
         let Some(algorithm) = algorithm(&self.0.key, scheme, hash) else { return false };
         let key = UnparsedPublicKey::new(algorithm, self.0.key.raw());
         match &self.0.key {

@@ -66,9 +66,6 @@ pub struct KerberosService {
 
 impl KerberosService {
     /// Reads `kerberosRealm`, `serverPrincipal` and the file `keyTab`. The principal `*` stands for all in the keytab.
-    ///
-    /// # Errors
-    /// [`KerberosError::Misconfigured`].
     pub async fn load(provider: &Component) -> Result<Self, KerberosError> {
         let [realm, principal, keytab] = Self::settings(provider)?;
         let file = read_file(Path::new(keytab)).await;
@@ -98,8 +95,8 @@ impl KerberosService {
         let mut keytab =
             Keytab::parse(keytab).ok_or(Misconfigured("keyTab is not a readable keytab of at most 1 MiB"))?;
         if principal != "*" {
-            let principal =
-                KerberosPrincipal::parse(principal, realm).ok_or(Misconfigured("serverPrincipal is malformed"))?;
+            let principal = KerberosPrincipal::parse(principal, realm)
+                .ok_or(Misconfigured("serverPrincipal is malformed"))?;
             keytab.entries.retain(|entry| entry.principal.eq_ignore_case(&principal));
         }
         if keytab.entries.is_empty() {

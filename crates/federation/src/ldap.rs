@@ -18,12 +18,14 @@ pub mod users;
 
 pub use self::{
     code::describe as describe_result,
-    diagnose::{Capability, LdapTestDepth, LdapTestFailure, LdapTestStep, StepResult, capabilities, diagnose},
-    directory::{LdapChange, Directory},
+    diagnose::{
+        Capability, LdapTestDepth, LdapTestFailure, LdapTestStep, StepResult, capabilities, diagnose,
+    },
+    directory::{Directory, LdapChange},
     dn::Dn,
     entry::LdapEntry,
     filter::SearchFilter,
-    search::{Pages, SearchScope, LdapSearch},
+    search::{LdapSearch, Pages, SearchScope},
     settings::{configured_dn, expects_referrals, referral_urls},
 };
 

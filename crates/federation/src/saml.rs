@@ -15,9 +15,9 @@ mod tests;
 pub use self::{
     checks::{check_addressing, check_settings, is_same_url},
     identity::{Statements, identity_of, response_in, tokens_of},
-    refusal::{SamlCheck, FailedSamlCheck},
+    refusal::{FailedSamlCheck, SamlCheck},
     request::{LoginParameters, authn_request},
-    response::{ResponseExpectations, ProviderResponse, validity},
+    response::{ProviderResponse, ResponseExpectations, validity},
     session::{NAME_ID_NOTE, SESSION_INDEX_NOTE, name_id_from_note, name_id_note, session_notes},
     settings::{PrincipalSource, SamlProviderSettings, is_saml},
 };

@@ -113,9 +113,6 @@ impl<'a> Upstream<'a> {
     }
 
     /// Redeems an authorization code and verifies the provider's answers.
-    ///
-    /// # Errors
-    /// [`UpstreamError`].
     pub async fn redeem(&self, callback: Callback<'_>) -> Result<BrokeredIdentity, UpstreamError> {
         let endpoints = self.endpoints().await?;
         // Prevents a mix-up attack (RFC 9207): another provider's code is never sent to this one.

@@ -4,14 +4,15 @@ use std::io::{Read, Seek};
 
 use zip::ZipArchive;
 
-use crate::{JarContents, Error, JarLimits, contents::Collector};
+use crate::{Error, JarContents, JarLimits, contents::Collector};
 
 pub(crate) fn read(
     jar: impl Read + Seek,
     limits: JarLimits,
     wanted: &dyn Fn(&str) -> bool,
 ) -> Result<JarContents, Error> {
-    let (mut archive, mut collector) = (ZipArchive::new(jar)?, Collector::new(limits));
+    let mut archive = ZipArchive::new(jar)?;
+    let mut collector = Collector::new(limits);
     for index in 0..archive.len() {
         let path = archive.name_for_index(index).unwrap_or_default().to_owned();
         let is_hidden = path.split('/').any(|part| part.starts_with('.') && !matches!(part, "." | ".."));

@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crate::{JarContents, Error, JarLimits, contents::Collector};
+use crate::{Error, JarContents, JarLimits, contents::Collector};
 
 /// Names or relative paths, each with its path in the file system.
 type Entries = Vec<(String, PathBuf)>;
@@ -54,7 +54,8 @@ impl Listing {
         limits: JarLimits,
         wanted: &dyn Fn(&str) -> bool,
     ) -> Result<Self, Error> {
-        let (mut files, mut collector) = (Entries::new(), Collector::new(limits));
+        let mut files = Entries::new();
+        let mut collector = Collector::new(limits);
         let mut pending = entries(folder)?;
         while let Some((mut name, path)) = pending.pop() {
             collector.count()?;

@@ -153,7 +153,8 @@ fn spawn_task<Running>(
 /// Starts the `email` event listener.
 fn spawn_event_mail(loops: &SupervisedTasks, config: &Config, core: &Core) {
     core.events.set_mailed_types(config.events.mailed_types());
-    let (core, url) = (core.clone(), config.names().frontend.map(String::from).unwrap_or_default());
+    let core = core.clone();
+    let url = config.names().frontend.map(String::from).unwrap_or_default();
     loops.start("event mail", move |pulse| {
         keyraft_core::auth::event_mail::run(
             core.clone(),
@@ -175,7 +176,8 @@ fn spawn_admin_workers(loops: &SupervisedTasks, config: &Config, core: &Core) {
         describe: keyraft_console::admin::describe_row,
     };
     if core.features().workflows {
-        let (core, interval) = (core.clone(), config.workflows.interval);
+        let core = core.clone();
+        let interval = config.workflows.interval;
         let public_url = config.names().frontend.and(config.public_url());
         let settings = Arc::new(runner::RunnerSettings {
             texts,
@@ -200,7 +202,8 @@ fn jobs(core: &Core) -> Vec<Job> {
 
 /// The protocols through which clients sign users in and out.
 fn protocols(core: &Core) -> LoginProtocols {
-    LoginProtocols::new(Arc::new(OpenIdConnect::new(core.clone()))).with(Arc::new(SamlProtocol::new(core.clone())))
+    LoginProtocols::new(Arc::new(OpenIdConnect::new(core.clone())))
+        .with(Arc::new(SamlProtocol::new(core.clone())))
 }
 
 /// Returns the cluster's time, waiting for a leader first. The first election may take a while; a single node leads
@@ -222,9 +225,11 @@ async fn cluster_time(core: &Core) -> anyhow::Result<UnixMs> {
 /// A first start waits for the database for a while, because a server that is started together with its database is
 /// usually up first.
 async fn open_store_or_kept(config: &Config) -> anyhow::Result<OpenedStore> {
-    let (settings, masters) = (store_settings(config)?, master_keys(config)?);
+    let settings = store_settings(config)?;
+    let masters = master_keys(config)?;
     let key_cache = saved_keys(config);
-    let (began, mut last_logged) = (Instant::now(), String::new());
+    let began = Instant::now();
+    let mut last_logged = String::new();
     loop {
         let error = match seal::open_store_or_saved_keys(&settings, &masters, "start", &key_cache).await {
             Err(OpenError::Store(error @ StoreError::Unavailable { .. }))

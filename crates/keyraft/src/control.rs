@@ -72,7 +72,8 @@ fn socket_path(data_dir: &Path) -> PathBuf {
 /// # Errors
 /// Fails on a file system error, or if another process is listening there.
 pub(crate) async fn listen(data_dir: &Path, operators: OperatorHandle) -> anyhow::Result<()> {
-    let (folder, socket) = (data_dir.join("control"), socket_path(data_dir));
+    let folder = data_dir.join("control");
+    let socket = socket_path(data_dir);
     let made = DirBuilder::new().recursive(true).mode(0o700).create(&folder);
     made.with_context(|| format!("cannot create {}", folder.display()))?;
     let metadata = fs::metadata(&folder).with_context(|| format!("cannot read {}", folder.display()))?;

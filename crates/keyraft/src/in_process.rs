@@ -52,10 +52,12 @@ impl Server {
     /// Fails where `start-dev` would.
     pub async fn start(binary: &str, data: &Path, options: &[&str]) -> anyhow::Result<Self> {
         let config = Config { binary: Some(binary.into()), ..config(data, options)? };
-        let (log, stop) = (LogBuffer::default(), Stop::new());
+        let log = LogBuffer::default();
+        let stop = Stop::new();
         let (ready, started) = oneshot::channel();
         let thread = thread::spawn({
-            let (log, stop) = (log.clone(), stop.clone());
+            let log = log.clone();
+            let stop = stop.clone();
             move || {
                 log.attach();
                 let mut runtime = Builder::new_multi_thread();
@@ -127,7 +129,8 @@ async fn serve(
     stop: Stop,
 ) -> anyhow::Result<()> {
     let (listener, _) = Listeners::bind(config).await?.main.into_iter().next().context("HTTP is disabled")?;
-    let (operators, tasks) = (OperatorHandle::default(), SupervisedTasks::default());
+    let operators = OperatorHandle::default();
+    let tasks = SupervisedTasks::default();
     let app = assemble::open(config, false, operators, tasks, Handle::current(), Fence::new()).await?;
     if ready.send((listener.address()?.port(), app.cluster(), app.hasher())).is_ok() {
         listener.serve(app.router(), config.http.max_connections, stop, SHUTDOWN_TIMEOUT).await;

@@ -33,7 +33,7 @@ use hyper_util::{
     rt::{TokioExecutor, TokioIo, TokioTimer},
     server::conn::auto::Builder,
 };
-use keyraft_crypto::client_certificate::{ClientCertificate, MAX_CHAIN, CertificateSource, TrustStore};
+use keyraft_crypto::client_certificate::{CertificateSource, ClientCertificate, MAX_CHAIN, TrustStore};
 use keyraft_web::{guard, hostname::IpRange, layers::TlsConnection};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
@@ -203,8 +203,12 @@ impl Connection {
             Ok(Ok(stream)) => {
                 let certificate = stream.get_ref().1.peer_certificates().and_then(|chain| {
                     let chain = chain.iter().take(MAX_CHAIN).map(|der| der.to_vec()).collect();
-                    ClientCertificate::new(chain, CertificateSource::Handshake, Arc::clone(&self.protocols.client_trust))
-                        .ok()
+                    ClientCertificate::new(
+                        chain,
+                        CertificateSource::Handshake,
+                        Arc::clone(&self.protocols.client_trust),
+                    )
+                    .ok()
                 });
                 self.serve_http(stream, exchange, true, certificate).await;
             }
@@ -236,11 +240,13 @@ impl Connection {
         let Self { peer, router, stop, timeouts, activity, protocols, slots, max_connections } = self;
         let shed = Arc::new(Notify::new());
         let was_shed = Arc::clone(&shed);
-        let (stream, requests) = (Metered { stream, activity: activity.clone() }, activity.clone());
+        let stream = Metered { stream, activity: activity.clone() };
+        let requests = activity.clone();
         let service = hyper::service::service_fn(move |request: Request<Incoming>| {
             let in_progress = requests.begin_request();
             let is_too_large = head_size(&request) > MAX_HEAD;
-            let (exchange, version) = (exchange.clone(), request.version());
+            let exchange = exchange.clone();
+            let version = request.version();
             let mut request = request.map(|body| match version {
                 Version::HTTP_2 => {
                     Body::new(MinRateBody::new(Drained::new(body), exchange.clone(), timeouts.body))
@@ -259,7 +265,9 @@ impl Connection {
             if let Some(certificate) = &certificate {
                 request.extensions_mut().insert(certificate.clone());
             }
-            let (router, slots, shed) = (router.clone(), Arc::clone(&slots), Arc::clone(&shed));
+            let router = router.clone();
+            let slots = Arc::clone(&slots);
+            let shed = Arc::clone(&shed);
             async move {
                 let answered: Result<_, Infallible> =
                     if is_too_large { Ok(head_too_large()) } else { router.oneshot(request).await };
@@ -318,7 +326,8 @@ fn log_end(peer: SocketAddr, ended: Result<(), axum::BoxError>) {
 /// Returns the size of a request's head in HTTP/1.1 form. The parser only limits its buffer, so a connection with a
 /// larger buffer from an earlier request would accept larger heads.
 fn head_size<B>(request: &Request<B>) -> usize {
-    let (method, uri) = (request.method().as_str(), request.uri());
+    let method = request.method().as_str();
+    let uri = request.uri();
     let host = uri.authority().map_or(0, |authority| authority.as_str().len());
     let path = uri.path_and_query().map_or(0, |path| path.as_str().len());
     let line = method.len() + " ".len() + host + path + " HTTP/1.1\r\n".len();

@@ -29,7 +29,8 @@ impl Listeners {
             certificates.extend(certificate.map(|certificate| (name, certificate)));
             Ok(acceptor)
         };
-        let (mtls, trust) = (&config.mtls, &config.client_trust);
+        let mtls = &config.mtls;
+        let trust = &config.client_trust;
         let https = acceptor("certificate", config.https.tls(), Verifier::of(mtls.client_auth, trust, true))?;
         // No CAs are named on this port, because clients withhold a self-signed certificate that is not among them.
         let mode =
@@ -40,7 +41,8 @@ impl Listeners {
             Verifier::of(mode, trust, false),
         )?;
         let management_tls = acceptor("management certificate", config.management_tls(), None)?;
-        let (http, own) = (&config.http, &config.management);
+        let http = &config.http;
+        let own = &config.management;
         let timeouts = Timeouts {
             first_request: http.first_request_timeout,
             idle: http.idle_timeout,

@@ -130,7 +130,8 @@ impl Readiness {
     /// Logs each new reason why this node is not ready, and its recovery, until it stops. Probes show only the current
     /// state and can miss a short outage.
     pub(crate) async fn log_changes(self, pulse: TaskHeartbeat) {
-        let (began, mut logged) = (Instant::now(), LoggedState::starting());
+        let began = Instant::now();
+        let mut logged = LoggedState::starting();
         while self.phase() != Phase::Stopping {
             let probe = self.probe();
             let unready = probe.map_or_else(|| self.waits_for(), Probe::unready);
@@ -175,7 +176,8 @@ mod tests {
 
     #[test]
     fn unready_reason_is_a_warning_only_after_startup() {
-        let (mut logged, why) = (LoggedState::starting(), "2 of 3 nodes were found".to_owned());
+        let mut logged = LoggedState::starting();
+        let why = "2 of 3 nodes were found".to_owned();
 
         assert_eq!(logged.update(Some(why.clone())), Some(Change::Starting(why.clone())));
         assert_eq!(logged.update(Some(why.clone())), None);

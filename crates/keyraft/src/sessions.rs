@@ -4,8 +4,8 @@ use std::{net::SocketAddr, sync::Arc};
 
 use anyhow::Context as _;
 use keyraft_cluster::{
-    CaSeed, PeerDiscovery, DnsNames, Formation, FoundingSettings, RaftGroup, MemberTimeouts, NetworkSettings, OperatorHandle,
-    ClusterSettings, RaftTiming, PeerTls,
+    CaSeed, ClusterSettings, DnsNames, Formation, FoundingSettings, MemberTimeouts, NetworkSettings,
+    OperatorHandle, PeerDiscovery, PeerTls, RaftGroup, RaftTiming,
 };
 use keyraft_core::storage::registry::ClusterRegistry;
 use keyraft_crypto::{Secret, seal::MasterKeys};
@@ -17,7 +17,11 @@ use crate::config::{Cluster, Config};
 ///
 /// # Errors
 /// Fails for an unusable master key.
-pub(crate) fn settings(config: &Config, store: &Db, operators: OperatorHandle) -> anyhow::Result<ClusterSettings> {
+pub(crate) fn settings(
+    config: &Config,
+    store: &Db,
+    operators: OperatorHandle,
+) -> anyhow::Result<ClusterSettings> {
     let cluster = &config.cluster;
     let mut settings = ClusterSettings::new(config.general.data_dir.join("cluster"));
     settings.max_state_bytes = u64::from(cluster.max_state_mib) << 20;

@@ -54,7 +54,8 @@ pub(crate) fn subscribe(
         LogFormat::Text => lines.with_ansi(false).event_format(text::Text { colours }).boxed(),
         LogFormat::Json => lines.json().flatten_event(true).boxed(),
     };
-    let (targets, is_exporting) = (filter(&log.level), traces.is_some());
+    let targets = filter(&log.level);
+    let is_exporting = traces.is_some();
     let levels = targets.iter().map(|(_, level)| level).chain(is_exporting.then_some(LevelFilter::INFO));
     let most = levels.fold(log.level.root, Ord::max);
     let enabled = filter_fn(move |site| {

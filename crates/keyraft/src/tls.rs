@@ -125,7 +125,8 @@ impl Certificate {
     /// # Errors
     /// As [`KeyFiles::read`].
     pub(crate) fn open(tls: Tls<'_>, clients: Option<Verifier>) -> anyhow::Result<(Arc<Self>, TlsAcceptor)> {
-        let (current, builder) = (watch::Sender::new(Arc::new(tls.files.read()?)), tls.builder()?);
+        let current = watch::Sender::new(Arc::new(tls.files.read()?));
+        let builder = tls.builder()?;
         let certificate = Arc::new(Self { files: tls.files, current });
         let resolver = Arc::clone(&certificate) as Arc<dyn ResolvesServerCert>;
         let builder = match clients {

@@ -45,7 +45,7 @@ pub(crate) async fn follow(State(login): State<Login>, req: BrowserRequest) -> R
 async fn handle(login: &Login, req: &BrowserRequest, key: &str) -> Result<Response, Error> {
     let core = &login.services().core;
     let realm = &req.realm;
-    let now = core.sessions.view().await?.now();
+    let now = core.now().await?;
     let issuer = req.origin.issuer(&realm.settings);
     let token = match ActionToken::read(realm, &issuer, key, now) {
         Ok(token) => token,
@@ -88,8 +88,12 @@ async fn handle(login: &Login, req: &BrowserRequest, key: &str) -> Result<Respon
         ActionTokenPurpose::VerifyEmail => verify(cx, verified_link).await,
         ActionTokenPurpose::ExecuteActions => execute(cx, verified_link).await,
         ActionTokenPurpose::JoinOrganization => invitation::join(cx, verified_link).await,
-        ActionTokenPurpose::LinkIdentityProvider => Box::pin(idp_email_verification::follow(cx, verified_link)).await,
-        ActionTokenPurpose::UpdateEmail => Box::pin(crate::actions::update_email::follow(cx, verified_link)).await,
+        ActionTokenPurpose::LinkIdentityProvider => {
+            Box::pin(idp_email_verification::follow(cx, verified_link)).await
+        }
+        ActionTokenPurpose::UpdateEmail => {
+            Box::pin(crate::actions::update_email::follow(cx, verified_link)).await
+        }
     }
 }
 
@@ -179,7 +183,8 @@ async fn verify(mut cx: AuthContext, verified_link: VerifiedLink) -> Result<Resp
         let address = verified_link.token.eml.clone().unwrap_or_default();
         return confirm(&cx, &verified_link, Confirmation::Email(&address)).await;
     }
-    let (core, realm) = (cx.core().clone(), Arc::clone(&cx.browser.realm));
+    let core = cx.core().clone();
+    let realm = Arc::clone(&cx.browser.realm);
     if !core
         .consume_action_token(&realm, &verified_link.user.user.id, &verified_link.token.ticket(), cx.now)
         .await?
@@ -196,8 +201,9 @@ async fn verify(mut cx: AuthContext, verified_link: VerifiedLink) -> Result<Resp
     // The tab may have moved on to another account, whose verification this link must not complete.
     let is_own_login =
         !verified_link.is_confirmed() && cx.user.as_ref().is_some_and(|own| own.user.id == user.id);
-    let awaits_first_password = user.required_actions.iter().any(|due| due == BuiltInAction::UpdatePassword.alias())
-        && core.credentials_with_federated(&realm.id, &user.id).await?.is_empty();
+    let awaits_first_password =
+        user.required_actions.iter().any(|due| due == BuiltInAction::UpdatePassword.alias())
+            && core.credentials_with_federated(&realm.id, &user.id).await?.is_empty();
     if awaits_first_password && !is_own_login {
         let link = FollowedLink { taken: true, ..verified_link.link(true) };
         return run_actions(cx, &user.id, link, Vec::new()).await;
@@ -221,7 +227,8 @@ async fn execute(cx: AuthContext, verified_link: VerifiedLink) -> Result<Respons
     if !verified_link.is_own {
         return confirm(&cx, &verified_link, Confirmation::Actions(&actions)).await;
     }
-    let (core, realm) = (cx.core().clone(), Arc::clone(&cx.browser.realm));
+    let core = cx.core().clone();
+    let realm = Arc::clone(&cx.browser.realm);
     let id = &verified_link.user.user.id;
     if !verified_link.user.user.email_verified {
         // Opening and confirming the link proves control of the mailbox.

@@ -70,7 +70,12 @@ pub(crate) trait RequiredAction: Sync {
     }
 
     /// The type of credential whose level of authentication it needs if a client requests it.
-    fn guarded_credential<'a>(&self, _: &'a AuthContext, action: BuiltInAction, _held: &[&str]) -> Option<&'a str> {
+    fn guarded_credential<'a>(
+        &self,
+        _: &'a AuthContext,
+        action: BuiltInAction,
+        _held: &[&str],
+    ) -> Option<&'a str> {
         action.enrols()
     }
 
@@ -185,7 +190,11 @@ async fn refuse_enrolment(
 ///
 /// An enrolment that a link, the flow or the account requires is exempt, because the user may have no other way in.
 /// See [`RequiredAction::awaits_step_up`] for the exception.
-async fn needs_step_up(cx: &mut AuthContext, action: BuiltInAction, user: &UserRecord) -> Result<bool, Error> {
+async fn needs_step_up(
+    cx: &mut AuthContext,
+    action: BuiltInAction,
+    user: &UserRecord,
+) -> Result<bool, Error> {
     let Some(kind) = action.enrols() else { return Ok(false) };
     cx.load_credentials().await?;
     let is_pending = cx.auth_session.pending_actions.iter().any(|pending| pending == action.alias());
@@ -217,7 +226,9 @@ pub(crate) async fn due(
         cx.browser.realm.required_actions.iter().filter(|action| action.enabled).collect();
     // A new account has no owner until its email address is verified, so no credential may be set before that.
     let is_new = cx.auth_session.binding == FlowBinding::Registration;
-    enabled.sort_by_key(|action| (!(is_new && action.alias == BuiltInAction::VerifyEmail.alias()), action.priority));
+    enabled.sort_by_key(|action| {
+        (!(is_new && action.alias == BuiltInAction::VerifyEmail.alias()), action.priority)
+    });
     let Some(first) = enabled.into_iter().find(|action| names.contains(action.alias.as_str())) else {
         return Ok(Ok(None));
     };

@@ -31,7 +31,7 @@ use crate::{
     identity::{self, CookieIdentity},
     invited::Invited,
     login::{Login, TAB},
-    protocol::{BrowserContext, LoginRequest, LoginProtocol},
+    protocol::{BrowserContext, LoginProtocol, LoginRequest},
 };
 
 /// The context of one request in a login in progress.
@@ -173,7 +173,11 @@ impl AuthContext {
         }
         if let Some(found) = &identity
             && core
-                .current_user(&browser.realm, &found.session.user, keyraft_core::directory::ReadPurpose::Session)
+                .current_user(
+                    &browser.realm,
+                    &found.session.user,
+                    keyraft_core::directory::ReadPurpose::Session,
+                )
                 .await?
                 .is_none_or(|user| eligibility::check_user(&browser.realm, &user).is_err())
         {
@@ -183,7 +187,7 @@ impl AuthContext {
             identity::clear(&browser.realm, &mut browser.cookies);
             identity = None;
         }
-        let now = core.sessions.view().await?.now();
+        let now = core.now().await?;
         let client_ref = ClientRef { realm: &browser.realm.id, client_id: &request.client_id };
         let at = TabRef::new(browser_id, tab_id, request);
         let cookie = browser.cookies.get_part(TAB, tab_id);
@@ -215,7 +219,10 @@ impl AuthContext {
     }
 
     /// Ends sessions of this realm, queues logout notifications for their clients, and returns them.
-    pub(crate) async fn end_sessions(&self, sessions: &[(String, SessionKind)]) -> Result<Vec<UserSession>, Error> {
+    pub(crate) async fn end_sessions(
+        &self,
+        sessions: &[(String, SessionKind)],
+    ) -> Result<Vec<UserSession>, Error> {
         let realm = &self.browser.realm;
         let issuer = self.browser.origin.issuer(&realm.settings);
         Box::pin(keyraft_core::auth::logout::end_several(self.core(), realm, &issuer, sessions)).await
@@ -255,10 +262,14 @@ impl AuthContext {
 }
 
 /// Returns the invitation that a request names, if it can be accepted now.
-async fn invited(login: &Login, browser: &BrowserContext, request: &LoginRequest) -> Result<Option<Invited>, Error> {
+async fn invited(
+    login: &Login,
+    browser: &BrowserContext,
+    request: &LoginRequest,
+) -> Result<Option<Invited>, Error> {
     let Some(id) = &request.invitation else { return Ok(None) };
     let core = &login.services().core;
-    let now = core.sessions.view().await?.now();
+    let now = core.now().await?;
     Ok(Box::pin(Invited::find(core, &browser.realm, id, now)).await?.ok())
 }
 

@@ -410,7 +410,9 @@ mod tests {
 
     #[test]
     fn sealed_request_opens_only_for_its_realm_and_client() {
-        let (sealing, realm, other) = (sealing(), RealmId::from("r"), RealmId::from("o"));
+        let sealing = sealing();
+        let realm = RealmId::from("r");
+        let other = RealmId::from("o");
         let client_ref = ClientRef { realm: &realm, client_id: "shop" };
         let text = sealing.seal_request(client_ref, &request()).expect("small");
 
@@ -422,7 +424,8 @@ mod tests {
 
     #[test]
     fn auth_session_opens_only_in_its_browser_until_it_expires() {
-        let (sealing, realm) = (sealing(), RealmId::from("r"));
+        let sealing = sealing();
+        let realm = RealmId::from("r");
         let client_ref = ClientRef { realm: &realm, client_id: "shop" };
         let auth_session =
             AuthSession { expires: UnixMs(10), user: Some("alice".into()), ..AuthSession::default() };
@@ -450,7 +453,8 @@ mod tests {
 
     #[test]
     fn rolling_upgrade_keeps_a_login_in_progress_in_both_directions() {
-        let (sealing, realm) = (sealing(), RealmId::from("r"));
+        let sealing = sealing();
+        let realm = RealmId::from("r");
         let client_ref = ClientRef { realm: &realm, client_id: "shop" };
         let auth_session =
             AuthSession { expires: UnixMs(10), user: Some("alice".into()), ..AuthSession::default() };
@@ -476,9 +480,11 @@ mod tests {
 
     #[test]
     fn forwarded_parameters_are_sealed_where_the_previous_release_ignores_them() {
-        let (sealing, realm) = (sealing(), RealmId::from("r"));
+        let sealing = sealing();
+        let realm = RealmId::from("r");
         let client_ref = ClientRef { realm: &realm, client_id: "shop" };
-        let (idp_hint, forwarded) = (Some("corp".to_owned()), vec![("prompt".into(), "login".into())]);
+        let idp_hint = Some("corp".to_owned());
+        let forwarded = vec![("prompt".into(), "login".into())];
         let extended = LoginRequest { idp_hint: idp_hint.clone(), forwarded, ..request() };
         let text = sealing.seal_request(client_ref, &extended).expect("small");
 
@@ -488,7 +494,8 @@ mod tests {
 
     #[test]
     fn session_code_changes_with_each_step() {
-        let (sealing, realm) = (sealing(), RealmId::from("r"));
+        let sealing = sealing();
+        let realm = RealmId::from("r");
         let client_ref = ClientRef { realm: &realm, client_id: "shop" };
         let before = sealing.session_code(client_ref, TAB_REF, &AuthSession::default());
         let mut auth_session = AuthSession::default();
@@ -519,7 +526,8 @@ mod tests {
 
     #[test]
     fn auth_session_cookie_length_does_not_reveal_unknown_usernames() {
-        let (sealing, realm) = (sealing(), RealmId::from("r"));
+        let sealing = sealing();
+        let realm = RealmId::from("r");
         let length = |auth_session| {
             sealing
                 .seal_auth_session(ClientRef { realm: &realm, client_id: "shop" }, TAB_REF, &auth_session)
@@ -554,9 +562,11 @@ mod tests {
 
     #[test]
     fn otp_secret_is_specific_to_tab_and_user() {
-        let (sealing, realm) = (sealing(), RealmId::from("r"));
+        let sealing = sealing();
+        let realm = RealmId::from("r");
         let client_ref = ClientRef { realm: &realm, client_id: "shop" };
-        let (alice, bob) = (UserId::from("alice"), UserId::from("bob"));
+        let alice = UserId::from("alice");
+        let bob = UserId::from("bob");
         let secret = sealing.otp_secret(client_ref, TAB_REF, &alice);
 
         assert_eq!(secret.len(), 20);
@@ -569,7 +579,8 @@ mod tests {
 
     #[test]
     fn session_code_differs_between_flow_bindings() {
-        let (sealing, realm) = (sealing(), RealmId::from("r"));
+        let sealing = sealing();
+        let realm = RealmId::from("r");
         let client_ref = ClientRef { realm: &realm, client_id: "shop" };
         let code = |binding| {
             sealing.session_code(client_ref, TAB_REF, &AuthSession { binding, ..AuthSession::default() })

@@ -12,7 +12,7 @@ use crate::{
     auth_session::FlowBinding,
     authenticators::{self, Property},
     extractors::{FormSubmission, ResumedLogin},
-    flow::{Prompt, NextStep},
+    flow::{NextStep, Prompt},
     protocol::AbortReason,
     view::{self, Notice},
 };
@@ -39,7 +39,9 @@ async fn show_step(cx: &mut AuthContext, query: &Fields) -> Result<Option<Respon
         return Ok(Some(redirect(StatusCode::FOUND, &url)));
     }
     match cx.step().await? {
-        Ok(NextStep::Ask(prompt)) if query.has("execution") => cx.page(&prompt, Notice::Expired).await.map(Some),
+        Ok(NextStep::Ask(prompt)) if query.has("execution") => {
+            cx.page(&prompt, Notice::Expired).await.map(Some)
+        }
         _ => Ok(None),
     }
 }
@@ -66,7 +68,9 @@ async fn handle_form(cx: &mut AuthContext, query: &Fields, form: &Fields) -> Res
         return Ok(Some(redirect(StatusCode::FOUND, &url)));
     }
     match cx.step().await? {
-        Ok(NextStep::Ask(prompt)) if prompt.execution.as_str() == execution => respond(cx, prompt, form).await,
+        Ok(NextStep::Ask(prompt)) if prompt.execution.as_str() == execution => {
+            respond(cx, prompt, form).await
+        }
         Ok(NextStep::Ask(prompt)) => Ok(Some(view::page_expired(cx, prompt.execution.as_str()))),
         Ok(NextStep::Done(_)) if cx.is_first_login() => Ok(None),
         // The user signed in from another tab. Continue with that session, unless the form names another user.
@@ -137,7 +141,8 @@ async fn respond(cx: &mut AuthContext, prompt: Prompt, form: &Fields) -> Result<
 /// Whether this login has already finished, so that its form is stale.
 async fn is_finished(cx: &AuthContext) -> Result<bool, Error> {
     let Some(identity) = &cx.identity else { return Ok(false) };
-    let (realm, user) = (&identity.session.realm, &identity.session.user);
+    let realm = &identity.session.realm;
+    let user = &identity.session.user;
     Ok(cx.core().sessions.view().await?.is_login_taken(realm, user, &cx.login_id()))
 }
 

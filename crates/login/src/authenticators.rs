@@ -261,7 +261,8 @@ mod tests {
     use super::*;
 
     fn ids(keep: impl Fn(Authenticator) -> bool) -> Vec<&'static str> {
-        let kept = providers::all().filter(|row| matches!(row.kind, FlowProviderKind::Authenticator(step) if keep(step)));
+        let kept = providers::all()
+            .filter(|row| matches!(row.kind, FlowProviderKind::Authenticator(step) if keep(step)));
         kept.map(|row| row.id).collect()
     }
 

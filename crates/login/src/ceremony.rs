@@ -4,7 +4,7 @@ use keyraft_cluster::command::{OnceKey, OnceKind};
 use keyraft_core::{Error, RealmView, auth::webauthn_keys::WebAuthnKey};
 use keyraft_crypto::{
     digest, encoding,
-    webauthn::{self, ClientData, CeremonyExpectations},
+    webauthn::{self, CeremonyExpectations, ClientData},
 };
 use keyraft_model::{WebAuthnPolicy, WebAuthnPolicyKind, credential_type};
 use keyraft_web::Fields;

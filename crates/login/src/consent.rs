@@ -37,7 +37,8 @@ pub(crate) async fn is_due(cx: &AuthContext, user: &UserRecord) -> Result<bool, 
 
 /// Returns the items that the consent page lists.
 fn consent_items<'a>(cx: &'a AuthContext, user: &UserRecord, scope: &'a str) -> Vec<ConsentItem<'a>> {
-    let (realm, client) = (&cx.browser.realm, &cx.browser.client.client);
+    let realm = &cx.browser.realm;
+    let client = &cx.browser.client.client;
     let items = consent_screen::items(realm, client, user, realm.scopes_of(&cx.request.scopes));
     consent_screen::with_values(realm, items, &scope.split(' ').collect::<Vec<_>>())
 }

@@ -18,7 +18,7 @@ use crate::{
     auth_session::{FlowBinding, FollowedLink},
     authenticators::{self, Property, organization},
     consent,
-    flow::{FlowFailure, Prompt, NextStep},
+    flow::{FlowFailure, NextStep, Prompt},
     protocol::AbortReason,
     view::{self, Notice},
 };

@@ -74,7 +74,12 @@ impl Claims {
     }
 
     /// Returns the identity if the cookie is still valid for the session that it names.
-    fn identify(self, realm: &RealmView, session: Option<Arc<UserSession>>, now: UnixMs) -> Option<CookieIdentity> {
+    fn identify(
+        self,
+        realm: &RealmView,
+        session: Option<Arc<UserSession>>,
+        now: UnixMs,
+    ) -> Option<CookieIdentity> {
         let is_valid = now.secs() < self.exp && self.iat >= realm.not_before;
         let session = session.filter(|session| is_valid && session.user.as_str() == self.sub)?;
         Some(CookieIdentity { session, state_checker: self.state_checker })
@@ -116,7 +121,7 @@ pub async fn find(
     // Limits cookie injection: a sibling host can set a name without `__Host-`, but cannot start a migrated session.
     let named = NamedSession { sid: &claims.sid, user: Some(&claims.sub), must_be_migrated: true };
     let session = Box::pin(core.sessions.find_named(realm, named, SessionKind::Online)).await?;
-    Ok(claims.identify(realm, session, core.sessions.view().await?.now()))
+    Ok(claims.identify(realm, session, core.now().await?))
 }
 
 /// Returns a cookie's claims, and whether it has an outdated form.
@@ -143,8 +148,8 @@ pub async fn replace_migrated(
     cookies: &mut CookieJar,
 ) -> Result<(), Error> {
     if migrated::identity(realm, cookies).is_some() {
-        let (CookieIdentity { session, state_checker }, now) =
-            (identity.clone(), core.sessions.view().await?.now());
+        let CookieIdentity { session, state_checker } = identity.clone();
+        let now = core.now().await?;
         let claims = Claims { state_checker, ..Claims::new(realm, issuer, &session, now) };
         set(realm, &session, &Signed(core.sign_internal_token(realm, &claims).await?), now, cookies);
     }

@@ -42,8 +42,10 @@ impl Login {
 /// Handles the invitation link of an existing user, who confirms and then joins. It does not sign the user in, and
 /// required actions wait for the next login.
 pub(crate) async fn join(cx: AuthContext, verified_link: VerifiedLink) -> Result<Response, Error> {
-    let (core, realm) = (cx.core().clone(), Arc::clone(&cx.browser.realm));
-    let (token, user) = (&verified_link.token, &verified_link.user);
+    let core = cx.core().clone();
+    let realm = Arc::clone(&cx.browser.realm);
+    let token = &verified_link.token;
+    let user = &verified_link.user;
     let organization = token.org_id.clone().unwrap_or_default();
     let details = [("org_id", organization.as_str())];
     let refused =
@@ -91,9 +93,10 @@ pub(crate) async fn register(login: &Login, req: &BrowserRequest) -> Response {
 }
 
 async fn handle(login: &Login, req: &BrowserRequest) -> Result<Response, Error> {
-    let (core, realm) = (&login.services().core, &req.realm);
+    let core = &login.services().core;
+    let realm = &req.realm;
     let refuse = |key| Ok(view::error_at(req, StatusCode::BAD_REQUEST, key));
-    let now = core.sessions.view().await?.now();
+    let now = core.now().await?;
     let key = req.query.filled("token").unwrap_or_default();
     let token = match ActionToken::read(realm, &req.origin.issuer(&realm.settings), key, now) {
         // An invitation for an existing user does not allow registration.

@@ -14,9 +14,6 @@ pub(crate) struct Invited {
 
 impl Invited {
     /// Finds an invitation that can be accepted.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub(crate) async fn find(
         core: &Core,
         realm: &RealmView,

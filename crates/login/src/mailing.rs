@@ -28,7 +28,11 @@ pub(crate) async fn link(
 }
 
 /// Returns the unsigned token of an action link for this login, and its lifespan.
-pub(crate) fn token(cx: &AuthContext, purpose: ActionTokenPurpose, user: &UserRecord) -> (ActionToken, DurationMs) {
+pub(crate) fn token(
+    cx: &AuthContext,
+    purpose: ActionTokenPurpose,
+    user: &UserRecord,
+) -> (ActionToken, DurationMs) {
     let realm = &cx.browser.realm;
     let lifespan = purpose.lifespan(&realm.settings);
     let issuer = cx.browser.origin.issuer(&realm.settings);
@@ -81,11 +85,15 @@ pub(crate) async fn send(
 /// Counts, signs and sends a password reset link after the response, whose timing must not reveal the account.
 pub(crate) fn send_reset_later(cx: &AuthContext, user: &UserRecord, to: String, execution: &str) {
     let kind = EventType::SendResetPassword;
-    let (core, realm) = (cx.core().clone(), Arc::clone(&cx.browser.realm));
-    let (sent_event, failed_event) = (event(cx, kind, user, true), event(cx, kind, user, false));
+    let core = cx.core().clone();
+    let realm = Arc::clone(&cx.browser.realm);
+    let sent_event = event(cx, kind, user, true);
+    let failed_event = event(cx, kind, user, false);
     let (token, lifespan) = token(cx, ActionTokenPurpose::ResetCredentials, user);
-    let (url, head) = (cx.url("action-token", Some(execution), false), letterhead(cx, user, &to));
-    let (user, ip) = (user.user.id.clone(), cx.browser.origin.client_ip);
+    let url = cx.url("action-token", Some(execution), false);
+    let head = letterhead(cx, user, &to);
+    let user = user.user.id.clone();
+    let ip = cx.browser.origin.client_ip;
     let base = cx.browser.origin.realm_base(&realm.settings).to_owned();
     keyraft_core::runtime::spans::spawn(async move {
         let key = match core.may_send_reset_mail(&realm, &user, ip).await {

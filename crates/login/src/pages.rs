@@ -66,7 +66,7 @@ pub use terms::TermsPage;
 pub use trust_device::TrustDevicePage;
 pub use update_email::UpdateEmailPage;
 pub use update_password::{UpdatePasswordPage, password_rules};
-pub use update_profile::{ProfileControl, FieldGroup, FieldOption, ProfileField, UpdateProfilePage};
+pub use update_profile::{FieldGroup, FieldOption, ProfileControl, ProfileField, UpdateProfilePage};
 pub use verify_email::VerifyEmailPage;
 pub use webauthn::{Ceremony, WebAuthnErrorPage, WebAuthnPage, WebAuthnRegisterPage};
 pub use x509::X509Page;

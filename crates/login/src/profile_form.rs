@@ -7,7 +7,7 @@ use keyraft_realm::user_profile::{Attribute, ProfileEditor, ProfileFault, UserPr
 use keyraft_web::{Fields, Messages};
 use serde_json::Value;
 
-use crate::pages::{ProfileControl, FieldGroup, FieldOption, ProfileField};
+use crate::pages::{FieldGroup, FieldOption, ProfileControl, ProfileField};
 
 /// The types of `<input>` that `inputType` may name, with or without the prefix `html5-`. Any other is `text`.
 const INPUT_TYPES: [&str; 12] = [

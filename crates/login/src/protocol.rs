@@ -231,7 +231,8 @@ pub trait LoginProtocol: Send + Sync {
 
     /// The alias and level of the browser flow that a client policy selects for this request. It takes precedence over the
     /// client's override and the realm's binding.
-    fn browser_flow(&self, browser: &BrowserContext, request: &LoginRequest) -> Option<(String, Option<i64>)>;
+    fn browser_flow(&self, browser: &BrowserContext, request: &LoginRequest)
+    -> Option<(String, Option<i64>)>;
 
     /// Builds the request for a login that the client did not start, such as from an emailed link or a password reset.
     /// It ends at `page`, or else at the account pages.
@@ -290,7 +291,10 @@ pub trait LoginProtocol: Send + Sync {
     ) -> BoxFuture<'a, (Response, EventDetails)>;
 
     /// Returns an assertion for one of its clients, which another client has requested by token exchange.
-    fn exchange_assertion<'a>(&'a self, _: AssertionRequest<'a>) -> BoxFuture<'a, Result<ExchangeOutcome, Error>> {
+    fn exchange_assertion<'a>(
+        &'a self,
+        _: AssertionRequest<'a>,
+    ) -> BoxFuture<'a, Result<ExchangeOutcome, Error>> {
         let refused = ExchangeOutcome::Refused("the protocol of the audience has no assertions".to_owned());
         Box::pin(std::future::ready(Ok(refused)))
     }

@@ -6,7 +6,7 @@ use keyraft_core::{
     Error, UserRecord,
     auth::{
         abuse_limits::SmsPurpose,
-        challenge::{LoginChallenge, ChallengeChannel, ChallengeRecipient},
+        challenge::{ChallengeChannel, ChallengeRecipient, LoginChallenge},
     },
     services::hooks::{HookCall, HookError, payload},
 };
@@ -57,7 +57,11 @@ impl SmsCodes {
     }
 
     /// The challenge of a code; `None` if the realm is not set up for SMS.
-    pub(crate) fn challenge<'a>(&'a self, cx: &'a AuthContext, sent: &'a SentCode) -> Option<LoginChallenge<'a>> {
+    pub(crate) fn challenge<'a>(
+        &'a self,
+        cx: &'a AuthContext,
+        sent: &'a SentCode,
+    ) -> Option<LoginChallenge<'a>> {
         let realm = &cx.browser.realm;
         Some(LoginChallenge {
             realm,
@@ -106,7 +110,8 @@ impl SmsCodes {
             return Ok(Err(SEND_FAILED));
         };
         let masked = code.to.masked();
-        let (number, hook) = (("phone_number", masked.as_str()), ("hook", settings.hook));
+        let number = ("phone_number", masked.as_str());
+        let hook = ("hook", settings.hook);
         // Shows which destinations are being pumped, without identifying a subscriber.
         let prefix = ("phone_prefix", code.to.prefix());
         if !settings.allows(&code.to) {
@@ -141,7 +146,9 @@ impl SmsCodes {
         to: &PhoneNumber,
         challenge: &LoginChallenge<'_>,
     ) -> Result<IgnoredAny, HookError> {
-        let (browser, t, code) = (&cx.browser, view::texts(cx), cx.core().code_of(challenge));
+        let browser = &cx.browser;
+        let t = view::texts(cx);
+        let code = cx.core().code_of(challenge);
         let user_agent = browser.origin.user_agent.as_ref().and_then(|value| value.to_str().ok());
         let data = json!({
             "to": to.as_str(),

@@ -11,7 +11,8 @@ use crate::{auth_context::AuthContext, extractors::FormSubmission, identity, pag
 
 /// Renders the page. It names neither the roles nor the groups that the client admits.
 pub(crate) fn page(cx: &AuthContext) -> Response {
-    let (t, browser) = (view::texts(cx), &cx.browser);
+    let t = view::texts(cx);
+    let browser = &cx.browser;
     let client = view::client_name(browser, &t);
     let back = view::home(&browser.client, &browser.realm, &browser.origin);
     let page = NotAdmittedPage {

@@ -45,9 +45,6 @@ impl AccessWarning {
 }
 
 /// Returns the warnings about a realm's identity providers and clients.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn of_realm(
     on: &impl ReadSource,
     realm: &Realm,

@@ -359,7 +359,8 @@ impl Administration<'_> {
         if holders.len() >= MAX_STRONGER.into() {
             return Err(BEYOND_CALLER);
         }
-        let (mut ids, mut stronger) = (actor.guarded_users(realm), Vec::new());
+        let mut ids = actor.guarded_users(realm);
+        let mut stronger = Vec::new();
         ids.extend(holders.into_iter().map(|user| user.id));
         for id in &ids {
             stronger.extend(

@@ -26,7 +26,7 @@ use keyraft_realm::{admin_roles::Permission, features::AdminPermissions};
 use super::Administration;
 
 pub use self::{
-    evaluation::{TrialEvaluation, EvaluationInput, PolicyVerdict, TrialSubject, AccessVerdict},
+    evaluation::{AccessVerdict, EvaluationInput, PolicyVerdict, TrialEvaluation, TrialSubject},
     policies::{PolicyProvider, PolicyRelations, PolicyView, policy_providers},
     resources::ResourceRelations,
     scopes::ScopeRelations,
@@ -58,9 +58,6 @@ fn identified(server: &ResourceServer, client: &ClientView) -> ResourceServerInp
 
 impl Administration<'_> {
     /// Returns a client's resource server to a caller who may read it.
-    ///
-    /// # Errors
-    /// [`Error::Denied`]; [`Error::NotFound`]; [`Error::Unavailable`].
     pub async fn view_resource_server(
         &self,
         actor: &Actor,
@@ -80,9 +77,6 @@ impl Administration<'_> {
     }
 
     /// Returns a client's resource server to a caller who may change it.
-    ///
-    /// # Errors
-    /// [`Error::Denied`]; [`Error::NotFound`]; [`Error::Unavailable`].
     pub async fn manage_resource_server(
         &self,
         actor: &Actor,

@@ -38,14 +38,12 @@ impl Administration<'_> {
             .audit(realm, OperationType::Create, ResourceType::Realm, "branding/images")
             .created(image.id)
             .verbatim(|| json!({"id": image.id.to_string(), "name": name, "size": file.len()}));
-        let (id, now) = (&realm.id, self.sessions.view().await?.now());
+        let id = &realm.id;
+        let now = self.now().await?;
         self.write_audited(&audit, async |tx| images::add(&tx, id, image, name.trim(), now).await).await
     }
 
     /// Returns the images of a realm without their data, ordered by name.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn list_branding_images(
         &self,
         actor: &Actor,
@@ -71,18 +69,18 @@ impl Administration<'_> {
         let id = ImageId::parse(id).ok_or(Error::NotFound(EntityKind::Image))?;
         let audit =
             actor.audit(realm, OperationType::Delete, ResourceType::Realm, format!("branding/images/{id}"));
-        let of = &realm.id;
+        let realm_id = &realm.id;
         self.write_audited(&audit, async |tx| {
-            if !branding_images::delete(&tx, of, &id.to_string()).await? {
+            if !branding_images::delete(&tx, realm_id, &id.to_string()).await? {
                 return Err(Error::NotFound(EntityKind::Image));
             }
-            if images::used_in(&tx, of).await?.contains(&id) {
+            if images::used_in(&tx, realm_id).await?.contains(&id) {
                 return Err(invalid("id", "The realm or one of its clients uses this image."));
             }
             Ok(())
         })
         .await?;
-        self.images.remove(of, id);
+        self.images.remove(realm_id, id);
         Ok(())
     }
 }

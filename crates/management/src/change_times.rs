@@ -12,9 +12,6 @@ use super::Administration;
 
 impl Administration<'_> {
     /// Returns the times of users whom the caller has read, in their order.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn user_times(
         &self,
         actor: &Actor,
@@ -29,9 +26,6 @@ impl Administration<'_> {
     }
 
     /// Returns the times of groups, in their order.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn group_times(
         &self,
         actor: &Actor,
@@ -45,9 +39,6 @@ impl Administration<'_> {
     }
 
     /// Records that the caller has changed a user, and returns the user's times. The change has the admin event.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn mark_user_modified(
         &self,
         actor: &Actor,
@@ -55,14 +46,11 @@ impl Administration<'_> {
         record: &UserRecord,
     ) -> Result<EntityTimes, Error> {
         actor.require(realm, Permission::ManageUsers, AdminResource::UserRecord(record))?;
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         Ok(change_times::mark_user(&self.store, &realm.id, &record.user, now).await?)
     }
 
     /// Records that the caller has changed a group, and returns its times.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn mark_group_modified(
         &self,
         actor: &Actor,
@@ -70,7 +58,7 @@ impl Administration<'_> {
         group: &Group,
     ) -> Result<EntityTimes, Error> {
         actor.require(realm, Permission::ManageUsers, AdminResource::Group(&group.id))?;
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         Ok(change_times::mark_group(&self.store, &realm.id, &group.id, now).await?)
     }
 }

@@ -43,9 +43,6 @@ impl ClientRisk {
 
 impl Administration<'_> {
     /// Lists the enabled clients with a risk, each as its `clientId` and its id, in that order.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn list_risky_clients(
         &self,
         actor: &Actor,
@@ -63,9 +60,6 @@ impl Administration<'_> {
     }
 
     /// Finds a client's protocol mapper by id, and returns its name and the client's id.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn find_client_mapper(
         &self,
         actor: &Actor,

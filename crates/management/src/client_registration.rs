@@ -26,7 +26,7 @@ use keyraft_model::{Client, ClientUuid, EntityKind, EventType, UnixMs, setting::
 use keyraft_realm::{
     admin_roles::Permission,
     client_policies::{PolicyEffects, PolicyEvent, PolicyViolation, check_access},
-    client_secrets::{self, SecretGeneration, SecretError},
+    client_secrets::{self, SecretError, SecretGeneration},
 };
 
 use self::access::{Step, classify, keep_restriction, require_access, require_role};
@@ -157,7 +157,8 @@ impl Administration<'_> {
         registration: Registration,
     ) -> Result<RegisteredClient, RegistrationError> {
         let view = self.accessible_client(actor, realm, client_id, Step::Update).await?;
-        let (stored, metadata) = (&view.client, registration.metadata.as_ref());
+        let stored = &view.client;
+        let metadata = registration.metadata.as_ref();
         if metadata.is_some_and(|metadata| !metadata.has_client_id)
             || registration.client.client_id.as_ref().is_some_and(|id| *id != stored.client_id)
         {
@@ -166,7 +167,7 @@ impl Administration<'_> {
         // A client may not choose its secret (RFC 7592 section 2.2). A caller who may not read it is denied below.
         if let Some(secret) = metadata.and_then(|metadata| metadata.secret.as_ref())
             && self.has_all_permissions_of_client(realm, stored, actor).await?
-            && !is_own_secret(stored, secret, self.sessions.view().await?.now())
+            && !is_own_secret(stored, secret, self.now().await?)
         {
             return Err(invalid_metadata("client_secret is not the client's current secret"));
         }

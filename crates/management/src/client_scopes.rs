@@ -123,7 +123,8 @@ impl Administration<'_> {
         let audit = audit.created(&scope.id);
         let inserted = self.write_audited(&audit, async |tx| {
             client_scopes::insert(&tx, &realm.id, &scope).await?;
-            let (from, to) = (EntityNames::default(), EntityNames::of_client_scope(name));
+            let from = EntityNames::default();
+            let to = EntityNames::of_client_scope(name);
             Box::pin(Rename { actor, from, to, may_grant: true }.follow(&tx, realm)).await
         });
         inserted.await.map_err(|error| taken(error, Conflict::ClientScope, name))?;
@@ -181,21 +182,20 @@ impl Administration<'_> {
         id: &ScopeId,
         change: impl Fn(&mut ClientScope) -> Result<(), Error> + Send + Sync,
     ) -> Result<(), Error> {
-        let (of, change) = (&realm.id, &change);
+        let realm_id = &realm.id;
+        let change = &change;
         self.write_audited(audit, async |tx| {
-            let mut found =
-                client_scopes::find(&tx, of, id).await?.ok_or(Error::NotFound(EntityKind::ClientScope))?;
+            let mut found = client_scopes::find(&tx, realm_id, id)
+                .await?
+                .ok_or(Error::NotFound(EntityKind::ClientScope))?;
             change(&mut found.value)?;
-            client_scopes::update(&tx, of, &found.value, found.ver).await?;
+            client_scopes::update(&tx, realm_id, &found.value, found.ver).await?;
             Ok::<_, Error>(())
         })
         .await
     }
 
     /// Deletes a client scope. Clients that used it continue without it.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn delete_client_scope(
         &self,
         actor: &Actor,
@@ -215,9 +215,9 @@ impl Administration<'_> {
             Box::pin(self.require_control_of_change(actor, realm, &console.client.id, &detach)).await?;
         }
         let audit = actor.audit(realm, OperationType::Delete, ResourceType::ClientScope, path);
-        let of = &realm.id;
+        let realm_id = &realm.id;
         self.write_audited(&audit, async |tx| {
-            if client_scopes::delete(&tx, of, id).await? {
+            if client_scopes::delete(&tx, realm_id, id).await? {
                 Ok(())
             } else {
                 Err(Error::NotFound(EntityKind::ClientScope))
@@ -247,16 +247,16 @@ impl Administration<'_> {
         }
         let path = format!("default-{}/{id}", list.segment());
         let audit = actor.audit(realm, OperationType::Create, ResourceType::ClientScope, path);
-        let (of, is_default) = (&realm.id, list == ScopeList::Default);
-        self.write_audited(&audit, async |tx| client_scopes::add_to_realm(&tx, of, id, is_default).await)
-            .await?;
+        let realm_id = &realm.id;
+        let is_default = list == ScopeList::Default;
+        self.write_audited(&audit, async |tx| {
+            client_scopes::add_to_realm(&tx, realm_id, id, is_default).await
+        })
+        .await?;
         Ok(())
     }
 
     /// Removes a client scope from both lists for new clients, as in Keycloak. `list` only names the admin event.
-    ///
-    /// # Errors
-    /// [`Error::Denied`].
     pub async fn remove_realm_scope(
         &self,
         actor: &Actor,
@@ -267,16 +267,14 @@ impl Administration<'_> {
         actor.require(realm, Permission::ManageClients, AdminResource::ClientScope(id))?;
         let path = format!("default-{}/{id}", list.segment());
         let audit = actor.audit(realm, OperationType::Delete, ResourceType::ClientScope, path);
-        let of = &realm.id;
-        self.write_audited(&audit, async |tx| client_scopes::remove_from_realm(&tx, of, id).await).await?;
+        let realm_id = &realm.id;
+        self.write_audited(&audit, async |tx| client_scopes::remove_from_realm(&tx, realm_id, id).await)
+            .await?;
         Ok(())
     }
 
     /// Adds a client scope to a client. As in Keycloak, nothing changes if the client has it on either list, or if it
     /// is for another protocol.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn add_client_scope(
         &self,
         actor: &Actor,
@@ -307,9 +305,6 @@ impl Administration<'_> {
     }
 
     /// Removes a client scope from both lists of a client, as in Keycloak. `list` only names the admin event.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn remove_client_scope(
         &self,
         actor: &Actor,

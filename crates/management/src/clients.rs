@@ -212,7 +212,7 @@ impl Administration<'_> {
         Creation { source, rotation }: Creation,
         audit: &(dyn Fn(&ClientUuid) -> Audit + Sync),
     ) -> Result<Client, Error> {
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let mut client = requested_client(realm, representation, now)?;
         // Marks the client for `UrlSource::of_client` before any URL is fetched. No token has this id.
         client.registration_access_token = (source == UrlSource::Registration).then(random::uuid);
@@ -232,15 +232,17 @@ impl Administration<'_> {
         actor.require_unguarded_scopes(realm, scopes_of(&client))?;
         actor.require_unguarded_client(realm, &client, None)?;
         protocol_defaults::add_signing_key(&mut client, now).await?;
-        let (audit, switch) = (audit(&client.id), Switch::of(actor, realm, None, &client)?);
+        let audit = audit(&client.id);
+        let switch = Switch::of(actor, realm, None, &client)?;
         let audit = switch.map(|switch| switch.audit(&audit, &client)).unwrap_or(audit);
         // As in Keycloak, client registration takes no policies.
         let settings =
             authorization::settings_of(representation).filter(|_| source != UrlSource::Registration);
-        let (of, client_ref) = (&realm.id, &client);
+        let realm_id = &realm.id;
+        let client_ref = &client;
         let written = self
             .write_audited(&audit, async |tx| {
-                clients::insert(&tx, of, client_ref).await?;
+                clients::insert(&tx, realm_id, client_ref).await?;
                 if client_ref.service_accounts_enabled {
                     service_accounts::add(&tx, actor, realm, client_ref, now).await?;
                 }
@@ -329,13 +331,14 @@ impl Administration<'_> {
         change: Change<'_>,
         audit: &Audit,
     ) -> Result<(), Error> {
-        let (current, Change { apply, sets_mappers, kind }) = (&view.client, change);
+        let current = &view.client;
+        let Change { apply, sets_mappers, kind } = change;
         let change = &|stored: &Client, now: UnixMs| {
             apply(stored, now).map(|client| kind.maintain_secrets(stored, client, now))
         };
         self.require_changeable(realm, &current.id).await?;
         self.may_change(realm, current, actor).await?;
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let changed = change(current, now)?;
         if changed.client_id != current.client_id || changed.authorization_services_enabled != Some(true) {
             schema::refuse_admin_permissions_client(realm, &current.id)?;
@@ -364,12 +367,14 @@ impl Administration<'_> {
                 self.check_mapper(realm, mapper, actor).await?;
             }
         }
-        let (of, id) = (&realm.id, &current.id);
+        let realm_id = &realm.id;
+        let id = &current.id;
         let with_switch =
             Switch::of(actor, realm, Some(current), &changed)?.map(|switch| switch.audit(audit, &changed));
         let written = self
             .write_audited(with_switch.as_ref().unwrap_or(audit), async |tx| {
-                let found = clients::find(&tx, of, id).await?.ok_or(Error::NotFound(EntityKind::Client))?;
+                let found =
+                    clients::find(&tx, realm_id, id).await?.ok_or(Error::NotFound(EntityKind::Client))?;
                 let mut changed = change(&found.value, now)?;
                 let switch = Switch::of(actor, realm, Some(&found.value), &changed)?;
                 if switch.is_some() {
@@ -379,8 +384,9 @@ impl Administration<'_> {
                 }
                 // Two changes that are valid alone can be invalid together.
                 build::check_change(realm, &found.value, &changed)?;
-                clients::update(&tx, of, &changed, found.ver).await?;
-                let (from, to) = (EntityNames::of_client(realm, &found.value), EntityNames::of_client(realm, &changed));
+                clients::update(&tx, realm_id, &changed, found.ver).await?;
+                let from = EntityNames::of_client(realm, &found.value);
+                let to = EntityNames::of_client(realm, &changed);
                 let may_grant =
                     actor.has_all_permissions_of(realm, realm.roles.of(Some(id)).map(|role| &role.id));
                 Box::pin(Rename { actor, from, to, may_grant }.follow(&tx, realm)).await?;
@@ -404,11 +410,13 @@ impl Administration<'_> {
         id: &ClientUuid,
         change: impl Fn(&mut Client) -> Result<(), Error> + Send + Sync,
     ) -> Result<(), Error> {
-        let (of, change) = (&realm.id, &change);
+        let realm_id = &realm.id;
+        let change = &change;
         self.write_audited(audit, async |tx| {
-            let mut found = clients::find(&tx, of, id).await?.ok_or(Error::NotFound(EntityKind::Client))?;
+            let mut found =
+                clients::find(&tx, realm_id, id).await?.ok_or(Error::NotFound(EntityKind::Client))?;
             change(&mut found.value)?;
-            clients::update(&tx, of, &found.value, found.ver).await?;
+            clients::update(&tx, realm_id, &found.value, found.ver).await?;
             Ok::<_, Error>(())
         })
         .await
@@ -451,7 +459,8 @@ impl Administration<'_> {
         if !actor.has_all_permissions_of(realm, realm.roles.of(Some(&view.client.id)).map(|role| &role.id)) {
             return Err(Error::Denied("a role of the client grants permissions that the caller lacks"));
         }
-        let (of, id) = (&realm.id, &view.client.id);
+        let realm_id = &realm.id;
+        let id = &view.client.id;
         let roles: Vec<_> = realm.roles.of(Some(id)).map(|role| role.id.clone()).collect();
         Box::pin(self.require_control_of_roles(actor, realm, &roles)).await?;
         self.require_deletable(
@@ -464,15 +473,20 @@ impl Administration<'_> {
         let account = self.service_account(realm, id).await?.map(|account| account.user.id.clone());
         let deleted = DeletedEntities::client(realm, id);
         let was_there = self
-            .delete_in_batches(audit, of, DependentsOwner::Client(id), async |tx| clients::delete(&tx, of, id).await)
+            .delete_in_batches(audit, realm_id, DependentsOwner::Client(id), async |tx| {
+                clients::delete(&tx, realm_id, id).await
+            })
             .await?;
         if !was_there {
             return Err(Error::NotFound(EntityKind::Client));
         }
         self.sessions
             .end_before(
-                keyraft_cluster::command::FenceScope::Client(of.clone(), id.clone()),
-                &[keyraft_cluster::session::SessionKind::Online, keyraft_cluster::session::SessionKind::Offline],
+                keyraft_cluster::command::FenceScope::Client(realm_id.clone(), id.clone()),
+                &[
+                    keyraft_cluster::session::SessionKind::Online,
+                    keyraft_cluster::session::SessionKind::Offline,
+                ],
             )
             .await?;
         self.finish_removal(actor, realm, account.as_slice()).await?;

@@ -123,15 +123,16 @@ impl Administration<'_> {
         keyraft_core::directory::log_defects(realm, &component);
         let audit = actor.audit(realm, OperationType::Create, ResourceType::Component, "components");
         let audit = audit.created(&component.id).input(input);
-        let (of, stored) = (&realm.id, &component);
+        let realm_id = &realm.id;
+        let stored = &component;
         let written = self
             .write_audited(&audit, async |tx| {
                 if let Some(arrival) = arrival {
                     arrival.store(&tx, realm).await?;
                 }
-                components::insert(&tx, of, stored).await?;
-                ldap::follow(&tx, of, None, Some(stored)).await?;
-                spnego::follow(&tx, of, None, Some(stored)).await
+                components::insert(&tx, realm_id, stored).await?;
+                ldap::follow(&tx, realm_id, None, Some(stored)).await?;
+                spnego::follow(&tx, realm_id, None, Some(stored)).await
             })
             .await;
         written.map_err(|error| crate::roles::taken(error, Conflict::Component, component.id.as_str()))?;
@@ -150,8 +151,8 @@ impl Administration<'_> {
         input: &ComponentInput,
     ) -> Result<(), Error> {
         actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
-        let of = &realm.id;
-        let found = components::find(&self.store, of, id).await?;
+        let realm_id = &realm.id;
+        let found = components::find(&self.store, realm_id, id).await?;
         let found = found.filter(|found| !is_endpoint(&found.value));
         let found = found.ok_or(Error::NotFound(EntityKind::Component))?;
         let was = found.value;
@@ -165,15 +166,16 @@ impl Administration<'_> {
         };
         keyraft_core::directory::log_defects(realm, &component);
         let audit = audit(actor, realm, OperationType::Update, id).input(input);
-        let (stored, was) = (&component, &was);
+        let stored = &component;
+        let was = &was;
         let written = self
             .write_audited(&audit, async |tx| {
                 if let Some(arrival) = arrival {
                     arrival.store(&tx, realm).await?;
                 }
-                components::update(&tx, of, stored, found.ver).await?;
-                ldap::follow(&tx, of, Some(was), Some(stored)).await?;
-                spnego::follow(&tx, of, Some(was), Some(stored)).await
+                components::update(&tx, realm_id, stored, found.ver).await?;
+                ldap::follow(&tx, realm_id, Some(was), Some(stored)).await?;
+                spnego::follow(&tx, realm_id, Some(was), Some(stored)).await
             })
             .await;
         written.map_err(|error| crate::roles::taken(error, Conflict::Component, id.as_str()))?;
@@ -203,9 +205,6 @@ impl Administration<'_> {
     }
 
     /// Deletes a component with its subcomponents, and a user federation provider with its users.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn delete_component(
         &self,
         actor: &Actor,
@@ -232,14 +231,14 @@ impl Administration<'_> {
             self.forget_ldap_provider(realm, id);
         }
         let audit = audit(actor, realm, OperationType::Delete, id);
-        let of = &realm.id;
+        let realm_id = &realm.id;
         self.write_audited(&audit, async |tx| {
-            if !components::delete(&tx, of, id).await? {
+            if !components::delete(&tx, realm_id, id).await? {
                 return Err(Error::NotFound(EntityKind::Component));
             }
             let was = realm.components.iter().find(|was| was.id == *id);
-            ldap::follow(&tx, of, was, None).await?;
-            Ok(spnego::follow(&tx, of, was, None).await?)
+            ldap::follow(&tx, realm_id, was, None).await?;
+            Ok(spnego::follow(&tx, realm_id, was, None).await?)
         })
         .await
     }
@@ -262,7 +261,7 @@ impl Administration<'_> {
         match component.provider_type.as_str() {
             KEY_PROVIDER => {
                 key_providers::check(component)?;
-                let now = self.sessions.view().await?.now();
+                let now = self.now().await?;
                 let is_foreign = brings_key(component);
                 if key_providers::java_keystore::provides(component) {
                     self.keystores().prepare(component, was, &realm.name, now).await?;

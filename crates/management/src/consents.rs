@@ -10,9 +10,6 @@ use super::Administration;
 
 impl Administration<'_> {
     /// Lists a user's consents.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn list_consents(
         &self,
         actor: &Actor,
@@ -44,12 +41,13 @@ impl Administration<'_> {
                 return Err(invalid(Field::GrantedScopes, rule));
             }
         }
-        let (of, now) = (&realm.id, self.sessions.view().await?.now());
-        let before = self.consent(of, user, &client.id).await?;
+        let realm_id = &realm.id;
+        let now = self.now().await?;
+        let before = self.consent(realm_id, user, &client.id).await?;
         if before.as_ref().is_some_and(|before| before.scopes.iter().any(|scope| !scopes.contains(scope))) {
-            self.write(async |tx| consents::delete(&tx, of, user, &client.id).await).await?;
+            self.write(async |tx| consents::delete(&tx, realm_id, user, &client.id).await).await?;
         }
-        self.grant_consent(of, user, &client.id, scopes, now).await?;
+        self.grant_consent(realm_id, user, &client.id, scopes, now).await?;
         Ok(before.is_some())
     }
 
@@ -65,15 +63,16 @@ impl Administration<'_> {
         client: &Client,
     ) -> Result<(), Error> {
         self.require_user_or_self(actor, realm, Permission::ManageUsers, user).await?;
-        let of = &realm.id;
+        let realm_id = &realm.id;
         let may_be_absent = actor.is_self(realm, user) || {
-            let offline = self.sessions.of_user(of, user, &[SessionKind::Offline]).await?;
+            let offline = self.sessions.of_user(realm_id, user, &[SessionKind::Offline]).await?;
             offline.iter().any(|session| session.clients.contains_key(&client.id))
         };
         let audit =
             actor.audit_user(realm, OperationType::Action, user, &format!("/consents/{}", client.client_id));
-        let existed =
-            self.write_audited(&audit, async |tx| consents::delete(&tx, of, user, &client.id).await).await?;
+        let existed = self
+            .write_audited(&audit, async |tx| consents::delete(&tx, realm_id, user, &client.id).await)
+            .await?;
         if !existed && !may_be_absent {
             return Err(Error::NotFound(EntityKind::Consent));
         }

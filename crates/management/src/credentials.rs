@@ -9,9 +9,6 @@ use super::Administration;
 
 impl Administration<'_> {
     /// Moves a credential after another, or to the front. It keeps its position if the other does not exist.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn move_credential(
         &self,
         actor: &Actor,
@@ -21,12 +18,12 @@ impl Administration<'_> {
         behind: Option<&CredentialId>,
     ) -> Result<(), Error> {
         self.require_user(actor, realm, Permission::ManageUsers, user).await?;
-        let of = &realm.id;
-        if !self.credentials(of, user).await?.iter().any(|held| held.id == *id) {
+        let realm_id = &realm.id;
+        if !self.credentials(realm_id, user).await?.iter().any(|held| held.id == *id) {
             return Err(Error::NotFound(EntityKind::Credential));
         }
         self.write_audited(&actor.without_event(realm), async |tx| {
-            credentials::reorder(&tx, of, user, id, behind).await
+            credentials::reorder(&tx, realm_id, user, id, behind).await
         })
         .await?;
         Ok(())

@@ -107,10 +107,16 @@ impl Administration<'_> {
             actions.as_deref().unwrap_or_default(),
             options.lifespan,
         )?;
-        let purpose = if actions.is_some() { ActionTokenPurpose::ExecuteActions } else { ActionTokenPurpose::VerifyEmail };
+        let purpose = if actions.is_some() {
+            ActionTokenPurpose::ExecuteActions
+        } else {
+            ActionTokenPurpose::VerifyEmail
+        };
         let seconds = options.lifespan.unwrap_or(realm.action_token_generated_by_admin_lifespan);
-        let (lifespan, now) = (DurationMs::from_secs(seconds.max(0)), self.sessions.view().await?.now());
-        let (issuer, client_id) = (issuer_of(actor)?, options.client_id.as_deref().unwrap_or(ACCOUNT));
+        let lifespan = DurationMs::from_secs(seconds.max(0));
+        let now = self.now().await?;
+        let issuer = issuer_of(actor)?;
+        let client_id = options.client_id.as_deref().unwrap_or(ACCOUNT);
         let mut token = ActionToken::new(purpose, issuer, user, client_id, now, lifespan);
         token.rqac = actions;
         token.reduri.clone_from(&options.redirect_uri);
@@ -128,9 +134,6 @@ impl Administration<'_> {
     }
 
     /// Sends a test email to `recipient` with SMTP settings that are not stored.
-    ///
-    /// # Errors
-    /// [`Error::Denied`].
     pub async fn send_test_email(
         &self,
         actor: &Actor,
@@ -174,7 +177,10 @@ pub(crate) fn require_control_of_link(
     lifespan: Option<i64>,
 ) -> Result<(), Error> {
     let is_routine = |alias: &String| {
-        matches!(BuiltInAction::parse(alias), Some(BuiltInAction::VerifyEmail | BuiltInAction::Terms | BuiltInAction::UpdatePassword))
+        matches!(
+            BuiltInAction::parse(alias),
+            Some(BuiltInAction::VerifyEmail | BuiltInAction::Terms | BuiltInAction::UpdatePassword)
+        )
     };
     // A link also leads to the actions that are due already.
     let enrols = |alias: &String| BuiltInAction::parse(alias).and_then(BuiltInAction::enrols).is_some();

@@ -3,7 +3,7 @@
 use keyraft_core::{Error, RealmView, identity::audit::Audit};
 use keyraft_model::{DurationMs, secrets::MASKED};
 use keyraft_realm::{
-    endpoints::{SignedEndpoint, MAX_ENDPOINTS, secrets::new_secret},
+    endpoints::{MAX_ENDPOINTS, SignedEndpoint, secrets::new_secret},
     representation::{input::Input, merge::invalid},
 };
 use keyraft_store::components;
@@ -53,17 +53,18 @@ impl Administration<'_> {
         endpoint: &E,
     ) -> Result<(), Error> {
         endpoint.check()?;
-        let (of, component) = (&realm.id, &endpoint.to_component());
+        let realm_id = &realm.id;
+        let component = &endpoint.to_component();
         let written = self
             .write_audited(audit, async |tx| {
-                let all = components::list(&tx, of).await?;
+                let all = components::list(&tx, realm_id).await?;
                 if all.iter().filter(|found| E::is_stored_as(&found.value)).count() >= MAX_ENDPOINTS {
                     return Err(invalid(
                         "name",
                         format!("A realm has at most {MAX_ENDPOINTS} {}s", E::ENTITY),
                     ));
                 }
-                components::insert(&tx, of, component).await?;
+                components::insert(&tx, realm_id, component).await?;
                 Ok::<_, Error>(())
             })
             .await;
@@ -78,13 +79,14 @@ impl Administration<'_> {
         endpoint: &E,
         change: &(dyn Fn(&mut E) + Sync),
     ) -> Result<(), Error> {
-        let (of, id) = (&realm.id, &endpoint.component_id());
+        let realm_id = &realm.id;
+        let id = &endpoint.component_id();
         self.write_audited(audit, async |tx| {
-            let found = components::find(&tx, of, id).await?.ok_or(Error::NotFound(E::ENTITY))?;
+            let found = components::find(&tx, realm_id, id).await?.ok_or(Error::NotFound(E::ENTITY))?;
             let mut stored = E::from_component(&found.value).ok_or(Error::NotFound(E::ENTITY))?;
             change(&mut stored);
             stored.check()?;
-            components::update(&tx, of, &stored.to_component(), found.ver).await?;
+            components::update(&tx, realm_id, &stored.to_component(), found.ver).await?;
             Ok::<_, Error>(())
         })
         .await
@@ -102,7 +104,7 @@ impl Administration<'_> {
         if !(0..=MAX_GRACE_PERIOD).contains(&grace) {
             return Err(invalid("gracePeriod", "gracePeriod must be between 0 and 30 days"));
         }
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let until = (grace > 0).then(|| now.plus(DurationMs::from_secs(grace)));
         let secret = input.secret.clone().unwrap_or_else(new_secret);
         let rotate = |stored: &mut E| stored.secrets_mut().rotate(&secret, until);
@@ -116,10 +118,11 @@ impl Administration<'_> {
         realm: &RealmView,
         endpoint: &E,
     ) -> Result<(), Error> {
-        let (of, id) = (&realm.id, &endpoint.component_id());
+        let realm_id = &realm.id;
+        let id = &endpoint.component_id();
         self.write_audited(audit, async |tx| {
             // The caller chose the id. It may be the realm's, which is the parent of its keys and directories.
-            if components::delete_without_children(&tx, of, id).await? {
+            if components::delete_without_children(&tx, realm_id, id).await? {
                 Ok(())
             } else {
                 Err(Error::NotFound(E::ENTITY))

@@ -70,9 +70,12 @@ fn is_among<T: PartialEq>(wanted: &[T], stored: Option<T>) -> bool {
 
 /// Whether a string matches a pattern, where `*` and `%` match any string and `_` any character.
 pub(crate) fn is_like(pattern: &str, text: &str) -> bool {
-    let (pattern, text): (Vec<char>, Vec<char>) = (pattern.chars().collect(), text.chars().collect());
+    let pattern: Vec<char> = pattern.chars().collect();
+    let text: Vec<char> = text.chars().collect();
     // The backtracking point after a mismatch: just behind the last `*` or `%`.
-    let (mut p, mut t, mut back) = (0, 0, None);
+    let mut p = 0;
+    let mut t = 0;
+    let mut back = None;
     while t < text.len() {
         match pattern.get(p) {
             Some('*' | '%') => {
@@ -96,9 +99,6 @@ impl Administration<'_> {
     /// A page of the user events that match `filter` and have one of the types `kinds`, or any type if it is empty.
     /// Events that this node emitted before the call are included. Users may list the events of their own account.
     /// A filter by entered name reads at most [`refusals::MAX_SCANNED`] events.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn list_events(
         &self,
         actor: &Actor,
@@ -116,7 +116,8 @@ impl Administration<'_> {
             [kind] => EventFilter { kind: kind.to_string(), ..filter },
             _ => filter,
         };
-        let (mut found, mut place) = (Vec::new(), Some(EventCursor::start(filter.ascending)));
+        let mut found = Vec::new();
+        let mut place = Some(EventCursor::start(filter.ascending));
         let wanted = first.saturating_add(max);
         // Anyone can add failures, and a name that nobody entered would have all of them decoded.
         let mut budget = if filter.entered_name.is_empty() { i64::MAX } else { refusals::MAX_SCANNED };
@@ -131,9 +132,6 @@ impl Administration<'_> {
     }
 
     /// A page of the admin events that match `filter`.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn list_admin_events(
         &self,
         actor: &Actor,
@@ -145,7 +143,8 @@ impl Administration<'_> {
         actor.require(realm, Permission::ViewEvents, AdminResource::Realm)?;
         let from = filter.from.unwrap_or(i64::MIN);
         let to = filter.to.unwrap_or(i64::MAX);
-        let (mut found, mut place) = (Vec::new(), Some(EventCursor::start(filter.ascending)));
+        let mut found = Vec::new();
+        let mut place = Some(EventCursor::start(filter.ascending));
         let wanted = first.saturating_add(max);
         while let Some(after) = place.filter(|_| found.len() < wanted) {
             let (page, end) =
@@ -157,9 +156,6 @@ impl Administration<'_> {
     }
 
     /// Finds a user event by id.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn find_event(
         &self,
         actor: &Actor,
@@ -171,9 +167,6 @@ impl Administration<'_> {
     }
 
     /// Finds an admin event by id.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn find_admin_event(
         &self,
         actor: &Actor,
@@ -185,9 +178,6 @@ impl Administration<'_> {
     }
 
     /// Deletes all user events of a realm.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn clear_events(&self, actor: &Actor, realm: &RealmView) -> Result<(), Error> {
         actor.require(realm, Permission::ManageEvents, AdminResource::Realm)?;
         self.events_written().await;
@@ -196,9 +186,6 @@ impl Administration<'_> {
     }
 
     /// Deletes all admin events of a realm.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn clear_admin_events(&self, actor: &Actor, realm: &RealmView) -> Result<(), Error> {
         actor.require(realm, Permission::ManageEvents, AdminResource::Realm)?;
         admin_events::delete_before(&self.store, &realm.id, UnixMs(i64::MAX)).await?;

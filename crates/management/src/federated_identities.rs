@@ -94,9 +94,6 @@ impl Administration<'_> {
     }
 
     /// Removes a user's link to an identity provider.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn remove_federated_identity(
         &self,
         actor: &Actor,
@@ -117,9 +114,6 @@ impl Administration<'_> {
 
     /// Returns the users with a federated identity at `provider` and the remote id `subject`. An empty string matches
     /// any.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     async fn users_by_federated_identity(
         &self,
         realm: &RealmView,

@@ -105,9 +105,6 @@ impl From<StoreError> for FlowError {
 }
 
 /// Checks that an alias can be used in a URL.
-///
-/// # Errors
-/// [`FlowError::Rejected`].
 pub fn validate_alias(alias: &str) -> Result<(), FlowError> {
     match alias.chars().find(|character| RESERVED.contains(*character)) {
         Some(character) => Err(FlowError::Rejected(format!("Character '{character}' not allowed."))),
@@ -139,7 +136,8 @@ impl Administration<'_> {
         input: &FlowInput,
     ) -> Result<FlowId, FlowError> {
         let audit = authorize(actor, realm, OperationType::Create, ResourceType::AuthFlow, "flows")?;
-        let (new, random) = (input.to_new_flow(), FlowId::random());
+        let new = input.to_new_flow();
+        let random = FlowId::random();
         let id = new.id.unwrap_or(random.as_str());
         if realm.flow_by_alias(new.alias).is_none() {
             validate_alias(new.alias)?;
@@ -167,7 +165,8 @@ impl Administration<'_> {
             ResourceType::AuthFlow,
             format!("flows/{alias}/copy"),
         )?;
-        let (name, id) = (input.new_name.as_deref().unwrap_or_default(), FlowId::random());
+        let name = input.new_name.as_deref().unwrap_or_default();
+        let id = FlowId::random();
         validate_alias(name)?;
         let audit = audit.input_with_id(input, &id, IdPosition::Last);
         self.change_flows(&audit, realm, |flows| flows.copy(alias, name, id.clone())).await
@@ -213,7 +212,8 @@ impl Administration<'_> {
         realm: &RealmView,
         change: impl Fn(&mut Flows) -> Result<T, FlowError> + Send + Sync,
     ) -> Result<T, FlowError> {
-        let (id, change) = (&realm.id, &change);
+        let id = &realm.id;
+        let change = &change;
         self.try_write_audited(audit, async |tx| {
             let (before, versions) = load(&tx, id).await?;
             let mut after = before.clone();
@@ -225,7 +225,8 @@ impl Administration<'_> {
                     before.flows.iter().find(|old| old.id == flow.id && old.alias != flow.alias)
                 {
                     // Only `manage-realm` changes flows, and may take any alias.
-                    let (from, to) = (EntityNames::of_flow(&old.alias), EntityNames::of_flow(&flow.alias));
+                    let from = EntityNames::of_flow(&old.alias);
+                    let to = EntityNames::of_flow(&flow.alias);
                     Box::pin(
                         Rename { actor: &Actor::system(), from, to, may_grant: true }.follow(&tx, realm),
                     )
@@ -245,7 +246,8 @@ struct Versions {
 }
 
 async fn load(on: &impl ReadSource, realm: &RealmId) -> Result<(Flows, Versions), StoreError> {
-    let (flows, configs) = (rows::list(on, realm).await?, rows::list_configs(on, realm).await?);
+    let flows = rows::list(on, realm).await?;
+    let configs = rows::list_configs(on, realm).await?;
     let versions = Versions {
         flows: flows.iter().map(|found| (found.value.id.clone(), found.ver)).collect(),
         configs: configs.iter().map(|found| (found.value.id.clone(), found.ver)).collect(),
@@ -308,7 +310,10 @@ async fn require_deleted_unbound(
             client.authentication_flow_binding_overrides.values().any(|id| id == flow.id.as_str())
         });
         if let Some(client) = overriding {
-            return Err(FlowError::Bound(ReferenceOwner::Client(client.id.clone(), client.client_id.clone())));
+            return Err(FlowError::Bound(ReferenceOwner::Client(
+                client.id.clone(),
+                client.client_id.clone(),
+            )));
         }
         if let Some(provider) = settings.identity_providers.iter().find(|idp| idp.uses_flow(&flow.alias)) {
             return Err(FlowError::Bound(ReferenceOwner::IdentityProvider(provider.alias.clone())));

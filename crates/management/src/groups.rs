@@ -161,11 +161,12 @@ impl Administration<'_> {
         let audit =
             tree.audit_insertion(actor, realm, parent).input_with_id(input, &group.id, IdPosition::First);
         let audit = if parent.is_none() { audit.created(&group.id) } else { audit };
-        let (of, stored) = (&realm.id, &group);
+        let realm_id = &realm.id;
+        let stored = &group;
         let inserted = self
             .write_audited(&audit, async |tx| {
                 parent_chain(&tx, realm, parent).await?;
-                groups::insert(&tx, of, stored).await?;
+                groups::insert(&tx, realm_id, stored).await?;
                 follow(&tx, actor, realm, None, stored).await
             })
             .await;
@@ -223,10 +224,12 @@ impl Administration<'_> {
         let audit = tree.audit(actor, realm, OperationType::Update, &group.id).input(input);
         let audit = self.check_memberships(actor, realm, Some(audit), memberships).await?;
         Box::pin(self.change_directory_groups(actor, realm, memberships)).await?;
-        let (of, id) = (&realm.id, &group.id);
+        let realm_id = &realm.id;
+        let id = &group.id;
         let written = self
             .write_audited(&audit, async |tx| {
-                let mut found = groups::find(&tx, of, id).await?.ok_or(Error::NotFound(EntityKind::Group))?;
+                let mut found =
+                    groups::find(&tx, realm_id, id).await?.ok_or(Error::NotFound(EntityKind::Group))?;
                 let before = found.value.clone();
                 let input = edit(&before);
                 name_of(&input)?.clone_into(&mut found.value.name);
@@ -234,7 +237,7 @@ impl Administration<'_> {
                 if let Some(attributes) = &input.attributes {
                     found.value.attributes = attributes.to_attributes();
                 }
-                groups::update(&tx, of, &found.value, found.ver).await?;
+                groups::update(&tx, realm_id, &found.value, found.ver).await?;
                 MembershipChange::write_all(&tx, realm, memberships).await?;
                 follow(&tx, actor, realm, Some(&before), &found.value).await
             })
@@ -270,12 +273,14 @@ impl Administration<'_> {
         let moved = Group { parent: parent.cloned(), ..group.clone() };
         Box::pin(self.require_group_stays_mapped(actor, realm, group, &moved)).await?;
         let audit = tree.audit_insertion(actor, realm, parent).input(input);
-        let (of, id) = (&realm.id, &group.id);
+        let realm_id = &realm.id;
+        let id = &group.id;
         let written = self
             .write_audited(&audit, async |tx| {
                 // Serialize moves: two that are valid alone can create a cycle together.
-                groups::lock_tree(&tx, of).await?;
-                let mut found = groups::find(&tx, of, id).await?.ok_or(Error::NotFound(EntityKind::Group))?;
+                groups::lock_tree(&tx, realm_id).await?;
+                let mut found =
+                    groups::find(&tx, realm_id, id).await?.ok_or(Error::NotFound(EntityKind::Group))?;
                 let line = parent_chain(&tx, realm, parent).await?;
                 if line.iter().any(|ancestor| ancestor.id == *id) {
                     return Err(invalid("parentId", "A group cannot stand in itself"));
@@ -285,7 +290,7 @@ impl Administration<'_> {
                 }
                 let before = found.value.clone();
                 found.value.parent = parent.cloned();
-                groups::update(&tx, of, &found.value, found.ver).await?;
+                groups::update(&tx, realm_id, &found.value, found.ver).await?;
                 follow(&tx, actor, realm, Some(&before), &found.value).await
             })
             .await;
@@ -298,7 +303,8 @@ impl Administration<'_> {
     /// [`Error::NotFound`]; [`Error::Denied`], also if the group, an ancestor or a subgroup grants permissions that the
     /// caller lacks.
     pub async fn delete_group(&self, actor: &Actor, realm: &RealmView, group: &Group) -> Result<(), Error> {
-        let (of, id) = (&realm.id, &group.id);
+        let realm_id = &realm.id;
+        let id = &group.id;
         let tree = Tree::of(realm, Some(id));
         tree.require(actor, realm, Some(id))?;
         may_delete(realm, id, actor)?;
@@ -308,13 +314,16 @@ impl Administration<'_> {
         }
         check_move(realm, id, None, actor)?;
         self.require_control_of_subgroup(actor, realm, id, realm.tree_of(id).subtree(id)).await?;
-        self.require_deletable(actor, realm, &EntityNames::of_group(&self.store, realm, group).await?, &[]).await?;
+        self.require_deletable(actor, realm, &EntityNames::of_group(&self.store, realm, group).await?, &[])
+            .await?;
         let mut audit = tree.audit(actor, realm, OperationType::Delete, id);
         if tree == Tree::Realm {
             audit = audit.representation(GroupInput::CLASS, || json!({"id": id, "name": group.name}));
         }
         let was_there = self
-            .delete_in_batches(&audit, of, DependentsOwner::Group(id), async |tx| groups::delete(&tx, of, id).await)
+            .delete_in_batches(&audit, realm_id, DependentsOwner::Group(id), async |tx| {
+                groups::delete(&tx, realm_id, id).await
+            })
             .await?;
         self.remove_admin_permissions(realm, &DeletedEntities::groups(realm, id.as_str())).await?;
         if was_there { Ok(()) } else { Err(Error::NotFound(EntityKind::Group)) }
@@ -360,8 +369,9 @@ impl Administration<'_> {
 
 /// Returns the realm's default groups, without those that fine-grained permissions hide from the actor.
 pub fn visible_defaults<'a>(realm: &'a RealmView, actor: &Actor) -> Vec<&'a Group> {
-    let is_visible =
-        |id: &&GroupId| !actor.has_grants() || actor.may(realm, Permission::ViewGroups, AdminResource::Group(id));
+    let is_visible = |id: &&GroupId| {
+        !actor.has_grants() || actor.may(realm, Permission::ViewGroups, AdminResource::Group(id))
+    };
     realm.default_groups.iter().filter(is_visible).filter_map(|id| realm.groups.find(id)).collect()
 }
 
@@ -421,7 +431,8 @@ fn name_of(input: &GroupInput) -> Result<&str, Error> {
 /// # Errors
 /// [`Error::NotFound`] if one was deleted; [`Error::Invalid`] if another level would exceed the maximum depth.
 async fn parent_chain(tx: &Tx, realm: &RealmView, parent: Option<&GroupId>) -> Result<Vec<Group>, Error> {
-    let (mut line, mut next) = (Vec::new(), parent.cloned());
+    let mut line = Vec::new();
+    let mut next = parent.cloned();
     // The parent of an organization's top-level groups is the organization itself.
     while let Some(id) = next.take_if(|id| realm.organizations.find(&id.as_str().into()).is_none()) {
         let found = groups::find(tx, &realm.id, &id).await?.ok_or(Error::NotFound(EntityKind::Group))?.value;
@@ -457,7 +468,8 @@ async fn follow(
     let may_grant = actor.has_every_permission()
         || realm.groups.subtree(&group.id).iter().chain(&group.parent).all(|id| may_join(realm, id, actor));
     Box::pin(
-        Rename { actor, from, to: EntityNames::of_group(tx, realm, group).await?, may_grant }.follow(tx, realm),
+        Rename { actor, from, to: EntityNames::of_group(tx, realm, group).await?, may_grant }
+            .follow(tx, realm),
     )
     .await
 }

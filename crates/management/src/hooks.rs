@@ -122,9 +122,6 @@ impl Administration<'_> {
     }
 
     /// Gives a hook a new secret and returns it. Until the grace period ends, the replaced one signs too.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`], [`Error::Invalid`].
     pub async fn rotate_hook_secret(
         &self,
         actor: &Actor,
@@ -157,7 +154,8 @@ impl Administration<'_> {
         let kind = find(&realm.hooks, name)?.kind;
         self.write_audit(&audit(actor, realm, OperationType::Action, &format!("{name}/test"))).await?;
         let data = json!({"name": name, "kind": kind.as_str()});
-        let (call, start) = (HookCall { hook: name, kind, operation: "hook.test", data }, Instant::now());
+        let call = HookCall { hook: name, kind, operation: "hook.test", data };
+        let start = Instant::now();
         let error = self.call_hook::<IgnoredAny>(realm, call).await.err();
         Ok(HookTest { duration: start.elapsed(), error })
     }

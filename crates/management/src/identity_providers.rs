@@ -41,7 +41,7 @@ pub use self::mappers::imported_mapper;
 pub use self::{
     input::{IdentityProviderInput, IdentityProviderMapperInput},
     mappers::find_mapper,
-    providers::{MapperType, IdentityProviderType, mapper_type, mapper_types, provider, providers},
+    providers::{IdentityProviderType, MapperType, mapper_type, mapper_types, provider, providers},
 };
 
 /// The admin API's path of a realm's identity providers.
@@ -412,9 +412,6 @@ impl Administration<'_> {
     }
 
     /// Deletes an identity provider with its mappers and the federated identities that refer to it.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn delete_identity_provider(
         &self,
         actor: &Actor,

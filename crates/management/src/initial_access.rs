@@ -69,16 +69,13 @@ impl Input for InitialAccessInput {
 
 impl Administration<'_> {
     /// Verifies an initial access token or registration access token. Returns `None` if it is invalid.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn read_registration_token(
         &self,
         view: &RealmView,
         issuer: &str,
         token: &str,
     ) -> Result<Option<RegistrationToken>, Error> {
-        let now = self.sessions.view().await?.now().secs();
+        let now = self.now().await?.secs();
         let Ok(InternalToken { verified, .. }) = verify_internal(view, token) else { return Ok(None) };
         let text = |name: &str| verified.claims.get(name).and_then(Value::as_str).unwrap_or_default();
         let end = verified.claims.get("exp").and_then(jose::numeric_date).unwrap_or(0);
@@ -103,17 +100,11 @@ impl Administration<'_> {
     }
 
     /// Consumes one use of an initial access token. Returns whether it had one left.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub(crate) async fn consume_initial_access(&self, view: &RealmView, id: &str) -> Result<bool, Error> {
         self.count_initial_access(view, id, -1).await
     }
 
     /// Restores a use after a failed registration.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub(crate) async fn restore_initial_access(&self, view: &RealmView, id: &str) -> Result<(), Error> {
         self.count_initial_access(view, id, 1).await.map(drop)
     }
@@ -144,14 +135,16 @@ impl Administration<'_> {
     ) -> Result<(InitialAccess, String), Error> {
         actor.require(realm, Permission::ManageClients, AdminResource::Realm)?;
         clients::service_accounts::require_may_add_any(actor, realm)?;
-        let (count, expiration) = (input.count.unwrap_or(1), input.expiration.unwrap_or(0));
+        let count = input.count.unwrap_or(1);
+        let expiration = input.expiration.unwrap_or(0);
         if expiration < 0 {
             return Err(invalid(Field::Expiration, "The expiration time interval cannot be less than 0"));
         }
         if count < 0 {
             return Err(invalid(Field::Count, "The count cannot be less than 0"));
         }
-        let (issuer, now) = (issuer(actor)?, self.sessions.view().await?.now().secs());
+        let issuer = issuer(actor)?;
+        let now = self.now().await?.secs();
         let entry = InitialAccess {
             id: random::uuid(),
             timestamp: now,
@@ -190,9 +183,6 @@ impl Administration<'_> {
     }
 
     /// Deletes an initial access token. An unknown id is not an error.
-    ///
-    /// # Errors
-    /// [`Error::Denied`].
     pub async fn delete_initial_access(
         &self,
         actor: &Actor,
@@ -243,10 +233,11 @@ impl Administration<'_> {
         introduced: RegistrationAuth,
         audit: &Audit,
     ) -> Result<String, Error> {
-        let (id, issuer) = (random::uuid(), issuer(actor)?);
+        let id = random::uuid();
+        let issuer = issuer(actor)?;
         let claims = Claims {
             exp: 0,
-            iat: self.sessions.view().await?.now().secs(),
+            iat: self.now().await?.secs(),
             jti: &id,
             iss: issuer,
             aud: issuer,

@@ -4,7 +4,7 @@ use keyraft_core::services::keystores;
 use keyraft_crypto::{
     Secret, encoding,
     keys::{KeyMaterial, PublicKey, VerifyingKey},
-    keystore::{KeystoreFormat, KeystoreError, KeystoreFile},
+    keystore::{KeystoreError, KeystoreFile, KeystoreFormat},
 };
 use serde_json::{Map, Value, json};
 
@@ -124,7 +124,10 @@ fn keystore(bytes: &[u8], entry: &KeystoreEntry) -> Result<KeyFile, KeyFileError
     let file = KeystoreFile::open(bytes, entry.store_password.as_ref()).map_err(KeyFileError::Keystore)?;
     let certificate = file.chain(&entry.alias).first().copied().ok_or(KeyFileError::NoEntry)?;
     // As in Keycloak, the password of a PKCS #12 file opens its keys, and a key that stays locked is left out.
-    let shared = entry.store_password.as_ref().filter(|_| matches!(KeystoreFormat::of(bytes), Some(KeystoreFormat::Pkcs12)));
+    let shared = entry
+        .store_password
+        .as_ref()
+        .filter(|_| matches!(KeystoreFormat::of(bytes), Some(KeystoreFormat::Pkcs12)));
     let private_key = shared
         .into_iter()
         .chain(&entry.key_password)

@@ -49,17 +49,18 @@ impl Administration<'_> {
         provider: &ComponentId,
     ) -> Result<(), Error> {
         actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
-        let (of, unique_email) = (&realm.id, !realm.duplicate_emails_allowed);
+        let realm_id = &realm.id;
+        let unique_email = !realm.duplicate_emails_allowed;
         let mut after = String::new();
         while let Some(linked) = self.next_linked(realm, provider, Users::Imported, &mut after).await? {
             let linked = &linked;
             self.write(async |tx| {
                 for id in linked {
-                    if let Some(mut found) = users::load(&tx, of, id).await? {
+                    if let Some(mut found) = users::load(&tx, realm_id, id).await? {
                         actor.require_permissions_of_user(realm, &found.value)?;
-                        keyraft_core::directory::groups::release(&tx, of, &mut found.value).await?;
+                        keyraft_core::directory::groups::release(&tx, realm_id, &mut found.value).await?;
                         keyraft_realm::federation::unlink(&mut found.value.user);
-                        users::update(&tx, of, &found.value.user, found.ver, unique_email).await?;
+                        users::update(&tx, realm_id, &found.value.user, found.ver, unique_email).await?;
                     }
                 }
                 Ok::<_, Error>(())

@@ -33,9 +33,6 @@ fn only_defaults(parts: RealmParts) -> RealmParts {
 
 impl Administration<'_> {
     /// The realms that the actor administers, by name, in non-empty pages for [`Self::list_realm_settings`].
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn list_realms(&self, actor: &Actor) -> Result<Vec<Vec<RealmSummary>>, Error> {
         /// The number of realms whose settings are read at a time.
         const PAGE: usize = 50;
@@ -50,9 +47,6 @@ impl Administration<'_> {
     /// Views of the realms on a page whose settings the actor may view, without those deleted since they were listed.
     ///
     /// A view is only guaranteed to have the realm's settings, default role and default groups. None is cached.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn list_realm_settings(
         &self,
         actor: &Actor,
@@ -78,17 +72,11 @@ impl Administration<'_> {
     }
 
     /// The names of all realms, in their order.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn list_realm_names(&self) -> Result<Vec<String>, Error> {
         Ok(realms::names(&self.store).await?.into_iter().map(|(_, name)| name).collect())
     }
 
     /// Lists a page of the matching users whom the caller may view, by username.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn list_users(
         &self,
         actor: &Actor,
@@ -107,9 +95,6 @@ impl Administration<'_> {
     }
 
     /// Counts the matching users whom the caller may view.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn count_users(
         &self,
         actor: &Actor,
@@ -123,9 +108,6 @@ impl Administration<'_> {
     }
 
     /// Returns the ids of those of `users` who have an OTP credential (Keycloak's `totp`).
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn with_otp(
         &self,
         actor: &Actor,
@@ -138,9 +120,6 @@ impl Administration<'_> {
     }
 
     /// Returns a page of clients sorted by `client_id`, optionally only those that contain `search`, ignoring case.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn list_clients(
         &self,
         realm: &RealmView,

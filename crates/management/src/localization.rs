@@ -47,9 +47,6 @@ impl Administration<'_> {
     }
 
     /// Removes one localization text.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn remove_localization_text(
         &self,
         actor: &Actor,
@@ -68,9 +65,6 @@ impl Administration<'_> {
     }
 
     /// Removes all localization texts of a locale.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn remove_localization_texts(
         &self,
         actor: &Actor,

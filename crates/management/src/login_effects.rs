@@ -64,7 +64,8 @@ async fn change_membership(
     user: &UserRecord,
     effect: &ScriptEffect,
 ) -> Result<(), Error> {
-    let (admin, actor) = (core.admin(), Actor::system());
+    let admin = core.admin();
+    let actor = Actor::system();
     match effect {
         ScriptEffect::Role(id, is_granted) if user.roles.contains(id) != *is_granted => {
             let client = realm.roles.find(id).and_then(|role| role.client.as_ref());

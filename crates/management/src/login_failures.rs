@@ -35,9 +35,6 @@ pub struct BruteForceStatus {
 
 impl Administration<'_> {
     /// Returns a user's brute force status. An unknown user has no failures.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn brute_force_status(
         &self,
         actor: &Actor,
@@ -49,9 +46,6 @@ impl Administration<'_> {
     }
 
     /// Returns the brute force status of each user, in the same order.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn brute_force_statuses(
         &self,
         actor: &Actor,
@@ -68,9 +62,6 @@ impl Administration<'_> {
     }
 
     /// Returns the users who are locked out, as a condition for [`Self::list_users`], which checks who may be viewed.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn locked_out(&self, actor: &Actor, realm: &RealmView) -> Result<LockedOut, Error> {
         actor.require(realm, Permission::QueryUsers, AdminResource::AllUsers)?;
         let view = self.sessions.view().await?;
@@ -83,7 +74,10 @@ impl Administration<'_> {
             view.users_with_failures(&realm.id).into_iter().filter_map(if_locked).collect();
         locked.sort_unstable();
         let ids = locked.iter().rev().take(MAX_LOCKED_OUT).map(|(_, user)| user.to_string()).collect();
-        let restriction = Box::new(SearchRestriction { among: Some(SearchBase::Users(ids)), ..SearchRestriction::default() });
+        let restriction = Box::new(SearchRestriction {
+            among: Some(SearchBase::Users(ids)),
+            ..SearchRestriction::default()
+        });
         Ok(LockedOut { restriction, is_truncated: locked.len() > MAX_LOCKED_OUT })
     }
 
@@ -109,7 +103,8 @@ impl Administration<'_> {
             actor.require(realm, Permission::ManageUsers, AdminResource::AllUsers)?;
             Box::pin(self.clear_all_failures(actor, realm)).await?;
         }
-        self.write_audit(&actor.audit(realm, OperationType::Delete, ResourceType::UserLoginFailure, path)).await
+        self.write_audit(&actor.audit(realm, OperationType::Delete, ResourceType::UserLoginFailure, path))
+            .await
     }
 
     /// Checks that the actor may clear a user's failures, and returns whether there are any.

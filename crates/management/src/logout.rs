@@ -36,15 +36,16 @@ impl Administration<'_> {
         self.require_user(actor, realm, Permission::ManageUsers, &session.user).await?;
         let ended = self.end_for(actor, realm, &session.sid, kind).await?;
         self.log_out_upstream_for(actor, realm, &ended).await;
-        let audit =
-            actor.audit(realm, OperationType::Delete, ResourceType::UserSession, format_args!("sessions/{sid}"));
+        let audit = actor.audit(
+            realm,
+            OperationType::Delete,
+            ResourceType::UserSession,
+            format_args!("sessions/{sid}"),
+        );
         self.write_audit(&audit).await
     }
 
     /// Ends those of the caller's own online and offline sessions that `is_chosen` selects, and returns them.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn end_own_sessions(
         &self,
         actor: &Actor,
@@ -69,12 +70,9 @@ impl Administration<'_> {
     }
 
     /// Ends a user's online sessions and sets their `notBefore`. As in Keycloak, offline sessions stay.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn log_out_user(&self, actor: &Actor, realm: &RealmView, user: &UserId) -> Result<(), Error> {
         self.require_user(actor, realm, Permission::ManageUsers, user).await?;
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let audit = actor.audit_user(realm, OperationType::Action, user, "/logout");
         self.change_user_audited(&audit, realm, user, |user| user.not_before = now.secs()).await?;
         let ended = self.end_user(actor, realm, user).await?;
@@ -95,15 +93,17 @@ impl Administration<'_> {
         push: impl FnOnce(Vec<Client>, i64) -> F,
     ) -> Result<T, E> {
         actor.require(realm, Permission::ManageUsers, AdminResource::AllUsers)?;
-        let not_before = self.sessions.view().await?.now().secs();
-        let audit =
-            actor.audit(realm, OperationType::Action, ResourceType::Realm, "logout-all").verbatim(|| json!({}));
+        let not_before = self.now().await?.secs();
+        let audit = actor
+            .audit(realm, OperationType::Action, ResourceType::Realm, "logout-all")
+            .verbatim(|| json!({}));
         self.change_realm(&audit, realm, |stored| {
             stored.not_before = not_before;
             Ok(())
         })
         .await?;
-        let (id, clients) = (&realm.id, self.clients_to_notify(realm).await?);
+        let id = &realm.id;
+        let clients = self.clients_to_notify(realm).await?;
         let notifications = self.notifications_of_realm(actor, id, &clients).await;
         // The sessions end even if they could not be listed.
         self.sessions.end_before(FenceScope::Realm(id.clone()), &BOTH_KINDS).await?;

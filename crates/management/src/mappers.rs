@@ -215,7 +215,8 @@ impl Administration<'_> {
         actor.require(realm, Permission::ManageClients, owner.resource())?;
         input.known_type(realm)?;
         let mapper = input.to_mapper()?;
-        let audit = owner.audit(actor, realm, OperationType::Create, "models").created(&mapper.id).input(input);
+        let audit =
+            owner.audit(actor, realm, OperationType::Create, "models").created(&mapper.id).input(input);
         self.insert_mappers(actor, realm, owner, std::slice::from_ref(&mapper), &audit).await?;
         Ok(mapper.id)
     }
@@ -313,9 +314,6 @@ impl Administration<'_> {
     }
 
     /// Removes a mapper.
-    ///
-    /// # Errors
-    /// [`Error::Denied`].
     pub async fn remove_mapper(
         &self,
         actor: &Actor,
@@ -333,9 +331,6 @@ impl Administration<'_> {
     }
 
     /// The mappers of a client or client scope.
-    ///
-    /// # Errors
-    /// [`Error::NotFound`].
     pub async fn mappers(
         &self,
         realm: &RealmView,
@@ -395,9 +390,6 @@ impl Administration<'_> {
     }
 
     /// Rejects a mapper that puts a role into tokens that the caller may not grant, or that cannot run.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Invalid`].
     pub async fn check_mapper(
         &self,
         realm: &RealmView,

@@ -47,7 +47,8 @@ impl Administration<'_> {
         input: &OrganizationInput,
     ) -> Result<Organization, Error> {
         let (organization, audit) = check_new(actor, view, input)?;
-        let (realm, stored) = (&view.id, &organization);
+        let realm = &view.id;
+        let stored = &organization;
         let inserted =
             self.write_audited(&audit, async |tx| organizations::insert(&tx, realm, stored).await).await;
         inserted.map_err(|error| taken(error, Conflict::Organization, &organization.name))?;
@@ -66,7 +67,11 @@ impl Administration<'_> {
         organization: &Organization,
         input: &OrganizationInput,
     ) -> Result<(), Error> {
-        actor.require(view, Permission::ManageOrganizations, AdminResource::Organization(&organization.id))?;
+        actor.require(
+            view,
+            Permission::ManageOrganizations,
+            AdminResource::Organization(&organization.id),
+        )?;
         let name = input.name.as_deref().unwrap_or_default();
         let is_free = view.organizations.find_by_name(name).is_none_or(|other| other.id == organization.id);
         if name.trim().is_empty() || !is_free {
@@ -80,7 +85,9 @@ impl Administration<'_> {
             self.require_managed_members(view, &organization.id, actor).await?;
             Box::pin(self.require_control_of_organization(actor, view, &organization.id)).await?;
         }
-        let (realm, id, renewed) = (&view.id, &organization.id, &renewed);
+        let realm = &view.id;
+        let id = &organization.id;
+        let renewed = &renewed;
         let path = format!("organizations/{id}");
         let audit = actor.audit(view, OperationType::Update, ResourceType::Organization, path).input(input);
         let written = self
@@ -135,7 +142,8 @@ impl Administration<'_> {
         organization: &Organization,
         user: &UserId,
     ) -> Result<(), Error> {
-        let (realm, id) = (&view.id, &organization.id);
+        let realm = &view.id;
+        let id = &organization.id;
         actor.require(view, Permission::ManageMembers, AdminResource::Organization(id))?;
         self.require_user(actor, view, Permission::ManageUsers, user).await?;
         let audit = audit_membership(actor, view, OperationType::Create, organization, "members");
@@ -162,8 +170,9 @@ impl Administration<'_> {
         self.require_user(actor, view, Permission::ManageUsers, user).await?;
         let audit =
             audit_membership(actor, view, OperationType::Delete, organization, &format!("members/{user}"));
-        let (realm, unique_email) = (&view.id, !view.duplicate_emails_allowed);
-        let now = self.sessions.view().await?.now();
+        let realm = &view.id;
+        let unique_email = !view.duplicate_emails_allowed;
+        let now = self.now().await?;
         let is_gone = self
             .write_audited(&audit, async |tx| {
                 let mut found =
@@ -194,9 +203,6 @@ impl Administration<'_> {
     }
 
     /// Lists a page of an organization's members whom the caller may view, by username.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn list_organization_members(
         &self,
         actor: &Actor,
@@ -215,9 +221,6 @@ impl Administration<'_> {
     }
 
     /// Counts an organization's members whom the caller may view.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn count_organization_members(
         &self,
         actor: &Actor,
@@ -245,7 +248,11 @@ impl Administration<'_> {
         id: &OrganizationId,
         alias_or_id: &str,
     ) -> Result<(), Error> {
-        actor.require(view, Permission::ManageOrganizationIdentityProviders, AdminResource::Organization(id))?;
+        actor.require(
+            view,
+            Permission::ManageOrganizationIdentityProviders,
+            AdminResource::Organization(id),
+        )?;
         let provider = identity_providers::find_by_alias_or_id(&view.settings, alias_or_id);
         let provider =
             provider.ok_or_else(|| invalid("alias", "Identity provider not found with the given alias"))?;
@@ -272,7 +279,11 @@ impl Administration<'_> {
         id: &OrganizationId,
         alias_or_id: &str,
     ) -> Result<(), Error> {
-        actor.require(view, Permission::ManageOrganizationIdentityProviders, AdminResource::Organization(id))?;
+        actor.require(
+            view,
+            Permission::ManageOrganizationIdentityProviders,
+            AdminResource::Organization(id),
+        )?;
         let provider = identity_providers::find_by_alias_or_id(&view.settings, alias_or_id);
         let provider = provider.filter(|provider| provider.belongs_to(id));
         let provider = provider.ok_or(Error::NotFound(EntityKind::IdentityProvider))?;

@@ -113,20 +113,21 @@ impl Administration<'_> {
 
     /// Finds or creates the client, and names it in the realm, in one transaction.
     async fn link_admin_permissions_client(&self, realm: &RealmView) -> Result<ClientUuid, Error> {
-        let (of, new) = (&realm.id, &build_client(realm)?);
-        let now = self.sessions.view().await?.now();
+        let realm_id = &realm.id;
+        let new = &build_client(realm)?;
+        let now = self.now().await?;
         self.write(async |tx| {
-            let mut found = realms::find(&tx, of).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
+            let mut found = realms::find(&tx, realm_id).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
             if let Some(named) = schema::client_of(&found.value)
-                && clients::find(&tx, of, &named).await?.is_some()
+                && clients::find(&tx, realm_id, &named).await?.is_some()
             {
                 return Ok(named);
             }
-            let id = match clients::find_by_client_id(&tx, of, CLIENT_ID).await? {
+            let id = match clients::find_by_client_id(&tx, realm_id, CLIENT_ID).await? {
                 Some(stored) if is_imported(&found.value) => stored.value.id,
                 Some(_) => return Err(name_taken()),
                 None => {
-                    clients::insert(&tx, of, new).await?;
+                    clients::insert(&tx, realm_id, new).await?;
                     service_accounts::add(&tx, &Actor::system(), realm, new, now).await?;
                     new.id.clone()
                 }

@@ -8,7 +8,9 @@ use keyraft_core::{
         actor::{Actor, AdminResource},
         audit::Audit,
     },
-    provisioning::{ReconciliationPreview, connection::ProvisioningConnection, reconcile, scope::ProvisioningScope},
+    provisioning::{
+        ReconciliationPreview, connection::ProvisioningConnection, reconcile, scope::ProvisioningScope,
+    },
 };
 use keyraft_model::{
     Client, ClientUuid, EntityKind, OperationType, ResourceType, UnixMs,
@@ -16,7 +18,7 @@ use keyraft_model::{
 };
 use keyraft_realm::{
     admin_roles::Permission,
-    provisioning::{Settings, ProvisioningTarget, check_count},
+    provisioning::{ProvisioningTarget, Settings, check_count},
     representation::{input::Input, merge::invalid},
 };
 use keyraft_store::{
@@ -52,7 +54,8 @@ impl ProvisioningInput {
     /// Returns the valid settings that `actor` gets by applying this to a target.
     fn applied(&self, actor: &Actor, stored: Option<&ProvisioningTarget>) -> Result<Settings, Error> {
         let was = stored.map(|target| target.settings.clone()).unwrap_or_default();
-        let (input, kept) = (self.clone(), was.clone());
+        let input = self.clone();
+        let kept = was.clone();
         let secret = input.secret.filter(|secret| !is_placeholder(secret));
         let keeps_secret = secret.is_none() && !was.secret.is_empty();
         let settings = Settings {
@@ -148,9 +151,6 @@ pub(crate) fn check_admission_change(
 }
 
 /// Returns a client's target to an actor who has `permission` for the client, and may read every user.
-///
-/// # Errors
-/// [`Error::Denied`], [`Error::NotFound`].
 pub fn target<'a>(
     actor: &Actor,
     realm: &'a RealmView,
@@ -202,9 +202,6 @@ async fn store(
 
 impl Administration<'_> {
     /// Creates or changes a client's target, which is then reconciled if it is enabled.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`], [`Error::Invalid`].
     pub async fn configure_provisioning(
         &self,
         actor: &Actor,
@@ -222,9 +219,6 @@ impl Administration<'_> {
     }
 
     /// Deletes a client's target. The application keeps what it has, and background jobs delete the messages and links.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn delete_provisioning(
         &self,
         actor: &Actor,
@@ -255,9 +249,6 @@ impl Administration<'_> {
     }
 
     /// Returns the changes that a reconciliation would make, also for a disabled target.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub fn preview_provisioning<'a>(
         &'a self,
         actor: &'a Actor,
@@ -271,9 +262,6 @@ impl Administration<'_> {
     }
 
     /// Returns the state of a target's reconciliation.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn provisioning_status(
         &self,
         actor: &Actor,
@@ -282,8 +270,11 @@ impl Administration<'_> {
     ) -> Result<ReconciliationStatus, Error> {
         let target = target(actor, realm, Permission::ViewClients, client)?;
         let scope = ProvisioningScope::load(self, realm, target).await?;
-        let (state, now) = (&scope.state, self.sessions.view().await?.now());
-        let has_work = state.phase != ReconciliationPhase::Idle || state.due <= now || state.versions != scope.versions();
+        let state = &scope.state;
+        let now = self.now().await?;
+        let has_work = state.phase != ReconciliationPhase::Idle
+            || state.due <= now
+            || state.versions != scope.versions();
         Ok(ReconciliationStatus {
             running: target.settings.enabled && has_work,
             held_removals: state.held,
@@ -308,8 +299,10 @@ impl Administration<'_> {
         }
         let confirmed = count("confirmedRemovals", input.confirmed_removals)?.unwrap_or(0);
         let scope = ProvisioningScope::load(self, realm, target).await?;
-        let (rules, versions) = (&scope.rules().await?, scope.versions());
-        let (queue, now) = (&target.queue(realm), self.sessions.view().await?.now());
+        let rules = &scope.rules().await?;
+        let versions = scope.versions();
+        let queue = &target.queue(realm);
+        let now = self.now().await?;
         let audit = audit(actor, realm, OperationType::Action, client, "/reconciliation").input(input);
         self.write_audited(&audit, async |tx| {
             let mut state = provisioning::reconciliation(&tx, queue).await?;

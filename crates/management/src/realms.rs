@@ -141,7 +141,7 @@ impl Administration<'_> {
         let mut wanted = change(&view.settings)?;
         // Tools replay exports as updates, and an export carries images in attributes.
         let has_images = !branding::take_images(&mut wanted)?.is_empty();
-        let now = if has_images { self.sessions.view().await?.now() } else { UnixMs::default() };
+        let now = if has_images { self.now().await? } else { UnixMs::default() };
         // Its administrators' tokens would stop working, so it could never be enabled again.
         if view.name == MASTER && view.enabled && !wanted.enabled {
             return Err(invalid("enabled", "Can't disable master realm"));
@@ -183,9 +183,6 @@ impl Administration<'_> {
     }
 
     /// Drops everything that any node has cached of a realm. `cache` only decides the path of the admin event.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn clear_cache(&self, actor: &Actor, view: &RealmView, cache: CacheKind) -> Result<(), Error> {
         actor.require(view, Permission::ManageRealm, AdminResource::Realm)?;
         let audit = actor.audit(view, OperationType::Action, ResourceType::Realm, cache.path());
@@ -206,7 +203,8 @@ impl Administration<'_> {
         view: &RealmView,
         change: impl Fn(&mut Realm) -> Result<T, Error> + Send + Sync,
     ) -> Result<T, Error> {
-        let (id, change) = (&view.id, &change);
+        let id = &view.id;
+        let change = &change;
         self.write_audited(audit, async |tx| {
             let mut found = realms::find(&tx, id).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
             let done = change(&mut found.value)?;
@@ -227,7 +225,8 @@ impl Administration<'_> {
             return Err(invalid("realm", "Can't remove master realm"));
         }
         let master = self.realm(MASTER).await?.ok_or(Error::NotFound(EntityKind::MasterRealm))?;
-        let (id, management_client_id) = (&view.id, &view.master_admin_client);
+        let id = &view.id;
+        let management_client_id = &view.master_admin_client;
         let master = &master.id;
         let was_there = self
             .write(async |tx| {
@@ -240,14 +239,17 @@ impl Administration<'_> {
         if !was_there {
             return Err(Error::NotFound(EntityKind::Realm));
         }
-        self.sessions.end_before(FenceScope::Realm(id.clone()), &[SessionKind::Online, SessionKind::Offline]).await
+        self.sessions
+            .end_before(FenceScope::Realm(id.clone()), &[SessionKind::Online, SessionKind::Offline])
+            .await
     }
 
     /// Returns the state of a realm's migration from Keycloak, if one wrote it.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
-    pub async fn find_migration(&self, actor: &Actor, realm: &RealmView) -> Result<Option<RealmMigration>, Error> {
+    pub async fn find_migration(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+    ) -> Result<Option<RealmMigration>, Error> {
         actor.require(realm, Permission::ViewRealm, AdminResource::Realm)?;
         Ok(migration::find(&self.store, &realm.id).await?)
     }

@@ -7,9 +7,6 @@ pub use keyraft_core::references::{EntityNames, ReferenceOwner};
 
 impl Administration<'_> {
     /// Lists the settings that name an entity, as far as the actor may view them.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn used_by(
         &self,
         actor: &Actor,

@@ -16,7 +16,7 @@ use keyraft_realm::admin_roles::Permission;
 use keyraft_store::{Error as StoreError, admin_events, events::EventCursor, revisions};
 
 use super::Administration;
-pub use keyraft_store::revisions::{RevisionAuthor, FieldChange, RevisionNumber, Revision};
+pub use keyraft_store::revisions::{FieldChange, Revision, RevisionAuthor, RevisionNumber};
 
 /// The number of admin events in one read, and the number of reads for one page of a history.
 const EVENT_PAGE: i64 = 500;
@@ -39,9 +39,6 @@ fn concerns(event: &AdminEvent, resource: &str) -> bool {
 
 impl Administration<'_> {
     /// Stores the final form of a revision after its operation succeeded, whether or not a transaction wrote it.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn record_revision(
         &self,
         actor: &Actor,
@@ -50,14 +47,15 @@ impl Administration<'_> {
     ) -> Result<(), Error> {
         actor.require(realm, Permission::AnyAdmin, AdminResource::Realm)?;
         let StagedAudit { written, events, .. } = std::mem::take(&mut *actor.stage.lock());
-        let (of, revision) = (&realm.id, &Revision { events, ..within_limits(revision) });
+        let realm_id = &realm.id;
+        let revision = &Revision { events, ..within_limits(revision) };
         match written {
             Some(written) if written == *revision => Ok(()),
-            Some(_) => Ok(self.write(async |tx| revisions::update(&tx, of, revision).await).await?),
-            None => match self.insert_revision(of, revision).await {
+            Some(_) => Ok(self.write(async |tx| revisions::update(&tx, realm_id, revision).await).await?),
+            None => match self.insert_revision(realm_id, revision).await {
                 // The change is stored, so it must be listed although another edit took its number.
                 Err(StoreError::Conflict { .. }) => {
-                    Ok(self.insert_revision(of, &Revision { number: None, ..revision.clone() }).await?)
+                    Ok(self.insert_revision(realm_id, &Revision { number: None, ..revision.clone() }).await?)
                 }
                 inserted => Ok(inserted?),
             },
@@ -69,9 +67,6 @@ impl Administration<'_> {
     }
 
     /// Returns the revision with that id.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn revision(
         &self,
         actor: &Actor,
@@ -83,9 +78,6 @@ impl Administration<'_> {
     }
 
     /// Returns the last edit of an object.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn last_edit(
         &self,
         actor: &Actor,
@@ -97,9 +89,6 @@ impl Administration<'_> {
     }
 
     /// Returns the newest revisions older than `before`: those at or below a console path, or all if it is empty.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn list_revisions(
         &self,
         actor: &Actor,
@@ -113,9 +102,6 @@ impl Administration<'_> {
     }
 
     /// Searches the 5,000 admin events before a time for those at or below some resource paths, until it has `wanted`.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn list_resource_events(
         &self,
         actor: &Actor,
@@ -125,7 +111,8 @@ impl Administration<'_> {
         wanted: usize,
     ) -> Result<ResourceEvents, Error> {
         actor.require(realm, Permission::ViewEvents, AdminResource::Realm)?;
-        let (mut found, mut after) = (ResourceEvents::default(), EventCursor::start(false));
+        let mut found = ResourceEvents::default();
+        let mut after = EventCursor::start(false);
         let to = before.0.saturating_sub(1);
         for _ in 0..EVENT_PAGES {
             let (page, next) =

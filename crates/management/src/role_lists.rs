@@ -110,8 +110,9 @@ impl Administration<'_> {
         let (roles, audit) = list.prepare(actor, realm, OperationType::Create, roles)?;
         Box::pin(self.require_control_of_holders(actor, realm, list.holder, &roles)).await?;
         self.change_directory_roles(actor, realm, list.holder, &roles, MembershipEdit::Add).await?;
-        let (of, roles) = (&realm.id, &roles);
-        self.write_audited(&audit, async |tx| role_lists::add(&tx, of, list.holder, roles).await).await
+        let realm_id = &realm.id;
+        let roles = &roles;
+        self.write_audited(&audit, async |tx| role_lists::add(&tx, realm_id, list.holder, roles).await).await
     }
 
     /// Removes role mappings, scope mappings or composites.
@@ -202,8 +203,8 @@ impl Administration<'_> {
         roles: &[RoleId],
     ) -> Result<(), Error> {
         self.change_directory_roles(actor, realm, holder, roles, MembershipEdit::Remove).await?;
-        let of = &realm.id;
-        self.write_audited(audit, async |tx| role_lists::remove(&tx, of, holder, roles).await).await
+        let realm_id = &realm.id;
+        self.write_audited(audit, async |tx| role_lists::remove(&tx, realm_id, holder, roles).await).await
     }
 
     async fn require_manage_holder(
@@ -223,7 +224,9 @@ impl Administration<'_> {
                 ),
             },
             RolesOf::Client(id) => self.require_manage_client(actor, realm, id).await,
-            RolesOf::Scope(id) => actor.require(realm, Permission::ManageClients, AdminResource::ClientScope(id)),
+            RolesOf::Scope(id) => {
+                actor.require(realm, Permission::ManageClients, AdminResource::ClientScope(id))
+            }
             RolesOf::Role(id) => {
                 let client = realm.roles.find(id).and_then(|role| role.client.as_ref());
                 self.require_manage_roles(actor, realm, client, AdminResource::Role(id)).await

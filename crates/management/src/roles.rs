@@ -107,8 +107,13 @@ impl Administration<'_> {
         client: Option<&ClientUuid>,
         input: &RoleInput,
     ) -> Result<Role, Error> {
-        self.require_manage_roles(actor, realm, client, client.map_or(AdminResource::Realm, AdminResource::Client))
-            .await?;
+        self.require_manage_roles(
+            actor,
+            realm,
+            client,
+            client.map_or(AdminResource::Realm, AdminResource::Client),
+        )
+        .await?;
         let name = input.name.as_deref().ok_or_else(|| invalid(Field::Name, "role has no name"))?;
         fits(Field::Name, name, MAX_NAME)?;
         fits("description", input.description.as_deref().unwrap_or_default(), MAX_NAME)?;
@@ -134,10 +139,11 @@ impl Administration<'_> {
         }
         let audit = actor.audit(realm, OperationType::Create, resource_type(&role), container_path(&role));
         let audit = audit.created(name).input_with_id(input, &role.id, IdPosition::First);
-        let (of, stored) = (&realm.id, &role);
+        let realm_id = &realm.id;
+        let stored = &role;
         let inserted = self
             .write_audited(&audit, async |tx| {
-                roles::insert(&tx, of, stored).await?;
+                roles::insert(&tx, realm_id, stored).await?;
                 follow(&tx, actor, realm, None, stored).await
             })
             .await;
@@ -195,16 +201,17 @@ impl Administration<'_> {
             Box::pin(self.require_role_stays_mapped(actor, realm, role)).await?;
         }
         let audit = actor.audit(realm, OperationType::Update, resource_type(role), path(role)).input(input);
-        let (of, id) = (&realm.id, &role.id);
+        let realm_id = &realm.id;
+        let id = &role.id;
         self.write_audited(&audit, async |tx| {
-            let mut found = roles::find(&tx, of, id).await?.ok_or(Error::NotFound(EntityKind::Role))?;
+            let mut found = roles::find(&tx, realm_id, id).await?.ok_or(Error::NotFound(EntityKind::Role))?;
             let before = found.value.clone();
             name.clone_into(&mut found.value.name);
             found.value.description.clone_from(&input.description);
             if let Some(attributes) = &input.attributes {
                 found.value.attributes = attributes.to_attributes();
             }
-            roles::update(&tx, of, &found.value, found.ver).await?;
+            roles::update(&tx, realm_id, &found.value, found.ver).await?;
             follow(&tx, actor, realm, Some(&before), &found.value).await
         })
         .await
@@ -234,8 +241,12 @@ impl Administration<'_> {
         role: &Role,
     ) -> Result<(), Error> {
         self.require_manage_roles(actor, realm, role.client.as_ref(), AdminResource::Role(&role.id)).await?;
-        let audit =
-            actor.audit(realm, OperationType::Delete, resource_type(role), format!("roles-by-id/{}", role.id));
+        let audit = actor.audit(
+            realm,
+            OperationType::Delete,
+            resource_type(role),
+            format!("roles-by-id/{}", role.id),
+        );
         self.delete_role_audited(actor, realm, role, &audit).await
     }
 
@@ -255,19 +266,20 @@ impl Administration<'_> {
             return Err(Error::Denied("the role grants permissions that the caller lacks"));
         }
         Box::pin(self.require_control_of_roles(actor, realm, std::slice::from_ref(&role.id))).await?;
-        self.require_deletable(actor, realm, &EntityNames::of_role(&self.store, realm, role).await?, &[]).await?;
-        let (of, id) = (&realm.id, &role.id);
+        self.require_deletable(actor, realm, &EntityNames::of_role(&self.store, realm, role).await?, &[])
+            .await?;
+        let realm_id = &realm.id;
+        let id = &role.id;
         let was_there = self
-            .delete_in_batches(audit, of, DependentsOwner::Role(id), async |tx| roles::delete(&tx, of, id).await)
+            .delete_in_batches(audit, realm_id, DependentsOwner::Role(id), async |tx| {
+                roles::delete(&tx, realm_id, id).await
+            })
             .await?;
         self.remove_admin_permissions(realm, &DeletedEntities::of(EntityType::Roles, [id])).await?;
         if was_there { Ok(()) } else { Err(Error::NotFound(EntityKind::Role)) }
     }
 
     /// A page of the users who hold a role directly.
-    ///
-    /// # Errors
-    /// [`Error::Denied`].
     pub async fn list_role_members(
         &self,
         actor: &Actor,
@@ -282,7 +294,8 @@ impl Administration<'_> {
             Permission::ViewRoleMembers
         };
         actor.require(realm, permission, AdminResource::Role(&role.id))?;
-        self.import_members(realm, keyraft_core::directory::groups::MappedEntity::Role(&role.id), first).await?;
+        self.import_members(realm, keyraft_core::directory::groups::MappedEntity::Role(&role.id), first)
+            .await?;
         if !actor.has(Permission::ViewUsers) {
             let among = keyraft_store::users::search::SearchBase::Role(role.id.clone());
             return self.list_visible(actor, realm, among, first, max).await;
@@ -327,6 +340,8 @@ async fn follow(
         None => EntityNames::default(),
     };
     let may_grant = actor.may_grant(realm, &role.id);
-    Box::pin(Rename { actor, from, to: EntityNames::of_role(tx, realm, role).await?, may_grant }.follow(tx, realm))
-        .await
+    Box::pin(
+        Rename { actor, from, to: EntityNames::of_role(tx, realm, role).await?, may_grant }.follow(tx, realm),
+    )
+    .await
 }

@@ -115,7 +115,7 @@ impl Administration<'_> {
             return Err(invalid(Field::Expiration, "A token expires within 3,650 days, or never"));
         }
         let secret = Secret::new(format!("{PREFIX}{}", random::alphanumeric(RANDOM_LENGTH)));
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let token = ScimToken {
             id: random::uuid(),
             name: name.to_owned(),
@@ -130,24 +130,22 @@ impl Administration<'_> {
             return Err(invalid("organizationId", "The organization does not exist or is disabled"));
         }
         let audit = audit(actor, realm, OperationType::Create, "scim-tokens", &token).created(&token.id);
-        let (of, new) = (&realm.id, &token);
+        let realm_id = &realm.id;
+        let new = &token;
         self.write_audited(&audit, async |tx| {
-            if scim_tokens::count(&tx, of).await? >= i64::from(MAX_TOKENS) {
+            if scim_tokens::count(&tx, realm_id).await? >= i64::from(MAX_TOKENS) {
                 return Err(invalid(
                     "name",
                     format!("A realm has at most {MAX_TOKENS} SCIM tokens: revoke some"),
                 ));
             }
-            Ok(scim_tokens::insert(&tx, of, new).await?)
+            Ok(scim_tokens::insert(&tx, realm_id, new).await?)
         })
         .await?;
         Ok((token, secret))
     }
 
     /// Lists a realm's tokens, newest first.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn list_scim_tokens(&self, actor: &Actor, realm: &RealmView) -> Result<Vec<ScimToken>, Error> {
         actor.require(realm, Permission::ViewRealm, AdminResource::Realm)?;
         let mut tokens = scim_tokens::list(&self.store, &realm.id).await?;
@@ -156,24 +154,19 @@ impl Administration<'_> {
     }
 
     /// Returns the token with that id.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn scim_token(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<ScimToken, Error> {
         actor.require(realm, Permission::ViewRealm, AdminResource::Realm)?;
         scim_tokens::find(&self.store, &realm.id, id).await?.ok_or(Error::NotFound(EntityKind::ScimToken))
     }
 
     /// Revokes a token. No node accepts it in a request that starts afterwards.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn revoke_scim_token(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<(), Error> {
         actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
-        let (of, token) = (&realm.id, self.scim_token(actor, realm, id).await?);
+        let realm_id = &realm.id;
+        let token = self.scim_token(actor, realm, id).await?;
         let audit = audit(actor, realm, OperationType::Delete, &format!("scim-tokens/{id}"), &token);
         self.write_audited(&audit, async |tx| {
-            if scim_tokens::delete(&tx, of, id).await? {
+            if scim_tokens::delete(&tx, realm_id, id).await? {
                 Ok(())
             } else {
                 Err(Error::NotFound(EntityKind::ScimToken))
@@ -183,9 +176,6 @@ impl Administration<'_> {
     }
 
     /// Verifies a bearer token and records its use. Returns `None` unless it is a valid token of this enabled realm.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn scim_token_actor(&self, realm: &RealmView, bearer: &str) -> Result<Option<Actor>, Error> {
         if !realm.enabled || bearer.strip_prefix(PREFIX).is_none_or(|rest| rest.len() != RANDOM_LENGTH) {
             return Ok(None);
@@ -193,7 +183,7 @@ impl Administration<'_> {
         // The lookup's timing depends on the digest, which reveals nothing about a token.
         let digest = sha256_base64url(bearer.as_bytes());
         let found = scim_tokens::find_by_digest(&self.store, &realm.id, &digest).await?;
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let Some(token) = found.filter(|token| !token.is_expired(now) && !is_suspended(realm, token)) else {
             return Ok(None);
         };
@@ -202,10 +192,10 @@ impl Administration<'_> {
     }
 
     async fn record_scim_token_use(&self, realm: &RealmView, token: &ScimToken, now: UnixMs) {
-        let of = &realm.id;
+        let realm_id = &realm.id;
         if token.last_used_at.is_none_or(|last| now.since(last) >= USE_INTERVAL)
             && let Err(error) =
-                self.write(async |tx| scim_tokens::record_use(&tx, of, token, now).await).await
+                self.write(async |tx| scim_tokens::record_use(&tx, realm_id, token, now).await).await
         {
             tracing::warn!(token = token.id, %error, "failed to record the use of a SCIM token");
         }

@@ -25,9 +25,6 @@ pub struct AffectedUser {
 
 impl Administration<'_> {
     /// Lists at most [`MAX_AFFECTED`] users whom a requirement covers, and says whether there may be more.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn preview_second_factor(
         &self,
         actor: &Actor,
@@ -37,7 +34,9 @@ impl Administration<'_> {
         actor.require(realm, Permission::ViewUsers, AdminResource::Realm)?;
         let users = match requirement {
             SecondFactorRequirement::Nobody => Vec::new(),
-            SecondFactorRequirement::Listed(lists) if self.unknown_name_in(realm, requirement).await?.is_none() => {
+            SecondFactorRequirement::Listed(lists)
+                if self.unknown_name_in(realm, requirement).await?.is_none() =>
+            {
                 let mut covered = Vec::new();
                 for stand_in in stand_ins(realm) {
                     if self.is_listed(realm, lists, &stand_in).await? {
@@ -58,7 +57,8 @@ impl Administration<'_> {
                 found.into_iter().map(|user| user.value).collect()
             }
         };
-        let (mut affected, has_more) = (Vec::new(), users.len() >= MAX_AFFECTED.into());
+        let mut affected = Vec::new();
+        let has_more = users.len() >= MAX_AFFECTED.into();
         for user in users {
             if user.service_account_client.is_none() {
                 let held = self.credential_summaries_stored(&realm.id, &user.id).await?;
@@ -72,9 +72,6 @@ impl Administration<'_> {
     }
 
     /// Lists the clients that the actor may view and that require a second factor themselves.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn list_clients_with_second_factor(
         &self,
         actor: &Actor,

@@ -162,7 +162,9 @@ pub fn providers_with(scripts: script::ScriptCatalog) -> Vec<Spi> {
 }
 
 /// Lists the social identity providers, or the others. As in a stock Keycloak, the preview type `spiffe` is left out.
-pub fn identity_providers(is_social: bool) -> impl Iterator<Item = &'static identity_providers::IdentityProviderType> {
+pub fn identity_providers(
+    is_social: bool,
+) -> impl Iterator<Item = &'static identity_providers::IdentityProviderType> {
     identity_providers::providers()
         .iter()
         .filter(|provider| provider.id != "spiffe")

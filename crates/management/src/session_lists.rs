@@ -36,9 +36,6 @@ pub struct SessionCount {
 
 impl Administration<'_> {
     /// Lists a user's sessions of these kinds.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn list_user_sessions(
         &self,
         actor: &Actor,
@@ -51,9 +48,6 @@ impl Administration<'_> {
     }
 
     /// Lists a page (offset and size) of a client's sessions.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn list_client_sessions(
         &self,
         actor: &Actor,
@@ -76,9 +70,6 @@ impl Administration<'_> {
     }
 
     /// Lists a page (offset and size) of a realm's sessions, optionally only those of one client.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn list_realm_sessions(
         &self,
         actor: &Actor,
@@ -98,9 +89,6 @@ impl Administration<'_> {
     }
 
     /// Counts a realm's sessions cheaply. Many sessions that are only in the database give a lower bound.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn count_realm_sessions(
         &self,
         actor: &Actor,
@@ -109,8 +97,8 @@ impl Administration<'_> {
     ) -> Result<SessionCount, Error> {
         actor.require(realm, Permission::ViewRealm, AdminResource::Realm)?;
         let view = self.sessions.view().await?;
-        let (count, is_exact) =
-            (view.count_of_realm(&realm.id, kind), !view.may_be_stored_of_realm(&realm.id));
+        let count = view.count_of_realm(&realm.id, kind);
+        let is_exact = !view.may_be_stored_of_realm(&realm.id);
         if is_exact || count >= MAX_COUNTED as u64 {
             return Ok(SessionCount { count, is_exact });
         }
@@ -120,9 +108,6 @@ impl Administration<'_> {
     }
 
     /// Finds a session by id, for a caller who may list the sessions of the realm or of its users.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn find_session(
         &self,
         actor: &Actor,
@@ -145,9 +130,6 @@ impl Administration<'_> {
     /// Lists the sessions whose id, user id or username is `text`, or whose IP address starts with it.
     ///
     /// IP addresses have no index, so only the first [`MAX_SEARCHED`] sessions are searched for them.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn search_sessions(
         &self,
         actor: &Actor,
@@ -223,9 +205,6 @@ impl Administration<'_> {
     }
 
     /// Counts a client's sessions.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn count_client_sessions(
         &self,
         actor: &Actor,
@@ -238,9 +217,6 @@ impl Administration<'_> {
     }
 
     /// Lists the visible clients that have sessions, each with its numbers of online and offline sessions.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn client_session_stats(
         &self,
         actor: &Actor,
@@ -255,9 +231,6 @@ impl Administration<'_> {
 
 impl Administration<'_> {
     /// The last sign-in of those of `users` who have signed in.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn last_sign_ins(
         &self,
         actor: &Actor,

@@ -35,9 +35,6 @@ impl UnusableSetting {
 }
 
 /// Checks a realm and its first `max_clients` clients. Their secrets are encrypted, so the database cannot select them.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn of_realm(
     on: &impl ReadSource,
     realm: &RealmView,
@@ -56,9 +53,6 @@ pub async fn of_realm(
 }
 
 /// Checks a realm's authorization policies. It reads every resource server, which is too costly for the home page.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn of_policies(db: &Db, realm: &RealmId) -> Result<Vec<UnusableSetting>, Error> {
     let sets = db.read(async |tx| resource_servers::read_all(&tx, realm).await).await?;
     let mut found = Vec::new();

@@ -38,7 +38,7 @@ pub use keyraft_store::user_jobs::JobState;
 pub use self::{
     input::{ExistingUserPolicy, ImportRow, Invitation, JobAction, JobInput, JobSubjects, Submitter},
     passwords::PasswordCounts,
-    status::{Counts, RowOutcome, Problem, RowResult, UserJob},
+    status::{Counts, Problem, RowOutcome, RowResult, UserJob},
     uploads::{MAX_UPLOAD, Upload},
 };
 
@@ -53,9 +53,6 @@ const INPUT_RETENTION: DurationMs = DurationMs::from_secs(86_400);
 
 impl Administration<'_> {
     /// Returns a job. A caller without the role `view-users` finds only their own.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn user_job(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<UserJob, Error> {
         stored::status(&self.visible_job(actor, realm, id).await?)
     }
@@ -71,7 +68,8 @@ impl Administration<'_> {
         id: &str,
         patience: Duration,
     ) -> Result<UserJob, Error> {
-        let (deadline, mut pause) = (Instant::now() + patience, Duration::from_millis(10));
+        let deadline = Instant::now() + patience;
+        let mut pause = Duration::from_millis(10);
         loop {
             let job = self.user_job(actor, realm, id).await?;
             if job.state != JobState::Running || Instant::now() >= deadline {
@@ -94,7 +92,7 @@ impl Administration<'_> {
         max: i64,
     ) -> Result<Vec<UserJob>, Error> {
         let author = visible_author(actor, realm)?;
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let (first, max) = checked_page(first, max)?;
         let found = user_jobs::newest(&self.store, &realm.id, author.as_deref(), now, first, max).await?;
         found.iter().map(stored::status).collect()
@@ -114,7 +112,8 @@ impl Administration<'_> {
         max: i64,
     ) -> Result<Vec<RowResult>, Error> {
         let processed = self.user_job(actor, realm, id).await?.counts.processed();
-        let (key, outcome) = (key(realm, id), outcome.map(RowOutcome::as_str));
+        let key = key(realm, id);
+        let outcome = outcome.map(RowOutcome::as_str);
         let (first, max) = checked_page(first, max)?;
         let found = user_jobs::rows::results(&self.store, &key, processed, outcome, first, max).await?;
         found.iter().map(|doc| stored::decode(doc)).collect()
@@ -131,18 +130,21 @@ impl Administration<'_> {
         if *author != caller {
             actor.require(realm, Permission::ManageUsers, AdminResource::Realm)?;
         }
-        let expires = self.sessions.view().await?.now().plus(RETENTION);
-        self.write_audited(&audit(actor, realm, OperationType::Action, &format!("/{id}/cancel")), async |tx| {
-            let was_running = user_jobs::cancel(&tx, key, expires).await?;
-            if was_running { Ok(()) } else { Err(invalid("", "This job has already ended.")) }
-        })
+        let expires = self.now().await?.plus(RETENTION);
+        self.write_audited(
+            &audit(actor, realm, OperationType::Action, &format!("/{id}/cancel")),
+            async |tx| {
+                let was_running = user_jobs::cancel(&tx, key, expires).await?;
+                if was_running { Ok(()) } else { Err(invalid("", "This job has already ended.")) }
+            },
+        )
         .await?;
         Ok(user_jobs::rows::delete_input(&self.store, key).await?)
     }
 
     async fn visible_job(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<UserJobRecord, Error> {
         let author = visible_author(actor, realm)?;
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let found = user_jobs::find(&self.store, &key(realm, id), now).await?;
         found
             .filter(|job| job.state.is_some() && author.is_none_or(|author| author == job.author))

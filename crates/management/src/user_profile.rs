@@ -31,20 +31,22 @@ impl Administration<'_> {
             .map_err(|sentence| invalid("profile", sentence))?;
         let text = serde_json::to_string(&profile)
             .map_err(|error| Error::Internal(format!("failed to serialize the user profile: {error}")))?;
-        let (of, text) = (&realm.id, &text);
-        let audit =
-            actor.audit(realm, OperationType::Update, ResourceType::UserProfile, "users/profile").input(input);
+        let realm_id = &realm.id;
+        let text = &text;
+        let audit = actor
+            .audit(realm, OperationType::Update, ResourceType::UserProfile, "users/profile")
+            .input(input);
         self.write_audited(&audit, async |tx| {
-            let listed = components::list(&tx, of).await?;
+            let listed = components::list(&tx, realm_id).await?;
             let stored =
                 listed.into_iter().find(|stored| stored.value.provider_type == USER_PROFILE_PROVIDER);
             match stored {
                 Some(mut stored) => {
                     stored.value.config.insert(CONFIG.to_owned(), vec![text.clone()]);
-                    components::update(&tx, of, &stored.value, stored.ver).await?;
+                    components::update(&tx, realm_id, &stored.value, stored.ver).await?;
                 }
                 None => {
-                    components::insert(&tx, of, &component(of.as_str(), text)).await?;
+                    components::insert(&tx, realm_id, &component(realm_id.as_str(), text)).await?;
                 }
             }
             Ok::<_, keyraft_store::Error>(())

@@ -109,7 +109,7 @@ impl Administration<'_> {
         let attributes = requested_attributes(input, None);
         names::are_free_for_admin(&self.store, realm, &attributes, Some(&id)).await?;
         let values = check(realm, &attributes, None, input)?;
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let mut user = User {
             id,
             email_verified: input.email_verified.unwrap_or(false),
@@ -142,8 +142,10 @@ impl Administration<'_> {
         add_temporary(&mut user, &new);
         let password = federated::plain_password(input).map(|new| new.password);
         let credentials = new.into_iter().map(|new| new.credential).collect();
-        let audit =
-            actor.audit(realm, OperationType::Create, ResourceType::User, "users").created(&user.id).input(input);
+        let audit = actor
+            .audit(realm, OperationType::Create, ResourceType::User, "users")
+            .created(&user.id)
+            .input(input);
         let record = UserRecord { user, groups, ..UserRecord::default() };
         Box::pin(self.add_user(
             realm,
@@ -181,8 +183,8 @@ impl Administration<'_> {
         memberships: &[MembershipChange<'_>],
         build_update: &(dyn Fn(&User) -> Result<UserInput, Error> + Sync),
     ) -> Result<(), Error> {
-        let (representation, ip) =
-            (&build_update(&record.user)?.with_real_credentials()?, &actor.request().ip);
+        let representation = &build_update(&record.user)?.with_real_credentials()?;
+        let ip = &actor.request().ip;
         if representation.credentials.is_some() {
             // Hashing is expensive, so validate first.
             validate_update(&self.store, realm, record, representation, actor).await?;
@@ -205,7 +207,7 @@ impl Administration<'_> {
         } else {
             Disabling::by_administrator(false)
         };
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let (local, for_directory) = federated::split_password(realm, &record.user, representation)?;
         let new = self.new_credentials(realm, &record.user, &local, now, ip).await?;
         let actions = representation.required_actions.as_deref().map(|actions| known_actions(realm, actions));
@@ -216,13 +218,17 @@ impl Administration<'_> {
             Box::pin(self.update_entry(realm, &record.user, &changed)).await?;
         }
         Box::pin(self.change_directory_groups(actor, realm, memberships)).await?;
-        let (of, id, unique_email) = (&realm.id, &record.user.id, !realm.duplicate_emails_allowed);
+        let realm_id = &realm.id;
+        let id = &record.user.id;
+        let unique_email = !realm.duplicate_emails_allowed;
         let policy = PasswordPolicy::of(realm.password_policy.as_deref());
-        let (new, actions, policy) = (&new, &actions, &policy);
+        let new = &new;
+        let actions = &actions;
+        let policy = &policy;
         let written = self
             .write_audited(audit, async |tx| {
                 // Merge into the current row, so that concurrent changes to other fields are kept.
-                let found = users::load(&tx, of, id).await?.ok_or(Error::NotFound(EntityKind::User))?;
+                let found = users::load(&tx, realm_id, id).await?.ok_or(Error::NotFound(EntityKind::User))?;
                 let representation = &build_update(&found.value.user)?;
                 let values = validate_update(&tx, realm, &found.value, representation, actor).await?;
                 let mut user = found.value.user;
@@ -231,13 +237,13 @@ impl Administration<'_> {
                 }
                 change(&mut user, values, representation, actions.as_deref());
                 add_temporary(&mut user, new);
-                users::update(&tx, of, &user, found.ver, unique_email).await?;
+                users::update(&tx, realm_id, &user, found.ver, unique_email).await?;
                 MembershipChange::write_all(&tx, realm, memberships).await?;
                 for new in new {
                     if new.credential.kind == PASSWORD {
-                        passwords::replace(&tx, of, id, &new.credential, policy, now).await?;
+                        passwords::replace(&tx, realm_id, id, &new.credential, policy, now).await?;
                     } else {
-                        credentials::insert(&tx, of, id, &new.credential).await?;
+                        credentials::insert(&tx, realm_id, id, &new.credential).await?;
                     }
                 }
                 Ok::<_, Error>(())
@@ -278,7 +284,8 @@ impl Administration<'_> {
         record: &UserRecord,
         new: NewPassword,
     ) -> Result<(), Error> {
-        let (user, ip) = (&record.user, &actor.request().ip);
+        let user = &record.user;
+        let ip = &actor.request().ip;
         actor.require(realm, Permission::ResetPassword, AdminResource::UserRecord(record))?;
         if new.password.expose().trim().is_empty() {
             return Err(invalid(Field::Password, "Empty password not allowed"));

@@ -26,7 +26,7 @@ use super::{
     endpoints::{RotationInput, recorded},
 };
 
-pub use self::messages::{DeliveryAttempt, WebhookMessage, MessageState, Outbox, represent_message};
+pub use self::messages::{DeliveryAttempt, MessageState, Outbox, WebhookMessage, represent_message};
 
 /// The input for creating or changing an endpoint. `None` keeps a setting.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -113,9 +113,6 @@ impl Administration<'_> {
     }
 
     /// Changes the settings that the input has. Pending messages go to the new URL.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`], [`Error::Invalid`].
     pub async fn update_webhook(
         &self,
         actor: &Actor,
@@ -130,9 +127,6 @@ impl Administration<'_> {
     }
 
     /// Gives an endpoint a new secret and returns it. Until the grace period ends, the replaced one signs too.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`], [`Error::Invalid`].
     pub async fn rotate_webhook_secret(
         &self,
         actor: &Actor,
@@ -146,9 +140,6 @@ impl Administration<'_> {
     }
 
     /// Deletes an endpoint with its queue and its delivery log.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn delete_webhook(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<(), Error> {
         actor.require(realm, Permission::ManageEvents, AdminResource::Realm)?;
         let webhook = find(realm, id)?;

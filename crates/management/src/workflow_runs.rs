@@ -25,13 +25,13 @@ use keyraft_core::{
 };
 use keyraft_model::{
     ComponentId, DurationMs, OperationType, ResourceType, UnixMs,
-    workflow::{Reaction, ResourceKind, WorkflowStep, Trigger, Workflow, parse_duration},
+    workflow::{Reaction, ResourceKind, Trigger, Workflow, WorkflowStep, parse_duration},
 };
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
 use keyraft_store::workflows::{NEVER, runs};
 
 use super::Administration;
-pub use keyraft_store::workflows::runs::{WorkflowRun, StepCount};
+pub use keyraft_store::workflows::runs::{StepCount, WorkflowRun};
 
 pub use self::approval::approve_imported;
 pub(crate) use self::approval::asks_for_author;
@@ -44,9 +44,6 @@ pub use self::{
 const MAX_PAGE: i64 = 1_000;
 
 /// Checks that the actor has every permission in the realm, which Keycloak also requires for workflows.
-///
-/// # Errors
-/// [`Error::Denied`].
 pub fn require_workflow_admin(actor: &Actor, realm: &RealmView) -> Result<(), Error> {
     actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
     // Prevents privilege escalation: whoever starts a run borrows the permissions of the workflow's author.
@@ -59,8 +56,13 @@ pub fn require_workflow_admin(actor: &Actor, realm: &RealmView) -> Result<(), Er
 
 /// Returns a run that reaches a step at `now`, and waits for the step's delay.
 fn run_at(workflow: &Workflow, step: &WorkflowStep, resource: &str, now: UnixMs) -> WorkflowRun {
-    let run =
-        WorkflowRun::waiting(workflow.id.clone(), resource.to_owned(), step.id.clone(), now.plus(step.after), now);
+    let run = WorkflowRun::waiting(
+        workflow.id.clone(),
+        resource.to_owned(),
+        step.id.clone(),
+        now.plus(step.after),
+        now,
+    );
     WorkflowRun { is_delayed: step.after > DurationMs::ZERO, ..run }
 }
 
@@ -103,18 +105,20 @@ impl Administration<'_> {
         }
         let delay = parse_duration(not_before.filter(|text| !text.trim().is_empty()).unwrap_or("0"))
             .ok_or_else(|| invalid("notBefore", "'notBefore' must be a duration, such as 90, 5m or 30d."))?;
-        let is_met = ResolvedWorkflow::of(self, realm, workflow).await?.admits_stored(&self.store, resource).await?;
+        let is_met =
+            ResolvedWorkflow::of(self, realm, workflow).await?.admits_stored(&self.store, resource).await?;
         let current = runs::of_resource(&self.store, &realm.id, resource).await?;
         let is_in_progress = current.iter().any(|run| run.workflow == *id);
         let Some(reaction) = workflow.react(Trigger::Activation, is_in_progress, is_met) else {
             return Ok(false);
         };
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let mut run = first_run(workflow, resource, now);
         if delay > DurationMs::ZERO && !is_in_progress {
             (run.due, run.is_delayed) = (now.plus(delay), true);
         }
-        let (audit, run) = (audit(actor, realm, &format!("{id}/activate/{kind}/{resource}")), &run);
+        let audit = audit(actor, realm, &format!("{id}/activate/{kind}/{resource}"));
+        let run = &run;
         self.write_audited(&audit, async |tx| match reaction {
             Reaction::Start if is_in_progress => runs::put(&tx, &realm.id, run).await,
             Reaction::Start => runs::insert(&tx, &realm.id, std::slice::from_ref(run)).await,
@@ -161,12 +165,13 @@ impl Administration<'_> {
         if from == to {
             return Ok(());
         }
-        let ((source, _), (target, step)) = (find_step(realm, from)?, find_step(realm, to)?);
+        let (source, _) = find_step(realm, from)?;
+        let (target, step) = find_step(realm, to)?;
         if source.id != target.id {
             self.check_migration(realm, source, from, target).await?;
         }
         let audit = audit(actor, realm, "migrate").detail("from", from.as_str()).detail("to", to.as_str());
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let mut next = Some(String::new());
         while let Some(after) = next {
             let after = after.as_str();
@@ -218,9 +223,6 @@ impl Administration<'_> {
     }
 
     /// Lists the runs of a user or client.
-    ///
-    /// # Errors
-    /// [`Error::Denied`].
     pub async fn workflow_runs_of(
         &self,
         actor: &Actor,
@@ -234,9 +236,6 @@ impl Administration<'_> {
     }
 
     /// Lists at most 1,000 of a workflow's runs, the earliest first, each with its username or client id.
-    ///
-    /// # Errors
-    /// [`Error::Denied`].
     pub async fn list_workflow_runs(
         &self,
         actor: &Actor,
@@ -257,9 +256,6 @@ impl Administration<'_> {
     }
 
     /// Counts a workflow's runs at each step that has any.
-    ///
-    /// # Errors
-    /// [`Error::Denied`].
     pub async fn count_workflow_runs(
         &self,
         actor: &Actor,

@@ -13,8 +13,8 @@ use keyraft_core::{
 use keyraft_model::{
     Component, ComponentId, Conflict, EntityKind, OperationType, RealmId, ResourceType,
     workflow::{
-        WorkflowFlaw, FlawImpact, LENDS_ADMIN_ACCESS, MAX_WORKFLOWS, STEP_PROVIDER, WORKFLOW_PROVIDER, Workflow, key,
-        steps_of,
+        FlawImpact, LENDS_ADMIN_ACCESS, MAX_WORKFLOWS, STEP_PROVIDER, WORKFLOW_PROVIDER, Workflow,
+        WorkflowFlaw, key, steps_of,
     },
 };
 use keyraft_realm::representation::merge::invalid;
@@ -44,9 +44,6 @@ pub fn among(all: &[Component]) -> impl Iterator<Item = &Component> {
 }
 
 /// Finds a workflow among components.
-///
-/// # Errors
-/// [`Error::NotFound`].
 pub fn find<'a>(all: &'a [Component], id: &ComponentId) -> Result<&'a Component, Error> {
     among(all).find(|workflow| workflow.id == *id).ok_or(Error::NotFound(EntityKind::Workflow))
 }
@@ -175,9 +172,6 @@ fn new_id(definition: &Definition) -> Result<ComponentId, Error> {
 
 impl Administration<'_> {
     /// Returns the workflows with these ids, each with its state.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn read_workflows(
         &self,
         actor: &Actor,
@@ -223,13 +217,17 @@ impl Administration<'_> {
         definition: &Definition,
     ) -> Result<(), Error> {
         require_workflow_admin(actor, realm)?;
-        self.save_workflow(actor, realm, author, &WorkflowDraft::new(realm, id, definition)?, OperationType::Update).await
+        self.save_workflow(
+            actor,
+            realm,
+            author,
+            &WorkflowDraft::new(realm, id, definition)?,
+            OperationType::Update,
+        )
+        .await
     }
 
     /// Deletes a workflow, and cancels its scheduled steps.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn delete_workflow(
         &self,
         actor: &Actor,
@@ -238,13 +236,15 @@ impl Administration<'_> {
     ) -> Result<(), Error> {
         require_workflow_admin(actor, realm)?;
         let stored = Definition::of(find(&realm.components, id)?, &realm.components);
-        let audit = actor.audit(realm, OperationType::Delete, ResourceType::Workflow, format!("workflows/{id}"));
-        let (audit, of) = (audit.verbatim(|| stored.to_json()), &realm.id);
+        let audit =
+            actor.audit(realm, OperationType::Delete, ResourceType::Workflow, format!("workflows/{id}"));
+        let audit = audit.verbatim(|| stored.to_json());
+        let realm_id = &realm.id;
         self.write_audited(&audit, async |tx| {
-            if !components::delete(&tx, of, id).await? {
+            if !components::delete(&tx, realm_id, id).await? {
                 return Err(Error::NotFound(EntityKind::Workflow));
             }
-            workflows::retire(&tx, of, id).await?;
+            workflows::retire(&tx, realm_id, id).await?;
             Ok(())
         })
         .await
@@ -284,9 +284,10 @@ impl Administration<'_> {
                     "workflow has an ignored field"
                 );
             }
-            let now = self.sessions.view().await?.now();
+            let now = self.now().await?;
             let approval = &self.approve_workflow(actor, realm, author, &draft.workflow).await?;
-            let (id, of) = (&draft.component.id, &realm.id);
+            let id = &draft.component.id;
+            let realm_id = &realm.id;
             let audit = if operation == OperationType::Create {
                 actor.audit(realm, operation, ResourceType::Workflow, "workflows").created(id)
             } else {
@@ -294,9 +295,9 @@ impl Administration<'_> {
             };
             let audit = audit.verbatim(|| Definition::of(&draft.component, &draft.steps).to_json());
             self.write_audited(&audit, |tx| async move {
-                draft.store(&tx, of, operation).await?;
-                workflows::approve(&tx, of, approval).await?;
-                workflows::runs::retry_failed(&tx, of, id, now).await?;
+                draft.store(&tx, realm_id, operation).await?;
+                workflows::approve(&tx, realm_id, approval).await?;
+                workflows::runs::retry_failed(&tx, realm_id, id, now).await?;
                 Ok::<_, Error>(())
             })
             .await

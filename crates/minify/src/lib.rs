@@ -45,7 +45,8 @@ fn out_dir() -> io::Result<PathBuf> {
 }
 
 fn copy(folder: &str) -> io::Result<()> {
-    let (from, to) = (Path::new("../../web").join(folder), out_dir()?.join(folder));
+    let from = Path::new("../../web").join(folder);
+    let to = out_dir()?.join(folder);
     println!("cargo::rerun-if-changed={}", from.display());
     if to.exists() {
         fs::remove_dir_all(&to)?;

@@ -3,7 +3,8 @@
 use crate::enclosed;
 
 pub(crate) fn minify(mut rest: &str) -> String {
-    let (mut out, mut after_space) = (String::new(), false);
+    let mut out = String::new();
+    let mut after_space = false;
     while let Some(next) = rest.chars().next() {
         let length = enclosed(rest, &[("/*", "*/"), ("\"", "\""), ("'", "'")]).unwrap_or(next.len_utf8());
         let token;

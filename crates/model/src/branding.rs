@@ -9,7 +9,7 @@ mod palette;
 
 pub use color::Color;
 pub use image::{ImageId, MAX_IMAGE_BYTES, image_media_type};
-pub use palette::{Palette, ColorScheme};
+pub use palette::{ColorScheme, Palette};
 
 use crate::{Attributes, Realm};
 

@@ -2,7 +2,8 @@
 
 /// Splits a name at its dots. `\.` is a literal dot, and so is a dot that ends no name.
 pub fn split(text: &str) -> Vec<String> {
-    let (mut segments, mut rest) = (Vec::new(), text);
+    let mut segments = Vec::new();
+    let mut rest = text;
     while let Some(end) = first_end(rest) {
         segments.push(unescaped(&rest[..end]));
         rest = &rest[end + 1..];

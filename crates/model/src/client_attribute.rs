@@ -1,6 +1,6 @@
 //! The client attributes that Keyraft reads or writes.
 
-use crate::setting::{SettingKind, Number, Setting, declare};
+use crate::setting::{Number, Setting, SettingKind, declare};
 
 // Attributes that the server maintains, or that have a control of their own in the console.
 crate::names::attribute_keys! {

@@ -38,7 +38,8 @@ impl FederatedIdentity {
             Some(text)
         };
         let identity_provider = take("identityProvider")?;
-        let (user_id, user_name) = (take("userId"), take("userName"));
+        let user_id = take("userId");
+        let user_name = take("userName");
         Some(Self { identity_provider, user_id, user_name, extra })
     }
 }

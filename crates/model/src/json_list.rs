@@ -178,7 +178,9 @@ impl<T: Listed> JsonList<T> {
         if after == *before {
             return false;
         }
-        let (before, after, mut stored) = (to_fields(before), to_fields(&after), stored.clone());
+        let before = to_fields(before);
+        let after = to_fields(&after);
+        let mut stored = stored.clone();
         stored.retain(|name, _| after.contains_key(name) || !before.contains_key(name));
         stored.extend(after.into_iter().filter(|(name, value)| before.get(name) != Some(value)));
         self.set(position, Some(stored.into()));

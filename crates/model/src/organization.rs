@@ -43,7 +43,8 @@ impl Organization {
 /// Whether an email address belongs to a domain, in any letter case. `*.example.org` includes its subdomains.
 pub fn is_in_domain(email: &str, domain: &str) -> bool {
     let Some((_, host)) = email.rsplit_once('@') else { return false };
-    let (host, domain) = (host.to_lowercase(), domain.to_lowercase());
+    let host = host.to_lowercase();
+    let domain = domain.to_lowercase();
     match domain.strip_prefix("*.") {
         Some(base) => host.strip_suffix(base).is_some_and(|rest| rest.is_empty() || rest.ends_with('.')),
         None => domain == host,

@@ -2,7 +2,7 @@
 
 use crate::{
     HookKind,
-    setting::{ReferenceEffect, SettingKind, Number, Setting, ReferenceTarget, declare},
+    setting::{Number, ReferenceEffect, ReferenceTarget, Setting, SettingKind, declare},
 };
 
 /// Whether an import with its own client scopes also gets the built-in ones.

@@ -10,9 +10,10 @@ use serde_json::Value;
 
 pub use self::{
     call::{
-        ScriptAuthentication, ScriptInput, ScriptEffect, ScriptEvaluation, ScriptIdentity, Output, ScriptPermission, ScriptResource, ScriptScope, ScriptVerdict,
+        Output, ScriptAuthentication, ScriptEffect, ScriptEvaluation, ScriptIdentity, ScriptInput,
+        ScriptPermission, ScriptResource, ScriptScope, ScriptVerdict,
     },
-    snapshot::{ScriptQuery, ScriptHttpRequest, ScriptSnapshot},
+    snapshot::{ScriptHttpRequest, ScriptQuery, ScriptSnapshot},
 };
 use crate::ProviderDescriptor;
 

@@ -29,7 +29,8 @@ fn letters(name: &str) -> Vec<char> {
 /// Whether that many edits turn `a` into `b`. Unlike a full edit distance, it takes linear time, so it suits request input.
 fn is_within(a: &[char], b: &[char], edits: u8) -> bool {
     let common = a.iter().zip(b).take_while(|(a, b)| a == b).count();
-    let (a, b) = (&a[common..], &b[common..]);
+    let a = &a[common..];
+    let b = &b[common..];
     let rest_matches = |in_a: usize, in_b: usize| {
         edits > 0 && a.get(in_a..).zip(b.get(in_b..)).is_some_and(|(a, b)| is_within(a, b, edits - 1))
     };

@@ -14,10 +14,12 @@ pub fn search_key(text: &str) -> String {
 
 /// Evaluates SQL's `text LIKE pattern ESCAPE '!'`: `%` matches any string and `_` one character.
 pub fn is_like(text: &str, pattern: &str) -> bool {
-    let (text, pattern): (Vec<char>, Vec<char>) = (text.chars().collect(), pattern.chars().collect());
+    let text: Vec<char> = text.chars().collect();
+    let pattern: Vec<char> = pattern.chars().collect();
     // The position of the last `%`, and how much of the text it has matched so far.
     let mut any: Option<(usize, usize)> = None;
-    let (mut at, mut next) = (0, 0);
+    let mut at = 0;
+    let mut next = 0;
     while at < text.len() {
         let is_escaped = pattern.get(next) == Some(&'!');
         let wanted = pattern.get(next + usize::from(is_escaped));

@@ -121,7 +121,8 @@ mod tests {
     fn each_policy_reads_its_own_fields_and_defaults() {
         let fields = json!({"webAuthnPolicyRpId": "a.test", "webAuthnPolicyPasswordlessCreateTimeout": 9});
         let realm: Realm = serde_json::from_value(fields).unwrap();
-        let (second, only) = (realm.webauthn_policy(TwoFactor), realm.webauthn_policy(Passwordless));
+        let second = realm.webauthn_policy(TwoFactor);
+        let only = realm.webauthn_policy(Passwordless);
 
         assert_eq!(
             (&*second.rp_id, second.create_timeout, &*second.resident_key),

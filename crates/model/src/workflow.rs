@@ -11,8 +11,8 @@ mod tests;
 
 pub use self::{
     duration::parse_duration,
-    expression::{ExpressionCall, Expression, escape},
-    flaws::{WorkflowFlaw, FlawImpact},
+    expression::{Expression, ExpressionCall, escape},
+    flaws::{FlawImpact, WorkflowFlaw},
     names::{NameKind, names_action, rewrite_names},
     notification::{MessagePart, Notification},
     parse::{MAX_BATCH, steps_of},

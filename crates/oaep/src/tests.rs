@@ -30,7 +30,8 @@ fn ciphertexts_of_openssl_open_only_with_their_hashes_and_label() {
 
 #[test]
 fn other_keys_and_damaged_ciphertexts_are_refused() {
-    let (key, good) = (vector("rsa"), vector("sha256-sha1-"));
+    let key = vector("rsa");
+    let good = vector("sha256-sha1-");
     let mut changed = good.clone();
     changed[100] ^= 1;
     for bad in [&[][..], &good[..1], &good[..255], &[&good[..], &[0]].concat(), &[0xff; 256], &changed] {

@@ -100,7 +100,8 @@ pub(crate) fn requested(
     request: &AuthorizationRequest,
     names: &[String],
 ) -> Vec<String> {
-    let (known, least) = (LevelNames::of(realm, client), minimum(realm, client));
+    let known = LevelNames::of(realm, client);
+    let least = minimum(realm, client);
     let words = request.acr_values.as_deref().unwrap_or_default().split_whitespace();
     let all = names.iter().map(String::as_str).chain(words);
     let mut requested: Vec<String> =
@@ -131,7 +132,12 @@ fn enforced_defaults(client: &Client) -> impl Iterator<Item = &str> {
 
 /// Returns the `acr` for a finished login. If the flow has no levels, authentication is level 1 and single sign-on is
 /// level 0.
-pub(crate) fn reached(realm: &Realm, client: &Client, requested: &[String], finished: &FinishedLogin) -> String {
+pub(crate) fn reached(
+    realm: &Realm,
+    client: &Client,
+    requested: &[String],
+    finished: &FinishedLogin,
+) -> String {
     LevelNames::of(realm, client).name_of(level_of(finished), requested)
 }
 
@@ -187,7 +193,8 @@ pub(crate) fn lowered(
     acr: Option<&String>,
     limit: Option<i64>,
 ) -> Option<String> {
-    let (acr, limit) = (acr?, limit?);
+    let acr = acr?;
+    let limit = limit?;
     let known = LevelNames::of(realm, client);
     (known.level(acr) > Some(limit)).then(|| known.name_of(limit, &[]))
 }

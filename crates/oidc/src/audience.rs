@@ -16,20 +16,18 @@ impl Bearer {
     /// Whether the token's audience includes this client.
     ///
     /// A lightweight token has no `aud`, so its audience is computed as for introspection.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn is_for(&self, oidc: &Oidc, origin: &RequestOrigin, client_id: &str) -> Result<bool, Error> {
         let Self { realm, client, user, token, .. } = self;
         let is_named = token.texts("aud").contains(&client_id);
         if is_named || !token.is_lightweight() || self.restrictions.narrows_audience() {
             return Ok(is_named);
         }
-        let now = oidc.core.sessions.view().await?.now();
+        let now = oidc.core.now().await?;
         let scopes = GrantedScopes::of(realm, client, token.text("scope")).permitted(realm, user);
         let limits = AccessLimits { second_factor: self.second_factor, roles: None };
         let subject = Subject::gather_within(oidc.sources(), realm, client, user, scopes, limits).await?;
-        let (issuer, none) = (origin.issuer(&realm.settings), SessionNotes::new());
+        let issuer = origin.issuer(&realm.settings);
+        let none = SessionNotes::new();
         let context = subject.context(RequestValues {
             issuer: &issuer,
             base_url: origin.realm_base(&realm.settings),

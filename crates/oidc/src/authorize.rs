@@ -181,7 +181,8 @@ async fn prepare(
     binding: FlowBinding,
 ) -> Result<(Arc<ClientView>, LoginRequest, FlowBinding), AuthorizeError> {
     let (ticket, pushed) = pushed.map(|stored| (stored.ticket, &stored.params)).unzip();
-    let (params, is_pushed) = (pushed.unwrap_or(received), pushed.is_some());
+    let params = pushed.unwrap_or(received);
+    let is_pushed = pushed.is_some();
     check_flow_enabled(&req.realm.settings, binding)?;
     let client_id = AuthorizationRequest::client_id(params).map_err(AuthorizeError::ParseError)?;
     checks::check_realm(req)?;
@@ -273,7 +274,8 @@ async fn check_protection(
 ) -> Result<(), Unprotected> {
     protection::check(&req.realm, client, scope)?;
     let is_openid = keyraft_wire::oauth::scope::is_openid(scope);
-    for (output, is_sent) in [(ProtectedContent::IdToken, is_openid), (ProtectedContent::AuthorizationResponse, is_signed)]
+    for (output, is_sent) in
+        [(ProtectedContent::IdToken, is_openid), (ProtectedContent::AuthorizationResponse, is_signed)]
     {
         if is_sent {
             oidc.encryption_keys.recipient(&oidc.core, &req.realm.id, &client.client, output).await?;
@@ -299,7 +301,7 @@ async fn subject(
     hint: Option<&str>,
 ) -> Result<Option<String>, AuthorizeError> {
     let Some(hint) = hint else { return Ok(None) };
-    let now = oidc.core.sessions.view().await?.now();
+    let now = oidc.core.now().await?;
     let token = oidc.signatures.verify(TokenKind::IdHint, &req.realm, &req.issuer, hint, now).ok();
     let Some(token) = token else { return Ok(None) };
     let named = token.text("sub").map(str::to_owned);

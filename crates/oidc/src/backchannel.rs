@@ -8,7 +8,7 @@ use keyraft_core::{
 };
 use keyraft_crypto::random;
 use keyraft_model::{DurationMs, HasSettings as _, UnixMs, client_attribute};
-use keyraft_wire::oidc::claims::{Claim, Claims, ClaimObject};
+use keyraft_wire::oidc::claims::{Claim, ClaimObject, Claims};
 
 use crate::{
     mappers::subject,

@@ -21,7 +21,7 @@ use crate::{
     tokens::{
         Restrictions,
         restrictions::may_have_foreign_roles,
-        verify::{TokenKind, Token},
+        verify::{Token, TokenKind},
         web_origins,
     },
 };
@@ -68,9 +68,6 @@ impl Bearer {
     }
 
     /// Returns the user and client whose roles the server's own APIs read.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn principal(&self, oidc: &Oidc) -> Result<Principal, Error> {
         let Self { realm, user, client, scopes, token, .. } = self.clone();
         // Prevents privilege escalation: the party that a token was made for must not gain the other roles of `azp`.
@@ -100,9 +97,6 @@ impl Bearer {
     }
 
     /// Applies a console's requirement of a second factor to its API, which any other client's token could use instead.
-    ///
-    /// # Errors
-    /// [`Error::Denied`]; [`Error::Unavailable`].
     pub async fn require_second_factor_of(&self, oidc: &Oidc, console: &str) -> Result<(), Error> {
         if self.second_factor == SecondFactor::Missing
             && self.user.user.service_account_client.is_none()

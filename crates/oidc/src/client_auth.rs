@@ -213,7 +213,8 @@ async fn without_assertion(
     };
     // The body overrides the header, field by field, as in Keycloak.
     let in_header = basic.as_ref().map(|basic| (basic.client_id.as_str(), basic.secret.expose()));
-    let (in_body, secret) = (params.standard("client_id"), params.get("client_secret"));
+    let in_body = params.standard("client_id");
+    let secret = params.get("client_secret");
     let presented = Presented {
         client_id: in_body.or(in_header.map(|(id, _)| id)).ok_or(ClientAuthError::NoClient)?,
         secret: secret.or(in_header.map(|(_, secret)| secret)),

@@ -27,7 +27,8 @@ pub(crate) async fn redirect(
         Err(error) => return ErrorResponse::failure(&error).into_response(),
     };
     let home = client.and_then(|view| {
-        let (root, base) = (view.client.root_url.as_deref(), view.client.base_url.as_deref());
+        let root = view.client.root_url.as_deref();
+        let base = view.client.base_url.as_deref();
         redirect_uri::home(root, base, req.client_base(&view.client))
     });
     match home {

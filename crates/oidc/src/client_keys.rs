@@ -11,7 +11,7 @@ use keyraft_crypto::{
     keys::{Algorithm, VerifyingKey},
 };
 use keyraft_model::{Client, HasSettings as _, JsonObject, RealmId, client_attribute};
-use keyraft_realm::client_secrets::{self, SecretGeneration, SecretError};
+use keyraft_realm::client_secrets::{self, SecretError, SecretGeneration};
 use quick_cache::sync::Cache;
 
 use crate::{Oidc, realm_request::RealmRequest};
@@ -33,7 +33,8 @@ pub(crate) async fn published(
     kid: Option<&str>,
 ) -> Option<Vec<VerifyingKey>> {
     if client.setting(client_attribute::USE_JWKS_URL) {
-        let (url, source) = (client.attribute(client_attribute::JWKS_URL)?, UrlSource::of_client(client));
+        let url = client.attribute(client_attribute::JWKS_URL)?;
+        let source = UrlSource::of_client(client);
         return oidc.client_keys.fetch(&oidc.core, realm, url, source, kid).await;
     }
     if client.setting(client_attribute::USE_JWKS_STRING) {

@@ -3,7 +3,9 @@
 use http::{HeaderName, StatusCode};
 use keyraft_crypto::jose;
 use keyraft_model::{Client, EventError, EventType};
-use keyraft_realm::client_policies::{PolicyContext, PolicyEffects, PolicyEvent, PolicyParameters, PolicyViolation};
+use keyraft_realm::client_policies::{
+    PolicyContext, PolicyEffects, PolicyEvent, PolicyParameters, PolicyViolation,
+};
 use keyraft_wire::oauth::{ErrorCode, Params};
 
 use crate::{Oidc, error_response::ErrorResponse, events, mtls, realm_request::RealmRequest};

@@ -50,10 +50,6 @@ impl Cors {
     }
 
     /// Checks that the client allows this origin.
-    ///
-    /// # Errors
-    ///
-    /// [`ForeignOrigin`].
     pub(crate) fn check(&self, req: &RealmRequest, client: &ClientView) -> Result<(), ForeignOrigin> {
         let Some(origin) = &self.origin else { return Ok(()) };
         if is_allowed(req, client, origin) { Ok(()) } else { Err(ForeignOrigin) }

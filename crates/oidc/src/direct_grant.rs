@@ -11,7 +11,7 @@ use keyraft_core::{
     Error, RealmView, UserRecord,
     auth::{
         account_setup::FlowLogin,
-        admission::{Admitted, AdmissionEvidence, AdmissionPath, login_hook},
+        admission::{AdmissionEvidence, AdmissionPath, Admitted, login_hook},
         attempts::SuccessfulAttempt,
         conditions::NamedRoles,
         credential_check::{CredentialCheck, OtpInput},
@@ -22,7 +22,7 @@ use keyraft_crypto::Secret;
 use keyraft_login::{
     authenticators::session_limits::{LimitedLogin, SessionLimits},
     custom_steps::script::ScriptState,
-    flow::{self, FlowCompletion, FlowFacts, FlowFailure, Flows, FlowProgress, Prompt, NextStep},
+    flow::{self, FlowCompletion, FlowFacts, FlowFailure, FlowProgress, Flows, NextStep, Prompt},
     second_factor,
 };
 use keyraft_model::{Client, Credential, UnixMs, credential_type};
@@ -66,7 +66,9 @@ impl Authenticated {
         cx: &GrantContext<'_>,
         session: &UserSession,
     ) -> Result<(), GrantError> {
-        let (login, core, req) = (self.limited(cx), &cx.oidc.core, cx.req);
+        let login = self.limited(cx);
+        let core = &cx.oidc.core;
+        let req = cx.req;
         if login.late_denial(core, session, session.started).await?.is_some() {
             return Err(GrantError::Credentials);
         }
@@ -392,7 +394,9 @@ impl FlowRun<'_> {
         if completion.is_below(self.level) {
             return Err(GrantError::Credentials);
         }
-        if let Some(alias) = user.user.required_actions.iter().find(|alias| BuiltInAction::parse(alias).is_none()) {
+        if let Some(alias) =
+            user.user.required_actions.iter().find(|alias| BuiltInAction::parse(alias).is_none())
+        {
             return Err(GrantError::ActionNotBuilt(alias.clone()));
         }
 

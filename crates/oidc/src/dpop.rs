@@ -123,7 +123,7 @@ pub(crate) async fn proof_at(
     if proof.is_empty() {
         return Err(ProofError::Missing);
     }
-    let now = oidc.core.sessions.view().await?.now().secs();
+    let now = oidc.core.now().await?.secs();
     let (thumbprint, claims) = signed(proof)?;
     let text = |name: &str| claims.get(name).and_then(Value::as_str).filter(|text| !text.is_empty());
     let issued = claims.get("iat").and_then(jose::numeric_date);
@@ -210,10 +210,6 @@ pub(crate) async fn check_holder(
 }
 
 /// Checks that a token in the request's form, if it is bound, is bound to the proof's key.
-///
-/// # Errors
-///
-/// [`ProofError::Missing`], [`ProofError::Unconfirmed`].
 pub(crate) fn confirm(token: &Token, proven: Option<&str>) -> Result<(), ProofError> {
     match (token.key(), proven) {
         (Some(_), None) => Err(ProofError::Missing),

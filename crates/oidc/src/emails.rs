@@ -67,7 +67,8 @@ fn render(
     content: EmailContent<'_>,
 ) -> MailMessage {
     locales.user = recipient.attribute(user_attribute::LOCALE).map(str::to_owned);
-    let (t, title) = (Messages::for_email(&realm.settings, &locales), realm.title());
+    let t = Messages::for_email(&realm.settings, &locales);
+    let title = realm.title();
     let head = Letterhead::new(t, base_url, recipient, to);
     let mailed = |EmailLink { href, lifespan }| MailedLink { href, lifespan };
     let rendered = match content {

@@ -69,8 +69,12 @@ pub async fn access_token(
 ) -> Result<Value, Error> {
     let issuer = &origin.issuer(&realm.settings);
     let base_url = origin.realm_base(&realm.settings);
-    example(oidc, ExampleRequest { realm, issuer, base_url, client, user, scope: None }, ExampleKind::AccessToken)
-        .await
+    example(
+        oidc,
+        ExampleRequest { realm, issuer, base_url, client, user, scope: None },
+        ExampleKind::AccessToken,
+    )
+    .await
 }
 
 /// Builds the claims of one example with any mappers. Ids and times are the same in every call.
@@ -87,7 +91,9 @@ impl Recipe<'_> {
     fn build<'m>(&'m self, mappers: &'m [Mapper]) -> Mapped<'m> {
         let builder = TokenBuilder::new(TokenContext { mappers, ..self.context });
         match self.kind {
-            ExampleKind::AccessToken => builder.access_token(self.kind_of_token, self.id, self.scope, self.end),
+            ExampleKind::AccessToken => {
+                builder.access_token(self.kind_of_token, self.id, self.scope, self.end)
+            }
             ExampleKind::IdToken => builder.id_token(self.id.to_owned(), Hashes::default(), self.end),
             ExampleKind::UserInfo => builder.userinfo(),
         }
@@ -108,8 +114,9 @@ async fn with_builder<T>(
     let second_factor = keyraft_core::auth::admission::SecondFactor::Verified;
     let limits = AccessLimits { second_factor, roles: None };
     let subject = Subject::gather_within(oidc.sources(), realm, client, user, scopes, limits).await?;
-    let now = oidc.core.sessions.view().await?.now();
-    let (sid, notes) = (handle::new_sid(&realm.id, &user.user.id), SessionNotes::new());
+    let now = oidc.core.now().await?;
+    let sid = handle::new_sid(&realm.id, &user.user.id);
+    let notes = SessionNotes::new();
     let moment = RequestValues {
         issuer: case.issuer,
         base_url: case.base_url,

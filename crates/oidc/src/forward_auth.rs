@@ -126,7 +126,8 @@ impl<'a> Visit<'a> {
         if identity::is_imitated(&self.req.headers) {
             return Err(Refusal::ImitatedHeader);
         }
-        let (core, realm) = (&self.oidc.core, &self.req.realm);
+        let core = &self.oidc.core;
+        let realm = &self.req.realm;
         let active = self.session().await??;
         let client = &active.client.client;
 
@@ -137,7 +138,8 @@ impl<'a> Visit<'a> {
 
     /// Lets a CORS preflight pass, without an identity, if the client allows that for its origin.
     fn admit_preflight(&self) -> Result<Response, Refusal> {
-        let (client, headers) = (&self.client.client, &self.req.headers);
+        let client = &self.client.client;
+        let headers = &self.req.headers;
         let origin = headers.get(header::ORIGIN).ok_or(Refusal::Preflight)?;
         // Any caller can send `Origin`, so web origins alone must not open the application.
         if !client.setting(client_attribute::FORWARD_AUTH_PREFLIGHTS)

@@ -19,7 +19,7 @@ use http::StatusCode;
 use keyraft_core::{
     ClientView, UserRecord,
     auth::{
-        admission::{Admitted, AdmissionEvidence, AdmissionPath, AdmissionRefusal},
+        admission::{AdmissionEvidence, AdmissionPath, AdmissionRefusal, Admitted},
         client_access::NotAdmitted,
         eligibility, x509,
     },
@@ -334,7 +334,13 @@ impl<'a> GrantContext<'a> {
     }
 
     /// Returns the error that Keycloak's grant has for a refusal.
-    fn refused(&self, path: AdmissionPath, client: &ClientView, user: &UserId, refusal: AdmissionRefusal) -> GrantError {
+    fn refused(
+        &self,
+        path: AdmissionPath,
+        client: &ClientView,
+        user: &UserId,
+        refusal: AdmissionRefusal,
+    ) -> GrantError {
         if matches!(refusal, AdmissionRefusal::ClientAccess(_) | AdmissionRefusal::SecondFactor) {
             self.about.get_or_init(|| user.clone());
         }
@@ -345,18 +351,22 @@ impl<'a> GrantContext<'a> {
             AdmissionRefusal::NotMember | AdmissionRefusal::LoginHook => GrantError::Credentials,
             AdmissionRefusal::Level => CibaGrantError::Level.into(),
             AdmissionRefusal::Provider => JwtGrantError::UnknownIssuer.into(),
-            AdmissionRefusal::RequiredAction if path == AdmissionPath::JwtGrant => JwtGrantError::AccountIncomplete.into(),
+            AdmissionRefusal::RequiredAction if path == AdmissionPath::JwtGrant => {
+                JwtGrantError::AccountIncomplete.into()
+            }
             AdmissionRefusal::RequiredAction => GrantError::AccountIncomplete,
             AdmissionRefusal::NotBefore => match path {
                 AdmissionPath::CodeGrant => GrantError::CodeNotValid,
                 AdmissionPath::Refresh => GrantError::RefreshTokenStale,
                 _ => GrantError::NoSession,
             },
-            AdmissionRefusal::NoUser | AdmissionRefusal::Ineligible(_) | AdmissionRefusal::LockedOut => match path {
-                AdmissionPath::PasswordGrant => GrantError::AccountDisabled,
-                AdmissionPath::JwtGrant => JwtGrantError::UserDisabled.into(),
-                _ => GrantError::UserDisabled,
-            },
+            AdmissionRefusal::NoUser | AdmissionRefusal::Ineligible(_) | AdmissionRefusal::LockedOut => {
+                match path {
+                    AdmissionPath::PasswordGrant => GrantError::AccountDisabled,
+                    AdmissionPath::JwtGrant => JwtGrantError::UserDisabled.into(),
+                    _ => GrantError::UserDisabled,
+                }
+            }
         }
     }
 

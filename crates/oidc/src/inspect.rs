@@ -25,7 +25,7 @@ use crate::{
     live::{self, ActiveToken, Inactive, Revocation},
     tokens::{
         GrantedScopes,
-        verify::{Invalid, TokenKind, Signatures, Token},
+        verify::{Invalid, Signatures, Token, TokenKind},
     },
 };
 
@@ -162,7 +162,9 @@ fn refusal(invalid: &Invalid, token: &Token, now: UnixMs) -> TokenRefusal {
         Invalid::Signature(_) => TokenRefusal::Signature,
         Invalid::Type => TokenRefusal::Type,
         Invalid::Issuer => TokenRefusal::Issuer,
-        Invalid::NotActive if token.number("nbf").is_some_and(|nbf| nbf > now.secs()) => TokenRefusal::NotYetValid,
+        Invalid::NotActive if token.number("nbf").is_some_and(|nbf| nbf > now.secs()) => {
+            TokenRefusal::NotYetValid
+        }
         Invalid::NotActive => TokenRefusal::Expired,
     }
 }
@@ -218,7 +220,12 @@ async fn check_state(
 }
 
 /// The further reasons for which the token endpoint refuses a refresh token.
-fn refresh_refusal(realm: &RealmView, view: &ClusterView, token: &Token, active: &ActiveToken) -> Option<TokenRefusal> {
+fn refresh_refusal(
+    realm: &RealmView,
+    view: &ClusterView,
+    token: &Token,
+    active: &ActiveToken,
+) -> Option<TokenRefusal> {
     let granted = GrantedScopes::of(realm, &active.client, token.text("scope"));
     if !granted.organizations_hold(realm, &active.user) {
         Some(TokenRefusal::NotInOrganization)

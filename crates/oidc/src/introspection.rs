@@ -14,7 +14,7 @@ use keyraft_cluster::{ClusterView, session::SessionNotes};
 use keyraft_core::{
     ClientView,
     auth::eligibility,
-    services::external_mappers::{MapperFailure, ClaimsPurpose},
+    services::external_mappers::{ClaimsPurpose, MapperFailure},
 };
 use keyraft_model::{Event, EventError, EventType, HasSettings as _, RefusalReason, client_attribute};
 use keyraft_realm::client_policies::{self, PolicyViolation};
@@ -38,7 +38,7 @@ use crate::{
         GrantedScopes, RequestValues, Subject, Use,
         restrictions::has_requested_audience,
         sign,
-        verify::{TokenKind, Token},
+        verify::{Token, TokenKind},
     },
     uma::permissions,
 };
@@ -183,7 +183,9 @@ async fn answer(
     }
     let presented = params.get("token").ok_or(IntrospectionError::NoToken)?;
     let kinds: &[TokenKind] = match params.get("token_type_hint") {
-        None | Some("access_token") => &[TokenKind::Access, TokenKind::BoundAccess, TokenKind::Id, TokenKind::Refresh],
+        None | Some("access_token") => {
+            &[TokenKind::Access, TokenKind::BoundAccess, TokenKind::Id, TokenKind::Refresh]
+        }
         Some("refresh_token") => &[TokenKind::Refresh],
         Some(RPT) if oidc.core.features().authorization => &[TokenKind::Access, TokenKind::BoundAccess],
         Some(RPT) => &[],
@@ -277,7 +279,8 @@ impl Introspection<'_> {
         if !is_addressed {
             return Ok(None);
         }
-        let occasion = Occasion { purpose: ClaimsPurpose::Introspection, session, req: Some(self.req), form: None };
+        let occasion =
+            Occasion { purpose: ClaimsPurpose::Introspection, session, req: Some(self.req), form: None };
         let mut claims = External::new(&self.oidc.core, &context, occasion).complete(mapped).await?;
         let jwt = self.wants_jwt().then(|| sign(Use::AccessToken, realm, &self.live.client.client, &claims));
         self.add_tail(&mut claims, jwt.transpose()?);
@@ -288,7 +291,8 @@ impl Introspection<'_> {
 
     /// Whether the client is in the audience. A token's own `aud` takes precedence over what mappers would add now.
     fn is_for_client(&self, mapped: &Mapped<'_>) -> bool {
-        let (client_id, named) = (self.client.client.client_id.as_str(), self.token.texts("aud"));
+        let client_id = self.client.client.client_id.as_str();
+        let named = self.token.texts("aud");
         if named.is_empty() {
             mapped.audiences().iter().any(|audience| audience == client_id)
         } else {

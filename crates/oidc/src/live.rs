@@ -14,9 +14,9 @@ use keyraft_cluster::{
 use keyraft_core::{
     ClientView, Error, RealmView, UserRecord,
     auth::{
-        admission::{Admitted, AdmissionEvidence, AdmissionPath, AdmissionRefusal, SecondFactor},
+        admission::{AdmissionEvidence, AdmissionPath, AdmissionRefusal, Admitted, SecondFactor},
         consent_screen,
-        cut_off::{SignedItem, CutOffReason},
+        cut_off::{CutOffReason, SignedItem},
         eligibility::{self, Ineligible},
         migrated::{self, NamedSession},
         sessions::{self, ChainedToken},
@@ -173,9 +173,11 @@ pub(crate) async fn check(
     let issued = UnixMs::from_secs(token.issued());
     let evidence = match &session {
         Some(session) => AdmissionEvidence::of_session(&session.notes, issued),
-        None => {
-            AdmissionEvidence { issued: Some(issued), second_factor: SecondFactor::AsRequired, ..AdmissionEvidence::default() }
-        }
+        None => AdmissionEvidence {
+            issued: Some(issued),
+            second_factor: SecondFactor::AsRequired,
+            ..AdmissionEvidence::default()
+        },
     };
     let user = oidc.core.admit(AdmissionPath::AccessToken, realm, Some(&client), &user, evidence).await??;
     // An exchanged token of a service account must not outlive the account's own client.
@@ -225,7 +227,8 @@ pub(crate) async fn find(
         // Most sessions are in memory and visible in the current view.
         session = match sessions::find_in(view, realm, named, *kind) {
             None if matches!(token.text("typ"), Some("Refresh" | "Offline")) => {
-                let used = SessionUse { client: client.client.id.clone(), at: UnixMs::from_secs(token.issued()) };
+                let used =
+                    SessionUse { client: client.client.id.clone(), at: UnixMs::from_secs(token.issued()) };
                 Box::pin(oidc.core.sessions.find_used(realm, named, *kind, used)).await?
             }
             None => oidc.core.sessions.find_named(realm, named, *kind).await?,

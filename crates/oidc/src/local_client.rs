@@ -8,7 +8,7 @@ use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_core::{
     ClientView, Error, RealmView,
     auth::{
-        admission::{self, Admitted, AdmissionEvidence, AdmissionPath},
+        admission::{self, AdmissionEvidence, AdmissionPath, Admitted},
         eligibility, sessions,
     },
 };
@@ -38,9 +38,6 @@ pub struct CodeRedemption<'a> {
 }
 
 /// Redeems an authorization code, with the events of the token endpoint. The inner error says why it was refused.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn redeem(
     oidc: &Oidc,
     req: &RealmRequest,
@@ -52,9 +49,6 @@ pub async fn redeem(
 /// Like [`redeem`], for a caller that keeps only the session's internal id.
 ///
 /// No refresh token is issued, so `offline_access` needs no role and does not replace the session by an offline one.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn redeem_for_session(
     oidc: &Oidc,
     req: &RealmRequest,

@@ -25,7 +25,7 @@ use crate::{
     events::{details, event},
     pages::{self, ErrorMessage},
     realm_request::RealmRequest,
-    tokens::verify::{TokenKind, Token},
+    tokens::verify::{Token, TokenKind},
 };
 
 pub(crate) use confirm::{confirm, confirm_directly};
@@ -184,8 +184,9 @@ impl LogoutRequest {
         if next.is_some() && hint.is_none() && client_id.is_none() {
             return Err(LogoutError::HintMissing);
         }
-        let now = oidc.core.sessions.view().await?.now();
-        let hint = hint.map(|hint| oidc.signatures.verify(TokenKind::IdHint, &req.realm, &req.issuer, hint, now));
+        let now = oidc.core.now().await?;
+        let hint =
+            hint.map(|hint| oidc.signatures.verify(TokenKind::IdHint, &req.realm, &req.issuer, hint, now));
         let hint = hint.transpose().map_err(|_| LogoutError::HintInvalid)?;
         let azp = hint.as_ref().and_then(|hint| hint.text("azp"));
         if client_id.is_some() && azp.is_some() && client_id != azp {
@@ -233,7 +234,7 @@ impl<'a> LogoutContext<'a> {
     ) -> Result<Self, keyraft_core::Error> {
         let cookies = CookieJar::read(&req.headers, &req.origin, &req.realm.settings);
         let identity = identity::find(&oidc.core, &req.realm, &req.issuer, &cookies).await?;
-        let now = oidc.core.sessions.view().await?.now();
+        let now = oidc.core.now().await?;
         Ok(Self { oidc, req, query, cookies, session: identity.map(|identity| identity.session), now })
     }
 }

@@ -25,7 +25,7 @@ mod user;
 use std::any::Any;
 
 use keyraft_model::{JsonObject, ProtocolMapper};
-use keyraft_wire::oidc::claims::{Claim, Claims, ClaimObject, ClaimText};
+use keyraft_wire::oidc::claims::{Claim, ClaimObject, ClaimText, Claims};
 use serde::Serialize;
 use serde_json::Value;
 

@@ -215,7 +215,8 @@ async fn store(
     checks::validate(req, client, &AuthorizationRequest { pushed: true, ..request })?;
 
     let lifespan = lifespan_secs(&req.realm.settings);
-    let (realm, until) = (&req.realm.id, DurationMs::from_secs(lifespan));
+    let realm = &req.realm.id;
+    let until = DurationMs::from_secs(lifespan);
     let name = random::uuid();
     let handle =
         handle(&name).ok_or_else(|| keyraft_core::Error::Internal(format!("{name} is not a UUID")))?;
@@ -241,16 +242,16 @@ fn check_policies(
         return Ok(());
     }
     let effective = client_policies::effective(request);
-    check.run(PolicyEvent::PushedAuthorization(PolicyParameters(&effective)), request.standard("scope")).map_err(
-        |violation| {
+    check
+        .run(PolicyEvent::PushedAuthorization(PolicyParameters(&effective)), request.standard("scope"))
+        .map_err(|violation| {
             let kind = EventType::PushedAuthorizationRequestError;
             client_policies::emit(oidc, req, kind, Some(&client.client.client_id), &violation);
             if violation.error == EventError::InvalidClient && params.get("client_assertion").is_some() {
                 return PushError::Assertion(violation);
             }
             PushError::Policy(violation)
-        },
-    )
+        })
 }
 
 /// Whether a pushed request came as a request object, so that its parameters are the object's claims.
@@ -313,7 +314,8 @@ pub(crate) async fn find_pushed(
     let client_id = AuthorizationRequest::client_id(params).map_err(AuthorizeError::ParseError)?;
     let client = oidc.core.client(&req.realm, client_id).await?.ok_or(AuthorizeError::ClientUnknown)?;
     let handle = handle(name).ok_or(AuthorizeError::PushedGone)?;
-    let (realm, client) = (&req.realm.settings, &client.client.id);
+    let realm = &req.realm.settings;
+    let client = &client.client.id;
     let view = oidc.core.sessions.view().await?;
     let ticket = Ticket::new(&handle, view.now());
     let value =

@@ -35,9 +35,6 @@ pub(crate) fn check(realm: &RealmView, client: &ClientView, scope: Option<&str>)
 }
 
 /// Refuses tokens for these scopes if a mapper that could have narrowed them cannot run.
-///
-/// # Errors
-/// [`Unprotected::Mapper`].
 pub(crate) fn check_mappers(
     realm: &RealmView,
     client: &ClientView,

@@ -30,7 +30,7 @@ use crate::{
     error_response::ErrorResponse,
     events::{ErrorEvent, client_auth_method, details, event},
     realm_request::RealmRequest,
-    tokens::verify::{TokenKind, Token},
+    tokens::verify::{Token, TokenKind},
 };
 
 /// An error of the revocation endpoint.
@@ -149,7 +149,8 @@ pub(crate) async fn revoke(State(oidc): State<Oidc>, req: RealmRequest, Form(for
 }
 
 fn emit_event(oidc: &Oidc, req: &RealmRequest, client: &ClientView, revoked: &Revoked) {
-    let (token, client) = (&revoked.token, &client.client);
+    let token = &revoked.token;
+    let client = &client.client;
     let id = token.text("jti").unwrap_or_default();
     let mut event = event(req, EventType::RevokeGrant, Some(&client.client_id));
     let session = revoked.session.as_ref();
@@ -204,10 +205,12 @@ async fn revoke_token(
         client: client.client.id.clone(),
         token,
     };
-    let (sessions, realm) = (&oidc.core.sessions, &req.realm.id);
+    let sessions = &oidc.core.sessions;
+    let realm = &req.realm.id;
     if is_access {
         // Revoking a token twice is not an error.
-        let (jti, left) = (token.text("jti").ok_or(RevocationError::Invalid)?, left(&token, view.now()));
+        let jti = token.text("jti").ok_or(RevocationError::Invalid)?;
+        let left = left(&token, view.now());
         if let Some(session) = session.as_deref().filter(|session| session.kind == SessionKind::Online) {
             let access = RevokedToken::Access(realm.clone(), jti.to_owned(), left);
             sessions.revoke_grant(grant(session, access)).await?;

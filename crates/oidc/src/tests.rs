@@ -197,7 +197,8 @@ async fn refresh_tokens_stay_valid_without_rotation_and_scopes_only_narrow() {
 async fn offline_session_outlives_the_browser_session_and_ends_with_its_token() {
     let server = TestServer::open().await;
     let tokens = server.tokens("a", "openid offline_access").await;
-    let (refresh, access) = (tokens.get("refresh_token"), tokens.get("access_token"));
+    let refresh = tokens.get("refresh_token");
+    let access = tokens.get("access_token");
     assert_eq!(tokens.json()["refresh_expires_in"], 0);
 
     let again = server.token("a", &[("grant_type", "refresh_token"), ("refresh_token", &refresh)]).await;
@@ -226,7 +227,8 @@ async fn offline_token_is_rejected_once_the_client_loses_offline_access() {
 async fn tokens_cannot_be_used_by_another_client() {
     let server = TestServer::open().await;
     let tokens = server.tokens("a", "openid").await;
-    let (access, refresh) = (tokens.get("access_token"), tokens.get("refresh_token"));
+    let access = tokens.get("access_token");
+    let refresh = tokens.get("refresh_token");
     let other = [("client_id", "other"), ("client_secret", "s")];
 
     let refreshed = server

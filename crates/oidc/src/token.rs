@@ -224,8 +224,10 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
         Ok(mut tokens) => {
             if let Some(id_token) = tokens.id_token_mut() {
                 if recipient.is_none() {
-                    let (keys, realm) = (&oidc.encryption_keys, &req.realm.id);
-                    recipient = keys.recipient(&oidc.core, realm, &target.client, ProtectedContent::IdToken).await?;
+                    let keys = &oidc.encryption_keys;
+                    let realm = &req.realm.id;
+                    recipient =
+                        keys.recipient(&oidc.core, realm, &target.client, ProtectedContent::IdToken).await?;
                 }
                 *id_token = encryption::nest(recipient.as_ref(), std::mem::take(id_token))?;
             }

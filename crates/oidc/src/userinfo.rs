@@ -13,7 +13,7 @@ use keyraft_cluster::session::SessionNotes;
 use keyraft_core::{
     ClientView,
     auth::migrated::public_sid,
-    services::external_mappers::{MapperFailure, ClaimsPurpose},
+    services::external_mappers::{ClaimsPurpose, MapperFailure},
 };
 use keyraft_crypto::{jose::jwe::JweRecipient, keys::Algorithm};
 use keyraft_model::{Event, EventError, EventType, HasSettings as _, RefusalReason, client_attribute};
@@ -41,7 +41,9 @@ use crate::{
     mtls,
     protection::Unprotected,
     realm_request::RealmRequest,
-    tokens::{GrantedScopes, RequestValues, Subject, TokenBuilder, Use, sign, userinfo_fields, verify::TokenKind},
+    tokens::{
+        GrantedScopes, RequestValues, Subject, TokenBuilder, Use, sign, userinfo_fields, verify::TokenKind,
+    },
 };
 
 /// An error of the userinfo endpoint.
@@ -163,7 +165,8 @@ pub(crate) async fn get(State(oidc): State<Oidc>, req: RealmRequest) -> Response
 /// Handles a request with the token in a header or in the form.
 pub(crate) async fn post(State(oidc): State<Oidc>, req: RealmRequest, Form(form): Form) -> Response {
     let mut tokens = form.all("access_token");
-    let (token, another) = (tokens.next(), tokens.next());
+    let token = tokens.next();
+    let another = tokens.next();
     let in_form = if another.is_some() { Err(UserinfoError::Duplicate) } else { Ok(token) };
     interaction_id::attach(&req, respond(&oidc, &req, &Method::POST, in_form).await)
 }
@@ -311,7 +314,8 @@ async fn claims_response(
     recipient: Option<&JweRecipient>,
     now: keyraft_model::UnixMs,
 ) -> Result<Response, keyraft_core::Error> {
-    let (realm, client) = (&req.realm, &live.client);
+    let realm = &req.realm;
+    let client = &live.client;
     let scopes = scopes.permitted(realm, &live.user);
     let subject = Subject::gather(oidc.sources(), realm, client, &live.user, scopes).await?;
     let none = SessionNotes::new();

@@ -20,8 +20,8 @@ pub mod updater;
 pub mod violation;
 
 pub use context::{
-    CheckedAuthorization, BackchannelRequest, ClientChange, PolicyContext, PolicyEffects, PolicyEvent, PolicyParameters, ResponseType,
-    SamlAuthnRequest, SignedClaims,
+    BackchannelRequest, CheckedAuthorization, ClientChange, PolicyContext, PolicyEffects, PolicyEvent,
+    PolicyParameters, ResponseType, SamlAuthnRequest, SignedClaims,
 };
 pub use descriptions::{descriptions, global_profiles};
 pub use domains::host;

@@ -109,8 +109,8 @@ mod tests {
     use keyraft_model::secrets::MASKED;
 
     use super::{
-        SecretGeneration::{Current, Rotated},
         SecretError::{Expired, Missing, Unreadable, Wrong},
+        SecretGeneration::{Current, Rotated},
         *,
     };
 

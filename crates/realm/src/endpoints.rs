@@ -56,9 +56,6 @@ pub trait SignedEndpoint: Sized + Send + Sync + 'static {
     fn representation(&self) -> Value;
 
     /// Validates the settings.
-    ///
-    /// # Errors
-    /// [`Error::Invalid`].
     fn check(&self) -> Result<(), Error>;
 
     /// The settings as strings.
@@ -102,16 +99,15 @@ pub trait SignedEndpoint: Sized + Send + Sync + 'static {
 }
 
 /// Returns the endpoint with an id.
-///
-/// # Errors
-/// [`Error::NotFound`].
 pub fn find<'a, E: SignedEndpoint>(endpoints: &'a [E], id: &str) -> Result<&'a E, Error> {
     endpoints.iter().find(|endpoint| endpoint.id() == id).ok_or(Error::NotFound(E::ENTITY))
 }
 
 /// Whether a component is the stored form of a webhook, a hook or a provisioning target.
 pub fn is_endpoint(component: &Component) -> bool {
-    Webhook::is_stored_as(component) || Hook::is_stored_as(component) || ProvisioningTarget::is_stored_as(component)
+    Webhook::is_stored_as(component)
+        || Hook::is_stored_as(component)
+        || ProvisioningTarget::is_stored_as(component)
 }
 
 /// Collects the settings that are not empty.

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::{
     endpoints::check_url,
-    webhooks::{WebhookFormat, Webhook},
+    webhooks::{Webhook, WebhookFormat},
 };
 
 /// The listener's provider id.

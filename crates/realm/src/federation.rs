@@ -92,14 +92,14 @@ impl FederationProvider {
             _ => FederationKind::Other,
         };
         let edit_mode = match (component.config(directory_config::EDIT_MODE.key), kind) {
-            (_, FederationKind::Store) | (Some("UNSYNCED"), _) | (None | Some("WRITABLE"), FederationKind::Kerberos) => {
-                EditMode::Unsynced
-            }
+            (_, FederationKind::Store)
+            | (Some("UNSYNCED"), _)
+            | (None | Some("WRITABLE"), FederationKind::Kerberos) => EditMode::Unsynced,
             (Some("WRITABLE"), _) => EditMode::Writable,
             _ => EditMode::ReadOnly,
         };
-        let has_passwords =
-            kind != FederationKind::Kerberos || component.setting(directory_config::ALLOW_PASSWORD_AUTHENTICATION);
+        let has_passwords = kind != FederationKind::Kerberos
+            || component.setting(directory_config::ALLOW_PASSWORD_AUTHENTICATION);
         Self { kind, enabled: component.setting(directory_config::ENABLED), edit_mode, has_passwords }
     }
 }
@@ -171,7 +171,9 @@ pub fn provider(realm: &RealmView, id: &str) -> Option<FederationProvider> {
 
 /// As [`provider`], for a realm that is being imported.
 pub fn provider_in(realm: &Realm, components: &[Component], id: &str) -> Option<FederationProvider> {
-    components_in(realm, components).find(|of| of.id.as_str() == id).map(|found| FederationProvider::of(&found))
+    components_in(realm, components)
+        .find(|of| of.id.as_str() == id)
+        .map(|found| FederationProvider::of(&found))
 }
 
 /// The provider that can be asked about a user.
@@ -252,7 +254,8 @@ pub fn has_stores(realm: &RealmView) -> bool {
 
 /// The enabled legacy user store that still answers for a user, given whether a password is stored here.
 pub fn store_of<'a>(realm: &'a RealmView, user: &User, has_password: bool) -> Option<Cow<'a, Component>> {
-    let store = component(realm, link(user)?).filter(|of| is_store(of) && FederationProvider::of(of).enabled)?;
+    let store =
+        component(realm, link(user)?).filter(|of| is_store(of) && FederationProvider::of(of).enabled)?;
     (!has_password || !store.setting(user_store_config::UNLINKS)).then_some(store)
 }
 

@@ -51,7 +51,8 @@ impl GroupIndex {
         let all: HashMap<_, _> = groups.iter().map(|group| (&group.id, group)).collect();
         let places: Vec<_> =
             groups.iter().map(|group| is_of_realm(group, |id| all.get(id).copied())).collect();
-        let (mut own, mut others) = (Self::default(), Self::default());
+        let mut own = Self::default();
+        let mut others = Self::default();
         for (group, is_own) in groups.into_iter().zip(places) {
             let tree = if is_own { &mut own } else { &mut others };
             tree.insert(group);
@@ -76,7 +77,8 @@ impl GroupIndex {
             }
         }
         affected.extend(delta.ids.iter().map(String::as_str));
-        let (mut own, mut others) = (own.clone(), others.clone());
+        let mut own = own.clone();
+        let mut others = others.clone();
         for id in affected {
             own.remove(id);
             others.remove(id);
@@ -172,7 +174,8 @@ impl GroupIndex {
     pub fn below(&self, root: &GroupId) -> Vec<&Group> {
         // A group has one parent, so a cycle of corrupt rows can only lead back to the root.
         let children = |id: &GroupId| self.iter_children(Some(id)).filter(move |child| child.id != *root);
-        let (mut found, mut next) = (children(root).collect::<Vec<_>>(), 0);
+        let mut found = children(root).collect::<Vec<_>>();
+        let mut next = 0;
         while let Some(group) = found.get(next).copied() {
             found.extend(children(&group.id));
             next += 1;
@@ -194,7 +197,8 @@ impl GroupIndex {
     ///
     /// Names may contain `/`, so groups can share a path. A top-level group then wins, and else the lowest parent id.
     pub fn find_by_path(&self, path: &str) -> Option<&Group> {
-        let (mut pending, mut found) = (vec![(None, path.strip_prefix('/').unwrap_or(path))], Vec::new());
+        let mut pending = vec![(None, path.strip_prefix('/').unwrap_or(path))];
+        let mut found = Vec::new();
         while let Some((parent, rest)) = pending.pop() {
             for end in rest.match_indices('/').map(|(at, _)| at).chain([rest.len()]) {
                 let Some(group) = self.all.find_by_prefix(parent, &rest[..end]) else { break };
@@ -236,7 +240,8 @@ mod tests {
             // The third group stays as it is.
             for to in (0..36).map(|low| from / 36 * 36 + low) {
                 let groups = state(to).into_iter().filter(|group| group.id.as_str() != "2").collect();
-                let delta = JournalDelta { ids: ["0".into(), "1".into()].into(), groups, ..JournalDelta::default() };
+                let delta =
+                    JournalDelta { ids: ["0".into(), "1".into()].into(), groups, ..JournalDelta::default() };
 
                 assert_eq!(GroupIndex::updated(&own, &others, &delta), GroupIndex::partition(state(to)));
             }

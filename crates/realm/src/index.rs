@@ -62,7 +62,8 @@ impl<I: Borrow<str> + Clone + Hash + Ord, T: Indexed<I>> Index<I, T> {
     /// Adds an entity, or replaces the one with its id.
     pub(crate) fn insert(&mut self, entity: T) {
         self.remove(<I as Borrow<str>>::borrow(entity.id()));
-        let (key, entity) = (Self::key(&entity), Arc::new(entity));
+        let key = Self::key(&entity);
+        let entity = Arc::new(entity);
         let shared = Arc::clone(&entity);
         match entity.owner() {
             None => self.unowned.insert_mut(key, shared),

@@ -97,9 +97,6 @@ fn single<'a>(component: &'a Component, name: &str, label: &str) -> Result<Optio
 }
 
 /// Checks that a configuration key is absent, `true` or `false`.
-///
-/// # Errors
-/// [`Error::Invalid`].
 pub fn check_boolean(component: &Component, name: &str, label: &str) -> Result<(), Error> {
     match single(component, name, label)? {
         None | Some("true" | "false") => Ok(()),
@@ -138,7 +135,8 @@ pub async fn prepare(
         return Ok(());
     }
     component.config.retain(|name, _| !MATERIAL.contains(&name.as_str()));
-    let (provider, owner) = (component.provider_id.clone(), realm.to_owned());
+    let provider = component.provider_id.clone();
+    let owner = realm.to_owned();
     let made = spawn_blocking(move || generate_key(&provider, &wanted, &owner, now_secs)).await;
     let material = made.map_err(|error| failed(&error))?.map_err(|error| failed(&error))?;
     for (name, value) in material.to_component().map_err(|error| failed(&error))? {

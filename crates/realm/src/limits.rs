@@ -8,9 +8,10 @@ use keyraft_model::{Client, DurationMs, HasSettings as _, Realm, Setting, UnixMs
 /// Returns the limits of a user session under the realm's current settings.
 pub fn of_session(realm: &Realm, kind: SessionKind, remembered: bool) -> SessionTimeouts {
     match kind {
-        SessionKind::Online => {
-            SessionTimeouts { max: Some(realm.session_max(remembered)), idle: Some(realm.session_idle(remembered)) }
-        }
+        SessionKind::Online => SessionTimeouts {
+            max: Some(realm.session_max(remembered)),
+            idle: Some(realm.session_idle(remembered)),
+        },
         SessionKind::Offline => SessionTimeouts {
             max: realm
                 .offline_session_max_lifespan_enabled
@@ -117,7 +118,10 @@ fn capped(
         hard_end(realm, client, session, held)
     } else {
         // A token without a session lasts no longer than a session that started with it would.
-        let maxima = [of_session(realm, SessionKind::Online, false), of_client_session(realm, client, SessionKind::Online)];
+        let maxima = [
+            of_session(realm, SessionKind::Online, false),
+            of_client_session(realm, client, SessionKind::Online),
+        ];
         maxima.into_iter().filter_map(|limits| limits.max).min().map(|max| now.plus(max))
     };
     // As in Keycloak, -1 means the maximum lifespan of an SSO session.

@@ -225,7 +225,8 @@ pub fn export<'a>(
     let targets: Vec<_> = components.iter().filter_map(ProvisioningTarget::from_component).collect();
     let mut attributes = Attributes::default();
     for client in clients {
-        let Some(ProvisioningTarget { settings, .. }) = targets.iter().find(|it| it.client == client.id) else {
+        let Some(ProvisioningTarget { settings, .. }) = targets.iter().find(|it| it.client == client.id)
+        else {
             continue;
         };
         let texts = if is_masked { settings.masked().to_texts() } else { settings.to_texts() };

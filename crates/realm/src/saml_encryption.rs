@@ -4,9 +4,6 @@ use keyraft_model::{Client, saml_attribute as attribute};
 use keyraft_wire::saml::{Error, encryption::Encryption};
 
 /// Returns the algorithms with which a client's assertions are encrypted.
-///
-/// # Errors
-/// [`Error::Unsupported`].
 pub fn of(client: &Client) -> Result<Encryption, Error> {
     Encryption::from_settings(
         client.attribute(attribute::ENCRYPTION_ALGORITHM),

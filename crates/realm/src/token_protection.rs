@@ -60,9 +60,6 @@ pub struct UnsupportedAlgorithm {
 }
 
 /// Returns the algorithms that encrypt an output; `None` if the client wants it unencrypted.
-///
-/// # Errors
-/// [`UnsupportedAlgorithm`].
 pub fn encryption(
     client: &Client,
     output: ProtectedContent,
@@ -107,7 +104,10 @@ mod tests {
         let refused = unsupported_algorithms(&client);
 
         assert_eq!(refused.len(), 1);
-        assert_eq!((refused[0].output, refused[0].algorithm.as_str()), (ProtectedContent::Userinfo, "RSA1_5"));
+        assert_eq!(
+            (refused[0].output, refused[0].algorithm.as_str()),
+            (ProtectedContent::Userinfo, "RSA1_5")
+        );
         assert_eq!(encryption(&client, ProtectedContent::IdToken).unwrap(), None);
         assert_eq!(
             encryption(&client, ProtectedContent::AuthorizationResponse).unwrap(),

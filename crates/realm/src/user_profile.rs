@@ -225,7 +225,9 @@ impl UserProfile {
             }
             None => match self.unmanaged_attribute_policy {
                 Some(UnmanagedPolicy::Enabled) => true,
-                Some(UnmanagedPolicy::AdminEdit | UnmanagedPolicy::AdminView) => editor == ProfileEditor::Admin,
+                Some(UnmanagedPolicy::AdminEdit | UnmanagedPolicy::AdminView) => {
+                    editor == ProfileEditor::Admin
+                }
                 None => false,
             },
         }
@@ -367,10 +369,14 @@ impl UserProfile {
         if self.attribute(name).is_none() && !ROOT.contains(&name) {
             let is_guarded = if change.editor == ProfileEditor::User { is_reserved } else { is_read_only };
             let guarded = changed && self.unmanaged_attribute_policy.is_some() && is_guarded(name);
-            return guarded.then(|| ProfileFault::new(name, "updateReadOnlyAttributesRejectedMessage", vec![]));
+            return guarded
+                .then(|| ProfileFault::new(name, "updateReadOnlyAttributesRejectedMessage", vec![]));
         }
         // An error for a wrong value and none for the right one would let a user guess a hidden attribute.
-        if change.editor == ProfileEditor::User && name != USERNAME && !self.may_view(name, ProfileEditor::User) {
+        if change.editor == ProfileEditor::User
+            && name != USERNAME
+            && !self.may_view(name, ProfileEditor::User)
+        {
             return None;
         }
         let by_email =
@@ -408,8 +414,9 @@ impl UserProfile {
         let mut faults = validators::faults(attribute, required, value, change.email_as_username);
         if faults.is_empty() && is_changed {
             let unusable = attribute.unusable_validators();
-            faults
-                .extend(unusable.map(|id| ProfileFault::new(name, "error-validator-unavailable", vec![id.into()])));
+            faults.extend(
+                unusable.map(|id| ProfileFault::new(name, "error-validator-unavailable", vec![id.into()])),
+            );
         }
         if !attribute.validations.contains_key("length") {
             faults.extend(too_long(name, value));
@@ -461,7 +468,8 @@ impl Attribute {
                 if required.scopes.is_empty() {
                     required.roles.is_empty() || editor.is_among(&required.roles)
                 } else {
-                    editor == ProfileEditor::User && required.scopes.iter().any(|scope| scopes.contains(scope))
+                    editor == ProfileEditor::User
+                        && required.scopes.iter().any(|scope| scopes.contains(scope))
                 }
             })
     }
@@ -500,7 +508,8 @@ pub fn values_of(user: &User) -> MultiAttributes {
 /// Writes one map of attributes into a user.
 pub fn set_values(user: &mut User, mut values: MultiAttributes) {
     let mut take = |name: &str| values.shift_remove(name).and_then(|values| values.into_iter().next());
-    let (username, email) = (take(USERNAME), take(EMAIL));
+    let username = take(USERNAME);
+    let email = take(EMAIL);
     (user.first_name, user.last_name, user.email) = (take(FIRST_NAME), take(LAST_NAME), email);
     if let Some(username) = username {
         user.username = username;

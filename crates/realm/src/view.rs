@@ -16,7 +16,7 @@ use keyraft_store::{
 use tokio::sync::OnceCell;
 
 use super::{
-    admin_roles::{EarlierManagement, AdminRoleIndex},
+    admin_roles::{AdminRoleIndex, EarlierManagement},
     client_policies::ClientPolicies,
     endpoints::{SignedEndpoint as _, is_endpoint},
     group_index::GroupIndex,
@@ -150,7 +150,8 @@ impl RealmView {
 
     /// Returns what [`Self::of`] would build after the changes of a delta. Unchanged entities are shared.
     pub fn updated(&self, delta: &JournalDelta) -> Self {
-        let (groups, organization_groups) = GroupIndex::updated(&self.groups, &self.organization_groups, delta);
+        let (groups, organization_groups) =
+            GroupIndex::updated(&self.groups, &self.organization_groups, delta);
         let mut settings = Arc::clone(&self.settings);
         for entries in &delta.providers {
             Arc::make_mut(&mut settings).replace_provider_entries(entries);

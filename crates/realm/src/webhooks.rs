@@ -63,7 +63,9 @@ pub fn admin_type(resource: &str, operation: &str) -> String {
 pub fn all_types() -> Vec<String> {
     let mut all: Vec<_> = EventType::ALL.iter().map(|kind| user_type(kind.as_str())).collect();
     for resource in ResourceType::ALL {
-        all.extend(OperationType::ALL.iter().map(|operation| admin_type(resource.as_str(), operation.as_str())));
+        all.extend(
+            OperationType::ALL.iter().map(|operation| admin_type(resource.as_str(), operation.as_str())),
+        );
     }
     all
 }

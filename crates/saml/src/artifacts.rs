@@ -62,14 +62,17 @@ impl Mailbox<'_> {
                 "a message for an artifact exceeds {MAX_STORED} bytes when compressed"
             )));
         }
-        let (handle, lifespan) = (handle(&hash(&artifact)), DurationMs::from_secs(lifespan_secs));
+        let handle = handle(&hash(&artifact));
+        let lifespan = DurationMs::from_secs(lifespan_secs);
         self.core.sessions.push_request(&self.realm.id, &self.client.id, handle, sealed, lifespan).await?;
         Ok(artifact)
     }
 
     /// Returns the message of an artifact once. An unknown, expired or used artifact costs no write.
     pub(crate) async fn take(self, artifact: &Artifact) -> Result<Option<Element>, Error> {
-        let (sessions, realm, id) = (&self.core.sessions, &self.realm.id, hash(artifact));
+        let sessions = &self.core.sessions;
+        let realm = &self.realm.id;
+        let id = hash(artifact);
         let marker =
             OnceKey { kind: OnceKind::Login, realm: realm.clone(), owner: self.client.id.to_string(), id };
         let sealed = {

@@ -18,7 +18,7 @@ use keyraft_model::{
 use keyraft_realm::saml_encryption;
 use keyraft_wire::saml::{
     self,
-    assertion::{Assertion, AuthnStatement, Conditions, SubjectConfirmation, NameId},
+    assertion::{Assertion, AuthnStatement, Conditions, NameId, SubjectConfirmation},
     message::{self, MessageHeader, ResponseKind, SamlStatus, StatusResponse},
     uri,
     xml::{self, Element},
@@ -81,7 +81,8 @@ impl Authentication<'_> {
 
 /// Returns the unsigned `Response`. Its assertion is signed and encrypted as the client's settings demand.
 pub(crate) async fn response(core: &Core, authentication: Authentication<'_>) -> Result<Element, Error> {
-    let (realm, client) = (authentication.realm, &authentication.client.client);
+    let realm = authentication.realm;
+    let client = &authentication.client.client;
     let wants_key_hint = authentication.by_redirect
         && client.setting(attribute::SERVER_SIGNATURE)
         && client.setting(attribute::KEY_INFO_EXTENSION);
@@ -92,7 +93,8 @@ pub(crate) async fn response(core: &Core, authentication: Authentication<'_>) ->
 
 /// Returns the assertion, signed and encrypted as the client's settings demand.
 async fn protected(core: &Core, authentication: Authentication<'_>) -> Result<Element, Error> {
-    let (realm, client) = (authentication.realm, &authentication.client.client);
+    let realm = authentication.realm;
+    let client = &authentication.client.client;
     let mut element = assertion(core, authentication).await?.to_element();
     if client.setting(attribute::ASSERTION_SIGNATURE) {
         element = client::signer(realm, client).and_then(|signer| signer.sign(element)).map_err(unusable)?;

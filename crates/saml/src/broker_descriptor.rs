@@ -123,7 +123,8 @@ fn attribute_service(realm: &RealmView, provider: &IdentityProvider) -> Option<E
     }
     let settings = &realm.settings;
     let index = SamlProviderSettings(provider).attribute_service_index();
-    let name = SamlProviderSettings(provider).attribute_service_name().or(filled(settings.display_name.as_deref()));
+    let name =
+        SamlProviderSettings(provider).attribute_service_name().or(filled(settings.display_name.as_deref()));
     let name = Element::new(MD, "ServiceName")
         .with_qualified(XML, "lang", filled(settings.default_locale.as_deref()).unwrap_or("en"))
         .with_text(name.unwrap_or(&settings.name));

@@ -21,7 +21,7 @@ use serde::Deserialize;
 use crate::{
     Saml,
     artifacts::fetch,
-    incoming::{Accepted, Endpoint, SamlFailure, Kind, Refusal, Step, unreadable},
+    incoming::{Accepted, Endpoint, Kind, Refusal, SamlFailure, Step, unreadable},
     logout, protocol,
     sign_on::{self, Plan},
     soap,

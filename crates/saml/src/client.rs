@@ -6,7 +6,7 @@ use keyraft_wire::saml::{
     Error, TrustedElement,
     binding::ReceivedMessage,
     metadata::EntityDescriptor,
-    signature::{PeerCertificate, KeyName, SignatureMethod, SamlSigner},
+    signature::{KeyName, PeerCertificate, SamlSigner, SignatureMethod},
     xml::Element,
 };
 
@@ -74,9 +74,8 @@ pub(crate) async fn verify(
 ) -> Result<TrustedElement, Error> {
     let cached = certificates(core, realm, client, SIGNING, MetadataFreshness::Cached(None)).await;
     match cached.and_then(|cached| received.verify(&cached)) {
-        Err(Error::Signature(_) | Error::Key(_)) if metadata_url(client).is_some() => {
-            received.verify(&certificates(core, realm, client, SIGNING, MetadataFreshness::AfterFailure).await?)
-        }
+        Err(Error::Signature(_) | Error::Key(_)) if metadata_url(client).is_some() => received
+            .verify(&certificates(core, realm, client, SIGNING, MetadataFreshness::AfterFailure).await?),
         verified => verified,
     }
 }

@@ -96,8 +96,8 @@ fn attributes(role: &SsoDescriptor) -> Result<JsonObject, Error> {
     let mut consumers = role.sign_on_services.clone();
     consumers.sort_by_key(|service| (service.is_default != Some(true), service.is_default.is_some()));
     let indexed = consumer_services::to_attribute(&consumers);
-    let (post, redirect) =
-        (location(&consumers, uri::BINDING_POST), location(&consumers, uri::BINDING_REDIRECT));
+    let post = location(&consumers, uri::BINDING_POST);
+    let redirect = location(&consumers, uri::BINDING_REDIRECT);
     let artifacts = &role.artifact_services;
     let resolution = artifacts.iter().find(|service| service.is_default == Some(true));
     let resolution = resolution.or_else(|| artifacts.iter().min_by_key(|service| service.index));
@@ -133,8 +133,9 @@ fn attributes(role: &SsoDescriptor) -> Result<JsonObject, Error> {
 /// Lists the usable signing certificates with `current` last, if there are several.
 fn rollover_certificates(role: &SsoDescriptor, current: &str) -> Option<String> {
     let mut seen = BTreeSet::from([current]);
-    let others =
-        role.certificates("signing").filter(|text| seen.insert(*text) && PeerCertificate::parse(text).is_ok());
+    let others = role
+        .certificates("signing")
+        .filter(|text| seen.insert(*text) && PeerCertificate::parse(text).is_ok());
     let all: Vec<_> = others.take(MAX_ROLLOVER_CERTIFICATES - 1).chain([current]).collect();
     (all.len() > 1).then(|| all.join(SEPARATOR))
 }

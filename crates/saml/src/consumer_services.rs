@@ -21,7 +21,9 @@ struct Service<'a> {
 impl<'a> Service<'a> {
     fn parse(entry: &'a str) -> Option<Self> {
         let mut words = entry.split_whitespace();
-        let (index, name, url) = (words.next()?.parse().ok()?, words.next()?, words.next()?);
+        let index = words.next()?.parse().ok()?;
+        let name = words.next()?;
+        let url = words.next()?;
         let (_, binding) = BINDINGS.into_iter().find(|(known, _)| known.eq_ignore_ascii_case(name))?;
         Some(Self { index, binding, url })
     }

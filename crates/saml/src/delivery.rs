@@ -6,7 +6,7 @@ use keyraft_core::{Core, Error, RealmView};
 use keyraft_model::Client;
 use keyraft_web::{Frame, Locales, Messages, Page, RequestOrigin, page::redirect, pages::FormPostPage};
 use keyraft_wire::saml::{
-    binding::{Binding, OutgoingMessage, MessageParameter},
+    binding::{Binding, MessageParameter, OutgoingMessage},
     xml::Element,
 };
 use url::Url;

@@ -62,7 +62,9 @@ fn role(realm: &RealmView, url: &str) -> Element {
 
 /// Formats an `xs:duration` with every field, as Keycloak does.
 pub(crate) fn duration(seconds: u64) -> String {
-    let (days, hours, minutes) = (seconds / 86_400, seconds / 3_600 % 24, seconds / 60 % 60);
+    let days = seconds / 86_400;
+    let hours = seconds / 3_600 % 24;
+    let minutes = seconds / 60 % 60;
     format!("P0Y0M{days}DT{hours}H{minutes}M{}.000S", seconds % 60)
 }
 

@@ -37,7 +37,7 @@ pub async fn response(core: &Core, request: ExampleRequest<'_>) -> Result<Option
     let settings = &client.client;
     let scopes = assertions::requested_scopes(realm, settings, request.scope);
     let Some(name_id) = assertions::example_name_id(realm, client, user, &scopes) else { return Ok(None) };
-    let now = core.sessions.view().await?.now();
+    let now = core.now().await?;
     // As in Keycloak, it is addressed to the client's home URL, not to an assertion consumer service.
     let base = settings.base_url.as_deref().filter(|url| !url.is_empty());
     let home =

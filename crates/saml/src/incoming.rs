@@ -11,9 +11,9 @@ use keyraft_model::{
 };
 use keyraft_realm::client_policies::{PolicyContext, PolicyEffects, PolicyEvent};
 use keyraft_wire::saml::{
-    SamlDocument, Error, TrustedElement,
+    Error, SamlDocument, TrustedElement,
     binding::{Binding, MAX_RELAY_STATE, ReceivedMessage},
-    message::{ArtifactResolve, AuthnRequest, MessageHeader, LogoutRequest, ResponseKind, StatusResponse},
+    message::{ArtifactResolve, AuthnRequest, LogoutRequest, MessageHeader, ResponseKind, StatusResponse},
     xml::SAMLP,
 };
 use url::Url;
@@ -24,7 +24,7 @@ use crate::{
 };
 
 pub(crate) use self::refusal::quoted;
-pub use self::refusal::{SamlFailure, Refusal};
+pub use self::refusal::{Refusal, SamlFailure};
 
 /// The maximum distance between a message's `IssueInstant` and now. It covers a clock that is set to any local time.
 pub(crate) const MAX_AGE_HOURS: i64 = 24;
@@ -135,7 +135,8 @@ impl<'a> Endpoint<'a> {
         let kind = Kind::of(&received.document)?;
         let client = self.sender(&received.document).await?;
         let message = self.trust(&client.client, received).await?;
-        let (binding, relay_state) = (received.binding, received.relay_state.clone());
+        let binding = received.binding;
+        let relay_state = received.relay_state.clone();
         let accepted = Accepted { client, message, binding, relay_state, now: self.now().await? };
         // A signature without `Destination` could be forwarded to another recipient (SAML Bindings, section 3.4.5.2).
         let step = self.check(kind, &accepted, has_signature(received) && binding != Binding::Soap)?;
@@ -143,7 +144,7 @@ impl<'a> Endpoint<'a> {
     }
 
     pub(crate) async fn now(self) -> Result<UnixMs, keyraft_core::Error> {
-        Ok(self.core.sessions.view().await?.now())
+        self.core.now().await
     }
 
     /// Returns the client that a message names as its issuer, if it may use this endpoint.
@@ -159,7 +160,11 @@ impl<'a> Endpoint<'a> {
     }
 
     /// Makes a message readable, after verifying its signature if the client's settings ask for that.
-    pub(crate) async fn trust(self, client: &Client, received: &ReceivedMessage) -> Result<TrustedElement, Refusal> {
+    pub(crate) async fn trust(
+        self,
+        client: &Client,
+        received: &ReceivedMessage,
+    ) -> Result<TrustedElement, Refusal> {
         // Service providers that sign their requests have a separate setting for this response, which grants nothing.
         let is_exempt = received.document.is(SAMLP, "LogoutResponse") && !has_signature(received);
         // Prevents the theft of an assertion: without a signature, any holder of an artifact could resolve it.
@@ -181,7 +186,8 @@ impl<'a> Endpoint<'a> {
         accepted: &Accepted,
         needs_destination: bool,
     ) -> Result<Step, Refusal> {
-        let (client, message) = (&accepted.client.client, &accepted.message);
+        let client = &accepted.client.client;
+        let message = &accepted.message;
         let check_header = |header: &MessageHeader| {
             check_relay_state(accepted.relay_state.as_deref())?;
             self.check_destination(kind, header, needs_destination)?;

@@ -13,14 +13,14 @@ use keyraft_core::{Error, auth::migrated::public_sid, saml::decryption_keys};
 use keyraft_login::{
     error_pages,
     identity::IDENTITY,
-    logout::{AwaitedParty, LogoutInitiator, Logout, Sequence, VISITOR, saml_status},
+    logout::{AwaitedParty, Logout, LogoutInitiator, Sequence, VISITOR, saml_status},
     realm_request::RealmRequest,
 };
 use keyraft_model::{DurationMs, Event, EventError, EventType, UnixMs};
 use keyraft_web::{CookieJar, Fields, Frame, Page, pages::FormPostPage};
 use keyraft_wire::saml::{
     binding::{Binding, ReceivedMessage},
-    message::{MessageHeader, LogoutRequest, ResponseKind, SamlStatus, StatusResponse},
+    message::{LogoutRequest, MessageHeader, ResponseKind, SamlStatus, StatusResponse},
     uri,
     xml::{Element, SAMLP},
 };
@@ -28,7 +28,7 @@ use keyraft_wire::saml::{
 use self::{front_channel::Reply, selection::Selection};
 use crate::{
     Saml, descriptor,
-    incoming::{Accepted, SamlFailure, MAX_AGE_HOURS, Refusal, unreadable},
+    incoming::{Accepted, MAX_AGE_HOURS, Refusal, SamlFailure, unreadable},
 };
 
 pub(crate) use self::{
@@ -178,7 +178,8 @@ pub(crate) fn repost(req: &RealmRequest, form: &Fields, received: &ReceivedMessa
     }
     let known = form.iter().filter(|(name, _)| ["SAMLRequest", "SAMLResponse", "RelayState"].contains(name));
     let fields: Vec<_> = known.chain([(REPOSTED, "true")]).collect();
-    let (t, action) = (error_pages::texts(req, &Fields::default()), descriptor::endpoint(&req.issuer));
+    let t = error_pages::texts(req, &Fields::default());
+    let action = descriptor::endpoint(&req.issuer);
     let frame = Frame::new(&t, req.realm.title(), &req.origin.root);
     Some(
         Page::built_in(&FormPostPage { t: &t, frame: &frame, action: &action, fields: &fields }, &t)

@@ -15,8 +15,8 @@ use keyraft_login::{
     error_pages::{self, ErrorMessage},
     logout::{FrontChannel, LogoutMessage},
     protocol::{
-        AbortReason, AssertionRequest, BrowserContext, EventDetails, ExchangeOutcome, FinishedLogin, SessionGrant, GrantedSession,
-        LoginRequest, LoginProtocol, RestartOutcome, UnsolicitedOutcome,
+        AbortReason, AssertionRequest, BrowserContext, EventDetails, ExchangeOutcome, FinishedLogin,
+        GrantedSession, LoginProtocol, LoginRequest, RestartOutcome, SessionGrant, UnsolicitedOutcome,
     },
     realm_request::RealmRequest,
 };
@@ -34,7 +34,7 @@ use crate::{
     assertions::{self, Authentication},
     continuation::{Continuation, SignOn},
     delivery::Delivery,
-    incoming::{self, Endpoint, SamlFailure, Refusal},
+    incoming::{self, Endpoint, Refusal, SamlFailure},
     levels::Levels,
     sign_on,
 };
@@ -107,7 +107,8 @@ impl LoginProtocol for SamlProtocol {
         _: &FinishedLogin,
         _: &str,
     ) -> Result<SessionGrant, AbortReason> {
-        let (realm, client) = (&browser.realm, &browser.client.client);
+        let realm = &browser.realm;
+        let client = &browser.client.client;
         let redirect_uri = match Continuation::of(request).ok_or(AbortReason::NotAllowed)? {
             Continuation::Page(_) => None,
             Continuation::SignOn(sign_on) => {
@@ -131,7 +132,13 @@ impl LoginProtocol for SamlProtocol {
             redirect_uri,
             notes: SessionNotes::new(),
         };
-        Ok(SessionGrant { client, code: None, secret: String::new(), notes: SessionNotes::new(), device: None })
+        Ok(SessionGrant {
+            client,
+            code: None,
+            secret: String::new(),
+            notes: SessionNotes::new(),
+            device: None,
+        })
     }
 
     /// Adds the user's name for this client. As in Keycloak, a user without one is signed in to the realm all the same.
@@ -144,7 +151,9 @@ impl LoginProtocol for SamlProtocol {
         grant: &'a mut SessionGrant,
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
-            let (core, realm, client) = (&self.core, &browser.realm, &browser.client);
+            let core = &self.core;
+            let realm = &browser.realm;
+            let client = &browser.client;
             if let Some(Continuation::SignOn(sign_on)) = Continuation::of(request) {
                 let format = sign_on.request.as_ref().and_then(|request| request.name_id_format.as_deref());
                 if let Some(name_id) =

@@ -16,7 +16,7 @@ use crate::{
     consumer::Consumer,
     consumer_services,
     continuation::{Continuation, SignOn, Solicited},
-    incoming::{self, Accepted, Endpoint, SamlFailure, Refusal, quoted},
+    incoming::{self, Accepted, Endpoint, Refusal, SamlFailure, quoted},
     levels::{Demand, Levels},
     protocol::BINDING_NOTE,
 };
@@ -55,7 +55,8 @@ pub(crate) fn plan(
     accepted: &Accepted,
     request: &AuthnRequest,
 ) -> Result<Plan, Refusal> {
-    let (realm, client) = (endpoint.realm, &accepted.client.client);
+    let realm = endpoint.realm;
+    let client = &accepted.client.client;
     // A misspelt `RequestedAuthnContext` must not pass as a request without one.
     if let Some(child) = accepted.message.element().elements().find(|child| !CHILDREN.contains(&child.name()))
     {
@@ -135,7 +136,8 @@ pub(crate) async fn unsolicited(
 
 /// Returns the login for a request that Keycloak had accepted, if the client's settings still allow it.
 pub(crate) fn restarted(endpoint: Endpoint<'_>, client: &Client, open: &OpenLogin) -> Option<LoginRequest> {
-    let (realm, relay_state) = (endpoint.realm, open.note("RelayState"));
+    let realm = endpoint.realm;
+    let relay_state = open.note("RelayState");
     endpoint.check_realm().ok()?;
     incoming::check_client(client).and_then(|()| incoming::check_relay_state(relay_state)).ok()?;
     let consumer = Consumer {

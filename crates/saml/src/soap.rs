@@ -18,7 +18,7 @@ use keyraft_wire::saml::{
 use crate::{
     Saml, client,
     delivery::unwritable,
-    incoming::{Endpoint, SamlFailure, Kind, Refusal, Step, unreadable},
+    incoming::{Endpoint, Kind, Refusal, SamlFailure, Step, unreadable},
     logout,
 };
 
@@ -43,7 +43,11 @@ pub(crate) async fn dispatch(saml: &Saml, req: &RealmRequest, request: Request) 
     answered.unwrap_or_else(|failure| fault(&saml.core, req, event, failure))
 }
 
-async fn answer(saml: &Saml, req: &RealmRequest, received: &ReceivedMessage) -> Result<Response, SamlFailure> {
+async fn answer(
+    saml: &Saml,
+    req: &RealmRequest,
+    received: &ReceivedMessage,
+) -> Result<Response, SamlFailure> {
     let (accepted, step) = Endpoint::open(&saml.core, req)?.accept(received).await?;
     if !matches!(step, Step::LogoutRequest) {
         let refusal = Refusal::invalid(EventError::InvalidToken, "only a LogoutRequest is accepted by SOAP");

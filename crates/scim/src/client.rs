@@ -5,7 +5,9 @@ mod response;
 use http::{Method, Request, header};
 use keyraft_core::{
     RealmView,
-    provisioning::{ProvisioningAnswer, ProvisioningCall, ProvisioningDocument, ProvisioningProtocol, ProvisioningSubject},
+    provisioning::{
+        ProvisioningAnswer, ProvisioningCall, ProvisioningDocument, ProvisioningProtocol, ProvisioningSubject,
+    },
 };
 use keyraft_model::{GroupId, User};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -46,7 +48,12 @@ impl ProvisioningProtocol for ScimClient {
         }
     }
 
-    fn request(&self, base_url: &str, subject: &ProvisioningSubject, call: ProvisioningCall<'_>) -> http::Result<Request<Vec<u8>>> {
+    fn request(
+        &self,
+        base_url: &str,
+        subject: &ProvisioningSubject,
+        call: ProvisioningCall<'_>,
+    ) -> http::Result<Request<Vec<u8>>> {
         let is_user = matches!(subject, ProvisioningSubject::User(_));
         // A response with all members of a large group would exceed the size limit.
         let (endpoint, name, excluded) = if is_user {
@@ -68,7 +75,9 @@ impl ProvisioningProtocol for ScimClient {
                 (Method::GET, with_excluded(query, "&"), None)
             }
             ProvisioningCall::Create(document) => (Method::POST, String::new(), Some(document.body.clone())),
-            ProvisioningCall::Update(id, document) if is_user => (Method::PUT, path(id), Some(replacement(id, document))),
+            ProvisioningCall::Update(id, document) if is_user => {
+                (Method::PUT, path(id), Some(replacement(id, document)))
+            }
             ProvisioningCall::Update(id, document) => {
                 patch(id, json!({"op": "replace", "path": name, "value": document.name}))
             }
@@ -95,7 +104,13 @@ impl ProvisioningProtocol for ScimClient {
         }
     }
 
-    fn answer(&self, subject: &ProvisioningSubject, call: ProvisioningCall<'_>, status: u16, body: &[u8]) -> Result<ProvisioningAnswer, String> {
+    fn answer(
+        &self,
+        subject: &ProvisioningSubject,
+        call: ProvisioningCall<'_>,
+        status: u16,
+        body: &[u8],
+    ) -> Result<ProvisioningAnswer, String> {
         response::read(subject, call, status, body)
     }
 }
@@ -125,9 +140,14 @@ mod tests {
 
     #[test]
     fn client_request_keeps_names_and_ids_inside_their_place() {
-        let (user, group) = (ProvisioningSubject::User("u".into()), ProvisioningSubject::Group("g".into()));
+        let user = ProvisioningSubject::User("u".into());
+        let group = ProvisioningSubject::Group("g".into());
         for (subject, call, expected) in [
-            (&user, ProvisioningCall::Find("a\" or b&c"), "Users?filter=userName%20eq%20%22a%5C%22%20or%20b%26c%22"),
+            (
+                &user,
+                ProvisioningCall::Find("a\" or b&c"),
+                "Users?filter=userName%20eq%20%22a%5C%22%20or%20b%26c%22",
+            ),
             (&group, ProvisioningCall::Remove("../Users/1?x"), "Groups/..%2FUsers%2F1%3Fx"),
             (&group, ProvisioningCall::AddMember("1", "2"), "Groups/1?excludedAttributes=members"),
         ] {

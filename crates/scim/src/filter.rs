@@ -272,7 +272,8 @@ mod tests {
     fn malformed_and_oversized_filters_are_refused() {
         let nested = |depth| format!("{}a pr{}", "(".repeat(depth), ")".repeat(depth));
         assert!(parse(&nested(MAX_DEPTH)).is_ok());
-        let (deep, long) = (nested(MAX_DEPTH + 1), format!("{} pr", "a".repeat(MAX_LENGTH)));
+        let deep = nested(MAX_DEPTH + 1);
+        let long = format!("{} pr", "a".repeat(MAX_LENGTH));
         for text in [
             "",
             "a",

@@ -166,7 +166,8 @@ impl ScimMapping {
 
     /// The mapping of a realm's users. It leaves out profile attributes that administrators may not view.
     pub fn of_users(realm: &RealmView) -> Self {
-        let (mut mapping, profile) = (Self::new(urn::USER), realm.profile());
+        let mut mapping = Self::new(urn::USER);
+        let profile = realm.profile();
         for (schema, paths, kind) in [
             (urn::USER, CORE_TEXTS, Kind::Text),
             (urn::USER, &["active"][..], Kind::Active),
@@ -178,7 +179,9 @@ impl ScimMapping {
         ] {
             mapping.fields.extend(paths.iter().map(|path| Field::new(schema, path, kind)));
         }
-        mapping.fields.retain(|field| field.kind != Kind::Emails || profile.may_view(EMAIL, ProfileEditor::Admin));
+        mapping
+            .fields
+            .retain(|field| field.kind != Kind::Emails || profile.may_view(EMAIL, ProfileEditor::Admin));
         mapping.bind("userName", USERNAME);
         for attribute in profile.attributes() {
             if let Some(path) = attribute.annotations.get(ANNOTATION).and_then(|path| path.as_str())
@@ -218,7 +221,8 @@ impl ScimMapping {
         if let Some(selector) = selector {
             for field in self.fields.iter_mut().filter(|field| matches!(field.kind, Kind::List(_))) {
                 let Some(sub) = field.sub_at(&path) else { continue };
-                let (path, attribute) = (text.to_owned(), attribute.name.clone());
+                let path = text.to_owned();
+                let attribute = attribute.name.clone();
                 field.slots.push(Slot { path, selector: selector.clone(), sub, attribute });
             }
         } else if let Some((known, _)) = self.find_value(&path) {

@@ -72,8 +72,8 @@ async fn handle(
     }
     let (parts, body) = request.into_parts();
     let actor = authentication::actor(oidc, &realm, origin, &parts).await?;
-    let (method, mut search) =
-        (parts.method.clone(), Search::of_query(parts.uri.query().unwrap_or_default())?);
+    let method = parts.method.clone();
+    let mut search = Search::of_query(parts.uri.query().unwrap_or_default())?;
     let path: Vec<_> = path.split('/').filter(|segment| !segment.is_empty()).collect();
     let body = read_body(Request::from_parts(parts, body)).await?;
     if path.last() == Some(&".search") {

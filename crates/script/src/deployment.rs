@@ -3,13 +3,14 @@
 use std::{io, path::Path};
 
 use keyraft_jar::{JarContents, JarLimits, JarSource};
-use keyraft_model::script::{ID_PREFIX, ScriptKind, Script};
+use keyraft_model::script::{ID_PREFIX, Script, ScriptKind};
 use serde::Deserialize;
 
 use crate::syntax;
 
 const DESCRIPTOR: &str = "META-INF/keycloak-scripts.json";
-const LIMITS: JarLimits = JarLimits { file_bytes: 1 << 20, total_bytes: 16 << 20, entries: 10_000, depth: 16 };
+const LIMITS: JarLimits =
+    JarLimits { file_bytes: 1 << 20, total_bytes: 16 << 20, entries: 10_000, depth: 16 };
 const MAX_SCRIPTS: usize = 1000;
 
 /// The reason why the scripts cannot be loaded.

@@ -2,14 +2,14 @@
 
 use std::{cell::Cell, io, rc::Rc, time::Duration};
 
-use keyraft_model::script::{ScriptFailureCause, Output};
+use keyraft_model::script::{Output, ScriptFailureCause};
 use rquickjs::{
     CaughtError, Coerced, Context, Ctx, Exception, Function, Object, Runtime, Value,
     context::{EvalOptions, intrinsic},
 };
 use rustix::time::{ClockId, clock_gettime};
 
-use crate::protocol::{Fault, CallLimits, Message};
+use crate::protocol::{CallLimits, Fault, Message};
 
 macro_rules! modules {
     ($($name:literal),+) => { &[$((concat!("./", $name), include_str!(concat!("../bindings/", $name)))),+] };
@@ -100,13 +100,15 @@ impl Engine {
                 message,
             });
         }
-        serde_json::from_str(&result?)
-            .map_err(|error| Fault::new(ScriptFailureCause::Exception, format!("the result is not valid: {error}")))
+        serde_json::from_str(&result?).map_err(|error| {
+            Fault::new(ScriptFailureCause::Exception, format!("the result is not valid: {error}"))
+        })
     }
 
     /// Applies the limits, and returns a flag that is set when the time is up.
     fn limit(&self, limits: CallLimits) -> Rc<Cell<bool>> {
-        let (is_late, end) = (Rc::new(Cell::new(false)), processor_time() + limits.time);
+        let is_late = Rc::new(Cell::new(false));
+        let end = processor_time() + limits.time;
         let flag = Rc::clone(&is_late);
         self.0.runtime().set_memory_limit(limits.memory_bytes);
         self.0.runtime().set_interrupt_handler(Some(Box::new(move || {

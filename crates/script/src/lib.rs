@@ -13,7 +13,7 @@ mod worker;
 
 pub use self::{
     deployment::{LoadError, load},
-    pool::{WorkerPool, PoolSettings},
+    pool::{PoolSettings, WorkerPool},
     protocol::CallLimits,
     worker::{WORKER_COMMAND, serve},
 };

@@ -8,7 +8,8 @@ use std::{
 };
 
 use keyraft_model::script::{
-    ScriptInput, ScriptCatalog, ScriptFailureCause, Failure, ScriptLookup, Output, ScriptFuture, ScriptRunner, Script, ScriptSnapshot,
+    Failure, Output, Script, ScriptCatalog, ScriptFailureCause, ScriptFuture, ScriptInput, ScriptLookup,
+    ScriptRunner, ScriptSnapshot,
 };
 use serde::Serialize;
 use tokio::{
@@ -18,7 +19,7 @@ use tokio::{
 
 use crate::{
     process::Process,
-    protocol::{Fault, Job, CallLimits, one_line},
+    protocol::{CallLimits, Fault, Job, one_line},
 };
 
 /// One script gets at most this fraction of the workers, so that an endless one leaves the rest to the others.
@@ -69,16 +70,22 @@ impl WorkerPool {
         }
     }
 
-    async fn call(&self, script: &Script, input: Input<'_>, lookup: &dyn ScriptLookup) -> Result<Output, Fault> {
+    async fn call(
+        &self,
+        script: &Script,
+        input: Input<'_>,
+        lookup: &dyn ScriptLookup,
+    ) -> Result<Output, Fault> {
         let limits = self.settings.limits;
         let deadline = limits.time + GRACE;
         let admitted = timeout(deadline, self.admit(script)).await.ok().flatten();
-        let _permits = admitted.ok_or_else(|| Fault::new(ScriptFailureCause::Busy, "no worker became free in time"))?;
+        let _permits =
+            admitted.ok_or_else(|| Fault::new(ScriptFailureCause::Busy, "no worker became free in time"))?;
         let mut process = self.take_idle().map_or_else(|| Process::start(&self.settings.program), Ok)?;
         let job = Job { source: script.source.as_str().into(), limits, input };
-        let result = timeout(deadline, process.call(&script.file, &job, lookup))
-            .await
-            .map_err(|_| Fault::new(ScriptFailureCause::Timeout, format!("killed after {} ms", deadline.as_millis())))??;
+        let result = timeout(deadline, process.call(&script.file, &job, lookup)).await.map_err(|_| {
+            Fault::new(ScriptFailureCause::Timeout, format!("killed after {} ms", deadline.as_millis()))
+        })??;
         // An engine that was stopped at a limit is not trusted with another call.
         if matches!(result, Ok(_) | Err(Fault { cause: ScriptFailureCause::Exception, .. })) {
             self.idle().push(process);

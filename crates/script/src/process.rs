@@ -2,7 +2,7 @@
 
 use std::{io, path::Path, process::Stdio};
 
-use keyraft_model::script::{ScriptFailureCause, ScriptLookup, Output};
+use keyraft_model::script::{Output, ScriptFailureCause, ScriptLookup};
 use serde::Serialize;
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},
@@ -69,13 +69,18 @@ impl Process {
                 Message::Log(level, text) => log(file, level, &one_line(&text, MAX_LOG_CHARS)),
                 Message::Query(query) => {
                     // The script never sees this failure, so it cannot take an outage for "not found".
-                    let answer =
-                        lookup.answer(query).await.map_err(|why| Fault::new(ScriptFailureCause::Unavailable, why))?;
+                    let answer = lookup
+                        .answer(query)
+                        .await
+                        .map_err(|why| Fault::new(ScriptFailureCause::Unavailable, why))?;
                     self.send(&answer).await?;
                 }
             }
         }
-        Err(Fault::new(ScriptFailureCause::Exception, format!("made more than {MAX_MESSAGES} lookups and log lines")))
+        Err(Fault::new(
+            ScriptFailureCause::Exception,
+            format!("made more than {MAX_MESSAGES} lookups and log lines"),
+        ))
     }
 
     async fn send(&mut self, message: &(impl Serialize + Sync)) -> Result<(), Fault> {
@@ -94,9 +99,10 @@ impl Process {
         match (&mut self.output).take(MAX_OUTPUT_BYTES as u64 + 1).read_until(b'\n', &mut line).await? {
             0 => Err(io::Error::other(self.child.wait().await?.to_string()).into()),
             1..=MAX_OUTPUT_BYTES => Ok(serde_json::from_slice(&line).map_err(io::Error::from)?),
-            _ => {
-                Err(Fault::new(ScriptFailureCause::Memory, format!("its result is larger than {MAX_OUTPUT_BYTES} bytes")))
-            }
+            _ => Err(Fault::new(
+                ScriptFailureCause::Memory,
+                format!("its result is larger than {MAX_OUTPUT_BYTES} bytes"),
+            )),
         }
     }
 }

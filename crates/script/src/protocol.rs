@@ -5,7 +5,7 @@
 
 use std::{borrow::Cow, time::Duration};
 
-use keyraft_model::script::{ScriptFailureCause, Output, ScriptQuery};
+use keyraft_model::script::{Output, ScriptFailureCause, ScriptQuery};
 use serde::{Deserialize, Serialize};
 
 /// The resources of one call.

@@ -27,7 +27,8 @@ pub(crate) fn to_standard(source: &str) -> String {
     // Backwards, so that an inner construct is closed before the outer one that ends at the same token.
     for at in (0..texts.len()).rev() {
         let is_member = at > 0 && texts[at - 1] == ".";
-        let (texts, output) = (&texts[at..], &mut output[at..]);
+        let texts = &texts[at..];
+        let output = &mut output[at..];
         match texts {
             ["length", "(", ")", ..] if is_member => output[0].insert_str(0, "__"),
             _ if is_member => {}
@@ -46,7 +47,8 @@ pub(crate) fn to_standard(source: &str) -> String {
 }
 
 fn rewrite_for_each(texts: &[&str], output: &mut [String]) {
-    let (keyword, close) = (end_of(texts, 3, &["in"]), end_of(texts, 3, &[]));
+    let keyword = end_of(texts, 3, &["in"]);
+    let close = end_of(texts, 3, &[]);
     if keyword < close {
         output[1].clear();
         "of __each(".clone_into(&mut output[keyword]);
@@ -109,7 +111,8 @@ fn skip_gap(mut text: &str) -> &str {
 
 /// The length of a string or regular expression, or 1 if it is not closed.
 fn literal_length(code: &str, delimiter: char) -> usize {
-    let (mut is_escaped, mut is_in_class) = (false, false);
+    let mut is_escaped = false;
+    let mut is_in_class = false;
     for (at, c) in code.char_indices().skip(1) {
         match c {
             _ if is_escaped => is_escaped = false,

@@ -24,7 +24,7 @@ use self::{
     tls::Tls,
     url::{Host, encode_query},
 };
-use crate::{Error, DbSettings};
+use crate::{DbSettings, Error};
 
 /// The parsed connection settings. It has no `Debug`, because the options print their password.
 pub(crate) struct Address {

@@ -22,17 +22,11 @@ statements! {
 }
 
 /// Inserts an event in the transaction that it describes.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn insert(tx: &Tx, event: &AdminEvent) -> Result<(), Error> {
     tx.exec(INSERT, columns(event)?).await.map(|_| ())
 }
 
 /// Inserts many events, and returns the number that did not exist.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn import(tx: &Tx, events: &[AdminEvent]) -> Result<u64, Error> {
     let rows = events.iter().map(columns).collect::<Result<_, _>>()?;
     bulk::insert_counting(tx, INSERT, rows).await
@@ -44,9 +38,6 @@ fn columns(event: &AdminEvent) -> Result<Vec<Arg>, Error> {
 
 /// Returns the page after `after` of a realm's events between two times (Unix milliseconds, inclusive), and the next
 /// cursor; `None` at the end.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn list(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -66,9 +57,6 @@ pub async fn list(
 }
 
 /// Finds an event by id.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn find(on: &impl ReadSource, realm: &RealmId, id: &str) -> Result<Option<AdminEvent>, Error> {
     let row = on.row(FIND, args![realm.as_str(), id]).await?;
     row.map(|row| doc::read(FIND, &row, 0)).transpose()

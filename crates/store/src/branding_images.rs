@@ -29,55 +29,38 @@ pub struct ImageInfo {
 }
 
 /// Inserts an image, given in base64. If the realm has it already, only its name and time change.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn put(tx: &Tx, realm: &RealmId, image: &ImageInfo, encoded: &str) -> Result<(), Error> {
     let args = args![realm.as_str(), &image.id, &image.name, image.size, image.used.0, encoded];
     tx.exec(PUT, args).await.map(drop)
 }
 
 /// Returns an image in base64.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn find(on: &impl ReadSource, realm: &RealmId, id: &str) -> Result<Option<String>, Error> {
     on.row(FIND, args![realm.as_str(), id]).await?.map(|row| row.text(FIND, 0)).transpose()
 }
 
 /// Returns the images of a realm, ordered by id.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<ImageInfo>, Error> {
     let rows = on.rows(LIST, args![realm.as_str()]).await?;
     let images = rows.iter().map(|row| {
-        let (size, used) = (row.int(LIST, 2)?, UnixMs(row.int(LIST, 3)?));
+        let size = row.int(LIST, 2)?;
+        let used = UnixMs(row.int(LIST, 3)?);
         Ok(ImageInfo { id: row.text(LIST, 0)?, name: row.text(LIST, 1)?, size, used })
     });
     images.collect()
 }
 
 /// Records that an image is in use.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn mark_used(tx: &Tx, realm: &RealmId, id: &str, now: UnixMs) -> Result<(), Error> {
     tx.exec(MARK_USED, args![realm.as_str(), id, now.0]).await.map(drop)
 }
 
 /// Deletes an image and returns whether it existed.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &str) -> Result<bool, Error> {
     Ok(tx.exec(DELETE, args![realm.as_str(), id]).await? > 0)
 }
 
 /// Returns the realm of each image that was not found in use since a time.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn realms_not_used_since(on: &impl ReadSource, since: UnixMs) -> Result<Vec<RealmId>, Error> {
     on.rows(NOT_USED_SINCE, args![since.0]).await?.iter().map(|row| row.id(NOT_USED_SINCE, 0)).collect()
 }

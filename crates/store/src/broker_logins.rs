@@ -21,44 +21,29 @@ fn row_key(realm: &RealmId, id: &str) -> String {
 }
 
 /// Inserts a login under a new random id.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn insert(db: &Db, realm: &RealmId, id: &str, json: &str, expires: UnixMs) -> Result<(), Error> {
     let sealed = db.sealer().seal(TABLE, &row_key(realm, id), COLUMN, json).map_err(Error::Seal)?;
     db.exec_autocommit(INSERT, args![realm.as_str(), id, expires.0, sealed]).await.map(drop)
 }
 
 /// Replaces a login, and returns `false` if it has ended or expired.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn update(db: &Db, realm: &RealmId, id: &str, json: &str, now: UnixMs) -> Result<bool, Error> {
     let sealed = db.sealer().seal(TABLE, &row_key(realm, id), COLUMN, json).map_err(Error::Seal)?;
     Ok(db.exec_autocommit(UPDATE, args![realm.as_str(), id, now.0, sealed]).await? > 0)
 }
 
 /// Returns a login that has not expired.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn find(db: &Db, realm: &RealmId, id: &str, now: UnixMs) -> Result<Option<String>, Error> {
     let Some(row) = db.row(FIND, args![realm.as_str(), id, now.0]).await? else { return Ok(None) };
     db.sealer().open(TABLE, &row_key(realm, id), COLUMN, &row.text(FIND, 0)?).map(Some).map_err(Error::Seal)
 }
 
 /// Deletes a login, and returns whether it existed.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(db: &Db, realm: &RealmId, id: &str) -> Result<bool, Error> {
     Ok(db.exec_autocommit(DELETE, args![realm.as_str(), id]).await? > 0)
 }
 
 /// Deletes at most `limit` expired logins, and returns their number.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn reap(db: &Db, now: UnixMs, limit: i64) -> Result<usize, Error> {
     let rows = db.rows(EXPIRED, args![now.0, limit]).await?;
     for row in &rows {

@@ -79,28 +79,24 @@ pub enum BrokerSessionSelector<'a> {
 }
 
 /// Inserts or replaces a row.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn put(tx: &Tx, key: &BrokerSessionKey, upstream: ProviderSession<'_>, check: UnixMs) -> Result<(), Error> {
+pub async fn put(
+    tx: &Tx,
+    key: &BrokerSessionKey,
+    upstream: ProviderSession<'_>,
+    check: UnixMs,
+) -> Result<(), Error> {
     let mut args = key.args();
     args.extend(args![upstream.subject, upstream.sid, upstream.sealed, check.0]);
     tx.exec(PUT, args).await.map(drop)
 }
 
 /// Returns the sealed ID token of a session.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn id_token(on: &impl ReadSource, key: &BrokerSessionKey) -> Result<Option<String>, Error> {
     let sealed = on.row(ID_TOKEN, key.args()).await?.map(|row| row.text(ID_TOKEN, 0)).transpose()?;
     Ok(sealed.filter(|sealed| !sealed.is_empty()))
 }
 
 /// Stores the sealed token response of a session, unless its row is gone.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn put_tokens(tx: &Tx, key: &BrokerSessionKey, sealed: &str) -> Result<(), Error> {
     let mut args = key.args();
     args.extend(args![sealed]);
@@ -108,17 +104,11 @@ pub async fn put_tokens(tx: &Tx, key: &BrokerSessionKey, sealed: &str) -> Result
 }
 
 /// Returns the sealed token response of a session.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn tokens(on: &impl ReadSource, key: &BrokerSessionKey) -> Result<Option<String>, Error> {
     on.row(TOKENS, key.args()).await?.map(|row| row.text(TOKENS, 0)).transpose()
 }
 
 /// Replaces the token response of a session, unless it has changed since it was read.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn replace_tokens(tx: &Tx, key: &BrokerSessionKey, old: &str, new: &str) -> Result<(), Error> {
     let mut args = key.args();
     args.extend(args![old, new]);
@@ -126,9 +116,6 @@ pub async fn replace_tokens(tx: &Tx, key: &BrokerSessionKey, old: &str, new: &st
 }
 
 /// Returns a page of the sessions that a provider names, in the order of their ids and after the id `after`.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn named(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -148,25 +135,20 @@ pub async fn named(
 }
 
 /// Returns the first page of a provider's sessions.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn of_provider(on: &impl ReadSource, realm: &RealmId, alias: &str) -> Result<Vec<BrokerSessionKey>, Error> {
+pub async fn of_provider(
+    on: &impl ReadSource,
+    realm: &RealmId,
+    alias: &str,
+) -> Result<Vec<BrokerSessionKey>, Error> {
     keys(on, OF_PROVIDER, args![realm.as_str(), alias, i64::from(PAGE)]).await
 }
 
 /// Returns the first page of the rows whose check is due.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn due(on: &impl ReadSource, now: UnixMs) -> Result<Vec<BrokerSessionKey>, Error> {
     keys(on, DUE, args![now.0, i64::from(PAGE)]).await
 }
 
 /// Sets the time of a row's next check.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn postpone(tx: &Tx, key: &BrokerSessionKey, check: UnixMs) -> Result<(), Error> {
     let mut args = key.args();
     args.push(Arg::Int(check.0));
@@ -174,9 +156,6 @@ pub async fn postpone(tx: &Tx, key: &BrokerSessionKey, check: UnixMs) -> Result<
 }
 
 /// Deletes a row.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, key: &BrokerSessionKey) -> Result<(), Error> {
     tx.exec(DELETE, key.args()).await.map(drop)
 }
@@ -184,7 +163,8 @@ pub async fn delete(tx: &Tx, key: &BrokerSessionKey) -> Result<(), Error> {
 async fn keys(on: &impl ReadSource, sql: Sql, args: Vec<Arg>) -> Result<Vec<BrokerSessionKey>, Error> {
     let rows = on.rows(sql, args).await?;
     let keys = rows.iter().map(|row| {
-        let (realm, user) = (row.id(sql, 0)?, row.id(sql, 1)?);
+        let realm = row.id(sql, 0)?;
+        let user = row.id(sql, 1)?;
         Ok(BrokerSessionKey { realm, user, sid: row.text(sql, 2)?, alias: row.text(sql, 3)? })
     });
     keys.collect()

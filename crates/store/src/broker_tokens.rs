@@ -56,17 +56,11 @@ impl BrokerLink {
 }
 
 /// Stores the tokens of a link, unless the link has been removed. Returns whether it did.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn put(tx: &Tx, link: &BrokerLink, sealed: &str) -> Result<bool, Error> {
     Ok(tx.exec(PUT, link.args(&[sealed])).await? > 0)
 }
 
 /// Returns a page of a realm's links after `after`, each with its sealed tokens.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn page(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -78,25 +72,16 @@ pub async fn page(
 }
 
 /// Deletes the tokens of a link.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, link: &BrokerLink) -> Result<(), Error> {
     tx.exec(DELETE, link.args(&[])).await.map(drop)
 }
 
 /// Returns the sealed tokens of a link.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn find(on: &impl ReadSource, link: &BrokerLink) -> Result<Option<String>, Error> {
     on.row(FIND, link.args(&[])).await?.map(|row| row.text(FIND, 0)).transpose()
 }
 
 /// Replaces the tokens of a link, unless they have changed since they were read.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn replace(tx: &Tx, link: &BrokerLink, old: &str, new: &str) -> Result<(), Error> {
     tx.exec(REPLACE, link.args(&[old, new])).await.map(drop)
 }

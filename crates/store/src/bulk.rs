@@ -5,7 +5,7 @@ use std::{
     sync::{LazyLock, PoisonError, RwLock},
 };
 
-use crate::{Error, DbFlavor, Sql, Tx, source::Arg};
+use crate::{DbFlavor, Error, Sql, Tx, source::Arg};
 
 /// The maximum number of rows per statement. SQLite accepts 32,766 arguments and PostgreSQL 65,535; more rows gain
 /// nothing measurable.
@@ -32,7 +32,8 @@ pub(crate) async fn insert(tx: &Tx, sql: Sql, rows: Vec<Vec<Arg>>) -> Result<(),
 pub(crate) async fn insert_counting(tx: &Tx, sql: Sql, rows: Vec<Vec<Arg>>) -> Result<u64, Error> {
     // SQLite finds each `$n` by a linear search, both to prepare and to bind it, which costs more than the insertion.
     let is_numbered = tx.flavor() != DbFlavor::Sqlite;
-    let (mut rows, mut written) = (rows.into_iter(), 0);
+    let mut rows = rows.into_iter();
+    let mut written = 0;
     while rows.len() > 0 {
         let count = fitting(rows.as_slice());
         let statement = match count {

@@ -29,9 +29,6 @@ statements! {
 }
 
 /// Returns the times of each user, in the order of `users`.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn of_users(db: &Db, realm: &RealmId, users: &[&User]) -> Result<Vec<EntityTimes>, Error> {
     let ids: Vec<_> = users.iter().map(|user| user.id.to_string()).collect();
     let mut modified = HashMap::new();
@@ -42,9 +39,6 @@ pub async fn of_users(db: &Db, realm: &RealmId, users: &[&User]) -> Result<Vec<E
 }
 
 /// Returns the times of each group, in the order of `groups`.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn of_groups(db: &Db, realm: &RealmId, groups: &[&Group]) -> Result<Vec<EntityTimes>, Error> {
     let ids: Vec<_> = groups.iter().map(|group| group.id.to_string()).collect();
     let mut times = HashMap::new();
@@ -55,9 +49,6 @@ pub async fn of_groups(db: &Db, realm: &RealmId, groups: &[&Group]) -> Result<Ve
 }
 
 /// Records a change of a user who still exists, and returns their times.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn mark_user(db: &Db, realm: &RealmId, user: &User, now: UnixMs) -> Result<EntityTimes, Error> {
     db.exec_autocommit(MARK_USER, args![realm.as_str(), user.id.as_str(), now.0]).await?;
     Ok(of_user(user, Some(now.0)))
@@ -71,9 +62,6 @@ pub(crate) async fn insert_groups(tx: &Tx, realm: &RealmId, groups: &[Group]) ->
 }
 
 /// Records a change of a group that still exists, and returns its times. One from an earlier release has no creation time.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn mark_group(db: &Db, realm: &RealmId, id: &GroupId, now: UnixMs) -> Result<EntityTimes, Error> {
     let rows = db.rows_autocommit(MARK_GROUP, args![realm.as_str(), id.as_str(), now.0]).await?;
     rows.first().map_or(Ok(EntityTimes::default()), |row| of_group(MARK_GROUP, row))

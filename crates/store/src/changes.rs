@@ -78,9 +78,6 @@ pub struct ChangeCursor {
 /// Returns up to `limit` change rows after `after`, and the next cursor if there may be more.
 ///
 /// A row is either being published, left unpublished by a node that died, or already published on that node's behalf.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn list(
     on: &impl ReadSource,
     after: &ChangeCursor,
@@ -121,9 +118,6 @@ fn change_rows(rows: &[Row]) -> Result<Vec<ChangeRow>, Error> {
 }
 
 /// Deletes the rows of published changes: immediately after an acknowledged COMMIT, otherwise not before [`MIN_RETENTION_MS`].
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(db: &Db, changes: &[EntityChange]) -> Result<(), Error> {
     if changes.len() <= FEW {
         for change in changes {

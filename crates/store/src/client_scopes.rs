@@ -33,9 +33,6 @@ statements! {
 }
 
 /// Returns all client scopes of a realm with their scope mappings, ordered by name.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<Versioned<ClientScope>>, Error> {
     let rows = on.rows(LIST, args![realm.as_str()]).await?;
     let mut scopes = rows.iter().map(|row| from_row(LIST, row)).collect::<Result<Vec<_>, _>>()?;
@@ -49,9 +46,6 @@ pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<Versioned
 }
 
 /// Finds a client scope by id, with its scope mappings.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn find(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -74,7 +68,8 @@ pub async fn insert(tx: &Tx, realm: &RealmId, scope: &ClientScope) -> Result<i64
 /// Inserts client scopes with their scope mappings and returns their version.
 pub(crate) async fn insert_all(tx: &Tx, realm: &RealmId, scopes: &[ClientScope]) -> Result<i64, Error> {
     let ver = Tx::first_ver();
-    let (mut rows, mut lists) = (Vec::new(), Vec::new());
+    let mut rows = Vec::new();
+    let mut lists = Vec::new();
     for scope in scopes {
         rows.push(args![realm.as_str(), scope.id.as_str(), &scope.name, to_doc(scope)?, ver]);
         lists.push((RolesOf::Scope(&scope.id), scope.scope_mappings.as_slice()));
@@ -91,7 +86,8 @@ pub(crate) async fn insert_realm_lists(
     defaults: &[ScopeId],
     optionals: &[ScopeId],
 ) -> Result<(), Error> {
-    let (mut seen, optional) = (HashSet::new(), optionals.iter().collect::<HashSet<_>>());
+    let mut seen = HashSet::new();
+    let optional = optionals.iter().collect::<HashSet<_>>();
     let distinct = defaults.iter().chain(optionals).filter(|id| seen.insert(*id));
     let rows = distinct
         .zip(0_i64..)
@@ -113,9 +109,6 @@ pub async fn update(tx: &Tx, realm: &RealmId, scope: &ClientScope, ver: i64) -> 
 
 /// Deletes a client scope, also from the realm's lists, and returns whether it existed. The caller must update the
 /// clients that use it ([`used_by`]).
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &ScopeId) -> Result<bool, Error> {
     for sql in [DELETE_ROLES, REALM_REMOVE] {
         tx.exec(sql, args![realm.as_str(), id.as_str()]).await?;
@@ -126,20 +119,15 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &ScopeId) -> Result<bool, Erro
 }
 
 /// Returns the clients that have the scope as a default or optional scope.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn used_by(on: &impl ReadSource, realm: &RealmId, id: &ScopeId) -> Result<Vec<ClientUuid>, Error> {
     let rows = on.rows(USED_BY, args![realm.as_str(), id.as_str()]).await?;
     rows.iter().map(|row| row.id(USED_BY, 0)).collect()
 }
 
 /// Returns the realm's default (first) and optional (second) client scopes for new clients, in order.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn of_realm(on: &impl ReadSource, realm: &RealmId) -> Result<(Vec<ScopeId>, Vec<ScopeId>), Error> {
-    let (mut defaults, mut optionals) = (Vec::new(), Vec::new());
+    let mut defaults = Vec::new();
+    let mut optionals = Vec::new();
     for row in on.rows(REALM_LIST, args![realm.as_str()]).await? {
         let list = if row.bool(REALM_LIST, 1)? { &mut defaults } else { &mut optionals };
         list.push(row.id(REALM_LIST, 0)?);
@@ -148,9 +136,6 @@ pub async fn of_realm(on: &impl ReadSource, realm: &RealmId) -> Result<(Vec<Scop
 }
 
 /// Appends a scope to the realm's default or optional list, moving it from the other one if necessary.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn add_to_realm(tx: &Tx, realm: &RealmId, id: &ScopeId, is_default: bool) -> Result<(), Error> {
     let last = tx.row(REALM_LAST, args![realm.as_str()]).await?;
     let pos = last.map_or(Ok(0), |row| row.int(REALM_LAST, 0).map(|pos| pos + 1))?;
@@ -160,9 +145,6 @@ pub async fn add_to_realm(tx: &Tx, realm: &RealmId, id: &ScopeId, is_default: bo
 }
 
 /// Removes a scope from the realm's lists.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn remove_from_realm(tx: &Tx, realm: &RealmId, id: &ScopeId) -> Result<(), Error> {
     tx.exec(REALM_REMOVE, args![realm.as_str(), id.as_str()]).await?;
     touch(tx, realm);

@@ -3,7 +3,7 @@
 use keyraft_model::{Client, ClientUuid, RealmId, RoleId, text, workflow::EventKind};
 
 use crate::{
-    Error, RolesOf, ReadSource, Tx, Versioned, bulk,
+    Error, ReadSource, RolesOf, Tx, Versioned, bulk,
     changes::ChangeKind,
     dependents::Rows,
     doc,
@@ -38,9 +38,6 @@ statements! {
 }
 
 /// Finds a client by id, including a disabled one.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn find(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -51,9 +48,6 @@ pub async fn find(
 }
 
 /// Finds a client by its case-sensitive RFC 6749 `client_id`, including a disabled one.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn find_by_client_id(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -65,9 +59,6 @@ pub async fn find_by_client_id(
 
 /// Returns a page of clients ordered by `client_id`, or all without `max`. `search` matches a case-insensitive
 /// substring.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn list(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -75,7 +66,8 @@ pub async fn list(
     first: i64,
     max: Option<i64>,
 ) -> Result<Vec<Versioned<Client>>, Error> {
-    let (max, first) = (max.filter(|max| *max >= 0).unwrap_or(i64::MAX), first.max(0));
+    let max = max.filter(|max| *max >= 0).unwrap_or(i64::MAX);
+    let first = first.max(0);
     let (sql, rows) = match search {
         None => (LIST, on.rows(LIST, args![realm.as_str(), max, first]).await?),
         Some(text) => {
@@ -87,9 +79,6 @@ pub async fn list(
 }
 
 /// Returns the clients that are always listed among a user's applications (`alwaysDisplayInConsole`).
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn always_shown(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<Client>, Error> {
     let mut found = mentioning(on, realm, r#"%"alwaysDisplayInConsole":true%"#).await?;
     found.retain(|client| client.always_display_in_console);
@@ -97,18 +86,12 @@ pub async fn always_shown(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<C
 }
 
 /// Returns the ids of the browser and direct grant flows that clients use to override the realm's.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn flow_overrides(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<String>, Error> {
     let found = mentioning(on, realm, r#"%"authenticationFlowBindingOverrides":{"%"#).await?.into_iter();
     Ok(found.flat_map(|client| client.authentication_flow_binding_overrides.into_values()).collect())
 }
 
 /// Returns the clients whose document contains `part`, with `%` and `_` as in SQL. SQLite also ignores its case.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn containing(on: &impl ReadSource, realm: &RealmId, part: &str) -> Result<Vec<Client>, Error> {
     mentioning(on, realm, &crate::users::search::substring_pattern(part)).await
 }
@@ -121,9 +104,6 @@ async fn mentioning(on: &impl ReadSource, realm: &RealmId, pattern: &str) -> Res
 }
 
 /// Returns the number of clients in a realm.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn count(on: &impl ReadSource, realm: &RealmId) -> Result<i64, Error> {
     on.row(COUNT, args![realm.as_str()]).await?.map_or(Ok(0), |row| row.int(COUNT, 0))
 }
@@ -142,7 +122,9 @@ pub async fn insert(tx: &Tx, realm: &RealmId, client: &Client) -> Result<i64, Er
 /// As [`insert`].
 pub async fn insert_all(tx: &Tx, realm: &RealmId, clients: &[(&Client, &[RoleId])]) -> Result<i64, Error> {
     let ver = Tx::first_ver();
-    let (mut rows, mut used, mut mappings) = (Vec::new(), Vec::new(), Vec::new());
+    let mut rows = Vec::new();
+    let mut used = Vec::new();
+    let mut mappings = Vec::new();
     for &(client, scope_mappings) in clients {
         let doc = doc::write_sealed(tx.sealer(), "client", &key(realm, client.id.as_str()), client)?;
         let folded = text::lower(&client.client_id);
@@ -175,9 +157,6 @@ pub async fn update(tx: &Tx, realm: &RealmId, client: &Client, ver: i64) -> Resu
 
 /// Deletes a client with its roles, consents, scope mappings, service account and resource server. Returns whether it
 /// existed.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &ClientUuid) -> Result<bool, Error> {
     let was_there = delete_for_replacement(tx, realm, id).await?;
     workflows::runs::delete_of_resource(tx, realm, id.as_str()).await?;
@@ -186,9 +165,6 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &ClientUuid) -> Result<bool, E
 }
 
 /// Like [`delete`], but the policies of other resource servers keep the id, for a client that takes it in this transaction.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete_for_replacement(tx: &Tx, realm: &RealmId, id: &ClientUuid) -> Result<bool, Error> {
     for role in role_ids(tx, realm, id).await? {
         crate::roles::delete(tx, realm, &role).await?;
@@ -203,7 +179,12 @@ pub async fn delete_for_replacement(tx: &Tx, realm: &RealmId, id: &ClientUuid) -
     }
     let deleted = tx.row(DELETE, args![realm.as_str(), id.as_str()]).await?;
     let ver = deleted.map(|row| row.int(DELETE, 0)).transpose()?;
-    tx.changed(ChangeKind::Client, realm.as_str(), id.as_str(), Some(Tx::deleted_ver(ver.unwrap_or_default())));
+    tx.changed(
+        ChangeKind::Client,
+        realm.as_str(),
+        id.as_str(),
+        Some(Tx::deleted_ver(ver.unwrap_or_default())),
+    );
     Ok(ver.is_some())
 }
 
@@ -214,9 +195,6 @@ pub(crate) async fn role_ids(tx: &Tx, realm: &RealmId, id: &ClientUuid) -> Resul
 }
 
 /// Returns the scope mappings of all clients of a realm, ordered by client.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn all_scope_mappings(
     on: &impl ReadSource,
     realm: &RealmId,

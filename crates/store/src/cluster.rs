@@ -31,9 +31,6 @@ pub struct Epoch {
 }
 
 /// Returns the newest epoch's row, if a cluster was ever formed on this database.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn newest(on: &impl ReadSource) -> Result<Option<Epoch>, Error> {
     let row = on.row(NEWEST, args![]).await?;
     let epoch = |row: &crate::source::Row| {
@@ -49,26 +46,17 @@ pub async fn newest(on: &impl ReadSource) -> Result<Option<Epoch>, Error> {
 }
 
 /// Inserts the row of an epoch unless it exists, and returns the newest row, which another node may have written.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn form(db: &Db, epoch: i64, name: &str, founders: &str, members: &str) -> Result<Epoch, Error> {
     db.exec_autocommit(FORM, args![epoch, name, founders, members, clock::now_ms()]).await?;
     newest(db).await?.ok_or(Error::OutcomeUnknown)
 }
 
 /// Stores an epoch's members as of the log index `at`, unless newer members are already stored.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn set_members(db: &Db, epoch: i64, at: i64, members: &str) -> Result<(), Error> {
     db.exec_autocommit(MEMBERS, args![epoch, at, members]).await.map(|_| ())
 }
 
 /// Records a boot of a member's disk. Returns `false` if that boot or a later one was already recorded.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn record_boot(db: &Db, epoch: i64, member: i64, boot: i64) -> Result<bool, Error> {
     Ok(!db.rows_autocommit(BOOT, args![epoch, member, boot]).await?.is_empty())
 }

@@ -21,17 +21,11 @@ statements! {
 }
 
 /// Returns all components of a realm, ordered by provider type and name.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<Versioned<Component>>, Error> {
     on.rows(LIST, args![realm.as_str()]).await?.iter().map(|row| from_row(on, realm, LIST, row)).collect()
 }
 
 /// Finds a component by id.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn find(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -79,9 +73,6 @@ pub async fn update(tx: &Tx, realm: &RealmId, component: &Component, ver: i64) -
 }
 
 /// Deletes a component with its children, and returns whether it existed.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &ComponentId) -> Result<bool, Error> {
     let mut to_delete = vec![id.clone()];
     let mut is_gone = false;
@@ -96,9 +87,6 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &ComponentId) -> Result<bool, 
 }
 
 /// Deletes a component but not those that name its id as their parent, and returns whether it existed.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete_without_children(tx: &Tx, realm: &RealmId, id: &ComponentId) -> Result<bool, Error> {
     let is_gone = tx.exec(DELETE, args![realm.as_str(), id.as_str()]).await? > 0;
     touch(tx, realm);

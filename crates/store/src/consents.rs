@@ -13,18 +13,12 @@ statements! {
 }
 
 /// Returns all consents of a user, ordered by client.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn list(on: &impl ReadSource, realm: &RealmId, user: &UserId) -> Result<Vec<Consent>, Error> {
     let rows = on.rows(LIST, args![realm.as_str(), user.as_str()]).await?;
     rows.iter().map(|row| doc::read(LIST, row, 0)).collect()
 }
 
 /// Finds a user's consent for one client.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn find(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -48,9 +42,6 @@ pub async fn put(tx: &Tx, realm: &RealmId, user: &UserId, consent: &Consent) -> 
 }
 
 /// Deletes a user's consent for a client, and returns whether it existed.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, user: &UserId, client: &ClientUuid) -> Result<bool, Error> {
     touch(tx, realm, user);
     Ok(tx.exec(DELETE, args![realm.as_str(), user.as_str(), client.as_str()]).await? > 0)

@@ -33,9 +33,6 @@ const USERS_PER_QUERY: usize = 100;
 const STEP: i64 = 10;
 
 /// Returns a user's credentials, preferred ones first.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn list(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -130,18 +127,12 @@ pub async fn update_without_invalidation(
 }
 
 /// Deletes a credential and returns whether it existed.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, user: &UserId, id: &CredentialId) -> Result<bool, Error> {
     touch(tx, realm, user);
     Ok(tx.exec(DELETE, args![realm.as_str(), user.as_str(), id.as_str()]).await? > 0)
 }
 
 /// Moves a credential after another of the same user, or to the front. Returns whether it existed.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn reorder(
     tx: &Tx,
     realm: &RealmId,
@@ -170,9 +161,6 @@ pub async fn reorder(
 }
 
 /// Returns a sample of a realm's credentials of one kind, to find out which parameters are in use.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn sample(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -182,16 +170,14 @@ pub async fn sample(
     let rows = on.rows(SAMPLE, args![realm.as_str(), kind, max]).await?;
     rows.iter()
         .map(|row| {
-            let (user, id) = (UserId::from(row.text(SAMPLE, 0)?), row.text(SAMPLE, 1)?);
+            let user = UserId::from(row.text(SAMPLE, 0)?);
+            let id = row.text(SAMPLE, 1)?;
             doc::read_sealed(on.sealer(), "credential", &key(realm, &user, &id), SAMPLE, row, 2)
         })
         .collect()
 }
 
 /// Returns those of the given users who have a credential of one kind, with one query per page of users.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn holders(
     on: &impl ReadSource,
     realm: &RealmId,

@@ -20,18 +20,12 @@ pub struct WrappedKey {
 }
 
 /// Returns all data keys, newest first.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn list(on: &impl ReadSource) -> Result<Vec<WrappedKey>, Error> {
     let rows = on.rows(LIST, args![]).await?;
     rows.iter().map(|row| Ok(WrappedKey { id: row.text(LIST, 0)?, wrapped: row.text(LIST, 1)? })).collect()
 }
 
 /// Inserts the first data key unless one exists. If two nodes start at once, one key wins and both read it.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn insert_first(db: &Db, key: &WrappedKey) -> Result<(), Error> {
     db.write(async |tx| {
         tx.exec(FIRST, args![&key.id, &key.wrapped, clock::now_ms()]).await?;
@@ -49,9 +43,6 @@ pub async fn insert(db: &Db, key: &WrappedKey) -> Result<(), Error> {
 }
 
 /// Replaces the wrapping of a key, unless it has changed since it was read.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn rewrap(db: &Db, old: &WrappedKey, wrapped: &str) -> Result<(), Error> {
     db.exec_autocommit(REWRAP, args![&old.id, &old.wrapped, wrapped]).await.map(|_| ())
 }

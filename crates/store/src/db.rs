@@ -15,7 +15,7 @@ use sqlx::{
 };
 
 use crate::{
-    EntityChange, Error, Sealer, ReadSource, Sql,
+    EntityChange, Error, ReadSource, Sealer, Sql,
     breaker::{Breaker, LastOutage},
     clock,
     erased::BoxFuture,
@@ -220,9 +220,6 @@ impl Db {
     }
 
     /// Checks the database by reading a table by key. A database without tables passes too.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn ping(&self) -> Result<(), Error> {
         let result = match &self.0.pools {
             Pools::Pg(pool) => async { pool.acquire().await?.ping().await }.await,
@@ -238,9 +235,6 @@ impl Db {
     ///
     /// A failover may leave the former primary running. A node that only reads would otherwise stay with it and miss
     /// every later change.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn follow_primary(&self) -> Result<(), Error> {
         let Pools::Pg(pool) = &self.0.pools else { return Ok(()) };
         let result = async { pool.acquire().await?.check_writable().await };
@@ -296,7 +290,8 @@ impl Db {
 
     /// Records the outcome of a statement or transaction for the breaker and the health check.
     pub(crate) fn record(&self, statement: &'static str, failure: Option<Failure>) {
-        let (is_outage, now_ms) = (failure.is_some_and(Failure::is_outage), clock::now_ms());
+        let is_outage = failure.is_some_and(Failure::is_outage);
+        let now_ms = clock::now_ms();
         self.0.breaker.record(is_outage, now_ms);
         self.0.last_outage.record(statement, is_outage, now_ms);
     }

@@ -99,9 +99,6 @@ pub struct DependentsCursor(Rows, String);
 ///
 /// Returns a cursor if there may be more: the caller commits and continues in a new transaction. Otherwise the caller
 /// deletes the owner in this one, which also removes any row that was added behind the cursor.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete_batch(
     tx: &Tx,
     realm: &RealmId,
@@ -126,7 +123,11 @@ fn invalidate(tx: &Tx, realm: &RealmId) {
 }
 
 /// Returns every set of rows that an owner has now. It is read in each transaction, because a subgroup may have moved.
-async fn cursors(tx: &Tx, realm: &RealmId, owner: DependentsOwner<'_>) -> Result<BTreeSet<DependentsCursor>, Error> {
+async fn cursors(
+    tx: &Tx,
+    realm: &RealmId,
+    owner: DependentsOwner<'_>,
+) -> Result<BTreeSet<DependentsCursor>, Error> {
     let mut all = BTreeSet::new();
     match owner {
         DependentsOwner::Role(id) => all.extend([DependentsCursor(Rows::RoleMappings, id.to_string())]),
@@ -147,7 +148,8 @@ async fn cursors(tx: &Tx, realm: &RealmId, owner: DependentsOwner<'_>) -> Result
 
 /// Returns the memberships of a group and of all its descendants.
 async fn subtree(tx: &Tx, realm: &RealmId, root: &str) -> Result<BTreeSet<DependentsCursor>, Error> {
-    let (mut found, mut pending) = (BTreeSet::new(), vec![GroupId::from(root)]);
+    let mut found = BTreeSet::new();
+    let mut pending = vec![GroupId::from(root)];
     while let Some(id) = pending.pop() {
         if found.insert(DependentsCursor(Rows::GroupMembers, id.to_string())) {
             pending.extend(groups::children(tx, realm, &id).await?);

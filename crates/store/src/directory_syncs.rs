@@ -27,9 +27,6 @@ pub struct SyncLease {
 }
 
 /// Returns the components of one type in all realms, each with the version of its row.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn providers(on: &impl ReadSource, kind: &str) -> Result<Vec<(RealmId, ComponentId, i64)>, Error> {
     let rows = on.rows(PROVIDERS, args![kind]).await?;
     rows.iter()
@@ -38,9 +35,6 @@ pub async fn providers(on: &impl ReadSource, kind: &str) -> Result<Vec<(RealmId,
 }
 
 /// Returns the end of a provider's lease, and its document.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn find(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -51,29 +45,26 @@ pub async fn find(
 }
 
 /// Acquires the lease and returns the provider's document; `None` if another sync holds it.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn acquire(tx: &Tx, lease: &SyncLease, now: UnixMs, until: UnixMs) -> Result<Option<String>, Error> {
-    let (realm, id) = (lease.realm.as_str(), lease.provider.as_str());
+pub async fn acquire(
+    tx: &Tx,
+    lease: &SyncLease,
+    now: UnixMs,
+    until: UnixMs,
+) -> Result<Option<String>, Error> {
+    let realm = lease.realm.as_str();
+    let id = lease.provider.as_str();
     tx.exec(CREATE, args![realm, id]).await?;
     let row = tx.row(ACQUIRE, args![realm, id, &lease.holder, until.0, now.0]).await?;
     row.map(|row| row.text(ACQUIRE, 0)).transpose()
 }
 
 /// Stores the document and a new end of the lease. Returns `false` if the lease is lost.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn update(tx: &Tx, lease: &SyncLease, until: UnixMs, doc: &str) -> Result<bool, Error> {
     let args = args![lease.realm.as_str(), lease.provider.as_str(), &lease.holder, until.0, doc];
     Ok(tx.exec(UPDATE, args).await? > 0)
 }
 
 /// Deletes a provider's row, which also stops its sync.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &ComponentId) -> Result<(), Error> {
     tx.exec(DELETE, args![realm.as_str(), id.as_str()]).await.map(drop)
 }

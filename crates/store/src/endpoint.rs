@@ -198,12 +198,14 @@ impl Endpoint {
             (statements("SET", &profile.settings), String::new())
         };
         let validity = Arc::new(Validity::default());
-        let (for_reuse, for_new, is_pooled) =
-            (Arc::clone(&validity), Arc::clone(&validity), profile.is_pooled);
+        let for_reuse = Arc::clone(&validity);
+        let for_new = Arc::clone(&validity);
+        let is_pooled = profile.is_pooled;
         let pool = pool
             .before_acquire(move |_, about| Box::pin(std::future::ready(Ok(for_reuse.admits(about.age)))))
             .after_connect(move |connection, _| {
-                let (validity, session) = (Arc::clone(&for_new), session.clone());
+                let validity = Arc::clone(&for_new);
+                let session = session.clone();
                 Box::pin(async move {
                     // The host name may lead to another server by now.
                     let change = match status(connection, &session, !is_pooled).await? {

@@ -136,9 +136,6 @@ pub(crate) fn next_pos() -> i64 {
 }
 
 /// Inserts events and webhook messages in one transaction, skipping those that already exist.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn insert(db: &Db, events: &[StoredEvent], messages: &[WebhookMessage]) -> Result<(), Error> {
     db.write(async |tx: Tx| {
         for stored in events {
@@ -150,9 +147,6 @@ pub async fn insert(db: &Db, events: &[StoredEvent], messages: &[WebhookMessage]
 }
 
 /// Inserts many events without webhook messages, and returns the number that did not exist.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn import(tx: &Tx, events: &[StoredEvent]) -> Result<u64, Error> {
     let rows = events.iter().map(columns).collect::<Result<_, _>>()?;
     bulk::insert_counting(tx, INSERT, rows).await
@@ -183,9 +177,6 @@ fn columns(stored: &StoredEvent) -> Result<Vec<Arg>, Error> {
 }
 
 /// Returns the page of events after `after`, and the next cursor; `None` at the end.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn list(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -221,18 +212,12 @@ pub async fn list(
 }
 
 /// Finds an event by id.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn find(on: &impl ReadSource, realm: &RealmId, id: &str) -> Result<Option<StoredEvent>, Error> {
     let row = on.row(FIND, args![realm.as_str(), id]).await?;
     row.map(|row| Ok(StoredEvent { id: id.to_owned(), event: doc::read(FIND, &row, 0)? })).transpose()
 }
 
 /// Counts the newest `limit` events since `from`, in hours that start at `from`.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn count_hourly(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -261,7 +246,8 @@ pub async fn delete_before(db: &Db, realm: &RealmId, before: UnixMs) -> Result<u
 
 /// Deletes in batches, oldest first. Each starts where the last one ended, so as not to step over deleted rows.
 pub(crate) async fn delete(db: &Db, sql: Sql, realm: &RealmId, before: UnixMs) -> Result<u64, Error> {
-    let (mut deleted, mut from) = (0, i64::MIN);
+    let mut deleted = 0;
+    let mut from = i64::MIN;
     loop {
         let args = args![realm.as_str(), from, before.0, i64::from(BATCH)];
         let rows = db.rows_autocommit(sql.uncached(), args).await?;

@@ -47,9 +47,6 @@ pub enum FilterScope {
 /// Returns a page of the matching users by username; `None` if there are more than [`MAX_CANDIDATES`] to test.
 ///
 /// The filter must have passed [`Filter::check`].
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn find_users(
     db: &Db,
     realm: &RealmId,
@@ -76,9 +73,6 @@ pub async fn find_users(
 }
 
 /// Returns the groups with a direct member whose id passes the test.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn groups_with_member(db: &Db, realm: &RealmId, test: &TextTest) -> Result<Vec<GroupId>, Error> {
     let rows = selection::groups_with_member(realm, test).run(db, GROUPS).await?;
     rows.iter().map(|row| row.id(GROUPS, 0)).collect()

@@ -24,9 +24,6 @@ statements! {
 }
 
 /// Returns all flows and sub-flows of a realm, ordered by alias.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<Versioned<Flow>>, Error> {
     let rows = on.rows(LIST, args![realm.as_str()]).await?;
     rows.iter().map(|row| Ok(Versioned { value: doc::read(LIST, row, 0)?, ver: row.int(LIST, 1)? })).collect()
@@ -59,18 +56,12 @@ pub async fn update(tx: &Tx, realm: &RealmId, flow: &Flow, ver: i64) -> Result<i
 }
 
 /// Deletes a flow and returns whether it existed. The caller must delete its sub-flows and configurations.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &FlowId) -> Result<bool, Error> {
     touch(tx, realm);
     Ok(tx.exec(DELETE, args![realm.as_str(), id.as_str()]).await? > 0)
 }
 
 /// Returns all authenticator configurations of a realm, ordered by alias.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn list_configs(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -117,9 +108,6 @@ pub async fn update_config(
 }
 
 /// Deletes an authenticator's configuration and returns whether it existed.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete_config(tx: &Tx, realm: &RealmId, id: &FlowId) -> Result<bool, Error> {
     touch(tx, realm);
     Ok(tx.exec(DELETE_CONFIG, args![realm.as_str(), id.as_str()]).await? > 0)

@@ -30,9 +30,6 @@ statements! {
 }
 
 /// Returns all groups of a realm with their roles. Children may precede their parents.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<Versioned<Group>>, Error> {
     let rows = on.rows(LIST, args![realm.as_str()]).await?;
     let mut groups = rows.iter().map(|row| from_row(LIST, row)).collect::<Result<Vec<_>, _>>()?;
@@ -47,9 +44,6 @@ pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<Versioned
 }
 
 /// Finds a group by id, with its roles.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn find(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -72,7 +66,8 @@ pub async fn insert(tx: &Tx, realm: &RealmId, group: &Group) -> Result<i64, Erro
 /// Inserts groups with their roles and returns their version.
 pub(crate) async fn insert_all(tx: &Tx, realm: &RealmId, groups: &[Group]) -> Result<i64, Error> {
     let ver = Tx::first_ver();
-    let (mut rows, mut lists) = (Vec::new(), Vec::new());
+    let mut rows = Vec::new();
+    let mut lists = Vec::new();
     for group in groups {
         rows.push(args![realm.as_str(), group.id.as_str(), parent(group), &group.name, to_doc(group)?, ver]);
         lists.push((RolesOf::Group(&group.id), group.roles.as_slice()));
@@ -95,9 +90,6 @@ pub async fn update(tx: &Tx, realm: &RealmId, group: &Group, ver: i64) -> Result
 }
 
 /// Locks the realm's group tree against other writers until this transaction ends, at any isolation level.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn lock_tree(tx: &Tx, realm: &RealmId) -> Result<(), Error> {
     tx.exec(LOCK_TREE, args![realm.as_str()]).await.map(|_| ())
 }
@@ -105,17 +97,11 @@ pub async fn lock_tree(tx: &Tx, realm: &RealmId) -> Result<(), Error> {
 /// Deletes a group with all its descendants, and returns whether it existed.
 ///
 /// Cached users may still refer to it for a while, but the id of a deleted group grants nothing.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &GroupId) -> Result<bool, Error> {
     delete_for_replacement(tx, realm, id, &[]).await
 }
 
 /// Like [`delete`], but the members of `kept` stay, for groups that take those ids in this transaction.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete_for_replacement(
     tx: &Tx,
     realm: &RealmId,
@@ -147,9 +133,6 @@ pub(crate) async fn children(tx: &Tx, realm: &RealmId, id: &GroupId) -> Result<V
 }
 
 /// Returns a page of a group's direct members, ordered by username.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn members(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -164,9 +147,6 @@ pub async fn members(
 }
 
 /// Returns the number of a group's direct members.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn count_members(on: &impl ReadSource, realm: &RealmId, id: &GroupId) -> Result<i64, Error> {
     let row = on.row(COUNT_MEMBERS, args![realm.as_str(), id.as_str()]).await?;
     row.map_or(Ok(0), |row| row.int(COUNT_MEMBERS, 0))

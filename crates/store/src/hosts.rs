@@ -17,7 +17,7 @@ use tokio::{
 };
 
 use crate::{
-    Error, DbFlavor, DbSettings,
+    DbFlavor, DbSettings, Error,
     address::Address,
     endpoint::{self, Endpoint, Inspection},
     liveness::Liveness,
@@ -175,10 +175,12 @@ impl Hosts {
             Some((host, DbFlavor::Cockroach)) => (host + 1, Duration::ZERO),
             Some((host, _)) => (host, self.liveness.allow(PRIMARY_HEAD_START)),
         };
-        let (count, first_failed) = (self.count, watch::Sender::new(false));
+        let count = self.count;
+        let first_failed = watch::Sender::new(false);
         let mut inspections = JoinSet::new();
         for (host, turn) in (first..first + count).map(|host| host % count).zip(0..) {
-            let (address, mut first_failed) = (Arc::clone(address), first_failed.subscribe());
+            let address = Arc::clone(address);
+            let mut first_failed = first_failed.subscribe();
             inspections.spawn(async move {
                 if turn > 0 {
                     drop(timeout(head_start, first_failed.wait_for(|has_failed| *has_failed)).await);
@@ -208,7 +210,8 @@ impl Hosts {
             }
             let options = &address.hosts[profile.host];
             if profile.is_pooled || self.count > 1 {
-                let (host, port) = (options.get_host(), options.get_port());
+                let host = options.get_host();
+                let port = options.get_port();
                 tracing::info!(host, port, pooler = profile.is_pooled, "database host selected");
             }
             let endpoint = Endpoint::open(address, profile, self.pool.clone());

@@ -29,7 +29,8 @@ pub async fn change<E: From<Error>>(
 ) -> Result<bool, E> {
     let id = realm.as_str();
     let Some(row) = tx.row(FIND, args![id]).await? else { return Ok(false) };
-    let (text, ver) = (row.text(FIND, 0)?, row.int(FIND, 1)?);
+    let text = row.text(FIND, 0)?;
+    let ver = row.int(FIND, 1)?;
     let mut document = Document::split(&text)?;
     let (provider_places, providers) = document.select(IdentityProvider::LIST, ListKey::Alias, alias)?;
     let (mapper_places, mappers) = document.select(IdentityProviderMapper::LIST, ListKey::Alias, alias)?;
@@ -48,9 +49,6 @@ pub async fn change<E: From<Error>>(
 }
 
 /// Unlinks all identity providers of an organization.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn unlink_all(tx: &Tx, realm: &RealmId, organization: &OrganizationId) -> Result<(), Error> {
     let Some(row) = tx.row(FIND, args![realm.as_str()]).await? else { return Ok(()) };
     let text = row.text(FIND, 0)?;
@@ -108,7 +106,8 @@ impl<'a> Document<'a> {
     ) -> Result<(Vec<usize>, JsonList<T>), Error> {
         // An entry without the field has the empty value.
         let marker = if text.is_empty() { String::new() } else { doc::write(&text)? };
-        let (mut places, mut found) = (Vec::new(), Vec::new());
+        let mut places = Vec::new();
+        let mut found = Vec::new();
         if let Some(Piece::List(entries)) = self.0.get(list) {
             for (place, entry) in entries.iter().enumerate() {
                 if let Piece::Unchanged(entry) = entry

@@ -34,18 +34,16 @@ pub struct InvitationQuery {
 }
 
 /// Finds an invitation by id.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn find(on: &impl ReadSource, realm: &RealmId, id: &InvitationId) -> Result<Option<Invitation>, Error> {
+pub async fn find(
+    on: &impl ReadSource,
+    realm: &RealmId,
+    id: &InvitationId,
+) -> Result<Option<Invitation>, Error> {
     let row = on.row(FIND, args![realm.as_str(), id.as_str()]).await?;
     row.map(|row| doc::read(FIND, &row, 0)).transpose()
 }
 
 /// Finds an organization's invitation for an email address (case-insensitive), even if it has expired.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn find_by_email(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -58,9 +56,6 @@ pub async fn find_by_email(
 }
 
 /// Returns a page of an organization's invitations, ordered by id.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn list(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -91,10 +86,11 @@ pub async fn list(
 }
 
 /// Returns a page of the invitations to all organizations of a realm, after an id.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn page(on: &impl ReadSource, realm: &RealmId, after: &InvitationId) -> Result<Vec<Invitation>, Error> {
+pub async fn page(
+    on: &impl ReadSource,
+    realm: &RealmId,
+    after: &InvitationId,
+) -> Result<Vec<Invitation>, Error> {
     let rows = on.rows(PAGE, args![realm.as_str(), after.as_str()]).await?;
     rows.iter().map(|row| doc::read(PAGE, row, 0)).collect()
 }
@@ -120,9 +116,6 @@ pub async fn insert(tx: &Tx, realm: &RealmId, invitation: &Invitation) -> Result
 
 /// Deletes an organization's invitation and returns whether it existed. Only one of several concurrent callers gets
 /// `true`.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(
     tx: &Tx,
     realm: &RealmId,

@@ -10,7 +10,7 @@ use sqlx::{AssertSqlSafe, Connection as _, PgConnection};
 use tokio::{sync::Mutex, time::timeout};
 
 use crate::{
-    Error, DbSettings, Sql,
+    DbSettings, Error, Sql,
     address::Address,
     endpoint,
     erased::BoxFuture,

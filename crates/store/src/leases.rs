@@ -19,9 +19,6 @@ statements! {
 }
 
 /// Acquires or renews a lease for `span_ms`. Returns its fencing token, or `None` while another holder has it.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn take(db: &Db, name: &str, holder: &str, span_ms: i64) -> Result<Option<i64>, Error> {
     let now = clock::now_ms();
     let rows = db.rows_autocommit(TAKE, args![name, holder, now.saturating_add(span_ms), now]).await?;
@@ -29,17 +26,11 @@ pub async fn take(db: &Db, name: &str, holder: &str, span_ms: i64) -> Result<Opt
 }
 
 /// Releases a lease early.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn release(db: &Db, name: &str, holder: &str) -> Result<(), Error> {
     db.exec_autocommit(GIVE_BACK, args![name, holder]).await.map(|_| ())
 }
 
 /// Releases a lease whose fencing token is not used, and leaves no row behind.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(db: &Db, name: &str, holder: &str) -> Result<(), Error> {
     db.exec_autocommit(DELETE, args![name, holder]).await.map(drop)
 }

@@ -113,7 +113,8 @@ mod tests {
 
     #[test]
     fn time_limits_follow_the_round_trip_time_but_not_one_slow_statement() {
-        let (liveness, limit) = (Liveness::default(), Duration::from_secs(1));
+        let liveness = Liveness::default();
+        let limit = Duration::from_secs(1);
         liveness.record_response(Duration::from_secs(20));
         assert_eq!(liveness.allow(limit), Duration::from_millis(1_010));
 

@@ -10,7 +10,7 @@ use std::{collections::HashSet, sync::LazyLock, time::Duration};
 use tokio::time::{sleep, timeout};
 
 use crate::{
-    Db, Error, DbFlavor, ReadSource, catalog, clock,
+    Db, DbFlavor, Error, ReadSource, catalog, clock,
     db::Pools,
     estimates,
     leases::{self, LeaseLoss, LeaseRenewal},
@@ -104,7 +104,10 @@ impl Schema {
             let collated = |text: &str| -> &'static str { catalog::with_collation(text).leak() };
             Schema {
                 bookkeeping: PLAIN.bookkeeping.map(|sql| Sql::new(sql.name, collated(sql.text))),
-                steps: steps().into_iter().map(|step| MigrationStep { text: collated(step.text), ..step }).collect(),
+                steps: steps()
+                    .into_iter()
+                    .map(|step| MigrationStep { text: collated(step.text), ..step })
+                    .collect(),
             }
         });
         let is_postgres = db.detect_flavor().await? == DbFlavor::Postgres;
@@ -175,7 +178,8 @@ async fn run_leased(db: &Db, name: &str) -> Result<usize, Error> {
         let created = timeout(LEASE_SPAN, create(db, sql.text)).await;
         created.unwrap_or(Err(Error::Unavailable { statement: sql.name, source: None }))?;
     }
-    let (mut applied, mut failures) = (0, 0);
+    let mut applied = 0;
+    let mut failures = 0;
     loop {
         let before = applied;
         match attempt(db, holder, &mut applied).await {

@@ -13,34 +13,22 @@ statements! {
 }
 
 /// Inserts the revocations that are not stored yet, each with its expiry, in one transaction.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn insert_missing(db: &Db, revocations: &[(String, UnixMs)]) -> Result<(), Error> {
     let rows = || revocations.iter().map(|(id, expires)| args![id.as_str(), expires.0]).collect();
     db.write_long(Isolation::ReadCommitted, async |tx| bulk::insert(&tx, INSERT, rows()).await).await
 }
 
 /// Whether a revocation is stored.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn contains(db: &Db, id: &str) -> Result<bool, Error> {
     Ok(db.row(FIND, args![id]).await?.is_some())
 }
 
 /// Counts the revocations that have not expired.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn count(db: &Db, now: UnixMs) -> Result<i64, Error> {
     db.row(COUNT, args![now.0]).await?.map_or(Ok(0), |row| row.int(COUNT, 0))
 }
 
 /// Deletes at most `limit` revocations that had expired by then. Without any, it only reads.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn reap(db: &Db, by: UnixMs, limit: i64) -> Result<(), Error> {
     for row in db.rows(EXPIRED, args![by.0, limit]).await? {
         let id = row.text(EXPIRED, 0)?;

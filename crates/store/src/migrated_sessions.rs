@@ -31,9 +31,6 @@ pub const CHECK_INTERVAL: DurationMs = DurationMs::from_secs(3 * 24 * 3600);
 const PRUNE_BATCH: i64 = 5_000;
 
 /// Inserts pairs of an internal id and Keycloak's id, to be checked first at `check`. Existing rows are kept.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn put(tx: &Tx, realm: &RealmId, ids: &[(&str, &str)], check: UnixMs) -> Result<(), Error> {
     let rows = ids
         .iter()
@@ -43,9 +40,6 @@ pub async fn put(tx: &Tx, realm: &RealmId, ids: &[(&str, &str)], check: UnixMs) 
 }
 
 /// Returns the internal id for Keycloak's id; `None` also if sessions of two users had that id.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn find_sid(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -58,9 +52,6 @@ pub async fn find_sid(
 }
 
 /// Returns Keycloak's id for an internal id.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn find_keycloak_sid(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -71,9 +62,6 @@ pub async fn find_keycloak_sid(
 }
 
 /// Checks a batch of due rows, and deletes those that have no session row for the second time.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn prune(db: &Db, now: UnixMs) -> Result<(), Error> {
     let mut due: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for row in db.rows(DUE, args![now.0, PRUNE_BATCH]).await? {

@@ -55,18 +55,12 @@ pub struct MemberQuery {
 }
 
 /// Returns all organizations of a realm, ordered by name.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<Versioned<Organization>>, Error> {
     let rows = on.rows(LIST, args![realm.as_str()]).await?;
     rows.iter().map(|row| from_row(LIST, row)).collect()
 }
 
 /// Finds an organization by id.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn find(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -107,9 +101,6 @@ pub async fn update(tx: &Tx, realm: &RealmId, organization: &Organization, ver: 
 ///
 /// Its members remain as users, and the references in their documents have no effect. A long member list is deleted
 /// later by [`sweep()`].
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &OrganizationId) -> Result<bool, Error> {
     tx.exec(DELETE_DOMAINS, args![realm.as_str(), id.as_str()]).await?;
     sweep::begin(tx, realm, id).await?;
@@ -129,17 +120,11 @@ pub async fn join(tx: &Tx, realm: &RealmId, user: &UserId, membership: &Membersh
 }
 
 /// Removes a user from the member list, and returns whether they were on it.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn leave(tx: &Tx, realm: &RealmId, id: &OrganizationId, user: &UserId) -> Result<bool, Error> {
     Ok(tx.exec(LEAVE, args![realm.as_str(), id.as_str(), user.as_str()]).await? > 0)
 }
 
 /// Returns an organization's members whose ids follow `after`, ordered by id, for iterating over all of them.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn members_after(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -152,9 +137,6 @@ pub async fn members_after(
 }
 
 /// Returns the next managed members after the user id `after`, and the id to continue after if there may be more.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn managed_after(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -177,9 +159,6 @@ pub async fn managed_after(
 }
 
 /// Returns a page of an organization's members, ordered by username.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn members(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -196,9 +175,6 @@ pub async fn members(
 }
 
 /// Returns the number of an organization's members.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn count_members(on: &impl ReadSource, realm: &RealmId, id: &OrganizationId) -> Result<i64, Error> {
     let row = on.row(COUNT_MEMBERS, args![realm.as_str(), id.as_str()]).await?;
     row.map_or(Ok(0), |row| row.int(COUNT_MEMBERS, 0))

@@ -16,7 +16,7 @@ use sqlx::{AssertSqlSafe, Postgres, pool::PoolConnection, postgres::PgPoolOption
 use tokio::time::{sleep, timeout};
 
 use crate::{
-    Error, DbFlavor, DbSettings, Sql,
+    DbFlavor, DbSettings, Error, Sql,
     endpoint::{self, Endpoint},
     error::Failure,
     hosts::Hosts,
@@ -165,7 +165,8 @@ impl Pool {
     ///
     /// Under load there may be no connection, or none early enough. Then a recent response to any statement counts.
     async fn is_alive(&self, statement: &str) -> bool {
-        let (began, limit) = (Instant::now(), self.hosts.liveness.allow(PROBE));
+        let began = Instant::now();
+        let limit = self.hosts.liveness.allow(PROBE);
         let is_busy = || self.hosts.liveness.has_responded_within(limit);
         let Ok(Ok(mut connection)) = timeout(limit, self.acquire()).await else { return is_busy() };
         let left = limit.saturating_sub(began.elapsed());
@@ -186,7 +187,8 @@ impl Pool {
     /// Waits until no response to a migration step can be expected any more: other connections to its host have failed,
     /// or the server has finished and the response was lost, as when a firewall forgets an idle connection.
     async fn step_is_lost(&self, endpoint: &Endpoint) {
-        let (sent, mut misses) = (Instant::now(), 0);
+        let sent = Instant::now();
+        let mut misses = 0;
         // A response may be under way at the first miss.
         while misses < 2 && sent.elapsed() < MAX_SCHEMA_CHANGE && !endpoint.was_retired_since(sent) {
             sleep(STEP_CHECK).await;
@@ -314,7 +316,8 @@ impl PooledConnection {
             DbFlavor::Cockroach => step.to_owned(),
             _ => format!("{}SET LOCAL statement_timeout = 0; {step}", self.endpoint.preamble),
         };
-        let (pool, endpoint) = (self.pool.clone(), Arc::clone(&self.endpoint));
+        let pool = self.pool.clone();
+        let endpoint = Arc::clone(&self.endpoint);
         tokio::select! {
             biased;
             result = self.send_unbounded(format!("{STEP_TAG} {query}")) => result,

@@ -10,7 +10,7 @@ use crate::{
     Db, Error, ReadSource, Tx, clock, doc,
     source::args,
     sql::statements,
-    webhook_messages::{self, WebhookMessage, DeliveryProgress, WebhookQueue, MessageState},
+    webhook_messages::{self, DeliveryProgress, MessageState, WebhookMessage, WebhookQueue},
 };
 
 statements! {
@@ -146,19 +146,18 @@ pub struct Reconciliation {
 }
 
 /// Returns the targets of all realms.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn targets(on: &impl ReadSource) -> Result<Vec<WebhookQueue>, Error> {
     let rows = on.rows(TARGETS, args![PROVIDER_TYPE]).await?;
     rows.iter().map(|row| webhook_messages::queue_from_row(TARGETS, row)).collect()
 }
 
 /// Makes the message of each subject due. No subject may be listed twice.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn enqueue(tx: &Tx, target: &WebhookQueue, subjects: &[ProvisioningSubject], now: UnixMs) -> Result<(), Error> {
+pub async fn enqueue(
+    tx: &Tx,
+    target: &WebhookQueue,
+    subjects: &[ProvisioningSubject],
+    now: UnixMs,
+) -> Result<(), Error> {
     let message = |subject: &ProvisioningSubject| WebhookMessage {
         queue: target.clone(),
         id: subject.key(),
@@ -187,19 +186,22 @@ pub(crate) async fn enqueue_changed(tx: &Tx, realm: &RealmId, users: BTreeSet<Us
 }
 
 /// Returns a subject's link, or the default.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn link(on: &impl ReadSource, target: &WebhookQueue, subject: &ProvisioningSubject) -> Result<ProvisioningLink, Error> {
+pub async fn link(
+    on: &impl ReadSource,
+    target: &WebhookQueue,
+    subject: &ProvisioningSubject,
+) -> Result<ProvisioningLink, Error> {
     let row = on.row(FIND, args![target.realm.as_str(), &target.endpoint, subject.key()]).await?;
     Ok(row.map(|row| doc::read(FIND, &row, 0)).transpose()?.unwrap_or_default())
 }
 
 /// Stores a link, or deletes it if it has no name.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn put_link(db: &Db, target: &WebhookQueue, subject: &ProvisioningSubject, link: &ProvisioningLink) -> Result<(), Error> {
+pub async fn put_link(
+    db: &Db,
+    target: &WebhookQueue,
+    subject: &ProvisioningSubject,
+    link: &ProvisioningLink,
+) -> Result<(), Error> {
     let mut args = args![target.realm.as_str(), &target.endpoint, subject.key()];
     if link.name.is_empty() {
         return db.exec_autocommit(DELETE, args).await.map(drop);
@@ -209,10 +211,11 @@ pub async fn put_link(db: &Db, target: &WebhookQueue, subject: &ProvisioningSubj
 }
 
 /// Returns the subjects that have a remote id. An application may number its users and its groups separately.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn linked_to(on: &impl ReadSource, target: &WebhookQueue, remote_id: &str) -> Result<Vec<ProvisioningSubject>, Error> {
+pub async fn linked_to(
+    on: &impl ReadSource,
+    target: &WebhookQueue,
+    remote_id: &str,
+) -> Result<Vec<ProvisioningSubject>, Error> {
     let rows =
         on.rows(LINKED_TO.uncached(), args![target.realm.as_str(), &target.endpoint, remote_id]).await?;
     rows.iter()
@@ -221,9 +224,6 @@ pub async fn linked_to(on: &impl ReadSource, target: &WebhookQueue, remote_id: &
 }
 
 /// Returns the links whose keys follow `after`, in order.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn links_after(
     on: &impl ReadSource,
     target: &WebhookQueue,
@@ -233,15 +233,14 @@ pub async fn links_after(
     let mut links = Vec::new();
     for row in on.rows(AFTER.uncached(), args![target.realm.as_str(), &target.endpoint, after, limit]).await?
     {
-        links.extend(ProvisioningSubject::from_key(&row.text(AFTER, 0)?).zip(Some(doc::read(AFTER, &row, 1)?)));
+        links.extend(
+            ProvisioningSubject::from_key(&row.text(AFTER, 0)?).zip(Some(doc::read(AFTER, &row, 1)?)),
+        );
     }
     Ok(links)
 }
 
 /// Returns the realm's user ids that follow `after`, in order, each with whether it has a link.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn users_after(
     on: &impl ReadSource,
     target: &WebhookQueue,
@@ -254,26 +253,17 @@ pub async fn users_after(
 }
 
 /// Returns the state of a target's reconciliation, or the default before the first one.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn reconciliation(on: &impl ReadSource, target: &WebhookQueue) -> Result<Reconciliation, Error> {
     let row = on.row(FIND, args![target.realm.as_str(), &target.endpoint, ""]).await?;
     Ok(row.map(|row| doc::read(FIND, &row, 0)).transpose()?.unwrap_or_default())
 }
 
 /// Stores the state of a target's reconciliation.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn put_reconciliation(tx: &Tx, target: &WebhookQueue, state: &Reconciliation) -> Result<(), Error> {
     tx.exec(PUT, args![target.realm.as_str(), &target.endpoint, "", "", doc::write(state)?]).await.map(drop)
 }
 
 /// Makes a reconciliation due. One that is running finishes first.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn request_reconciliation(tx: &Tx, target: &WebhookQueue) -> Result<(), Error> {
     let state = reconciliation(tx, target).await?;
     put_reconciliation(tx, target, &Reconciliation { due: UnixMs(0), ..state }).await

@@ -10,7 +10,8 @@ use keyraft_model::{Group, Organization, ProviderEntries, RealmId, Role, RoleId}
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    EntityChange, Db, Error, RealmParts, ReadSource, Tx, doc, realm_parts::Rows, source::args, sql::statements,
+    Db, EntityChange, Error, ReadSource, RealmParts, Tx, doc, realm_parts::Rows, source::args,
+    sql::statements,
 };
 
 /// Joins selects, each of which ends with a column that must be one of [`BATCH`] arguments.
@@ -162,15 +163,13 @@ pub(crate) async fn delete(tx: &Tx, realm: &str) -> Result<(), Error> {
 }
 
 /// Reads, from one snapshot, what has changed in a realm since `from`. `None` means that the whole realm must be read.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn since(db: &Db, realm: &RealmId, from: &JournalPosition) -> Result<Option<JournalDelta>, Error> {
     db.read(|tx| async move {
         let Some(mut delta) = changed_ids(&tx, realm, from).await? else { return Ok(None) };
         // A role that is read has its latest composites.
         delta.composites.retain(|change| !delta.ids.contains(change.parent.as_str()));
-        let (ids, mut rows) = (delta.ids.iter().collect::<Vec<_>>(), Vec::new());
+        let ids = delta.ids.iter().collect::<Vec<_>>();
+        let mut rows = Vec::new();
         for some in ids.chunks(BATCH.into()) {
             let mut args = args![realm.as_str()];
             args.extend(some.iter().cycle().take(BATCH.into()).map(|id| id.as_str().into()));
@@ -186,15 +185,23 @@ pub async fn since(db: &Db, realm: &RealmId, from: &JournalPosition) -> Result<O
 
 /// Returns a delta without its roles, groups and organizations, if the journal has `from` and describes every version
 /// after it.
-async fn changed_ids(tx: &Tx, realm: &RealmId, from: &JournalPosition) -> Result<Option<JournalDelta>, Error> {
-    let (mut ids, mut providers, mut composites) = (BTreeSet::new(), Vec::new(), Vec::new());
+async fn changed_ids(
+    tx: &Tx,
+    realm: &RealmId,
+    from: &JournalPosition,
+) -> Result<Option<JournalDelta>, Error> {
+    let mut ids = BTreeSet::new();
+    let mut providers = Vec::new();
+    let mut composites = Vec::new();
     for first in (from.ver..from.ver + VERSIONS).step_by(BATCH.into()) {
         let versions = first..first + i64::from(BATCH);
         let mut args = args![realm.as_str()];
         args.extend(versions.clone().map(|ver| name(realm.as_str(), ver).into()));
-        let (mut latest, mut steps) = (None, BTreeMap::new());
+        let mut latest = None;
+        let mut steps = BTreeMap::new();
         for row in tx.rows(FIND_STEPS, args).await? {
-            let (ver, doc) = (row.int(FIND_STEPS, 0)?, row.text(FIND_STEPS, 1)?);
+            let ver = row.int(FIND_STEPS, 0)?;
+            let doc = row.text(FIND_STEPS, 1)?;
             if doc.is_empty() {
                 latest = Some(ver);
             } else if let Ok(step) = serde_json::from_str::<Step>(&doc) {

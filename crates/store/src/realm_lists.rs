@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use keyraft_model::{ClientUuid, Realm, RealmId, Role};
 
-use crate::{Error, RealmParts, ReadSource, Versioned, doc, realms, source::args, sql::statements};
+use crate::{Error, ReadSource, RealmParts, Versioned, doc, realms, source::args, sql::statements};
 
 statements! {
     VERSIONS = "SELECT id, name, ver FROM realm WHERE id > $1 ORDER BY id LIMIT $2";
@@ -54,11 +54,9 @@ impl From<&Realm> for RealmSummary {
 }
 
 /// Returns the summaries of all realms, ordered by name.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn summaries(on: &impl ReadSource) -> Result<Vec<RealmSummary>, Error> {
-    let (mut all, mut after) = (Vec::<RealmSummary>::new(), String::new());
+    let mut all = Vec::<RealmSummary>::new();
+    let mut after = String::new();
     loop {
         // Paged by id, so that a realm that is renamed meanwhile is listed exactly once.
         let rows = on.rows(SUMMARIES, args![&after, i64::from(PAGE)]).await?;
@@ -75,10 +73,10 @@ pub async fn summaries(on: &impl ReadSource) -> Result<Vec<RealmSummary>, Error>
 }
 
 /// Returns the ids and names of the next realms after that id, with their versions. The empty id precedes all.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn versions(on: &impl ReadSource, after: &RealmId) -> Result<Vec<Versioned<(RealmId, String)>>, Error> {
+pub async fn versions(
+    on: &impl ReadSource,
+    after: &RealmId,
+) -> Result<Vec<Versioned<(RealmId, String)>>, Error> {
     let sql = VERSIONS;
     let rows = on.rows(sql, args![after.as_str(), i64::from(PAGE)]).await?;
     rows.iter()
@@ -88,24 +86,24 @@ pub async fn versions(on: &impl ReadSource, after: &RealmId) -> Result<Vec<Versi
 
 /// Returns the settings of the realms whose names are from `first` to `last`. Their only parts are the roles
 /// `default-roles-*`.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn settings(
     on: &impl ReadSource,
     first: &str,
     last: &str,
 ) -> Result<HashMap<RealmId, RealmParts>, Error> {
     let sql = SETTINGS;
-    let (mut found, mut composites) = (HashMap::<RealmId, RealmParts>::new(), Vec::new());
+    let mut found = HashMap::<RealmId, RealmParts>::new();
+    let mut composites = Vec::new();
     for row in on.rows(sql, args![first, last]).await? {
-        let (id, kind): (RealmId, _) = (row.id(sql, 0)?, row.text(sql, 3)?);
+        let id: RealmId = row.id(sql, 0)?;
+        let kind = row.text(sql, 3)?;
         if let Some(role) = kind.strip_prefix("composite:") {
             composites.push((id, role.to_owned(), row.id(sql, 1)?));
         } else if kind == "role" {
             found.entry(id).or_default().roles.push(doc::read::<Role>(sql, &row, 1)?);
         } else {
-            let (parts, realm) = (found.entry(id).or_default(), realms::from_row(on, sql, &row)?);
+            let parts = found.entry(id).or_default();
+            let realm = realms::from_row(on, sql, &row)?;
             (parts.realm, parts.ver) = (realm.value, realm.ver);
         }
     }

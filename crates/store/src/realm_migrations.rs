@@ -102,33 +102,21 @@ impl RealmMigration {
 }
 
 /// Finds the state of a realm's migration; `None` if no migration wrote the realm.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn find(on: &impl ReadSource, realm: &RealmId) -> Result<Option<RealmMigration>, Error> {
     on.row(FIND, args![realm.as_str()]).await?.map(|row| from_row(FIND, &row)).transpose()
 }
 
 /// Returns the migrations whose realms are closed, ordered by name.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn list_closed(on: &impl ReadSource) -> Result<Vec<RealmMigration>, Error> {
     on.rows(LIST_CLOSED, args![CLOSED]).await?.iter().map(|row| from_row(LIST_CLOSED, row)).collect()
 }
 
 /// Whether any migrated realm is open.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn is_any_open(on: &impl ReadSource) -> Result<bool, Error> {
     Ok(on.row(ANY_OPEN, args![CLOSED]).await?.is_some())
 }
 
 /// Closes a realm, which need not exist yet. Once this returns, no flush writes a row of it.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn begin(db: &Db, run: &MigrationRun) -> Result<(), Error> {
     db.write_long(Isolation::ReadCommitted, async |tx| {
         keep_closed(&tx, run).await?;
@@ -138,9 +126,6 @@ pub async fn begin(db: &Db, run: &MigrationRun) -> Result<(), Error> {
 }
 
 /// Writes the state of a begun run again, in a transaction that deleted its realm and with it that state.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn keep_closed(tx: &Tx, run: &MigrationRun) -> Result<(), Error> {
     tx.exec(CLOSE, args![run.realm.as_str(), &run.name, &run.id, run.is_final, CLOSED]).await?;
     realms::invalidate(tx, &run.realm);
@@ -168,18 +153,12 @@ pub async fn finish_in(tx: &Tx, run: &MigrationRun) -> Result<(), Error> {
 }
 
 /// Records the source of a realm's finished run.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn set_origin(tx: &Tx, realm: &RealmId, origin: &MigrationOrigin) -> Result<(), Error> {
     tx.exec(SET_ORIGIN, args![realm.as_str(), &origin.version, origin.read_at.0]).await.map(drop)
 }
 
 /// Opens a realm that the cluster reloaded at the version `floor`, and invalidates everything that is cached of it.
 /// Does nothing unless `run` is the realm's last run and awaits that.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn open(db: &Db, realm: &RealmId, run: &str, floor: RowVersion) -> Result<(), Error> {
     db.write(async |tx| {
         if tx.exec(OPEN, args![realm.as_str(), run, floor.epoch, floor.index]).await? > 0 {

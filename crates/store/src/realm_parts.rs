@@ -91,17 +91,11 @@ pub struct RealmParts {
 }
 
 /// Loads a realm by id with its parts, from one snapshot.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn load(on: &impl ReadSource, id: &RealmId) -> Result<Option<RealmParts>, Error> {
     assemble(on, FIND, on.rows(FIND, args![id.as_str()]).await?)
 }
 
 /// Loads a realm by name with its parts, from one snapshot.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn load_by_name(on: &impl ReadSource, name: &str) -> Result<Option<RealmParts>, Error> {
     assemble(on, FIND_BY_NAME, on.rows(FIND_BY_NAME, args![name]).await?)
 }
@@ -172,7 +166,8 @@ impl Rows {
 
     /// Reads only the roles, groups and organizations.
     pub(crate) fn entities(&mut self) -> Result<RealmParts, Error> {
-        let (mut roles, mut groups) = (self.docs::<Role>("role")?, self.docs::<Group>("group")?);
+        let mut roles = self.docs::<Role>("role")?;
+        let mut groups = self.docs::<Group>("group")?;
         self.attach_roles(
             "composite",
             roles.iter_mut().map(|role| (role.id.as_str(), &mut role.composites)),
@@ -186,7 +181,8 @@ impl Rows {
 
     /// Reads the rows of a part in their order. Sorting here spares the database a sort of all documents.
     fn list<T>(&mut self, part: &str, read: impl Fn(&Row) -> Result<T, Error>) -> Result<Vec<T>, Error> {
-        let (sql, rows) = (self.sql, self.parts.remove(part).unwrap_or_default());
+        let sql = self.sql;
+        let rows = self.parts.remove(part).unwrap_or_default();
         let mut ordered = Vec::with_capacity(rows.len());
         for row in &rows {
             ordered.push(((row.int(sql, 2)?, row.text(sql, 4)?, row.text(sql, 5)?, row.text(sql, 0)?), row));

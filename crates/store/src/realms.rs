@@ -157,43 +157,28 @@ const BESIDE_SETTINGS: &[Sql] = &[
 const BATCH: u16 = 500;
 
 /// Returns all realms, ordered by name.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn list(on: &impl ReadSource) -> Result<Vec<Versioned<Realm>>, Error> {
     on.rows(LIST, args![]).await?.iter().map(|row| from_row(on, LIST, row)).collect()
 }
 
 /// Returns the realms whose stored settings may contain `text`, ordered by name. The others are neither transferred nor
 /// parsed.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn list_mentioning(on: &impl ReadSource, text: &str) -> Result<Vec<Versioned<Realm>>, Error> {
     let rows = on.rows(MENTIONING, args![crate::users::search::substring_pattern(text)]).await?;
     rows.iter().map(|row| from_row(on, MENTIONING, row)).collect()
 }
 
 /// Returns the ids and names of all realms, ordered by name.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn names(on: &impl ReadSource) -> Result<Vec<(RealmId, String)>, Error> {
     on.rows(NAMES, args![]).await?.iter().map(|row| Ok((row.id(NAMES, 0)?, row.text(NAMES, 1)?))).collect()
 }
 
 /// Finds a realm by id.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn find(on: &impl ReadSource, id: &RealmId) -> Result<Option<Versioned<Realm>>, Error> {
     on.row(FIND, args![id.as_str()]).await?.map(|row| from_row(on, FIND, &row)).transpose()
 }
 
 /// Finds a realm by its case-sensitive name.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn find_by_name(on: &impl ReadSource, name: &str) -> Result<Option<Versioned<Realm>>, Error> {
     on.row(FIND_BY_NAME, args![name]).await?.map(|row| from_row(on, FIND_BY_NAME, &row)).transpose()
 }
@@ -234,9 +219,6 @@ pub fn invalidate(tx: &Tx, id: &RealmId) {
 }
 
 /// Deletes a realm and returns whether it existed. It disappears immediately; [`sweep`] deletes its rows later.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, id: &RealmId) -> Result<bool, Error> {
     let is_gone = tx.exec(DELETE, args![id.as_str()]).await? > 0;
     realm_migrations::delete(tx, id).await?;
@@ -247,9 +229,6 @@ pub async fn delete(tx: &Tx, id: &RealmId) -> Result<bool, Error> {
 
 /// Deletes a realm with all its rows in this transaction, so that the same transaction can insert another with the same
 /// id.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete_with_rows(tx: &Tx, id: &RealmId) -> Result<bool, Error> {
     let is_gone = tx.exec(DELETE, args![id.as_str()]).await? > 0;
     for &sql in SWEEPS {
@@ -267,9 +246,6 @@ pub async fn delete_with_rows(tx: &Tx, id: &RealmId) -> Result<bool, Error> {
 ///
 /// Its users, sessions, invitations and events stay, as does the state of its migration. So do the entities of its
 /// resource servers, which the caller must [reattach](crate::resource_servers::reattach).
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete_settings(tx: &Tx, id: &RealmId) -> Result<(), Error> {
     tx.exec(DELETE, args![id.as_str()]).await?;
     for &sql in SWEEPS {
@@ -281,9 +257,6 @@ pub async fn delete_settings(tx: &Tx, id: &RealmId) -> Result<(), Error> {
 }
 
 /// Raises a reinserted realm's version above its earlier one, which a clock ahead of this one may have set.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn raise_above(tx: &Tx, id: &RealmId, earlier: i64) -> Result<(), Error> {
     tx.exec(RAISE, args![id.as_str(), earlier.saturating_add(1)]).await.map(drop)
 }
@@ -297,9 +270,6 @@ async fn delete_all(tx: &Tx, sql: Sql, id: &RealmId) -> Result<(), Error> {
 }
 
 /// Returns the deleted realms that still have rows.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn list_pending_sweep(on: &impl ReadSource) -> Result<Vec<RealmId>, Error> {
     on.rows(LIST_DOOMED, args![]).await?.iter().map(|row| row.id(LIST_DOOMED, 0)).collect()
 }

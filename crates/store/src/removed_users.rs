@@ -31,9 +31,6 @@ fn read(sql: Sql, row: &Row) -> Result<RemovedUser, Error> {
 }
 
 /// Returns the markers that have this id, this username or this email address. An empty value matches none.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn matching(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -46,9 +43,6 @@ pub async fn matching(
 }
 
 /// Returns a page of a realm's markers by username.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn list(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -59,9 +53,6 @@ pub async fn list(
 }
 
 /// Stores a marker in place of any with the same id.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn put(tx: &Tx, realm: &RealmId, user: &RemovedUser) -> Result<(), Error> {
     let email = user.email.as_deref().unwrap_or_default();
     tx.exec(PUT, args![realm.as_str(), user.id.as_str(), &user.username, email, user.removed_at.0])
@@ -70,9 +61,6 @@ pub async fn put(tx: &Tx, realm: &RealmId, user: &RemovedUser) -> Result<(), Err
 }
 
 /// Deletes a marker and returns whether it existed.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &UserId) -> Result<bool, Error> {
     Ok(tx.exec(DELETE, args![realm.as_str(), id.as_str()]).await? > 0)
 }

@@ -2,7 +2,9 @@
 
 use keyraft_model::{RealmId, RequiredAction};
 
-use crate::{Error, ReadSource, Tx, Versioned, bulk, changes::ChangeKind, doc, source::args, sql::statements};
+use crate::{
+    Error, ReadSource, Tx, Versioned, bulk, changes::ChangeKind, doc, source::args, sql::statements,
+};
 
 statements! {
     LIST = "SELECT doc, ver FROM required_action WHERE realm_id = $1 ORDER BY prio, alias";
@@ -13,9 +15,6 @@ statements! {
 }
 
 /// Returns all required actions of a realm, by ascending priority.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<Versioned<RequiredAction>>, Error> {
     let rows = on.rows(LIST, args![realm.as_str()]).await?;
     rows.iter().map(|row| Ok(Versioned { value: doc::read(LIST, row, 0)?, ver: row.int(LIST, 1)? })).collect()
@@ -53,9 +52,6 @@ pub async fn update(tx: &Tx, realm: &RealmId, action: &RequiredAction, ver: i64)
 }
 
 /// Deletes a required action and returns whether it existed.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, alias: &str) -> Result<bool, Error> {
     touch(tx, realm);
     Ok(tx.exec(DELETE, args![realm.as_str(), alias]).await? > 0)

@@ -63,9 +63,6 @@ pub struct ResourceServerUpdate<'a> {
 }
 
 /// Finds a client's resource server. The version is the client's.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn find(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -85,7 +82,12 @@ pub async fn find(
 ///
 /// # Errors
 /// [`Error::Conflict`] if the client does not exist, or another transaction did the same.
-pub async fn replace(tx: &Tx, realm: &RealmId, head: &ResourceServerHead, contents: &[AuthorizationEntity]) -> Result<(), Error> {
+pub async fn replace(
+    tx: &Tx,
+    realm: &RealmId,
+    head: &ResourceServerHead,
+    contents: &[AuthorizationEntity],
+) -> Result<(), Error> {
     let client = &head.server.id;
     tx.exec(DELETE, args![realm.as_str(), client.as_str()]).await?;
     // An earlier release that deleted a client with this id has left its entities.
@@ -97,9 +99,6 @@ pub async fn replace(tx: &Tx, realm: &RealmId, head: &ResourceServerHead, conten
 }
 
 /// Returns a realm's resource servers.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<ResourceServerHead>, Error> {
     let mut heads = Vec::new();
     for row in on.rows(CLIENTS, args![realm.as_str()]).await? {
@@ -110,9 +109,6 @@ pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<ResourceS
 
 /// Gives a client its resource server back after [`delete_settings`](crate::realms::delete_settings). If the client is
 /// gone, or has switched authorization off, deletes the entities instead.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn reattach(tx: &Tx, realm: &RealmId, head: &ResourceServerHead) -> Result<(), Error> {
     let client = crate::clients::find(tx, realm, &head.server.id).await?;
     if client.is_some_and(|found| found.value.authorization_services_enabled == Some(true)) {
@@ -123,7 +119,8 @@ pub async fn reattach(tx: &Tx, realm: &RealmId, head: &ResourceServerHead) -> Re
 }
 
 async fn insert(tx: &Tx, realm: &RealmId, head: &ResourceServerHead) -> Result<(), Error> {
-    let (client, doc) = (head.server.id.as_str(), doc::write(&head.server)?);
+    let client = head.server.id.as_str();
+    let doc = doc::write(&head.server)?;
     let args = args![realm.as_str(), client, &head.epoch, head.rev, head.is_converted, doc];
     if tx.exec(INSERT, args).await? == 0 { Err(Error::stale(INSERT)) } else { Ok(()) }
 }
@@ -132,8 +129,14 @@ async fn insert(tx: &Tx, realm: &RealmId, head: &ResourceServerHead) -> Result<(
 ///
 /// # Errors
 /// [`Error::Conflict`] if `head` is not the current revision.
-pub async fn update(tx: &Tx, realm: &RealmId, head: &ResourceServerHead, update: ResourceServerUpdate<'_>) -> Result<ResourceServerHead, Error> {
-    let (client, ResourceServerUpdate { server, put, removed }) = (&head.server.id, update);
+pub async fn update(
+    tx: &Tx,
+    realm: &RealmId,
+    head: &ResourceServerHead,
+    update: ResourceServerUpdate<'_>,
+) -> Result<ResourceServerHead, Error> {
+    let client = &head.server.id;
+    let ResourceServerUpdate { server, put, removed } = update;
     // Skipping revisions makes every other node read everything again.
     let is_logged = removed.len() <= KEPT_REMOVALS;
     let rev = head.rev + if is_logged { 1 } else { KEPT_REVS + 1 };
@@ -151,9 +154,6 @@ pub async fn update(tx: &Tx, realm: &RealmId, head: &ResourceServerHead, update:
 }
 
 /// Deletes a client's resource server with its entities, if it has one.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, client: &ClientUuid) -> Result<(), Error> {
     if tx.exec(DELETE, args![realm.as_str(), client.as_str()]).await? > 0 {
         entities::purge(tx, realm, client).await?;

@@ -78,7 +78,8 @@ mod tests {
         let running = [gate.enter(0).await, gate.enter(CONFLICTS_BEFORE_EXCLUSIVE - 1).await];
         assert!(running.iter().all(Option::is_some), "the others run together");
 
-        let (mut starved, mut later) = (pin!(gate.enter(CONFLICTS_BEFORE_EXCLUSIVE)), pin!(gate.enter(0)));
+        let mut starved = pin!(gate.enter(CONFLICTS_BEFORE_EXCLUSIVE));
+        let mut later = pin!(gate.enter(0));
         assert!(starved.as_mut().poll(&mut context).is_pending());
         assert!(later.as_mut().poll(&mut context).is_pending());
         drop(running);

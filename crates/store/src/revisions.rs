@@ -132,35 +132,28 @@ pub async fn insert(tx: &Tx, realm: &RealmId, revision: &Revision) -> Result<(),
 }
 
 /// Replaces a revision, apart from its number and time, unless its user no longer exists.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn update(tx: &Tx, realm: &RealmId, revision: &Revision) -> Result<(), Error> {
-    let (path, doc) = (key(&revision.path) + "/", doc::write(revision)?);
+    let path = key(&revision.path) + "/";
+    let doc = doc::write(revision)?;
     tx.exec(UPDATE, args![realm.as_str(), &revision.id, path, revision.user_key(), doc]).await.map(drop)
 }
 
 /// Returns the revision with that id.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn find(on: &impl ReadSource, realm: &RealmId, id: &str) -> Result<Option<Revision>, Error> {
     on.row(FIND, args![realm.as_str(), id]).await?.map(|row| doc::read(FIND, &row, 0)).transpose()
 }
 
 /// Returns the edit of an object that has the highest number.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn last_edit(on: &impl ReadSource, realm: &RealmId, object: &str) -> Result<Option<Revision>, Error> {
+pub async fn last_edit(
+    on: &impl ReadSource,
+    realm: &RealmId,
+    object: &str,
+) -> Result<Option<Revision>, Error> {
     let row = on.row(FIND_LAST, args![realm.as_str(), key(object)]).await?;
     row.map(|row| doc::read(FIND_LAST, &row, 0)).transpose()
 }
 
 /// Returns the newest revisions older than `before`: those at or below a path, or all of the realm if it is empty.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn list(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -188,7 +181,8 @@ pub(crate) async fn delete_of_user(tx: &Tx, realm: &RealmId, user: &UserId) -> R
 /// # Errors
 /// [`Error::Unavailable`]; the next call deletes the remaining rows.
 pub async fn delete_before(db: &Db, before: UnixMs) -> Result<u64, Error> {
-    let (mut deleted, mut from) = (0, i64::MIN);
+    let mut deleted = 0;
+    let mut from = i64::MIN;
     loop {
         let args = args![from, before.0, i64::from(BATCH)];
         let rows = db.rows_autocommit(DELETE_BEFORE.uncached(), args).await?;

@@ -93,9 +93,6 @@ impl RolesOf<'_> {
 }
 
 /// Returns the roles of a list, ordered by id.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn list(on: &impl ReadSource, realm: &RealmId, owner: RolesOf<'_>) -> Result<Vec<RoleId>, Error> {
     let sql = owner.statements().list;
     let rows = on.rows(sql, args![realm.as_str(), owner.id()]).await?;
@@ -147,9 +144,6 @@ pub(crate) async fn add_to_users<'a>(
 }
 
 /// Removes roles from a list, skipping those that are not on it.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn remove(tx: &Tx, realm: &RealmId, from: RolesOf<'_>, roles: &[RoleId]) -> Result<(), Error> {
     for role in roles {
         let removed =

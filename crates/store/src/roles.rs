@@ -36,9 +36,6 @@ statements! {
 }
 
 /// Returns all roles of a realm and of its clients, with their composites.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<Versioned<Role>>, Error> {
     let rows = on.rows(LIST, args![realm.as_str()]).await?;
     let mut roles = rows.iter().map(|row| from_row(LIST, row)).collect::<Result<Vec<_>, _>>()?;
@@ -53,10 +50,11 @@ pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<Versioned
 }
 
 /// Finds a role by id, with its composites.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn find(on: &impl ReadSource, realm: &RealmId, id: &RoleId) -> Result<Option<Versioned<Role>>, Error> {
+pub async fn find(
+    on: &impl ReadSource,
+    realm: &RealmId,
+    id: &RoleId,
+) -> Result<Option<Versioned<Role>>, Error> {
     let Some(row) = on.row(FIND, args![realm.as_str(), id.as_str()]).await? else { return Ok(None) };
     let mut role = from_row(FIND, &row)?;
     role.value.composites = role_lists::list(on, realm, RolesOf::Role(id)).await?;
@@ -64,9 +62,6 @@ pub async fn find(on: &impl ReadSource, realm: &RealmId, id: &RoleId) -> Result<
 }
 
 /// Returns the id of the realm role with that name.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn find_id(on: &impl ReadSource, realm: &RealmId, name: &str) -> Result<Option<RoleId>, Error> {
     on.row(FIND_ID, args![realm.as_str(), name]).await?.map(|row| row.id(FIND_ID, 0)).transpose()
 }
@@ -85,7 +80,8 @@ pub async fn insert(tx: &Tx, realm: &RealmId, role: &Role) -> Result<i64, Error>
 /// As [`insert`].
 pub async fn insert_all(tx: &Tx, realm: &RealmId, roles: &[Role]) -> Result<i64, Error> {
     let ver = Tx::first_ver();
-    let (mut rows, mut lists) = (Vec::new(), Vec::new());
+    let mut rows = Vec::new();
+    let mut lists = Vec::new();
     for role in roles {
         let client = role.client.as_ref().map_or("", |client| client.as_str());
         rows.push(args![realm.as_str(), role.id.as_str(), client, &role.name, to_doc(role)?, ver]);
@@ -124,9 +120,6 @@ pub async fn update(tx: &Tx, realm: &RealmId, role: &Role, ver: i64) -> Result<i
 /// Deletes a role with all its mappings, and returns whether it existed.
 ///
 /// Cached users may still refer to it for a while, but the id of a deleted role grants nothing.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &RoleId) -> Result<bool, Error> {
     Rows::RoleMappings.delete_all(tx, realm, id.as_str()).await?;
     for parent in tx.rows(DELETE_CHILD, args![realm.as_str(), id.as_str()]).await? {
@@ -145,9 +138,6 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &RoleId) -> Result<bool, Error
 }
 
 /// Like [`delete`], but the mappings stay, for a role that takes the id in this transaction.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete_for_replacement(tx: &Tx, realm: &RealmId, id: &RoleId) -> Result<bool, Error> {
     tx.exec(DELETE_COMPOSITE, args![realm.as_str(), id.as_str()]).await?;
     tx.changed_part(realm.as_str(), id.as_str());
@@ -155,9 +145,6 @@ pub async fn delete_for_replacement(tx: &Tx, realm: &RealmId, id: &RoleId) -> Re
 }
 
 /// Returns a page of the users who hold a role directly, ordered by username.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn users_with(
     on: &impl ReadSource,
     realm: &RealmId,

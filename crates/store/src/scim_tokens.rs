@@ -25,17 +25,11 @@ fn read(sql: Sql, row: &Row) -> Result<ScimToken, Error> {
 }
 
 /// Finds a token by id.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn find(on: &impl ReadSource, realm: &RealmId, id: &str) -> Result<Option<ScimToken>, Error> {
     on.row(FIND, args![realm.as_str(), id]).await?.map(|row| read(FIND, &row)).transpose()
 }
 
 /// Finds a token by its digest, even if it has expired.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn find_by_digest(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -46,17 +40,11 @@ pub async fn find_by_digest(
 }
 
 /// Returns a realm's tokens, ordered by id.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<ScimToken>, Error> {
     on.rows(LIST, args![realm.as_str()]).await?.iter().map(|row| read(LIST, row)).collect()
 }
 
 /// Counts a realm's tokens.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn count(on: &impl ReadSource, realm: &RealmId) -> Result<i64, Error> {
     on.row(COUNT, args![realm.as_str()]).await?.map_or(Ok(0), |row| row.int(COUNT, 0))
 }
@@ -72,18 +60,12 @@ pub async fn insert(tx: &Tx, realm: &RealmId, token: &ScimToken) -> Result<(), E
 }
 
 /// Records a use, unless another was recorded since `token` was read.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn record_use(tx: &Tx, realm: &RealmId, token: &ScimToken, now: UnixMs) -> Result<(), Error> {
     let recorded = token.last_used_at.unwrap_or_default();
     tx.exec(RECORD_USE, args![realm.as_str(), &token.id, now.0, recorded.0]).await.map(drop)
 }
 
 /// Deletes a token and returns whether it existed.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &str) -> Result<bool, Error> {
     Ok(tx.exec(DELETE, args![realm.as_str(), id]).await? > 0)
 }

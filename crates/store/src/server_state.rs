@@ -11,18 +11,12 @@ statements! {
 }
 
 /// Finds a document by name.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn find(on: &impl ReadSource, name: &str) -> Result<Option<Versioned<String>>, Error> {
     let row = on.row(FIND, args![name]).await?;
     row.map(|row| Ok(Versioned { value: row.text(FIND, 0)?, ver: row.int(FIND, 1)? })).transpose()
 }
 
 /// Writes a document if it is still at `ver`, or if it is absent and `ver` is `None`. Returns whether it was written.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn put(db: &Db, name: &str, doc: &str, ver: Option<i64>) -> Result<bool, Error> {
     let changed = match ver {
         None => db.exec_autocommit(INSERT, args![name, doc, Tx::first_ver()]).await?,

@@ -14,8 +14,8 @@ use sqlx::{Sqlite, Transaction};
 use tokio::sync::{Mutex, SemaphorePermit};
 
 use crate::{
-    EntityChange, Db, Error, DbFlavor, Sealer, ReadSource, Sql,
-    change_set::{ChangeSet, ChangeKind},
+    Db, DbFlavor, EntityChange, Error, ReadSource, Sealer, Sql,
+    change_set::{ChangeKind, ChangeSet},
     changes, clock,
     db::Pools,
     erased::{Body, BoxFuture, Failed, Outcome, Value, erase, restore},
@@ -137,7 +137,8 @@ impl Db {
     async fn write_within(&self, limits: Limits, isolation: Isolation, body: &Body<'_>) -> Outcome {
         let started = Instant::now();
         let mut doubt = None;
-        let (mut run, mut conflicts) = (0, 0);
+        let mut run = 0;
+        let mut conflicts = 0;
         loop {
             run += 1;
             let permit = if limits.is_gated { self.write_gate().enter(conflicts).await } else { None };

@@ -133,9 +133,6 @@ fn keys(sql: Sql, rows: &[Row]) -> Result<Vec<UserJobKey>, Error> {
 }
 
 /// Inserts or replaces a record, without a holder.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn put(tx: &Tx, record: &UserJobRecord) -> Result<(), Error> {
     let UserJobRecord { key, state, author, time, due, doc, progress } = record;
     let doc = tx.sealer().seal(TABLE, &key.to_string(), "doc", doc).map_err(Error::Seal)?;
@@ -146,18 +143,16 @@ pub async fn put(tx: &Tx, record: &UserJobRecord) -> Result<(), Error> {
 }
 
 /// Finds a record that has not expired.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
-pub async fn find(on: &impl ReadSource, key: &UserJobKey, now: UnixMs) -> Result<Option<UserJobRecord>, Error> {
+pub async fn find(
+    on: &impl ReadSource,
+    key: &UserJobKey,
+    now: UnixMs,
+) -> Result<Option<UserJobRecord>, Error> {
     let row = on.row(FIND, args![key.realm.as_str(), &key.id, now.0]).await?;
     row.map(|row| from_row(on, &key.realm, FIND, &row)).transpose()
 }
 
 /// Returns a page of the jobs of a realm or of one author that have not expired, newest first.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn newest(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -171,9 +166,6 @@ pub async fn newest(
 }
 
 /// Returns an author's files, except for the newest `keep`.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn older_files(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -184,27 +176,18 @@ pub async fn older_files(
 }
 
 /// Returns the author of each of a realm's running jobs, for at most 100 jobs.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn running_authors(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<String>, Error> {
     let rows = on.rows(RUNNING_AUTHORS, args![realm.as_str()]).await?;
     rows.iter().map(|row| row.text(RUNNING_AUTHORS, 0)).collect()
 }
 
 /// Returns the running jobs that have been without a holder for the longest time.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn claimable(on: &impl ReadSource, now: UnixMs) -> Result<Vec<UserJobKey>, Error> {
     keys(CLAIMABLE, &on.rows(CLAIMABLE, args![now.0]).await?)
 }
 
 /// Acquires a lease, unless the job has a holder or has ended. Returns the number of claims since the last result, and
 /// the progress.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn claim(
     tx: &Tx,
     lease: &UserJobLease,
@@ -217,17 +200,15 @@ pub async fn claim(
 }
 
 /// Extends a lease, and returns whether it is still held.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn renew(db: &Db, UserJobLease { key, holder }: &UserJobLease, until: UnixMs) -> Result<bool, Error> {
+pub async fn renew(
+    db: &Db,
+    UserJobLease { key, holder }: &UserJobLease,
+    until: UnixMs,
+) -> Result<bool, Error> {
     Ok(db.exec_autocommit(RENEW, args![key.realm.as_str(), &key.id, holder, until.0]).await? > 0)
 }
 
 /// Stores results with the progress, unless the lease is lost. Returns whether the holder may continue.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn advance(
     tx: &Tx,
     lease: &UserJobLease,
@@ -243,9 +224,6 @@ pub async fn advance(
 }
 
 /// Gives up a lease and leaves the job in `state` until `due`. Returns `false` if the lease is lost or the job cancelled.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn release(
     tx: &Tx,
     UserJobLease { key, holder }: &UserJobLease,
@@ -256,9 +234,6 @@ pub async fn release(
 }
 
 /// Cancels a job. Returns `false` if it is not running.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn cancel(tx: &Tx, key: &UserJobKey, expires: UnixMs) -> Result<bool, Error> {
     Ok(tx.exec(CANCEL, args![key.realm.as_str(), &key.id, expires.0]).await? > 0)
 }
@@ -274,9 +249,6 @@ pub async fn delete(db: &Db, key: &UserJobKey) -> Result<(), Error> {
 }
 
 /// Deletes the expired records of all realms.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn prune(db: &Db, now: UnixMs) -> Result<(), Error> {
     loop {
         let expired = keys(EXPIRED, &db.rows(EXPIRED, args![now.0]).await?)?;

@@ -88,16 +88,14 @@ pub struct UserRecord {
 }
 
 /// Loads a user by id with roles, groups, consents and credential summaries, in one statement.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn load(
     on: &impl ReadSource,
     realm: &RealmId,
     id: &UserId,
 ) -> Result<Option<Versioned<UserRecord>>, Error> {
     let sql = FIND_RECORD;
-    let (mut record, mut ver) = (UserRecord::default(), None);
+    let mut record = UserRecord::default();
+    let mut ver = None;
     let credentials = record.credentials.insert(Vec::new());
     for row in on.rows(sql, args![realm.as_str(), id.as_str()]).await? {
         match row.text(sql, 2)?.as_str() {
@@ -112,17 +110,15 @@ pub async fn load(
 }
 
 /// Finds a user by id.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn find(on: &impl ReadSource, realm: &RealmId, id: &UserId) -> Result<Option<Versioned<User>>, Error> {
+pub async fn find(
+    on: &impl ReadSource,
+    realm: &RealmId,
+    id: &UserId,
+) -> Result<Option<Versioned<User>>, Error> {
     one(on, FIND, args![realm.as_str(), id.as_str()]).await
 }
 
 /// Finds a user by case-insensitive username.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn find_by_username(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -133,9 +129,6 @@ pub async fn find_by_username(
 
 /// Finds a user by case-insensitive email address. Returns `None` if several users have it, so `None` does not mean
 /// that the address is free.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn find_by_email(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -146,9 +139,6 @@ pub async fn find_by_email(
 }
 
 /// Returns up to `max` users with a case-insensitive email address, ordered by username.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn list_by_email(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -164,9 +154,6 @@ pub async fn list_by_email(
 }
 
 /// Finds the service account of a client.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn find_service_account(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -177,9 +164,6 @@ pub async fn find_service_account(
 
 /// Returns the users whose usernames follow `username`, in order and including service accounts, for iterating over a
 /// whole realm.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn list_after(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -251,9 +235,6 @@ pub async fn update(
 }
 
 /// Deletes a user with all their rows, and returns whether they existed.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &UserId) -> Result<bool, Error> {
     let Some(row) = tx.row(DELETE, args![realm.as_str(), id.as_str()]).await? else { return Ok(false) };
     if let Some(names) = Names::of_row(DELETE, &row)? {
@@ -270,9 +251,6 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &UserId) -> Result<bool, Error
 }
 
 /// Returns the groups of which a user is a direct member.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn groups(on: &impl ReadSource, realm: &RealmId, id: &UserId) -> Result<Vec<GroupId>, Error> {
     let rows = on.rows(GROUPS, args![realm.as_str(), id.as_str()]).await?;
     rows.iter().map(|row| row.id(GROUPS, 0)).collect()
@@ -299,9 +277,6 @@ pub async fn join_group(tx: &Tx, realm: &RealmId, id: &UserId, group: &GroupId) 
 }
 
 /// Removes a user from a group, and returns whether they were a member.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn leave_group(tx: &Tx, realm: &RealmId, id: &UserId, group: &GroupId) -> Result<bool, Error> {
     touch(tx, realm, id);
     tx.provision(realm, id);
@@ -367,7 +342,8 @@ async fn insert_attributes(tx: &Tx, realm: &RealmId, user: &User) -> Result<(), 
 fn attributes(realm: &RealmId, user: &User) -> Vec<Vec<Arg>> {
     let of = |(name, values): (&String, &Vec<String>)| {
         let row = |(pos, value): (i64, &String)| {
-            let (key, folded) = (search::value_key(value), search::key(value));
+            let key = search::value_key(value);
+            let folded = search::key(value);
             args![realm.as_str(), user.id.as_str(), name, pos, key, folded]
         };
         (0_i64..).zip(values).map(row).collect::<Vec<_>>()

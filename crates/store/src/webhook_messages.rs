@@ -165,9 +165,6 @@ pub(crate) fn queue_from_row(sql: Sql, row: &Row) -> Result<WebhookQueue, Error>
 }
 
 /// Inserts messages in the transaction of their events, skipping those that already exist.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn insert(tx: &Tx, messages: &[WebhookMessage]) -> Result<(), Error> {
     write_all(tx, INSERT, messages).await
 }
@@ -196,18 +193,16 @@ async fn write_all(tx: &Tx, sql: Sql, messages: &[WebhookMessage]) -> Result<(),
 }
 
 /// Finds a message by id.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn find(on: &impl ReadSource, queue: &WebhookQueue, id: &str) -> Result<Option<WebhookMessage>, Error> {
+pub async fn find(
+    on: &impl ReadSource,
+    queue: &WebhookQueue,
+    id: &str,
+) -> Result<Option<WebhookMessage>, Error> {
     let row = on.row(FIND, args![queue.realm.as_str(), &queue.endpoint, id]).await?;
     row.map(|row| from_row(queue, FIND, &row)).transpose()
 }
 
 /// Returns the first messages that became due in a period, which includes both ends.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn due(
     on: &impl ReadSource,
     queue: &WebhookQueue,
@@ -220,9 +215,6 @@ pub async fn due(
 }
 
 /// Returns the newest messages in a state, without their payloads.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn newest(
     on: &impl ReadSource,
     queue: &WebhookQueue,
@@ -235,10 +227,12 @@ pub async fn newest(
 }
 
 /// Counts the messages in a state, up to `limit`.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn count(on: &impl ReadSource, queue: &WebhookQueue, state: MessageState, limit: i64) -> Result<i64, Error> {
+pub async fn count(
+    on: &impl ReadSource,
+    queue: &WebhookQueue,
+    state: MessageState,
+    limit: i64,
+) -> Result<i64, Error> {
     let args = args![queue.realm.as_str(), &queue.endpoint, state.as_str(), limit];
     let row = on.row(COUNT.uncached(), args).await?;
     row.map_or(Ok(0), |row| row.int(COUNT, 0))
@@ -248,9 +242,6 @@ pub async fn count(on: &impl ReadSource, queue: &WebhookQueue, state: MessageSta
 ///
 /// Returns `false` and changes nothing if it was renewed or its next attempt is not `was_due` any more, because another
 /// node or an administrator came first.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn update(tx: &Tx, message: &WebhookMessage, was_due: Option<UnixMs>) -> Result<bool, Error> {
     let args = args![
         message.queue.realm.as_str(),
@@ -266,18 +257,12 @@ pub async fn update(tx: &Tx, message: &WebhookMessage, was_due: Option<UnixMs>) 
 }
 
 /// Deletes a message, unless it was renewed since it was read.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, message: &WebhookMessage) -> Result<(), Error> {
     let args = args![message.queue.realm.as_str(), &message.queue.endpoint, &message.id, message.time.0];
     tx.exec(DELETE.uncached(), args).await.map(drop)
 }
 
 /// Makes up to `limit` failed messages pending again, oldest first, and returns their number.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn requeue_failed(tx: &Tx, queue: &WebhookQueue, now: UnixMs, limit: i64) -> Result<u64, Error> {
     tx.exec(REQUEUE_FAILED.uncached(), args![queue.realm.as_str(), &queue.endpoint, now.0, limit]).await
 }
@@ -285,9 +270,6 @@ pub async fn requeue_failed(tx: &Tx, queue: &WebhookQueue, now: UnixMs, limit: i
 /// Returns the queues in which a message became due in a period, each with the first such time.
 ///
 /// Their endpoints are the components of the types `kinds`.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn queues_due(
     on: &impl ReadSource,
     kinds: [&str; 2],
@@ -298,9 +280,6 @@ pub async fn queues_due(
 }
 
 /// Returns the next queue that has a message, whether or not its endpoint exists. The default precedes all queues.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn next_queue(on: &impl ReadSource, after: &WebhookQueue) -> Result<Option<WebhookQueue>, Error> {
     let row = on.row(NEXT_QUEUE.uncached(), args![after.realm.as_str(), &after.endpoint]).await?;
     row.map(|row| queue_from_row(NEXT_QUEUE, &row)).transpose()
@@ -311,8 +290,16 @@ pub async fn next_queue(on: &impl ReadSource, after: &WebhookQueue) -> Result<Op
 ///
 /// # Errors
 /// [`Error::Unavailable`]; the next call deletes the remaining rows.
-pub async fn trim(db: &Db, queue: &WebhookQueue, state: MessageState, keep: i64, before: UnixMs) -> Result<u64, Error> {
-    let (realm, endpoint, state) = (queue.realm.as_str(), queue.endpoint.as_str(), state.as_str());
+pub async fn trim(
+    db: &Db,
+    queue: &WebhookQueue,
+    state: MessageState,
+    keep: i64,
+    before: UnixMs,
+) -> Result<u64, Error> {
+    let realm = queue.realm.as_str();
+    let endpoint = queue.endpoint.as_str();
+    let state = state.as_str();
     let mut last = (before.0, String::new());
     if let Some(row) = db.row(NTH_NEWEST.uncached(), args![realm, endpoint, state, keep]).await? {
         last = last.max((row.int(NTH_NEWEST, 0)?, row.text(NTH_NEWEST, 1)?));

@@ -71,9 +71,6 @@ pub struct WorkflowState {
 }
 
 /// Stores an approval in the transaction that saves its workflow.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn approve(tx: &Tx, realm: &RealmId, approval: &WorkflowApproval) -> Result<(), Error> {
     let WorkflowApproval { workflow, doc, search_at } = approval;
     let sealed =
@@ -82,18 +79,12 @@ pub async fn approve(tx: &Tx, realm: &RealmId, approval: &WorkflowApproval) -> R
 }
 
 /// Withdraws the approval of a deleted workflow and deletes a batch of its runs. [`purge`] deletes the rest.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn retire(tx: &Tx, realm: &RealmId, id: &ComponentId) -> Result<(), Error> {
     tx.exec(PUT, args![realm.as_str(), id.as_str(), "", 0_i64]).await?;
     runs::delete_batch(tx, realm, id).await.map(drop)
 }
 
 /// Deletes a batch of the rows of a deleted workflow, and its state with the last one.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn purge(tx: &Tx, realm: &RealmId, state: &WorkflowState) -> Result<(), Error> {
     let id = state.id.as_str();
     let is_unchanged = tx.exec(PAUSE, args![realm.as_str(), id, &state.sealed, 0_i64]).await? > 0;
@@ -105,13 +96,11 @@ pub async fn purge(tx: &Tx, realm: &RealmId, state: &WorkflowState) -> Result<()
 }
 
 /// Returns the states of a realm's workflows.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<WorkflowState>, Error> {
     let mut states = Vec::new();
     for row in on.rows(LIST, args![realm.as_str()]).await? {
-        let (id, sealed) = (row.text(LIST, 0)?, row.text(LIST, 1)?);
+        let id = row.text(LIST, 0)?;
+        let sealed = row.text(LIST, 1)?;
         states.push(WorkflowState {
             approval: on.sealer().open(TABLE, &format!("{realm}/{id}"), "approval", &sealed).ok(),
             id: id.into(),
@@ -129,25 +118,16 @@ pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<WorkflowS
 }
 
 /// Returns the realms that have workflows.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn realms(db: &Db) -> Result<Vec<RealmId>, Error> {
     db.rows(REALMS, args![]).await?.iter().map(|row| row.id(REALMS, 0)).collect()
 }
 
 /// Returns the realms that have an event, a step or a search to attend to.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn busy_realms(db: &Db, now: UnixMs) -> Result<Vec<RealmId>, Error> {
     db.rows(BUSY_REALMS, args![now.0]).await?.iter().map(|row| row.id(BUSY_REALMS, 0)).collect()
 }
 
 /// Hides a workflow's steps and searches from [`busy_realms`] until a time, or until it is saved.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn pause(db: &Db, realm: &RealmId, state: &WorkflowState, until: UnixMs) -> Result<(), Error> {
     db.exec_autocommit(PAUSE, args![realm.as_str(), state.id.as_str(), &state.sealed, until.0])
         .await
@@ -155,10 +135,12 @@ pub async fn pause(db: &Db, realm: &RealmId, state: &WorkflowState, until: UnixM
 }
 
 /// Stores the progress of a search. Returns `false` if the state has changed since it was read.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn advance_search(tx: &Tx, realm: &RealmId, state: &WorkflowState, to: &ScheduledSearch) -> Result<bool, Error> {
+pub async fn advance_search(
+    tx: &Tx,
+    realm: &RealmId,
+    state: &WorkflowState,
+    to: &ScheduledSearch,
+) -> Result<bool, Error> {
     let WorkflowState { id, sealed, search: from, .. } = state;
     let args =
         args![realm.as_str(), id.as_str(), sealed, from.at.0, &from.after, to.at.0, &to.after, to.found];

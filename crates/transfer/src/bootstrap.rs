@@ -41,9 +41,6 @@ impl BootstrapAdmin {
 }
 
 /// Creates the `master` realm with the bootstrap administrator unless it exists. Returns whether it was created.
-///
-/// # Errors
-/// [`Error::Busy`]; [`Error::Unavailable`].
 pub async fn run(store: &Db, hasher: &Hasher, first: &BootstrapAdmin, now: UnixMs) -> Result<bool, Error> {
     if keyraft_store::realms::find_by_name(store, MASTER).await?.is_some() {
         return Ok(false);

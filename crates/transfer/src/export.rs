@@ -78,9 +78,6 @@ pub struct PartialExport {
 
 impl Transfer<'_> {
     /// Exports a realm without its users, and with its secrets masked.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`], [`Error::Unavailable`].
     pub async fn export_partially(
         &self,
         actor: &Actor,
@@ -101,25 +98,16 @@ impl Transfer<'_> {
 }
 
 /// Reads a whole realm into memory, from one snapshot. [`ExportPages`] reads users without holding them all.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn read(store: &Db, name: &str) -> Result<Option<RealmData>, Error> {
     read_with(store, name, UserScope::All, true).await
 }
 
 /// As [`read`], but without resource servers, and without users other than service accounts.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub(crate) async fn read_without_users(store: &Db, name: &str) -> Result<Option<RealmData>, Error> {
     read_with(store, name, UserScope::ServiceAccounts, false).await
 }
 
 /// Reads a realm with no users but its service accounts and `federatedUsers`, in a transaction from which [`ExportPages`] then reads the users.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn read_in(tx: &Tx, name: &str) -> Result<Option<RealmData>, Error> {
     let mut data = read_realm(tx, name, UserScope::ServiceAccounts, true).await?;
     if let Some(data) = &mut data {
@@ -194,7 +182,8 @@ async fn read_rest(tx: &Tx, parts: RealmParts, scope: UserScope) -> Result<Realm
 }
 
 async fn all_users(tx: &Tx, realm: &RealmId) -> Result<Vec<UserData>, StoreError> {
-    let (mut people, mut after) = (Vec::new(), String::new());
+    let mut people = Vec::new();
+    let mut after = String::new();
     loop {
         let page = pages::users_after(tx, realm, &mut after).await?;
         if page.is_empty() {
@@ -209,10 +198,8 @@ async fn accounts(tx: &Tx, realm: &RealmId, of: &[ClientData]) -> Result<Vec<Use
     let mut accounts = Vec::new();
     for client in of.iter().map(|data| &data.client).filter(|client| client.service_accounts_enabled) {
         if let Some(found) = user_rows::find_service_account(tx, realm, &client.id).await? {
-            let (roles, groups) = (
-                role_lists::list(tx, realm, RolesOf::User(&found.value.id)).await?,
-                user_rows::groups(tx, realm, &found.value.id).await?,
-            );
+            let roles = role_lists::list(tx, realm, RolesOf::User(&found.value.id)).await?;
+            let groups = user_rows::groups(tx, realm, &found.value.id).await?;
             accounts.push(UserData { user: found.value, roles, groups, ..UserData::default() });
         }
     }

@@ -34,7 +34,9 @@ struct Weights {
 }
 
 fn weigh(document: &JsonObject) -> Weights {
-    let (mut users, mut rest, mut largest) = (0, 0, 0);
+    let mut users = 0;
+    let mut rest = 0;
+    let mut largest = 0;
     let mut roles = HashSet::new();
     for (field, value) in document {
         for item in value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice) {

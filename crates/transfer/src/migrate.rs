@@ -45,7 +45,7 @@ use super::{
 };
 
 pub use self::{
-    context::{MigrationContext, Counts},
+    context::{Counts, MigrationContext},
     finish::EVENT_PATH,
     guards::check_export,
     progress::MigrationProgress,
@@ -59,7 +59,10 @@ pub trait AdminApi: Sync {
     fn issuer<'a>(&'a self, cx: &'a MigrationContext<'_>) -> BoxFuture<'a, Result<Option<String>, Error>>;
 
     /// Lists the realm's sessions in pages.
-    fn sessions<'a>(&'a self, cx: &'a MigrationContext<'_>) -> BoxStream<'a, Result<Vec<ListedSession>, Error>>;
+    fn sessions<'a>(
+        &'a self,
+        cx: &'a MigrationContext<'_>,
+    ) -> BoxStream<'a, Result<Vec<ListedSession>, Error>>;
 }
 
 /// The options of one run.
@@ -107,7 +110,10 @@ pub fn open_export(path: &Path) -> Result<Vec<ImportSource>, Error> {
 /// # Errors
 /// [`Error::Invalid`] with the reason and remedy of a refusal; [`Error::Unavailable`] if a database fails or another run
 /// is writing. Realms whose writing has begun stay closed until a run finishes.
-pub fn run<'a>(options: &'a MigrationOptions<'_>, export: Vec<ImportSource>) -> BoxFuture<'a, Result<Report, Error>> {
+pub fn run<'a>(
+    options: &'a MigrationOptions<'_>,
+    export: Vec<ImportSource>,
+) -> BoxFuture<'a, Result<Report, Error>> {
     Box::pin(async move {
         let sources = guards::select(export, options.realms, options.keycloak_db.is_none())?;
         let outcome = migration::exclusively(options.db, Box::pin(with_snapshot(options, sources))).await;
@@ -133,7 +139,8 @@ async fn move_realms(
     sources: Vec<ImportSource>,
 ) -> Result<Report, Error> {
     let mut report = begin_report(options, snapshot, &sources).await?;
-    let (mut others, mut master) = (Vec::new(), Vec::new());
+    let mut others = Vec::new();
+    let mut master = Vec::new();
     for source in sources {
         let group = if source.name() == Some(MASTER) { &mut master } else { &mut others };
         group.push(Box::pin(Plan::check(options, snapshot, source)).await?);

@@ -74,7 +74,7 @@ impl Transfer<'_> {
         {
             return Err(Error::Conflict { what: Conflict::Client, name: management_client_id });
         }
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let mut source = ImportSource::from(representation);
         source.masked_secrets = self.masked_secrets();
         source.scripts = self.features().deployed_scripts;
@@ -113,7 +113,9 @@ impl Transfer<'_> {
             missing.retain(|id| held.iter().all(|role| role.id != *id));
         }
         if !client.is_empty() && !missing.is_empty() {
-            let (of, id, missing) = (&master.id, &user.user.id, &missing);
+            let of = &master.id;
+            let id = &user.user.id;
+            let missing = &missing;
             self.write(async |tx| role_lists::add(&tx, of, RolesOf::User(id), missing).await).await?;
         }
         Ok(())

@@ -65,7 +65,8 @@ impl RealmData {
     /// # Errors
     /// [`Error::Conflict`] when the id or name is taken; [`Error::Unavailable`].
     pub async fn insert(&self, tx: &Tx, progress: &TransferProgress) -> Result<(), Error> {
-        let (parts, realm) = (&self.parts, &self.parts.realm.id);
+        let parts = &self.parts;
+        let realm = &self.parts.realm.id;
         realm_parts::insert(tx, parts).await?;
         let stored: Vec<_> = self.clients.iter().map(|entry| settings::without_json(&entry.client)).collect();
         let all: Vec<(&Client, &[RoleId])> = stored

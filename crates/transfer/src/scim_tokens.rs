@@ -23,7 +23,8 @@ pub(crate) fn export(attributes: &mut Attributes, tokens: &[ScimToken]) {
 
 /// Removes the tokens from the attributes and returns them.
 pub(crate) fn take(attributes: &mut Attributes) -> Result<Vec<ScimToken>, Error> {
-    let (mut tokens, mut digests) = (Vec::new(), HashSet::new());
+    let mut tokens = Vec::new();
+    let mut digests = HashSet::new();
     for (name, value) in &*attributes {
         let Some(id) = name.strip_prefix(ScimToken::ATTRIBUTE_PREFIX) else { continue };
         let token = read(id, value).filter(|token| digests.insert(token.digest.clone()));

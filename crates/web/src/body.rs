@@ -107,9 +107,6 @@ impl std::error::Error for BodyError {}
 /// Reads a whole body of at most `limit` bytes. A larger `Content-Length` is rejected before anything is read.
 ///
 /// Memory is reserved as the bytes arrive, so a caller cannot occupy the budget by announcing a body.
-///
-/// # Errors
-/// [`BodyError`].
 pub async fn read(request: Request, limit: usize) -> Result<Bytes, BodyError> {
     let declared = request.headers().get(header::CONTENT_LENGTH);
     let declared: usize = declared.and_then(|value| value.to_str().ok()?.parse().ok()).unwrap_or(0);
@@ -117,7 +114,8 @@ pub async fn read(request: Request, limit: usize) -> Result<Bytes, BodyError> {
         return Err(BodyError::TooLarge);
     }
     let wait = if request.version() == Version::HTTP_2 { MAX_WAIT_HTTP2 } else { MAX_WAIT };
-    let (mut body, mut bytes) = (request.into_body(), Vec::new());
+    let mut body = request.into_body();
+    let mut bytes = Vec::new();
     let reservation = Reservation::current();
     let mut interval = Interval::start(&reservation, 0);
     loop {
@@ -163,9 +161,6 @@ impl Interval {
 }
 
 /// Reads a JSON, YAML or XML body, and reserves the memory for parsing and handling it.
-///
-/// # Errors
-/// [`BodyError`].
 pub async fn read_document(request: Request, limit: BodyLimit) -> Result<Bytes, BodyError> {
     let bytes = read(request, limit.bytes).await?;
     reserve_for_document(&bytes, limit.copies).await?;
@@ -184,9 +179,6 @@ pub async fn reserve_for_document(text: &[u8], copies: usize) -> Result<(), Body
 }
 
 /// Reserves further bytes of memory, until the current request is answered.
-///
-/// # Errors
-/// [`BodyError::OverBudget`], [`BodyError::Busy`].
 pub async fn reserve(bytes: usize) -> Result<(), BodyError> {
     Reservation::current().grow(bytes, MAX_WAIT).await
 }

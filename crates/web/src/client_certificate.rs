@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use http::HeaderMap;
-use keyraft_crypto::client_certificate::{self, ClientCertificate, MAX_CHAIN, CertificateSource, TrustStore};
+use keyraft_crypto::client_certificate::{self, CertificateSource, ClientCertificate, MAX_CHAIN, TrustStore};
 use keyraft_crypto::encoding;
 use percent_encoding::percent_decode_str;
 
@@ -58,7 +58,8 @@ impl CertificateLookup {
     /// Returns the certificate in a trusted proxy's request; `None` if there is none or it is malformed.
     pub(crate) fn read(&self, headers: &HeaderMap) -> Option<ClientCertificate> {
         let value = only(headers, &self.header)?;
-        let mut chain = decode(if self.provider == CertificateProvider::Envoy { of_envoy(value)? } else { value });
+        let mut chain =
+            decode(if self.provider == CertificateProvider::Envoy { of_envoy(value)? } else { value });
         if chain.is_empty() {
             return None;
         }
@@ -67,8 +68,10 @@ impl CertificateLookup {
         chain.truncate(MAX_CHAIN);
         // With `optional_no_ca`, nginx also passes on certificates that it could not verify.
         let is_vouched_for = self.trusts_verification
-            && (self.provider != CertificateProvider::Nginx || only(headers, "ssl-client-verify") == Some("SUCCESS"));
-        let source = if is_vouched_for { CertificateSource::VerifyingProxy } else { CertificateSource::Proxy };
+            && (self.provider != CertificateProvider::Nginx
+                || only(headers, "ssl-client-verify") == Some("SUCCESS"));
+        let source =
+            if is_vouched_for { CertificateSource::VerifyingProxy } else { CertificateSource::Proxy };
         ClientCertificate::new(chain, source, Arc::clone(&self.trust)).ok()
     }
 }
@@ -101,7 +104,8 @@ fn of_envoy(value: &str) -> Option<&str> {
 
 /// Splits at the separators outside quotes. The quoted `Subject` is text that the caller chose.
 fn unquoted_split(text: &str, separator: char) -> Vec<&str> {
-    let (mut is_quoted, mut is_escaped) = (false, false);
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     let separates = |c: char| {
         is_quoted ^= c == '"' && !is_escaped;
         is_escaped = c == '\\' && !is_escaped;

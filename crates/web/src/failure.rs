@@ -107,7 +107,12 @@ pub(crate) fn bad_host() -> Response {
     json(StatusCode::BAD_REQUEST, &json!({ "error": "invalid_request", "error_description": description }))
 }
 
-fn page(request_headers: &HeaderMap, status: StatusCode, cause: ErrorCause, id: Option<RequestId>) -> Response {
+fn page(
+    request_headers: &HeaderMap,
+    status: StatusCode,
+    cause: ErrorCause,
+    id: Option<RequestId>,
+) -> Response {
     let t = Messages::without_realm(&Locales::read(request_headers, &Fields::default()));
     let root = HERE.try_with(|here| Arc::clone(&here.root)).unwrap_or_default();
     let frame = Frame::new(&t, "", &root);

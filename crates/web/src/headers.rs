@@ -159,7 +159,8 @@ impl BrowserHeaders {
 
     /// Returns the realm's policy with the frames that a page needs; `None` if it needs no change.
     fn policy_with_frames(&self, policy: &ContentPolicy) -> Option<HeaderValue> {
-        let (frames, text) = (policy.frames()?, self.policy.as_ref()?.to_str().ok()?);
+        let frames = policy.frames()?;
+        let text = self.policy.as_ref()?.to_str().ok()?;
         let (own, others): (Vec<_>, Vec<_>) =
             text.split(';').partition(|directive| is_named(directive, "frame-src"));
         let own = own.first().map_or("frame-src", |directive| directive.trim().trim_end_matches("'none'"));
@@ -168,7 +169,8 @@ impl BrowserHeaders {
 
     /// Returns the policy of one of our pages. It forbids inline scripts and styles, so injected markup has no effect.
     fn page_policy(&self, policy: &ContentPolicy, has_fonts: bool) -> HeaderValue {
-        let (mut scripts, mut images) = (String::new(), String::new());
+        let mut scripts = String::new();
+        let mut images = String::new();
         let frames = policy.frames().unwrap_or_default();
         let extra = match policy {
             ContentPolicy::Recaptcha(origin) => {

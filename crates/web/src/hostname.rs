@@ -125,7 +125,8 @@ impl Hostname {
         };
         let admin = self.admin.as_ref().map(|url| with_path(url, path));
         let root = path_of(&base).to_owned();
-        let (at, user_agent) = (time::now(), headers.get(header::USER_AGENT).cloned());
+        let at = time::now();
+        let user_agent = headers.get(header::USER_AGENT).cloned();
         Ok(OriginInfo {
             client_ip: proxied.client,
             is_peer_trusted: self.trusts(peer.ip()),

@@ -69,7 +69,14 @@ pub trait RealmSource: Clone + Send + Sync + 'static {
     }
 
     /// Receives the cause of every error page and of every other response that shows its request id.
-    fn report_error_page(&self, _realm: Option<&Realm>, _id: RequestId, _ip: Option<IpAddr>, _cause: ErrorCause) {}
+    fn report_error_page(
+        &self,
+        _realm: Option<&Realm>,
+        _id: RequestId,
+        _ip: Option<IpAddr>,
+        _cause: ErrorCause,
+    ) {
+    }
 
     /// Returns the time by which a test has advanced this node's clock.
     fn clock_advance(&self) -> DurationMs {
@@ -218,7 +225,8 @@ where
         let kit = Arc::clone(&self.kit);
         let id = RequestId::of(request.extensions());
         let mut here = Here { root: Arc::clone(&kit.root), id };
-        let (asked, wishes) = (BodyKind::of(request.headers()), wishes(request.headers()));
+        let asked = BodyKind::of(request.headers());
+        let wishes = wishes(request.headers());
         let realm = realm_in(request.uri().path(), &kit.hostname.relative_path);
         let is_for_application = Endpoint::parse(request.uri().path(), &kit.root).is_some();
         let admitted = HERE.sync_scope(here.clone(), || kit.admit(request, id, is_known));
@@ -569,7 +577,8 @@ mod tests {
             kept.of(realm).apply(BodyKind::Other, &mut response);
             response.headers()["x-frame-options"].to_str().unwrap().to_owned()
         };
-        let (old, new) = (realm("DENY"), realm("SAMEORIGIN"));
+        let old = realm("DENY");
+        let new = realm("SAMEORIGIN");
 
         assert_eq!([frames(&old), frames(&old), frames(&new)], ["DENY", "DENY", "SAMEORIGIN"]);
     }

@@ -30,7 +30,7 @@ pub mod request_id;
 pub mod theme;
 pub mod time;
 
-pub use context::{PageContext, LoginPage};
+pub use context::{LoginPage, PageContext};
 pub use cookies::{Cookie, CookieJar};
 pub use extract::{ClientIp, Fields, Form, Locales, Query, RequestOrigin};
 pub use hostname::{Hostname, ProxyHeaders};

@@ -110,7 +110,8 @@ impl RenderedEmail {
 
     /// Renders the email that confirms a new `address`: the verification email, unless it has custom texts of its own.
     pub fn update_email(head: &Letterhead, realm: &str, address: &str, link: MailedLink<'_>) -> Self {
-        let (key, mut email) = ("emailUpdateConfirmationSubject", Self::verification(head, realm, link));
+        let key = "emailUpdateConfirmationSubject";
+        let mut email = Self::verification(head, realm, link);
         email.subject = head.t.fill_custom(key, &[realm], str::to_owned).unwrap_or(email.subject);
         email.with_custom_bodies(head, key, address, &[], Some(link)).themed_with_link(
             head,
@@ -224,13 +225,18 @@ impl RenderedEmail {
     ) -> Self {
         let t = &head.t;
         let subject = t.with(keys.subject, &[sender]).into_owned();
-        let (lead, text, ignore) = (t.with(keys.lead, &[sender]), t.get(keys.link), t.get(keys.ignore));
+        let lead = t.with(keys.lead, &[sender]);
+        let text = t.get(keys.link);
+        let ignore = t.get(keys.ignore);
         let expires = mailed.map(|mailed| t.with("mailExpires", &[&span(t, mailed.lifespan)]).into_owned());
         let of_code =
             code.map(|(_, lifespan)| t.with("mailSignInCodeExpires", &[&span(t, lifespan)]).into_owned());
-        let (expires, code) = (expires.or(of_code).unwrap_or_default(), code.map(|(code, _)| code));
+        let expires = expires.or(of_code).unwrap_or_default();
+        let code = code.map(|(code, _)| code);
         let link = mailed.map(|mailed| Link { text: &text, href: mailed.href });
-        let (lead, ignore, expires) = (&*lead, &*ignore, expires.as_str());
+        let lead = &*lead;
+        let ignore = &*ignore;
+        let expires = expires.as_str();
         let html = HtmlBody { head, subject: &subject, lead, actions, link, code, expires, ignore }.render();
         let body = TextBody { lead, actions, link, code, expires, ignore }.render();
         // Writing to a string cannot fail, and an empty body would be harmless.

@@ -152,7 +152,8 @@ pub(crate) fn sanitize_with_classes(html: &str) -> Html {
 fn rewrite(html: &str, kept_attributes: fn(&str) -> Option<String>) -> Html {
     // A page has one main heading, its own.
     let demoted = |name: &'static str| if name == "h1" { "h2" } else { name };
-    let (mut out, mut open) = (String::with_capacity(html.len()), Vec::<&str>::new());
+    let mut out = String::with_capacity(html.len());
+    let mut open = Vec::<&str>::new();
     let close = |out: &mut String, names: Vec<&str>| {
         out.extend(names.into_iter().rev().flat_map(|name| ["</", name, ">"]));
     };

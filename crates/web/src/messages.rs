@@ -14,10 +14,7 @@ use std::borrow::Cow;
 
 use keyraft_model::{Attributes, Realm, UnixMs, branding::ThemeKind, locale};
 
-use crate::extract::Locales;
-use crate::layout::Html;
-use crate::theme::Appearance;
-use crate::time;
+use crate::{extract::Locales, layout::Html, theme::Appearance, time};
 
 pub use bundle::{Bundle, LOCALES};
 pub use languages::autonym;

@@ -42,7 +42,8 @@ impl Page {
     }
 
     fn of(html: Option<String>, t: &Messages) -> Self {
-        let (language, has_fonts) = (t.lang().to_owned(), t.appearance().has_fonts());
+        let language = t.lang().to_owned();
+        let has_fonts = t.appearance().has_fonts();
         Self {
             status: StatusCode::OK,
             html,

@@ -10,7 +10,7 @@ use serde_json::json;
 
 use crate::{
     RequestId, accept,
-    context::{PageContext, LoginPage},
+    context::{LoginPage, PageContext},
     layout::{Frame, Html, Link, Notice, Tone},
     messages::Messages,
     page::Page,
@@ -131,7 +131,9 @@ impl ErrorCause {
     /// Internal errors are logged where their source is known.
     pub fn attach(self, mut response: Response) -> Response {
         if response.status().is_client_error() {
-            let (status, why, about) = (response.status().as_u16(), self.key.as_str(), self.about.as_str());
+            let status = response.status().as_u16();
+            let why = self.key.as_str();
+            let about = self.about.as_str();
             tracing::warn!(status, why, about, "request rejected with an error page");
         }
         response.extensions_mut().insert(self);

@@ -115,7 +115,8 @@ mod tests {
 
     #[test]
     fn an_id_is_two_groups_of_four() {
-        let (one, two) = (RequestId::random().to_string(), RequestId::random().to_string());
+        let one = RequestId::random().to_string();
+        let two = RequestId::random().to_string();
         assert_eq!((one.len(), one.as_bytes()[4]), (9, b'-'));
         assert!(one.bytes().all(|letter| letter == b'-' || LETTERS.contains(&letter)));
         assert_ne!(one, two);

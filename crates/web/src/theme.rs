@@ -33,7 +33,7 @@ use bytes::Bytes;
 use http::{HeaderMap, StatusCode, header};
 use keyraft_model::{
     Client, Realm,
-    branding::{Branding, Palette, ColorScheme, ThemeKind, is_built_in_theme},
+    branding::{Branding, ColorScheme, Palette, ThemeKind, is_built_in_theme},
     client_attribute,
 };
 use sha2::{Digest as _, Sha256};

@@ -43,7 +43,8 @@ impl<'a> Plan<'a> {
         let arguments: Vec<_> =
             options.iter().copied().filter(|it| *it != PGO && !is_write_option(it)).collect();
         let verb = arguments.first().copied().filter(|first| !first.starts_with('-'));
-        let (pgo, writes) = (options.contains(&PGO), options.iter().copied().any(is_write_option));
+        let pgo = options.contains(&PGO);
+        let writes = options.iter().copied().any(is_write_option);
         ensure!(!(pgo && writes), "{PAGE} has figures only for the distributed build; omit {PGO}");
         let marker = match verb {
             _ if !writes => None,

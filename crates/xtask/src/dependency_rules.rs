@@ -33,7 +33,8 @@ pub(crate) fn run() -> Result<()> {
     if !violations.is_empty() {
         bail!("{} violations of deny.toml", violations.len());
     }
-    let (packages, bans) = (graph.packages.len(), rules.bans.len());
+    let packages = graph.packages.len();
+    let bans = rules.bans.len();
     print_line(&format!(
         "dependency rules: {packages} packages, {} licences allowed, {bans} bans kept",
         rules.licences.len()
@@ -131,7 +132,8 @@ impl Graph {
             let (package, licence) =
                 rest.split_once('\t').with_context(|| format!("no licence in {line:?}"))?;
             let mut words = package.split(' ');
-            let (name, version) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
+            let name = words.next().unwrap_or_default();
+            let version = words.next().unwrap_or_default();
             let id = format!("{name} {version}");
             let location =
                 words.find(|word| word.starts_with('(') && !matches!(*word, "(*)" | "(proc-macro)"));

@@ -57,7 +57,8 @@ pub(crate) fn profile_guided() -> Result<PathBuf> {
     }
     command::run(Command::new(profdata()?).args(["merge", "-o"]).arg(profile()).arg(counts()))?;
 
-    let (optimized, server) = (guided("keyraft")?, server_path());
+    let optimized = guided("keyraft")?;
+    let server = server_path();
     fs::create_dir_all(target().join("dist"))?;
     // After a plain build the file is a hard link into Cargo's cache, which a copy would overwrite.
     let _ = fs::remove_file(&server);
@@ -90,7 +91,8 @@ pub(crate) fn guided(package: &str) -> Result<PathBuf> {
 /// Builds a program in a target folder of its own and returns its path. `--target` keeps the flags away from build
 /// scripts.
 fn build(package: &str, folder: &str, flags: &str) -> Result<PathBuf> {
-    let (host, folder) = (host()?, target().join(folder));
+    let host = host()?;
+    let folder = target().join(folder);
     let arguments = ["build", "--locked", "--profile", "dist", "--package", package, "--target", &host];
     command::run(
         cargo(arguments).arg("--target-dir").arg(&folder).env("RUSTFLAGS", flags).envs(page_size(&host)),

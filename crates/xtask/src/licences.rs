@@ -66,7 +66,8 @@ pub(crate) fn text() -> Result<String> {
 fn read_texts(folder: &Path, is_folder_of_texts: bool, texts: &mut Vec<String>) -> Result<()> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
-        let (path, name) = (entry.path(), entry.file_name().to_string_lossy().to_uppercase());
+        let path = entry.path();
+        let name = entry.file_name().to_string_lossy().to_uppercase();
         let starts = ["LICENSE", "LICENCE", "UNLICENSE", "COPYING", "COPYRIGHT", "NOTICE"];
         let is_text = is_folder_of_texts || starts.iter().any(|start| name.starts_with(start));
         if path.is_dir() {

@@ -87,7 +87,8 @@ fn is_test(path: &str) -> bool {
 
 fn python(files: &[&str], sources: &[&str]) -> Result<()> {
     needs::PYTHON.ensure_installed().map_err(Error::msg)?;
-    let (venv, requirements) = (target().join("lint-tools"), root().join(CONFIG).join("requirements.txt"));
+    let venv = target().join("lint-tools");
+    let requirements = root().join(CONFIG).join("requirements.txt");
     install_once(&requirements, &venv, || {
         command::run(tool("python3").args(["-m", "venv", "--clear"]).arg(&venv))?;
         let install = ["install", "--quiet", "--disable-pip-version-check", "-r"];

@@ -76,7 +76,8 @@ pub(crate) fn run(soak: &Soak) -> Result<()> {
 
 impl Soak {
     fn part(&self, part: Part, history: &Path) -> Result<bool> {
-        let (minutes, seed) = (self.minutes.to_string(), self.seed.to_string());
+        let minutes = self.minutes.to_string();
+        let seed = self.seed.to_string();
         match part {
             Part::Simulation => {
                 let mut command = tests(&["--lib"], &["engine::sim::invariants_hold"]);

@@ -51,7 +51,8 @@ async fn checklist_leads_from_the_welcome_page_to_the_claims_of_a_token() -> Res
     home_shows(&browser, "Add a client: done.").await?;
 
     follow(&browser, "Create a user").await?;
-    let (name, password) = ("alice", "tulip-field-47");
+    let name = "alice";
+    let password = "tulip-field-47";
     let fields = [
         ("username", name),
         ("email", "a@shop.test"),

@@ -39,7 +39,10 @@ async fn every_console_page_is_accessible_in_light_and_in_dark_at_320_px() -> Re
     let realm = furnished_realm(&keyraft).await?;
     let base = sign_in(&browser, &keyraft, realm.name()).await?;
     let is_full = std::env::var_os("KEYRAFT_TEST_FULL").is_some();
-    let (mut tour, mut kinds, mut wrong, mut visited) = (Tour::new(&base), HashSet::new(), Vec::new(), 0);
+    let mut tour = Tour::new(&base);
+    let mut kinds = HashSet::new();
+    let mut wrong = Vec::new();
+    let mut visited = 0;
     while let Some((_, path)) = tour.next_page() {
         browser.go(&format!("{base}{path}")).await?;
         let (links, elements): (Vec<String>, Vec<String>) =

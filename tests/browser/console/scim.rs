@@ -31,7 +31,8 @@ async fn scim_token_of_an_organization_is_issued_on_accessible_pages() -> Result
     browser.press("#submit").await?;
     check().await?;
 
-    let (url, token) = (browser.text("main dd code").await?, browser.text("main pre").await?);
+    let url = browser.text("main dd code").await?;
+    let token = browser.text("main pre").await?;
     assert_eq!(keyraft.http().get(format!("{url}/Users")).bearer_auth(&token).send().await?.status(), 200);
     assert_eq!(keyraft.read(&realm.path("/scim-tokens")).await?[0]["organizationId"], acme);
     for page in ["scim", "scim/tokens", "scim/attributes", "scim/history"] {

@@ -85,7 +85,8 @@ async fn config_cli_creates_updates_and_reapplies_a_realm() -> Result<()> {
         skip("KEYRAFT_CONFIG_CLI names no jar of keycloak-config-cli");
         return Ok(());
     };
-    let (jar, keyraft) = (Path::new(&jar), Keyraft::start(KEYRAFT).await?);
+    let jar = Path::new(&jar);
+    let keyraft = Keyraft::start(KEYRAFT).await?;
     let realm = keyraft.realm_to_be("config-cli");
 
     apply(jar, &realm, FIRST)?;

@@ -39,7 +39,8 @@ async fn kcadm_builds_a_realm_in_which_a_user_signs_in() -> Result<()> {
     let script = install()?;
     let keyraft = Keyraft::start(KEYRAFT).await?;
     let realm = keyraft.realm_to_be("kcadm");
-    let (name, url) = (realm.name(), keyraft.url());
+    let name = realm.name();
+    let url = keyraft.url();
     let config = tool_folder("kcadm")?.join("kcadm.config");
     // The words of a command, and further arguments that may contain spaces.
     let kcadm = |words: &str, more: &[&str]| {
@@ -51,7 +52,8 @@ async fn kcadm_builds_a_realm_in_which_a_user_signs_in() -> Result<()> {
     kcadm(&format!("config credentials --server {url} --realm master --user admin --password admin"), &[])?;
     kcadm(&format!("create realms -s realm={name} -s enabled=true"), &[])?;
     kcadm(&format!("update realms/{name} -s accessTokenLifespan=120"), &[])?;
-    let (secret, redirects) = (format!("secret={SECRET}"), format!("redirectUris={}", json!([CALLBACK])));
+    let secret = format!("secret={SECRET}");
+    let redirects = format!("redirectUris={}", json!([CALLBACK]));
     let shop = kcadm(&format!("create clients -r {name} -i -s clientId=shop -s {redirects} -s"), &[&secret])?;
     let mapper = json!({
         "name": "groups", "protocol": "openid-connect", "protocolMapper": "oidc-group-membership-mapper",

@@ -155,7 +155,8 @@ mod tests {
     #[test]
     fn deletion_is_verified_only_by_reads_directly_around_it() {
         let gone = |name: &str| exchange(Method::DELETE, &format!("/roles/{name}"), Value::Null, Value::Null);
-        let (before, after) = (read("/roles", json!([{ "name": "clerk" }])), read("/roles", json!([])));
+        let before = read("/roles", json!([{ "name": "clerk" }]));
+        let after = read("/roles", json!([]));
         assert_eq!(shown(&[after.clone(), gone("clerk"), after.clone()]), Vec::<String>::new());
         let seen = [before.clone(), gone("clerk"), after.clone()];
         assert_eq!(shown(&seen), ["DELETE ~/roles/{name}", "GET ~/roles"]);

@@ -96,7 +96,8 @@ impl Proxy {
         let body = to_bytes(body, usize::MAX).await?;
         let url = format!("{node}{}", head.uri);
         let response = self.http.request(head.method, url).headers(head.headers).body(body).send().await?;
-        let (status, mut headers) = (response.status(), response.headers().clone());
+        let status = response.status();
+        let mut headers = response.headers().clone();
         headers.remove(header::CONNECTION);
         headers.remove(header::TRANSFER_ENCODING);
         Ok((status, headers, response.bytes().await?).into_response())

@@ -117,7 +117,8 @@ async fn consent(mut visit: Visit<'_>) -> Result<()> {
 
 async fn registration(mut visit: Visit<'_>) -> Result<()> {
     visit.person.name.push_str("-registered");
-    let (name, email) = (visit.person.name.clone(), visit.email());
+    let name = visit.person.name.clone();
+    let email = visit.email();
     let page = visit.authorize("").await?;
     let page = visit.agent.open(&page.link("registration")?).await?;
     let fields = [
@@ -132,7 +133,8 @@ async fn registration(mut visit: Visit<'_>) -> Result<()> {
 }
 
 async fn password_reset(mut visit: Visit<'_>) -> Result<()> {
-    let (email, page) = (visit.email(), visit.authorize("").await?);
+    let email = visit.email();
+    let page = visit.authorize("").await?;
     let page = visit.agent.open(&page.link("reset-credentials")?).await?;
     visit.submit(&page, &[("username", &email)]).await?;
     let page = visit.open_emailed_link().await?;
@@ -186,7 +188,8 @@ async fn brokered(mut visit: Visit<'_>) -> Result<()> {
 /// A first login whose profile is incomplete.
 async fn saml_brokered(mut visit: Visit<'_>) -> Result<()> {
     visit.person.name.push_str("-saml");
-    let (email, request) = (visit.email(), Message::of(&visit.authorize("&kc_idp_hint=corp").await?)?);
+    let email = visit.email();
+    let request = Message::of(&visit.authorize("&kc_idp_hint=corp").await?)?;
     let page = visit.site.saml_provider.answer(&mut visit.agent, &request, &visit.person.name, &[]).await?;
     let back =
         visit.submit(&page, &[("email", &email), ("firstName", "New"), ("lastName", "Example")]).await?;
@@ -237,7 +240,8 @@ async fn pushed(mut visit: Visit<'_>) -> Result<()> {
 async fn forward_auth(mut visit: Visit<'_>) -> Result<()> {
     for length in [10, 350, 2_000] {
         visit.change_browser();
-        let (mut browser, target) = (visit.proxied_browser(), format!("/page?q={}", "x".repeat(length)));
+        let mut browser = visit.proxied_browser();
+        let target = format!("/page?q={}", "x".repeat(length));
         let page = visit.agent.open(browser.navigate(&target).await?.header("location")?).await?;
         let callback = visit.enter_password(&page).await?.url;
         let back = browser.navigate(&callback[Position::BeforePath..]).await?;

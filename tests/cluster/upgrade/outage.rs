@@ -17,7 +17,8 @@ async fn each_release_refreshes_from_the_caches_of_the_other_during_a_database_o
     };
     let server = nodes.server(0)?;
     let realm = server.realm("dark", json!({})).await?;
-    let (shop, alice) = (Shop::open(&nodes, &realm, "shop", json!({})).await?, realm.person("alice").await?);
+    let shop = Shop::open(&nodes, &realm, "shop", json!({})).await?;
+    let alice = realm.person("alice").await?;
     let mappings = realm.path(&format!("/users/{}/role-mappings/realm", alice.id));
 
     for (binary, name) in [(THIS_BUILD, "upgrade"), (last_release.as_str(), "rollback")] {

@@ -119,7 +119,8 @@ pub(super) async fn admin_console(mut visit: Visit<'_>) -> Result<()> {
 
 /// Makes the user an administrator, and signs in to the console's form for a new group.
 async fn open_group_form(visit: &mut Visit<'_>) -> Result<Answer> {
-    let (server, realm) = (visit.realm.keyraft(), visit.realm.name());
+    let server = visit.realm.keyraft();
+    let realm = visit.realm.name();
     let clients = server.read(&visit.realm.path("/clients?clientId=realm-management")).await?;
     let client = clients[0]["id"].as_str().context("no realm-management")?;
     let roles = format!("/users/{}/role-mappings/clients/{client}", visit.person.id);
@@ -140,12 +141,14 @@ async fn create_group(visit: &mut Visit<'_>, page: &Answer, number: usize) -> Re
 
 /// Each change of a role, group, client or user shows in the next token, whichever node has cached them.
 pub(super) async fn admin_changes(visit: Visit<'_>) -> Result<()> {
-    let (name, renamed) = (visit.person.name.as_str(), format!("{}-renamed", visit.person.name));
+    let name = visit.person.name.as_str();
+    let renamed = format!("{}-renamed", visit.person.name);
     let has_role = async |role: &str| -> Result<bool> {
         let claims = visit.password_grant("openid").await?.claims()?;
         Ok(claims["realm_access"]["roles"].as_array().is_some_and(|roles| roles.contains(&json!(role))))
     };
-    let (server, tokens) = (visit.realm.keyraft(), visit.password_grant("openid").await?);
+    let server = visit.realm.keyraft();
+    let tokens = visit.password_grant("openid").await?;
     let group = format!("/groups/{}", visit.realm.create("/groups", json!({ "name": name })).await?);
     visit.realm.create("/roles", json!({ "name": name })).await?;
     let role = server.read(&visit.realm.path(&format!("/roles/{name}"))).await?;

@@ -37,7 +37,8 @@ pub(super) struct Site<'a> {
 
 impl<'a> Site<'a> {
     pub(super) async fn create(server: &'a Keyraft, channel: CibaChannel) -> Result<Self> {
-        let (mailbox, provider) = (Mailbox::start().await?, Provider::start().await?);
+        let mailbox = Mailbox::start().await?;
+        let provider = Provider::start().await?;
         let mut settings = settings();
         settings["smtpServer"] = mailbox.settings();
         settings["identityProviders"] = json!([provider.representation("upstream", &json!({}))]);
@@ -94,7 +95,8 @@ impl<'a> Site<'a> {
     /// Creates a user with a new browser.
     pub(super) async fn visit(&self) -> Result<Visit<'_>> {
         let name = format!("user{}", self.visits.replace(self.visits.get() + 1));
-        let (person, agent) = (self.realm.person(&name).await?, Agent::new(self.realm.keyraft()));
+        let person = self.realm.person(&name).await?;
+        let agent = Agent::new(self.realm.keyraft());
         Ok(Visit { site: self, realm: &self.realm, client: "shop", person, agent })
     }
 }
@@ -136,7 +138,8 @@ impl Visit<'_> {
 
     /// Opens an authorization request with further parameters.
     pub(super) async fn authorize(&mut self, more: &str) -> Result<Answer> {
-        let (endpoint, client) = (self.realm.endpoint("auth"), self.client);
+        let endpoint = self.realm.endpoint("auth");
+        let client = self.client;
         let url = format!(
             "{endpoint}?client_id={client}&response_type=code&scope=openid&redirect_uri={APP}/{more}"
         );
@@ -201,7 +204,8 @@ impl Visit<'_> {
     pub(super) async fn post(&self, endpoint: &str, form: &[(&str, &str)]) -> Result<Reply> {
         let request = self.realm.keyraft().http().post(self.realm.endpoint(endpoint)).form(form);
         let response = request.basic_auth(self.client, Some(SECRET)).send().await?;
-        let (status, text) = (response.status().as_u16(), response.text().await?);
+        let status = response.status().as_u16();
+        let text = response.text().await?;
         Ok(Reply { status, again: None, body: serde_json::from_str(&text).unwrap_or_else(|_| json!(text)) })
     }
 
@@ -220,7 +224,8 @@ impl Visit<'_> {
 
     /// Waits for the user's email, opens its link, and confirms it if asked to.
     pub(super) async fn open_emailed_link(&mut self) -> Result<Answer> {
-        let (mailbox, email) = (&self.site.mailbox, self.email());
+        let mailbox = &self.site.mailbox;
+        let email = self.email();
         let mail = retry(async || {
             let mut all = mailbox.all().into_iter();
             all.find(|mail| mail.to.iter().any(|to| to.contains(&email))).context("no email")

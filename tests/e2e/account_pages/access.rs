@@ -14,7 +14,8 @@ async fn account_links_keep_a_registered_referrer_and_the_locale() -> Result<()>
     let realm = keyraft.realm("referred", settings).await?;
     let urls = json!({ "redirectUris": ["https://shop.test/*"], "baseUrl": "https://shop.test/home" });
     realm.client("shop", urls).await?;
-    let (alice, mut visitor) = (realm.person("alice").await?, Visitor::new(&realm)?);
+    let alice = realm.person("alice").await?;
+    let mut visitor = Visitor::new(&realm)?;
 
     let link = format!(
         "{}/account-security/signing-in?referrer=shop&referrer_uri=https://shop.test/cart",
@@ -51,8 +52,10 @@ async fn account_links_keep_a_registered_referrer_and_the_locale() -> Result<()>
 async fn account_pages_sign_out_a_device_and_revoke_offline_access() -> Result<()> {
     let Some(keyraft) = own_keyraft().await? else { return Ok(()) };
     let realm = keyraft.realm("revoking", json!({ "eventsEnabled": true })).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
-    let (online, mut visitor) = (shop.sign_in(&alice).await?, Visitor::sign_in(&realm, &alice).await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
+    let online = shop.sign_in(&alice).await?;
+    let mut visitor = Visitor::sign_in(&realm, &alice).await?;
     let allowed = ["Shop", "Your organization allowed this", "Cannot be removed"];
     assert_page(&visitor.open("/applications").await?, 200, &allowed, &["<form"]);
 
@@ -86,7 +89,8 @@ async fn account_pages_sign_out_a_device_and_revoke_offline_access() -> Result<(
 async fn account_roles_apply_alike_to_pages_and_api() -> Result<()> {
     let Some(keyraft) = own_keyraft().await? else { return Ok(()) };
     let realm = keyraft.realm("entitled", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let api = AccountClient::with(&shop, &shop.sign_in(&alice).await?)?;
     let mut visitor = Visitor::sign_in(&realm, &alice).await?;
     let mut form = visitor.open("/").await?.form()?;

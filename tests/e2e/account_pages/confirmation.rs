@@ -13,7 +13,8 @@ const CONFIRM: &str = "Confirm this address";
 #[tokio::test]
 async fn address_is_confirmed_from_the_profile_and_only_then_greeted_by_name() -> Result<()> {
     let Some(keyraft) = own_keyraft().await? else { return Ok(()) };
-    let (realm, mailbox) = (keyraft.realm("confirming", json!({})).await?, Mailbox::start().await?);
+    let realm = keyraft.realm("confirming", json!({})).await?;
+    let mailbox = Mailbox::start().await?;
     let more = json!({ "emailVerified": false, "firstName": "Chosen Name" });
     let alice = realm.person_with("alice.chosen", more).await?;
     let mut visitor = Visitor::sign_in(&realm, &alice).await?;

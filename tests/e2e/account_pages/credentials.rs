@@ -34,7 +34,8 @@ async fn offer_more(realm: &Realm<'_>) -> Result<()> {
         "webAuthnPolicyPasswordlessRpEntityName": "Example", "webAuthnPolicyPasswordlessPasskeysEnabled": true,
     });
     realm.change(policy).await?;
-    let (keyraft, executions) = (realm.keyraft(), realm.path("/authentication/flows/more/executions"));
+    let keyraft = realm.keyraft();
+    let executions = realm.path("/authentication/flows/more/executions");
     let flow = json!({ "alias": "more", "providerId": "basic-flow", "topLevel": true });
     realm.create("/authentication/flows", flow).await?;
     for provider in ["auth-recovery-authn-code-form", "keyraft-trust-device"] {
@@ -53,7 +54,8 @@ async fn offer_more(realm: &Realm<'_>) -> Result<()> {
 async fn security_page_renames_and_removes_the_credentials_that_flows_offer() -> Result<()> {
     let Some(keyraft) = own_keyraft().await? else { return Ok(()) };
     let realm = keyraft.realm("keys", json!({})).await?;
-    let (alice, bob) = (collector(&realm).await?, realm.person_with_otp("bob").await?);
+    let alice = collector(&realm).await?;
+    let bob = realm.person_with_otp("bob").await?;
     let mut visitor = Visitor::sign_in(&realm, &alice).await?;
     let usual = ["kc_action=UPDATE_PASSWORD", "kc_action=CONFIGURE_TOTP"];
     assert_page(&visitor.open("/security").await?, 200, &usual, &["Laptop", "Recovery codes", "Firefox"]);
@@ -111,7 +113,8 @@ async fn security_page_renames_and_removes_the_credentials_that_flows_offer() ->
 async fn account_api_describes_credentials_and_organizations() -> Result<()> {
     let Some(keyraft) = own_keyraft().await? else { return Ok(()) };
     let realm = keyraft.realm("described", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, collector(&realm).await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = collector(&realm).await?;
     let api = AccountClient::with(&shop, &shop.sign_in(&alice).await?)?;
     let get = async |path: &str| api.ask(Method::GET, path, None).await;
     let types = |list: &Value| -> Value {
@@ -124,7 +127,8 @@ async fn account_api_describes_credentials_and_organizations() -> Result<()> {
     let expected =
         ["password", "keyraft-trusted-device", "otp", "recovery-authn-codes", "webauthn-passwordless"];
     assert_eq!(types(&all), json!(expected));
-    let (codes, key) = (&all[3]["userCredentialMetadatas"][0], &all[4]["userCredentialMetadatas"][0]);
+    let codes = &all[3]["userCredentialMetadatas"][0];
+    let key = &all[4]["userCredentialMetadatas"][0];
     assert_eq!(codes["infoMessage"], json!({ "key": "recovery-codes-number-used", "parameters": ["10/12"] }));
     assert_eq!(
         codes["warningMessageTitle"],

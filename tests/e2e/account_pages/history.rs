@@ -13,8 +13,9 @@ use crate::shop::Shop;
 async fn activity_page_tells_only_the_users_own_events() -> Result<()> {
     let Some(keyraft) = own_keyraft().await? else { return Ok(()) };
     let realm = keyraft.realm("history", json!({})).await?;
-    let (bank, alice, bob) =
-        (Shop::open(&realm, "bank").await?, realm.person("alice").await?, realm.person("bob").await?);
+    let bank = Shop::open(&realm, "bank").await?;
+    let alice = realm.person("alice").await?;
+    let bob = realm.person("bob").await?;
     let mut visitor = Visitor::sign_in(&realm, &alice).await?;
     assert_page(&visitor.open("/activity").await?, 200, &["does not record"], &["<li>"]);
 

@@ -26,9 +26,10 @@ async fn profile_page_saves_only_what_the_user_profile_allows() -> Result<()> {
     let attributes = json!({ "grade": ["junior"], "salary": ["classified"] });
     let alice = realm.person_with("alice", json!({ "attributes": attributes })).await?;
     realm.person("bob").await?;
-    let (mut visitor, user) =
-        (Visitor::sign_in(&realm, &alice).await?, realm.path(&format!("/users/{}", alice.id)));
-    let (page, before) = (visitor.open("/").await?, keyraft.read(&user).await?);
+    let mut visitor = Visitor::sign_in(&realm, &alice).await?;
+    let user = realm.path(&format!("/users/{}", alice.id));
+    let page = visitor.open("/").await?;
+    let before = keyraft.read(&user).await?;
     assert_page(&page, 200, &["junior", "Confirmed", "العربية"], &["classified"]);
 
     for (field, value, error) in [
@@ -78,7 +79,8 @@ async fn email_address_that_a_level_requires_changes_only_after_the_step_up() ->
     let tree = "A cookie, A { C { R loa1, R up }, C { R loa2, R keyraft-email-code } }";
     let settings = json!({ "smtpServer": mailbox.settings() });
     let realm = realm_with(&keyraft, &[("browserFlow", tree)], settings).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut visitor = Visitor::sign_in(&realm, &alice).await?;
     let page = visitor.open("/").await?;
     let renamed = visitor.submit(&page, &[("firstName", "Alicia"), ("email", "ALICE@example.com")]).await?;
@@ -87,7 +89,8 @@ async fn email_address_that_a_level_requires_changes_only_after_the_step_up() ->
     for is_stepped_up in [false, true] {
         if is_stepped_up {
             let offer = visitor.agent.open(&shop.authorize(&[("acr_values", "2")])?).await?;
-            let (prompt, code) = (visitor.submit(&offer, &[]).await?, mailbox.get(0).await?.code()?);
+            let prompt = visitor.submit(&offer, &[]).await?;
+            let code = mailbox.get(0).await?.code()?;
             parameter(&visitor.submit(&prompt, &[("code", code.as_str())]).await?.url, "code")?;
         }
         let check = async |new: &str, response: &str| {

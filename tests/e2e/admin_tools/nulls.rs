@@ -163,7 +163,8 @@ fn pairs(description: &Value, case: &Case) -> Vec<(String, Value, Value)> {
     // Creating two realms for each of some 150 fields is slow. The first pair covers those that the body lacks.
     let is_thorough = case.path != cases::REALMS || std::env::var_os("KEYRAFT_TEST_FULL").is_some();
     for name in names.iter().filter(|name| is_thorough || case.body.get(name.as_str()).is_some()) {
-        let (mut absent, mut null) = (case.body.clone(), case.body.clone());
+        let mut absent = case.body.clone();
+        let mut null = case.body.clone();
         absent.as_object_mut().and_then(|fields| fields.shift_remove(*name));
         null[*name] = Value::Null;
         pairs.push(((*name).clone(), absent, null));
@@ -182,7 +183,8 @@ async fn sweep(is_selected: fn(&Case) -> bool) -> Result<Option<usize>> {
     let description = keyraft.read("/admin/openapi.json").await?;
     let (a, b) = tokio::try_join!(Twin::create(&keyraft, "absent"), Twin::create(&keyraft, "nulled"))?;
     let cases: Vec<_> = cases::all(&description)?.into_iter().filter(is_selected).collect();
-    let (mut round, mut different) = (0, Vec::new());
+    let mut round = 0;
+    let mut different = Vec::new();
     for case in &cases {
         for (index, (label, absent, null)) in pairs(&description, case).into_iter().enumerate() {
             round += 1;

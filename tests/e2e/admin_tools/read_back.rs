@@ -42,8 +42,10 @@ async fn executions_are_ordered_by_priority_and_then_by_age() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("admin-priorities", json!({})).await?;
     let parent = flow(&realm, "own").await?;
-    let (cookie, otp, password, spnego) =
-        ("auth-cookie", "auth-otp-form", "auth-password-form", "auth-spnego");
+    let cookie = "auth-cookie";
+    let otp = "auth-otp-form";
+    let password = "auth-password-form";
+    let spnego = "auth-spnego";
     let mut ids = Vec::new();
     for (provider, priority) in [(cookie, 5), (otp, 5), (password, 5), (spnego, 2)] {
         let execution = json!({"parentFlow": parent, "authenticator": provider, "requirement": "ALTERNATIVE", "priority": priority});

@@ -11,7 +11,8 @@ use crate::{brokering::Broker, flow_engine::submit, in_process};
 #[tokio::test]
 async fn shared_email_address_stays_with_its_users_and_is_taken_for_others() -> Result<()> {
     let keyraft = in_process(&[]).await?;
-    let (email, ids) = ("bo@example.test", ["one", "two", "three"]);
+    let email = "bo@example.test";
+    let ids = ["one", "two", "three"];
     let users = ids.map(|id| json!({"id": id, "username": id, "email": email, "enabled": true}));
     let realm = keyraft.realm("shared", json!({"duplicateEmailsAllowed": true, "users": users})).await?;
     realm.change(json!({"duplicateEmailsAllowed": false, "loginWithEmailAllowed": true})).await?;

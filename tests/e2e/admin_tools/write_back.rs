@@ -62,7 +62,8 @@ const SHOWN_DEFAULTS: [&str; 6] = [
 ];
 
 async fn paths_of(realm: &Realm<'_>, kind: &str) -> Result<Vec<String>> {
-    let (mut pending, mut paths) = (vec![kind.to_owned()], Vec::new());
+    let mut pending = vec![kind.to_owned()];
+    let mut paths = Vec::new();
     while let Some(path) = pending.pop() {
         let Some((list, rest)) = path.split_once("/{") else {
             paths.push(path);

@@ -45,13 +45,15 @@ pub(super) struct Site<'a> {
 
 impl<'a> Site<'a> {
     pub(super) async fn open(realm: &'a Realm<'a>, channel: &'a CibaChannel) -> Result<Self> {
-        let (keyraft, alice) = (realm.keyraft(), &person("alice"));
+        let keyraft = realm.keyraft();
+        let alice = &person("alice");
         let shop = Shop { realm, client_id: "shop".into(), uuid: "shop".into() };
         let broker = Broker { realm, shop, provider: Provider::start().await? };
         broker.add(ALIAS, json!({})).await?;
         broker.link(alice).await?;
         broker.provider.sign_in_as(provider::person("alice"));
-        let (shop, neutral) = (&broker.shop, service(realm, "neutral", &["shop"]).await?);
+        let shop = &broker.shop;
+        let neutral = service(realm, "neutral", &["shop"]).await?;
         permit(realm, "/users-management-permissions", "impersonate", shop).await?;
         permit(
             realm,
@@ -103,7 +105,9 @@ impl<'a> Site<'a> {
 
     /// Uses a path, and returns whether it worked.
     pub(super) async fn admits(&mut self, path: AdmissionPath) -> Result<bool> {
-        let (realm, shop, alice) = (self.broker.realm, &self.broker.shop, &person("alice"));
+        let realm = self.broker.realm;
+        let shop = &self.broker.shop;
+        let alice = &person("alice");
         let foreign = self.neutral_tokens.text("access_token")?;
         let is_ok = |reply: Reply| {
             assert!(reply.status < 500, "{path:?}: {reply:?}");
@@ -122,7 +126,9 @@ impl<'a> Site<'a> {
                             .await?,
                     )
             }
-            AdmissionPath::BrokeredLogin => has_code(&self.broker.sign_in(&mut self.broker.agent(), &[]).await?),
+            AdmissionPath::BrokeredLogin => {
+                has_code(&self.broker.sign_in(&mut self.broker.agent(), &[]).await?)
+            }
             AdmissionPath::SingleSignOn => has_code(&self.sso.open(&shop.authorize(&[])?).await?),
             AdmissionPath::RequiredAction => {
                 self.action.0.open(&self.action.1).await?.form().is_ok_and(|form| form.has("firstName"))
@@ -133,7 +139,9 @@ impl<'a> Site<'a> {
             AdmissionPath::CodeGrant => is_ok(shop.redeem(&self.code).await?),
             AdmissionPath::DeviceGrant => is_ok(device::poll(shop, &self.device_code, &[]).await?),
             AdmissionPath::PasswordGrant => is_ok(password_grant(shop, alice, "openid").await?),
-            AdmissionPath::ClientCredentials => is_ok(shop.token(&[("grant_type", "client_credentials")]).await?),
+            AdmissionPath::ClientCredentials => {
+                is_ok(shop.token(&[("grant_type", "client_credentials")]).await?)
+            }
             AdmissionPath::CibaRequest => is_ok(ciba::ask(shop, &[]).await?) && self.channel.take().is_ok(),
             AdmissionPath::CibaGrant => is_ok(ciba::poll(shop, &self.auth_req_id).await?),
             AdmissionPath::JwtGrant => is_ok(self.partner.redeem(shop, json!({}), "openid").await?),
@@ -163,7 +171,9 @@ impl<'a> Site<'a> {
                 .await?,
             ),
             AdmissionPath::AccessToken => is_ok(shop.userinfo(self.tokens.text("access_token")?).await?),
-            AdmissionPath::Audience => is_ok(exchange(&self.neutral, foreign, &[("audience", "shop")]).await?),
+            AdmissionPath::Audience => {
+                is_ok(exchange(&self.neutral, foreign, &[("audience", "shop")]).await?)
+            }
             AdmissionPath::ForwardAuth => self.proxied.status().await? == 200,
             // Alice has no admin role, so the page of a signed-in user only offers to sign out.
             AdmissionPath::AdminConsole => {

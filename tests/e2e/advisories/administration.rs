@@ -18,7 +18,8 @@ use crate::{
 async fn unrelated_admin_roles_read_no_role_profile_user_or_system() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
 
     let example =
         format!("/clients/{}/evaluate-scopes/generate-example-userinfo?userId={}", shop.uuid, alice.id);
@@ -80,10 +81,8 @@ async fn a_grant_reaches_no_neighbouring_entity() -> Result<()> {
     let realm = keyraft.realm("advisory", settings).await?;
     let scope =
         realm.create("/client-scopes", json!({ "name": "extra", "protocol": "openid-connect" })).await?;
-    let (dana, policies) = (
-        administrator(&realm, "dana", &["view-realm", "query-users", "query-groups"]).await?,
-        Policies::of(&realm).await?,
-    );
+    let dana = administrator(&realm, "dana", &["view-realm", "query-users", "query-groups"]).await?;
+    let policies = Policies::of(&realm).await?;
     for logic in ["POSITIVE", "NEGATIVE"] {
         policies.add("policy/user", json!({ "name": logic, "logic": logic, "users": [dana.id] })).await?;
     }
@@ -127,7 +126,8 @@ async fn a_grant_reaches_no_neighbouring_entity() -> Result<()> {
 
 #[tokio::test]
 async fn the_list_of_invitations_has_no_link() -> Result<()> {
-    let (keyraft, mailbox) = (in_process(&[]).await?, Mailbox::start().await?);
+    let keyraft = in_process(&[]).await?;
+    let mailbox = Mailbox::start().await?;
     let settings = json!({ "organizationsEnabled": true, "organizations": [{ "id": "acme", "name": "acme" }], "smtpServer": mailbox.settings() });
     let realm = keyraft.realm("advisory", settings).await?;
     let invite = keyraft.http().post(format!(

@@ -96,8 +96,9 @@ async fn sharing_one_resource_opens_no_other() -> Result<()> {
         .await?;
         anyhow::Ok(password_grant(&api, &person, "openid").await?.text("access_token")?.to_owned())
     };
-    let (alice, mallory, eve) =
-        (owner("alice").await?, owner("mallory").await?, token_of(&api, "eve", &[]).await?);
+    let alice = owner("alice").await?;
+    let mallory = owner("mallory").await?;
+    let eve = token_of(&api, "eve", &[]).await?;
     for (id, owner) in [("shared", &alice), ("alice-diary", &alice), ("bait", &mallory)] {
         let resource = json!({ "_id": id, "name": id, "type": "file", "ownerManagedAccess": true, "resource_scopes": ["read"] });
         assert_eq!(protection(&realm, owner, Method::POST, "resource_set", &resource).await?.status, 201);
@@ -199,8 +200,8 @@ async fn an_unverified_token_does_not_decide_who_reads_a_uma_error() -> Result<(
         let request =
             keyraft.http().post(realm.endpoint("token")).header("origin", ORIGIN).bearer_auth(token);
         let answer = request.form(&[UMA, ("audience", "api")]).send().await?;
-        let (status, is_readable) =
-            (answer.status().as_u16(), answer.headers().contains_key("access-control-allow-origin"));
+        let status = answer.status().as_u16();
+        let is_readable = answer.headers().contains_key("access-control-allow-origin");
         anyhow::Ok((status, is_readable, answer.text().await?))
     };
 

@@ -64,7 +64,8 @@ async fn a_policy_judges_the_client_that_would_be_stored() -> Result<()> {
 async fn a_policy_judges_the_client_that_authenticated() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
 
     enforce(&realm, "reject-ropc-grant", json!({})).await?;
     limit_to_confidential(&realm).await?;
@@ -85,10 +86,8 @@ async fn a_registrant_gains_no_mapper_type_or_default_role() -> Result<()> {
     let realm = keyraft.realm("advisory", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
 
-    let (token, url) = (
-        token_of(&shop, "maker", &["create-client"]).await?,
-        format!("{}/clients-registrations/default", realm.issuer()),
-    );
+    let token = token_of(&shop, "maker", &["create-client"]).await?;
+    let url = format!("{}/clients-registrations/default", realm.issuer());
     let defaults = realm.path(&format!("/roles/default-roles-{}/composites", realm.name()));
     let before = keyraft.read(&defaults).await?;
     let mapper = json!({ "name": "name", "protocol": "openid-connect", "protocolMapper": "oidc-full-name-mapper", "config": { "role": "chief" } });
@@ -114,8 +113,8 @@ async fn a_group_of_the_same_name_exempts_from_no_policy() -> Result<()> {
     let below = json!([{ "id": "namesake", "name": "trusted" }, { "id": "unique", "name": "vendors" }]);
     let groups = json!([{ "name": "trusted" }, { "name": "guests", "subGroups": below }]);
     let realm = keyraft.realm("advisory", json!({ "groups": groups })).await?;
-    let (shop, maker) =
-        (Shop::open(&realm, "shop").await?, administrator(&realm, "maker", &["manage-clients"]).await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let maker = administrator(&realm, "maker", &["manage-clients"]).await?;
     for group in ["namesake", "unique"] {
         put(&realm, &format!("/users/{}/groups/{group}", maker.id), json!({})).await?;
     }

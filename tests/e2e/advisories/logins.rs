@@ -17,9 +17,11 @@ use crate::{
 async fn a_browser_hands_no_session_to_another_user() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
 
-    let (mut agent, bob) = (Agent::new(&keyraft), realm.person("bob").await?);
+    let mut agent = Agent::new(&keyraft);
+    let bob = realm.person("bob").await?;
     let first = shop.redeem(&shop.code(&mut agent, &alice).await?).await?;
     let page = agent.open(&shop.authorize(&[("prompt", "login")])?).await?;
     let page = agent.open(&page.link("login-actions/restart")?).await?;
@@ -58,10 +60,8 @@ async fn a_required_setup_survives_cancelling_and_restarting() -> Result<()> {
 async fn no_new_account_takes_a_name_that_another_signs_in_with() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({ "registrationAllowed": true })).await?;
-    let (broker, mut alice) = (
-        Broker::open(&realm, json!({})).await?,
-        realm.person_with("alice@old.test", json!({ "email": "alice@new.test" })).await?,
-    );
+    let broker = Broker::open(&realm, json!({})).await?;
+    let mut alice = realm.person_with("alice@old.test", json!({ "email": "alice@new.test" })).await?;
     for (username, email) in [("alice@new.test", "m@example.com"), ("mallory", "alice@old.test")] {
         let mut agent = Agent::new(&keyraft);
         let page = agent.open(&broker.shop.authorize(&[("prompt", "create")])?).await?;
@@ -84,7 +84,8 @@ async fn no_new_account_takes_a_name_that_another_signs_in_with() -> Result<()> 
 async fn identity_first_login_reveals_no_user_and_needs_a_password() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({ "organizationsEnabled": true })).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
 
     for (name, alias) in [("<img src=x>", "one"), ("Two", "two")] {
         let id = realm.create("/organizations", json!({ "name": name, "alias": alias })).await?;
@@ -93,7 +94,8 @@ async fn identity_first_login_reveals_no_user_and_needs_a_password() -> Result<(
     let choice = sign_in(&realm, &shop, &alice, &[("scope", "openid organization")]).await?;
     assert!(choice.body.contains("img src=x") && !choice.body.contains("<img src=x"), "{}", choice.body);
 
-    let (bob, mut errors) = (realm.person("bob").await?, Vec::new());
+    let bob = realm.person("bob").await?;
+    let mut errors = Vec::new();
     for name in ["alice", "nobody"] {
         let mut agent = Agent::new(&keyraft);
         shop.code(&mut agent, &bob).await?;
@@ -115,7 +117,8 @@ async fn identity_first_login_reveals_no_user_and_needs_a_password() -> Result<(
 async fn single_sign_on_uses_a_pushed_request_once() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
 
     let mut agent = Agent::new(&keyraft);
     shop.code(&mut agent, &alice).await?;
@@ -139,7 +142,8 @@ async fn only_the_header_of_a_trusted_proxy_skips_the_otp() -> Result<()> {
         let option = format!("--proxy-trusted-addresses={trusted}");
         let keyraft = in_process(&["--proxy-headers=xforwarded", &option]).await?;
         let realm = realm_with(&keyraft, &[("browserFlow", tree)], json!({})).await?;
-        let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
+        let shop = Shop::open(&realm, "shop").await?;
+        let alice = realm.person_with_otp("alice").await?;
         let mut headers = HeaderMap::new();
         headers.insert("x-zone", HeaderValue::from_static("office"));
         let mut agent = Agent::new(&keyraft).with_headers(headers);
@@ -155,10 +159,12 @@ async fn only_the_header_of_a_trusted_proxy_skips_the_otp() -> Result<()> {
 /// A login's state is in its cookies, so a race amounts to sending a form with the cookies of another moment.
 #[tokio::test]
 async fn a_login_and_a_password_reset_share_no_passed_step() -> Result<()> {
-    let (keyraft, mailbox) = (in_process(&[]).await?, Mailbox::start().await?);
+    let keyraft = in_process(&[]).await?;
+    let mailbox = Mailbox::start().await?;
     let settings = json!({ "resetPasswordAllowed": true, "otpPolicyCodeReusable": true, "smtpServer": mailbox.settings() });
     let realm = keyraft.realm("advisory", settings).await?;
-    let (shop, mallory) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("mallory").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let mallory = realm.person_with_otp("mallory").await?;
     realm.person("alice").await?;
     let mut logins = 0;
 
@@ -200,12 +206,15 @@ async fn a_login_and_a_password_reset_share_no_passed_step() -> Result<()> {
 
 #[tokio::test]
 async fn no_code_or_pushed_request_revives_a_used_link() -> Result<()> {
-    let (keyraft, mailbox) = (in_process(&[]).await?, Mailbox::start().await?);
+    let keyraft = in_process(&[]).await?;
+    let mailbox = Mailbox::start().await?;
     let realm = keyraft.realm("advisory", json!({ "smtpServer": mailbox.settings() })).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let path = format!("/users/{}/execute-actions-email", alice.id);
     admin(&realm, Method::PUT, &path, json!(["UPDATE_PROFILE"])).await?;
-    let (link, mut agent) = (mailbox.get(0).await?.link()?, Agent::new(&keyraft));
+    let link = mailbox.get(0).await?.link()?;
+    let mut agent = Agent::new(&keyraft);
     let page = agent.open(&link).await?;
     let page = agent.open(&page.link("action-token")?).await?;
     assert_page(&submit(&mut agent, &page, &[]).await?, 200, "Your account has been updated.");

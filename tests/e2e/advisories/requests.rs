@@ -43,7 +43,8 @@ async fn long_attributes_scopes_and_searches_are_bounded() -> Result<()> {
     let realm = keyraft.realm("advisory", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
 
-    let (token, account) = (token_of(&shop, "alice", &[]).await?, format!("{}/account/", realm.issuer()));
+    let token = token_of(&shop, "alice", &[]).await?;
+    let account = format!("{}/account/", realm.issuer());
     for (name, status) in [("A".to_owned(), 204), ("A".repeat(3_000), 400)] {
         let profile = json!({ "username": "alice", "email": "a@example.com", "firstName": name, "lastName": "B", "attributes": { "extra": ["x"] } });
         assert_eq!(

@@ -19,7 +19,8 @@ use crate::{
 async fn the_later_not_before_counts_and_an_inactive_token_shows_no_claim() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
 
     let tokens = password_grant(&shop, &alice, "openid").await?;
     let token = tokens.text("access_token")?;
@@ -40,7 +41,8 @@ async fn the_later_not_before_counts_and_an_inactive_token_shows_no_claim() -> R
 async fn the_organization_claim_needs_a_membership_and_the_feature() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({ "organizationsEnabled": true })).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
 
     let id = realm
         .create("/organizations", json!({ "name": "acme", "domains": [{ "name": "example.com" }] }))
@@ -61,7 +63,8 @@ async fn the_organization_claim_needs_a_membership_and_the_feature() -> Result<(
 async fn the_jwt_grant_needs_consent_and_an_enabled_provider() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
 
     let partner = Partner::trust(&shop, &alice.id).await?;
     for (path, change) in [
@@ -81,10 +84,13 @@ async fn the_jwt_grant_needs_consent_and_an_enabled_provider() -> Result<()> {
 async fn parts_of_two_codes_make_no_third() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
 
-    let (bank, mut agent) = (Shop::open(&realm, "bank").await?, Agent::new(&keyraft));
-    let (own, foreign) = (shop.code(&mut agent, &alice).await?, bank.code(&mut agent, &alice).await?);
+    let bank = Shop::open(&realm, "bank").await?;
+    let mut agent = Agent::new(&keyraft);
+    let own = shop.code(&mut agent, &alice).await?;
+    let foreign = bank.code(&mut agent, &alice).await?;
     let mixed: Vec<_> = own.split('.').take(1).chain(foreign.split('.').skip(1)).collect();
     assert_eq!(bank.redeem(&mixed.join(".")).await?.refusal(), (400, "invalid_grant"));
     Ok(())
@@ -126,7 +132,8 @@ async fn a_ciba_parameter_does_not_choose_the_user() -> Result<()> {
     let channel = CibaChannel::start().await?;
     let keyraft = ciba::server(&channel).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
-    let (alice, bob) = (realm.person("alice").await?, realm.person("bob").await?);
+    let alice = realm.person("alice").await?;
+    let bob = realm.person("bob").await?;
     let shop =
         Shop::open_with(&realm, "till", json!({ "attributes": { "oidc.ciba.grant.enabled": "true" } }))
             .await?;
@@ -144,7 +151,8 @@ async fn a_pushed_request_and_a_code_neither_replace_nor_consume_each_other() ->
     const PREFIX: &str = "urn:ietf:params:oauth:request_uri:";
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let code = shop.code(&mut agent, &alice).await?;
     let (code_id, session) = code.split_once('.').unwrap_or_default();

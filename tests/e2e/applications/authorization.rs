@@ -24,7 +24,8 @@ async fn a_redirect_uri_keeps_its_fragment_in_every_response_mode() -> Result<()
     let realm = keyraft.realm("fragments", json!({})).await?;
     let shop =
         Shop::open_with(&realm, "shop", json!({ "redirectUris": ["http://127.0.0.1:9/app/*"] })).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&keyraft);
     let request = |mode| shop.authorize(&[("redirect_uri", ROUTE), ("response_mode", mode)]);
 
     let back = agent.sign_in(&request("query")?, &alice).await?;
@@ -71,7 +72,8 @@ async fn the_out_of_band_page_shows_a_code_that_can_be_redeemed() -> Result<()> 
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("installed", json!({})).await?;
     let shop = Shop::open_with(&realm, "shop", json!({ "redirectUris": [OUT_OF_BAND] })).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&keyraft);
     let request = shop.authorize(&[("redirect_uri", OUT_OF_BAND)])?;
 
     let page = agent.sign_in_to(&request, &alice).await?;
@@ -131,7 +133,8 @@ async fn a_script_signs_in_with_the_form_action_as_it_stands_in_the_html() -> Re
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("scraped", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&keyraft);
     let page = agent.open(&shop.authorize(&[])?).await?;
     let (before, _) = page.body.split_once(r#"" method="post""#).context("no method after the action")?;
     let (_, action) = before.rsplit_once(r#"action=""#).context("no action")?;

@@ -57,8 +57,8 @@ async fn a_script_of_another_origin_can_read_a_401_but_no_data() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("origins", json!({})).await?;
     let tokens = Shop::open(&realm, "shop").await?.sign_in(&realm.person("alice").await?).await?;
-    let (account, admin) =
-        (format!("{}/account", realm.issuer()), format!("{}{}", keyraft.url(), realm.path("")));
+    let account = format!("{}/account", realm.issuer());
+    let admin = format!("{}{}", keyraft.url(), realm.path(""));
 
     for url in [format!("{account}/sessions"), account, admin] {
         for (token, status, allowed) in

@@ -27,7 +27,8 @@ async fn the_last_sign_in_is_shown_on_request_and_ignored_in_updates() -> Result
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("seen", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
-    let (alice, bob) = (realm.person("alice").await?, realm.person("bob").await?);
+    let alice = realm.person("alice").await?;
+    let bob = realm.person("bob").await?;
     keyraft.admin(Method::POST, &realm.path(&format!("/users/{}/impersonation", bob.id)), None).await?;
 
     let tokens = shop.sign_in(&alice).await?;
@@ -57,7 +58,8 @@ async fn the_last_sign_in_is_shown_on_request_and_ignored_in_updates() -> Result
 async fn the_last_sign_in_survives_a_crash_right_after_the_login() -> Result<()> {
     let keyraft = fresh_keyraft().await?;
     let realm = keyraft.realm("seen", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     shop.sign_in(&alice).await?;
 
     keyraft.crash().await?;

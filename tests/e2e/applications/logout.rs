@@ -21,7 +21,8 @@ async fn listening<'a>(realm: &'a Realm<'a>) -> Result<(Shop<'a>, App)> {
 }
 
 async fn offline(shop: &Shop<'_>, person: &Person) -> Result<Reply> {
-    let (name, password) = (person.name.as_str(), person.password.as_str());
+    let name = person.name.as_str();
+    let password = person.password.as_str();
     let form =
         [("grant_type", "password"), ("scope", "offline_access"), ("username", name), ("password", password)];
     shop.token(&form).await
@@ -50,9 +51,11 @@ async fn assert_notified(app: &App, realm: &Realm<'_>, sessions: &[&Reply]) -> R
 async fn deleting_a_user_sends_back_channel_logouts() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("deleted", json!({})).await?;
-    let ((shop, app), alice) = (listening(&realm).await?, realm.person("alice").await?);
+    let (shop, app) = listening(&realm).await?;
+    let alice = realm.person("alice").await?;
     let bobs = shop.sign_in(&realm.person("bob").await?).await?;
-    let (online, offline) = (shop.sign_in(&alice).await?, offline(&shop, &alice).await?);
+    let online = shop.sign_in(&alice).await?;
+    let offline = offline(&shop, &alice).await?;
 
     keyraft.admin(Method::DELETE, &realm.path(&format!("/users/{}", alice.id)), None).await?;
 
@@ -65,9 +68,11 @@ async fn deleting_a_user_sends_back_channel_logouts() -> Result<()> {
 async fn disabling_a_user_ends_only_sessions_with_back_channel_logout() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("disabled", json!({})).await?;
-    let ((shop, app), alice) = (listening(&realm).await?, realm.person("alice").await?);
+    let (shop, app) = listening(&realm).await?;
+    let alice = realm.person("alice").await?;
     let plain = Shop::open(&realm, "plain").await?;
-    let (ended, kept) = (shop.sign_in(&alice).await?, plain.sign_in(&alice).await?);
+    let ended = shop.sign_in(&alice).await?;
+    let kept = plain.sign_in(&alice).await?;
     let user = realm.path(&format!("/users/{}", alice.id));
 
     keyraft.admin(Method::PUT, &user, Some(json!({ "enabled": false }))).await?;
@@ -84,7 +89,8 @@ async fn logout_all_sends_back_channel_logouts() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("everybody", json!({})).await?;
     let (shop, app) = listening(&realm).await?;
-    let (alice, bob) = (realm.person("alice").await?, realm.person("bob").await?);
+    let alice = realm.person("alice").await?;
+    let bob = realm.person("bob").await?;
     let sessions = [&shop.sign_in(&alice).await?, &shop.sign_in(&bob).await?, &offline(&shop, &bob).await?];
 
     keyraft.admin(Method::POST, &realm.path("/logout-all"), None).await?;

@@ -20,8 +20,10 @@ async fn a_pushed_request_survives_a_prefetch_and_yields_one_code() -> Result<()
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("pushed", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
-    let (alice, bob) = (realm.person("alice").await?, realm.person("bob").await?);
-    let (mut first, mut second) = (Agent::new(&keyraft), Agent::new(&keyraft));
+    let alice = realm.person("alice").await?;
+    let bob = realm.person("bob").await?;
+    let mut first = Agent::new(&keyraft);
+    let mut second = Agent::new(&keyraft);
     let request = push(&shop).await?;
     let prefetched = second.open(&request).await?;
 
@@ -40,7 +42,8 @@ async fn a_login_may_outlast_the_request_uri_that_began_it() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     let realm = keyraft.realm("pushed", json!({ "attributes": { "parRequestUriLifespan": "30" } })).await?;
     let shop = Shop::open(&realm, "shop").await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&keyraft);
     let request = push(&shop).await?;
     let page = agent.open(&request).await?;
 

@@ -7,7 +7,9 @@ use crate::starting::{Folder, Server, binary};
 
 #[tokio::test]
 async fn apply_connects_to_another_host_and_verifies_the_servers_name() -> Result<()> {
-    let (folder, certificate, port) = (Folder::new()?, Certificate::new()?, free_port()?.to_string());
+    let folder = Folder::new()?;
+    let certificate = Certificate::new()?;
+    let port = free_port()?.to_string();
     certificate.write_all(folder.path())?;
     let authority = certificate.write_authority(folder.path())?;
     let [chain, key, file] = ["certificate.pem", "key.pem", "realm.json"]

@@ -44,7 +44,8 @@ async fn built_in_clients_and_obsolete_actions_apply_to_new_and_existing_realms(
 #[tokio::test]
 async fn registration_policies_of_one_name_are_matched_by_sub_type() -> Result<()> {
     let keyraft = crate::keyraft().await?;
-    let (realm, tool) = (keyraft.realm("sub-types", json!({})).await?, Tool::start(keyraft.url()).await?);
+    let realm = keyraft.realm("sub-types", json!({})).await?;
+    let tool = Tool::start(keyraft.url()).await?;
     let policy = |sub_type: &str, allowed: &str| {
         let config = json!({ "allow-default-scopes": [allowed] });
         json!({ "name": "Allowed Client Scopes", "providerId": "allowed-client-templates", "subType": sub_type, "config": config })
@@ -78,9 +79,10 @@ async fn a_partial_file_leaves_everything_else_alone() -> Result<()> {
         "clients": [{ "clientId": "shop", "fullScopeAllowed": false, "attributes": { "post.logout.redirect.uris": "-" } }],
         "roles": { "client": { "shop": [{ "name": "refund" }] } },
     });
-    let (realm, tool) = (keyraft.realm("partial", contents).await?, Tool::start(keyraft.url()).await?);
-    let (mut settings, client_path) =
-        (keyraft.read(&realm.path("")).await?, realm.path("/clients?clientId=shop"));
+    let realm = keyraft.realm("partial", contents).await?;
+    let tool = Tool::start(keyraft.url()).await?;
+    let mut settings = keyraft.read(&realm.path("")).await?;
+    let client_path = realm.path("/clients?clientId=shop");
     let mut client = keyraft.read(&client_path).await?;
     let file = json!({
         "realm": realm.name(), "displayName": "Shop", "otpPolicyLookAheadWindow": 2,
@@ -109,7 +111,8 @@ async fn a_partial_file_leaves_everything_else_alone() -> Result<()> {
 async fn an_invalid_file_is_refused_before_the_first_write() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let contents = json!({ "passwordPolicy": "length(12)", "users": [{ "username": "ann", "email": "ann@shop.example" }] });
-    let (realm, tool) = (keyraft.realm("invalid", contents).await?, Tool::start(keyraft.url()).await?);
+    let realm = keyraft.realm("invalid", contents).await?;
+    let tool = Tool::start(keyraft.url()).await?;
     let flow = json!({ "alias": "own", "topLevel": true, "authenticationExecutions": [{ "authenticator": "palm-reader", "requirement": "REQUIRED" }] });
     for (field, value, message) in [
         ("users", json!([{ "username": "bob", "groups": ["/none"] }]), "the group /none is neither"),
@@ -160,7 +163,8 @@ async fn an_invalid_file_is_refused_before_the_first_write() -> Result<()> {
 async fn a_masked_secret_is_never_written() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let contents = json!({ "clients": [{ "clientId": "old", "secret": "kept" }] });
-    let (existing, tool) = (keyraft.realm("masked", contents).await?, Tool::start(keyraft.url()).await?);
+    let existing = keyraft.realm("masked", contents).await?;
+    let tool = Tool::start(keyraft.url()).await?;
     let secret = async |realm: &str, id: &str| -> Result<Value> {
         Ok(keyraft.read(&format!("/admin/realms/{realm}/clients?clientId={id}")).await?[0]["secret"].take())
     };
@@ -179,8 +183,10 @@ async fn a_masked_secret_is_never_written() -> Result<()> {
 #[tokio::test]
 async fn a_folder_with_users_files_and_placeholders_is_applied() -> Result<()> {
     let keyraft = crate::keyraft().await?;
-    let (realm, tool) = (keyraft.realm("folder", json!({})).await?, Tool::start(keyraft.url()).await?);
-    let (name, folder) = (realm.name(), tool.folder.path());
+    let realm = keyraft.realm("folder", json!({})).await?;
+    let tool = Tool::start(keyraft.url()).await?;
+    let name = realm.name();
+    let folder = tool.folder.path();
     let profile = json!({ "attributes": [{ "name": "username" }, { "name": "email" }], "unmanagedAttributePolicy": "ADMIN_EDIT" });
     let file = json!({ "realm": name, "displayName": "${SHOP_TITLE}", "userProfile": profile });
     std::fs::write(folder.join(format!("{name}-realm.json")), file.to_string())?;
@@ -202,7 +208,8 @@ async fn a_folder_with_users_files_and_placeholders_is_applied() -> Result<()> {
 async fn an_export_applies_to_its_own_realm_without_changes_and_to_a_copy() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let contents = json!({ "clients": [{ "clientId": "job", "serviceAccountsEnabled": true }], "users": [{ "username": "ann" }] });
-    let (realm, tool) = (keyraft.realm("original", contents).await?, Tool::start(keyraft.url()).await?);
+    let realm = keyraft.realm("original", contents).await?;
+    let tool = Tool::start(keyraft.url()).await?;
     let path = realm.path("/partial-export?exportClients=true&exportGroupsAndRoles=true");
     let mut export: Value = keyraft.admin(Method::POST, &path, None).await?.json().await?;
 
@@ -228,7 +235,8 @@ async fn an_administrator_without_manage_realm_creates_confidential_clients_and_
         "credentials": [{ "type": "password", "value": "admin" }],
         "clientRoles": { "realm-management": ["view-realm", "manage-clients", "manage-users"] },
     }], "roles": { "realm": [{ "name": "buyer" }] } });
-    let (realm, tool) = (keyraft.realm("delegated", contents).await?, Tool::start(keyraft.url()).await?);
+    let realm = keyraft.realm("delegated", contents).await?;
+    let tool = Tool::start(keyraft.url()).await?;
     let file = json!({
         "realm": realm.name(), "clients": [{ "clientId": "app", "protocol": "openid-connect" }],
         "users": [{ "username": "ann", "realmRoles": ["buyer"] }],

@@ -74,7 +74,8 @@ const NEW: &[&str] = &["auth-username-password-form", "auth-otp-form"];
 #[tokio::test]
 async fn flows_and_policies_are_whole_after_every_write() -> Result<()> {
     let keyraft = crate::keyraft().await?;
-    let (realm, tool) = (keyraft.realm_to_be("whole"), Tool::start(keyraft.url()).await?);
+    let realm = keyraft.realm_to_be("whole");
+    let tool = Tool::start(keyraft.url()).await?;
     tool.settle(&file(realm.name(), false), &["--prune"]).await?;
 
     tool.watch(realm.name());
@@ -102,7 +103,8 @@ async fn flows_and_policies_are_whole_after_every_write() -> Result<()> {
 #[tokio::test]
 async fn the_next_run_finishes_an_interrupted_flow_replacement() -> Result<()> {
     let keyraft = crate::keyraft().await?;
-    let (realm, tool) = (keyraft.realm_to_be("resumed"), Tool::start(keyraft.url()).await?);
+    let realm = keyraft.realm_to_be("resumed");
+    let tool = Tool::start(keyraft.url()).await?;
     tool.settle(&file(realm.name(), false), &[]).await?;
     let mut is_new = false;
 

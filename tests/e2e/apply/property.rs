@@ -94,12 +94,14 @@ fn differences(path: &str, imported: &Value, applied: &Value, found: &mut Vec<St
 
 #[tokio::test]
 async fn import_and_apply_export_the_same_realm() -> Result<()> {
-    let (imported, applied) = (Folder::new()?, Folder::new()?);
+    let imported = Folder::new()?;
+    let applied = Folder::new()?;
     let admin =
         [("KC_BOOTSTRAP_ADMIN_USERNAME", "admin"), ("KC_BOOTSTRAP_ADMIN_PASSWORD", "admin"), MASTER_KEY];
     let server = Server::start(&applied, &admin).await?;
     let tool = Tool::start(&server.base).await?;
-    let (mut files, mut before) = (Vec::new(), Vec::new());
+    let mut files = Vec::new();
+    let mut before = Vec::new();
     for seed in 0..SEEDS {
         let name = format!("seed-{seed}");
         files.push(generate(&name, seed));

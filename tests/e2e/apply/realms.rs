@@ -251,7 +251,8 @@ fn flows(rng: &mut Rng) -> Value {
 }
 
 fn providers(rng: &mut Rng) -> Value {
-    let (mut providers, mut mappers) = (Vec::new(), Vec::new());
+    let mut providers = Vec::new();
+    let mut mappers = Vec::new();
     for alias in rng.some(&["partner", "parent"]) {
         let config = json!({
             "clientId": rng.word(), "clientSecret": "between us", "authorizationUrl": "https://idp.example/auth",

@@ -92,7 +92,8 @@ async fn resource_server_import_round_trips_and_is_evaluated() -> Result<()> {
         return Ok(()); // Keycloak imports neither the script nor a permission on a user's resource
     }
     let realm = keyraft.realm("round-trip", entities()).await?;
-    let (api, copy) = (Api::create(&realm, "api").await?, Api::create(&realm, "copy").await?);
+    let api = Api::create(&realm, "api").await?;
+    let copy = Api::create(&realm, "copy").await?;
     api.expect(204, "POST /import", settings()).await?;
 
     let exported = api.export().await?;
@@ -179,7 +180,8 @@ async fn admin_roles_decide_who_reads_and_changes_a_resource_server() -> Result<
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("authz-roles", entities()).await?;
     keyraft.admin(Method::PUT, &realm.path(""), Some(json!({"adminPermissionsEnabled": true}))).await?;
-    let (api, shop) = (Api::create(&realm, "api").await?, Shop::open(&realm, "shop").await?);
+    let api = Api::create(&realm, "api").await?;
+    let shop = Shop::open(&realm, "shop").await?;
     let clients = keyraft.read(&realm.path("/clients?clientId=admin-permissions")).await?;
     let permissions = clients[0]["id"].as_str().context("no admin-permissions")?;
 

@@ -255,8 +255,8 @@ async fn api_and_console_allow_the_same() -> Result<()> {
         ("clients/blog/roles/new", "POST", "clients/blog/roles", json!({"name": "clerk"}), false),
         ("organizations/acme", "GET", "organizations/acme", Value::Null, true),
     ] {
-        let (shown, answered) =
-            (console.get(page).await?.status(), scene.send(method, path, body).await?.status);
+        let shown = console.get(page).await?.status();
+        let answered = scene.send(method, path, body).await?.status;
         assert_eq!(shown, if is_allowed { 200 } else { 403 }, "{page}");
         assert!(if is_allowed { answered < 300 } else { answered == 403 }, "{method} {path}: {answered}");
     }

@@ -54,7 +54,8 @@ async fn resource_server_follows_the_switch_of_its_client() -> Result<()> {
 #[tokio::test]
 async fn deleted_user_and_client_do_not_regain_access_with_their_old_ids() -> Result<()> {
     let keyraft = crate::keyraft().await?;
-    let (ada, app) = (json!({ "id": "ada", "username": "ada" }), json!({ "id": "app", "clientId": "app" }));
+    let ada = json!({ "id": "ada", "username": "ada" });
+    let app = json!({ "id": "app", "clientId": "app" });
     let settings = json!({
         "resources": [{ "name": "orders" }, { "name": "album", "owner": { "name": "ada" } }],
         "policies": [{ "name": "apps", "type": "client", "config": { "clients": r#"["app","admin-cli"]"# } }],

@@ -79,7 +79,8 @@ impl Holder<'_> {
     /// Like [`Self::send`], but requires a status and returns the response's body.
     pub(super) async fn expect(&self, status: u16, line: &str, body: Value) -> Result<Value> {
         let response = self.send(line, body).await?;
-        let (got, text) = (response.status(), response.text().await?);
+        let got = response.status();
+        let text = response.text().await?;
         ensure!(got == status, "{line}: {got} {text}");
         Ok(serde_json::from_str(&text).unwrap_or_default())
     }

@@ -14,14 +14,17 @@ const POLICIES: &str = "/authz/protection/uma-policy";
 async fn resources_are_managed_by_their_owner_and_the_resource_server() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let photos = Photos::open(&keyraft, "uma-resources").await?;
-    let (server, ada, bea) = (photos.server().await?, photos.user("ada").await?, photos.user("bea").await?);
+    let server = photos.server().await?;
+    let ada = photos.user("ada").await?;
+    let bea = photos.user("bea").await?;
     let create = format!("POST {RESOURCES}");
     let gallery = json!({ "name": "Gallery", "uris": ["/gallery/*"], "resource_scopes": ["view"] });
     let gallery = server.expect(201, &create, gallery).await?;
     assert_eq!(column(&gallery["resource_scopes"], "name"), json!(["view"]));
     let diary = ada.expect(201, &create, json!({ "name": "Diary", "owner": "bea" })).await?;
     assert_eq!((&gallery["owner"]["name"], &diary["owner"]["name"]), (&json!("photos"), &json!("ada")));
-    let (id, path) = (&diary["_id"], format!("{RESOURCES}/{}", text(&diary["_id"])?));
+    let id = &diary["_id"];
+    let path = format!("{RESOURCES}/{}", text(&diary["_id"])?);
     ada.expect(409, &create, json!({ "name": "Diary" })).await?;
     ada.expect(400, &create, json!({ "name": "Other", "colour": "red" })).await?;
 
@@ -66,9 +69,12 @@ async fn resources_are_managed_by_their_owner_and_the_resource_server() -> Resul
 async fn a_ticket_gives_access_from_its_owners_grant_until_its_deletion() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let photos = Photos::open(&keyraft, "uma-tickets").await?;
-    let (server, ada, bea) = (photos.server().await?, photos.user("ada").await?, photos.user("bea").await?);
+    let server = photos.server().await?;
+    let ada = photos.user("ada").await?;
+    let bea = photos.user("bea").await?;
     let diary = ada.register("Diary", &["view", "edit"]).await?;
-    let (create, update) = (format!("POST {TICKETS}"), format!("PUT {TICKETS}"));
+    let create = format!("POST {TICKETS}");
+    let update = format!("PUT {TICKETS}");
     let request = |name: &str| json!({ "resource": diary, "scopeName": "view", "requesterName": name });
     bea.expect(403, &create, request("bea")).await?;
     let of_bea = text(&ada.expect(200, &create, request("bea")).await?["id"])?;
@@ -98,7 +104,9 @@ async fn a_ticket_gives_access_from_its_owners_grant_until_its_deletion() -> Res
 async fn user_managed_policies_are_private_to_the_owner_of_their_resource() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let photos = Photos::open(&keyraft, "uma-policies").await?;
-    let (ada, bea, cyd) = (photos.user("ada").await?, photos.user("bea").await?, photos.user("cyd").await?);
+    let ada = photos.user("ada").await?;
+    let bea = photos.user("bea").await?;
+    let cyd = photos.user("cyd").await?;
     let diary = ada.register("Diary", &["view", "edit"]).await?;
     let create = format!("POST {POLICIES}/{diary}");
     let policy = json!({

@@ -135,12 +135,13 @@ async fn recorded_policy_sets_get_keycloaks_decisions() -> Result<()> {
     requesters.remove("server");
     let mut tokens = HashMap::new();
     for (name, requester) in requesters {
-        let (user, client) =
-            (text(&requester["claims"]["preferred_username"]), text(&requester["claims"]["azp"]));
+        let user = text(&requester["claims"]["preferred_username"]);
+        let client = text(&requester["claims"]["azp"]);
         tokens.insert(name, sign_in(&realm, &user, &client, &text(&requester["scope"])).await?);
     }
     let step = if std::env::var_os("KEYRAFT_TEST_FULL").is_some() { 1 } else { 25 };
-    let (mut decisions, mut differences) = (0, Vec::new());
+    let mut decisions = 0;
+    let mut differences = Vec::new();
 
     for line in BufReader::new(GzDecoder::new(SETS)).lines().step_by(step) {
         let case: Value = serde_json::from_str(&line?)?;

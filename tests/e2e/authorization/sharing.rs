@@ -13,7 +13,8 @@ const REQUEST: &str = "POST /authz/protection/permission/ticket";
 async fn account_api_lists_shares_and_revokes_only_the_users_own_resources() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let photos = Photos::open(&keyraft, "uma-account").await?;
-    let (ada, bea) = (photos.user("ada").await?, photos.user("bea").await?);
+    let ada = photos.user("ada").await?;
+    let bea = photos.user("bea").await?;
     let diary = ada.register("Diary", &["view", "edit"]).await?;
     for name in ["Album", "Notes"] {
         ada.register(name, &["view"]).await?;
@@ -26,9 +27,10 @@ async fn account_api_lists_shares_and_revokes_only_the_users_own_resources() -> 
     assert_eq!(column(&page.json().await?, "name"), json!(["Diary"]));
     assert_eq!(bea.get(API).await?, json!([]));
 
-    let (permissions, lookup) = (format!("{API}/{diary}/permissions"), format!("GET {API}/{diary}/user"));
-    let (share, grant) =
-        (format!("PUT {permissions}"), |name, scopes| json!([{ "username": name, "scopes": scopes }]));
+    let permissions = format!("{API}/{diary}/permissions");
+    let lookup = format!("GET {API}/{diary}/user");
+    let share = format!("PUT {permissions}");
+    let grant = |name, scopes| json!([{ "username": name, "scopes": scopes }]);
     bea.expect(400, &share, grant("bea", json!(["view"]))).await?;
     bea.expect(400, &format!("GET {permissions}"), Value::Null).await?;
     ada.expect(403, &format!("{lookup}?value=bea"), Value::Null).await?;
@@ -90,13 +92,15 @@ async fn account_pages_share_approve_and_revoke_without_script() -> Result<()> {
         return Ok(()); // Keycloak's account console is a separate application
     }
     let photos = Photos::open(&keyraft, "uma-pages").await?;
-    let (ada, bea) = (photos.user("ada").await?, photos.user("bea").await?);
+    let ada = photos.user("ada").await?;
+    let bea = photos.user("bea").await?;
     let diary = ada.register("<b>Diary", &["view", "edit"]).await?;
     let mut last = String::new();
     for number in 10..30 {
         last = ada.register(&format!("Note {number}"), &[]).await?;
     }
-    let (mut owner, mut other) = (sign_in(&photos, "ada").await?, sign_in(&photos, "bea").await?);
+    let mut owner = sign_in(&photos, "ada").await?;
+    let mut other = sign_in(&photos, "bea").await?;
     let home = format!("{}{API}", photos.realm.issuer());
     let list = owner.open(&home).await?;
     assert!(!list.body.contains("<b>") && !list.body.contains("Note 29"), "{}", list.body);

@@ -203,7 +203,8 @@ async fn rpt_is_upgraded_refreshed_and_introspected_until_its_session_ends() -> 
     let refresh = format!("client_id=app&refresh_token={}", second.text("refresh_token")?);
     let refreshed = post(&realm, "token", &format!("grant_type=refresh_token&{refresh}")).await?;
 
-    let (token, seen) = (claims(rpt)?, introspect(&realm, "api", rpt).await?);
+    let token = claims(rpt)?;
+    let seen = introspect(&realm, "api", rpt).await?;
     assert_eq!([&token["aud"], &token["azp"]], ["api", "app"]);
     assert_eq!(token["sid"], session.body["session_state"]);
     assert_eq!([&first.body["upgraded"], &second.body["upgraded"]], [false, true]);
@@ -300,7 +301,8 @@ async fn rpt_widens_neither_the_roles_nor_the_lifetime_nor_the_binding_of_a_toke
         ask(&realm, &format!("ticket={ledger}&bearer={}", tokens.text("access_token")?)).await
     };
 
-    let (narrow, offline) = (rpt_of("narrow", "openid").await?, rpt_of("app", "offline_access").await?);
+    let narrow = rpt_of("narrow", "openid").await?;
+    let offline = rpt_of("app", "offline_access").await?;
 
     assert_eq!(claims(narrow.text("access_token")?)?["realm_access"], Value::Null);
     assert!(claims(offline.text("access_token")?)?["realm_access"].to_string().contains("reader"));
@@ -316,12 +318,14 @@ async fn rpt_widens_neither_the_roles_nor_the_lifetime_nor_the_binding_of_a_toke
     let narrowed = post(&realm, "token", &narrowed).await?;
     let first = ask(&realm, &format!("ticket={ledger}&bearer={}", narrowed.text("access_token")?)).await?;
     let chained = ask(&realm, &format!("ticket={ledger}&bearer={}", first.text("access_token")?)).await?;
-    let (earlier, later) = (claims(first.text("access_token")?)?, claims(chained.text("access_token")?)?);
+    let earlier = claims(first.text("access_token")?)?;
+    let later = claims(chained.text("access_token")?)?;
     assert!(!earlier["scope"].to_string().contains("phone"));
     assert!(first.body["refresh_token"].is_string());
     assert_eq!((&chained.body["refresh_token"], &later["exp"]), (&Value::Null, &earlier["exp"]));
 
-    let (shop, holder) = (Shop::open(&realm, "shop").await?, Holder::new(&realm)?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let holder = Holder::new(&realm)?;
     let login = [("grant_type", "password"), ("username", "alice"), ("password", "walks")];
     let bound = holder.post("shop", "token", &login).await?;
     let form = [("grant_type", GRANT), ("audience", "api"), ("subject_token", bound.text("access_token")?)];

@@ -62,7 +62,8 @@ async fn first_login_creates_the_user_after_reviewing_an_incomplete_profile() ->
     let broker = Broker::open(&realm, json!({ "trustEmail": true })).await?;
 
     let (_, back) = arrive(&broker, "alice", json!({})).await?;
-    let (claims, alice) = (broker.id_claims(&back).await?, user(&realm, "alice").await?);
+    let claims = broker.id_claims(&back).await?;
+    let alice = user(&realm, "alice").await?;
     assert_eq!((&claims["sub"], &alice["emailVerified"]), (&alice["id"], &json!(true)));
     let registered = broker.event("REGISTER").await?;
     assert_eq!(registered["details"]["register_method"], "broker");

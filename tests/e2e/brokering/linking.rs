@@ -49,7 +49,8 @@ async fn idp_link_links_after_confirmation_and_never_takes_over_a_link() -> Resu
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("linking", json!({ "eventsEnabled": true })).await?;
     let broker = Broker::open(&realm, json!({})).await?;
-    let (alice, bob) = (realm.person("alice").await?, realm.person("bob").await?);
+    let alice = realm.person("alice").await?;
+    let bob = realm.person("bob").await?;
     let mut agent = broker.browser_of(&alice).await?;
 
     let page = agent.open(&broker.shop.authorize(&[ACTION])?).await?;
@@ -101,7 +102,8 @@ async fn idp_link_needs_a_provider_a_role_and_a_recent_login() -> Result<()> {
     // An impersonated session has presented no credential.
     let path = realm.path(&format!("/users/{}/impersonation", alice.id));
     let answer = keyraft.admin(Method::POST, &path, None).await?;
-    let (mut impersonator, url) = (broker.agent(), Url::parse(&realm.issuer())?);
+    let mut impersonator = broker.agent();
+    let url = Url::parse(&realm.issuer())?;
     for line in answer.headers().get_all(http::header::SET_COOKIE) {
         let (name, rest) = line.to_str()?.split_once('=').unwrap_or_default();
         impersonator.plant(
@@ -121,7 +123,8 @@ async fn idp_link_needs_a_provider_a_role_and_a_recent_login() -> Result<()> {
 async fn password_alone_links_no_account_that_would_bypass_a_second_factor() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = climbing(&keyraft, 600).await?;
-    let (broker, alice) = (Broker::open(&realm, json!({})).await?, realm.person_with_otp("alice").await?);
+    let broker = Broker::open(&realm, json!({})).await?;
+    let alice = realm.person_with_otp("alice").await?;
     let flows = keyraft.read(&realm.path("/authentication/flows")).await?;
     let plain = flows.as_array().into_iter().flatten().find(|flow| flow["alias"] == "plain").cloned();
     let overrides =
@@ -142,7 +145,8 @@ async fn password_alone_links_no_account_that_would_bypass_a_second_factor() -> 
 async fn deprecated_link_endpoint_checks_the_hash_and_runs_the_action() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("old-link", json!({})).await?;
-    let (broker, alice) = (Broker::open(&realm, json!({})).await?, realm.person("alice").await?);
+    let broker = Broker::open(&realm, json!({})).await?;
+    let alice = realm.person("alice").await?;
     let mut agent = broker.agent();
     let sid = parameter(&agent.sign_in(&broker.shop.authorize(&[])?, &alice).await?, "session_state")?;
     let url = |alias: &str, sid: &str, redirect: &str| -> Result<String> {

@@ -76,7 +76,8 @@ async fn organization_routes_by_email_domain_and_manages_new_members() -> Result
     let mut agent = broker.agent();
     let declined = agent.open(&hinted).await?;
     assert_page(&declined, 200, "Access denied when authenticating");
-    let (asked, mut reload) = (broker.provider.requests("/auth").len(), declined.form()?.action);
+    let asked = broker.provider.requests("/auth").len();
+    let mut reload = declined.form()?.action;
     let kept: Vec<_> = reload.query_pairs().into_owned().collect();
     let kept = kept.iter().filter(|(name, _)| name != "session_code" && name != "execution");
     reload.query_pairs_mut().clear().extend_pairs(kept);
@@ -123,13 +124,15 @@ async fn provider_counts_as_disabled_while_its_organization_is_or_organizations_
 async fn organization_is_chosen_after_the_password_and_only_among_the_users_own() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("choice", json!({ "organizationsEnabled": true })).await?;
-    let (broker, alice) = (Broker::open(&realm, json!({})).await?, realm.person("alice").await?);
+    let broker = Broker::open(&realm, json!({})).await?;
+    let alice = realm.person("alice").await?;
     for alias in ["acme", "globex"] {
         add(&realm, &organization(&realm, alias, &format!("{alias}.test")).await?, "members", &alice.id)
             .await?;
     }
     organization(&realm, "initech", "initech.test").await?;
-    let (mut agent, url) = (broker.agent(), broker.shop.authorize(&[("scope", "openid organization")])?);
+    let mut agent = broker.agent();
+    let url = broker.shop.authorize(&[("scope", "openid organization")])?;
     let choose = |page: &Answer, alias: &str| {
         let mut form = page.form()?;
         form.fields = vec![("kc.org".to_owned(), alias.to_owned())];

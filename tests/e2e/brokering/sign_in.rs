@@ -187,7 +187,8 @@ async fn brokered_login_refuses_disabled_locked_unadmitted_and_other_users() -> 
     });
     let realm = keyraft.realm("refused", settings).await?;
     let broker = Broker::open(&realm, json!({})).await?;
-    let (bob, alice) = (broker.linked_person("bob").await?, broker.linked_person("alice").await?);
+    let bob = broker.linked_person("bob").await?;
+    let alice = broker.linked_person("alice").await?;
     let mut agent = broker.agent();
     assert!(has_code(&broker.sign_in(&mut agent, &[]).await?));
 

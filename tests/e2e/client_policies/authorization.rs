@@ -21,7 +21,8 @@ const CODE_REQUEST: [(&str, &str); 3] =
 /// Pushes a request and returns the authorization URL that refers to it.
 async fn push(shop: &Shop<'_>, form: &[(&str, &str)]) -> Result<String> {
     let pushed = shop.post("ext/par/request", form).await?;
-    let (endpoint, uri) = (shop.realm.endpoint("auth"), pushed.text("request_uri")?);
+    let endpoint = shop.realm.endpoint("auth");
+    let uri = pushed.text("request_uri")?;
     Ok(format!("{endpoint}?client_id={}&request_uri={uri}", shop.client_id))
 }
 
@@ -30,8 +31,10 @@ async fn client_policy_executors_check_authorization_parameters() -> Result<()> 
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-authorize", json!({})).await?;
     let settings = json!({ "implicitFlowEnabled": true, "redirectUris": [REDIRECT, SECURE] });
-    let (shop, kiosk) = (Shop::open_with(&realm, "shop", settings).await?, public_client(&realm).await?);
-    let (nonce, long) = (("nonce", "n"), "n".repeat(4001));
+    let shop = Shop::open_with(&realm, "shop", settings).await?;
+    let kiosk = public_client(&realm).await?;
+    let nonce = ("nonce", "n");
+    let long = "n".repeat(4001);
     let hybrid = vec![("response_type", "code id_token"), nonce];
     let with_token = vec![("response_type", "code id_token token"), nonce];
     let plain = vec![("code_challenge", VERIFIER), ("code_challenge_method", "plain")];
@@ -183,7 +186,8 @@ async fn client_policy_request_object_executor_checks_claims() -> Result<()> {
 async fn client_policy_pkce_enforcer_refuses_an_earlier_code_without_a_challenge() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-pkce", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let earlier = shop.code(&mut agent, &alice).await?;
     enforce(&realm, "pkce-enforcer", json!({})).await?;
@@ -206,7 +210,8 @@ async fn client_policy_auth_flow_enforcer_selects_the_browser_flow() -> Result<(
     let steps = ["auth-username-password-form", "deny-access-authenticator"].map(|id| step(id, "REQUIRED"));
     let flows = json!({ "authenticationFlows": [flow("closed", true, steps.to_vec())] });
     let realm = keyraft.realm("policy-flow", flows).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let phone = [condition("client-scopes", json!({ "type": "Optional", "scopes": ["phone"] }))];
     enforce_if(&realm, &phone, "auth-flow-enforcer", json!({ "auth-flow-alias": "closed" })).await?;
     let mut agent = Agent::new(&keyraft);
@@ -225,7 +230,8 @@ async fn client_policy_auth_flow_enforcer_selects_the_browser_flow() -> Result<(
 async fn client_policy_is_not_evaded_by_a_login_page_from_before_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-later", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let page = agent.open(&shop.authorize(&[])?).await?;
 

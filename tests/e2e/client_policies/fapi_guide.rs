@@ -87,7 +87,8 @@ async fn fapi_guide_leads_to_a_working_realm() -> Result<()> {
         return Ok(());
     }
     let realm = keyraft.realm("bank", json!({})).await?;
-    let (shop, alice) = (Application(RsaKeyPair::generate(KeySize::Rsa2048)?), realm.person("alice").await?);
+    let shop = Application(RsaKeyPair::generate(KeySize::Rsa2048)?);
+    let alice = realm.person("alice").await?;
     for (method, path, body) in shop.commands()? {
         keyraft.admin(method, &realm.path(&path), Some(body)).await?;
     }

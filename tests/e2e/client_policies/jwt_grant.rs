@@ -14,7 +14,8 @@ use crate::{
 async fn jwt_grant_runs_policies_on_its_provider_claims_and_scope() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-jwt-grant", json!({})).await?;
-    let (alice, shop) = (realm.person("alice").await?, Shop::open(&realm, "shop").await?);
+    let alice = realm.person("alice").await?;
+    let shop = Shop::open(&realm, "shop").await?;
     let partner = Partner::trust(&shop, &alice.id).await?;
 
     for (alias, team, expected) in [

@@ -30,7 +30,8 @@ async fn client_policy_intent_checker_asks_its_service_before_the_login() -> Res
         return Ok(());
     }
     let realm = keyraft.realm("policy-intent", json!({})).await?;
-    let (shop, other) = (Shop::open(&realm, "shop").await?, Shop::open(&realm, "other").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let other = Shop::open(&realm, "other").await?;
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let url = format!("http://{}/bound", listener.local_addr()?);
     tokio::spawn(axum::serve(listener, Router::new().route("/bound", post(intent_service))).into_future());
@@ -79,11 +80,13 @@ async fn client_policy_flow_level_is_reached_only_through_that_flow() -> Result<
     let settings =
         json!({ "registrationAllowed": true, "authenticationFlows": [flow("strong", true, steps.to_vec())] });
     let realm = keyraft.realm("policy-level", settings).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let phone = [condition("client-scopes", json!({ "type": "Optional", "scopes": ["phone"] }))];
     let selected = json!({ "auth-flow-alias": "strong", "auth-flow-loa": 2 });
     enforce_if(&realm, &phone, "auth-flow-enforcer", selected).await?;
-    let (scope, mut agent) = (("scope", "openid phone"), Agent::new(&keyraft));
+    let scope = ("scope", "openid phone");
+    let mut agent = Agent::new(&keyraft);
     let essential = ("claims", r#"{"id_token":{"acr":{"essential":true,"values":["2"]}}}"#);
 
     for (parameters, expected) in [(vec![], "1"), (vec![scope], "0"), (vec![scope, essential], "2")] {

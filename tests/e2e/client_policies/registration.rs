@@ -17,7 +17,8 @@ async fn client_policy_executors_refuse_or_auto_configure_a_client() -> Result<(
         "implicitFlowEnabled": true, "directAccessGrantsEnabled": true, "fullScopeAllowed": true,
         "consentRequired": false,
     });
-    let (metadata, registration) = ("400 invalid_client_metadata", "400 invalid_registration");
+    let metadata = "400 invalid_client_metadata";
+    let registration = "400 invalid_registration";
 
     for (executor, error, pointer, value) in [
         ("consent-required", registration, "/consentRequired", json!(true)),
@@ -231,8 +232,8 @@ async fn client_policies_run_on_admin_operations_but_not_on_partial_import() -> 
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-admin", json!({})).await?;
     let gold = json!({ "attributes": { "tier": "gold" } });
-    let (shop, plain) =
-        (Shop::open_with(&realm, "shop", gold.clone()).await?, Shop::open(&realm, "plain").await?);
+    let shop = Shop::open_with(&realm, "shop", gold.clone()).await?;
+    let plain = Shop::open(&realm, "plain").await?;
     let attributes = json!({ "attributes": json!([{ "key": "tier", "value": "gold" }]).to_string() });
     enforce_if(&realm, &[condition("client-attributes", attributes)], "reject-request", json!({})).await?;
     let path = format!("/clients/{}", shop.uuid);

@@ -136,7 +136,8 @@ async fn rotated_secret_is_hidden_like_the_current_one_and_does_not_reveal_it() 
         "adminEventsEnabled": true, "adminEventsDetailsEnabled": true, "users": [account],
         "clients": [{ "id": "shop-id", "clientId": "shop", "secret": SECRET, "serviceAccountsEnabled": true }],
     });
-    let (realm, path) = (keyraft.realm("rotation", settings).await?, "/clients/shop-id");
+    let realm = keyraft.realm("rotation", settings).await?;
+    let path = "/clients/shop-id";
     let new = renew(&realm, path, "?gracePeriod=600").await?;
     assert_writing_back_changes_nothing(&realm, path).await?;
 
@@ -261,7 +262,8 @@ async fn console_rotates_without_a_policy_and_regenerating_always_revokes() -> R
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("rotation", json!({})).await?;
     let tab = format!("clients/{}/credentials", Shop::open(&realm, "shop").await?.uuid);
-    let (mut console, rotate) = (Console::of(&realm).await?, format!("{tab}/rotate"));
+    let mut console = Console::of(&realm).await?;
+    let rotate = format!("{tab}/rotate");
     let refused = console.try_submit(&rotate, &[("gracePeriod", "91 days")]).await?;
     assert!(refused.has("[name=gracePeriod][aria-invalid]"), "{}", refused.text());
 

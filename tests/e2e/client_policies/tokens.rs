@@ -50,10 +50,12 @@ async fn client_policy_reject_request_applies_at_every_endpoint_and_emits_events
     ];
     let realm =
         keyraft.realm("policy-reject", json!({ "eventsEnabled": true, "enabledEventTypes": kinds })).await?;
-    let (shop, device) = (service(&realm, "shop", &[]).await?, television(&realm, "600").await?);
+    let shop = service(&realm, "shop", &[]).await?;
+    let device = television(&realm, "600").await?;
     let alice = realm.person("alice").await?;
     let tokens = password(&shop, &alice, "openid").await?;
-    let (access, refresh) = (tokens.text("access_token")?, tokens.text("refresh_token")?);
+    let access = tokens.text("access_token")?;
+    let refresh = tokens.text("refresh_token")?;
     let (device_code, user_code) = begin(&device, &[("scope", "openid")]).await?;
     let page =
         sign_in_and_consent(&realm, &format!("{}/device?user_code={user_code}", realm.issuer()), &alice)
@@ -97,7 +99,8 @@ async fn client_policy_reject_request_applies_at_every_endpoint_and_emits_events
 async fn client_policy_executors_restrict_grants_and_client_authentication() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-grants", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let off = Shop::open_with(&realm, "off", json!({ "directAccessGrantsEnabled": false })).await?;
     let tokens = password(&shop, &alice, "openid").await?;
     let refresh = tokens.text("refresh_token")?;
@@ -144,7 +147,8 @@ async fn client_policy_executors_restrict_grants_and_client_authentication() -> 
 async fn client_policy_executors_change_the_issued_tokens() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-tokens", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
 
     enforce(&realm, "suppress-refresh-token-rotation", json!({})).await?;
     let tokens = password(&shop, &alice, "openid").await?;
@@ -174,7 +178,8 @@ async fn client_policy_executors_change_the_issued_tokens() -> Result<()> {
 async fn client_policy_executors_check_the_subject_token_of_an_exchange() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-exchange", json!({})).await?;
-    let (back, alice) = (service(&realm, "back", &[]).await?, realm.person("alice").await?);
+    let back = service(&realm, "back", &[]).await?;
+    let alice = realm.person("alice").await?;
     let audience = json!({
         "name": "back", "protocol": "openid-connect", "protocolMapper": "oidc-audience-mapper",
         "config": { "included.client.audience": "back", "access.token.claim": "true" },
@@ -223,15 +228,18 @@ async fn client_policy_dpop_enforcer_requires_proofs() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-dpop", json!({})).await?;
     crate::restrictions::resource_server(&realm, "api").await?;
-    let (kiosk, alice) = (public_client(&realm).await?, realm.person("alice").await?);
-    let (holder, other) = (Holder::new(&realm)?, Holder::new(&realm)?);
+    let kiosk = public_client(&realm).await?;
+    let alice = realm.person("alice").await?;
+    let holder = Holder::new(&realm)?;
+    let other = Holder::new(&realm)?;
     enforce(&realm, "dpop-bind-enforcer", json!({ "allow-only-refresh-token-binding": true })).await?;
 
     assert_eq!(outcome(&kiosk.sign_in(&alice).await?), "400 invalid_grant: DPoP proof is missing");
     let code = kiosk.code(&mut Agent::new(&keyraft), &alice).await?;
     let form = [("grant_type", "authorization_code"), ("code", &code), ("redirect_uri", REDIRECT)];
     let tokens = holder.post("kiosk", "token", &form).await?;
-    let (access, refresh) = (tokens.text("access_token")?, tokens.text("refresh_token")?);
+    let access = tokens.text("access_token")?;
+    let refresh = tokens.text("refresh_token")?;
     assert_eq!((tokens.text("token_type")?, claims(access)?.get("cnf")), ("Bearer", None));
     assert!(claims(refresh)?["cnf"]["jkt"].is_string());
     if keyraft.is_own() {
@@ -255,7 +263,8 @@ async fn client_policy_secure_logout_refuses_front_channel_logout() -> Result<()
     let realm = keyraft.realm("policy-logout", json!({})).await?;
     let settings =
         json!({ "frontchannelLogout": true, "attributes": { "frontchannel.logout.url": REDIRECT } });
-    let (shop, alice) = (Shop::open_with(&realm, "shop", settings).await?, realm.person("alice").await?);
+    let shop = Shop::open_with(&realm, "shop", settings).await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let tokens = shop.redeem(&shop.code(&mut agent, &alice).await?).await?;
     enforce(&realm, "secure-logout", json!({})).await?;
@@ -325,7 +334,8 @@ async fn client_policy_fapi_2_dpop_profile_serves_a_conforming_client() -> Resul
     let alice = realm.person("alice").await?;
     set_policy(&realm, json!({ "conditions": [any_client()], "profiles": ["fapi-2-dpop-security-profile"] }))
         .await?;
-    let (bank, issuer) = (Bank::open(&realm).await?, realm.issuer());
+    let bank = Bank::open(&realm).await?;
+    let issuer = realm.issuer();
     let request =
         [("response_type", "code"), ("redirect_uri", SECURE), ("scope", "openid"), S256[0], S256[1]];
 

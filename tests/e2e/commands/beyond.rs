@@ -32,7 +32,8 @@ async fn uma_decisions_and_rpts_write_no_command() -> Result<()> {
 async fn a_device_gets_its_tokens_by_one_command() -> Result<()> {
     let server = Counted::start().await?;
     let realm = server.keyraft.realm("steps", json!({})).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&server.keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&server.keyraft);
     let tv = device::television(&realm, "600").await?;
     for (scope, kind) in [("openid offline_access", "Offline"), ("openid", "Refresh")] {
         let (code, typed) = server.writes(1, "request", device::begin(&tv, &[("scope", scope)])).await?;
@@ -53,7 +54,8 @@ async fn a_device_gets_its_tokens_by_one_command() -> Result<()> {
 async fn token_exchange_and_its_cascading_revocation_take_one_command_each() -> Result<()> {
     let server = Counted::start().await?;
     let realm = server.keyraft.realm("steps", json!({})).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&server.keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&server.keyraft);
     let stock = service(&realm, "stock", &[]).await?;
     let orders = service(&realm, "orders", &["stock"]).await?;
     let shop = service(&realm, "shop", &["orders"]).await?;
@@ -84,7 +86,8 @@ async fn both_kinds(shop: &Shop<'_>, agent: &mut Agent, person: &Person) -> Resu
 async fn an_offline_token_is_revoked_by_one_command() -> Result<()> {
     let server = Counted::start().await?;
     let realm = server.keyraft.realm("steps", json!({})).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&server.keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&server.keyraft);
     let shop = Shop::open(&realm, "shop").await?;
     let both = both_kinds(&shop, &mut agent, &alice).await?;
 
@@ -100,7 +103,8 @@ async fn an_offline_token_is_revoked_by_one_command() -> Result<()> {
 async fn a_logout_by_an_offline_token_is_one_command() -> Result<()> {
     let server = Counted::start().await?;
     let realm = server.keyraft.realm("steps", json!({})).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&server.keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&server.keyraft);
     let shop = Shop::open(&realm, "shop").await?;
     let both = both_kinds(&shop, &mut agent, &alice).await?;
 
@@ -118,9 +122,11 @@ async fn a_logout_by_an_offline_token_is_one_command() -> Result<()> {
 async fn all_other_devices_are_signed_out_by_one_command() -> Result<()> {
     let server = Counted::start().await?;
     let realm = server.keyraft.realm("steps", json!({})).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&server.keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&server.keyraft);
     let shop = Shop::open(&realm, "shop").await?;
-    let (others, own) = (both_kinds(&shop, &mut agent, &alice).await?, shop.sign_in(&alice).await?);
+    let others = both_kinds(&shop, &mut agent, &alice).await?;
+    let own = shop.sign_in(&alice).await?;
     let request = server.keyraft.http().delete(format!("{}/account/sessions", realm.issuer()));
     let request = request.header("Accept", "application/json").bearer_auth(own.text("access_token")?);
 
@@ -138,7 +144,8 @@ async fn all_other_devices_are_signed_out_by_one_command() -> Result<()> {
 async fn unknown_pushed_request_writes_no_command() -> Result<()> {
     let server = Counted::start().await?;
     let realm = server.keyraft.realm("steps", json!({})).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&server.keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&server.keyraft);
     let shop = Shop::open(&realm, "shop").await?;
     let wishes = [("response_type", "code"), ("redirect_uri", REDIRECT)];
     let pushed = server.writes(1, "push", shop.post("ext/par/request", &wishes)).await?;
@@ -155,7 +162,8 @@ async fn unknown_pushed_request_writes_no_command() -> Result<()> {
 async fn device_is_approved_by_the_sign_in_command() -> Result<()> {
     let server = Counted::start().await?;
     let realm = server.keyraft.realm("steps", json!({})).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&server.keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&server.keyraft);
     let tv = device::television(&realm, "600").await?;
     // The first consent changes the user, which publishes a cache invalidation.
     for (commands, what) in [(2, "first consent"), (1, "next device")] {
@@ -172,13 +180,15 @@ async fn device_is_approved_by_the_sign_in_command() -> Result<()> {
 async fn front_channel_tokens_add_no_command_and_a_dpop_proof_adds_one() -> Result<()> {
     let server = Counted::start().await?;
     let realm = server.keyraft.realm("steps", json!({})).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&server.keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&server.keyraft);
     let shop = Shop::open_with(&realm, "shop", json!({ "implicitFlowEnabled": true })).await?;
     for kind in ["code id_token token", "id_token token"] {
         let request = shop.authorize(&[("response_type", kind), ("nonce", "n")])?;
         server.writes(1, kind, agent.sign_in(&request, &alice)).await?;
     }
-    let (holder, code) = (Holder::new(&realm)?, shop.code(&mut agent, &alice).await?);
+    let holder = Holder::new(&realm)?;
+    let code = shop.code(&mut agent, &alice).await?;
     let own = [("grant_type", "client_credentials")];
     let hers = [("grant_type", "authorization_code"), ("code", &code), ("redirect_uri", REDIRECT)];
 

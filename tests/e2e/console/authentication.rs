@@ -220,7 +220,8 @@ async fn required_actions_and_policies_are_edited() -> Result<()> {
     let policy = "recoveryCodesWarningThreshold(2) and length and notEmail";
     let realm = keyraft.realm("console-policies", json!({"passwordPolicy": policy})).await?;
     let mut console = Console::of(&realm).await?;
-    let (list, page) = ("authentication/required-actions", "authentication/required-actions/VERIFY_EMAIL");
+    let list = "authentication/required-actions";
+    let page = "authentication/required-actions/VERIFY_EMAIL";
     let api = realm.path(&format!("/{page}"));
     let before = keyraft.read(&api).await?;
     assert_eq!(console.try_submit(page, &[("config/max_auth_age", "soon")]).await?.status(), 400);
@@ -264,7 +265,8 @@ async fn required_actions_and_policies_are_edited() -> Result<()> {
     let otp = json!([stored["otpPolicyType"], stored["otpPolicyDigits"], stored["otpPolicyPeriod"]]);
     assert_eq!(otp, json!(["totp", 8, 60]));
 
-    let (page, lifespan) = ("authentication/ciba-policy", "attributes/cibaExpiresIn");
+    let page = "authentication/ciba-policy";
+    let lifespan = "attributes/cibaExpiresIn";
     assert_eq!(console.try_submit(page, &[(lifespan, "0")]).await?.status(), 400);
     console.submit(page, &[(lifespan, "5 minutes")]).await?;
     let stored = &keyraft.read(&realm.path("")).await?["attributes"];

@@ -36,8 +36,10 @@ async fn resource_server_is_built_explained_exported_and_switched_off() -> Resul
     let client = realm.client("shop", json!({})).await?;
     realm.person("alice").await?;
     realm.person("bob").await?;
-    let (tab, api) = (format!("clients/{client}/authorization"), realm.path(&format!("/clients/{client}")));
-    let (page, server) = (|rest: &str| format!("{tab}/{rest}"), format!("{api}/authz/resource-server"));
+    let tab = format!("clients/{client}/authorization");
+    let api = realm.path(&format!("/clients/{client}"));
+    let page = |rest: &str| format!("{tab}/{rest}");
+    let server = format!("{api}/authz/resource-server");
     let mut console = Console::of(&realm).await?;
     assert_eq!(console.get(&page("resources")).await?.status(), 404);
     console.submit(&page("enable"), &[]).await?;

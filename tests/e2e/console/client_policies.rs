@@ -107,7 +107,8 @@ async fn registration_policy_and_initial_access_token_are_created_and_deleted() 
     console.submit(&format!("{base}/policies/{id}/delete"), &[]).await?;
     assert!(!keyraft.read(&realm.path("/components")).await?.to_string().contains(&id));
 
-    let (list, api) = (format!("{base}/tokens"), realm.path("/clients-initial-access"));
+    let list = format!("{base}/tokens");
+    let api = realm.path("/clients-initial-access");
     console.open(&list).await?;
     let token = console
         .submit(&format!("{list}/new"), &[("count", "3"), ("expiration", "1 hour")])

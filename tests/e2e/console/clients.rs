@@ -232,7 +232,8 @@ async fn keys_are_generated_uploaded_and_downloaded() -> Result<()> {
     let realm = keyraft.realm("console-clients-keys", json!({})).await?;
     let mut console = Console::of(&realm).await?;
     let path = format!("clients/{}", realm.client("shop", json!({})).await?);
-    let (keys, api) = (format!("{path}/keys/jwt.credential"), format!("{path}/certificates/jwt.credential"));
+    let keys = format!("{path}/keys/jwt.credential");
+    let api = format!("{path}/certificates/jwt.credential");
     let passwords = [("storePassword", "changeit"), ("keyPassword", "changeit"), ("format", "JKS")];
     assert_eq!(console.get(&format!("{path}/keys/other/generate")).await?.status(), 404);
 
@@ -247,7 +248,8 @@ async fn keys_are_generated_uploaded_and_downloaded() -> Result<()> {
     let file = console.submit(&format!("{keys}/download"), &passwords).await?.0.body;
     assert!(!file.starts_with('<') && file.contains("X.509"));
 
-    let (form, certificate) = (format!("{keys}/upload"), first["certificate"].as_str().unwrap_or_default());
+    let form = format!("{keys}/upload");
+    let certificate = first["certificate"].as_str().unwrap_or_default();
     assert_eq!(upload(&realm, &mut console, &form, &[], "no certificate").await?.status(), 400);
     upload(&realm, &mut console, &form, &[], certificate).await?;
     assert_eq!(read(&realm, &api).await?, first);

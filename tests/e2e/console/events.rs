@@ -128,7 +128,8 @@ async fn events_are_filtered_shown_exported_and_cleared() -> Result<()> {
     let mut console = Console::of(&realm).await?;
     let mut auditor =
         Console::as_user(&realm, &administrator(&realm, "auditor", &["view-events"]).await?).await?;
-    let (alice, _) = (realm.person("alice").await?, client(&realm, MARKUP).await?);
+    let alice = realm.person("alice").await?;
+    client(&realm, MARKUP).await?;
     sign_in(&realm, MARKUP, credentials(&alice), "openid").await?;
     sign_in(&realm, MARKUP, ("alice", "wrong"), "openid").await?;
     client(&realm, "=1+1").await?;
@@ -204,7 +205,8 @@ async fn sessions_are_listed_searched_ended_and_revoked() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-sessions", json!({})).await?;
     let mut console = Console::of(&realm).await?;
-    let (alice, shop) = (realm.person("alice").await?, client(&realm, MARKUP).await?);
+    let alice = realm.person("alice").await?;
+    let shop = client(&realm, MARKUP).await?;
     let sid = sign_in(&realm, MARKUP, credentials(&alice), "openid").await?["session_state"].clone();
     sign_in(&realm, MARKUP, credentials(&alice), "openid").await?;
     sign_in(&realm, MARKUP, credentials(&alice), "offline_access").await?;
@@ -213,7 +215,8 @@ async fn sessions_are_listed_searched_ended_and_revoked() -> Result<()> {
     };
     assert_eq!((count("session").await?, count("offline-session").await?), (json!(2), json!(1)));
 
-    let (of_user, of_client) = (format!("users/{}/sessions", alice.id), format!("clients/{shop}/sessions"));
+    let of_user = format!("users/{}/sessions", alice.id);
+    let of_client = format!("clients/{shop}/sessions");
     for (path, rows) in [
         ("sessions", 3),
         ("sessions?first=2", 1),

@@ -22,7 +22,8 @@ const IMPERATIVES: [&str; 20] = [
 ];
 
 fn faults(screen: &Screen) -> Vec<String> {
-    let (fields, heading) = (screen.texts(SHOWN), screen.texts(".head:not(.named) .lede").concat());
+    let fields = screen.texts(SHOWN);
+    let heading = screen.texts(".head:not(.named) .lede").concat();
     let is_instruction =
         heading.ends_with('.') && heading.split(' ').next().is_some_and(|verb| IMPERATIVES.contains(&verb));
     let too_many = (fields.len() > 10).then(|| format!("{} fields: {fields:?}", fields.len()));
@@ -34,9 +35,12 @@ async fn no_create_form_shows_more_than_ten_fields_and_no_heading_is_an_instruct
     let keyraft = keyraft().await?;
     let realm = furnished_realm(&keyraft).await?;
     let mut console = Console::of(&realm).await?;
-    let (mut tour, mut wrong, mut forms) = (Tour::new(&console.base), Vec::new(), 0);
+    let mut tour = Tour::new(&console.base);
+    let mut wrong = Vec::new();
+    let mut forms = 0;
     // The tour visits a route once, but each type of provider, mapper and policy has a form of its own.
-    let (mut variants, mut seen) = (Vec::new(), HashSet::new());
+    let mut variants = Vec::new();
+    let mut seen = HashSet::new();
     while let Some(path) = variants.pop().or_else(|| Some(tour.next_page()?.1)) {
         let screen = console.open(&path).await?;
         let links = screen.attributes("a", "href");
@@ -102,7 +106,8 @@ async fn picker_works_without_scripts_and_saves_nothing() -> Result<()> {
     let client = format!("shop {MARKUP}");
     let realm = keyraft.realm("plain-picker", json!({"clients": [{"clientId": client}]})).await?;
     let mut console = Console::of(&realm).await?;
-    let (form, url) = (console.open("webhooks/new").await?, format!("{}/no-receiver", keyraft.url()));
+    let form = console.open("webhooks/new").await?;
+    let url = format!("{}/no-receiver", keyraft.url());
 
     let typed = [
         ("name", "CRM"),

@@ -45,7 +45,8 @@ pub(super) async fn use_every_form(
     console.submit(&format!("{child}/move?q=markup"), &[("parentId", &top_id)]).await?;
     assert_eq!(read(&child).await?["parentId"], top_id);
 
-    let (add, members) = (format!("{child}/members/add?q=ali"), format!("/{child}/members"));
+    let add = format!("{child}/members/add?q=ali");
+    let members = format!("/{child}/members");
     let list = console.submit(&add, &[("users", user)]).await?;
     assert_eq!(listed(realm, &members, "username").await?, ["alice"]);
     assert!(!console.open(&add).await?.has("[name=users]"));

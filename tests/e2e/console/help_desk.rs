@@ -47,8 +47,9 @@ async fn assert_refused(console: &mut Console, fields: &[(&str, &str)], cause: &
 async fn members_reset_the_passwords_of_users_but_not_of_administrators_or_members() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("desk", json!({})).await?;
-    let (carl, dana, bob) =
-        (realm.person("carl").await?, realm.person("dana").await?, realm.person("bob").await?);
+    let carl = realm.person("carl").await?;
+    let dana = realm.person("dana").await?;
+    let bob = realm.person("bob").await?;
     let auditor = administrator(&realm, "auditor", &["view-events"]).await?;
     let gone = realm.person("gone").await?;
     let mut root = Console::of(&realm).await?;
@@ -85,13 +86,15 @@ async fn members_reset_the_passwords_of_users_but_not_of_administrators_or_membe
 async fn repeated_set_up_restores_any_missing_part() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("desk-again", json!({})).await?;
-    let (carl, dana, bob) =
-        (realm.person("carl").await?, realm.person("dana").await?, realm.person("bob").await?);
+    let carl = realm.person("carl").await?;
+    let dana = realm.person("dana").await?;
+    let bob = realm.person("bob").await?;
     let mut root = Console::of(&realm).await?;
     let mut form = root.open(PAGE).await?;
     let fields = [("members", "carl\ndana"), ("adopt", "true")];
     root.post(&form, &fields).await?.ok()?;
-    let (policies, mut member) = (policies(&realm).await?, Console::as_user(&realm, &carl).await?);
+    let policies = policies(&realm).await?;
+    let mut member = Console::as_user(&realm, &carl).await?;
 
     let parts = ["access", "members", "protection", "nobody"]
         .map(|part| (&*policies, format!("name=help-desk-{part}")));
@@ -147,7 +150,8 @@ async fn set_up_neither_restricts_nor_revives_nor_reuses_other_permissions() -> 
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("desk-conflicts", json!({"adminPermissionsEnabled": true})).await?;
     realm.person("carl").await?;
-    let (mut root, members) = (Console::of(&realm).await?, [("members", "carl")]);
+    let mut root = Console::of(&realm).await?;
+    let members = [("members", "carl")];
 
     root.submit("permissions/policies/new/user", &[("name", "help-desk-nobody"), ("users", "carl")]).await?;
     assert_refused(&mut root, &members, "help-desk-nobody exists with other settings").await?;

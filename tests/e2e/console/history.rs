@@ -17,7 +17,8 @@ async fn edit_is_listed_with_its_reason_and_can_be_reverted() -> Result<()> {
     let realm = keyraft.realm("console-history", json!({})).await?;
     let mut console = Console::of(&realm).await?;
     let id = console.submit("roles/new", &[("name", "editor"), ("description", "Old")]).await?.last_segment();
-    let (page, api) = (format!("roles/{id}"), realm.path(&format!("/roles-by-id/{id}")));
+    let page = format!("roles/{id}");
+    let api = realm.path(&format!("/roles-by-id/{id}"));
     console.submit(&page, &[("description", MARKUP), ("_reason", MARKUP)]).await?;
     assert_eq!(console.try_submit(&page, &[("name", "offline_access")]).await?.status(), 409);
     let long = "x".repeat(501);
@@ -56,7 +57,8 @@ async fn history_merges_api_changes_is_paged_and_respects_roles() -> Result<()> 
     let realm = keyraft.realm("console-history-api", json!({"adminEventsEnabled": true})).await?;
     let mut console = Console::of(&realm).await?;
     let id = console.submit("roles/new", &[("name", "editor")]).await?.last_segment();
-    let (page, api) = (format!("roles/{id}"), realm.path(&format!("/roles-by-id/{id}")));
+    let page = format!("roles/{id}");
+    let api = realm.path(&format!("/roles-by-id/{id}"));
     for _ in 0..26 {
         keyraft.admin(Method::PUT, &api, Some(json!({"name": "editor"}))).await?;
     }
@@ -87,7 +89,8 @@ async fn only_one_of_several_simultaneous_saves_is_stored() -> Result<()> {
     let realm = keyraft.realm("console-history-race", json!({})).await?;
     let mut console = Console::of(&realm).await?;
     let shown = console.submit("roles/new", &[("name", "editor")]).await?;
-    let (id, values) = (shown.last_segment(), ["a", "b", "c", "d", "e", "f"]);
+    let id = shown.last_segment();
+    let values = ["a", "b", "c", "d", "e", "f"];
     let mut reviews = Vec::new();
     for value in values {
         reviews.push((console.clone(), console.post(&shown, &[("description", value)]).await?));
@@ -114,11 +117,14 @@ fn every_admin_operation_with_an_event_has_a_sentence() {
     let silent: Vec<_> = lines.filter(|line| !line.starts_with('#')).collect();
     let mut unworded = Vec::new();
     for (method, path, _) in keyraft_admin::operations() {
-        let (name, path) = (format!("{method} {path}"), path.trim_start_matches('~'));
+        let name = format!("{method} {path}");
+        let path = path.trim_start_matches('~');
         let operations: &[OperationType] = match name.split(' ').next() {
             Some("GET") => continue,
             Some("DELETE") => &[OperationType::Delete, OperationType::Action],
-            _ => &[OperationType::Create, OperationType::Update, OperationType::Delete, OperationType::Action],
+            _ => {
+                &[OperationType::Create, OperationType::Update, OperationType::Delete, OperationType::Action]
+            }
         };
         let is_worded = operations.iter().any(|operation| Phrase::of_event(*operation, "", path).is_some())
             || name.starts_with("POST")
@@ -137,7 +143,8 @@ async fn changes_read_as_sentences_that_name_their_object() -> Result<()> {
     let realm = keyraft.realm("console-sentences", settings).await?;
     let mut console = Console::of(&realm).await?;
     let call = async |method, path: &str, body| keyraft.admin(method, &realm.path(path), body).await;
-    let (bob, eve) = (realm.person("bob").await?.id, realm.person("eve").await?.id);
+    let bob = realm.person("bob").await?.id;
+    let eve = realm.person("eve").await?.id;
     let group = realm.create("/groups", json!({"name": MARKUP})).await?;
     let role = keyraft.read(&realm.path("/roles/offline_access")).await?;
     console.submit(&format!("users/{bob}/credentials/password"), &[("password", "a new password")]).await?;

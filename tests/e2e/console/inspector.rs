@@ -65,10 +65,8 @@ async fn evaluation_names_the_origin_of_each_claim_and_why_others_are_missing() 
 
     let mut viewer =
         Console::as_user(&realm, &administrator(&realm, "viewer", &["view-clients"]).await?).await?;
-    let (known, unknown) = (
-        viewer.open("inspector?client=shop&user=alice").await?,
-        viewer.open("inspector?client=shop&user=bob").await?,
-    );
+    let known = viewer.open("inspector?client=shop&user=alice").await?;
+    let unknown = viewer.open("inspector?client=shop&user=bob").await?;
     assert_eq!(known.text(), unknown.text());
     assert!(!row(&known, "loser").is_empty() && !known.text().contains("alice"));
     Ok(())

@@ -27,7 +27,8 @@ async fn key_provider_is_added_edited_rotated_and_deleted() -> Result<()> {
 
     let fields = [("name", MARKUP), ("config/ecdsaEllipticCurveKey", "P-384")];
     let id = console.submit("settings/keys/providers/new/ecdsa-generated", &fields).await?.last_segment();
-    let (page, kid) = (format!("settings/keys/providers/{id}"), keys().await?["active"]["ES384"].clone());
+    let page = format!("settings/keys/providers/{id}");
+    let kid = keys().await?["active"]["ES384"].clone();
     console.submit(&page, &[("config/priority", "7")]).await?;
     let edited = key_of(&keys().await?, &id).clone();
     assert_eq!((&edited["kid"], &edited["providerPriority"]), (&kid, &json!(7)));

@@ -26,7 +26,8 @@ fn settings() -> Value {
 async fn organization_is_created_and_edited_once_the_realm_allows_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-organization", json!({})).await?;
-    let (mut console, alice) = (Console::of(&realm).await?, realm.person("alice").await?);
+    let mut console = Console::of(&realm).await?;
+    let alice = realm.person("alice").await?;
     let of_user = format!("users/{}/organizations", alice.id);
     for path in ["organizations", "organizations/new", "organizations/any/groups", &of_user] {
         let refusal = console.get(path).await?;
@@ -41,7 +42,8 @@ async fn organization_is_created_and_edited_once_the_realm_allows_it() -> Result
     let fields =
         [("name", MARKUP), ("alias", "acme"), ("domains", "a.example\r\nB.example"), ("attributes", "k = v")];
     let id = console.submit("organizations/new", &fields).await?.last_segment();
-    let (page, api) = (format!("organizations/{id}"), realm.path(&format!("/organizations/{id}")));
+    let page = format!("organizations/{id}");
+    let api = realm.path(&format!("/organizations/{id}"));
     console.submit(&page, &[("verified", "b.example"), ("redirectUrl", "https://a.example/")]).await?;
     console.submit(&page, &[("domains", "b.example\r\nc.example"), ("description", "Buys")]).await?;
     assert!(console.try_submit(&page, &[("domains", "a b")]).await?.has("[name=domains][aria-invalid]"));
@@ -70,7 +72,8 @@ async fn organization_is_created_and_edited_once_the_realm_allows_it() -> Result
 async fn members_and_identity_providers_leave_as_the_confirmation_says() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-members", settings()).await?;
-    let (mut console, alice) = (Console::of(&realm).await?, realm.person("alice").await?);
+    let mut console = Console::of(&realm).await?;
+    let alice = realm.person("alice").await?;
 
     console.submit("organizations/acme/members/add?q=al", &[("users", &alice.id)]).await?;
     assert_eq!(
@@ -83,7 +86,8 @@ async fn members_and_identity_providers_leave_as_the_confirmation_says() -> Resu
     assert_eq!(listed(&realm, "/organizations/acme/members", "username").await?, ["max"]);
     assert_eq!(listed(&realm, "/users", "username").await?, ["alice", "max", "root"]);
 
-    let (providers, link) = ("/organizations/acme/identity-providers", [("alias", "corporate")]);
+    let providers = "/organizations/acme/identity-providers";
+    let link = [("alias", "corporate")];
     let list = console.submit("organizations/acme/identity-providers/link", &link).await?;
     assert_eq!(listed(&realm, providers, "alias").await?, ["corporate"]);
     assert!(!console.open("organizations/other/identity-providers/link").await?.has("[name=alias]"));
@@ -131,10 +135,13 @@ async fn members_and_identity_providers_leave_as_the_confirmation_says() -> Resu
 
 #[tokio::test]
 async fn invitations_are_sent_resent_and_deleted() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = keyraft.realm("console-invitations", settings()).await?;
-    let (mut console, alice) = (Console::of(&realm).await?, realm.person("alice").await?);
-    let (new, api) = ("organizations/acme/invitations/new", "/organizations/acme/invitations");
+    let mut console = Console::of(&realm).await?;
+    let alice = realm.person("alice").await?;
+    let new = "organizations/acme/invitations/new";
+    let api = "/organizations/acme/invitations";
     let fields = [("email", "nina@example.com"), ("firstName", MARKUP), ("lastName", "New")];
     assert!(console.try_submit(new, &fields).await?.text().contains("The email was not sent."));
     assert!(console.open("organizations/acme/invitations").await?.has(".empty"));

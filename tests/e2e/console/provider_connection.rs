@@ -22,8 +22,8 @@ async fn identity_provider_test_names_the_step_that_fails() -> Result<()> {
         )
         .await?;
     let mut console = Console::of(&realm).await?;
-    let (page, no_keys) =
-        ("identity-providers/up", format!("{}/.well-known/openid-configuration", realm.issuer()));
+    let page = "identity-providers/up";
+    let no_keys = format!("{}/.well-known/openid-configuration", realm.issuer());
     assert!(console.open(page).await?.text().contains(&format!("{}/broker/up/endpoint", realm.issuer())));
     let reload = realm.path("/identity-provider/instances/up/reload-keys");
     assert_eq!(keyraft.read(&reload).await?, true);

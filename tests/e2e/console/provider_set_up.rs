@@ -28,8 +28,9 @@ async fn discovery_url_and_credentials_are_tested_and_saved_with_pkce() -> Resul
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-discovery", json!({})).await?;
     realm.client("shop", json!({"secret": "right"})).await?;
-    let (mut console, issuer, path) =
-        (Console::of(&realm).await?, realm.issuer(), "identity-providers/new/oidc");
+    let mut console = Console::of(&realm).await?;
+    let issuer = realm.issuer();
+    let path = "identity-providers/new/oidc";
     let logout = format!("{issuer}/typed");
     let fields = |url, secret| {
         [
@@ -64,10 +65,12 @@ async fn discovery_url_and_credentials_are_tested_and_saved_with_pkce() -> Resul
 async fn test_of_an_edit_sends_the_stored_secret_only_to_the_stored_url() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-test-secret", json!({})).await?;
-    let (own, other) = (Provider::start().await?, Provider::start().await?);
+    let own = Provider::start().await?;
+    let other = Provider::start().await?;
     realm.create(INSTANCES, own.representation("up", &json!({}))).await?;
     let manager = administrator(&realm, "manager", &["manage-identity-providers"]).await?;
-    let (mut console, page) = (Console::as_user(&realm, &manager).await?, "identity-providers/up");
+    let mut console = Console::as_user(&realm, &manager).await?;
+    let page = "identity-providers/up";
     let url = format!("{}/token", other.issuer());
     let moved = |secret| [("config/tokenUrl", url.as_str()), ("config/clientSecret", secret)];
 
@@ -90,7 +93,8 @@ async fn organization_is_set_up_with_its_provider_or_not_at_all() -> Result<()> 
         "identityProviders": [{"alias": "taken", "providerId": "oidc"}],
     });
     let realm = keyraft.realm("console-set-up", settings).await?;
-    let (mut console, issuer) = (Console::of(&realm).await?, realm.issuer());
+    let mut console = Console::of(&realm).await?;
+    let issuer = realm.issuer();
     let fields = |name, domain, url| {
         [
             ("name", name),
@@ -138,7 +142,8 @@ async fn link_form_sets_the_domain_and_the_providers_page_changes_it() -> Result
     let fields = [("name", "Partner Inc"), ("domains", "a.test\r\nb.test")];
     let id = console.submit("organizations/new", &fields).await?.last_segment();
     assert_eq!(read(&realm, "/organizations").await?[0]["alias"], "partner-inc");
-    let (link, domain) = (format!("organizations/{id}/identity-providers/link"), "config/kc.org.domain");
+    let link = format!("organizations/{id}/identity-providers/link");
+    let domain = "config/kc.org.domain";
     let config = async || anyhow::Ok(read(&realm, INSTANCES).await?[0]["config"].take());
 
     assert_eq!(console.try_submit(&link, &[(domain, "foreign.test")]).await?.status(), 400);
@@ -158,8 +163,10 @@ async fn link_form_sets_the_domain_and_the_providers_page_changes_it() -> Result
 async fn unexpected_issuer_is_reported_in_the_test_and_on_saving() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-issuer", json!({})).await?;
-    let (mut console, issuer) = (Console::of(&realm).await?, realm.issuer());
-    let (path, other) = ("identity-providers/new/oidc", format!("{issuer}-other"));
+    let mut console = Console::of(&realm).await?;
+    let issuer = realm.issuer();
+    let path = "identity-providers/new/oidc";
+    let other = format!("{issuer}-other");
 
     for (alias, typed) in [("same", ""), ("other", other.as_str())] {
         let fields = [

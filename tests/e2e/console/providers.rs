@@ -61,7 +61,8 @@ async fn identity_provider_is_imported_edited_mapped_and_deleted() -> Result<()>
         ("config/clientSecret", "hidden-secret"),
     ];
     assert!(!console.post(&form, &fields).await?.ok()?.0.body.contains("hidden-secret"));
-    let (page, api) = ("identity-providers/partner", realm.path("/identity-provider/instances/partner"));
+    let page = "identity-providers/partner";
+    let api = realm.path("/identity-provider/instances/partner");
     let mut stored = keyraft.read(&api).await?;
     assert_eq!(stored["config"]["pkceEnabled"], "true");
     assert_eq!(stored["config"]["tokenUrl"], format!("{}/protocol/openid-connect/token", realm.issuer()));
@@ -140,7 +141,8 @@ async fn federation_provider_keeps_its_secret_and_releases_its_users() -> Result
     let created = console.submit("user-federation/new/ldap", &fields).await?;
     assert!(!created.0.body.contains("hidden-secret"));
     let id = created.last_segment();
-    let (page, api) = (format!("user-federation/{id}"), realm.path(&format!("/components/{id}")));
+    let page = format!("user-federation/{id}");
+    let api = realm.path(&format!("/components/{id}"));
     let mut stored = keyraft.read(&api).await?;
     assert_eq!(stored["config"]["bindCredential"], json!([MASK]));
     for (key, value) in [
@@ -166,10 +168,8 @@ async fn federation_provider_keeps_its_secret_and_releases_its_users() -> Result
     let form = console.follow(&types, "Fixed group").await?;
     let mapper_id =
         console.post(&form, &[("name", MARKUP), ("config/group", "/a")]).await?.ok()?.last_segment();
-    let (mapper, children) = (
-        format!("{page}/mappers/{mapper_id}"),
-        realm.path(&format!("/components?parent={id}&providerId=hardcoded-ldap-group-mapper")),
-    );
+    let mapper = format!("{page}/mappers/{mapper_id}");
+    let children = realm.path(&format!("/components?parent={id}&providerId=hardcoded-ldap-group-mapper"));
     console.submit(&mapper, &[("config/group", "/b")]).await?;
     assert_eq!(keyraft.read(&children).await?[0]["config"], json!({"group": ["/b"]}));
     for path in [

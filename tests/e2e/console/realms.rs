@@ -90,8 +90,8 @@ async fn new_realm_has_the_ticked_recommendations_and_home_links_to_the_others()
     let fields: Vec<_> = boxes.iter().map(|name| (name.as_str(), "")).chain([("realm", "bare")]).collect();
     console.submit("realms/new", &fields).await?;
     keyraft.admin(Method::POST, "/admin/realms", Some(json!({"realm": "by-api"}))).await?;
-    let (bare, by_api) =
-        (keyraft.read("/admin/realms/bare").await?, keyraft.read("/admin/realms/by-api").await?);
+    let bare = keyraft.read("/admin/realms/bare").await?;
+    let by_api = keyraft.read("/admin/realms/by-api").await?;
     for name in &boxes {
         let value = |realm: &serde_json::Value| match name.as_str() {
             "secondFactorOnReset" => realm["attributes"]["keyraft.second-factor.on-reset"].clone(),

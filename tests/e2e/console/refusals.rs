@@ -154,7 +154,8 @@ async fn forbidden_account_page_is_logged_and_leads_to_the_roles_of_its_user() -
     let page = Agent::new(&keyraft).sign_in_to(&format!("{}/account/", realm.issuer()), &bob).await?;
     assert_eq!(page.status, 403);
 
-    let (id, mut console) = (error_id(&page)?, Console::of(&realm).await?);
+    let id = error_id(&page)?;
+    let mut console = Console::of(&realm).await?;
     for text in [id.as_str(), "bob"] {
         let found = search(&mut console, text).await?;
         assert_eq!(causes(&found), ["The user lacks a role that the account pages require."]);

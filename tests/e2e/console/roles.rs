@@ -16,7 +16,8 @@ async fn role_is_created_edited_composed_and_deleted() -> Result<()> {
         .submit("roles/new", &[("name", MARKUP), ("attributes", "a = 1\r\na = 2")])
         .await?
         .last_segment();
-    let (page, api) = (format!("roles/{id}"), realm.path(&format!("/roles-by-id/{id}")));
+    let page = format!("roles/{id}");
+    let api = realm.path(&format!("/roles-by-id/{id}"));
     assert_eq!(console.try_submit("roles/new", &[("name", MARKUP)]).await?.status(), 409);
 
     let saved = console.submit(&page, &[("description", "Edits")]).await?;

@@ -42,7 +42,8 @@ fn lede(screen: &Screen) -> String {
 async fn client_is_created_by_hand_or_from_metadata_and_edited_without_loss() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-saml-clients", json!({})).await?;
-    let (mut console, keys) = (Console::of(&realm).await?, Keys::shared(0)?);
+    let mut console = Console::of(&realm).await?;
+    let keys = Keys::shared(0)?;
     let descriptor = format!("{}/protocol/saml/descriptor", realm.issuer());
     assert_eq!(console.open("settings").await?.href(&descriptor)?, descriptor);
 
@@ -59,7 +60,8 @@ async fn client_is_created_by_hand_or_from_metadata_and_edited_without_loss() ->
     assert_eq!(wiki["redirectUris"], json!(["https://wiki.example/acs"]));
     assert_eq!(wiki["attributes"]["saml.signing.certificate"], keys.certificate());
 
-    let (path, role) = ("clients/new/saml-metadata", ("SPSSODescriptor", "AssertionConsumerService"));
+    let path = "clients/new/saml-metadata";
+    let role = ("SPSSODescriptor", "AssertionConsumerService");
     assert_eq!(console.try_submit(path, &[("metadata", "<a/>")]).await?.status(), 400);
     console.submit(path, &[("metadata", &metadata("https://plain.example", role, None))]).await?;
     upload(
@@ -78,7 +80,8 @@ async fn client_is_created_by_hand_or_from_metadata_and_edited_without_loss() ->
     let old =
         ServiceProvider::create(&realm, "old", json!({"saml.signature.algorithm": "RSA_SHA1"}), json!({}))
             .await?;
-    let (page, mut expected) = (format!("clients/{}", old.id), client(&realm, &old.entity_id).await?);
+    let page = format!("clients/{}", old.id);
+    let mut expected = client(&realm, &old.entity_id).await?;
     let saved = console.submit(&page, &[("attributes/saml_idp_initiated_sso_url_name", "old")]).await?;
     expected["attributes"]["saml_idp_initiated_sso_url_name"] = json!("old");
     assert_eq!(client(&realm, &old.entity_id).await?, expected);
@@ -137,7 +140,8 @@ async fn mappers_of_a_saml_scope_appear_in_the_example_response() -> Result<()> 
 async fn new_provider_validates_signatures() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-saml-providers", json!({})).await?;
-    let (mut console, keys) = (Console::of(&realm).await?, Keys::shared(1)?);
+    let mut console = Console::of(&realm).await?;
+    let keys = Keys::shared(1)?;
     let role = ("IDPSSODescriptor", "SingleSignOnService");
     let document = metadata("https://idp.example", role, Some(keys.certificate()));
     let served = document.clone();
@@ -199,7 +203,8 @@ async fn pasted_message_is_judged_but_not_used_up() -> Result<()> {
     let idp = IdentityProvider::create(&realm, "partner", json!({}), json!({})).await?;
 
     let request = wiki.authn_request("", "");
-    let (url, signed) = (wiki.redirect(&request, Some("state"))?, wiki.keys.sign(&request)?);
+    let url = wiki.redirect(&request, Some("state"))?;
+    let signed = wiki.keys.sign(&request)?;
     let form = saml::post_form(&wiki.endpoint, &signed, None)?;
     let base64 = form.fields.first().context("has a field")?.1.clone();
     let body = url::form_urlencoded::Serializer::new(String::new()).extend_pairs(&form.fields).finish();
@@ -236,7 +241,8 @@ async fn pasted_message_is_judged_but_not_used_up() -> Result<()> {
 async fn metadata_that_names_another_internal_server_is_refused_or_reported() -> Result<()> {
     let keyraft = in_process(&["--outbound-allowed-networks=127.0.0.2"]).await?;
     let realm = keyraft.realm("console-saml-internal", json!({"organizationsEnabled": true})).await?;
-    let (mut console, keys) = (Console::of(&realm).await?, Keys::shared(1)?);
+    let mut console = Console::of(&realm).await?;
+    let keys = Keys::shared(1)?;
     let own = realm.issuer();
     let logout = format!(r#"<SingleLogoutService Binding="{POST}" Location="{own}"/><NameIDFormat>"#);
     let document = metadata(&own, ("IDPSSODescriptor", "SingleSignOnService"), Some(keys.certificate()))
@@ -247,7 +253,8 @@ async fn metadata_that_names_another_internal_server_is_refused_or_reported() ->
         [("name", "Org"), ("domains", "org.test"), ("provider", "saml"), ("metadataUrl", &listener.url)];
     let refused = console.try_submit("organizations/set-up", &organization).await?;
     assert_eq!(refused.status(), 400);
-    let (path, fields) = ("identity-providers/new/saml-metadata", [("fromUrl", listener.url.as_str())]);
+    let path = "identity-providers/new/saml-metadata";
+    let fields = [("fromUrl", listener.url.as_str())];
     for page in [refused, console.test_connection(path, &fields).await?, console.submit(path, &fields).await?]
     {
         assert!(page.0.body.contains("internal or unknown"), "{}", page.text());

@@ -124,7 +124,8 @@ async fn each_settings_page_changes_only_what_was_edited() -> Result<()> {
 
 #[tokio::test]
 async fn mail_server_is_saved_tested_and_removed_without_showing_its_password() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = keyraft.realm("console-mail", json!({})).await?;
     let mut console = Console::of(&realm).await?;
     let port = mailbox.port().to_string();
@@ -166,7 +167,8 @@ async fn mail_server_is_saved_tested_and_removed_without_showing_its_password() 
             stream.write_all(format!("{greeting}\r\n").as_bytes()).await
         };
         let (answer, greeted) = tokio::join!(console.try_submit("settings/email/test", &[]), greet);
-        let (answer, ()) = (answer?, greeted?);
+        let answer = answer?;
+        let () = greeted?;
         assert_eq!(
             (answer.status(), answer.text().contains(&greeting[4..])),
             (400, is_shown),
@@ -187,7 +189,8 @@ async fn texts_are_added_imported_edited_and_deleted() -> Result<()> {
     let realm = keyraft.realm("console-texts", json!({})).await?;
     let mut console = Console::of(&realm).await?;
     assert!(console.open(LIST).await?.href("Add text").is_ok());
-    let (new, key) = (format!("{LIST}/new"), format!("a/{MARKUP}"));
+    let new = format!("{LIST}/new");
+    let key = format!("a/{MARKUP}");
     let fields = [("locale", "de"), ("key", &key), ("text", MARKUP)];
     let list = console.submit(&new, &fields).await?;
     assert_eq!(console.try_submit(&new, &fields).await?.status(), 409);

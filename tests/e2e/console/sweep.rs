@@ -23,7 +23,8 @@ async fn walk(
     roles: AdminRoles,
     wrong: &mut Vec<String>,
 ) -> Result<HashMap<&'static str, String>> {
-    let (mut tour, mut paths) = (Tour::new(&console.base), HashMap::new());
+    let mut tour = Tour::new(&console.base);
+    let mut paths = HashMap::new();
     let hidden = [
         ("smtp-canary", false),
         ("provider-canary", false),
@@ -124,7 +125,8 @@ async fn each_admin_role_sees_and_does_only_what_it_may() -> Result<()> {
 #[tokio::test]
 async fn every_route_rejects_outsiders_and_forged_forms() -> Result<()> {
     let keyraft = keyraft().await?;
-    let (realm, other) = (furnished_realm(&keyraft).await?, keyraft.realm("other", json!({})).await?);
+    let realm = furnished_realm(&keyraft).await?;
+    let other = keyraft.realm("other", json!({})).await?;
     let mut root = Console::of(&realm).await?;
     let linked = walk(&mut root, AdminRole::ALL.into_iter().collect(), &mut Vec::new()).await?;
     let mut anonymous = Console { agent: Agent::new(&keyraft), base: root.base.clone() };

@@ -30,7 +30,8 @@ async fn user_signs_in_to_an_unchanged_client_and_is_signed_out() -> Result<()> 
     let realm = keyraft.realm("console-test-sign-in", json!({})).await?;
     let client = realm.client(MARKUP, json!({"redirectUris": ["https://shop.test/back"]})).await?;
     let client = realm.path(&format!("/clients/{client}"));
-    let (alice, before) = (realm.person("alice").await?, keyraft.read(&client).await?);
+    let alice = realm.person("alice").await?;
+    let before = keyraft.read(&client).await?;
     let sessions = realm.path(&format!("/users/{}/sessions", alice.id));
     let mut console = Console::sign_in(&realm, "master", &master_administrator()).await?;
 

@@ -14,9 +14,11 @@ const BASE: &str = "settings/user-profile";
 async fn attribute_is_created_validated_grouped_moved_and_deleted() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-profile", json!({})).await?;
-    let (mut console, api) = (Console::of(&realm).await?, realm.path("/users/profile"));
+    let mut console = Console::of(&realm).await?;
+    let api = realm.path("/users/profile");
     let before = keyraft.read(&api).await?;
-    let (new, page) = (format!("{BASE}/new-attribute"), format!("{BASE}/attributes/team"));
+    let new = format!("{BASE}/new-attribute");
+    let page = format!("{BASE}/attributes/team");
 
     let groups =
         console.submit(&format!("{BASE}/new-group"), &[("name", MARKUP), ("displayHeader", "Work")]).await?;
@@ -91,8 +93,10 @@ async fn attribute_is_created_validated_grouped_moved_and_deleted() -> Result<()
 async fn profile_forms_keep_what_they_do_not_show() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-profile-json", json!({})).await?;
-    let (mut console, api) = (Console::of(&realm).await?, realm.path("/users/profile"));
-    let (editor, policy) = (format!("{BASE}/json"), format!("{BASE}/unmanaged"));
+    let mut console = Console::of(&realm).await?;
+    let api = realm.path("/users/profile");
+    let editor = format!("{BASE}/json");
+    let policy = format!("{BASE}/unmanaged");
     let mut profile = keyraft.read(&api).await?;
     profile["attributes"][2]["required"] = json!({});
     profile["attributes"][2]["validations"]["length"]["error-message"] = json!(MARKUP);
@@ -128,7 +132,8 @@ async fn profile_forms_keep_what_they_do_not_show() -> Result<()> {
 
 #[tokio::test]
 async fn unreadable_profile_is_replaced_only_by_the_json_editor() -> Result<()> {
-    let (keyraft, broken) = (keyraft().await?, r#"{"attributes": "nope"}"#);
+    let keyraft = keyraft().await?;
+    let broken = r#"{"attributes": "nope"}"#;
     let component =
         json!({"providerId": "declarative-user-profile", "config": {"kc.user.profile.config": [broken]}});
     let components = json!({"org.keycloak.userprofile.UserProfileProvider": [component]});

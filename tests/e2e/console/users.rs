@@ -69,7 +69,8 @@ async fn user_is_created_and_edited_by_the_user_profile() -> Result<()> {
         ("groups", &group),
     ];
     let id = console.submit("users/new", &fields).await?.last_segment();
-    let (page, api) = (format!("users/{id}"), realm.path(&format!("/users/{id}")));
+    let page = format!("users/{id}");
+    let api = realm.path(&format!("/users/{id}"));
     let stored = keyraft.read(&api).await?;
     assert_eq!((&stored["username"], &stored["enabled"]), (&json!(MARKUP), &json!(true)));
     assert_eq!(stored["requiredActions"], json!(["VERIFY_EMAIL", "UPDATE_PASSWORD"]));
@@ -77,8 +78,8 @@ async fn user_is_created_and_edited_by_the_user_profile() -> Result<()> {
     let taken = console.try_submit("users/new", &[("username", MARKUP)]).await?;
     assert!(taken.status() == 409 && taken.has("[name=username][aria-invalid]"), "{}", taken.text());
 
-    let (viewed, hidden) =
-        (json!({"view": ["admin"], "edit": ["user"]}), json!({"view": [], "edit": ["user"]}));
+    let viewed = json!({"view": ["admin"], "edit": ["user"]});
+    let hidden = json!({"view": [], "edit": ["user"]});
     set_profile(&realm, attributes(&viewed, &hidden)).await?;
     let shown = console.open(&page).await?;
     assert!(shown.has("[name=username][readonly]") && shown.has("[name='attributes/badge'][readonly]"));
@@ -131,11 +132,14 @@ async fn user_is_created_and_edited_by_the_user_profile() -> Result<()> {
 
 #[tokio::test]
 async fn credentials_are_managed_and_links_are_emailed() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = keyraft.realm("console-credentials", json!({"passwordPolicy": "length(10)"})).await?;
-    let (shop, mut alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let mut alice = realm.person_with_otp("alice").await?;
     let mut console = Console::of(&realm).await?;
-    let (user, page) = (format!("users/{}", alice.id), format!("users/{}/credentials", alice.id));
+    let user = format!("users/{}", alice.id);
+    let page = format!("users/{}/credentials", alice.id);
     let api = format!("/{page}");
 
     let ids = each(&realm, &api, "id").await?;
@@ -197,7 +201,8 @@ async fn groups_roles_consents_and_links_are_added_and_removed() -> Result<()> {
     assert!(each(&realm, &format!("/{user}/groups"), "name").await?.is_empty());
 
     let role = keyraft.read(&realm.path("/roles/offline_access")).await?;
-    let (roles, offline_access) = (format!("/{user}/role-mappings/realm"), "offline_access".to_owned());
+    let roles = format!("/{user}/role-mappings/realm");
+    let offline_access = "offline_access".to_owned();
     console.submit(&format!("{user}/roles/assign"), &[("roles", text(&role["id"]))]).await?;
     assert!(each(&realm, &roles, "name").await?.contains(&offline_access));
     console.submit(&format!("{user}/roles/remove?id={}", text(&role["id"])), &[]).await?;
@@ -219,7 +224,8 @@ async fn groups_roles_consents_and_links_are_added_and_removed() -> Result<()> {
     assert_eq!(shop.refresh(tokens.text("refresh_token")?).await?.status, 400);
 
     realm.create("/identity-provider/instances", json!({"alias": "hub", "providerId": "github"})).await?;
-    let (new, links) = (format!("{user}/identity-provider-links/new"), format!("/{user}/federated-identity"));
+    let new = format!("{user}/identity-provider-links/new");
+    let links = format!("/{user}/federated-identity");
     let link = [("identityProvider", "hub"), ("userId", "17"), ("userName", MARKUP)];
     let list = console.submit(&new, &link).await?;
     assert_eq!(each(&realm, &links, "userName").await?, [MARKUP]);
@@ -234,8 +240,8 @@ async fn groups_roles_consents_and_links_are_added_and_removed() -> Result<()> {
 async fn impersonation_signs_the_browser_in_where_the_realm_shares_the_host() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-impersonation", json!({})).await?;
-    let (alice, root) =
-        (realm.person("alice").await?, administrator(&realm, "root", &["realm-admin"]).await?);
+    let alice = realm.person("alice").await?;
+    let root = administrator(&realm, "root", &["realm-admin"]).await?;
     let support = administrator(&realm, "support", &["impersonation", "query-users"]).await?;
     let mut console = Console::as_user(&realm, &support).await?;
     let page = format!("users/{}/impersonate", alice.id);
@@ -271,8 +277,8 @@ async fn impersonation_signs_the_browser_in_where_the_realm_shares_the_host() ->
 async fn lesser_roles_see_and_change_only_what_the_api_allows() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-user-roles", json!({})).await?;
-    let (alice, root) =
-        (realm.person("alice").await?, administrator(&realm, "root", &["realm-admin"]).await?);
+    let alice = realm.person("alice").await?;
+    let root = administrator(&realm, "root", &["realm-admin"]).await?;
     let sign_in =
         async |role: &str| Console::as_user(&realm, &administrator(&realm, role, &[role]).await?).await;
     let user = format!("users/{}", alice.id);

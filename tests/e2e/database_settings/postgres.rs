@@ -28,7 +28,8 @@ impl Postgres {
             skip("PostgreSQL's initdb is missing");
             return Ok(None);
         };
-        let (folder, port) = (Child::folder("tls-postgres")?, free_port()?);
+        let folder = Child::folder("tls-postgres")?;
+        let port = free_port()?;
         write_certificates(&folder)?;
         std::fs::write(folder.join("hba.conf"), HBA)?;
         let owner = unprivileged_user()?;
@@ -113,7 +114,9 @@ fn write_certificates(folder: &Path) -> Result<()> {
         parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         Ok(CertifiedIssuer::self_signed(parameters, KeyPair::generate()?)?)
     };
-    let (ca, server_key, client_key) = (authority("CA")?, KeyPair::generate()?, KeyPair::generate()?);
+    let ca = authority("CA")?;
+    let server_key = KeyPair::generate()?;
+    let client_key = KeyPair::generate()?;
     let server = parameters("server", &["127.0.0.1", "::1"])?.signed_by(&server_key, &ca)?;
     let client = parameters("certified", &["certified"])?.signed_by(&client_key, &ca)?;
     for (name, bytes) in [

@@ -18,7 +18,8 @@ const NEW_PASSWORD: &str = "Another-password-2";
 #[tokio::test]
 async fn active_directory_user_signs_in_changes_a_forced_password_and_is_disabled() -> Result<()> {
     let Some(samba) = Samba::start().await? else { return Ok(()) };
-    let (ada, bob) = (samba.person("ada")?, samba.person("bob")?);
+    let ada = samba.person("ada")?;
+    let bob = samba.person("bob")?;
     samba.replace(&bob, "pwdLastSet", &["0"])?;
     let authority = samba.authority();
     let settings = [("KC_TRUSTSTORE_PATHS", authority.to_str().context("a path")?)];
@@ -115,7 +116,9 @@ async fn active_directory_account_is_never_enabled_without_a_password() -> Resul
 async fn active_directory_runs_keycloaks_settings_and_notices_expired_and_deleted_accounts() -> Result<()> {
     const LONG: &str = "maximiliane.mustermann.of.the.corp@ad.example.test";
     let Some(samba) = Samba::start().await? else { return Ok(()) };
-    let (ada, bob, _) = (samba.person("ada")?, samba.person("bob")?, samba.person("eve")?);
+    let ada = samba.person("ada")?;
+    let bob = samba.person("bob")?;
+    samba.person("eve")?;
     let staff = format!("CN=Staff\\, (EU),{}", Samba::PEOPLE);
     samba.apply(&format!("dn: {staff}\nobjectClass: group\nmember: {ada}\nmember: {bob}\n"))?;
     samba.replace(&ada, "userPrincipalName", &["ada@ad.example.test"])?;

@@ -67,10 +67,11 @@ async fn spnego_requirement(realm: &Realm<'_>) -> Result<Value> {
 
 #[tokio::test]
 async fn kerberos_ticket_imports_its_user_and_is_accepted_once() -> Result<()> {
-    let (keyraft, tickets) = (keyraft().await?, Tickets::new()?);
+    let keyraft = keyraft().await?;
+    let tickets = Tickets::new()?;
     let realm = keyraft.realm("kerberos", json!({ "eventsEnabled": true })).await?;
-    let (shop, provider) =
-        (Shop::open(&realm, "shop").await?, add_provider(&realm, tickets.settings()).await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let provider = add_provider(&realm, tickets.settings()).await?;
     let header = tickets.header("alice")?;
 
     let alice = signed_in(&realm, &shop, &negotiate(&realm, &shop, &header).await?).await?;
@@ -93,7 +94,8 @@ async fn kerberos_ticket_imports_its_user_and_is_accepted_once() -> Result<()> {
 
 #[tokio::test]
 async fn kerberos_principal_never_becomes_another_user() -> Result<()> {
-    let (keyraft, tickets) = (keyraft().await?, Tickets::new()?);
+    let keyraft = keyraft().await?;
+    let tickets = Tickets::new()?;
     let realm = keyraft.realm("kerberos", json!({ "eventsEnabled": true })).await?;
     let shop = Shop::open(&realm, "shop").await?;
     realm.person("local").await?;
@@ -115,9 +117,11 @@ async fn kerberos_principal_never_becomes_another_user() -> Result<()> {
 
 #[tokio::test]
 async fn browser_without_a_kerberos_ticket_goes_on_to_the_password() -> Result<()> {
-    let (keyraft, tickets) = (keyraft().await?, Tickets::new()?);
+    let keyraft = keyraft().await?;
+    let tickets = Tickets::new()?;
     let realm = keyraft.realm("kerberos", json!({})).await?;
-    let (shop, bob) = (Shop::open(&realm, "shop").await?, realm.person("bob").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let bob = realm.person("bob").await?;
     assert_eq!(spnego_requirement(&realm).await?, "DISABLED");
     let provider = add_provider(&realm, tickets.settings()).await?;
     assert_eq!(spnego_requirement(&realm).await?, "ALTERNATIVE");
@@ -130,7 +134,8 @@ async fn browser_without_a_kerberos_ticket_goes_on_to_the_password() -> Result<(
     let page = submit(&mut agent, &page, &[]).await?;
     assert_page(&page, 200, LOGIN_FORM);
     assert!(has_code(&submit(&mut agent, &page, &[("username", "bob"), ("password", &bob.password)]).await?));
-    let (ntlm, foreign) = ("Negotiate TlRMTVNTUAABAAAA", Tickets::new()?.header("bob")?);
+    let ntlm = "Negotiate TlRMTVNTUAABAAAA";
+    let foreign = Tickets::new()?.header("bob")?;
     for header in [ntlm, &foreign, "Negotiate !", "Negotiate", "Basic Ym9iOng="] {
         assert_page(&negotiate(&realm, &shop, header).await?, 200, LOGIN_FORM);
     }
@@ -142,11 +147,13 @@ async fn browser_without_a_kerberos_ticket_goes_on_to_the_password() -> Result<(
 
 #[tokio::test]
 async fn required_kerberos_step_takes_only_a_ticket_of_the_signed_in_user() -> Result<()> {
-    let (keyraft, tickets) = (keyraft().await?, Tickets::new()?);
+    let keyraft = keyraft().await?;
+    let tickets = Tickets::new()?;
     let realm = realm_with(&keyraft, &[("browserFlow", "R spnego")], json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
     add_provider(&realm, tickets.settings()).await?;
-    let (mut agent, url) = (Agent::new(&keyraft), shop.authorize(&[("prompt", "login")])?);
+    let mut agent = Agent::new(&keyraft);
+    let url = shop.authorize(&[("prompt", "login")])?;
 
     assert_page(&agent.open(&url).await?, 401, "valid Kerberos ticket");
     assert_page(
@@ -164,10 +171,12 @@ async fn required_kerberos_step_takes_only_a_ticket_of_the_signed_in_user() -> R
 
 #[tokio::test]
 async fn kerberos_ticket_skips_neither_a_second_factor_nor_the_first_profile_page() -> Result<()> {
-    let (keyraft, tickets) = (keyraft().await?, Tickets::new()?);
+    let keyraft = keyraft().await?;
+    let tickets = Tickets::new()?;
     let flow = "R spnego, C { R configured, R otp }";
     let realm = realm_with(&keyraft, &[("browserFlow", flow)], json!({})).await?;
-    let (shop, mut settings) = (Shop::open(&realm, "shop").await?, tickets.settings());
+    let shop = Shop::open(&realm, "shop").await?;
+    let mut settings = tickets.settings();
     settings["updateProfileFirstLogin"] = "true".into();
     add_provider(&realm, settings).await?;
     let mut agent = with_header(Agent::new(&keyraft), &tickets.header("alice")?)?;
@@ -196,9 +205,11 @@ async fn kerberos_ticket_skips_neither_a_second_factor_nor_the_first_profile_pag
 #[tokio::test]
 async fn kerberos_ticket_finds_its_ldap_entry_by_attribute_or_by_username() -> Result<()> {
     let Some(ldap) = OpenLdap::start().await? else { return Ok(()) };
-    let (keyraft, tickets) = (keyraft().await?, Tickets::new()?);
+    let keyraft = keyraft().await?;
+    let tickets = Tickets::new()?;
     let realm = keyraft.realm("kerberos", json!({})).await?;
-    let (shop, mut settings) = (Shop::open(&realm, "shop").await?, tickets.settings());
+    let shop = Shop::open(&realm, "shop").await?;
+    let mut settings = tickets.settings();
     realm.person("local").await?;
     for name in ["alice", "local"] {
         ldap.person(name)?;
@@ -231,10 +242,12 @@ async fn kerberos_ticket_finds_its_ldap_entry_by_attribute_or_by_username() -> R
 #[tokio::test]
 async fn directory_outage_refuses_only_the_kerberos_tickets_that_may_be_its_own() -> Result<()> {
     let Some(mut ldap) = OpenLdap::start().await? else { return Ok(()) };
-    let (keyraft, tickets) = (keyraft().await?, Tickets::new()?);
+    let keyraft = keyraft().await?;
+    let tickets = Tickets::new()?;
     let realm = keyraft.realm("kerberos", json!({})).await?;
-    let (shop, mut first, mut second) =
-        (Shop::open(&realm, "shop").await?, tickets.settings(), tickets.settings());
+    let shop = Shop::open(&realm, "shop").await?;
+    let mut first = tickets.settings();
+    let mut second = tickets.settings();
     (first["allowKerberosAuthentication"], second["priority"]) = ("true".into(), "1".into());
     first["krbPrincipalAttribute"] = "mail".into();
     ldap.person("alice")?;
@@ -256,7 +269,8 @@ async fn directory_outage_refuses_only_the_kerberos_tickets_that_may_be_its_own(
 
 #[tokio::test]
 async fn kerberos_ticket_leaves_a_temporary_lockout_in_place() -> Result<()> {
-    let (keyraft, tickets) = (keyraft().await?, Tickets::new()?);
+    let keyraft = keyraft().await?;
+    let tickets = Tickets::new()?;
     let realm = keyraft.realm("kerberos", json!({ "bruteForceProtected": true, "failureFactor": 1 })).await?;
     let shop = Shop::open(&realm, "shop").await?;
     add_provider(&realm, tickets.settings()).await?;
@@ -273,7 +287,8 @@ async fn kerberos_ticket_leaves_a_temporary_lockout_in_place() -> Result<()> {
 
 #[tokio::test]
 async fn console_tests_the_keytab_of_a_kerberos_provider() -> Result<()> {
-    let (keyraft, tickets) = (keyraft().await?, Tickets::new()?);
+    let keyraft = keyraft().await?;
+    let tickets = Tickets::new()?;
     let realm = keyraft.realm("kerberos", json!({})).await?;
     // With the provider, the console's own login would start with the challenge.
     let mut console = Console::of(&realm).await?;
@@ -293,13 +308,17 @@ async fn console_tests_the_keytab_of_a_kerberos_provider() -> Result<()> {
 #[tokio::test]
 async fn kerberos_ticket_finds_an_entry_behind_a_referral_only_by_attribute() -> Result<()> {
     let (Some(near), Some(far)) = (OpenLdap::start().await?, OpenLdap::start().await?) else { return Ok(()) };
-    let (base, url, dn) = (OpenLdap::PEOPLE, far.url(), far.person("alice")?);
+    let base = OpenLdap::PEOPLE;
+    let url = far.url();
+    let dn = far.person("alice")?;
     near.apply(&format!(
         "dn: ou=far,{base}\nobjectClass: referral\nobjectClass: extensibleObject\nref: {url}/{dn}\n"
     ))?;
-    let (keyraft, tickets) = (keyraft().await?, Tickets::new()?);
+    let keyraft = keyraft().await?;
+    let tickets = Tickets::new()?;
     let realm = keyraft.realm("kerberos", json!({})).await?;
-    let (shop, mut settings) = (Shop::open(&realm, "shop").await?, tickets.settings());
+    let shop = Shop::open(&realm, "shop").await?;
+    let mut settings = tickets.settings();
     settings["allowKerberosAuthentication"] = "true".into();
     (settings["referral"], settings["referralUrls"]) = ("follow".into(), url.into());
     let path = format!("/components/{}", realm.create("/components", near.provider(&settings)).await?);

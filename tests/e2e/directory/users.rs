@@ -135,7 +135,8 @@ async fn unlinked_directory_users_lose_their_ldap_attributes() -> Result<()> {
     let realm = realm(&keyraft, "ldap-unlink", json!({})).await?;
     let link = provider(&realm, &ldap, json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
-    let (ada, bob) = (subject(&shop, "ada").await?, subject(&shop, "bob").await?);
+    let ada = subject(&shop, "ada").await?;
+    let bob = subject(&shop, "bob").await?;
 
     for (id, method, path, body) in [
         (&ada, Method::PUT, format!("/users/{ada}"), json!({ "federationLink": "" })),

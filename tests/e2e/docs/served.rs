@@ -18,7 +18,8 @@ async fn get(keyraft: &Keyraft, path: &str) -> Result<(u16, String)> {
 async fn console_links_to_a_searchable_manual_with_every_page_and_anchor() -> Result<()> {
     let keyraft = Keyraft::start_with(BINARY, &["start-dev"], &[]).await?;
     let home = format!("{}/admin/master/console/master/home", keyraft.url());
-    let (mut agent, administrator) = (Agent::new(&keyraft), keyraft.administrator());
+    let mut agent = Agent::new(&keyraft);
+    let administrator = keyraft.administrator();
     let mut form = agent.open(&home).await?.form()?;
     form.fill("username", &administrator.name);
     form.fill("password", &administrator.password);

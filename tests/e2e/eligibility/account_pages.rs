@@ -22,7 +22,8 @@ async fn account_pages_hide_admin_only_attributes_and_close_with_their_client() 
         }
     }
     put(&realm, "/users/profile", profile).await?;
-    let (mut agent, home) = (Agent::new(&keyraft), format!("{}/account/", realm.issuer()));
+    let mut agent = Agent::new(&keyraft);
+    let home = format!("{}/account/", realm.issuer());
     let login = agent.open(&home).await?;
 
     let page = log_in(&mut agent, &login, "alice", &person("alice").password).await?.body;

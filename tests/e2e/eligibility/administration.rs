@@ -33,11 +33,13 @@ async fn escalation_by_taking_access_from_a_more_privileged_user_is_refused() ->
         "groups": [{ "id": "staff", "name": "staff", "subGroups": [admins, { "id": "plain", "name": "plain" }] }],
     });
     let realm = realm(&keyraft, "lesser", &users, more).await?;
-    let (shop, tools) = (Shop::open(&realm, "shop").await?, realm.client("tools", json!({})).await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let tools = realm.client("tools", json!({})).await?;
     let composite = json!({ "name": "operator", "composite": true, "composites": { "client": all } });
     realm.create(&format!("/clients/{tools}/roles"), composite).await?;
     let tokens = password_grant(&shop, &person("helpdesk"), "openid").await?;
-    let (role, client) = (format!("/clients/{tools}/roles/operator"), format!("/clients/{tools}"));
+    let role = format!("/clients/{tools}/roles/operator");
+    let client = format!("/clients/{tools}");
     add_provider(&realm, "directory", "UNSYNCED").await?;
     let replaced = |list: &str, entry: Value| json!({ "ifResourceExists": "OVERWRITE", list: [entry] });
     let moved = |name: &str| json!({ "id": name, "name": name });
@@ -95,7 +97,8 @@ async fn password_history_applies_to_credentials_in_a_user_update() -> Result<()
     let policy = json!({ "passwordPolicy": format!("{CHEAP_HASH} and passwordHistory(2)") });
     let realm = keyraft.realm("history", policy).await?;
     let alice = realm.person("alice").await?;
-    let (path, first) = (format!("/users/{}", alice.id), alice.password.as_str());
+    let path = format!("/users/{}", alice.id);
+    let first = alice.password.as_str();
 
     for (password, is_reused) in
         [(first, true), ("second", false), (first, true), ("third", false), (first, false)]

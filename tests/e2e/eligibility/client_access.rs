@@ -65,7 +65,9 @@ async fn client_access_follows_effective_roles_and_groups_at_the_token_endpoint(
         return Ok(());
     }
     let realm = staffed(&keyraft, "access-grants", &[]).await?;
-    let (shop, alice, bob) = (Shop::open(&realm, "shop").await?, person("alice"), person("bob"));
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = person("alice");
+    let bob = person("bob");
     for (list, names, expected) in [
         (GROUPS, "", [true, true]),
         (GROUPS, "/staff", [true, false]),
@@ -103,7 +105,8 @@ async fn client_access_follows_effective_roles_and_groups_at_the_token_endpoint(
     assert!(decoded.text().contains(REASON), "{}", decoded.text());
     assert!(console.open("inspector?client=shop&user=bob").await?.text().contains(REASON));
     assert!(console.submit("test-sign-in", &[("client", "shop")]).await?.text().contains(REASON));
-    let (page, field) = (format!("clients/{}", shop.uuid), format!("attributes/{GROUPS}"));
+    let page = format!("clients/{}", shop.uuid);
+    let field = format!("attributes/{GROUPS}");
     assert_eq!(console.try_submit(&page, &[(&field, "everyone")]).await?.status(), 400);
     console.submit(&page, &[(&field, "/everyone\r\n/gone")]).await?;
     assert!(console.open(&page).await?.text().contains(r#"admitting nobody: group "/gone"."#));
@@ -118,7 +121,8 @@ async fn client_access_is_checked_for_the_requester_and_the_audience_of_an_excha
         return Ok(());
     }
     let realm = staffed(&keyraft, "access-exchange", &[]).await?;
-    let (api, gate) = (service(&realm, "api", &[]).await?, service(&realm, "gate", &["api"]).await?);
+    let api = service(&realm, "api", &[]).await?;
+    let gate = service(&realm, "gate", &["api"]).await?;
     let shop = service(&realm, "shop", &["gate", "api"]).await?;
     let of_alice = password_grant(&shop, &person("alice"), "openid").await?;
     let of_bob = password_grant(&shop, &person("bob"), "openid").await?;
@@ -154,9 +158,12 @@ async fn client_access_refuses_in_the_browser_and_offers_another_user() -> Resul
     let impersonator = json!({ "clientRoles": { "realm-management": ["impersonation"] } });
     let realm = staffed(&keyraft, "access-browser", &[("helen", impersonator)]).await?;
     let shop = Shop::open_with(&realm, "shop", json!({ "implicitFlowEnabled": true })).await?;
-    let (blog, alice, bob) = (Shop::open(&realm, "blog").await?, person("alice"), person("bob"));
+    let blog = Shop::open(&realm, "blog").await?;
+    let alice = person("alice");
+    let bob = person("bob");
     restrict(&shop, REALM_ROLES, "buyer").await?;
-    let (url, silent) = (shop.authorize(&[])?, shop.authorize(&[("prompt", "none")])?);
+    let url = shop.authorize(&[])?;
+    let silent = shop.authorize(&[("prompt", "none")])?;
     let mut agent = Agent::new(&keyraft);
 
     assert_eq!(parameter(&agent.open(&silent).await?.url, "error")?, "login_required");

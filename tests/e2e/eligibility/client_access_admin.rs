@@ -104,10 +104,8 @@ async fn client_access_is_validated_kept_from_registrants_and_portable() -> Resu
     restrict(&shop, CLIENT_ROLES, "stock.reader").await?;
     let token =
         admin(&realm, Method::POST, &format!("{path}/registration-access-token"), Value::Null).await?;
-    let (url, token) = (
-        format!("{}/clients-registrations/default/shop", realm.issuer()),
-        token.text("registrationAccessToken")?,
-    );
+    let url = format!("{}/clients-registrations/default/shop", realm.issuer());
+    let token = token.text("registrationAccessToken")?;
     let register = async |method, attributes: Value| {
         let body = json!({ "clientId": "shop", "attributes": attributes });
         reply(keyraft.http().request(method, &url).bearer_auth(token).json(&body)).await

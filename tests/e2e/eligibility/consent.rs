@@ -17,9 +17,10 @@ async fn consent_that_is_narrowed_or_withdrawn_invalidates_access_tokens() -> Re
     if keyraft.skip_unless_own() {
         return Ok(());
     }
-    let (realm, alice) =
-        (realm(&keyraft, "narrowed", &[("alice", json!({}))], json!({})).await?, person("alice"));
-    let (api, front) = (service(&realm, "api", &[]).await?, service(&realm, "front", &["api"]).await?);
+    let realm = realm(&keyraft, "narrowed", &[("alice", json!({}))], json!({})).await?;
+    let alice = person("alice");
+    let api = service(&realm, "api", &[]).await?;
+    let front = service(&realm, "front", &["api"]).await?;
     let shop = Shop::open_with(&realm, "shop", json!({ "consentRequired": true })).await?;
     put(&realm, &format!("/clients/{}", api.uuid), json!({ "consentRequired": true })).await?;
     let own = password_grant(&front, &alice, "openid").await?;

@@ -17,7 +17,8 @@ const NEW_PASSWORD: [(&str, &str); 2] = [("password-new", "a new one"), ("passwo
 
 #[tokio::test]
 async fn eligibility_federated_users_get_no_password_by_email_until_they_are_unlinked() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     if keyraft.skip_unless_own() {
         return Ok(());
     }

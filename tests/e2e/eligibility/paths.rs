@@ -61,7 +61,8 @@ impl Cause {
     }
 
     async fn apply(self, realm: &Realm<'_>, clients: [&str; 3]) -> Result<()> {
-        let (off, provider) = (json!({ "enabled": false }), format!("/components/{DIRECTORY}"));
+        let off = json!({ "enabled": false });
+        let provider = format!("/components/{DIRECTORY}");
         let change_clients = async |change: Value| {
             for uuid in clients {
                 put(realm, &format!("/clients/{uuid}"), change.clone()).await?;
@@ -105,10 +106,12 @@ struct Held {
 
 impl Held {
     async fn obtain(shop: &Shop<'_>, alice: &Person, mailbox: &Mailbox, cause: Cause) -> Result<Self> {
-        let (realm, browser) = (shop.realm, || Agent::new(shop.realm.keyraft()));
+        let realm = shop.realm;
+        let browser = || Agent::new(shop.realm.keyraft());
         let (device_code, user_code) = device::begin(shop, &[]).await?;
         device::enter(&mut browser(), shop, &user_code, alice, "accept").await?;
-        let (mut account_browser, mut sso_browser) = (browser(), browser());
+        let mut account_browser = browser();
+        let mut sso_browser = browser();
         shop.code(&mut account_browser, alice).await?;
         shop.code(&mut sso_browser, alice).await?;
         put(realm, "/users/id-alice/execute-actions-email", json!(["UPDATE_PROFILE"])).await?;
@@ -135,8 +138,10 @@ impl Held {
     }
 
     async fn use_tokens(&self, shop: &Shop<'_>, api: &Shop<'_>, alice: &Person) -> Result<Vec<Outcome>> {
-        let (realm, http) = (shop.realm, shop.realm.keyraft().http());
-        let (access, refresh) = (self.tokens.text("access_token")?, self.tokens.text("refresh_token")?);
+        let realm = shop.realm;
+        let http = shop.realm.keyraft().http();
+        let access = self.tokens.text("access_token")?;
+        let refresh = self.tokens.text("refresh_token")?;
         let account = http.get(format!("{}/account", realm.issuer())).header("accept", "application/json");
         let register = async |token: &str, name: &str| {
             let request = http.post(format!("{}/clients-registrations/default", realm.issuer()));
@@ -175,7 +180,8 @@ impl Held {
     }
 
     async fn use_browsers(&mut self, shop: &Shop<'_>, alice: &Person) -> Result<Vec<Outcome>> {
-        let (url, browser) = (shop.authorize(&[])?, || Agent::new(shop.realm.keyraft()));
+        let url = shop.authorize(&[])?;
+        let browser = || Agent::new(shop.realm.keyraft());
         let has_code = |answer: Answer| parameter(&answer.url, "code").is_ok();
         let account = self.account_browser.open(&format!("{}/account/devices", shop.realm.issuer())).await?;
         let mut outcomes = vec![
@@ -216,7 +222,8 @@ async fn shop<'a>(realm: &'a Realm<'a>) -> Result<Shop<'a>> {
 #[tokio::test]
 async fn eligibility_is_checked_on_every_path_for_every_cause() -> Result<()> {
     let channel = CibaChannel::start().await?;
-    let (keyraft, alice) = (ciba::server(&channel).await?, person("alice"));
+    let keyraft = ciba::server(&channel).await?;
+    let alice = person("alice");
     let mut wrong = Vec::new();
     for cause in [
         Cause::Nothing,
@@ -234,10 +241,12 @@ async fn eligibility_is_checked_on_every_path_for_every_cause() -> Result<()> {
         if cause.is_federated() {
             user["federationLink"] = json!(DIRECTORY);
         }
-        let (name, mail) = (format!("{cause:?}").to_lowercase(), json!({ "smtpServer": mailbox.settings() }));
+        let name = format!("{cause:?}").to_lowercase();
+        let mail = json!({ "smtpServer": mailbox.settings() });
         let realm = realm(&keyraft, &name, &[("alice", user)], mail).await?;
         add_provider(&realm, DIRECTORY, "UNSYNCED").await?;
-        let (api, shop) = (service(&realm, "api", &[]).await?, shop(&realm).await?);
+        let api = service(&realm, "api", &[]).await?;
+        let shop = shop(&realm).await?;
         let mut held = Held::obtain(&shop, &alice, &mailbox, cause).await?;
         let auth_req_id = ciba::approved(&shop, &channel).await?;
 
@@ -265,7 +274,8 @@ async fn eligibility_is_checked_on_every_path_for_every_cause() -> Result<()> {
         let unexpected = outcomes.into_iter().filter(|(_, needs, worked)| *worked == cause.closes(*needs));
         wrong.extend(unexpected.map(|(path, _, worked)| format!("{cause:?}, {path}: worked = {worked}")));
         if cause == Cause::RealmDisabled {
-            let (token, on) = (held.tokens.text("access_token")?, json!({ "enabled": true }));
+            let token = held.tokens.text("access_token")?;
+            let on = json!({ "enabled": true });
             assert_eq!(
                 call(&realm, token, Method::PUT, "", on.clone()).await?.status,
                 401,

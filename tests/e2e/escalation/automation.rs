@@ -83,7 +83,8 @@ impl<'a> Scene<'a> {
         let mallory = administrator(realm, "mallory", &["manage-users", "manage-clients"]).await?;
         let token = password_grant(&shop, &mallory, "openid").await?.text("access_token")?.to_owned();
         let issued = admin(realm, Method::POST, "/scim-tokens", json!({ "name": "directory" })).await?;
-        let (store, broken) = (MockHook::start().await?, MockHook::start().await?);
+        let store = MockHook::start().await?;
+        let broken = MockHook::start().await?;
         store.register(realm, "legacy", "user-store").await?;
         broken.register(realm, "broken", "claims").await?;
         store.answer(200, json!({ "user": null }));
@@ -227,10 +228,13 @@ impl<'a> Scene<'a> {
 #[tokio::test]
 async fn no_sequence_of_automated_changes_lifts_a_second_factor_or_reaches_a_stronger_user() -> Result<()> {
     for seed in [1_u64, 2] {
-        let (keyraft, mailbox) = (in_process(&[]).await?, Mailbox::start().await?);
+        let keyraft = in_process(&[]).await?;
+        let mailbox = Mailbox::start().await?;
         let realm = realm(&keyraft, &mailbox).await?;
         let scene = Box::pin(Scene::set(&realm)).await?;
-        let (mut pending, mut state, mut done) = (scene.operations(), seed, Vec::new());
+        let mut pending = scene.operations();
+        let mut state = seed;
+        let mut done = Vec::new();
         while !pending.is_empty() {
             state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
             let operation = pending.swap_remove(usize::try_from(state >> 33)? % pending.len());
@@ -252,7 +256,8 @@ async fn no_sequence_of_automated_changes_lifts_a_second_factor_or_reaches_a_str
 
 #[tokio::test]
 async fn user_store_names_follow_renames_and_cannot_be_diverted() -> Result<()> {
-    let (keyraft, mailbox) = (in_process(&[]).await?, Mailbox::start().await?);
+    let keyraft = in_process(&[]).await?;
+    let mailbox = Mailbox::start().await?;
     let realm = realm(&keyraft, &mailbox).await?;
     let scene = Box::pin(Scene::set(&realm)).await?;
 
@@ -292,7 +297,8 @@ async fn user_store_names_follow_renames_and_cannot_be_diverted() -> Result<()> 
 
 #[tokio::test]
 async fn links_and_mappers_that_decide_a_stronger_users_login_need_their_permissions() -> Result<()> {
-    let (keyraft, mailbox) = (in_process(&[]).await?, Mailbox::start().await?);
+    let keyraft = in_process(&[]).await?;
+    let mailbox = Mailbox::start().await?;
     let realm = realm(&keyraft, &mailbox).await?;
     let bob = realm.person("bob").await?;
     let scene = Box::pin(Scene::set(&realm)).await?;
@@ -325,7 +331,8 @@ async fn links_and_mappers_that_decide_a_stronger_users_login_need_their_permiss
 
 #[tokio::test]
 async fn taking_a_name_that_a_provisioned_client_admits_needs_view_users() -> Result<()> {
-    let (keyraft, application) = (in_process(&[]).await?, MockHook::start().await?);
+    let keyraft = in_process(&[]).await?;
+    let application = MockHook::start().await?;
     let client = |id: &str| json!({ "id": id, "clientId": id, "attributes": { "keyraft.access.client-roles": format!("{id}.member") } });
     let settings = json!({
         "clients": [client("crm"), client("wiki")], "attributes": { "keyraft.provisioning.crm.url": application.url() },

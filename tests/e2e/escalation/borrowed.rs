@@ -29,8 +29,10 @@ async fn mappers_cannot_change_the_user_of_a_token() -> Result<()> {
     let keyraft = keyraft().await?;
     let Scene { realm, management, .. } = Scene::set(&keyraft).await?;
     let exchanges = json!({ "attributes": { "standard.token.exchange.enabled": "true" }, "defaultClientScopes": ["roles"] });
-    let (desk, mine) = (Shop::open(&realm, "desk").await?, Shop::open_with(&realm, "mine", exchanges).await?);
-    let (alice, bob) = (realm.person("alice").await?, realm.person("bob").await?);
+    let desk = Shop::open(&realm, "desk").await?;
+    let mine = Shop::open_with(&realm, "mine", exchanges).await?;
+    let alice = realm.person("alice").await?;
+    let bob = realm.person("bob").await?;
     let robot = keyraft.read(&realm.path(&format!("/clients/{}/service-account-user", desk.uuid))).await?;
     let role = keyraft.read(&realm.path(&format!("/clients/{management}/roles/view-users"))).await?;
     for id in [&alice.id, robot["id"].as_str().context("no service account")?] {
@@ -38,7 +40,8 @@ async fn mappers_cannot_change_the_user_of_a_token() -> Result<()> {
         keyraft.admin(Method::POST, &path, Some(json!([role]))).await?;
     }
     let for_itself = [("grant_type", "client_credentials")];
-    let (hers, own) = (desk.sign_in(&alice).await?, mine.token(&for_itself).await?);
+    let hers = desk.sign_in(&alice).await?;
+    let own = mine.token(&for_itself).await?;
     let exchange = [
         ("grant_type", "urn:ietf:params:oauth:grant-type:token-exchange"),
         ("subject_token", own.text("access_token")?),

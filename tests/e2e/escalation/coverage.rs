@@ -14,7 +14,8 @@ const UPLOADS: [&str; 2] = ["upload", "upload-certificate"];
 /// Whether a request matches a route whose path has variables in braces.
 fn fits(row: &str, method: &str, path: &str) -> bool {
     let Some((its_method, pattern)) = row.split_once(" ~") else { return false };
-    let (pattern, path): (Vec<_>, Vec<_>) = (pattern.split('/').collect(), path.split('/').collect());
+    let pattern: Vec<_> = pattern.split('/').collect();
+    let path: Vec<_> = path.split('/').collect();
     let same = |(wanted, given): (&&str, &&str)| wanted.starts_with('{') || wanted == given;
     its_method == method && pattern.len() == path.len() && pattern.iter().zip(&path).all(same)
 }

@@ -34,7 +34,8 @@ async fn realm(keyraft: &Keyraft) -> Result<(Realm<'_>, Person)> {
 async fn a_client_without_full_scope_escapes_no_negative_role_policy() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let (realm, mallory) = realm(&keyraft).await?;
-    let (policies, alice) = (Policies::of(&realm).await?, realm.person("alice").await?);
+    let policies = Policies::of(&realm).await?;
+    let alice = realm.person("alice").await?;
     let roles = json!([{ "id": "contractor" }]);
     policies.add("policy/role", json!({ "name": "is", "roles": roles })).await?;
     policies.add("policy/role", json!({ "name": "is not", "logic": "NEGATIVE", "roles": roles })).await?;
@@ -85,7 +86,8 @@ async fn no_new_client_or_provider_gains_a_permission() -> Result<()> {
     ];
     for (at, (kind, mut policy)) in policies.into_iter().enumerate() {
         let (realm, mallory) = realm(&keyraft).await?;
-        let (shop, policies) = (Shop::open(&realm, "shop").await?, Policies::of(&realm).await?);
+        let shop = Shop::open(&realm, "shop").await?;
+        let policies = Policies::of(&realm).await?;
         policy["name"] = "tested".into();
         policies.add(&format!("policy/{kind}"), policy.clone()).await?;
         policies.apply("tested", "Users", &[], "view manage").await?;

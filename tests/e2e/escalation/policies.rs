@@ -24,7 +24,8 @@ async fn negative_regex_and_client_scope_policies_give_no_gain() -> Result<()> {
     for kind in ["group", "regex", "client-scope"] {
         let keyraft = in_process(&[]).await?;
         let realm = realm(&keyraft).await?;
-        let (shop, bob) = (Shop::open(&realm, "shop").await?, realm.person("bob").await?);
+        let shop = Shop::open(&realm, "shop").await?;
+        let bob = realm.person("bob").await?;
         let mallory = administrator(&realm, "mallory", &["manage-users", "manage-clients"]).await?;
         put(&realm, &format!("/users/{}/groups/outer", mallory.id), json!({})).await?;
         let scope = realm
@@ -67,9 +68,10 @@ async fn negative_regex_and_client_scope_policies_give_no_gain() -> Result<()> {
 async fn a_denial_is_escaped_by_neither_a_move_nor_a_deletion() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm(&keyraft).await?;
-    let (shop, bob) = (Shop::open(&realm, "shop").await?, realm.person("bob").await?);
-    let (mallory, policies) =
-        (administrator(&realm, "mallory", &["query-users"]).await?, Policies::of(&realm).await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let bob = realm.person("bob").await?;
+    let mallory = administrator(&realm, "mallory", &["query-users"]).await?;
+    let policies = Policies::of(&realm).await?;
     for logic in ["POSITIVE", "NEGATIVE"] {
         policies.add("policy/user", json!({ "name": logic, "logic": logic, "users": [mallory.id] })).await?;
     }
@@ -80,7 +82,8 @@ async fn a_denial_is_escaped_by_neither_a_move_nor_a_deletion() -> Result<()> {
     policies.apply("NEGATIVE", "Users", &[&bob.id], "reset-password").await?;
 
     let tokens = password_grant(&shop, &mallory, "openid").await?;
-    let (token, credentials) = (tokens.text("access_token")?, format!("/users/{}/credentials", bob.id));
+    let token = tokens.text("access_token")?;
+    let credentials = format!("/users/{}/credentials", bob.id);
     let held = call(&realm, token, Method::GET, &credentials, Value::Null).await?.body;
     let password = format!("{credentials}/{}", held[0]["id"].as_str().unwrap_or_default());
     assert_eq!(call(&realm, token, Method::DELETE, &password, Value::Null).await?.status, 403);
@@ -96,7 +99,8 @@ async fn a_denial_is_escaped_by_neither_a_move_nor_a_deletion() -> Result<()> {
 async fn lists_hide_what_single_reads_refuse() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm(&keyraft).await?;
-    let (shop, bob) = (Shop::open(&realm, "shop").await?, realm.person("bob").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let bob = realm.person("bob").await?;
     let mallory = administrator(&realm, "mallory", &["view-realm", "view-clients"]).await?;
     put(&realm, "/default-groups/outer", json!({})).await?;
     password_grant(&shop, &bob, "openid").await?;
@@ -117,7 +121,8 @@ async fn lists_hide_what_single_reads_refuse() -> Result<()> {
 async fn lists_of_groups_and_sessions_name_no_hidden_client() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm(&keyraft).await?;
-    let (shop, vault) = (Shop::open(&realm, "shop").await?, Shop::open(&realm, "vault").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let vault = Shop::open(&realm, "vault").await?;
     let bob = realm.person_with("bob", json!({ "groups": ["/outer"] })).await?;
     let mut agent = keyraft_harness::Agent::new(&keyraft);
     shop.code(&mut agent, &bob).await?;

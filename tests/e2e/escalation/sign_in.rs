@@ -117,10 +117,12 @@ async fn run(site: &Site, roles: &[&str], policy: Policy, seed: u64) -> Result<B
 #[tokio::test]
 async fn no_sequence_of_operations_and_logins_gains_a_permission() -> Result<()> {
     use Policy::{Claims, Named, Negative};
-    let ((root, by_root), folder) = (issue("root", None)?, Child::folder("sequences")?);
+    let (root, by_root) = issue("root", None)?;
+    let folder = Child::folder("sequences")?;
     std::fs::write(folder.join("ca.pem"), root.pem())?;
     let trust = format!("--truststore-paths={}", folder.join("ca.pem").display());
-    let (mut ways, mut has_directory) = (BTreeSet::new(), false);
+    let mut ways = BTreeSet::new();
+    let mut has_directory = false;
     for (version, policies) in
         [(1, [Claims, Negative, Claims, Named, Named]), (2, [Negative, Claims, Negative, Claims, Named])]
     {

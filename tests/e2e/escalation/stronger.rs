@@ -48,7 +48,8 @@ async fn the_logins_of_the_console_need_the_permissions_of_its_users() -> Result
         let scopes = keyraft.read(&realm.path(&format!("{console}/{list}-client-scopes"))).await?;
         anyhow::Ok(scopes[0]["id"].as_str().unwrap_or_default().to_owned())
     };
-    let (default, optional) = (scope("default").await?, scope("optional").await?);
+    let default = scope("default").await?;
+    let optional = scope("optional").await?;
     let renamed = with(keyraft.read(&realm.path(&console)).await?, json!({ "name": "Console" }));
 
     for (method, path, body, status) in [
@@ -92,7 +93,8 @@ async fn the_logins_of_the_console_need_the_permissions_of_its_users() -> Result
 async fn an_organization_does_not_switch_off_a_stronger_users_provider() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let (realm, token) = realm(&keyraft, &["manage-organizations", "manage-identity-providers"]).await?;
-    let (acme, providers) = ("/organizations/acme", "/organizations/acme/identity-providers");
+    let acme = "/organizations/acme";
+    let providers = "/organizations/acme/identity-providers";
     let status = async |method: Method, path: &str, body: Value| {
         anyhow::Ok(call(&realm, &token, method, path, body).await?.status)
     };
@@ -115,7 +117,8 @@ async fn an_organization_does_not_switch_off_a_stronger_users_provider() -> Resu
 async fn a_help_desk_clears_the_login_failures_of_all_but_stronger_users() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let (realm, token) = realm(&keyraft, &["manage-users"]).await?;
-    let (till, all) = (Shop::open(&realm, "till").await?, "/attack-detection/brute-force/users");
+    let till = Shop::open(&realm, "till").await?;
+    let all = "/attack-detection/brute-force/users";
     let failures = async |name: &str| {
         anyhow::Ok(keyraft.read(&realm.path(&format!("{all}/{name}"))).await?["numFailures"].take())
     };

@@ -144,7 +144,8 @@ async fn required_otp_that_cannot_be_set_up_is_reported_as_a_missing_credential(
     keyraft
         .admin(Method::PUT, &realm.path("/authentication/required-actions/CONFIGURE_TOTP"), Some(off))
         .await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
 
     let page = Agent::new(&keyraft).sign_in_to(&shop.authorize(&[])?, &alice).await?;
 

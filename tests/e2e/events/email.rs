@@ -45,9 +45,11 @@ async fn expect(mailbox: &Mailbox, number: usize, name: &str, text: &str) -> Res
 
 #[tokio::test]
 async fn event_mail_reports_each_change_once_where_the_listener_is_on() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = keyraft.realm("changes", json!({ "smtpServer": mailbox.settings() })).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     change_password(&keyraft, &shop, &realm.person("early").await?).await?;
     realm.change(listening(&mailbox)).await?;
 
@@ -74,7 +76,8 @@ async fn event_mail_reports_each_change_once_where_the_listener_is_on() -> Resul
 
 #[tokio::test]
 async fn event_mail_about_failed_logins_is_limited_and_leaves_other_mail_alone() -> Result<()> {
-    let (keyraft, mailbox) = (in_process(&[]).await?, Mailbox::start().await?);
+    let keyraft = in_process(&[]).await?;
+    let mailbox = Mailbox::start().await?;
     let realm = keyraft.realm("failures", listening(&mailbox)).await?;
     let attributes = json!({
         "keyraft.abuseLimits.failureMailsPerRealm": "2/1h", "keyraft.abuseLimits.mailsPerUser": "1/1h",
@@ -82,7 +85,8 @@ async fn event_mail_about_failed_logins_is_limited_and_leaves_other_mail_alone()
     });
     let settings = json!({ "attributes": attributes, "internationalizationEnabled": true, "supportedLocales": ["en", "de"] });
     realm.change(settings).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     realm.person_with("unverified", json!({ "emailVerified": false })).await?;
     realm.person_with("bob", json!({ "attributes": { "locale": ["de"] } })).await?;
     realm.person("carol").await?;
@@ -109,7 +113,8 @@ async fn event_mail_follows_keycloaks_options_and_message_keys() -> Result<()> {
         "--spi-events-listener--email--include-events=login_error,UPDATE_CREDENTIAL,user_disabled_by_permanent_lockout",
         "--spi-events-listener-email-exclude-events=login_error",
     ];
-    let (keyraft, mailbox) = (in_process(&options).await?, Mailbox::start().await?);
+    let keyraft = in_process(&options).await?;
+    let mailbox = Mailbox::start().await?;
     let mut settings = listening(&mailbox);
     settings["localizationTexts"] = json!({ "en": {
         "eventUpdateCredentialSubject": "Changed", "eventUpdateCredentialBody": "New {0} from {2}",
@@ -120,7 +125,8 @@ async fn event_mail_follows_keycloaks_options_and_message_keys() -> Result<()> {
     realm
         .change(json!({ "bruteForceProtected": true, "permanentLockout": true, "failureFactor": 1 }))
         .await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     realm.person("bob").await?;
 
     change_password(&keyraft, &shop, &alice).await?;
@@ -143,13 +149,15 @@ async fn event_mail_follows_keycloaks_options_and_message_keys() -> Result<()> {
 
 #[tokio::test]
 async fn event_mail_to_a_silent_server_delays_no_login_and_no_other_email() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
     let mut settings = listening(&mailbox);
     settings["smtpServer"]["port"] = silent.local_addr()?.port().to_string().into();
     settings["smtpServer"]["timeout"] = "120000".into();
     let realm = keyraft.realm("silent", settings).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
 
     guess(&shop, "alice").await?;
     let (held, _) = tokio::time::timeout(Duration::from_secs(30), silent.accept()).await??;

@@ -39,7 +39,8 @@ async fn shop<'a>(realm: &'a Realm<'a>) -> Result<Shop<'a>> {
 async fn claims_hook_is_called_once_for_every_kind_of_response() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, hook) = realm_with_hook(&keyraft).await?;
-    let (shop, alice) = (shop(&realm).await?, realm.person("alice").await?);
+    let shop = shop(&realm).await?;
+    let alice = realm.person("alice").await?;
     let mut responses = 0;
     let mut check = |claims: Value, purpose: &str| {
         responses += 1;
@@ -87,7 +88,8 @@ async fn failing_claims_hook_refuses_and_spends_no_refresh_token() -> Result<()>
     let (realm, hook) = realm_with_hook(&keyraft).await?;
     let shop = shop(&realm).await?;
     let first = shop.sign_in(&realm.person("alice").await?).await?;
-    let (token, refresh) = (first.text("access_token")?, first.text("refresh_token")?);
+    let token = first.text("access_token")?;
+    let refresh = first.text("refresh_token")?;
     let stored = ["REFRESH_TOKEN_ERROR", "USER_INFO_REQUEST_ERROR", "INTROSPECT_TOKEN_ERROR"];
     realm.change(json!({ "enabledEventTypes": stored })).await?;
 
@@ -186,7 +188,8 @@ async fn claims_hook_adds_saml_attributes_but_no_roles() -> Result<()> {
         mapper("saml", "keyraft-saml-claims-hook-mapper", json!({ "keyraft.claims.hook": "billing" }));
     let wiki =
         ServiceProvider::create(&realm, "wiki", json!({}), json!({ "protocolMappers": [mapper] })).await?;
-    let (mut agent, alice) = (Agent::new(&keyraft), realm.person("alice").await?);
+    let mut agent = Agent::new(&keyraft);
+    let alice = realm.person("alice").await?;
 
     hook.answer(200, json!({ "claims": { "Role": "admin" } }));
     assert!(wiki.sign_in(&mut agent, &alice).await.is_err());

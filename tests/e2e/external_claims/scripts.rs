@@ -22,7 +22,8 @@ async fn script_mappers_follow_their_configuration() -> Result<()> {
         .mapper("edit.js", edit);
     let keyraft = scripts.mapper("array.js", "Java.to(['a', 'b'], 'java.lang.String[]')").start().await?;
     let realm = keyraft.realm("scripted", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     for (kind, config) in [
         ("script-array.js", json!({ "claim.name": "array", "jsonType.label": "JSON" })),
         ("script-name.js", json!({ "claim.name": "who.name", "access.tokenResponse.claim": "true" })),
@@ -38,7 +39,8 @@ async fn script_mappers_follow_their_configuration() -> Result<()> {
 
     let tokens = shop.sign_in(&alice).await?;
 
-    let (token, id_token) = (access(&tokens)?, claims(tokens.text("id_token")?)?);
+    let token = access(&tokens)?;
+    let id_token = claims(tokens.text("id_token")?)?;
     let userinfo = shop.userinfo(tokens.text("access_token")?).await?.body;
     for claims in [&token, &id_token, &userinfo, &tokens.body] {
         assert_eq!(claims["who"]["name"], "alice", "{claims}");
@@ -68,7 +70,8 @@ async fn failing_script_mapper_refuses_and_its_event_names_the_cause() -> Result
     let keyraft = scripts.mapper("role.js", "token.getRealmAccess().addRole('admin');").start().await?;
     for (name, cause) in [("bad", "bad.js:2: "), ("role", "protected claim realm_access")] {
         let realm = keyraft.realm(name, json!({ "eventsEnabled": true })).await?;
-        let (shop, kind) = (Shop::open(&realm, "shop").await?, format!("script-{name}.js"));
+        let shop = Shop::open(&realm, "shop").await?;
+        let kind = format!("script-{name}.js");
         assert_eq!(
             add(&shop, mapper(OIDC, &kind, json!({ "claim.name": "realm_access.roles" }))).await?,
             400

@@ -23,7 +23,8 @@ async fn flow_refusals_end_the_login_with_their_own_page() -> Result<()> {
     for (tree, status, text) in cases {
         let settings = json!({ "roles": { "realm": [{ "name": "staff" }] } });
         let realm = realm_with(&keyraft, &[("browserFlow", tree)], settings).await?;
-        let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+        let shop = Shop::open(&realm, "shop").await?;
+        let alice = realm.person("alice").await?;
 
         assert_page(&sign_in(&realm, &shop, &alice, &[]).await?, status, text);
         keyraft.admin(Method::DELETE, &realm.path(""), None).await?;
@@ -36,7 +37,8 @@ async fn flow_does_not_let_a_password_replace_a_step_that_is_not_built() -> Resu
     let keyraft = keyraft().await?;
     let tree = "R up, R { A passkeys-authenticator, A otp, A { R otp } }";
     let realm = realm_with(&keyraft, &[("browserFlow", tree)], json!({})).await?;
-    let (shop, bob) = (Shop::open(&realm, "shop").await?, realm.person("bob").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let bob = realm.person("bob").await?;
     let credentials = json!([
         { "type": "password", "value": "alice likes long walks" },
         { "type": "webauthn-passwordless", "secretData": "{}", "credentialData": "{}" },
@@ -71,7 +73,8 @@ async fn try_another_way_switches_only_to_an_offered_step() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm_with(&keyraft, &[("browserFlow", "R user, R { A otp, A pw }")], json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
-    let (alice, bob) = (realm.person_with_otp("alice").await?, realm.person("bob").await?);
+    let alice = realm.person_with_otp("alice").await?;
+    let bob = realm.person("bob").await?;
     let mut agent = Agent::new(&keyraft);
     let first = agent.open(&shop.authorize(&[])?).await?;
     let post =
@@ -101,7 +104,8 @@ async fn unsupported_default_identity_provider_is_not_replaced_by_the_password_f
     let providers = json!([{ "alias": "corp", "providerId": "twitter", "enabled": true, "config": {} }]);
     let realm =
         realm_with(&keyraft, &[("browserFlow", tree)], json!({ "identityProviders": providers })).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
 
     assert_page(&sign_in(&realm, &shop, &alice, &[]).await?, 400, "identity-provider-redirector (corp)");
     assert!(has_code(&sign_in(&realm, &shop, &alice, &[("kc_idp_hint", "")]).await?), "as in Keycloak");
@@ -114,15 +118,17 @@ async fn organization_step_requires_membership() -> Result<()> {
     let tree = "A cookie, A { C { R configured, A organization(requiresUserMembership=true) } }, A { R up }";
     let realm =
         realm_with(&keyraft, &[("browserFlow", tree)], json!({ "organizationsEnabled": true })).await?;
-    let (shop, alice, bob) =
-        (Shop::open(&realm, "shop").await?, realm.person("alice").await?, realm.person("bob").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
+    let bob = realm.person("bob").await?;
     assert!(has_code(&sign_in(&realm, &shop, &bob, &[]).await?), "there is no organization yet");
     let acme = realm.create("/organizations", json!({ "name": "Acme", "alias": "acme" })).await?;
     realm.create("/organizations", json!({ "name": "Globex", "alias": "globex" })).await?;
     keyraft
         .admin(Method::POST, &realm.path(&format!("/organizations/{acme}/members")), Some(json!(alice.id)))
         .await?;
-    let (own, other) = ([("scope", "openid organization:acme")], [("scope", "openid organization:globex")]);
+    let own = [("scope", "openid organization:acme")];
+    let other = [("scope", "openid organization:globex")];
 
     assert_page(&sign_in(&realm, &shop, &bob, &[]).await?, 403, "not a member of any organization");
     assert!(has_code(&sign_in(&realm, &shop, &alice, &own).await?));
@@ -145,7 +151,8 @@ async fn minimum_acr_refuses_a_login_that_stays_below_it() -> Result<()> {
     let realm =
         realm_with(&keyraft, &[("browserFlow", &browser), ("directGrantFlow", direct)], json!({})).await?;
     let bank = Shop::open_with(&realm, "bank", json!({ "attributes": { "minimum.acr.value": "2" } })).await?;
-    let (alice, bob) = (realm.person_with_otp("alice").await?, realm.person("bob").await?);
+    let alice = realm.person_with_otp("alice").await?;
+    let bob = realm.person("bob").await?;
 
     assert_eq!(acr(&bank, &sign_in(&realm, &bank, &alice, &[]).await?).await?, "2");
     assert_page(&sign_in(&realm, &bank, &bob, &[]).await?, 400, "requirements not fulfilled");
@@ -180,7 +187,8 @@ async fn flow_prefers_the_credential_that_an_import_lists_first() -> Result<()> 
     let credentials = json!([otp, { "type": "password", "value": "in clear text" }]);
     let users = json!({ "users": [{ "username": "alice", "enabled": true, "credentials": credentials }] });
     let realm = realm_with(&keyraft, &[("browserFlow", "R user, R { A pw, A otp }")], users).await?;
-    let (shop, mut agent) = (Shop::open(&realm, "shop").await?, Agent::new(&keyraft));
+    let shop = Shop::open(&realm, "shop").await?;
+    let mut agent = Agent::new(&keyraft);
 
     let page = agent.open(&shop.authorize(&[])?).await?;
 

@@ -15,7 +15,8 @@ async fn conditional_otp_is_skipped_by_role_or_header() -> Result<()> {
     let settings = json!({ "roles": { "realm": [{ "name": "staff" }] } });
     let realm = realm_with(&keyraft, &[("browserFlow", tree)], settings).await?;
     let shop = Shop::open(&realm, "shop").await?;
-    let (alice, bob) = (realm.person_with_otp("alice").await?, realm.person("bob").await?);
+    let alice = realm.person_with_otp("alice").await?;
+    let bob = realm.person("bob").await?;
     let after_password = async |person: &Person, zone: &'static str| {
         let mut headers = HeaderMap::new();
         headers.insert("x-zone", HeaderValue::from_static(zone));
@@ -46,7 +47,8 @@ async fn conditional_otp_with_an_invalid_pattern_refuses() -> Result<()> {
     let keyraft = keyraft().await?;
     let tree = "R up, R cotp(forceOtpForHeaderPattern=[;defaultOtpOutcome=skip)";
     let realm = realm_with(&keyraft, &[("browserFlow", tree)], json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person_with_otp("alice").await?;
 
     assert_eq!(sign_in(&realm, &shop, &alice, &[]).await?.status, 400);
     Ok(())

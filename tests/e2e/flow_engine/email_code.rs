@@ -67,10 +67,12 @@ pub(super) fn words(page: &Answer) -> String {
 
 #[tokio::test]
 async fn email_code_signs_in_once_and_only_where_it_was_requested() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let tree = "R user, R keyraft-email-code(keyraft.email.codeLength=8), R pw";
     let realm = realm(&keyraft, &mailbox, tree, json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let (mut agent, page) = begin(&shop, "alice").await?;
     let mail = mailbox.get(0).await?;
     let code = mail.code()?;
@@ -101,7 +103,8 @@ async fn email_code_signs_in_once_and_only_where_it_was_requested() -> Result<()
 
 #[tokio::test]
 async fn email_code_guesses_are_limited_per_code_and_per_user_despite_cookie_replay() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = realm(&keyraft, &mailbox, ONLY_FACTOR, json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
     realm.person("alice").await?;
@@ -118,7 +121,8 @@ async fn email_code_guesses_are_limited_per_code_and_per_user_despite_cookie_rep
     // Only five of those were checked, so the user has five left.
     let (mut agent, page) = first;
     let page = post(&mut agent, &page, "send", "on").await?;
-    let (second, code) = ((agent, page), mailbox.get(1).await?.code()?);
+    let second = (agent, page);
+    let code = mailbox.get(1).await?.code()?;
     try_join_all((0..4).map(|_| guess(&second, "1"))).await?;
     assert!(has_code(&guess(&second, &code).await?));
 
@@ -131,7 +135,8 @@ async fn email_code_guesses_are_limited_per_code_and_per_user_despite_cookie_rep
 
 #[tokio::test]
 async fn email_code_page_does_not_reveal_the_account() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let limits = json!({ "attributes": {
         "keyraft.abuseLimits.exemptNetworks": "none", "keyraft.abuseLimits.mailsPerUser": "1/1h",
     }});
@@ -167,7 +172,8 @@ async fn email_code_page_does_not_reveal_the_account() -> Result<()> {
 
 #[tokio::test]
 async fn email_code_is_offered_in_place_of_the_password_without_revealing_who_has_one() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = realm(&keyraft, &mailbox, "R user, R { A pw, A keyraft-email-code }", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
     realm.person("user1").await?;
@@ -197,7 +203,8 @@ async fn email_code_is_offered_in_place_of_the_password_without_revealing_who_ha
 
 #[tokio::test]
 async fn email_code_as_second_factor_is_never_skipped_and_counts_for_brute_force_detection() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let settings = json!({ "bruteForceProtected": true, "failureFactor": 1 });
     let realm = realm(&keyraft, &mailbox, "R up, C { R configured, R keyraft-email-code }", settings).await?;
     let shop = Shop::open(&realm, "shop").await?;
@@ -226,10 +233,12 @@ async fn email_code_as_second_factor_is_never_skipped_and_counts_for_brute_force
 
 #[tokio::test]
 async fn email_code_step_up_sends_nothing_on_get_and_guards_the_address() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let tree = "A cookie, A { C { R loa1, R up }, C { R loa2, R keyraft-email-code } }";
     let realm = realm(&keyraft, &mailbox, tree, json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let (mut agent, back) = begin(&shop, "alice").await?;
     assert_eq!(acr(&shop, &back).await?, "1");
     let change_address = async |agent: &mut Agent| {
@@ -251,7 +260,8 @@ async fn email_code_step_up_sends_nothing_on_get_and_guards_the_address() -> Res
 
 #[tokio::test]
 async fn email_code_with_an_invalid_configuration_is_rejected_or_refuses_logins() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let tree = "R user, R keyraft-email-code(keyraft.email.codeLength=2)";
     let realm = realm(&keyraft, &mailbox, tree, json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;

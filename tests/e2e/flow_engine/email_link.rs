@@ -18,7 +18,8 @@ const VOID: &str = "That link is no longer valid";
 
 #[tokio::test]
 async fn email_link_signs_in_only_the_browser_that_requested_it() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = realm(&keyraft, &mailbox, "A cookie, A { R user, R keyraft-email-link }", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
     realm.person("alice").await?;
@@ -43,10 +44,12 @@ async fn email_link_signs_in_only_the_browser_that_requested_it() -> Result<()> 
 
 #[tokio::test]
 async fn email_link_is_void_after_its_use_a_resend_or_a_change_of_the_user() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let tree = "R user, R keyraft-email-link(keyraft.email.resendCooldown=0), R pw";
     let realm = realm(&keyraft, &mailbox, tree, json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let (mut agent, page) = begin(&shop, "alice").await?;
     let first = mailbox.get(0).await?.link()?;
     post(&mut agent, &page, "send", "on").await?;
@@ -62,7 +65,8 @@ async fn email_link_is_void_after_its_use_a_resend_or_a_change_of_the_user() -> 
     }
 
     post(&mut agent, &page, "send", "on").await?;
-    let (link, mut replay) = (mailbox.get(2).await?.link()?, agent.clone());
+    let link = mailbox.get(2).await?.link()?;
+    let mut replay = agent.clone();
     let password = agent.open(&link).await?;
     assert_page(&replay.open(&link).await?, 200, VOID);
     let password = agent.open(password.url.as_str()).await?;
@@ -72,7 +76,8 @@ async fn email_link_is_void_after_its_use_a_resend_or_a_change_of_the_user() -> 
 
 #[tokio::test]
 async fn email_code_and_link_expire() -> Result<()> {
-    let (keyraft, mailbox) = (crate::in_process(&[]).await?, Mailbox::start().await?);
+    let keyraft = crate::in_process(&[]).await?;
+    let mailbox = Mailbox::start().await?;
     let tree = "R user, R keyraft-email-code(keyraft.email.lifespan=30), R keyraft-email-link(keyraft.email.lifespan=30)";
     let realm = realm(&keyraft, &mailbox, tree, json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;

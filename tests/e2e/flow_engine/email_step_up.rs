@@ -47,10 +47,12 @@ async fn password_alone_enrols_no_credential_in_place_of_the_email_step() -> Res
 
 #[tokio::test]
 async fn first_address_needs_a_step_up_only_from_a_user_with_a_second_factor() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = realm(&keyraft, &mailbox, STEP_UP, json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
-    let (alice, bob) = (realm.person("alice").await?, realm.person_with_otp("bob").await?);
+    let alice = realm.person("alice").await?;
+    let bob = realm.person_with_otp("bob").await?;
 
     for (person, is_accepted) in [(alice, true), (bob, false)] {
         change_user(&realm, &person.id, json!({ "email": "", "emailVerified": false })).await?;

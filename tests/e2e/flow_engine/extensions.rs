@@ -28,7 +28,8 @@ async fn extension_restricts_a_client_to_its_role_also_for_single_sign_on_and_di
     let direct = format!("R direct-grant-validate-username, R direct-grant-validate-password, R {RESTRICT}");
     let realm =
         realm_with(&keyraft, &[("browserFlow", &browser), ("directGrantFlow", &direct)], json!({})).await?;
-    let (shop, open) = (open_shop(&realm).await?, Shop::open(&realm, "open").await?);
+    let shop = open_shop(&realm).await?;
+    let open = Shop::open(&realm, "open").await?;
     let alice = realm.person("alice").await?;
     assert!(!has_code(&begin(&open, "alice").await?.1), "Keycloak may have had another name for the role");
 
@@ -79,7 +80,8 @@ async fn extension_sends_users_to_the_provider_of_their_domain_and_others_to_the
     let tree = "A cookie, A { R home-idp-discovery(bypassLoginPage=true) }, A { R up }";
     let realm =
         realm_with(&keyraft, &[("browserFlow", tree)], json!({ "identityProviders": [provider] })).await?;
-    let (shop, alice) = (open_shop(&realm).await?, realm.person("alice").await?);
+    let shop = open_shop(&realm).await?;
+    let alice = realm.person("alice").await?;
     realm.person_with("bob", json!({ "email": "bob@corp.test" })).await?;
     realm.person_with("eve", json!({ "email": "eve@corp.test", "emailVerified": false })).await?;
 
@@ -115,7 +117,8 @@ async fn extension_discovery_identifies_no_user_for_the_steps_after_it() -> Resu
 #[tokio::test]
 async fn extension_magic_link_asks_for_the_name_and_is_passed_only_by_its_link() -> Result<()> {
     for tree in ["A cookie, A { R ext-magic-form }", "R user, R magic-link-continuation-form"] {
-        let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+        let keyraft = keyraft().await?;
+        let mailbox = Mailbox::start().await?;
         let realm = realm(&keyraft, &mailbox, tree, json!({})).await?;
         let shop = open_shop(&realm).await?;
         realm.person("user1").await?;
@@ -137,7 +140,8 @@ async fn extension_email_codes_follow_their_own_configuration() -> Result<()> {
         ("email-authenticator(maxAttempts=1)", 6, false),
         ("email-conditional-authenticator(length=8)", 8, true),
     ] {
-        let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+        let keyraft = keyraft().await?;
+        let mailbox = Mailbox::start().await?;
         let realm = realm(&keyraft, &mailbox, &format!("R up, R {step}"), json!({})).await?;
         realm.person("alice").await?;
 
@@ -158,9 +162,11 @@ async fn extension_email_codes_follow_their_own_configuration() -> Result<()> {
 #[tokio::test]
 async fn extension_email_code_replaces_another_factor_only_for_users_who_enrolled() -> Result<()> {
     for alternatives in ["A otp, A email-authenticator", "A email-conditional-authenticator, A otp"] {
-        let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+        let keyraft = keyraft().await?;
+        let mailbox = Mailbox::start().await?;
         let realm = realm(&keyraft, &mailbox, &format!("R up, R {{ {alternatives} }}"), json!({})).await?;
-        let (shop, enrolled) = (open_shop(&realm).await?, realm.person_with_otp("enrolled").await?);
+        let shop = open_shop(&realm).await?;
+        let enrolled = realm.person_with_otp("enrolled").await?;
         let credential = json!({ "type": "email-authenticator", "secretData": "{}", "credentialData": "{}" });
         change_user(&realm, &enrolled.id, json!({ "credentials": [credential] })).await?;
         let only_otp = realm.person_with_otp("only-otp").await?;
@@ -187,7 +193,8 @@ async fn extension_email_code_replaces_another_factor_only_for_users_who_enrolle
 
 #[tokio::test]
 async fn extension_email_step_is_no_credential_for_a_condition() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let tree = "R ext-magic-form, C { R conditional-credential(credentials=none;included=true), R otp }";
     let realm = realm(&keyraft, &mailbox, tree, json!({})).await?;
     realm.person_with_otp("alice").await?;
@@ -204,7 +211,8 @@ async fn extension_trusted_device_skips_the_second_factor_in_that_browser() -> R
     let tree = "R up, C { R trusted-device-condition(negate=true), R configured-credential-condition(auth=webauthn##otp), \
                 R otp, R trusted-device-authenticator(duration=P90d) }";
     let realm = realm_with(&keyraft, &[("browserFlow", tree)], json!({})).await?;
-    let (shop, alice) = (open_shop(&realm).await?, realm.person_with_otp("alice").await?);
+    let shop = open_shop(&realm).await?;
+    let alice = realm.person_with_otp("alice").await?;
     realm.person("bob").await?;
     assert!(has_code(&begin(&shop, "bob").await?.1));
 
@@ -221,8 +229,8 @@ async fn extension_trusted_device_skips_the_second_factor_in_that_browser() -> R
 
 #[tokio::test]
 async fn extension_event_listener_posts_bare_events_with_its_signature() -> Result<()> {
-    let (keyraft, receiver) =
-        (in_process(&[]).await?, Recorder::start(|_| (StatusCode::OK, json!({}))).await?);
+    let keyraft = in_process(&[]).await?;
+    let receiver = Recorder::start(|_| (StatusCode::OK, json!({}))).await?;
     let config = json!({ "targetUri": receiver.url, "sharedSecret": "hunter2" }).to_string();
     let realm = keyraft
         .realm("events", json!({ "attributes": { "_providerConfig.ext-event-http.0": config } }))

@@ -52,7 +52,8 @@ pub(super) async fn last_error(realm: &Realm<'_>) -> Result<Value> {
 async fn login_hook_decides_a_login_and_each_single_sign_on() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, mock) = hooked(&keyraft, &[BROWSER]).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
 
     shop.code(&mut agent, &alice).await?;
@@ -78,7 +79,8 @@ async fn login_hook_decides_a_login_and_each_single_sign_on() -> Result<()> {
 async fn login_hook_without_a_valid_answer_refuses() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, mock) = hooked(&keyraft, &[BROWSER, DIRECT]).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     assert_eq!(direct_grant(&shop, &alice).await?.status, 200);
     mock.answer(200, json!({"allow": false}));
     assert_eq!(direct_grant(&shop, &alice).await?.refusal(), (400, "invalid_grant"));
@@ -103,7 +105,8 @@ async fn login_hook_without_a_valid_answer_refuses() -> Result<()> {
 async fn hook_in_use_cannot_be_deleted_and_one_of_another_kind_refuses() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, mock) = hooked(&keyraft, &[BROWSER]).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     assert_eq!(call(&realm, Method::DELETE, "/hooks/risk", &Value::Null).await?.status, 400);
 
     realm.change(json!({"browserFlow": "browser"})).await?;
@@ -127,7 +130,8 @@ async fn login_hook_is_no_credential_and_hears_only_of_admitted_users() -> Resul
     ] {
         let keyraft = keyraft().await?;
         let (realm, mock) = hooked(&keyraft, &[("browserFlow", tree)]).await?;
-        let (shop, alice) = (Shop::open_with(&realm, "shop", client).await?, realm.person("alice").await?);
+        let shop = Shop::open_with(&realm, "shop", client).await?;
+        let alice = realm.person("alice").await?;
 
         assert!(!has_code(&sign_in(&realm, &shop, &alice, &[]).await?), "{tree}");
         assert!(mock.calls().is_empty(), "{tree}");
@@ -137,11 +141,13 @@ async fn login_hook_is_no_credential_and_hears_only_of_admitted_users() -> Resul
 
 #[tokio::test]
 async fn login_hook_is_asked_again_before_a_reset_changes_the_password() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let (realm, mock) =
         hooked(&keyraft, &[("resetCredentialsFlow", "R choose, R mail, R reset-pw, R hook")]).await?;
     realm.change(json!({"resetPasswordAllowed": true, "smtpServer": mailbox.settings()})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let link = reset::link(&mut agent, &shop.authorize(&[])?, &mailbox).await?;
     assert!(mock.calls().is_empty());
@@ -183,7 +189,8 @@ async fn login_hook_decides_a_first_and_a_later_brokered_login() -> Result<()> {
 async fn registration_hook_shows_its_errors_as_text_before_the_user_exists() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, mock) = hooked(&keyraft, &[REGISTRATION]).await?;
-    let (shop, mut agent) = (Shop::open(&realm, "shop").await?, Agent::new(&keyraft));
+    let shop = Shop::open(&realm, "shop").await?;
+    let mut agent = Agent::new(&keyraft);
 
     for (answer, text, error) in [
         (
@@ -219,7 +226,8 @@ async fn console_warns_exactly_if_single_sign_on_passes_the_login_hook_by() -> R
     for (tree, is_skipped) in [("A cookie, A { R up, R hook }", true), (BROWSER.1, false)] {
         let keyraft = keyraft().await?;
         let (realm, mock) = hooked(&keyraft, &[("browserFlow", tree), DIRECT]).await?;
-        let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+        let shop = Shop::open(&realm, "shop").await?;
+        let alice = realm.person("alice").await?;
         let mut agent = Agent::new(&keyraft);
         for _ in 0..2 {
             let page = agent.open(&shop.authorize(&[])?).await?;

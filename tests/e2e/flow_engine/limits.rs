@@ -19,13 +19,15 @@ async fn grant(shop: &Shop<'_>, person: &Person) -> Result<Reply> {
 async fn session_limits_deny_a_new_session_per_client_and_per_realm() -> Result<()> {
     let keyraft = keyraft().await?;
     let limit = "R user-session-limits(userRealmLimit=2;userClientLimit=1;behavior=Deny_new_session)";
-    let (browser, direct) =
-        (format!("A cookie, A {{ R up, {limit} }}"), format!("R dg-user, R dg-pw, {limit}"));
+    let browser = format!("A cookie, A {{ R up, {limit} }}");
+    let direct = format!("R dg-user, R dg-pw, {limit}");
     let realm =
         realm_with(&keyraft, &[("browserFlow", &browser), ("directGrantFlow", &direct)], json!({})).await?;
-    let (a, b, c) =
-        (Shop::open(&realm, "a").await?, Shop::open(&realm, "b").await?, Shop::open(&realm, "c").await?);
-    let (alice, bob) = (realm.person("alice").await?, realm.person("bob").await?);
+    let a = Shop::open(&realm, "a").await?;
+    let b = Shop::open(&realm, "b").await?;
+    let c = Shop::open(&realm, "c").await?;
+    let alice = realm.person("alice").await?;
+    let bob = realm.person("bob").await?;
     let mut first = Agent::new(&keyraft);
     a.code(&mut first, &alice).await?;
 
@@ -41,10 +43,12 @@ async fn session_limits_deny_a_new_session_per_client_and_per_realm() -> Result<
 async fn session_limits_end_the_oldest_session_only_when_the_login_succeeds() -> Result<()> {
     let keyraft = keyraft().await?;
     let limit = "R user-session-limits(userRealmLimit=1;behavior=Terminate_oldest_session)";
-    let (browser, direct) = (format!("R user, {limit}, R pw"), format!("R dg-user, {limit}, R dg-pw"));
+    let browser = format!("R user, {limit}, R pw");
+    let direct = format!("R dg-user, {limit}, R dg-pw");
     let flows = [("browserFlow", browser.as_str()), ("directGrantFlow", &direct)];
     let realm = realm_with(&keyraft, &flows, json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let guesser = Person { password: "wrong".into(), ..alice.clone() };
 
     let first = shop.sign_in(&alice).await?;
@@ -64,7 +68,8 @@ async fn concurrent_grants_do_not_exceed_the_limit() -> Result<()> {
     let flow =
         "R direct-grant-validate-username, R user-session-limits(userRealmLimit=1;behavior=Deny_new_session)";
     let realm = realm_with(&keyraft, &[("directGrantFlow", flow)], json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let grants = (0..8).map(|_| crate::eligibility::password_grant(&shop, &alice, "openid"));
     let replies = futures::future::try_join_all(grants).await?;
     assert_eq!(replies.iter().filter(|reply| reply.status == 200).count(), 1);

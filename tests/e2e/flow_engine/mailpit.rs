@@ -19,7 +19,9 @@ async fn mailpit_receives_the_code_and_the_link_that_complete_a_login() -> Resul
         skip("neither Mailpit nor micromamba is installed");
         return Ok(());
     };
-    let (keyraft, web, smtp) = (keyraft().await?, free_port()?, free_port()?);
+    let keyraft = keyraft().await?;
+    let web = free_port()?;
+    let smtp = free_port()?;
     let mut command = Command::new(program);
     command.args(["--listen", &format!("127.0.0.1:{web}"), "--smtp", &format!("127.0.0.1:{smtp}")]);
     command.args(["--disable-version-check", "--smtp-disable-rdns"]);

@@ -24,7 +24,8 @@ async fn membership_is_required_of_brokered_logins_single_sign_on_and_registrati
     let acme = realm.create("/organizations", json!({ "name": "Acme", "alias": "acme" })).await?;
     realm.create("/organizations", json!({ "name": "Globex", "alias": "globex" })).await?;
     let broker = Broker::open(&realm, json!({})).await?;
-    let (alice, mut agent) = (broker.linked_person("alice").await?, broker.agent());
+    let alice = broker.linked_person("alice").await?;
+    let mut agent = broker.agent();
     let members = realm.path(&format!("/organizations/{acme}/members"));
     assert_page(&broker.sign_in(&mut agent, &[]).await?, 403, NOT_MEMBER);
     assert_page(&register(&mut Agent::new(&keyraft), &broker.shop).await?, 403, NOT_MEMBER);

@@ -56,7 +56,8 @@ fn shown_codes(page: &Answer) -> Result<Vec<String>> {
 async fn recovery_codes_work_in_order_and_the_last_forces_a_new_set() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm_with(&keyraft, &[("browserFlow", FLOW)], json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, with_codes(&realm, "alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = with_codes(&realm, "alice").await?;
 
     let (mut first, page) = after_password(&shop, &alice, &[]).await?;
     assert_page(&page, 200, "Recovery code #11");
@@ -143,7 +144,8 @@ async fn otp_setup_adds_recovery_codes_as_another_way() -> Result<()> {
     let config = json!({ "config": { "add-recovery-codes": "true" } });
     let path = realm.path("/authentication/required-actions/CONFIGURE_TOTP/config");
     keyraft.admin(Method::PUT, &path, Some(config)).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let post =
         |form: Form, name: &str, value: &str| Form { fields: vec![(name.into(), value.into())], ..form };
 
@@ -182,7 +184,8 @@ async fn password_alone_cannot_generate_recovery_codes_that_replace_an_otp() -> 
     let keyraft = keyraft().await?;
     let realm = with_weak_flow(&keyraft, LEVELS).await?;
     let shop = weak_client(&realm).await?;
-    let (alice, bob) = (realm.person_with_otp("alice").await?, realm.person("bob").await?);
+    let alice = realm.person_with_otp("alice").await?;
+    let bob = realm.person("bob").await?;
 
     assert_page(&after_password(&shop, &alice, &ACTION).await?.1, 403, "requirements not fulfilled");
     assert_eq!(shown_codes(&after_password(&shop, &bob, &ACTION).await?.1)?.len(), 12);
@@ -194,7 +197,8 @@ async fn password_alone_cannot_enrol_an_otp_that_replaces_an_emailed_code() -> R
     let keyraft = keyraft().await?;
     let realm =
         with_weak_flow(&keyraft, "C { R loa1, R up }, C { R loa2, A otp, A keyraft-email-code }").await?;
-    let (shop, alice) = (weak_client(&realm).await?, realm.person("alice").await?);
+    let shop = weak_client(&realm).await?;
+    let alice = realm.person("alice").await?;
 
     assert_page(&after_password(&shop, &alice, &OTP_ACTION).await?.1, 403, "requirements not fulfilled");
     change_user(&realm, &alice.id, json!({ "emailVerified": false })).await?;
@@ -206,7 +210,8 @@ async fn password_alone_cannot_enrol_an_otp_that_replaces_an_emailed_code() -> R
 async fn step_up_with_a_recovery_code_allows_a_new_otp() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = with_weak_flow(&keyraft, LEVELS).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, with_codes(&realm, "alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = with_codes(&realm, "alice").await?;
     let (mut agent, page) = after_password(&shop, &alice, &OTP_ACTION).await?;
     let setup = enter(&mut agent, &page, CODES[0]).await?;
     assert!(has_code(&set_up_otp(&mut agent, &setup).await?));
@@ -225,7 +230,8 @@ async fn required_recovery_codes_wait_for_the_second_factor() -> Result<()> {
     let config = json!({ "config": { "add-recovery-codes": "true" } });
     let path = realm.path("/authentication/required-actions/CONFIGURE_TOTP/config");
     keyraft.admin(Method::PUT, &path, Some(config)).await?;
-    let (shop, kiosk) = (Shop::open(&realm, "shop").await?, weak_client(&realm).await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let kiosk = weak_client(&realm).await?;
     let alice = realm.person("alice").await?;
     let (mut agent, page) = after_password(&shop, &alice, &OTP_ACTION).await?;
     let secret = base32(field(&page, "totpSecret")?.as_bytes());

@@ -58,7 +58,8 @@ async fn registration_flow_enrols_a_required_otp() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings = json!({ "registrationAllowed": true });
     let realm = realm_with(&keyraft, &[("registrationFlow", "R form, R otp")], settings).await?;
-    let (shop, mut agent) = (Shop::open(&realm, "shop").await?, Agent::new(&keyraft));
+    let shop = Shop::open(&realm, "shop").await?;
+    let mut agent = Agent::new(&keyraft);
 
     let page = register(&mut agent, &shop).await?;
     let (_, done) = set_up(&mut agent, &page).await?;
@@ -80,12 +81,14 @@ async fn registration_gives_no_code_below_the_clients_minimum_acr() -> Result<()
 
 #[tokio::test]
 async fn registration_with_verification_gives_the_account_to_whoever_confirms() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let settings =
         json!({ "registrationAllowed": true, "verifyEmail": true, "smtpServer": mailbox.settings() });
     let realm = realm_with(&keyraft, &[], settings).await?;
     let shop = Shop::open(&realm, "shop").await?;
-    let (mut registrant, mut owner) = (Agent::new(&keyraft), Agent::new(&keyraft));
+    let mut registrant = Agent::new(&keyraft);
+    let mut owner = Agent::new(&keyraft);
 
     let page = registrant.open(&shop.authorize(&[("prompt", "create")])?).await?;
     let mut form = page.form()?;
@@ -105,7 +108,8 @@ async fn registration_with_verification_gives_the_account_to_whoever_confirms() 
 
 #[tokio::test]
 async fn registration_verifies_the_email_before_any_credential_is_set() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let action = |alias: &str, priority: u32, is_default: bool| json!({ "alias": alias, "name": alias, "providerId": alias, "enabled": true, "priority": priority, "defaultAction": is_default });
     let actions = [
         action("UPDATE_PASSWORD", 10, false),
@@ -115,7 +119,8 @@ async fn registration_verifies_the_email_before_any_credential_is_set() -> Resul
     let settings =
         json!({ "registrationAllowed": true, "requiredActions": actions, "smtpServer": mailbox.settings() });
     let realm = realm_with(&keyraft, &[("registrationFlow", "R form, R otp")], settings).await?;
-    let (shop, mut agent) = (Shop::open(&realm, "shop").await?, Agent::new(&keyraft));
+    let shop = Shop::open(&realm, "shop").await?;
+    let mut agent = Agent::new(&keyraft);
 
     assert_page(&register(&mut agent, &shop).await?, 200, "newbie@example.com");
     let password = agent.open(&mailbox.get(0).await?.link()?).await?;
@@ -141,13 +146,15 @@ async fn registration_form_keeps_the_password_field_if_configured() -> Result<()
 
 #[tokio::test]
 async fn registration_is_not_verified_by_the_link_of_another_account() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let settings =
         json!({ "registrationAllowed": true, "verifyEmail": true, "smtpServer": mailbox.settings() });
     let realm = realm_with(&keyraft, &[], settings).await?;
     let shop = Shop::open(&realm, "shop").await?;
     let mallory = realm.person_with("mallory", json!({ "emailVerified": false })).await?;
-    let (mut registrant, mut owner) = (Agent::new(&keyraft), Agent::new(&keyraft));
+    let mut registrant = Agent::new(&keyraft);
+    let mut owner = Agent::new(&keyraft);
     let form = registrant.open(&shop.authorize(&[("prompt", "create")])?).await?.form()?;
     let login = login_page_of(&mut registrant, &form).await?;
     submit(&mut registrant, &login, &[("username", "mallory"), ("password", &mallory.password)]).await?;
@@ -165,7 +172,8 @@ async fn registration_is_not_verified_by_the_link_of_another_account() -> Result
 async fn registration_that_was_turned_off_is_closed_at_every_endpoint() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm_with(&keyraft, &[], json!({ "registrationAllowed": true })).await?;
-    let (shop, mut agent) = (Shop::open(&realm, "shop").await?, Agent::new(&keyraft));
+    let shop = Shop::open(&realm, "shop").await?;
+    let mut agent = Agent::new(&keyraft);
     let form = agent.open(&shop.authorize(&[("prompt", "create")])?).await?.form()?;
     // A choice gives the tab a cookie, which then remembers that it runs the registration flow.
     let login = login_page_of(&mut agent, &form).await?.form()?;

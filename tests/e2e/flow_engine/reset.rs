@@ -31,7 +31,8 @@ async fn reset(agent: &mut Agent, url: &str, mailbox: &Mailbox) -> Result<Answer
 
 #[tokio::test]
 async fn reset_with_force_login_ends_without_a_session() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = realm(&keyraft, &mailbox, "R choose, R mail-force, R reset-pw").await?;
     let shop = Shop::open(&realm, "shop").await?;
     realm.person_with_otp("alice").await?;
@@ -46,7 +47,8 @@ async fn reset_with_force_login_ends_without_a_session() -> Result<()> {
 
 #[tokio::test]
 async fn reset_leads_to_the_step_up_that_the_client_requires() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = realm(&keyraft, &mailbox, "R choose, R mail, R reset-pw").await?;
     let shop = Shop::open(&realm, "shop").await?;
     let bank = Shop::open_with(&realm, "bank", json!({ "attributes": { "minimum.acr.value": "2" } })).await?;
@@ -69,7 +71,8 @@ async fn reset_leads_to_the_step_up_that_the_client_requires() -> Result<()> {
 
 #[tokio::test]
 async fn reset_link_that_only_signs_in_works_once() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = realm(&keyraft, &mailbox, "R choose, R mail").await?;
     let shop = Shop::open(&realm, "shop").await?;
     realm.person("alice").await?;
@@ -83,11 +86,13 @@ async fn reset_link_that_only_signs_in_works_once() -> Result<()> {
 
 #[tokio::test]
 async fn reset_otp_removes_old_devices_when_the_new_one_is_saved() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm =
         realm(&keyraft, &mailbox, "R choose, R mail, R reset-otp(action_on_otp_reset_flag=Remove_all)")
             .await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person_with_otp("alice").await?;
     let devices = async || -> Result<Vec<_>> {
         let all = keyraft.read(&realm.path(&format!("/users/{}/credentials", alice.id))).await?;
         let devices = all.as_array().into_iter().flatten().filter(|credential| credential["type"] == "otp");

@@ -39,7 +39,8 @@ async fn script_authenticator_admits_only_by_success_and_its_event_names_the_fai
     )
     .await?;
     let realm = realm_with(&keyraft, &FLOWS, json!({"eventsEnabled": true})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     assert!(has_code(&sign_in(&realm, &shop, &alice, &[]).await?));
     assert_eq!(direct_grant(&shop, &alice).await?.status, 200);
 
@@ -106,7 +107,8 @@ async fn script_verdict_does_not_carry_over_to_another_request() -> Result<()> {
     )
     .await?;
     let realm = realm_with(&keyraft, &[("browserFlow", "R up, R script-a.js, R otp")], json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person_with_otp("alice").await?;
     let mut agent = Agent::new(&keyraft);
     let closed = agent.open(&shop.authorize(&[("tenant", "closed")])?).await?.form()?;
     let page = agent.open(&shop.authorize(&[("tenant", "open")])?).await?;
@@ -130,7 +132,8 @@ async fn script_authenticator_is_no_credential_and_runs_only_from_a_deployed_fil
         ("R up, R auth-script-based(scriptCode=authenticate=c=>c.success``)", false),
     ] {
         let realm = realm_with(&keyraft, &[("browserFlow", tree)], json!({})).await?;
-        let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+        let shop = Shop::open(&realm, "shop").await?;
+        let alice = realm.person("alice").await?;
         assert_eq!(has_code(&sign_in(&realm, &shop, &alice, &[]).await?), is_admitted, "{tree}");
         keyraft.admin(http::Method::DELETE, &realm.path(""), None).await?;
     }

@@ -59,7 +59,8 @@ async fn enter_code(agent: &mut Agent, page: &Answer, gateway: &Gateway) -> Resu
 async fn sms_number_is_stored_only_with_the_code_that_was_sent_to_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, gateway) = realm(&keyraft, REQUIRED, json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let (mut agent, page) = begin(&shop, "alice").await?;
 
     for (typed, problem) in [("call me", "Enter a valid phone number"), ("+1 202 555 0123", NOT_ALLOWED)] {
@@ -88,8 +89,8 @@ async fn sms_code_signs_in_once_and_only_where_it_was_requested() -> Result<()> 
     let keyraft = keyraft().await?;
     let (realm, gateway) = realm(&keyraft, "R up, R keyraft-sms-code, R pw", json!({})).await?;
     sms::configure(&realm, &[("codeLength", "10"), ("resendCooldown", "600")]).await?;
-    let (shop, alice) =
-        (Shop::open(&realm, "shop").await?, person_with_number(&realm, "alice", NUMBER).await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = person_with_number(&realm, "alice", NUMBER).await?;
     let (mut agent, page) = begin(&shop, "alice").await?;
     let code = gateway.last("code")?;
     assert!(code.len() == 10 && page.body.contains("•••123") && !page.body.contains(&NUMBER[3..]));
@@ -188,8 +189,8 @@ async fn sms_settings_are_validated() -> Result<()> {
 async fn sms_number_is_shown_replaced_and_removed_on_the_account_page() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, gateway) = realm(&keyraft, OPTIONAL, json!({})).await?;
-    let (shop, alice) =
-        (Shop::open(&realm, "shop").await?, person_with_number(&realm, "alice", NUMBER).await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = person_with_number(&realm, "alice", NUMBER).await?;
     let (mut other, elsewhere) = begin(&shop, "alice").await?;
     let old_code = gateway.last("code")?;
     let (mut agent, page) = begin(&shop, "alice").await?;

@@ -66,12 +66,13 @@ async fn trusted_device_skips_the_second_factor_of_its_users_only() -> Result<()
     }
     let realm = realm_with(&keyraft, &[("browserFlow", FLOW)], json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
-    let (alice, bob) = (realm.person_with_otp("alice").await?, realm.person_with_otp("bob").await?);
+    let alice = realm.person_with_otp("alice").await?;
+    let bob = realm.person_with_otp("bob").await?;
 
     assert!(Device::answering(&shop, &alice, "no").await?.0.is_empty());
     assert!(held(&realm, &alice, KIND).await?.is_empty());
-    let (hers, his) =
-        (Device::answering(&shop, &alice, "yes").await?, Device::answering(&shop, &bob, "yes").await?);
+    let hers = Device::answering(&shop, &alice, "yes").await?;
+    let his = Device::answering(&shop, &bob, "yes").await?;
     let shared = Device([hers.0.clone(), his.0.clone()].concat());
     let swapped = Device(vec![(his.0[0].0.clone(), hers.0[0].1.clone())]);
 
@@ -99,7 +100,8 @@ async fn trusted_device_ends_with_its_credential_the_password_or_a_second_factor
         return Ok(()); // Keycloak has no trusted devices
     }
     let realm = realm_with(&keyraft, &[("browserFlow", FLOW)], json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person_with_otp("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person_with_otp("alice").await?;
 
     let first = Device::answering(&shop, &alice, "yes").await?;
     let second = Device::answering(&shop, &alice, "yes").await?;

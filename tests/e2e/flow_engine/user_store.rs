@@ -138,7 +138,8 @@ async fn user_store_outage_is_no_failure_but_wrong_passwords_lock_out() -> Resul
         },
     });
     let realm = keyraft.realm("store", settings).await?;
-    let (shop, hook) = (open_shop(&realm).await?, add_store(&realm, &json!({})).await?);
+    let shop = open_shop(&realm).await?;
+    let hook = add_store(&realm, &json!({})).await?;
     let failures = realm.path("/attack-detection/brute-force/users/42");
 
     // The last answer passes for a lookup, but not for a password check.
@@ -169,7 +170,8 @@ async fn user_store_outage_is_no_failure_but_wrong_passwords_lock_out() -> Resul
 async fn user_store_answer_triggers_no_workflow_that_gives_admin_access() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("store", json!({ "groups": [{ "name": "it" }] })).await?;
-    let (shop, hook) = (open_shop(&realm).await?, add_store(&realm, &json!({})).await?);
+    let shop = open_shop(&realm).await?;
+    let hook = add_store(&realm, &json!({})).await?;
     let workflow = json!({
         "name": "w", "schedule": { "after": "1d" }, "if": "is-member-of(/it) or has-user-attribute(dept:IT)",
         "steps": [{ "uses": "grant-role", "with": { "role": "realm-management/realm-admin" } }],
@@ -194,7 +196,8 @@ async fn user_store_answer_takes_no_account_and_grants_no_admin_role() -> Result
     let keyraft = keyraft().await?;
     let admins = json!({ "name": "admins", "clientRoles": { "realm-management": ["view-users"] }, "subGroups": [{ "name": "night" }] });
     let realm = keyraft.realm("store", json!({ "groups": [admins] })).await?;
-    let (shop, alice) = (open_shop(&realm).await?, realm.person("alice").await?);
+    let shop = open_shop(&realm).await?;
+    let alice = realm.person("alice").await?;
     let hook = add_store(&realm, &json!({})).await?;
 
     for (name, changes) in [
@@ -223,11 +226,13 @@ async fn user_store_answer_takes_no_account_and_grants_no_admin_role() -> Result
 
 #[tokio::test]
 async fn user_store_copy_follows_the_store_until_a_reset_sets_its_password() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = keyraft
         .realm("store", json!({ "resetPasswordAllowed": true, "smtpServer": mailbox.settings() }))
         .await?;
-    let (shop, hook) = (open_shop(&realm).await?, add_store(&realm, &json!({ "roles": ["boss"] })).await?);
+    let shop = open_shop(&realm).await?;
+    let hook = add_store(&realm, &json!({ "roles": ["boss"] })).await?;
     grant(&shop, "old", "wrong").await?;
     for changes in [json!({ "enabled": false }), json!({ "id": 43 }), json!({ "roles": ["manage-users"] })] {
         serve(&hook, &changes);
@@ -267,7 +272,8 @@ fn rest_store(request: &Request<String>) -> (StatusCode, Value) {
 
 #[tokio::test]
 async fn user_store_speaks_the_rest_contract_for_a_user_whom_keycloak_linked() -> Result<()> {
-    let (keyraft, store) = (keyraft().await?, Recorder::start(rest_store).await?);
+    let keyraft = keyraft().await?;
+    let store = Recorder::start(rest_store).await?;
     let config = json!({
         "URI": [format!("{}/users", store.url)], "API_TOKEN_ENABLED": ["true"], "API_TOKEN": ["hunter2"],
         "USE_USER_ID_FOR_CREDENTIAL_VERIFICATION": ["true"],
@@ -276,7 +282,8 @@ async fn user_store_speaks_the_rest_contract_for_a_user_whom_keycloak_linked() -
     let linked = account(&json!({ "id": "42", "federationLink": "rest" }));
     let realm =
         keyraft.realm("store", json!({ "components": { STORAGE: [provider] }, "users": [linked] })).await?;
-    let (shop, path) = (open_shop(&realm).await?, realm.path("/components/rest"));
+    let shop = open_shop(&realm).await?;
+    let path = realm.path("/components/rest");
 
     for name in ["..", "a/../old?b", "old"] {
         assert_eq!(grant(&shop, name, "wrong").await?.refusal().1, "invalid_grant", "{name}");
@@ -305,7 +312,8 @@ async fn user_store_grants_a_role_that_several_clients_have_only_for_the_first_b
         "roles": { "client": { "payroll": [{ "name": "editor" }], "blog": [{ "name": "editor" }] } },
     });
     let realm = keyraft.realm("store", settings).await?;
-    let (shop, _hook) = (open_shop(&realm).await?, add_store(&realm, &json!({ "roles": ["editor"] })).await?);
+    let shop = open_shop(&realm).await?;
+    let _hook = add_store(&realm, &json!({ "roles": ["editor"] })).await?;
 
     let token = claims(grant(&shop, "old", PASSWORD).await?.text("access_token")?)?;
 
@@ -318,7 +326,8 @@ async fn user_store_grants_a_role_that_several_clients_have_only_for_the_first_b
 async fn user_store_admits_concurrent_first_logins_of_one_user() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("store", json!({})).await?;
-    let (shop, _hook) = (open_shop(&realm).await?, add_store(&realm, &json!({})).await?);
+    let shop = open_shop(&realm).await?;
+    let _hook = add_store(&realm, &json!({})).await?;
 
     let logins = [PASSWORD, PASSWORD, NEW, PASSWORD].map(|password| grant(&shop, "old", password));
     let replies = futures::future::try_join_all(logins).await?;
@@ -333,7 +342,8 @@ async fn user_store_admits_concurrent_first_logins_of_one_user() -> Result<()> {
 #[tokio::test]
 async fn user_store_that_the_console_creates_moves_a_user() -> Result<()> {
     let keyraft = keyraft().await?;
-    let (realm, hook) = (keyraft.realm("store", json!({})).await?, MockHook::start().await?);
+    let realm = keyraft.realm("store", json!({})).await?;
+    let hook = MockHook::start().await?;
     hook.register(&realm, "legacy", "user-store").await?;
     serve(&hook, &json!({}));
 

@@ -34,7 +34,8 @@ async fn check_passwords(fixture: &Fixture) -> Result<()> {
 }
 
 async fn check_totp(fixture: &Fixture) -> Result<()> {
-    let (accounts, web) = (&fixture.manifest.accounts, fixture.web());
+    let accounts = &fixture.manifest.accounts;
+    let web = fixture.web();
     let person = Person {
         id: String::new(),
         name: "totp".to_owned(),
@@ -59,7 +60,8 @@ async fn check_totp(fixture: &Fixture) -> Result<()> {
 async fn check_hotp(fixture: &Fixture) -> Result<()> {
     // The realm that rotates refresh tokens also has the HOTP policy.
     let realm = &fixture.manifest.states[0].rotation.current.realm;
-    let (accounts, web) = (&fixture.manifest.accounts, fixture.client(realm, "web"));
+    let accounts = &fixture.manifest.accounts;
+    let web = fixture.client(realm, "web");
     let next = accounts.next_hotp_counter;
     for (counter, is_accepted) in [(next - 1, false), (next, true)] {
         // TOTP is HOTP over periods of 30 seconds.
@@ -82,7 +84,8 @@ async fn check_client_secrets(fixture: &Fixture) -> Result<()> {
 }
 
 async fn check_registration_tokens(fixture: &Fixture) -> Result<()> {
-    let (accounts, http) = (&fixture.manifest.accounts, fixture.keyraft.http());
+    let accounts = &fixture.manifest.accounts;
+    let http = fixture.keyraft.http();
     let endpoint = format!("{}/realms/shop/clients-registrations/openid-connect", fixture.keyraft.url());
     let registered = &accounts.registered_client;
     let request = http.get(format!("{endpoint}/{}", registered.client_id));

@@ -23,7 +23,8 @@ pub(super) async fn check_admin_answers(fixture: &Fixture) -> Result<()> {
         // An upgrade must not give a user a role or credential, or bring a session back.
         let is_exact = (path.contains("/users") && !path.ends_with("/profile")) || path.contains("session");
         let lists = if is_exact { Lists::SameLength } else { Lists::MayGrow };
-        let (mut recorded, mut current) = (recorded.clone(), fixture.keyraft.read(path).await?);
+        let mut recorded = recorded.clone();
+        let mut current = fixture.keyraft.read(path).await?;
         // The order of sessions depends on whether they come from memory or from the database.
         // The order of flows is not stored: format 1 listed them by alias, unlike Keycloak.
         if path.contains("session") || path.ends_with("/authentication/flows") {

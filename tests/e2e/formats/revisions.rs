@@ -38,7 +38,9 @@ async fn check_revert(fixture: &Fixture, console: &mut Console, recorded: &Revis
 
 /// On format 1, this writes to the table that the upgrade created.
 async fn check_new_edit(fixture: &Fixture, console: &mut Console) -> Result<()> {
-    let (api, description, reason) = ("/admin/realms/shop/roles/buyer", "Places orders", "After the upgrade");
+    let api = "/admin/realms/shop/roles/buyer";
+    let description = "Places orders";
+    let reason = "After the upgrade";
     let role = fixture.keyraft.read(api).await?;
     let page = format!("roles/{}", role["id"].as_str().context("the role has no id")?);
     console.submit(&page, &[("description", description), ("_reason", reason)]).await?;

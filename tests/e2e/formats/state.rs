@@ -53,7 +53,8 @@ async fn check_live(fixture: &Fixture, grant: &Grant) -> Result<()> {
 
     let Some(refresh_token) = &grant.refresh_token else { return Ok(()) };
     let tokens = client.refresh(refresh_token).await?;
-    let (old, new) = (claims(&grant.access_token)?, verify(tokens.text("access_token")?, &keys)?);
+    let old = claims(&grant.access_token)?;
+    let new = verify(tokens.text("access_token")?, &keys)?;
     for claim in ["iss", "sub", "sid", "azp", "auth_time"] {
         ensure!(old[claim] == new[claim], "a refresh changes {claim}: {old} {new}");
     }
@@ -105,8 +106,10 @@ async fn check_rotation(fixture: &Fixture, state: &State) -> Result<()> {
 }
 
 async fn check_pending_requests(fixture: &Fixture, state: &State) -> Result<()> {
-    let (pending, is_kept) = (&state.pending, fixture.disk == Disk::Kept);
-    let (web, tv) = (fixture.web(), fixture.client("shop", "tv"));
+    let pending = &state.pending;
+    let is_kept = fixture.disk == Disk::Kept;
+    let web = fixture.web();
+    let tv = fixture.client("shop", "tv");
 
     let unused = web.redeem(&pending.unused_code).await?;
     ensure!((unused.status == 200) == is_kept, "an unused authorization code: {unused:?}");

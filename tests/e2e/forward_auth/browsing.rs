@@ -17,7 +17,8 @@ async fn forward_auth_returns_every_restored_tab_to_its_page() -> Result<()> {
     let alice = realm.person("alice").await?;
 
     for in_turns in [false, true] {
-        let (mut browser, mut tabs) = (visitor(&keyraft, &realm), VecDeque::new());
+        let mut browser = visitor(&keyraft, &realm);
+        let mut tabs = VecDeque::new();
         for tab in 0..11 {
             let page = format!("/explore/{tab}?share=100%&q={}", "x".repeat(tab * 200));
             tabs.push_back((browser.navigate(&page).await?.header("location")?.to_owned(), page));
@@ -47,7 +48,8 @@ async fn forward_auth_names_a_small_cookie_after_the_state_for_urls_of_any_lengt
     let alice = realm.person("alice").await?;
 
     for length in [10, 198, 199, 380, 2_048] {
-        let (mut browser, page) = (visitor(&keyraft, &realm), format!("{:x<length$}", "/page?q="));
+        let mut browser = visitor(&keyraft, &realm);
+        let page = format!("{:x<length$}", "/page?q=");
         let callback = browser.callback(&page, &alice).await?;
         let state = crate::shop::parameter(&format!("{WIKI}{callback}").parse()?, "state")?;
         let cookie = browser.cookie_header();
@@ -103,7 +105,8 @@ async fn forward_auth_with_default_offline_access_keeps_the_online_session() -> 
         "defaultClientScopes": ["profile", "offline_access"], "optionalClientScopes": [],
     });
     let client = realm.path(&format!("/clients/{}", realm.client("wiki", client).await?));
-    let (alice, bob) = (realm.person("alice").await?, realm.person("bob").await?);
+    let alice = realm.person("alice").await?;
+    let bob = realm.person("bob").await?;
     let roles = realm.path(&format!("/users/{}/role-mappings/realm", bob.id));
     keyraft.admin(Method::DELETE, &roles, Some(keyraft.read(&roles).await?)).await?;
 
@@ -124,8 +127,10 @@ async fn forward_auth_passes_only_allowed_preflights_and_without_identity() -> R
     let realm = keyraft.realm("forward-cors", json!({})).await?;
     let client = realm.path(&format!("/clients/{}", protect(&realm, "wiki", json!({})).await?));
     keyraft.admin(Method::PUT, &client, Some(json!({ "webOrigins": ["https://app.example"] }))).await?;
-    let (origin, asks) = (("origin", "https://app.example"), ("access-control-request-method", "PUT"));
-    let (forwarded, original) = (("x-forwarded-method", "OPTIONS"), ("x-original-method", "OPTIONS"));
+    let origin = ("origin", "https://app.example");
+    let asks = ("access-control-request-method", "PUT");
+    let forwarded = ("x-forwarded-method", "OPTIONS");
+    let original = ("x-original-method", "OPTIONS");
     let url = ("x-original-url", "https://wiki.example/api");
     let mut browser = visitor(&keyraft, &realm);
     browser.sign_in("/", &realm.person("alice").await?).await?;
@@ -163,15 +168,18 @@ async fn forward_auth_signs_in_through_ingress_nginx_by_its_own_headers() -> Res
     let settings = json!({ "attributes": { "frontendUrl": keyraft.url() } });
     let realm = keyraft.realm("forward-ingress", settings).await?;
     protect(&realm, "wiki", json!({})).await?;
-    let (alice, mut browser) = (realm.person("alice").await?, visitor(&keyraft, &realm));
-    let (mut agent, plain) = (browser.agent.clone(), browser.endpoint.clone());
+    let alice = realm.person("alice").await?;
+    let mut browser = visitor(&keyraft, &realm);
+    let mut agent = browser.agent.clone();
+    let plain = browser.endpoint.clone();
     // The caller's own `X-Forwarded-Host`, which this controller passes on.
     browser.origin = "https://docs.example".to_owned();
     let mut ask = async |path: &str, header: (&str, &str)| {
         browser.endpoint = format!("{plain}{path}");
         browser.request("/", &[header, ("sec-fetch-mode", "navigate")]).await
     };
-    let (page, host) = (("x-original-url", "https://wiki.example/a%20b?c=1&d=2"), ("host", "wiki.example"));
+    let page = ("x-original-url", "https://wiki.example/a%20b?c=1&d=2");
+    let host = ("host", "wiki.example");
     let sign_in = |url: &str| format!("/ingress-nginx/_keyraft/sign-in?rd={url}");
 
     assert_eq!(ask("/ingress-nginx", page).await?.status, 401);

@@ -41,7 +41,8 @@ async fn forward_auth_speaks_the_dialects_of_nginx_and_envoy() -> Result<()> {
     let keyraft = Keyraft::start_with(KEYRAFT, &["start-dev"], &settings).await?;
     let realm = keyraft.realm("dialects", json!({})).await?;
     protect(&realm, "wiki", json!({})).await?;
-    let (alice, mut browser) = (realm.person("alice").await?, visitor(&keyraft, &realm));
+    let alice = realm.person("alice").await?;
+    let mut browser = visitor(&keyraft, &realm);
 
     // The forwarded host names the application, and never the issuer.
     let started = browser.request("/", &[("accept", "text/html"), ("x-forwarded-prefix", "/app")]).await?;
@@ -72,8 +73,8 @@ async fn forward_auth_speaks_the_dialects_of_nginx_and_envoy() -> Result<()> {
         ("OPTIONS", "/api"),
         ("GET", "/../../../.well-known/openid-configuration"),
     ] {
-        let (refused, admitted) =
-            (envoy(&keyraft, request, "").await?, envoy(&keyraft, request, &browser.cookie_header()).await?);
+        let refused = envoy(&keyraft, request, "").await?;
+        let admitted = envoy(&keyraft, request, &browser.cookie_header()).await?;
         assert!(refused.starts_with("HTTP/1.1 302"), "{request:?}: {refused}");
         assert!(
             admitted.starts_with("HTTP/1.1 200") && admitted.contains("remote-user: alice"),

@@ -73,7 +73,8 @@ async fn built_in_clients_keep_their_roles_beside_those_of_the_file() -> Result<
 async fn otp_in_required_credentials_requires_otp_of_every_user() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("required", json!({"requiredCredentials": ["password", "otp"]})).await?;
-    let (shop, ada) = (Shop::open(&realm, "shop").await?, realm.person("ada").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let ada = realm.person("ada").await?;
 
     let mut agent = Agent::new(&keyraft);
     let mut form = agent.open(&shop.authorize(&[])?).await?.form()?;

@@ -107,7 +107,8 @@ fn repair_makes_the_changes_of_an_import_once_and_keeps_users_and_ids() -> Resul
     assert!(widening.len() == 1 && expected.len() > 4, "{imported}");
     assert_eq!(changes(&planned), expected);
     assert_eq!(changes(&repaired), expected);
-    let (after, twin) = (site.export("shop")?, site.export("twin")?);
+    let after = site.export("shop")?;
+    let twin = site.export("twin")?;
     assert_eq!(after["users"], before["users"]);
     for list in ["defaultDefaultClientScopes", "requiredActions"] {
         assert_eq!(after[list], twin[list], "{list}");

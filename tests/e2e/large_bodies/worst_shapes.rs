@@ -102,7 +102,8 @@ impl Capped {
         let send = async |_| {
             let request = upload.request.try_clone().context("the request has a body")?;
             let response = request.timeout(Duration::from_mins(3)).body(body.clone()).send().await?;
-            let (status, text) = (response.status().as_u16(), response.text().await?);
+            let status = response.status().as_u16();
+            let text = response.text().await?;
             ensure!(matches!(status, 200..=400 | 409 | 413), "{status}: {text:.500}");
             Ok(text.contains("http.body_memory_mib") || text.contains("too many values"))
         };
@@ -142,7 +143,8 @@ impl Capped {
 
 impl Upload {
     async fn to_api(realm: &Realm<'_>, route: &str) -> Result<Self> {
-        let (keyraft, master) = (realm.keyraft(), realm.keyraft().realm_to_be("master"));
+        let keyraft = realm.keyraft();
+        let master = realm.keyraft().realm_to_be("master");
         // The harness's cached token is older than the longer lifespan.
         let admin = keyraft.administrator();
         let form = [

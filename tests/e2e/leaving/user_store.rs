@@ -20,7 +20,8 @@ use crate::{
 #[tokio::test]
 async fn markers_and_blocks_move_with_a_backup() -> Result<()> {
     let folder = Folder::new()?;
-    let (data, file) = (folder.path().join("data"), folder.path().join("export.json"));
+    let data = folder.path().join("data");
+    let file = folder.path().join("export.json");
     let keyraft = in_process_on(&data, &[]).await?;
     let realm = realm(&keyraft, json!({"users": [user("ann"), user("bob")]})).await?;
     let _store = add_store(&realm).await?;

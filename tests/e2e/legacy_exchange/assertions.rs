@@ -14,7 +14,8 @@ const SAML2: (&str, &str) = ("requested_token_type", "urn:ietf:params:oauth:toke
 async fn client_exchanges_a_token_for_a_saml_assertion_that_joins_its_session() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("assertions", json!({})).await?;
-    let (alice, shop) = (realm.person("alice").await?, Shop::open(&realm, "shop").await?);
+    let alice = realm.person("alice").await?;
+    let shop = Shop::open(&realm, "shop").await?;
     let listener = Listener::start(|_| String::new()).await?;
     let attributes = json!({
         "saml.assertion.signature": "true", "saml.assertion.lifespan": "90", "saml_name_id_format": "transient",

@@ -32,8 +32,8 @@ async fn add_partner(realm: &Realm<'_>, partner: &Realm<'_>) -> Result<()> {
 #[tokio::test]
 async fn provider_with_a_list_of_audiences_refuses_the_tokens_of_other_applications() -> Result<()> {
     let keyraft = keyraft().await?;
-    let (realm, partner) =
-        (keyraft.realm("home", json!({})).await?, keyraft.realm("partner", json!({})).await?);
+    let realm = keyraft.realm("home", json!({})).await?;
+    let partner = keyraft.realm("partner", json!({})).await?;
     add_partner(&realm, &partner).await?;
     let app = Shop::open(&realm, "app").await?;
     permit(&realm, PERMISSIONS, "token-exchange", &app).await?;
@@ -94,14 +94,17 @@ async fn user_from_an_organizations_provider_belongs_to_the_organization() -> Re
 #[tokio::test]
 async fn tokens_are_exchanged_with_a_provider_that_permits_it() -> Result<()> {
     let keyraft = keyraft().await?;
-    let (realm, partner) =
-        (keyraft.realm("home", json!({})).await?, keyraft.realm("partner", json!({})).await?);
+    let realm = keyraft.realm("home", json!({})).await?;
+    let partner = keyraft.realm("partner", json!({})).await?;
     add_partner(&realm, &partner).await?;
-    let (ada, bob) = (partner.person("ada").await?, partner.person("bob").await?);
+    let ada = partner.person("ada").await?;
+    let bob = partner.person("bob").await?;
     let local = realm.person("bob").await?;
     let upstream = Shop::open_with(&partner, "broker-client", json!({ "redirectUris": ["*"] })).await?;
-    let (app, other) = (Shop::open(&realm, "app").await?, Shop::open(&realm, "other").await?);
-    let (adas, bobs) = (upstream.sign_in(&ada).await?, upstream.sign_in(&bob).await?);
+    let app = Shop::open(&realm, "app").await?;
+    let other = Shop::open(&realm, "other").await?;
+    let adas = upstream.sign_in(&ada).await?;
+    let bobs = upstream.sign_in(&bob).await?;
     let token = ("subject_token", adas.text("access_token")?);
 
     assert_eq!(exchange(&app, &[token, ISSUER]).await?.refusal(), DENIED);

@@ -23,11 +23,13 @@ const SETTINGS: [(&str, &str); 5] = [
 
 #[tokio::test]
 async fn listed_sessions_move_and_ended_ones_and_the_commands_own_do_not() -> Result<()> {
-    let (old, new) = (Folder::new()?, Folder::new()?);
+    let old = Folder::new()?;
+    let new = Folder::new()?;
     let source = Server::start(&old, &SETTINGS).await?;
     let keycloak = Keyraft::at(&source.base, "admin", "admin")?;
     let realm = keycloak.realm("shop", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let sign_in = async |scope: &str| -> Result<String> {
         let form = [
             ("grant_type", "password"),
@@ -37,8 +39,9 @@ async fn listed_sessions_move_and_ended_ones_and_the_commands_own_do_not() -> Re
         ];
         Ok(shop.token(&form).await?.text("refresh_token")?.to_owned())
     };
-    let (online, offline, ended) =
-        (sign_in("openid").await?, sign_in("offline_access").await?, sign_in("openid").await?);
+    let online = sign_in("openid").await?;
+    let offline = sign_in("offline_access").await?;
+    let ended = sign_in("openid").await?;
     assert_eq!(shop.post("logout", &[("refresh_token", &ended)]).await?.status, 204);
     let exported = command(&old, "export --file all.json", &SETTINGS).await?;
     assert_eq!(exported.code, Some(0), "{exported:#?}");
@@ -61,7 +64,8 @@ async fn listed_sessions_move_and_ended_ones_and_the_commands_own_do_not() -> Re
     let of_master = &report["realms"][1]["steps"]["sessions"]["written"];
     assert_eq!(Value::from(of_master.to_string()), counts[0]["active"], "{report:#}");
     let mut target = Server::start(&new, &SETTINGS).await?;
-    let (http, url) = (client()?, format!("{}/realms/{}", target.base, realm.name()));
+    let http = client()?;
+    let url = format!("{}/realms/{}", target.base, realm.name());
     target.child.wait_until(async || reply(http.get(&url)).await.is_ok_and(|one| one.status == 200)).await?;
     let refresh = async |token: &str| {
         let request =
@@ -78,9 +82,11 @@ async fn listed_sessions_move_and_ended_ones_and_the_commands_own_do_not() -> Re
 
 #[tokio::test]
 async fn a_final_run_fails_while_sessions_are_used_and_can_be_repeated() -> Result<()> {
-    let (folder, keycloak) = (Folder::new()?, in_process(&[]).await?);
+    let folder = Folder::new()?;
+    let keycloak = in_process(&[]).await?;
     let realm = keycloak.realm("shop", json!({})).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut export = exported(realm.name());
     export["id"] = keycloak.read(&realm.path("")).await?["id"].take();
     export["users"] = json!([{"id": alice.id, "username": "alice", "enabled": true}]);

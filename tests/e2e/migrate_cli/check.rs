@@ -16,7 +16,8 @@ fn remedy<'a>(findings: &'a Value, subject: &str) -> Result<&'a str> {
 
 #[tokio::test]
 async fn a_real_export_is_ready_and_the_check_creates_no_file() -> Result<()> {
-    let (folder, recording) = (Folder::new()?, KeycloakRecording::open("final")?);
+    let folder = Folder::new()?;
+    let recording = KeycloakRecording::open("final")?;
     let line =
         format!("migrate check --export {} --realm strict --realm master", recording.export().display());
 
@@ -75,11 +76,13 @@ async fn each_blocker_has_its_remedy_and_a_broken_realm_hides_no_other() -> Resu
 
 #[tokio::test]
 async fn a_running_server_is_compared_with_the_settings_and_keeps_no_session() -> Result<()> {
-    let (folder, keycloak) = (Folder::new()?, in_process(&["--features=token-exchange"]).await?);
+    let folder = Folder::new()?;
+    let keycloak = in_process(&["--features=token-exchange"]).await?;
     let realm = keycloak.realm("shop", json!({})).await?;
     realm.client("shop", json!({"secret": "masked-by-the-api"})).await?;
     std::fs::write(folder.path().join("password"), "admin\n")?;
-    let (url, stats) = (keycloak.url(), "/admin/realms/master/client-session-stats");
+    let url = keycloak.url();
+    let stats = "/admin/realms/master/client-session-stats";
     let line = format!("migrate check --keycloak-url {url} --realm {} --format json", realm.name());
     let alike = [
         ("KEYRAFT_MIGRATE_PASSWORD_FILE", "password"),

@@ -166,7 +166,8 @@ async fn resource_servers_are_written_where_they_differ() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_finished_run_has_an_admin_event_and_the_console_shows_the_last() -> Result<()> {
-    let (data, mut moving) = (Folder::new()?, Move::from_export().await?);
+    let data = Folder::new()?;
+    let mut moving = Move::from_export().await?;
     let keyraft = in_process_on(data.path(), &[]).await?;
     let realm = keyraft.realm("moved", json!({})).await?;
     assert!(!Console::of(&realm).await?.open("settings").await?.text().contains("Migration from Keycloak"));
@@ -215,7 +216,8 @@ async fn scheduled_workflow_steps_move_with_their_times() -> Result<()> {
     ] {
         moving.sql(change)?;
         assert_eq!(counts(&moving.run().await?, "workflow steps"), expected, "{change}");
-        let (realm, mia) = (moving.realm_id().await?, moving.sql("SELECT $mia")?.concat());
+        let realm = moving.realm_id().await?;
+        let mia = moving.sql("SELECT $mia")?.concat();
         let stored = keyraft_store::workflows::runs::of_resource(&moving.db, &realm, &mia).await?;
         let stored = stored.first().map(|run| (run.step.as_str(), run.due.0));
         assert_eq!(stored, next.map(|step| (step, 4_000_000_000_000)));

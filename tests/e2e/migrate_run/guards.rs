@@ -115,8 +115,8 @@ async fn master_is_replaced_only_while_it_is_as_a_first_start_left_it() -> Resul
     let mut it = Move::from_export().await?;
     it.run().await?;
     it.realm = "master";
-    let (first, own) =
-        (it.realm_id().await?, User { id: "own".into(), username: "own".into(), ..User::default() });
+    let first = it.realm_id().await?;
+    let own = User { id: "own".into(), username: "own".into(), ..User::default() };
     it.db.write(async |tx| users::insert(&tx, &first, &own, true).await).await?;
     it.refusal("no migration created it").await?;
     it.db.write(async |tx| users::delete(&tx, &first, &own.id).await).await?;

@@ -68,8 +68,10 @@ async fn a_repeat_undoes_changes_on_keyraft_even_if_the_users_version_stays() ->
         realm["roles"]["realm"].as_array_mut().expect("roles").push(json!({"id": "rare", "name": "rare"}));
     })?;
     it.run().await?;
-    let (realm, before) = (it.realm_id().await?, it.all_users().await?);
-    let (mia, ned) = (it.user("mia").await?.0.user, it.user("ned").await?.0.user);
+    let realm = it.realm_id().await?;
+    let before = it.all_users().await?;
+    let mia = it.user("mia").await?.0.user;
+    let ned = it.user("ned").await?.0.user;
     let held = credentials::list(&it.db, &realm, &mia.id).await?.remove(0);
     let ver = users::find(&it.db, &realm, &ned.id).await?.context("ned")?.ver;
     let tested = it.db.write(async |tx| {

@@ -69,7 +69,8 @@ async fn keycloaks_cookie_opens_only_a_migrated_session_and_is_replaced() -> Res
     let server = Server::start().await?;
     let moved = server.realm(json!({})).await?;
     let shop = Shop::open(&moved.realm, "shop").await?;
-    let (silent, account) = (shop.authorize(&[("prompt", "none")])?, moved.realm.issuer() + "/account/");
+    let silent = shop.authorize(&[("prompt", "none")])?;
+    let account = moved.realm.issuer() + "/account/";
     assert!(!moved.cookies_set(&silent, "KEYCLOAK_IDENTITY=x").await?.contains_key(IDENTITY));
     moved.migrate(&[moved.session(UUID, SessionKind::Online, &shop.uuid)]).await?;
     let valid = moved.identity(UUID);
@@ -172,7 +173,8 @@ async fn saml_signs_on_and_out_with_keycloaks_session_index() -> Result<()> {
 async fn open_form_starts_again_with_pkce_and_nonce_and_is_checked_anew() -> Result<()> {
     let server = Server::start().await?;
     let moved = server.realm(json!({})).await?;
-    let (shop, verifier) = (Shop::open(&moved.realm, "shop").await?, "v".repeat(43));
+    let shop = Shop::open(&moved.realm, "shop").await?;
+    let verifier = "v".repeat(43);
     let notes = json!({
         "response_type": "code", "redirect_uri": REDIRECT, "scope": "openid", "state": "st", "nonce": "once",
         "code_challenge": digest::sha256_base64url(verifier.as_bytes()), "code_challenge_method": "S256",

@@ -23,7 +23,9 @@ async fn tokens_find_their_session_with_any_subject_and_keep_its_id() -> Result<
         "standard.token.exchange.enabled": "true", "allow.token.introspection.without.audience.check": "true",
     });
     let shop = Shop::open_with(&moved.realm, "shop", json!({ "attributes": attributes })).await?;
-    moved.migrate(&[SID, UUID, "unlisted"].map(|sid| moved.session(sid, SessionKind::Online, &shop.uuid))).await?;
+    moved
+        .migrate(&[SID, UUID, "unlisted"].map(|sid| moved.session(sid, SessionKind::Online, &shop.uuid)))
+        .await?;
     let pairwise = json!({ "sub": "4c35eca0-3a2b-3914-9d46-a75ae136ad52" });
 
     // The session without a row in the lookup table is found by its user, and then in memory.
@@ -112,7 +114,8 @@ async fn older_token_formats_work_only_for_migrated_sessions() -> Result<()> {
 async fn keycloaks_tokens_keep_their_audience_and_the_chosen_organization() -> Result<()> {
     let server = Server::start().await?;
     let moved = server.realm(json!({ "organizationsEnabled": true })).await?;
-    let (realm, shop) = (&moved.realm, Shop::open(&moved.realm, "shop").await?);
+    let realm = &moved.realm;
+    let shop = Shop::open(&moved.realm, "shop").await?;
     for name in ["acme", "zenith"] {
         let id = realm.create("/organizations", json!({ "name": name })).await?;
         let members = realm.path(&format!("/organizations/{id}/members"));
@@ -183,13 +186,17 @@ async fn rotation_continues_keycloaks_chains_and_counts_parallel_uses() -> Resul
 #[tokio::test]
 async fn apis_and_back_channel_logout_use_keycloaks_id() -> Result<()> {
     let server = Server::start().await?;
-    let (keyraft, moved) = (&server.keyraft, server.realm(json!({})).await?);
-    let (realm, ear) = (&moved.realm, App::start(&moved.realm, "ear", json!({})).await?);
+    let keyraft = &server.keyraft;
+    let moved = server.realm(json!({})).await?;
+    let realm = &moved.realm;
+    let ear = App::start(&moved.realm, "ear", json!({})).await?;
     let attributes = json!({
         "backchannel.logout.url": format!("{}/backchannel-logout", ear.url), "backchannel.logout.session.required": "true",
     });
     let shop = Shop::open_with(realm, "shop", json!({ "attributes": attributes })).await?;
-    moved.migrate(&[SID, UUID, "last"].map(|sid| moved.session(sid, SessionKind::Online, &shop.uuid))).await?;
+    moved
+        .migrate(&[SID, UUID, "last"].map(|sid| moved.session(sid, SessionKind::Online, &shop.uuid)))
+        .await?;
     let last = moved.token("Refresh", "last", &json!({}));
     let account = AccountClient::with(&shop, &shop.refresh(&last).await?)?;
 

@@ -78,7 +78,8 @@ struct Tester<'a> {
 
 impl Tester<'_> {
     async fn https(&self, port: u16) -> Result<String> {
-        let (keyraft, url) = (self.realm.keyraft(), format!("https://localhost:{port}"));
+        let keyraft = self.realm.keyraft();
+        let url = format!("https://localhost:{port}");
         let webhook = json!({"name": "a", "url": url, "types": ["*"], "enabled": false});
         let id = self.realm.create("/webhooks", webhook).await?;
         let tested =
@@ -102,7 +103,8 @@ impl Tester<'_> {
 
 /// Answers one HTTPS request, and returns the port.
 async fn serve(certificate: &Certificate) -> Result<u16> {
-    let (listener, acceptor) = (TcpListener::bind("127.0.0.1:0").await?, certificate.acceptor()?);
+    let listener = TcpListener::bind("127.0.0.1:0").await?;
+    let acceptor = certificate.acceptor()?;
     let port = listener.local_addr()?.port();
     tokio::spawn(async move {
         let mut stream = acceptor.accept(listener.accept().await?.0).await?;
@@ -135,8 +137,8 @@ async fn ldap_smtp_and_https_accept_the_same_certificates_and_explain_refusals()
         let certificate = files.certificate(name, "key.pem")?;
         certificate.write_all(ldap.authority().parent().context("no folder")?)?;
         ldap.restart().await?;
-        let (ssl, starttls) =
-            (Mailbox::start_wrapped(&certificate).await?, Mailbox::start_with_offer(&certificate).await?);
+        let ssl = Mailbox::start_wrapped(&certificate).await?;
+        let starttls = Mailbox::start_with_offer(&certificate).await?;
         for (result, success) in [
             (tester.ldap(&ldap, &ldap.tls_url()).await?, "Every step succeeded"),
             (tester.smtp(ssl.port(), "ssl").await?, "accepted a test email"),
@@ -170,7 +172,8 @@ async fn listed_certificate_is_trusted_only_with_its_key() -> Result<()> {
 #[tokio::test]
 async fn tls_refusals_by_the_server_are_explained() -> Result<()> {
     let (Some(files), Some(ldap)) = (Files::new()?, OpenLdap::start().await?) else { return Ok(()) };
-    let (keyraft, clear) = (files.keyraft().await?, Mailbox::start().await?);
+    let keyraft = files.keyraft().await?;
+    let clear = Mailbox::start().await?;
     let realm = keyraft.realm("refusals", json!({})).await?;
     let mut tester = Tester { realm: &realm, console: Console::of(&realm).await? };
     let mut cases =

@@ -145,7 +145,8 @@ async fn required_step_enrols_a_key_whose_id_gives_no_access_to_its_other_holder
 
 #[tokio::test]
 async fn action_link_registers_one_passkey() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = keyraft.realm("link", json!({ "smtpServer": mailbox.settings() })).await?;
     let alice = realm.person("alice").await?;
     let path = realm.path(&format!("/users/{}/execute-actions-email", alice.id));
@@ -170,7 +171,8 @@ async fn action_link_registers_one_passkey() -> Result<()> {
 async fn passkey_is_offered_only_if_the_realm_asks_and_until_it_is_declined() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("offer", with_passkeys()).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let with_script = async |agent: &mut Agent| -> Result<Answer> {
         let page = agent.open(&shop.authorize(&[("prompt", "login")])?).await?;
         agent.send(&password_with_script(&page, &alice)?).await

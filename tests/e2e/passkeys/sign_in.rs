@@ -100,7 +100,8 @@ async fn passkey_challenge_is_accepted_once_and_the_counter_must_grow() -> Resul
     let counting = |counter| move |ceremony: &mut Ceremony| ceremony.counter = Some(counter);
 
     let (mut agent, page) = open(&shop, &[]).await?;
-    let (form, mut copy) = (alice.sign(&page, counting(0))?, agent.clone());
+    let form = alice.sign(&page, counting(0))?;
+    let mut copy = agent.clone();
     assert_signed_in(&agent.send(&form).await?);
     assert_refused(&shop, &copy.send(&form).await?, NOT_USED, (ERROR, "already used")).await?;
 
@@ -191,7 +192,8 @@ async fn passkey_leaves_the_count_of_wrong_passwords_also_when_it_approves_a_dev
     let mut settings = with_passkeys();
     settings["bruteForceProtected"] = json!(true);
     let realm = keyraft.realm("failures", settings).await?;
-    let (shop, television) = (Shop::open(&realm, "shop").await?, television(&realm, "600").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let television = television(&realm, "600").await?;
     let mut alice = Holder::new(&realm, "alice", PASSKEY).await?;
     let (_, code) = begin(&television, &[]).await?;
 

@@ -19,7 +19,8 @@ async fn provisioning_refuses_invalid_settings_and_keeps_its_secret_from_another
     let keyraft = keyraft().await?;
     let it = Sending::new(&keyraft).await?;
     it.put(TARGET, json!({"url": it.app.url, "secret": "s"})).await?;
-    let (stored, other) = (it.read("").await?, format!("{}/other", it.app.url));
+    let stored = it.read("").await?;
+    let other = format!("{}/other", it.app.url);
 
     for (input, message) in [
         (json!({"url": "scim"}), "http or https"),
@@ -128,7 +129,8 @@ async fn provisioning_is_applied_exported_and_imported_without_revealing_its_sec
 async fn provisioning_is_tested_previewed_enabled_and_removed_in_the_console() -> Result<()> {
     let keyraft = keyraft().await?;
     let it = Sending::new(&keyraft).await?;
-    let (mut console, page) = (Console::of(&it.realm).await?, &TARGET[1..]);
+    let mut console = Console::of(&it.realm).await?;
+    let page = &TARGET[1..];
     for (secret, expected) in [("wrong", "status 401"), (it.app.token.as_str(), "accepted the credentials")] {
         let tested = console
             .try_submit(page, &[("url", &it.app.url), ("secret", secret), ("_test", "Test connection")])

@@ -45,7 +45,8 @@ async fn provisioning_withholds_an_address_that_its_user_typed_until_it_is_verif
     let it = Sending::provisioned(&keyraft).await?;
     it.realm.change(json!({"registrationAllowed": true})).await?;
     it.put("/default-groups/staff", json!({})).await?;
-    let (shop, mut agent) = (Shop::open(&it.realm, "shop").await?, Agent::new(&keyraft));
+    let shop = Shop::open(&it.realm, "shop").await?;
+    let mut agent = Agent::new(&keyraft);
     let mut form = agent.open(&shop.authorize(&[("prompt", "create")])?).await?.form()?;
     for (name, value) in [
         ("username", "joe"),

@@ -66,7 +66,8 @@ fn released_commands_and_flags_are_still_accepted() -> Result<()> {
 fn commands_in_help(command: &str) -> Result<BTreeSet<String>> {
     let help = stdout(keyraft().args(command.split_whitespace()).arg("--help"))?;
     let line_for = |argument: &str| format!("{command} {argument}").trim().to_owned();
-    let (mut found, mut section) = (BTreeSet::new(), "");
+    let mut found = BTreeSet::new();
+    let mut section = "";
     for line in help.lines() {
         let indent = line.len() - line.trim_start().len();
         let mut words = line.split([' ', ',']).filter(|word| !word.is_empty());

@@ -19,7 +19,8 @@ fn keyraft(arguments: &[&str]) -> Result<String> {
 #[test]
 fn version_names_the_newest_recorded_storage_format() -> Result<()> {
     let is_recorded = |format: &u8| Path::new(&format!("{ROOT}/tests/fixtures/format-{format}")).exists();
-    let (format, commit) = ((1..u8::MAX).take_while(is_recorded).count(), env!("BUILT_FROM"));
+    let format = (1..u8::MAX).take_while(is_recorded).count();
+    let commit = env!("BUILT_FROM");
 
     assert_eq!(
         keyraft(&["--version"])?,

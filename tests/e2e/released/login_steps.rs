@@ -17,7 +17,8 @@ use crate::{
 async fn steps(shop: &Shop<'_>, person: &Person, parameters: &[(&str, &str)]) -> Result<String> {
     let server = shop.realm.keyraft();
     let executions = server.read(&shop.realm.path("/authentication/flows/browser/executions")).await?;
-    let (mut agent, mut steps) = (Agent::new(server), Vec::new());
+    let mut agent = Agent::new(server);
+    let mut steps = Vec::new();
     let mut page = agent.open(&shop.authorize(parameters)?).await?;
     for _ in 0..8 {
         if page.status == 0 {
@@ -44,7 +45,8 @@ async fn steps(shop: &Shop<'_>, person: &Person, parameters: &[(&str, &str)]) ->
 
 #[tokio::test]
 async fn released_logins_keep_their_steps() -> Result<()> {
-    let (keyraft, mut current) = (keyraft().await?, BTreeSet::new());
+    let keyraft = keyraft().await?;
+    let mut current = BTreeSet::new();
     for (kind, settings) in [
         ("plain", json!({})),
         ("organization", json!({ "organizationsEnabled": true })),

@@ -55,7 +55,8 @@ async fn released_metrics_are_still_exported_with_their_types_and_labels() -> Re
         return Ok(());
     }
     let is_cluster = std::env::var_os("KEYRAFT_TEST_DB").is_some();
-    let (management, cluster) = (free_port()?.to_string(), free_port()?.to_string());
+    let management = free_port()?.to_string();
+    let cluster = free_port()?.to_string();
     let nodes = format!("127.0.0.1:{cluster}");
     let mut settings = vec![("KC_HTTP_MANAGEMENT_PORT", management.as_str())];
     if is_cluster {

@@ -29,7 +29,8 @@ async fn delete_credential_removes_only_an_own_removable_credential() -> Result<
     }
     let realm = keyraft.realm("removal", json!({ "eventsEnabled": true })).await?;
     let shop = Shop::open(&realm, "shop").await?;
-    let (alice, bob) = (realm.person_with_otp("alice").await?, realm.person_with_otp("bob").await?);
+    let alice = realm.person_with_otp("alice").await?;
+    let bob = realm.person_with_otp("bob").await?;
     let mut agent = Agent::new(&keyraft);
     shop.code(&mut agent, &alice).await?;
     let ask = |action: &str| shop.authorize(&[("kc_action", action)]);
@@ -69,10 +70,12 @@ async fn delete_credential_requires_the_level_that_the_credential_guards() -> Re
     let plain = flows.as_array().context("a list")?.iter().find(|flow| flow["alias"] == "plain");
     let bound =
         json!({ "authenticationFlowBindingOverrides": { "browser": plain.context("no flow")?["id"] } });
-    let (shop, kiosk) = (Shop::open(&realm, "shop").await?, Shop::open_with(&realm, "kiosk", bound).await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let kiosk = Shop::open_with(&realm, "kiosk", bound).await?;
     let alice = realm.person_with_otp("alice").await?;
     let action = deletion(&realm, &alice, "otp").await?.context("no OTP")?;
-    let (mut thief, mut agent) = (Agent::new(&keyraft), Agent::new(&keyraft));
+    let mut thief = Agent::new(&keyraft);
+    let mut agent = Agent::new(&keyraft);
 
     // Skipping an enrolment proves nothing.
     enter(&mut thief, &kiosk, &alice, &[("kc_action", "CONFIGURE_TOTP:skip_if_exists")]).await?;
@@ -93,8 +96,10 @@ async fn delete_account_requires_the_action_the_role_and_a_fresh_login() -> Resu
         return Ok(()); // Keycloak accepts a session of the same second
     }
     let realm = keyraft.realm("farewell", json!({ "eventsEnabled": true })).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
-    let (ask, mut agent) = ([("kc_action", "delete_account")], Agent::new(&keyraft));
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
+    let ask = [("kc_action", "delete_account")];
+    let mut agent = Agent::new(&keyraft);
     let accounts = keyraft.read(&realm.path("/clients?clientId=account")).await?;
     let account = accounts[0]["id"].as_str().context("no client")?;
     let role = keyraft.read(&realm.path(&format!("/clients/{account}/roles/delete-account"))).await?;

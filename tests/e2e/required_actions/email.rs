@@ -18,7 +18,8 @@ const ASK: [(&str, &str); 1] = [("kc_action", "UPDATE_EMAIL")];
 async fn update_email_validates_and_changes_the_address_and_username() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("new-address", json!({ "eventsEnabled": true })).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     realm.person("bob").await?;
     let mut agent = Agent::new(&keyraft);
     assert_eq!(status(&enter(&mut agent, &shop, &alice, &ASK).await?)?, "error", "it is disabled by default");
@@ -52,7 +53,8 @@ async fn update_email_validates_and_changes_the_address_and_username() -> Result
 
 #[tokio::test]
 async fn update_email_link_changes_the_pending_address_once() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak's link needs no confirmation and does not continue the login
     }
@@ -63,8 +65,10 @@ async fn update_email_link_changes_the_pending_address_once() -> Result<()> {
     let realm = keyraft.realm("confirmed-address", settings).await?;
     enable(&realm, "UPDATE_EMAIL", json!({ "verifyEmail": "true", "emailResendCooldownSeconds": "600" }))
         .await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
-    let (mut agent, mut other) = (Agent::new(&keyraft), Agent::new(&keyraft));
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&keyraft);
+    let mut other = Agent::new(&keyraft);
 
     let page = enter(&mut agent, &shop, &alice, &ASK).await?;
     submit(&mut agent, &page, &[("email", "new@example.com")]).await?;
@@ -94,7 +98,8 @@ async fn update_email_link_changes_the_pending_address_once() -> Result<()> {
 
 #[tokio::test]
 async fn update_email_link_is_void_after_a_cancellation_or_another_change() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     if keyraft.skip_unless_own() {
         return Ok(()); // Keycloak's users cannot cancel a pending change
     }
@@ -104,7 +109,8 @@ async fn update_email_link_is_void_after_a_cancellation_or_another_change() -> R
     let shop = Shop::open(&realm, "shop").await?;
 
     for (number, case) in ["discarded", "removed", "moved", "taken"].into_iter().enumerate() {
-        let (person, mut agent) = (realm.person(case).await?, Agent::new(&keyraft));
+        let person = realm.person(case).await?;
+        let mut agent = Agent::new(&keyraft);
         let new = format!("new-{case}@example.com");
         let page = enter(&mut agent, &shop, &person, &ASK).await?;
         let sent = submit(&mut agent, &page, &[("email", &new)]).await?;
@@ -128,8 +134,9 @@ async fn update_email_link_is_void_after_a_cancellation_or_another_change() -> R
 
     // A required change replaces the verification of an unreachable address, and any browser can confirm it.
     let more = json!({ "requiredActions": ["UPDATE_EMAIL"], "emailVerified": false });
-    let (dora, mut agent, mut phone) =
-        (realm.person_with("dora", more).await?, Agent::new(&keyraft), Agent::new(&keyraft));
+    let dora = realm.person_with("dora", more).await?;
+    let mut agent = Agent::new(&keyraft);
+    let mut phone = Agent::new(&keyraft);
     let page = enter(&mut agent, &shop, &dora, &[]).await?;
     let sent = submit(&mut agent, &page, &[("email", "reachable@example.com")]).await?;
     assert!(!sent.form()?.has("discard") && !sent.form()?.has("cancel-aia"), "{}", sent.body);

@@ -27,8 +27,10 @@ async fn chosen_language_becomes_the_locale_and_applies_once_authenticated() -> 
         "eventsEnabled": true,
     });
     let realm = keyraft.realm("languages", settings).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
-    let (mut agent, mut other) = (Agent::new(&keyraft), Agent::new(&keyraft));
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&keyraft);
+    let mut other = Agent::new(&keyraft);
 
     let page = agent.open(&shop.authorize(&[("ui_locales", "ar")])?).await?;
     let german = agent.open(&page.link("kc_locale=de")?).await?;

@@ -43,7 +43,8 @@ async fn artifact_is_resolved_once_by_its_client_and_only_a_login_writes() -> Re
     });
     let wiki = ServiceProvider::create(&realm, "wiki", attributes, json!({})).await?;
     let blog = ServiceProvider::create(&realm, "blog", json!({}), json!({})).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(keyraft);
     let request = |attributes| wiki.redirect(&wiki.authn_request(attributes, ""), Some("back"));
 
     let passive = server.writes(0, "passive request", agent.open(&request(r#"IsPassive="true""#)?)).await?;
@@ -98,7 +99,8 @@ async fn authn_request_is_fetched_for_an_artifact_and_needs_a_signature() -> Res
     })
     .await?;
     let created = ServiceProvider::create(&realm, "wiki", json!({}), json!({})).await?;
-    let (wiki, alice) = (provider.get_or_init(|| created), realm.person("alice").await?);
+    let wiki = provider.get_or_init(|| created);
+    let alice = realm.person("alice").await?;
     let client = keyraft.read(&realm.path(&format!("/clients/{}", wiki.id))).await?;
     let source =
         client["attributes"]["saml.artifact.binding.identifier"].as_str().context("no identifier")?;

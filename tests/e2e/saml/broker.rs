@@ -36,7 +36,8 @@ impl<'a> Broker<'a> {
 
     /// Changes one key of the provider's configuration.
     pub(super) async fn configure(&self, key: &str, value: &str) -> Result<()> {
-        let (keyraft, path) = (self.realm.keyraft(), self.realm.path("/identity-provider/instances/corp"));
+        let keyraft = self.realm.keyraft();
+        let path = self.realm.path("/identity-provider/instances/corp");
         let mut provider = keyraft.read(&path).await?;
         provider["config"][key] = json!(value);
         keyraft.admin(Method::PUT, &path, Some(provider)).await.map(drop)
@@ -78,7 +79,8 @@ async fn saml_request_follows_the_settings_and_its_response_signs_a_linked_user_
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-broker", json!({ "eventsEnabled": true })).await?;
     let broker = Broker::open(&realm, json!({}), json!({ "storeToken": true })).await?;
-    let (idp, alice) = (&broker.idp, broker.linked_person("alice").await?);
+    let idp = &broker.idp;
+    let alice = broker.linked_person("alice").await?;
     let mapper = json!({
         "name": "read", "protocol": "openid-connect", "protocolMapper": "oidc-hardcoded-role-mapper",
         "config": { "role": "broker.read-token" },
@@ -183,7 +185,8 @@ async fn saml_provider_initiates_a_login_to_a_client_once() -> Result<()> {
     );
     assert_page(&Agent::new(&keyraft).send(&form("unknown", None)?).await?, 400, "Client not found");
 
-    let (provider, client) = ("/identity-provider/instances/corp", format!("/clients/{}", wiki.id));
+    let provider = "/identity-provider/instances/corp";
+    let client = format!("/clients/{}", wiki.id);
     let sessions = realm.path(&format!("/users/{}/sessions", alice.id));
     for (path, change) in [
         (provider, json!({ "enabled": false })),
@@ -204,7 +207,8 @@ async fn saml_account_is_linked_to_the_signed_in_user() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-link", json!({})).await?;
     let broker = Broker::open(&realm, json!({}), json!({ "linkOnly": true })).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&keyraft);
 
     let page = agent.open(&broker.shop.authorize(&[("kc_action", "idp_link:corp")])?).await?;
     let page = complete_login(&mut agent, page, &alice).await?;
@@ -220,7 +224,8 @@ async fn saml_account_is_linked_to_the_signed_in_user() -> Result<()> {
 async fn saml_artifact_is_resolved_and_its_answer_must_name_the_request() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-broker-artifact", json!({})).await?;
-    let (held, keys) = (Arc::new(Mutex::new((String::new(), true))), Keys::shared(1)?);
+    let held = Arc::new(Mutex::new((String::new(), true)));
+    let keys = Keys::shared(1)?;
     let shared = Arc::clone(&held);
     let service = Listener::start(move |call| {
         let (response, is_named) = shared.lock().expect("no test panics with it").clone();
@@ -258,8 +263,8 @@ async fn saml_artifact_is_resolved_and_its_answer_must_name_the_request() -> Res
 async fn realm_brokers_another_realm_with_signatures_and_encryption_in_every_binding() -> Result<()> {
     let keyraft = keyraft().await?;
     // The metadata URL supplies the certificate; the configured one is the mock's, which the upstream realm lacks.
-    let (up, down) =
-        (keyraft.realm("saml-up", json!({})).await?, keyraft.realm("saml-down", json!({})).await?);
+    let up = keyraft.realm("saml-up", json!({})).await?;
+    let down = keyraft.realm("saml-down", json!({})).await?;
     let sso = format!("{}/protocol/saml", up.issuer());
     let config = json!({
         "idpEntityId": up.issuer(), "singleSignOnServiceUrl": sso, "artifactResolutionServiceUrl": format!("{sso}/resolve"),
@@ -280,7 +285,8 @@ async fn realm_brokers_another_realm_with_signatures_and_encryption_in_every_bin
     let client =
         json!({ "protocol": "saml", "redirectUris": [broker.idp.endpoint], "attributes": attributes });
     up.client(&down.issuer(), client).await?;
-    let (upstream, local) = (up.person("alice").await?, broker.linked_person("alice").await?);
+    let upstream = up.person("alice").await?;
+    let local = broker.linked_person("alice").await?;
 
     for (key, value) in [
         ("postBindingAuthnRequest", "true"),

@@ -159,7 +159,8 @@ async fn saml_logout_returns_from_an_openid_connect_provider() -> Result<()> {
     broker
         .configure(json!({ "config": { "logoutUrl": format!("{}/logout", broker.provider.issuer()) } }))
         .await?;
-    let (alice, sp) = (broker.linked_person("alice").await?, provider(&realm, "wiki").await?);
+    let alice = broker.linked_person("alice").await?;
+    let sp = provider(&realm, "wiki").await?;
     let mut agent = broker.agent();
     broker.sign_in(&mut agent, &[]).await?;
     let login = sp.sign_in(&mut agent, &alice).await?;

@@ -86,7 +86,8 @@ async fn saml_mappers_import_a_user_with_thousands_of_groups_and_follow_changes(
     let profile = ["preferred_username", "email", "given_name", "family_name"].map(|name| &claims[name]);
     assert_eq!(profile, ["corp.u1.opaque", "ann@corp.example", "Ann", "Typed"]);
     let user = format!("/users/{}", claims["sub"].as_str().unwrap_or_default());
-    let (roles, groups) = (format!("{user}/role-mappings/realm"), format!("{user}/groups"));
+    let roles = format!("{user}/role-mappings/realm");
+    let groups = format!("{user}/groups");
     assert_eq!([names(&realm, &roles).await?, names(&realm, &groups).await?].concat(), ["lead", "staff"]);
     let links = keyraft.read(&realm.path(&format!("{user}/federated-identity"))).await?;
     assert_eq!(links, json!([{ "identityProvider": "corp", "userId": "U1", "userName": "u1" }]));

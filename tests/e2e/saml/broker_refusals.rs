@@ -67,7 +67,8 @@ async fn saml_response_needs_the_signatures_and_encryption_that_the_provider_req
     let idp = &broker.idp;
     broker.linked_person("alice").await?;
     let (mut agent, request) = broker.request(&[]).await?;
-    let (id, unsigned) = (request.id(), broker.response(&request, "alice"));
+    let id = request.id();
+    let unsigned = broker.response(&request, "alice");
     let of_mallory = idp.keys.sign(&idp.assertion(Some(&id), "mallory", &[]))?;
     let forged = idp.assertion(Some(&id), "alice", &[]);
 
@@ -102,9 +103,10 @@ async fn saml_assertion_serves_only_its_own_login_and_only_once() -> Result<()> 
     let broker = Broker::open(&realm, json!({}), json!({})).await?;
     let idp = &broker.idp;
     broker.linked_person("alice").await?;
-    let ((mut agent, request), (mut other, second)) =
-        (broker.request(&[]).await?, broker.request(&[]).await?);
-    let (id, other_id) = (request.id(), second.id());
+    let (mut agent, request) = broker.request(&[]).await?;
+    let (mut other, second) = broker.request(&[]).await?;
+    let id = request.id();
+    let other_id = second.id();
     let assertion = idp.assertion(Some(&id), "alice", &[]);
     let response = idp.response(Some(&id), &idp.keys.sign(&assertion)?);
 
@@ -160,7 +162,8 @@ async fn saml_redirect_with_an_encoded_parameter_name_uses_only_the_signed_messa
 
     for (is_signed_encoded, is_signed_first) in [(false, true), (false, false), (true, true), (true, false)] {
         let (mut agent, request) = broker.request(&[]).await?;
-        let (state, keys) = (request.relay_state.as_deref(), Some(&broker.idp.keys));
+        let state = request.relay_state.as_deref();
+        let keys = Some(&broker.idp.keys);
         let signed = redirect_url("", &broker.response(&request, "mallory"), state, keys)?.split_off(1);
         let forged = redirect_url("", &broker.response(&request, "alice"), None, None)?.split_off(1);
         let mut parts =

@@ -17,7 +17,8 @@ async fn saml_response_in_latin1_with_nameless_attributes_signs_in() -> Result<(
     let link = json!({ "identityProvider": "corp", "userId": "Zoë", "userName": "zoe" });
     let zoe = realm.person_with("zoe", json!({ "federatedIdentities": [link] })).await?;
     let (mut agent, request) = broker.request(&[]).await?;
-    let (idp, id) = (&broker.idp, request.id());
+    let idp = &broker.idp;
+    let id = request.id();
     let assertion = idp.assertion(Some(&id), "other", &[("", &["none"]), ("uid", &["Zoë"])]);
     let assertion = assertion.replace(r#"Name="uid""#, r#"FriendlyName="uid""#);
     let signed = idp.keys.sign(&idp.response(Some(&id), &assertion))?;
@@ -34,7 +35,9 @@ async fn saml_session_index_of_1024_bytes_signs_in_and_out() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-long-index", json!({})).await?;
     let broker = Broker::open(&realm, json!({}), json!({})).await?;
-    let (idp, alice, index) = (&broker.idp, broker.linked_person("alice").await?, "x".repeat(1_024));
+    let idp = &broker.idp;
+    let alice = broker.linked_person("alice").await?;
+    let index = "x".repeat(1_024);
     let (mut agent, request) = broker.request(&[]).await?;
     let response =
         |index: &str| idp.keys.sign(&broker.response(&request, "alice").replace("session-alice", index));
@@ -58,8 +61,8 @@ async fn saml_key_transport_by_rsa_1_5_is_reported_as_a_fault_of_encryption() ->
         keyraft.realm("saml-rsa15", json!({ "eventsEnabled": true, "enabledEventTypes": [kind] })).await?;
     let broker = Broker::open(&realm, json!({}), json!({})).await?;
     let (mut agent, request) = broker.request(&[]).await?;
-    let (xenc, data) =
-        ("http://www.w3.org/2001/04/xmlenc#", "<CipherData><CipherValue>AAAA</CipherValue></CipherData>");
+    let xenc = "http://www.w3.org/2001/04/xmlenc#";
+    let data = "<CipherData><CipherValue>AAAA</CipherValue></CipherData>";
     let encrypted = format!(
         r#"<saml:EncryptedAssertion xmlns="{xenc}">
 <EncryptedData><EncryptionMethod Algorithm="{xenc}aes128-cbc"/>{data}</EncryptedData>

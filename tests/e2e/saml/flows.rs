@@ -39,7 +39,8 @@ fn assert_response(answer: &Answer, request_id: &str, name: &str) -> Result<()> 
 
 #[tokio::test]
 async fn saml_request_survives_a_password_reset_and_emailed_links_lead_back_to_the_client() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let settings = json!({ "resetPasswordAllowed": true, "smtpServer": mailbox.settings() });
     let realm = keyraft.realm("saml-reset", settings).await?;
     let wiki = ServiceProvider::create(&realm, "wiki", json!({}), json!({ "baseUrl": HOME })).await?;
@@ -63,7 +64,8 @@ async fn saml_request_survives_a_password_reset_and_emailed_links_lead_back_to_t
         }
     }
 
-    let (carol, mut agent) = (realm.person("carol").await?, Agent::new(&keyraft));
+    let carol = realm.person("carol").await?;
+    let mut agent = Agent::new(&keyraft);
     let path = format!("/users/{}/execute-actions-email?client_id={}", carol.id, wiki.entity_id);
     keyraft.admin(Method::PUT, &realm.path(&path), Some(json!(["UPDATE_PASSWORD"]))).await?;
     let page = agent.open(&mailbox.get(2).await?.link()?).await?;

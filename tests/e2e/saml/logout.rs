@@ -60,7 +60,8 @@ pub(super) fn oidc_logout(realm: &Realm<'_>, id_token: &str) -> Result<String> {
 async fn saml_logout_ends_the_session_then_visits_each_client_and_answers_last() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-logout", json!({ "eventsEnabled": true })).await?;
-    let (alice, first) = (realm.person("alice").await?, provider(&realm, "first").await?);
+    let alice = realm.person("alice").await?;
+    let first = provider(&realm, "first").await?;
     let attributes = json!({ "saml.force.post.binding": "false", "saml_name_id_format": "transient" });
     let by_redirect = ServiceProvider::create(&realm, "redirect", attributes, json!({})).await?;
     let by_post = provider(&realm, "post").await?;
@@ -86,7 +87,8 @@ async fn saml_logout_ends_the_session_then_visits_each_client_and_answers_last()
     assert!(frames.body.contains(&format!("<iframe src=\"{REDIRECT}?sid=")), "{frames:?}");
     assert!(agent.cookies().iter().all(|(name, _)| !name.contains("identity")));
     // The rest needs none of the session's cookies.
-    let (mut agent, next) = (Agent::new(&keyraft), frames.link("login-actions/logout")?);
+    let mut agent = Agent::new(&keyraft);
+    let next = frames.link("login-actions/logout")?;
     let mut message = Message::of(&agent.open(&next).await?)?;
     assert_eq!(agent.open(&next).await?.status, 400);
     while let Some(at) = others.iter().position(|(sp, _)| sp.logout_url == message.target) {
@@ -116,7 +118,8 @@ async fn saml_logout_ends_the_session_then_visits_each_client_and_answers_last()
 async fn oidc_logout_visits_saml_clients_only_in_the_sessions_own_browser() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-logout-oidc", json!({})).await?;
-    let (alice, sp) = (realm.person("alice").await?, provider(&realm, "wiki").await?);
+    let alice = realm.person("alice").await?;
+    let sp = provider(&realm, "wiki").await?;
     let shop = Shop::open(&realm, "shop").await?;
 
     for is_own in [true, false] {
@@ -144,7 +147,8 @@ async fn saml_logout_is_partial_if_a_client_fails_or_cannot_be_visited() -> Resu
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-logout-partial", json!({ "eventsEnabled": true })).await?;
     let alice = realm.person("alice").await?;
-    let (first, second) = (provider(&realm, "first").await?, provider(&realm, "second").await?);
+    let first = provider(&realm, "first").await?;
+    let second = provider(&realm, "second").await?;
 
     for is_own in [true, false] {
         let mut agent = Agent::new(&keyraft);

@@ -219,7 +219,8 @@ async fn saml_assertion_has_the_lifetimes_and_protection_of_its_client() -> Resu
     let lifespans =
         json!({ "accessCodeLifespan": 70, "accessTokenLifespan": 400, "ssoSessionMaxLifespan": 9000 });
     let realm = keyraft.realm("saml-assertion", lifespans).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&keyraft);
     let create = async |name, attributes| ServiceProvider::create(&realm, name, attributes, json!({})).await;
     let ends = |response: &Message| -> Result<[i64; 3]> {
         Ok([
@@ -264,8 +265,8 @@ async fn saml_assertion_has_the_lifetimes_and_protection_of_its_client() -> Resu
 async fn saml_example_response_is_unsigned_and_stores_nothing() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-example", json!({})).await?;
-    let (alice, bob) =
-        (realm.person("alice").await?, realm.person_with("bob", json!({ "email": null })).await?);
+    let alice = realm.person("alice").await?;
+    let bob = realm.person_with("bob", json!({ "email": null })).await?;
     let attributes = json!({ "saml_name_id_format": "persistent", "saml.assertion.signature": "true" });
     let shop = ServiceProvider::create(&realm, "shop", attributes, json!({})).await?;
     let by_email =

@@ -68,7 +68,8 @@ async fn unsigned_request_is_answered_at_the_service_that_it_selects() -> Result
     let realm = keyraft.realm("metadata-services", json!({})).await?;
     let services = [("POST", ""), ("POST", "isDefault='true'"), ("POST", ""), ("Artifact", "")];
     let wiki = create(&realm, metadata("", &services)?.into_bytes()).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&keyraft);
     let request =
         |attributes: &str| redirect_url(&wiki.endpoint, &wiki.authn_request(attributes, ""), None, None);
     assert_eq!(accepts(&realm, &wiki).await?, [true, true, true, false]);

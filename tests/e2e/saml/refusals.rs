@@ -37,11 +37,14 @@ async fn invalid_authn_request_gets_an_error_page_and_an_event_with_its_reason()
     Shop::open(&realm, "shop").await?;
     ServiceProvider::create(&realm, "off", json!({}), json!({ "enabled": false })).await?;
     ServiceProvider::create(&realm, "closed", json!({}), json!({ "standardFlowEnabled": false })).await?;
-    let (plain, endpoint) = (wiki.authn_request("", ""), wiki.endpoint.as_str());
+    let plain = wiki.authn_request("", "");
+    let endpoint = wiki.endpoint.as_str();
     let signed = |xml: &str| wiki.redirect(xml, None);
     let from = |issuer| signed(&plain.replace(&wiki.entity_id, issuer));
     let to = |url| signed(&wiki.authn_request(&format!(r#"AssertionConsumerServiceURL="{url}""#), ""));
-    let (invalid, requester, uri) = ("Invalid Request", "Invalid requester", "Invalid redirect uri");
+    let invalid = "Invalid Request";
+    let requester = "Invalid requester";
+    let uri = "Invalid redirect uri";
     let no_destination = plain.replace(&format!(r#"Destination="{endpoint}""#), "");
     let kerberos = r#"<samlp:NameIDPolicy Format="urn:oasis:names:tc:SAML:2.0:nameid-format:kerberos"/>"#;
     let cases = [
@@ -106,7 +109,8 @@ async fn saml_login_ends_with_an_error_status_without_a_name_or_consent() -> Res
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("statuses", json!({})).await?;
     let wiki = ServiceProvider::create(&realm, "wiki", json!({}), json!({})).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&keyraft);
     let email = "urn:oasis:names:tc:SAML:1.1:nameid-format:emailAddress";
     let config = json!({ "mapper.nameid.format": email, "user.attribute": "absent" });
     let mapper = json!({

@@ -36,9 +36,11 @@ async fn saml_response_follows_the_request_and_its_binding() -> Result<()> {
     let attributes =
         json!({ "saml.force.post.binding": "false", "saml_assertion_consumer_url_redirect": redirected });
     let wiki = ServiceProvider::create(&realm, "wiki", attributes, json!({})).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&keyraft);
     let subject = "<saml:Subject><saml:NameID>alice</saml:NameID></saml:Subject>";
-    let (request, state) = (wiki.authn_request("", subject), format!("\"><b>&ü{}", "x".repeat(2_000)));
+    let request = wiki.authn_request("", subject);
+    let state = format!("\"><b>&ü{}", "x".repeat(2_000));
 
     let page = agent.send(&post_form(&wiki.endpoint, &wiki.keys.sign(&request)?, Some(&state))?).await?;
     assert!(page.url.path().ends_with("/login-actions/authenticate"), "{}", page.body);
@@ -78,8 +80,10 @@ async fn saml_and_openid_connect_share_a_session_but_not_their_clients() -> Resu
     let realm = keyraft.realm("both", json!({})).await?;
     let open = json!({ "publicClient": true, "directAccessGrantsEnabled": true });
     let wiki = ServiceProvider::create(&realm, "wiki", json!({}), open).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
-    let (mut first, mut second) = (Agent::new(&keyraft), Agent::new(&keyraft));
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
+    let mut first = Agent::new(&keyraft);
+    let mut second = Agent::new(&keyraft);
     let request = |attributes| wiki.redirect(&wiki.authn_request(attributes, ""), None);
     let passive = request(r#"IsPassive="true""#)?;
     assert_eq!(Message::of(&first.open(&passive).await?)?.status(), ["Responder", "NoPassive"]);
@@ -117,7 +121,8 @@ async fn idp_initiated_login_finds_its_client_by_the_current_url_name() -> Resul
     let named = |name: &str| json!({ "saml_idp_initiated_sso_url_name": name });
     let wiki = ServiceProvider::create(&realm, "wiki", named("start"), json!({})).await?;
     change(&realm, &wiki, json!({ "attributes": { "saml_idp_initiated_sso_relay_state": "home" } })).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&keyraft);
     let url = format!("{}/clients/start", wiki.endpoint);
 
     let page = agent.open(&url).await?;
@@ -146,7 +151,8 @@ async fn requested_authn_context_steps_up_and_the_minimum_binds_every_login() ->
     let attributes =
         json!({ "acr.loa.map": r#"{"urn:one":1,"urn:two":2}"#, "saml_idp_initiated_sso_url_name": "bank" });
     let bank = ServiceProvider::create(&realm, "bank", attributes, json!({})).await?;
-    let (alice, mut agent) = (realm.person_with_otp("alice").await?, Agent::new(&keyraft));
+    let alice = realm.person_with_otp("alice").await?;
+    let mut agent = Agent::new(&keyraft);
     let request = |comparison, class| bank.authn_request("", &context(comparison, class));
 
     let unknown = agent.open(&bank.redirect(&request("exact", "urn:other"), None)?).await?;
@@ -170,7 +176,8 @@ async fn saml_descriptor_lists_a_new_key_before_it_signs() -> Result<()> {
         json!({ "saml.signature.algorithm": "RSA_SHA256", "saml.descriptor.cache.seconds": "3700" });
     let realm = keyraft.realm("rotation", json!({ "attributes": attributes })).await?;
     let wiki = ServiceProvider::create(&realm, "wiki", json!({}), json!({})).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&keyraft);
     let descriptor = async || {
         let response = keyraft.http().get(format!("{}/descriptor", wiki.endpoint)).send().await?;
         anyhow::Ok(Message::from_xml(response.text().await?))
@@ -202,7 +209,8 @@ async fn saml_descriptor_lists_a_new_key_before_it_signs() -> Result<()> {
 async fn saml_client_certificates_come_from_its_own_entity_in_the_metadata() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("metadata", json!({})).await?;
-    let (own, other) = (Keys::shared(1)?, Keys::shared(0)?);
+    let own = Keys::shared(1)?;
+    let other = Keys::shared(0)?;
     let entity = |id: &str, keys: &Keys| {
         let certificate = keys.certificate();
         format!(

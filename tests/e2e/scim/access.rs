@@ -29,7 +29,8 @@ async fn server_needs_the_feature_and_the_realms_switch() -> Result<()> {
 #[tokio::test]
 async fn token_needs_the_realm_a_confidential_client_and_the_audience() -> Result<()> {
     let keyraft = in_process(&[]).await?;
-    let (realm, other) = (realm_with(&keyraft, json!({})).await?, keyraft.realm("other", json!({})).await?);
+    let realm = realm_with(&keyraft, json!({})).await?;
+    let other = keyraft.realm("other", json!({})).await?;
     for (name, home, settings, status) in [
         ("fitting", &realm, json!({"protocolMappers": audience(&realm)}), 200),
         ("public", &realm, json!({"protocolMappers": audience(&realm), "publicClient": true}), 403),

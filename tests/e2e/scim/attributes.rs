@@ -20,8 +20,8 @@ async fn annotations_map_standard_and_custom_attributes() -> Result<()> {
     let mapped = |name: &str, path: &str| json!({"name": name, "multivalued": name == "doors", "annotations": {"kc.scim.schema.attribute": path}});
     let mut locked = mapped("grade", "title");
     locked["permissions"] = json!({"view": ["admin"], "edit": []});
-    let (unit, doors) =
-        (mapped("unit", &format!("{ENTERPRISE}:department")), mapped("doors", &format!("{SITE}:doors")));
+    let unit = mapped("unit", &format!("{ENTERPRISE}:department"));
+    let doors = mapped("doors", &format!("{SITE}:doors"));
     declare(&realm, &[unit, doors, locked, mapped("mobile", r#"phoneNumbers[type eq "mobile"].value"#)])
         .await?;
     let phones = json!([{"type": "work", "value": "1"}, {"type": "mobile", "value": "2"}]);
@@ -57,7 +57,8 @@ async fn unmapped_attributes_outlast_other_updates_and_are_hidden_from_their_use
     scim.patch(&format!("Users/{}", person.id), json!([op("add", "externalId", "own")])).await?;
 
     let tokens = Shop::open(&realm, "shop").await?.sign_in(&person).await?;
-    let (url, token) = (format!("{}/account", realm.issuer()), tokens.text("access_token")?);
+    let url = format!("{}/account", realm.issuer());
+    let token = tokens.text("access_token")?;
     let account =
         |method| keyraft.http().request(method, &url).bearer_auth(token).header("accept", "application/json");
     let mut own = reply(account(Method::GET)).await?.body;
@@ -76,7 +77,8 @@ async fn attributes_that_administrators_may_not_view_appear_in_no_response_filte
     let keyraft = in_process(&[]).await?;
     let ada = json!({"id": "ada", "username": "ada", "email": "hidden@example.test", "attributes": {"pin": ["hidden-7"]}});
     let realm = realm_with(&keyraft, json!({"users": [ada]})).await?;
-    let (scim, own) = (Scim::manager(&realm).await?, json!({"view": ["user"], "edit": ["user"]}));
+    let scim = Scim::manager(&realm).await?;
+    let own = json!({"view": ["user"], "edit": ["user"]});
     declare(&realm, &[json!({"name": "pin", "permissions": own})]).await?;
     let mut profile = keyraft.read(&realm.path("/users/profile")).await?;
     assert_eq!(profile["attributes"][1]["name"], "email");

@@ -20,7 +20,8 @@ async fn entra_creates_moves_and_removes_a_user() -> Result<()> {
         "addresses": null, "manager": null, ENTERPRISE: {"department": "Sales"},
     });
     let id = scim.create("Users", &sent).await?;
-    let (path, manager) = (format!("Users/{id}"), format!("{ENTERPRISE}:manager"));
+    let path = format!("Users/{id}");
+    let manager = format!("{ENTERPRISE}:manager");
     let read = scim.get(&path).await?;
     for (name, value) in sent.as_object().into_iter().flatten() {
         assert_eq!(read[name], *value, "{name}");
@@ -69,7 +70,8 @@ async fn entra_maintains_a_group() -> Result<()> {
             &json!({"externalId": "g-1", "displayName": "Crew", "meta": {"resourceType": "Group"}}),
         )
         .await?;
-    let (path, member) = (format!("Groups/{id}"), |id: &str| json!([{"$ref": null, "value": id}]));
+    let path = format!("Groups/{id}");
+    let member = |id: &str| json!([{"$ref": null, "value": id}]);
     let operations = json!([
         op("Add", "members", member("ada")),
         op("Add", "members", member("bob")),
@@ -108,7 +110,8 @@ async fn okta_updates_users_and_groups_with_put() -> Result<()> {
     assert_eq!(keyraft.read(&realm.path(&format!("/users/{id}/credentials"))).await?, json!([]));
     let group_id =
         scim.create("Groups", &json!({"displayName": "Crew", "members": [{"value": "ada"}]})).await?;
-    let (user, group) = (format!("Users/{id}"), format!("Groups/{group_id}"));
+    let user = format!("Users/{id}");
+    let group = format!("Groups/{group_id}");
     assert_eq!(scim.members(&group).await?, json!(["ada"]));
     scim.put(&group, &json!({"displayName": "Crew", "members": [{"value": id, "display": "kai"}]})).await?;
 

@@ -44,7 +44,8 @@ async fn routine_update_does_not_lift_a_permanent_lockout() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let lockout = json!({"bruteForceProtected": true, "permanentLockout": true, "failureFactor": 1});
     let realm = realm_with(&keyraft, lockout).await?;
-    let (scim, person) = (Scim::manager(&realm).await?, realm.person("kai").await?);
+    let scim = Scim::manager(&realm).await?;
+    let person = realm.person("kai").await?;
     let shop = Shop::open_with(&realm, "shop", json!({"directAccessGrantsEnabled": true})).await?;
     shop.token(&[("grant_type", "password"), ("username", "kai"), ("password", "wrong")]).await?;
     let path = format!("Users/{}", person.id);

@@ -82,7 +82,8 @@ async fn token_cannot_change_or_create_the_holder_of_a_fine_grained_permission()
         ],
     });
     let realm = scim_realm(&keyraft, "delegates", settings).await?;
-    let (directory, policies) = (Directory::connect(&realm, json!({})).await?, Policies::of(&realm).await?);
+    let directory = Directory::connect(&realm, json!({})).await?;
+    let policies = Policies::of(&realm).await?;
     for (kind, mut policy, scope) in [
         ("user", json!({"users": ["named"]}), "view"),
         ("group", json!({"groups": [{"id": "desk"}, {"id": "ops"}]}), "manage"),
@@ -112,7 +113,8 @@ async fn issuing_a_token_needs_both_roles_and_no_grant_replaces_one() -> Result<
     let cli = json!({"clientId": "cli", "publicClient": true, "directAccessGrantsEnabled": true});
     let realm =
         scim_realm(&keyraft, "issuers", json!({"adminPermissionsEnabled": true, "clients": [cli]})).await?;
-    let (mut people, policies) = (Vec::new(), Policies::of(&realm).await?);
+    let mut people = Vec::new();
+    let policies = Policies::of(&realm).await?;
     for roles in [&["manage-users"][..], &["manage-realm"], &["manage-realm", "manage-users"]] {
         people.push(administrator(&realm, &roles.join("."), roles).await?);
     }

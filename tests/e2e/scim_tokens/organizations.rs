@@ -101,7 +101,8 @@ async fn confined_token_claims_only_addresses_in_its_own_domains() -> Result<()>
 
 #[tokio::test]
 async fn confined_token_sets_no_attribute_that_a_flow_depends_on() -> Result<()> {
-    let (keyraft, mut settings) = (in_process(&[]).await?, tenants());
+    let keyraft = in_process(&[]).await?;
+    let mut settings = tenants();
     let step = json!({"authenticator": "conditional-user-attribute", "requirement": "REQUIRED", "authenticatorConfig": "titled"});
     settings["authenticationFlows"] = json!([{"alias": "own", "providerId": "basic-flow", "topLevel": true, "authenticationExecutions": [step]}]);
     settings["authenticatorConfig"] =
@@ -152,7 +153,8 @@ async fn confined_token_reaches_only_the_groups_of_its_organization() -> Result<
 
 #[tokio::test]
 async fn confined_token_creates_at_most_5000_groups() -> Result<()> {
-    let (keyraft, mut settings) = (in_process(&[]).await?, tenants());
+    let keyraft = in_process(&[]).await?;
+    let mut settings = tenants();
     settings["organizations"][0]["groups"] = (1..5_000).map(|n| json!({"name": n.to_string()})).collect();
     let realm = scim_realm(&keyraft, "crowded", settings).await?;
     let acme = Directory::connect(&realm, json!({"organizationId": "acme"})).await?;
@@ -167,10 +169,8 @@ async fn confined_token_creates_at_most_5000_groups() -> Result<()> {
 async fn confined_token_stops_with_its_organization() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = scim_realm(&keyraft, "stopping", tenants()).await?;
-    let (zeta, path) = (
-        Directory::connect(&realm, json!({"organizationId": "zeta"})).await?,
-        realm.path("/organizations/zeta"),
-    );
+    let zeta = Directory::connect(&realm, json!({"organizationId": "zeta"})).await?;
+    let path = realm.path("/organizations/zeta");
 
     for (enabled, status) in [(false, 401), (true, 200)] {
         keyraft.admin(Method::PUT, &path, Some(json!({"name": "zeta", "enabled": enabled}))).await?;

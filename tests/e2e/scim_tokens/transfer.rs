@@ -16,8 +16,10 @@ use crate::{
 #[tokio::test]
 async fn token_moves_with_a_backup_and_in_no_other_way() -> Result<()> {
     let folder = Folder::new()?;
-    let (data, file) = (folder.path().join("data"), folder.path().join("export.json"));
-    let (source, target) = (in_process_on(&data, &[]).await?, in_process(&[]).await?);
+    let data = folder.path().join("data");
+    let file = folder.path().join("export.json");
+    let source = in_process_on(&data, &[]).await?;
+    let target = in_process(&[]).await?;
     let realm = scim_realm(&source, "moving", tenants()).await?;
     let acme = Directory::connect(&realm, json!({"organizationId": "acme", "expiration": 3_600})).await?;
     let mut export = binary();
@@ -27,7 +29,8 @@ async fn token_moves_with_a_backup_and_in_no_other_way() -> Result<()> {
     let backup: Value = serde_json::from_slice(&std::fs::read(file)?)?;
     assert!(!backup.to_string().contains(&acme.token));
 
-    let (moved, key) = (target.realm_to_be("moving"), format!("keyraft.scim-token.{}", acme.id));
+    let moved = target.realm_to_be("moving");
+    let key = format!("keyraft.scim-token.{}", acme.id);
     let mut restored = overridden(backup.clone(), &json!({"realm": moved.name()}));
     target.admin(Method::POST, "/admin/realms", Some(restored.clone())).await?;
     assert_eq!(

@@ -24,8 +24,10 @@ const WITH_SMS: (&str, &str) =
 async fn password_grant_refuses_a_user_whom_a_flow_in_use_asks_for_an_sms() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm_with(&keyraft, &[WITH_SMS], json!({})).await?;
-    let (shop, gateway) = (Shop::open(&realm, "shop").await?, Gateway::start(&realm).await?);
-    let (alice, bob) = (realm.person("alice").await?, realm.person_with_otp("bob").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let gateway = Gateway::start(&realm).await?;
+    let alice = realm.person("alice").await?;
+    let bob = realm.person_with_otp("bob").await?;
     assert_eq!(password_grant(&shop, &alice, "openid").await?.status, 200);
     sms::add_number(&realm, &alice.id, NUMBER).await?;
     sms::add_number(&realm, &bob.id, NUMBER).await?;
@@ -53,8 +55,10 @@ async fn password_grant_refuses_a_user_whom_a_flow_in_use_asks_for_an_sms() -> R
 async fn linking_by_password_asks_for_the_sms_that_the_browser_flow_asks_for() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm_with(&keyraft, &[WITH_SMS], json!({})).await?;
-    let (broker, gateway) = (Broker::open(&realm, json!({})).await?, Gateway::start(&realm).await?);
-    let (alice, bob) = (realm.person("alice").await?, realm.person("bob").await?);
+    let broker = Broker::open(&realm, json!({})).await?;
+    let gateway = Gateway::start(&realm).await?;
+    let alice = realm.person("alice").await?;
+    let bob = realm.person("bob").await?;
     sms::add_number(&realm, &alice.id, NUMBER).await?;
 
     let (mut agent, page) = start_linking(&broker, "alice").await?;
@@ -74,10 +78,12 @@ async fn linking_by_password_asks_for_the_sms_that_the_browser_flow_asks_for() -
 #[tokio::test]
 async fn password_reset_asks_for_an_enrolled_factor_after_the_home_pages_remedy() -> Result<()> {
     const WARNING: &str = "can skip a user's second factor";
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let settings = json!({ "resetPasswordAllowed": true, "smtpServer": mailbox.settings() });
     let realm = realm_with(&keyraft, &[], settings).await?;
-    let (shop, mut console) = (Shop::open(&realm, "shop").await?, Console::of(&realm).await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let mut console = Console::of(&realm).await?;
     let alice = realm.person_with_otp("alice").await?;
     assert!(asks(&start_reset(&shop, "alice", &mailbox).await?.1, "totpSecret"), "as in Keycloak");
     assert!(console.open("home").await?.text().contains(WARNING));
@@ -96,7 +102,8 @@ async fn password_reset_asks_for_an_enrolled_factor_after_the_home_pages_remedy(
     let new = [("password-new", "another password"), ("password-confirm", "another password")];
     assert!(has_code(&submit(&mut agent, &page, &new).await?), "she keeps her OTP");
 
-    let (bob, _gateway) = (realm.person("bob").await?, Gateway::start(&realm).await?);
+    let bob = realm.person("bob").await?;
+    let _gateway = Gateway::start(&realm).await?;
     assert!(asks(&start_reset(&shop, "bob", &mailbox).await?.1, "password-new"));
     sms::add_number(&realm, &bob.id, NUMBER).await?;
     assert_page(&start_reset(&shop, "bob", &mailbox).await?.1, 200, "kc-sms-send-form");
@@ -105,12 +112,14 @@ async fn password_reset_asks_for_an_enrolled_factor_after_the_home_pages_remedy(
 
 #[tokio::test]
 async fn linking_by_email_asks_for_an_enrolled_factor_if_a_reset_does() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let attributes = json!({ "keyraft.second-factor.on-reset": "true" });
     let realm =
         realm_with(&keyraft, &[], json!({ "attributes": attributes, "smtpServer": mailbox.settings() }))
             .await?;
-    let (broker, alice) = (Broker::open(&realm, json!({})).await?, realm.person_with_otp("alice").await?);
+    let broker = Broker::open(&realm, json!({})).await?;
+    let alice = realm.person_with_otp("alice").await?;
     let (mut agent, _) = start_linking(&broker, "alice").await?;
 
     let page = agent.open(&mailbox.get(0).await?.link()?).await?;

@@ -47,7 +47,8 @@ async fn first_enrolment_waits_for_the_link_in_the_same_browser() -> Result<()> 
 async fn first_enrolment_needs_the_link_whoever_asks_for_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, mailbox) = realm(&keyraft, &[("dockerAuthenticationFlow", "R up, R otp")]).await?;
-    let (blog, alice) = (Shop::open(&realm, "blog").await?, realm.person("alice").await?);
+    let blog = Shop::open(&realm, "blog").await?;
+    let alice = realm.person("alice").await?;
     assert!(has_code(&after_password(&blog, &alice, &[]).await?.1));
     for action in
         ["CONFIGURE_TOTP", "webauthn-register-passwordless", "CONFIGURE_RECOVERY_AUTHN_CODES", "idp_link:any"]
@@ -71,7 +72,8 @@ async fn first_enrolment_needs_the_link_whoever_asks_for_it() -> Result<()> {
 async fn first_enrolment_from_a_session_sends_the_link_on_request() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, mailbox) = realm(&keyraft, &[]).await?;
-    let (blog, alice) = (Shop::open(&realm, "blog").await?, realm.person("alice").await?);
+    let blog = Shop::open(&realm, "blog").await?;
+    let alice = realm.person("alice").await?;
     let (mut agent, _) = after_password(&blog, &alice, &[]).await?;
     let page = agent.open(&blog.authorize(&[("kc_action", "CONFIGURE_TOTP")])?).await?;
     assert!(mailbox.all().is_empty());
@@ -86,7 +88,8 @@ async fn first_enrolment_from_a_session_sends_the_link_on_request() -> Result<()
 async fn first_enrolment_link_is_not_diverted_to_a_new_address() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, _mailbox) = realm(&keyraft, &[]).await?;
-    let (blog, alice) = (Shop::open(&realm, "blog").await?, realm.person("alice").await?);
+    let blog = Shop::open(&realm, "blog").await?;
+    let alice = realm.person("alice").await?;
     let tokens = password_grant(&blog, &alice, "openid").await?;
     for (email, status) in [("other@example.org", 400), ("alice@example.com", 204)] {
         let profile = json!({ "username": "alice", "email": email, "firstName": "A", "lastName": "B" });
@@ -110,7 +113,8 @@ async fn first_enrolment_link_also_precedes_linking_by_password() -> Result<()> 
     let keyraft = keyraft().await?;
     let tree = "A idp-create-user-if-unique, A { R idp-confirm-link, R idp-username-password-form }";
     let (realm, mailbox) = realm(&keyraft, &[("firstBrokerLoginFlow", tree)]).await?;
-    let (broker, alice) = (Broker::open(&realm, json!({})).await?, realm.person("alice").await?);
+    let broker = Broker::open(&realm, json!({})).await?;
+    let alice = realm.person("alice").await?;
     let (mut agent, page) = start_linking(&broker, "alice").await?;
 
     assert_page(&submit(&mut agent, &page, &[("password", &alice.password)]).await?, 200, CHECK_EMAIL);

@@ -25,7 +25,8 @@ async fn a_password_grant_cannot_change_an_address_that_is_a_second_factor() -> 
         let realm =
             realm_with(&keyraft, &[("browserFlow", flow)], json!({ "smtpServer": mailbox.settings() }))
                 .await?;
-        let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+        let shop = Shop::open(&realm, "shop").await?;
+        let alice = realm.person("alice").await?;
         // The token predates the flow, under which the grant may be refused.
         realm.change(json!({ "browserFlow": "browser" })).await?;
         let tokens = password_grant(&shop, &alice, "openid").await?;
@@ -87,7 +88,8 @@ async fn one_possession_sets_no_password_that_would_be_its_second_factor() -> Re
             realm_with(&keyraft, &[("browserFlow", &flow)], json!({ "smtpServer": mailbox.settings() }))
                 .await?;
         Shop::open_with(&realm, "bank", of_everybody()).await?;
-        let (blog, alice) = (Shop::open(&realm, "blog").await?, realm.person_with_otp("alice").await?);
+        let blog = Shop::open(&realm, "blog").await?;
+        let alice = realm.person_with_otp("alice").await?;
         let (mut agent, page) = after_password(&blog, &alice, &[("kc_action", "UPDATE_PASSWORD")]).await?;
         let otp = code_now(&alice.otp_secret);
         let first = if field == "otp" { otp.clone() } else { mailbox.get(0).await?.code()? };
@@ -109,7 +111,8 @@ async fn the_account_pages_run_their_own_flow_after_a_login_to_another_client() 
     let found = keyraft.read(&realm.path("/clients?clientId=account-console")).await?;
     let console = format!("/clients/{}", found[0]["id"].as_str().unwrap_or_default());
     crate::eligibility::put(&realm, &console, json!({ "attributes": { "minimum.acr.value": "2" } })).await?;
-    let (blog, alice) = (Shop::open(&realm, "blog").await?, realm.person_with_otp("alice").await?);
+    let blog = Shop::open(&realm, "blog").await?;
+    let alice = realm.person_with_otp("alice").await?;
     let (mut agent, _) = after_password(&blog, &alice, &[]).await?;
 
     let page = agent.open(&format!("{}/account/devices", realm.issuer())).await?;

@@ -31,15 +31,17 @@ fn mapper(kind: &str, mut config: Value) -> Value {
 async fn guarded_clients_roles_and_audience_wait_for_the_sessions_second_factor() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm_with(&keyraft, &PASSWORD_ONLY, json!({})).await?;
-    let (blog, bank) =
-        (Shop::open(&realm, "blog").await?, Shop::open_with(&realm, "bank", of_everybody()).await?);
-    let (alice, roles) = (realm.person_with_otp("alice").await?, format!("/clients/{}/roles", bank.uuid));
+    let blog = Shop::open(&realm, "blog").await?;
+    let bank = Shop::open_with(&realm, "bank", of_everybody()).await?;
+    let alice = realm.person_with_otp("alice").await?;
+    let roles = format!("/clients/{}/roles", bank.uuid);
     realm.create(&roles, json!({ "name": "teller" })).await?;
     let mappings = realm.path(&format!("/users/{}/role-mappings/clients/{}", alice.id, bank.uuid));
     keyraft.admin(http::Method::POST, &mappings, Some(keyraft.read(&realm.path(&roles)).await?)).await?;
     assert!(names_bank(&password_grant(&blog, &alice, "openid").await?)?, "without the option");
 
-    let (path, field) = (format!("clients/{}/second-factor", bank.uuid), format!("attributes/{GUARD}"));
+    let path = format!("clients/{}/second-factor", bank.uuid);
+    let field = format!("attributes/{GUARD}");
     Console::of(&realm).await?.submit(&path, &[(&field, "true")]).await?;
 
     let (mut agent, back) = after_password(&blog, &alice, &[]).await?;
@@ -124,8 +126,8 @@ async fn guarded_client_is_not_added_by_a_mapper_for_the_users_of_its_requiremen
     let realm = realm_with(&keyraft, &[], json!({ "groups": [{ "name": "staff" }] })).await?;
     let attributes = json!({ REQUIRED: "listed", "keyraft.second-factor.groups": "/staff", GUARD: "true" });
     realm.client("bank", json!({ "attributes": attributes })).await?;
-    let (alice, bob) =
-        (realm.person_with("alice", json!({ "groups": ["/staff"] })).await?, realm.person("bob").await?);
+    let alice = realm.person_with("alice", json!({ "groups": ["/staff"] })).await?;
+    let bob = realm.person("bob").await?;
 
     for (name, kind, config) in [
         ("client", "oidc-audience-mapper", json!({ "included.client.audience": "bank" })),

@@ -67,7 +67,8 @@ async fn a_database_without_tls_needs_only_the_line_in_the_message() -> Result<(
         skip("KEYRAFT_TEST_PG_URL is not set");
         return Ok(());
     };
-    let (url, folder) = (Url::parse(&database.url())?, Folder::new()?);
+    let url = Url::parse(&database.url())?;
+    let folder = Folder::new()?;
     // In capitals the name does not count as local, so it stands for a Compose service.
     let jdbc = format!("jdbc:postgresql://LOCALHOST:{}{}", url.port().unwrap_or(5432), url.path());
     let mut settings = vec![

@@ -36,7 +36,8 @@ async fn accept_request(stream: &mut (impl AsyncRead + AsyncWrite + Unpin)) -> R
 
 /// Starts an HTTPS server that accepts every request, and returns its port.
 async fn application(certificate: &Certificate) -> Result<u16> {
-    let (listener, acceptor) = (TcpListener::bind("127.0.0.1:0").await?, certificate.acceptor()?);
+    let listener = TcpListener::bind("127.0.0.1:0").await?;
+    let acceptor = certificate.acceptor()?;
     let port = listener.local_addr()?.port();
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
@@ -114,13 +115,16 @@ async fn can_mail(keyraft: &Keyraft, mailbox: &Mailbox, host: &str, security: &s
 
 #[tokio::test]
 async fn http_and_mail_trust_private_cas_directly_and_through_the_proxy() -> Result<()> {
-    let (certificate, unknown, folder) = (Certificate::new()?, Certificate::new()?, Folder::new()?);
+    let certificate = Certificate::new()?;
+    let unknown = Certificate::new()?;
+    let folder = Folder::new()?;
     certificate.write_authority(folder.path())?;
-    let (app, untrusted_app) = (application(&certificate).await?, application(&unknown).await?);
-    let (starttls, ssl) =
-        (Mailbox::start_with_offer(&certificate).await?, Mailbox::start_wrapped(&certificate).await?);
-    let (untrusted, denied) =
-        (Mailbox::start_wrapped(&unknown).await?, Mailbox::start_wrapped(&certificate).await?);
+    let app = application(&certificate).await?;
+    let untrusted_app = application(&unknown).await?;
+    let starttls = Mailbox::start_with_offer(&certificate).await?;
+    let ssl = Mailbox::start_wrapped(&certificate).await?;
+    let untrusted = Mailbox::start_wrapped(&unknown).await?;
+    let denied = Mailbox::start_wrapped(&certificate).await?;
     let proxy = Proxy::start(vec![app, untrusted_app, starttls.port(), ssl.port(), untrusted.port()]).await?;
     let settings = [
         ("KC_TRUSTSTORE_PATHS", folder.path().to_str().context("a path")?),
@@ -155,7 +159,8 @@ async fn http_and_mail_trust_private_cas_directly_and_through_the_proxy() -> Res
 
 #[tokio::test]
 async fn a_proxy_does_not_bypass_the_guard_and_can_be_required_for_mail() -> Result<()> {
-    let (proxy, mailbox) = (Proxy::start(Vec::new()).await?, Mailbox::start().await?);
+    let proxy = Proxy::start(Vec::new()).await?;
+    let mailbox = Mailbox::start().await?;
     let mappings = format!("--spi-connections-http-client--default--proxy-mappings=.*;{}", proxy.url);
     let line = [
         "start",
@@ -165,7 +170,8 @@ async fn a_proxy_does_not_bypass_the_guard_and_can_be_required_for_mail() -> Res
         &mappings,
     ];
     let keyraft = Keyraft::start_with(BINARY, &line, &PRODUCTION).await?;
-    let (realm, port) = (keyraft.realm("guarded", json!({})).await?, mailbox.port());
+    let realm = keyraft.realm("guarded", json!({})).await?;
+    let port = mailbox.port();
 
     // `start` allows loopback for the SMTP server, but not for a client's URLs.
     assert!(!can_post(&realm, &format!("http://localhost:{port}")).await?);

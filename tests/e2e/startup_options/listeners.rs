@@ -33,7 +33,8 @@ async fn monitoring_moves_to_the_main_port_or_below_its_own_path() -> Result<()>
     let settings = [("KC_HTTP_RELATIVE_PATH", "/auth"), ("KC_HTTP_MANAGEMENT_PORT", &port)];
     let split = ["start-dev", "--http-management-health-enabled=false", "--http-management-relative-path=m"];
     let keyraft = Keyraft::start_with(BINARY, &split, &settings).await?;
-    let (main, management) = (keyraft.url(), format!("http://localhost:{port}"));
+    let main = keyraft.url();
+    let management = format!("http://localhost:{port}");
 
     for (url, expected) in [
         (format!("{main}/health/ready"), 200),
@@ -62,7 +63,8 @@ async fn monitoring_moves_to_the_main_port_or_below_its_own_path() -> Result<()>
 async fn a_keystore_serves_its_chain_on_the_https_and_management_ports() -> Result<()> {
     let fixtures = concat!(env!("CARGO_MANIFEST_DIR"), "/../crypto/testdata/keystores");
     let file = format!("{fixtures}/keytool.p12");
-    let (https, management) = (free_port()?.to_string(), free_port()?.to_string());
+    let https = free_port()?.to_string();
+    let management = free_port()?.to_string();
     let settings = [
         ("KC_HTTPS_KEY_STORE_FILE", file.as_str()),
         ("KC_HTTPS_PORT", &https),
@@ -81,10 +83,12 @@ async fn a_keystore_serves_its_chain_on_the_https_and_management_ports() -> Resu
 
 #[tokio::test]
 async fn tls_versions_are_limited_and_the_management_port_inherits_the_certificate() -> Result<()> {
-    let (folder, made) = (Folder::new()?, rcgen::generate_simple_self_signed(["localhost".to_owned()])?);
+    let folder = Folder::new()?;
+    let made = rcgen::generate_simple_self_signed(["localhost".to_owned()])?;
     let pem = folder.path().join("tls.pem").display().to_string();
     std::fs::write(&pem, [made.cert.pem(), made.signing_key.serialize_pem()].concat())?;
-    let (https, management) = (free_port()?.to_string(), free_port()?.to_string());
+    let https = free_port()?.to_string();
+    let management = free_port()?.to_string();
     let mut settings = vec![
         ("KC_HTTPS_CERTIFICATE_FILE", pem.as_str()),
         ("KC_HTTPS_CERTIFICATE_KEY_FILE", &pem),
@@ -100,7 +104,8 @@ async fn tls_versions_are_limited_and_the_management_port_inherits_the_certifica
         let client = builder.tls_certs_only([reqwest::Certificate::from_der(made.cert.der())?]).build()?;
         Ok(client.get(url).send().await.is_ok_and(|response| response.status() == 200))
     };
-    let (old, new) = (reqwest::tls::Version::TLS_1_2, reqwest::tls::Version::TLS_1_3);
+    let old = reqwest::tls::Version::TLS_1_2;
+    let new = reqwest::tls::Version::TLS_1_3;
 
     for (scheme, serves_plain) in [("", true), ("inherited", false)] {
         settings.push(("KC_HTTP_MANAGEMENT_SCHEME", scheme));

@@ -40,12 +40,14 @@ fn refusal<T>(result: Result<T>) -> String {
 async fn client_branding_lies_over_the_realms_on_every_kind_of_page() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("branded", json!({})).await?;
-    let (shop, wiki) = (Shop::open(&realm, "shop").await?, Shop::open(&realm, "wiki").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let wiki = Shop::open(&realm, "wiki").await?;
     let plain = login_page(&shop, &[]).await?;
     assert_eq!(attributes(&plain, "link", "href").len(), 2, "a stylesheet and an icon: {plain}");
     assert!(plain.contains("<body>\n<main>\n<header>"), "{plain}");
 
-    let (logo, own) = (upload(&realm, LOGO).await?, upload(&realm, PNG).await?);
+    let logo = upload(&realm, LOGO).await?;
+    let own = upload(&realm, PNG).await?;
     let values =
         [("accent", "#5b21b6"), ("radius", "2"), ("logo", &logo), ("background", &logo), ("favicon", &logo)];
     brand(&realm, "", &values).await?;
@@ -134,7 +136,8 @@ async fn images_travel_in_an_export_and_stay_out_of_the_realm_and_its_events() -
     let keyraft = keyraft().await?;
     let events = json!({"adminEventsEnabled": true, "adminEventsDetailsEnabled": true});
     let realm = keyraft.realm("exported-brand", events.clone()).await?;
-    let (logo, unused) = (upload(&realm, LOGO).await?, upload(&realm, PNG).await?);
+    let logo = upload(&realm, LOGO).await?;
+    let unused = upload(&realm, PNG).await?;
     brand(&realm, "", &[("logo", &logo)]).await?;
 
     let export: Value =

@@ -70,7 +70,8 @@ async fn no_context_holds_a_planted_secret() -> Result<()> {
     let Unrecorded { setup, visits } = tour.fixture("unrecorded.json")?;
     tour.set_up(setup).await?;
 
-    let (unrecorded, recorded) = (tour.walk(visits).await?, tour.walk(tour.fixture("visits.json")?).await?);
+    let unrecorded = tour.walk(visits).await?;
+    let recorded = tour.walk(tour.fixture("visits.json")?).await?;
 
     for (id, context) in &unrecorded {
         assert_eq!(context["pageId"], *id, "{context}");
@@ -83,7 +84,8 @@ async fn no_context_holds_a_planted_secret() -> Result<()> {
 
 #[test]
 fn every_page_id_is_documented() -> Result<()> {
-    let (documented, mut ids) = (documented_pages()?, Vec::new());
+    let documented = documented_pages()?;
+    let mut ids = Vec::new();
     for file in std::fs::read_dir(keyraft_harness::folder().join("../crates/login/src/pages"))? {
         ids.extend(page_ids(&std::fs::read_to_string(file?.path())?, '"'));
     }

@@ -26,7 +26,8 @@ async fn example_theme_rebrands_login_account_and_email() -> Result<()> {
         "localizationTexts": {"de": {"acmePrivacy": "<i>Eigenes</i>"}},
     });
     let realm = keyraft.realm("acme", settings).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let plain =
         Shop::open_with(&realm, "plain", json!({"attributes": {"login_theme": "keycloak.v2"}})).await?;
 
@@ -52,7 +53,8 @@ async fn example_theme_rebrands_login_account_and_email() -> Result<()> {
 
     request_reset(&mut Agent::new(&keyraft), &shop, "alice").await?;
     let mail = mailbox.get(0).await?;
-    let (text, html) = (mail.body("text/plain")?, mail.body("text/html")?);
+    let text = mail.body("text/plain")?;
+    let html = mail.body("text/html")?;
     assert_eq!(mail.header("Subject").as_deref(), Some("Your new Acme password"));
     assert!(text.starts_with("Choose a new password for Acme <b> within 5 minutes:"), "{text}");
     assert!(
@@ -82,7 +84,8 @@ async fn example_theme_rebrands_login_account_and_email() -> Result<()> {
 async fn keycloak_theme_gives_messages_and_images_and_the_log_names_the_rest() -> Result<()> {
     let home = Folder::new()?;
     // Laid out like the mount of a ConfigMap.
-    let (theme, large) = (home.path().join("themes/old"), vec![0; (16 << 20) + 1]);
+    let theme = home.path().join("themes/old");
+    let large = vec![0; (16 << 20) + 1];
     let files: [(&str, &[u8]); 7] = [
         ("theme.properties", b"parent=keycloak.v2\nstyles=css/styles.css"),
         ("login.ftl", b"<#import>"),

@@ -23,7 +23,8 @@ async fn menu_of_many_languages_continues_the_login() -> Result<()> {
         "internationalizationEnabled": true, "supportedLocales": LOCALES.to_vec(), "defaultLocale": "en",
     });
     let realm = keyraft.realm("language-menu", settings).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
 
     let page = agent.open(&shop.authorize(&[])?).await?.body;

@@ -42,7 +42,8 @@ async fn policy(keyraft: &Keyraft, url: &str) -> Result<String> {
 
 async fn branding_page(keyraft: &Keyraft, realm: &str) -> Result<String> {
     let url = format!("{}/admin/master/console/{realm}/settings/branding", keyraft.url());
-    let (mut agent, administrator) = (Agent::new(keyraft), keyraft.administrator());
+    let mut agent = Agent::new(keyraft);
+    let administrator = keyraft.administrator();
     let mut form = agent.open(&url).await?.form()?;
     form.fill("username", &administrator.name);
     form.fill("password", &administrator.password);
@@ -66,7 +67,8 @@ async fn example_templates_override_the_layout_a_page_and_an_email() -> Result<(
         "localizationTexts": {"en": {"acmeSupport": "'{{ 6 * 7 }}' <i>"}},
     });
     let realm = keyraft.realm("acme", settings).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let mut agent = Agent::new(&keyraft);
 
     let page = agent.open(&shop.authorize(&[])?).await?;
@@ -86,7 +88,8 @@ async fn example_templates_override_the_layout_a_page_and_an_email() -> Result<(
 
     request_reset(&mut agent, &shop, "alice").await?;
     let mail = mailbox.get(0).await?;
-    let (text, html) = (mail.body("text/plain")?, mail.body("text/html")?);
+    let text = mail.body("text/plain")?;
+    let html = mail.body("text/html")?;
     assert!([&text, &html].iter().all(|body| body.contains("If you did not ask for it, ignore this email.")));
     assert!(html.contains(">Acme &lt;b&gt;</h1>") && html.contains("5 minutes"), "{html}");
     assert!(agent.open(&linked(&html, "a", "href")?).await?.form()?.has("password-new"));
@@ -104,7 +107,8 @@ async fn example_templates_override_the_layout_a_page_and_an_email() -> Result<(
 
 #[tokio::test]
 async fn faulty_template_stops_the_start_and_names_its_line() -> Result<()> {
-    let (home, themes) = (Folder::new()?, Folder::new()?);
+    let home = Folder::new()?;
+    let themes = Folder::new()?;
     write(&themes, "templates/layout.html", "<html>\n{% if %}")?;
 
     let started =

@@ -70,7 +70,8 @@ async fn present(realm: &Realm<'_>, (token, link): &(String, String)) -> Result<
 async fn a_realm_created_with_keys_refuses_their_revoked_token_and_used_link() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let old = keyraft.realm("moved", settings()).await?;
-    let (spent, mut agent) = (issue(&old).await?, Agent::new(&keyraft));
+    let spent = issue(&old).await?;
+    let mut agent = Agent::new(&keyraft);
     shop(&old).post("revoke", &[("token", &spent.0)]).await?;
     let page = agent.open(&spent.1).await?;
     let page = agent.open(&page.link("action-token")?).await?;
@@ -112,7 +113,9 @@ async fn an_added_key_voids_only_what_it_signed_earlier() -> Result<()> {
 
 #[tokio::test]
 async fn both_import_commands_void_earlier_tokens_and_export_no_cut_off() -> Result<()> {
-    let (site, before, mut file) = (Site::new()?, now()? - 1, settings());
+    let site = Site::new()?;
+    let before = now()? - 1;
+    let mut file = settings();
     (file["realm"], file["enabled"]) = (json!("command"), json!(true));
     let report = site.import(&file)?;
     assert!(report.contains("from before this import are refused"), "{report}");
@@ -137,13 +140,15 @@ async fn both_import_commands_void_earlier_tokens_and_export_no_cut_off() -> Res
 
 #[tokio::test]
 async fn an_imported_export_refuses_only_older_assertions_proofs_and_otps() -> Result<()> {
-    let (keyraft, mut export) = (in_process(&[]).await?, settings());
+    let keyraft = in_process(&[]).await?;
+    let mut export = settings();
     (export["keycloakVersion"], export["otpPolicyLookAheadWindow"]) = (json!("26.7.3"), json!(5));
     export["otpPolicyType"] = json!("totp");
     let before = now()? - 1;
     let realm = keyraft.realm("moved", export).await?;
     Shop::open_with(&realm, "signer", json!({ "clientAuthenticatorType": "client-secret-jwt" })).await?;
-    let (holder, alice) = (Holder::new(&realm)?, realm.person_with_otp("alice").await?);
+    let holder = Holder::new(&realm)?;
+    let alice = realm.person_with_otp("alice").await?;
 
     for (iat, otp, is_accepted) in [
         (now()?, code_now(&alice.otp_secret), true),

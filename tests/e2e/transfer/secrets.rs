@@ -40,7 +40,8 @@ async fn a_realm_is_shown_without_its_secrets_and_keeps_them_when_it_is_put_back
     let site = Site::new()?;
     let (server, keyraft) = serve(&site).await?;
 
-    let (one, all) = (keyraft.read("/admin/realms/shop").await?, keyraft.read("/admin/realms").await?);
+    let one = keyraft.read("/admin/realms/shop").await?;
+    let all = keyraft.read("/admin/realms").await?;
     let part = keyraft.admin(Method::POST, "/admin/realms/shop/partial-export", None).await?.text().await?;
     keyraft.admin(Method::PUT, "/admin/realms/shop", Some(one.clone())).await?;
     drop(server);

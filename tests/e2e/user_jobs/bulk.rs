@@ -10,11 +10,14 @@ use crate::{authorization::delegation::Policies, in_process};
 
 #[tokio::test]
 async fn every_bulk_action_changes_only_the_users_that_match() -> Result<()> {
-    let (keyraft, mailbox) = (in_process(&[]).await?, Mailbox::start().await?);
+    let keyraft = in_process(&[]).await?;
+    let mailbox = Mailbox::start().await?;
     let realm =
         keyraft.realm("shop", json!({"smtpServer": mailbox.settings(), "bruteForceProtected": true})).await?;
     let group = realm.create("/groups", json!({"name": "sales"})).await?;
-    let (ann, bob, jobs) = (realm.person("ann").await?, realm.person("bob").await?, Jobs::of(&realm).await?);
+    let ann = realm.person("ann").await?;
+    let bob = realm.person("bob").await?;
+    let jobs = Jobs::of(&realm).await?;
     for person in [&ann, &bob] {
         sign_in(&realm, &person.name, &person.password).await?;
         sign_in(&realm, &person.name, "wrong").await?;
@@ -53,8 +56,8 @@ async fn every_bulk_action_changes_only_the_users_that_match() -> Result<()> {
 async fn author_who_deletes_themselves_comes_last() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("shop", json!({})).await?;
-    let ((jobs, helen), bob) =
-        (Jobs::as_new(&realm, "helen", "manage-users").await?, realm.person("bob").await?);
+    let (jobs, helen) = Jobs::as_new(&realm, "helen", "manage-users").await?;
+    let bob = realm.person("bob").await?;
 
     let job = jobs
         .start(&json!({"action": {"type": "delete"}, "userIds": [helen.id, "nobody", bob.id, bob.id]}))
@@ -71,9 +74,10 @@ async fn delegated_administrator_reaches_only_their_users_and_sees_only_their_jo
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("shop", json!({"adminPermissionsEnabled": true})).await?;
     let group = realm.create("/groups", json!({"name": "sales"})).await?;
-    let ((jobs, helen), hidden) =
-        (Jobs::as_new(&realm, "helen", "query-users").await?, realm.person("hidden").await?);
-    let (policies, admin) = (Policies::of(&realm).await?, Jobs::of(&realm).await?);
+    let (jobs, helen) = Jobs::as_new(&realm, "helen", "query-users").await?;
+    let hidden = realm.person("hidden").await?;
+    let policies = Policies::of(&realm).await?;
+    let admin = Jobs::of(&realm).await?;
     policies.add("policy/user", json!({"name": "helen", "users": [helen.id]})).await?;
     policies
         .apply("helen", "Groups", &[&group], "view view-members manage-members manage-membership")
@@ -106,7 +110,8 @@ async fn malformed_job_is_refused_with_its_cause() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("shop", json!({})).await?;
     realm.person("ann").await?;
-    let (jobs, delete) = (Jobs::of(&realm).await?, json!({"type": "delete"}));
+    let jobs = Jobs::of(&realm).await?;
+    let delete = json!({"type": "delete"});
 
     for (job, cause) in [
         (json!({"action": delete}), "exactly one"),

@@ -76,7 +76,8 @@ async fn refused_row_names_its_cause_and_leaves_no_user() -> Result<()> {
 async fn existing_user_is_skipped_or_updated_and_keeps_their_password() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("shop", json!({"groups": [{"name": "sales"}]})).await?;
-    let (ann, jobs) = (realm.person("ann").await?, Jobs::of(&realm).await?);
+    let ann = realm.person("ann").await?;
+    let jobs = Jobs::of(&realm).await?;
     let user = json!({"username": "Ann", "lastName": "New", "groups": ["/sales"], "credentials": password("another")});
 
     for (existing, outcome, is_changed) in [("skip", "skipped", false), ("update", "done", true)] {
@@ -92,7 +93,8 @@ async fn existing_user_is_skipped_or_updated_and_keeps_their_password() -> Resul
 
 #[tokio::test]
 async fn import_invites_only_new_and_enabled_users() -> Result<()> {
-    let (keyraft, mailbox) = (in_process(&[]).await?, Mailbox::start().await?);
+    let keyraft = in_process(&[]).await?;
+    let mailbox = Mailbox::start().await?;
     let realm = keyraft.realm("shop", json!({"smtpServer": mailbox.settings()})).await?;
     realm.person("old").await?;
     let rows = [
@@ -115,7 +117,8 @@ async fn import_invites_only_new_and_enabled_users() -> Result<()> {
 async fn results_are_paged_and_filtered_across_the_parts_of_a_job() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("shop", json!({})).await?;
-    let (jobs, mut rows) = (Jobs::of(&realm).await?, rows(201));
+    let jobs = Jobs::of(&realm).await?;
+    let mut rows = rows(201);
     for position in [99, 100, 200] {
         rows[position]["realmRoles"] = json!(["none"]);
     }

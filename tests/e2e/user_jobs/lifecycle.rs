@@ -12,9 +12,11 @@ use crate::in_process;
 
 #[tokio::test]
 async fn job_stops_at_the_next_row_when_its_author_is_dismissed() -> Result<()> {
-    let (keyraft, smtp) = (in_process(&[]).await?, SilentMailServer::start().await?);
+    let keyraft = in_process(&[]).await?;
+    let smtp = SilentMailServer::start().await?;
     let realm = keyraft.realm("shop", json!({"smtpServer": smtp.settings()})).await?;
-    let (admin, rows) = (Jobs::of(&realm).await?, rows(6));
+    let admin = Jobs::of(&realm).await?;
+    let rows = rows(6);
 
     for (cause, rows) in ["disabled", "deleted", "manage"].into_iter().zip(rows.chunks(2)) {
         let (jobs, author) = Jobs::as_new(&realm, cause, "manage-users").await?;
@@ -40,11 +42,14 @@ async fn job_stops_at_the_next_row_when_its_author_is_dismissed() -> Result<()> 
 
 #[tokio::test]
 async fn cancelled_job_reports_its_current_row_and_begins_no_other() -> Result<()> {
-    let (keyraft, smtp) = (in_process(&[]).await?, SilentMailServer::start().await?);
+    let keyraft = in_process(&[]).await?;
+    let smtp = SilentMailServer::start().await?;
     let realm = keyraft.realm("shop", json!({"smtpServer": smtp.settings()})).await?;
-    let (jobs, (viewer, _)) = (Jobs::of(&realm).await?, Jobs::as_new(&realm, "viewer", "view-users").await?);
+    let jobs = Jobs::of(&realm).await?;
+    let (viewer, _) = Jobs::as_new(&realm, "viewer", "view-users").await?;
     let job = jobs.start(&import_and_invite(&rows(3))).await?;
-    let (first_row, cancel) = (smtp.hold().await?, format!("{job}/cancel"));
+    let first_row = smtp.hold().await?;
+    let cancel = format!("{job}/cancel");
 
     assert_eq!(viewer.status(Method::POST, &cancel).await?, 403);
     assert_eq!(jobs.status(Method::POST, &cancel).await?, 204);
@@ -61,7 +66,8 @@ async fn cancelled_job_reports_its_current_row_and_begins_no_other() -> Result<(
 
 #[tokio::test]
 async fn job_stops_when_the_mail_server_keeps_failing() -> Result<()> {
-    let (keyraft, smtp) = (in_process(&[]).await?, SilentMailServer::start().await?);
+    let keyraft = in_process(&[]).await?;
+    let smtp = SilentMailServer::start().await?;
     let realm = keyraft.realm("shop", json!({"smtpServer": smtp.settings()})).await?;
     let jobs = Jobs::of(&realm).await?;
 
@@ -77,10 +83,12 @@ async fn job_stops_when_the_mail_server_keeps_failing() -> Result<()> {
 #[tokio::test]
 async fn dry_run_belongs_to_its_author_and_realm_and_expires_before_a_real_one() -> Result<()> {
     let keyraft = in_process(&[]).await?;
-    let (realm, other) = (keyraft.realm("shop", json!({})).await?, keyraft.realm("other", json!({})).await?);
+    let realm = keyraft.realm("shop", json!({})).await?;
+    let other = keyraft.realm("other", json!({})).await?;
     let (jobs, _) = Jobs::as_new(&realm, "helen", "manage-users").await?;
     let job = |is_dry| json!({"action": {"type": "import"}, "dryRun": is_dry, "rows": rows(1)});
-    let (dry, real) = (jobs.start(&job(true)).await?, jobs.start(&job(false)).await?);
+    let dry = jobs.start(&job(true)).await?;
+    let real = jobs.start(&job(false)).await?;
     jobs.results(&dry).await?;
     jobs.results(&real).await?;
     assert_eq!(Jobs::of(&realm).await?.status(Method::POST, &format!("{dry}/run")).await?, 403);
@@ -99,7 +107,8 @@ async fn dry_run_belongs_to_its_author_and_realm_and_expires_before_a_real_one()
 
 #[tokio::test]
 async fn delegated_administrators_leave_room_for_other_jobs() -> Result<()> {
-    let (keyraft, smtp) = (in_process(&[]).await?, SilentMailServer::start().await?);
+    let keyraft = in_process(&[]).await?;
+    let smtp = SilentMailServer::start().await?;
     let realm = keyraft
         .realm("shop", json!({"smtpServer": smtp.settings(), "adminPermissionsEnabled": true}))
         .await?;

@@ -23,9 +23,10 @@ async fn expect_value(realm: &Realm<'_>, path: &str, pointer: &str, expected: Va
 
 #[tokio::test]
 async fn webhook_receiver_may_be_slow_ask_for_a_pause_or_be_gone() -> Result<()> {
-    let (keyraft, listener) = (in_process(&[]).await?, TcpListener::bind("127.0.0.1:0").await?);
-    let (realm, base) =
-        (keyraft.realm("responses", json!({})).await?, format!("http://{}", listener.local_addr()?));
+    let keyraft = in_process(&[]).await?;
+    let listener = TcpListener::bind("127.0.0.1:0").await?;
+    let realm = keyraft.realm("responses", json!({})).await?;
+    let base = format!("http://{}", listener.local_addr()?);
     let router = Router::new()
         .route("/fine", post(async || StatusCode::OK))
         .route("/slow", post(|| sleep(Duration::from_secs(6))))

@@ -126,7 +126,8 @@ async fn missing_group_does_not_hold_up_a_later_removal() -> Result<()> {
 
 #[tokio::test]
 async fn subject_that_is_a_message_key_is_translated() -> Result<()> {
-    let (keyraft, mailbox) = (server().await?, Mailbox::start().await?);
+    let keyraft = server().await?;
+    let mailbox = Mailbox::start().await?;
     let firm = Firm::open(&keyraft, "workflow-subject").await?;
     let settings = json!({
         "smtpServer": mailbox.settings(), "displayName": "Firma",

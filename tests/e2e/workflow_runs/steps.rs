@@ -60,7 +60,8 @@ async fn steps_change_users_and_clients_and_leave_one_admin_event_for_each_chang
 
 #[tokio::test]
 async fn notification_announces_the_next_step_and_keeps_a_users_text_as_text() -> Result<()> {
-    let (keyraft, mailbox) = (server().await?, Mailbox::start().await?);
+    let keyraft = server().await?;
+    let mailbox = Mailbox::start().await?;
     let firm = Firm::open(&keyraft, "workflow-mail").await?;
     firm.0.change(json!({"smtpServer": mailbox.settings()})).await?;
     let eve =
@@ -86,7 +87,8 @@ async fn notification_announces_the_next_step_and_keeps_a_users_text_as_text() -
         sent.iter().map(|mail| mail.to.concat()).collect::<Vec<_>>(),
         ["hr@example.test", "eve@example.test"]
     );
-    let (html, text) = (sent[0].body("text/html")?, sent[1].body("text/plain")?);
+    let html = sent[0].body("text/html")?;
+    let text = sent[1].body("text/plain")?;
     assert_eq!(sent[0].header("Subject").as_deref(), Some("Leaver"));
     assert!(html.contains("${realm.name} nowhere 2 ${other}</p>") && !html.contains("<i>"), "{html}");
     assert!(text.contains("will be deleted on") && text.contains("(end of contract)"), "{text}");

@@ -99,7 +99,8 @@ async fn run_is_delayed_migrated_repeated_and_deactivated() -> Result<()> {
     ]);
     firm.define("w", json!({"steps": steps})).await?;
     firm.activate("w", "USERS/ada?notBefore=1d").await?;
-    let (saved, due) = (firm.read("/workflows/w").await?, firm.due("ada", 0).await?);
+    let saved = firm.read("/workflows/w").await?;
+    let due = firm.due("ada", 0).await?;
     let [from, to] = [0, 1].map(|step| saved["steps"][step]["id"].as_str().unwrap_or_default());
 
     firm.send(Method::POST, &format!("/workflows/migrate?from={from}&to={to}"), Value::Null).await?;

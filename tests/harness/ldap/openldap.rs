@@ -50,7 +50,8 @@ impl OpenLdap {
             skip("slapd is missing (on Debian: slapd ldap-utils)");
             return Ok(None);
         };
-        let (folder, ports) = (Child::folder("slapd")?, [free_port()?, free_port()?]);
+        let folder = Child::folder("slapd")?;
+        let ports = [free_port()?, free_port()?];
         Certificate::new()?.write_all(&folder)?;
         std::fs::write(folder.join("slapd.conf"), configuration(&folder))?;
         let url = format!("ldap://127.0.0.1:{}", ports[0]);
@@ -201,7 +202,9 @@ impl Drop for OpenLdap {
 }
 
 fn configuration(folder: &Path) -> String {
-    let (folder, suffix, service) = (folder.display(), OpenLdap::SUFFIX, OpenLdap::BIND_DN);
+    let folder = folder.display();
+    let suffix = OpenLdap::SUFFIX;
+    let service = OpenLdap::BIND_DN;
     // `bind_anon_dn` makes a bind with an empty password succeed, as it does in Active Directory.
     format!(
         r#"include /etc/ldap/schema/core.schema

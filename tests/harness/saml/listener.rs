@@ -45,7 +45,8 @@ impl Listener {
     pub async fn start(respond: impl Fn(&Call) -> String + Send + Sync + 'static) -> Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let url = format!("http://{}", listener.local_addr()?);
-        let (calls, respond) = (Arc::new(Mutex::new(Vec::new())), Arc::new(respond));
+        let calls = Arc::new(Mutex::new(Vec::new()));
+        let respond = Arc::new(respond);
         let recorded = Arc::clone(&calls);
         let router = Router::new().fallback(move |uri: Uri, body: String| {
             let call = Call { path: uri.path().to_owned(), body };

@@ -5,7 +5,7 @@ use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::{
     Error,
-    sharing::{ShareGrant, Share, SharingError, UnlistedScopes, UserResource},
+    sharing::{Share, ShareGrant, SharingError, UnlistedScopes, UserResource},
 };
 use keyraft_model::{EntityKind, PageError, authorization::Scope};
 use keyraft_web::{Fields, Frame, Messages, Notice, Page, Tone};
@@ -125,7 +125,9 @@ async fn invite(
         found => found?,
     };
     if let Some(found) = found.as_ref().filter(|_| !scopes.is_empty()) {
-        account.share(owned, &[ShareGrant { user: found.user.id.clone(), scopes }], UnlistedScopes::Keep).await?;
+        account
+            .share(owned, &[ShareGrant { user: found.user.id.clone(), scopes }], UnlistedScopes::Keep)
+            .await?;
         return Ok(done(signed_in, owned));
     }
     let is_chosen = |scope: Option<&Scope>| scopes.contains(&scope.map(|scope| scope.name.clone()));
@@ -144,7 +146,8 @@ async fn render(
     owned: &UserResource,
     invitation: Invitation<'_>,
 ) -> Result<Response, Error> {
-    let (t, account) = (&signed_in.t, &signed_in.account);
+    let t = &signed_in.t;
+    let account = &signed_in.account;
     let requests = account.shares(owned, false).await?;
     let granted = account.shares(owned, true).await?;
     let sections = [

@@ -45,9 +45,11 @@ fn represent_container(account: &Account, container: &Container, with_own: bool)
 /// Returns a credential with Keycloak's messages about it.
 fn metadata(account: &Account, credential: &Credential) -> Value {
     let message = |key: &str, parameter: String| json!({ "key": key, "parameters": [parameter] });
-    let (details, mut output) = (Details::of(credential), json!({}));
+    let details = Details::of(credential);
+    let mut output = json!({});
     if credential.kind == credential_type::RECOVERY_CODES {
-        let (left, total) = (details.remaining_codes, details.total_codes);
+        let left = details.remaining_codes;
+        let total = details.total_codes;
         let used = format!("{}/{total}", total.saturating_sub(left));
         output["infoMessage"] = message("recovery-codes-number-used", used);
         if account.are_codes_low(&details) {

@@ -9,10 +9,13 @@ use crate::service::MANAGES;
 
 /// Lists the providers. As in Keycloak, `search`, `first` and `max` apply only together with `linked`.
 pub(super) fn list(cx: &ApiContext) -> Result<Reply, ApiError> {
-    let (mut accounts, query) = (cx.account.linked_accounts()?, &cx.request.query);
-    let (mut first, mut max) = (0, usize::MAX);
+    let mut accounts = cx.account.linked_accounts()?;
+    let query = &cx.request.query;
+    let mut first = 0;
+    let mut max = usize::MAX;
     if let Some(linked) = query.filled("linked") {
-        let (linked, search) = (linked.eq_ignore_ascii_case("true"), query.get("search").unwrap_or_default());
+        let linked = linked.eq_ignore_ascii_case("true");
+        let search = query.get("search").unwrap_or_default();
         accounts.retain(|LinkedAccount { provider, link }| {
             let names = [provider.alias.as_str(), links::display_name(provider)];
             link.is_some() == linked && names.into_iter().any(|name| matches(name, search))

@@ -150,7 +150,8 @@ fn errors_body(profile: &UserProfile, faults: &[ProfileFault]) -> Value {
 
 /// `GET /groups`.
 pub(super) async fn groups(cx: &ApiContext) -> Result<Reply, ApiError> {
-    let (realm, held) = (&cx.bearer.realm, cx.account.groups()?);
+    let realm = &cx.bearer.realm;
+    let held = cx.account.groups()?;
     let full = cx.request.query.get("briefRepresentation") == Some("false");
     let roles = |group: &Group| -> Vec<&Role> {
         group.roles.iter().filter(|_| full).filter_map(|id| realm.roles.find(id)).collect()
@@ -162,7 +163,8 @@ pub(super) async fn groups(cx: &ApiContext) -> Result<Reply, ApiError> {
             "id": group.id.as_str(), "name": group.name, "path": realm.groups.path(&group.id), "subGroups": [],
         });
         if full {
-            let (mut of_realm, mut of_clients) = (Vec::new(), BTreeMap::<&str, Vec<&str>>::new());
+            let mut of_realm = Vec::new();
+            let mut of_clients = BTreeMap::<&str, Vec<&str>>::new();
             for role in roles(group) {
                 match role.client.as_ref().map(|client| names.get(client)) {
                     None => of_realm.push(role.name.as_str()),

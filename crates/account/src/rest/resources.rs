@@ -1,7 +1,7 @@
 //! `/account/resources`: the resources that the user owns, shares or has access to.
 
 use http::StatusCode;
-use keyraft_core::sharing::{ShareGrant, ResourceSelection, SharingError, UnlistedScopes, UserResource};
+use keyraft_core::sharing::{ResourceSelection, ShareGrant, SharingError, UnlistedScopes, UserResource};
 use keyraft_model::{User, authorization::Scope};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -74,7 +74,8 @@ pub(super) async fn route(cx: &ApiContext, path: &[&str]) -> Result<Reply, ApiEr
 
 /// Lists resources. As in Keycloak, `first` and `max` apply only together, and the links to other pages keep only them.
 async fn list(cx: &ApiContext, selection: ResourceSelection, path: &str) -> Result<Reply, ApiError> {
-    let (account, query) = (&cx.account, &cx.request.query);
+    let account = &cx.account;
+    let query = &cx.request.query;
     let number =
         |name| query.filled(name).map(str::parse::<i32>).transpose().map_err(|_| ApiError::not_found());
     let page = number("first")?.zip(number("max")?);
@@ -127,7 +128,8 @@ async fn permissions(cx: &ApiContext, owned: &UserResource, granted: bool) -> Re
 
 /// Looks up a user. To protect personal data, only the owner and users with a ticket for the resource are shown.
 async fn user(cx: &ApiContext, owned: &UserResource) -> Result<Reply, ApiError> {
-    let (account, name) = (&cx.account, cx.request.query.get("value").unwrap_or_default());
+    let account = &cx.account;
+    let name = cx.request.query.get("value").unwrap_or_default();
     let Some(found) = account.core.find_recipient(&account.realm, name).await? else {
         return Ok(Reply::UncachedNothing);
     };
@@ -153,14 +155,16 @@ async fn share(cx: &ApiContext, owned: &UserResource) -> Result<Reply, ApiError>
     for GrantInput { username, scopes } in inputs {
         let found = account.core.find_recipient(&account.realm, &username).await?;
         let found = found.ok_or(ApiError::Plain(StatusCode::NOT_FOUND, username))?;
-        grants.push(ShareGrant { user: found.user.id.clone(), scopes: scopes.into_iter().map(Some).collect() });
+        grants
+            .push(ShareGrant { user: found.user.id.clone(), scopes: scopes.into_iter().map(Some).collect() });
     }
     account.share(owned, &grants, UnlistedScopes::Delete).await?;
     Ok(Reply::UncachedNothing)
 }
 
 fn representation(entry: &UserResource, scopes: Vec<&Scope>) -> Value {
-    let (resource, client) = (&entry.resource, &entry.client.client);
+    let resource = &entry.resource;
+    let client = &entry.client.client;
     let scope = |scope: &Scope| json!({ "name": scope.name, "iconUri": scope.icon_uri, "displayName": scope.display_name });
     let scopes: Vec<_> = scopes.into_iter().map(scope).collect();
     without_nulls(json!({

@@ -128,7 +128,8 @@ impl Account {
 
     /// Lists the types that an enabled step of any flow checks. Devices whose trust has expired are left out.
     pub(crate) async fn containers(&self) -> Result<Vec<Container>, Error> {
-        let (mut all, now) = (self.credentials().await?, self.core.sessions.view().await?.now());
+        let mut all = self.credentials().await?;
+        let now = self.core.now().await?;
         all.retain(|held| {
             held.kind != credential_type::TRUSTED_DEVICE
                 || Details::of(held).expires.is_some_and(|expires| now < UnixMs(expires))
@@ -217,11 +218,13 @@ impl Account {
         client: &Client,
         session: Option<&UserSession>,
     ) -> Result<bool, Error> {
-        let (realm, now) = (&self.realm, self.core.sessions.view().await?.now());
+        let realm = &self.realm;
+        let now = self.core.now().await?;
         if second_factor::needs_step_up(&self.core, realm, &self.user, session, kind, now).await? {
             return Ok(false);
         }
-        let (flows, ages) = (Flows::of(realm), levels::ages(session, now));
+        let flows = Flows::of(realm);
+        let ages = levels::ages(session, now);
         let own = client.authentication_flow_binding_overrides.get("browser");
         let own = own.and_then(|id| flows.find(&id.as_str().into()));
         let mut bound = flows.find_by_alias(&realm.browser_flow).into_iter().chain(own);
@@ -243,7 +246,9 @@ fn offered_types(realm: &RealmView) -> Vec<&'static str> {
 
 /// Returns the type that a step refers to, and passkeys if its form offers them.
 fn types_of(provider: &FlowProvider, has_passkeys: bool) -> [Option<&'static str>; 2] {
-    let providers::FlowProviderKind::Authenticator(authenticator) = provider.kind else { return [None, None] };
+    let providers::FlowProviderKind::Authenticator(authenticator) = provider.kind else {
+        return [None, None];
+    };
     let passkeys = has_passkeys.then_some(credential_type::WEBAUTHN_PASSWORDLESS);
     match authenticator {
         Authenticator::UsernameForm | Authenticator::UsernamePasswordForm => {

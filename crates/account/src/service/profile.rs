@@ -76,7 +76,8 @@ impl Account {
         merge: impl Fn(&MultiAttributes) -> MultiAttributes + Send + Sync,
     ) -> Result<Result<(), Rejection>, Error> {
         self.require(MANAGES)?;
-        let (realm, profile) = (&self.realm, self.realm.profile_of(&self.user.user));
+        let realm = &self.realm;
+        let profile = self.realm.profile_of(&self.user.user);
         let stored = user_profile::values_of(&self.user.user);
         let wanted = merge(&stored);
         let checked = profile.check(&ProfileChange {
@@ -126,7 +127,7 @@ impl Account {
 
     /// Whether the session is too weak to change the email address.
     async fn address_needs_step_up(&self, session: Option<&UserSession>) -> Result<bool, Error> {
-        let now = self.core.sessions.view().await?.now();
+        let now = self.core.now().await?;
         second_factor::needs_step_up(&self.core, &self.realm, &self.user, session, EMAIL_FACTOR, now).await
     }
 

@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     Error,
-    sharing::{ShareGrant, ResourceSelection, Share, SharingError, UnlistedScopes, UserResource},
+    sharing::{ResourceSelection, Share, ShareGrant, SharingError, UnlistedScopes, UserResource},
 };
 
 use super::{Account, MANAGES, READS_PROFILE};

@@ -2,7 +2,7 @@
 
 use keyraft_management::{
     AdministrationExt as _,
-    flows::{MoveDirection, ExecutionUpdate, ProviderExecutionInput, SubFlowInput},
+    flows::{ExecutionUpdate, MoveDirection, ProviderExecutionInput, SubFlowInput},
 };
 use keyraft_model::{Flow, FlowId};
 use serde_json::Value;

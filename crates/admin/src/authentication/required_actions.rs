@@ -4,7 +4,7 @@ use http::StatusCode;
 use keyraft_core::Error as CoreError;
 use keyraft_management::{
     AdministrationExt as _,
-    flows::{ActionConfigInput, ActionRegistration, MoveDirection, FlowError, required_action_properties},
+    flows::{ActionConfigInput, ActionRegistration, FlowError, MoveDirection, required_action_properties},
 };
 use keyraft_model::{ProviderDescriptor, RequiredAction, Setting};
 use keyraft_realm::{flows::catalog, settings::required_actions::ACTIONS};

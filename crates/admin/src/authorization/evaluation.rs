@@ -6,7 +6,7 @@ use keyraft_authz::PolicySet;
 use keyraft_core::{authorization::representation::show_scope, identity::fine_grained::schema::EntityType};
 use keyraft_management::{
     AdministrationExt as _,
-    authorization::{TrialEvaluation, EvaluationInput, PolicyVerdict, TrialToken, AccessVerdict},
+    authorization::{AccessVerdict, EvaluationInput, PolicyVerdict, TrialEvaluation, TrialToken},
 };
 use keyraft_model::authorization::{Rule, Scope};
 use keyraft_oidc::example;

@@ -104,7 +104,8 @@ impl<'a> Request<'a> {
     }
 
     async fn read(&self) -> Result<Reply, Error> {
-        let (cx, client) = (self.cx, &self.client);
+        let cx = self.cx;
+        let client = &self.client;
         match self.rest[..] {
             [] => self.list().await,
             ["search"] => self.search().await,
@@ -167,7 +168,8 @@ impl<'a> Request<'a> {
     }
 
     async fn update(&self) -> Result<Reply, Error> {
-        let (cx, id) = (self.cx, self.id()?);
+        let cx = self.cx;
+        let id = self.id()?;
         let kind = self.set.policy(&id).ok_or_else(Error::no_path)?.rule.type_name();
         let input = self.input(Some(kind).filter(|_| self.view().form == PolicyForm::Typed))?;
         cx.core

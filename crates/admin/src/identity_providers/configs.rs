@@ -16,7 +16,7 @@ pub(crate) async fn import(cx: Context) -> Result<Reply, Error> {
             return Err(Error::plain("HTTP 400 Bad Request"));
         };
         known(kind)?;
-        let now = cx.core.sessions.view().await?.now();
+        let now = cx.core.now().await?;
         return Ok(Reply::Json(discovery::parse(kind, file, now).map_err(import_error)?.into()));
     }
     let representation = cx.object("{*}")?;

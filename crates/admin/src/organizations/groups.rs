@@ -34,7 +34,8 @@ fn all<'a>(cx: &'a Context, organization: &'a Organization) -> Vec<&'a Group> {
 
 /// Returns a group of the organization in the path.
 fn named<'a>(cx: &'a Context, id: &str) -> Result<&'a Group, Error> {
-    let (organization, id) = (find_organization(cx)?, GroupId::from(id));
+    let organization = find_organization(cx)?;
+    let id = GroupId::from(id);
     let group = cx.realm.tree_of(&id).find(&id).ok_or_else(|| missing("Group does not exist"))?;
     let is_its = all(cx, organization).iter().any(|own| own.id == group.id);
     if is_its { Ok(group) } else { Err(Error::message("Group does not belong to the organization")) }
@@ -63,7 +64,8 @@ fn matches_search(cx: &Context, group: &Group) -> bool {
 
 /// `GET …`: the top-level groups, or search results at any depth.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
-    let (organization, page) = (find_organization(&cx)?, cx.query.page(None)?);
+    let organization = find_organization(&cx)?;
+    let page = cx.query.page(None)?;
     let pairs = attributes(cx.query.filled("q").unwrap_or_default());
     let searches = cx.query.filled("search").is_some() || !pairs.is_empty();
     let has = |group: &Group| {
@@ -168,7 +170,8 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
 
 /// `GET …/{group-id}/children`: always the brief form.
 pub(crate) async fn children(cx: Context) -> Result<Reply, Error> {
-    let (group, page) = (group(&cx)?, cx.query.page(None)?);
+    let group = group(&cx)?;
+    let page = cx.query.page(None)?;
     let children = cx.realm.organization_groups.children(Some(&group.id)).into_iter();
     let children = children.filter(|child| matches_search(&cx, child));
     represent(&cx, page.of(children), false).await
@@ -176,8 +179,9 @@ pub(crate) async fn children(cx: Context) -> Result<Reply, Error> {
 
 /// `GET …/{group-id}/members`. A caller who may only query users gets an empty list.
 pub(crate) async fn list_members(cx: Context) -> Result<Reply, Error> {
-    let (organization, group, page) =
-        (find_organization(&cx)?, group(&cx)?, cx.query.page(Some(DEFAULT_MAX))?);
+    let organization = find_organization(&cx)?;
+    let group = group(&cx)?;
+    let page = cx.query.page(Some(DEFAULT_MAX))?;
     let users =
         cx.core.admin().list_members(&cx.actor, &cx.realm, &group.id, page.offset(), page.limit()).await?;
     members::list_reply(&cx, organization, &users, cx.query.flag("briefRepresentation").unwrap_or(false))
@@ -208,7 +212,8 @@ pub(crate) async fn leave(cx: Context) -> Result<Reply, Error> {
 
 /// `GET organizations/{org-id}/members/{member-id}/groups`.
 pub(crate) async fn of_member(cx: Context) -> Result<Reply, Error> {
-    let (record, page) = (members::member(&cx).await?, cx.query.page(Some(DEFAULT_MAX))?);
+    let record = members::member(&cx).await?;
+    let page = cx.query.page(Some(DEFAULT_MAX))?;
     let held =
         all(&cx, find_organization(&cx)?).into_iter().filter(|group| record.groups.contains(&group.id));
     represent(&cx, page.of(held.filter(|group| matches_search(&cx, group))), true).await

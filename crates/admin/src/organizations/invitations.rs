@@ -68,7 +68,7 @@ fn represent(invitation: &Invitation, is_expired: bool) -> Value {
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(None)?;
     let organization = find_organization(&cx)?;
-    let now = cx.core.sessions.view().await?.now();
+    let now = cx.core.now().await?;
     let text = |name: &str| cx.query.filled(name).unwrap_or_default().to_owned();
     let query = Invitations {
         search: text("search"),
@@ -93,7 +93,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 /// `GET …/{id}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let invitation = invitation(&cx, find_organization(&cx)?).await?;
-    let now = cx.core.sessions.view().await?.now();
+    let now = cx.core.now().await?;
     Ok(Reply::Json(represent(&invitation, invitation.is_expired(now))))
 }
 

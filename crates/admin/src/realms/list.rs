@@ -39,9 +39,11 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     if pages.len() == 0 {
         return Ok(Reply::Json(first.into()));
     }
-    let (core, actor) = (cx.core.clone(), cx.actor.clone());
+    let core = cx.core.clone();
+    let actor = cx.actor.clone();
     let rest = stream::iter(pages).then(move |page| {
-        let (core, actor) = (core.clone(), actor.clone());
+        let core = core.clone();
+        let actor = actor.clone();
         async move { full_representations(&core, &actor, &page).await }
     });
     let mut separator = "";

@@ -59,7 +59,8 @@ fn count() -> Count {
             panic!("no row for {} {}", described.method, described.path)
         };
         let name = format!("{} {}", route.method, route.path);
-        let (is_shown, is_silent) = (verified.contains(&*name), UNVERIFIABLE.contains(&&*name));
+        let is_shown = verified.contains(&*name);
+        let is_silent = UNVERIFIABLE.contains(&&*name);
         match (route.is_available(), is_shown, is_silent) {
             (true, true, false) => count.verified += 1,
             (true, false, true) => count.unverifiable += 1,

@@ -42,8 +42,10 @@ impl SpecifiedOperation {
 
     fn read(line: &'static str) -> Option<Self> {
         let mut words = line.split(' ');
-        let (method, path) = (words.next()?, words.next()?);
-        let (mut query, mut body) = (Vec::new(), Body::None);
+        let method = words.next()?;
+        let path = words.next()?;
+        let mut query = Vec::new();
+        let mut body = Body::None;
         for word in words {
             if let Some(names) = word.strip_prefix('?') {
                 query = names.split('&').filter_map(|name| name.split_once(':')).collect();

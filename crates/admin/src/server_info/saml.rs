@@ -1,7 +1,7 @@
 //! The parts of `serverinfo` that describe SAML clients.
 
 use keyraft_model::Setting;
-use keyraft_realm::settings::mappers::{MapperType, MapperProtocol};
+use keyraft_realm::settings::mappers::{MapperProtocol, MapperType};
 use keyraft_saml::installation::FORMATS;
 use serde_json::{Value, json};
 

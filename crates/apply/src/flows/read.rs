@@ -19,7 +19,8 @@ pub(super) fn steps_path(alias: &str) -> String {
 
 /// Reads all top-level flows.
 pub(super) async fn all(pass: &mut Pass<'_>) -> anyhow::Result<Vec<Flow>> {
-    let (mut flows, mut export) = (Vec::new(), None);
+    let mut flows = Vec::new();
+    let mut export = None;
     for head in pass.list::<FlowDefinition>(FLOWS).await? {
         if let Some(flow) = one(pass, Flow::head(&head)).await? {
             flows.push(flow);

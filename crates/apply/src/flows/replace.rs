@@ -89,7 +89,8 @@ pub(super) async fn stage(
 async fn add_steps(pass: &mut Pass<'_>, flow: &mut Flow) -> anyhow::Result<()> {
     let path = read::steps_path(&flow.alias);
     for step in &mut flow.steps {
-        let (provider, priority) = (&step.authenticator, step.priority);
+        let provider = &step.authenticator;
+        let priority = step.priority;
         if let Some(below) = &mut step.flow {
             let body = json!({
                 "provider": provider, "priority": priority, "alias": below.alias,

@@ -180,7 +180,8 @@ impl<'a> Differences<'a> {
         }
         let names = |flow: &'a Flow| flow.steps.iter().map(Step::name).collect::<Vec<_>>();
         if names(wanted) != names(has) {
-            let (before, after) = (names(has).join(", "), names(wanted).join(", "));
+            let before = names(has).join(", ");
+            let after = names(wanted).join(", ");
             self.lines.push(format!("{}: [{before}] -> [{after}]", wanted.alias));
         }
         self.has_other_steps |= names(wanted) != names(has) || wanted.provider != has.provider;

@@ -7,7 +7,7 @@ use keyraft_model::{
     authorization::{Policy, Resource, Rule, Scope, Ticket},
 };
 
-use super::{PolicySetEdit, EditError};
+use super::{EditError, PolicySetEdit};
 use crate::{PolicySet, evaluation};
 
 /// The most characters of an id, a name, a type or a claim, as in Keycloak's columns.

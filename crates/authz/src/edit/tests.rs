@@ -176,8 +176,10 @@ fn deleted_client_scope_empties_a_policy_that_required_it() {
 
 /// Runs one operation on a few entities, so that operations often meet. It may be refused.
 fn run(edit: &mut PolicySetEdit, (operation, first, second): (u8, u8, u8)) {
-    let (r, s) = (format!("r{}", first % 3), format!("s{}", second % 3));
-    let (p, q) = (format!("p{first}"), format!("p{second}"));
+    let r = format!("r{}", first % 3);
+    let s = format!("s{}", second % 3);
+    let p = format!("p{first}");
+    let q = format!("p{second}");
     match operation {
         0 => drop(edit.put_scope(scope(&s))),
         1 => drop(edit.put_resource(resource(&r, &[&s]))),
@@ -196,8 +198,10 @@ fn run(edit: &mut PolicySetEdit, (operation, first, second): (u8, u8, u8)) {
 }
 
 fn contents(set: &PolicySet) -> String {
-    let (scopes, resources): (Vec<_>, Vec<_>) = (set.scopes().collect(), set.resources().collect());
-    let (policies, tickets): (Vec<_>, Vec<_>) = (set.policies().collect(), set.tickets().collect());
+    let scopes: Vec<_> = set.scopes().collect();
+    let resources: Vec<_> = set.resources().collect();
+    let policies: Vec<_> = set.policies().collect();
+    let tickets: Vec<_> = set.tickets().collect();
     format!("{scopes:?}{resources:?}{policies:?}{tickets:?}")
 }
 

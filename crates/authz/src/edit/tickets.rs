@@ -5,7 +5,7 @@ use keyraft_model::{
     authorization::{AuthorizationEntity, EntityId, Policy, Rule, Ticket},
 };
 
-use super::{PolicySetEdit, EditError, check};
+use super::{EditError, PolicySetEdit, check};
 
 impl PolicySetEdit {
     /// Adds or replaces a ticket, and keeps the user-managed permission of granted tickets in step.

@@ -26,7 +26,8 @@ fn find(mut node: &Value, fields: &[String]) -> Option<String> {
         node = match field.strip_suffix(']') {
             Some(indexed) => {
                 let (name, index) = indexed.split_once('[')?;
-                let (found, index) = (node.get(name.trim())?, index.trim().parse::<usize>().ok()?);
+                let found = node.get(name.trim())?;
+                let index = index.trim().parse::<usize>().ok()?;
                 if found.is_array() { found.get(index)? } else { found }
             }
             None => node.get(field)?,

@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 
 use keyraft_model::{
     AuthzScopeId, MultiAttributes, ResourceId,
-    script::{ScriptCatalog, Failure, ScriptKind, Script},
+    script::{Failure, Script, ScriptCatalog, ScriptKind},
 };
 
 use super::{
-    ResourceAccess, Error,
+    Error, ResourceAccess,
     policies::{Evaluator, Verdict},
 };
 

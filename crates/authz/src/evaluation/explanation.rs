@@ -3,7 +3,7 @@
 use keyraft_model::{PolicyId, authorization::Policy};
 
 use super::{
-    ResourceAccess, Error, AccessExplanation, PolicyResult,
+    AccessExplanation, Error, PolicyResult, ResourceAccess,
     budget::MAX_DEPTH,
     policies::{Evaluator, is_inverted},
 };
@@ -16,7 +16,8 @@ impl<'a> Evaluator<'a> {
     pub(super) fn explain(&mut self, asked: &ResourceAccess<'a>) -> Result<AccessExplanation<'a>, Error> {
         let outcome = self.decide(asked)?;
         let permissions = outcome.permissions.iter().map(|covering| {
-            let (policy, is_granted) = (covering.permission, covering.is_granted);
+            let policy = covering.permission;
+            let is_granted = covering.is_granted;
             if covering.is_owners {
                 let reason = "The requester owns the resource, so its policies are not evaluated.".to_owned();
                 Ok(PolicyResult { policy, is_granted, reason, applied: Vec::new() })

@@ -7,7 +7,7 @@ use keyraft_model::{
     authorization::{DecisionStrategy, EnforcementMode, Policy, Resource, Rule, Scope},
 };
 
-use super::{ResourceAccess, Error, policies::Evaluator};
+use super::{Error, ResourceAccess, policies::Evaluator};
 use crate::PolicySet;
 
 /// The way in which a permission covers a request. Permissions are counted in this order.
@@ -194,7 +194,8 @@ impl<'a> Tally<'a> {
     }
 
     fn deny(&mut self, requested: &ScopeIds<'a>, covering: &Covering<'a>) {
-        let (permission, is_direct) = (covering.permission, covering.link == Link::Resource);
+        let permission = covering.permission;
+        let is_direct = covering.link == Link::Resource;
         self.has_denial = true;
         if permission.rule == Rule::Resource {
             if is_direct || !self.has_resource {

@@ -8,7 +8,7 @@ use keyraft_model::{
 };
 
 use super::{
-    EvaluationContext, Error,
+    Error, EvaluationContext,
     budget::{Budget, MAX_DEPTH},
     deployed::ScriptState,
     inheritance::Inheritance,
@@ -108,7 +108,9 @@ impl<'a> Evaluator<'a> {
         if all == 0 {
             return Ok(Verdict::deny("It applies no policy."));
         }
-        let (mut granted, mut unknown, mut is_scripted) = (0, 0, false);
+        let mut granted = 0;
+        let mut unknown = 0;
+        let mut is_scripted = false;
         for id in &policy.policies {
             let applied = self.context.set.policy(id).map(|applied| self.verdict(applied, depth + 1));
             let applied = applied.transpose()?;

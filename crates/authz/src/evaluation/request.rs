@@ -10,10 +10,13 @@ use keyraft_model::{
 };
 
 use self::resolver::{Entry, Resolver};
-use super::{ResourceAccess, Decision, Error, UmaRequest, inheritance::scopes_of, policies::Evaluator};
+use super::{Decision, Error, ResourceAccess, UmaRequest, inheritance::scopes_of, policies::Evaluator};
 use crate::Requester;
 
-pub(super) fn authorize<'a>(mut evaluator: Evaluator<'a>, request: &UmaRequest) -> Result<Decision<'a>, Error> {
+pub(super) fn authorize<'a>(
+    mut evaluator: Evaluator<'a>,
+    request: &UmaRequest,
+) -> Result<Decision<'a>, Error> {
     let mut claims: MultiAttributes = request.claims.clone();
     claims.retain(|name, _| !name.starts_with(Requester::RESERVED_PREFIX));
     let (asked, entries) =
@@ -45,8 +48,12 @@ pub(super) fn authorize<'a>(mut evaluator: Evaluator<'a>, request: &UmaRequest) 
 }
 
 /// Returns the resource server's resources, the requester's, and those that are shared with the requester.
-pub(super) fn everything<'a>(evaluator: &mut Evaluator<'a>, limit: usize) -> Result<Vec<ResourceAccess<'a>>, Error> {
-    let (set, requester) = (evaluator.context.set, evaluator.context.requester);
+pub(super) fn everything<'a>(
+    evaluator: &mut Evaluator<'a>,
+    limit: usize,
+) -> Result<Vec<ResourceAccess<'a>>, Error> {
+    let set = evaluator.context.set;
+    let requester = evaluator.context.requester;
     let own = requester.as_user().into_iter().flat_map(|user| set.resources_of(Some(user)));
     let mut asked = Vec::new();
     for resource in set.resources_of(None).chain(own).take(limit) {
@@ -65,7 +72,12 @@ pub(super) fn everything<'a>(evaluator: &mut Evaluator<'a>, limit: usize) -> Res
     let tickets = requester.user.iter().flat_map(|user| set.tickets_of(user));
     for (resource, mut scopes) in shared(evaluator, tickets)?.into_iter().take(limit - asked.len()) {
         scopes.retain(|scope| resource.scopes.contains(&scope.id));
-        asked.push(ResourceAccess { resource: Some(resource), scopes, is_granted: true, ..ResourceAccess::default() });
+        asked.push(ResourceAccess {
+            resource: Some(resource),
+            scopes,
+            is_granted: true,
+            ..ResourceAccess::default()
+        });
     }
     Ok(asked)
 }

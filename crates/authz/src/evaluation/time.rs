@@ -62,7 +62,9 @@ fn parse(text: &str) -> Option<DateTime> {
         (digits, rest) = rest.split_at(rest.find(|c: char| !c.is_ascii_digit()).unwrap_or(rest.len()));
         digits.parse::<u32>().ok().map(i64::from)
     };
-    let (year, month, day) = (field("")?, field("-")?, field("-")?);
+    let year = field("")?;
+    let month = field("-")?;
+    let day = field("-")?;
     let seconds = (day - 1) * 86_400 + field(" ")? * 3600 + field(":")? * 60 + field(":")?;
     let new_year = DateTime::new(year.try_into().ok()?, 1, 1, 0, 0, 0, 0).ok()?;
     let first_of_month = new_year.checked_add(Span::new().try_months(month - 1).ok()?).ok()?;

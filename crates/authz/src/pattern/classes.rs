@@ -73,7 +73,8 @@ impl<'a> Reader<'a> {
 
     /// Reads a class after its `[`. A `]` in the first place stands for itself.
     pub(super) fn bracketed(&mut self) -> Option<ClassUnicode> {
-        let (is_negated, mut class) = (self.eat("^"), ClassUnicode::empty());
+        let is_negated = self.eat("^");
+        let mut class = ClassUnicode::empty();
         for _ in 0..MAX_ITEMS {
             class.union(&match self.class_item()? {
                 Item::Char(start) if !self.rest.starts_with("-]") && self.eat("-") => {

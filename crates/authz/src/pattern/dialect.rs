@@ -117,7 +117,8 @@ struct Parser<'a> {
 impl Parser<'_> {
     /// Reads up to the next `|` or `)`.
     fn branch(&mut self) -> Option<Branch> {
-        let (mut branch, mut is_at_start) = (Branch::default(), self.depth == 0);
+        let mut branch = Branch::default();
+        let mut is_at_start = self.depth == 0;
         while !self.is_at_branch_end() {
             let wanted = self.reader.rest.starts_with("(?=");
             if is_at_start && (self.reader.eat("(?=") || self.reader.eat("(?!")) {

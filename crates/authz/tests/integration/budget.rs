@@ -22,7 +22,9 @@ fn documents(count: usize) -> PolicySet {
 
 #[test]
 fn one_resource_among_100_000_costs_what_it_does_among_ten() {
-    let (few, many, alice) = (documents(10), documents(100_000), alice());
+    let few = documents(10);
+    let many = documents(100_000);
+    let alice = alice();
 
     for (asked, granted) in [("doc-7", "doc-7#read"), ("doc-3#read", "doc-3#read"), ("own", "own#read")] {
         let [small, large] =
@@ -40,7 +42,8 @@ fn one_resource_among_100_000_costs_what_it_does_among_ten() {
 #[test]
 fn claims_that_would_be_copied_too_often_exceed_the_budget() {
     let claims = [("large".to_owned(), vec!["x".repeat(100_000)])].into_iter().collect();
-    let (set, alice) = (documents(1000), alice());
+    let set = documents(1000);
+    let alice = alice();
 
     let decision = authorize(&set, &alice, &UmaRequest { claims, ..UmaRequest::default() });
 
@@ -58,7 +61,8 @@ fn chain(levels: usize, width: usize) -> PolicySet {
 
 #[test]
 fn policy_is_evaluated_once_however_many_paths_lead_to_it() {
-    let (set, alice) = (chain(60, 2), alice());
+    let set = chain(60, 2);
+    let alice = alice();
     let top = set.policy_by_name("0").expect("stored");
 
     assert_eq!(evaluation::grants(context(&set, &alice), top), Ok(true));
@@ -76,7 +80,8 @@ fn deep_nesting_and_cycles_deny_without_overflowing_the_stack() {
         (chain(10_000, 1), false),
         (set_of([], cycle), false),
     ] {
-        let (context, top) = (context(&set, &alice), set.policy_by_name("0").expect("stored"));
+        let context = context(&set, &alice);
+        let top = set.policy_by_name("0").expect("stored");
 
         assert_eq!(evaluation::grants(context, top), Ok(expected), "{set:?}");
         assert_eq!(evaluation::explain_policy(context, top).map(|result| result.is_granted), Ok(expected));

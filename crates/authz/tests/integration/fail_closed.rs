@@ -49,7 +49,8 @@ fn explanation_names_the_script_that_denies() {
     let script = |name, code: &str| policy(name, Rule::Js { code: code.to_owned() }, &[]);
     let set =
         set_of([], [script("stock", "// grants\n$evaluation.grant();\n"), negative(script("own", "x()"))]);
-    let (alice, permission) = (alice(), policy("both", Rule::Resource, &["stock", "own"]));
+    let alice = alice();
+    let permission = policy("both", Rule::Resource, &["stock", "own"]);
 
     let result = evaluation::explain_policy(context(&set, &alice), &permission).expect("within the budget");
 

@@ -2,7 +2,7 @@
 
 use keyraft_authz::{
     PolicySet, RealmNames, Requester,
-    evaluation::{self, ResourceAccess, EvaluationContext, Decision, Error, UmaRequest, RequestedAccess},
+    evaluation::{self, Decision, Error, EvaluationContext, RequestedAccess, ResourceAccess, UmaRequest},
 };
 use keyraft_model::{
     GroupId, RoleId, ScopeId, UnixMs,
@@ -68,7 +68,11 @@ pub(crate) fn set_of(
 ) -> PolicySet {
     let mut set = PolicySet::new(ResourceServer { id: "server".into(), ..ResourceServer::default() });
     for name in ["read", "write", "share", "print"] {
-        set.put(AuthorizationEntity::Scope(Scope { id: name.into(), name: name.to_owned(), ..Scope::default() }));
+        set.put(AuthorizationEntity::Scope(Scope {
+            id: name.into(),
+            name: name.to_owned(),
+            ..Scope::default()
+        }));
     }
     for resource in resources {
         set.put(AuthorizationEntity::Resource(resource));
@@ -91,7 +95,10 @@ pub(crate) fn requested(text: &str) -> RequestedAccess {
 }
 
 pub(crate) fn request(permissions: &[&str]) -> UmaRequest {
-    UmaRequest { permissions: permissions.iter().map(|text| requested(text)).collect(), ..UmaRequest::default() }
+    UmaRequest {
+        permissions: permissions.iter().map(|text| requested(text)).collect(),
+        ..UmaRequest::default()
+    }
 }
 
 pub(crate) fn authorize<'a>(

@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader};
 use flate2::read::GzDecoder;
 use keyraft_authz::{
     PolicySet, Requester,
-    evaluation::{self, ResourceAccess, Error, UmaRequest, RequestedAccess},
+    evaluation::{self, Error, RequestedAccess, ResourceAccess, UmaRequest},
 };
 use keyraft_model::{
     MultiAttributes, TicketId, UnixMs,
@@ -181,8 +181,9 @@ fn assert_explanation_agrees(set: &PolicySet, requester: &Requester) {
     let context = context(set, requester);
     let asked = evaluation::everything(context).expect("within the budget");
     let explained = evaluation::explain(context, &asked).expect("within the budget").into_iter();
-    let granted =
-        explained.filter(|one| one.is_granted).map(|one| ResourceAccess { scopes: one.granted_scopes, ..one.asked });
+    let granted = explained
+        .filter(|one| one.is_granted)
+        .map(|one| ResourceAccess { scopes: one.granted_scopes, ..one.asked });
     let evaluated = evaluation::evaluate(context, &asked).expect("within the budget");
     assert_eq!(summary(&granted.collect::<Vec<_>>()), summary(&evaluated));
 }
@@ -190,7 +191,9 @@ fn assert_explanation_agrees(set: &PolicySet, requester: &Requester) {
 #[test]
 fn every_recorded_decision_is_reproduced() {
     let requesters: Value = serde_json::from_str(REQUESTERS).expect("JSON");
-    let (mut sets, mut decisions, mut differences) = (0, 0, Vec::new());
+    let mut sets = 0;
+    let mut decisions = 0;
+    let mut differences = Vec::new();
 
     for line in BufReader::new(GzDecoder::new(SETS)).lines() {
         let case: Value = serde_json::from_str(&line.expect("a line")).expect("JSON");

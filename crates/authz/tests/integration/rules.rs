@@ -73,7 +73,8 @@ fn changed_pattern_replaces_the_compiled_one() {
     let regex = |pattern| {
         of("regex", json!({ "targetClaim": "a", "pattern": pattern, "targetContextAttributes": false }))
     };
-    let (mut requester, parent) = (alice(), policy("parent", Rule::Aggregate, &["tested"]));
+    let mut requester = alice();
+    let parent = policy("parent", Rule::Aggregate, &["tested"]);
     requester.claims.insert("a".to_owned(), vec!["old".to_owned()]);
     let mut set = set_of([], [regex("old")]);
     assert_eq!(evaluation::grants(context(&set, &requester), &parent), Ok(true));

@@ -47,7 +47,8 @@ fn scope_added_to_a_shared_resource_is_evaluated() {
 
 #[test]
 fn resources_of_one_name_do_not_share_their_tickets() {
-    let (set, alice) = (shared(&[("bob", "read"), ("carol", "write")], Vec::new()), alice());
+    let set = shared(&[("bob", "read"), ("carol", "write")], Vec::new());
+    let alice = alice();
 
     let decision = authorize(&set, &alice, &request(&["album"])).expect("a decision");
 
@@ -61,7 +62,8 @@ fn decision_is_not_confirmed_by_a_scope_that_was_not_requested() {
         scopes: ids(&["read"]),
         ..policy("reading", Rule::Scope, &["yes"])
     };
-    let (set, alice) = (shared(&[("bob", "read")], vec![reading]), alice());
+    let set = shared(&[("bob", "read")], vec![reading]);
+    let alice = alice();
 
     for (asked, granted, is_confirmed) in [
         ("album#write", "of-bob#read", false),

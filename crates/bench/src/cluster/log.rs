@@ -12,10 +12,10 @@ use std::{
 use anyhow::{Context as _, Result, bail};
 use clap::Args;
 use keyraft_cluster::{
-    CaSeed, Cluster, Formation, RaftGroup, Member, NetworkSettings, ClusterSettings, PeerTls,
-    command::{AttachClient, Command, NewClientSession, CommandOutcome, StartSession},
+    CaSeed, Cluster, ClusterSettings, Formation, Member, NetworkSettings, PeerTls, RaftGroup,
+    command::{AttachClient, Command, CommandOutcome, NewClientSession, StartSession},
     handle,
-    session::{SessionKind, SessionTimeouts, SessionNotes},
+    session::{SessionKind, SessionNotes, SessionTimeouts},
 };
 use keyraft_model::{DurationMs, RealmId, UserId};
 use tokio::{runtime::Handle, sync::OnceCell, task::JoinSet};
@@ -96,7 +96,8 @@ impl Replica for Log {
         let before = self.cluster.metrics().bytes;
         let mut tasks = JoinSet::new();
         for writer in 0..FILLERS {
-            let (cluster, next) = (self.cluster.clone(), Arc::clone(&self.next));
+            let cluster = self.cluster.clone();
+            let next = Arc::clone(&self.next);
             tasks.spawn(async move {
                 for _ in (writer..sessions).step_by(FILLERS) {
                     let number = next.fetch_add(1, Ordering::Relaxed);
@@ -112,7 +113,8 @@ impl Replica for Log {
 }
 
 async fn sign_in(cluster: &Cluster, number: usize) -> Result<String> {
-    let (realm, user) = (realm(), user(number));
+    let realm = realm();
+    let user = user(number);
     let start = StartSession {
         sid: handle::new_sid(&realm, &user),
         realm,

@@ -175,8 +175,8 @@ async fn measure(options: &Options, on_disk: &PathBuf, in_memory: &PathBuf) -> R
 /// Measures 64 writers on another disk, unthrottled and rate-limited.
 async fn measure_disk(disk: &Disk, program: &Program, options: &Options) -> Result<(Rate, Rate)> {
     let mut group = Group::start(program, LogStorage::Disk, &disk.folder).await?;
-    let (most, steady) =
-        (best(&mut group, 64, 0, options).await?, best(&mut group, 64, STEADY, options).await?);
+    let most = best(&mut group, 64, 0, options).await?;
+    let steady = best(&mut group, 64, STEADY, options).await?;
     group.end().await?;
     print_line(&format!(
         "{} on {}, 64 writers: {}, rate-limited: {}",
@@ -204,7 +204,8 @@ async fn best(group: &mut Group, writers: usize, rate_limit: u32, options: &Opti
 
 /// Returns the failover times in ascending order.
 async fn failovers(group: &mut Group, kills: usize) -> Result<Vec<Duration>> {
-    let (mut took, mut last_report) = (Vec::new(), Instant::now());
+    let mut took = Vec::new();
+    let mut last_report = Instant::now();
     for kill in 0..kills {
         took.push(group.kill_leader().await?);
         if last_report.elapsed() > Duration::from_secs(30) {

@@ -132,8 +132,8 @@ async fn write<R: Replica>(replica: &Arc<R>, writers: usize, span: Duration, rat
     for writer in 0..writers {
         let replica = Arc::clone(replica);
         tasks.spawn(async move {
-            let (mut latencies, mut times) =
-                (Vec::new(), pause.map(|pause| schedule(began, writer, writers, pause)));
+            let mut latencies = Vec::new();
+            let mut times = pause.map(|pause| schedule(began, writer, writers, pause));
             while began.elapsed() < span {
                 if let Some(times) = &mut times {
                     times.tick().await;

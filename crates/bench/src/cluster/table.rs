@@ -140,11 +140,14 @@ impl Results {
         if let Some(refresh_rates) = &self.refresh_rates {
             let rest = " |".repeat(others.len());
             for (what, rate) in refresh_rates.rows() {
-                let (all, cpu) = (count(rate.per_second), count(rate.per_cpu_second));
+                let all = count(rate.per_second);
+                let cpu = count(rate.per_cpu_second);
                 writeln!(text, "| {what} | {all} ({cpu} per CPU-second) |{rest}")?;
             }
         }
-        let (machine, sync, load) = (process::machine(), took(self.sync), &self.load);
+        let machine = process::machine();
+        let sync = took(self.sync);
+        let load = &self.load;
         write!(
             text,
             "\nHardware: {machine}, shared by the nodes and the load generator. One fsync of 4 KiB takes {sync}.\n\

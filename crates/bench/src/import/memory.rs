@@ -13,7 +13,9 @@ pub(super) fn measure(
     file: &Path,
     users: usize,
 ) -> Result<()> {
-    let (files, backup, log) = (folder.join("files"), folder.join("backup.json"), folder.join("output.txt"));
+    let files = folder.join("files");
+    let backup = folder.join("backup.json");
+    let log = folder.join("output.txt");
     for (words, path) in [
         ("import --file", file),
         ("export --realm crowd --dir", &files),

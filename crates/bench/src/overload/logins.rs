@@ -87,7 +87,8 @@ pub(super) async fn offer(deployment: &Arc<Deployment>, rate: f64, span: Duratio
 async fn sign_in(deployment: Arc<Deployment>) -> Result<Outcome> {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     let number = NEXT.fetch_add(1, Ordering::Relaxed);
-    let (mut http, mut browser) = (deployment.connect(number), Browser::default());
+    let mut http = deployment.connect(number);
+    let mut browser = Browser::default();
     let url = browser::request(&deployment.target, BENCH);
     let page = http.get(&url, HttpRequest::plain()).await?;
     if let Some(shed) = shed(&page) {

@@ -72,7 +72,8 @@ async fn check_health(deployment: Arc<Deployment>, number: u32) -> Result<()> {
 }
 
 async fn peak(deployment: &Deployment, span: Duration) -> Result<f64> {
-    let (end, mut most) = (Instant::now() + span, 0.0_f64);
+    let end = Instant::now() + span;
+    let mut most = 0.0_f64;
     while Instant::now() < end {
         for node in &deployment.nodes {
             most = most.max(process::resident_bytes(node.pid)?);

@@ -54,8 +54,8 @@ impl Client {
         }));
         api.put(&path, profile).await?;
 
-        let (mut http, url) =
-            (Http::default(), Url::parse(&format!("{issuer}/protocol/openid-connect/token"))?);
+        let mut http = Http::default();
+        let url = Url::parse(&format!("{issuer}/protocol/openid-connect/token"))?;
         let form = [("grant_type", "client_credentials"), ("client_id", CLIENT), ("client_secret", CLIENT)];
         let tokens = http.post(&url, HttpRequest::form(&form)).await?.ok()?.json()?;
         let authorization = format!("Bearer {}", tokens["access_token"].as_str().context("no access token")?);
@@ -64,13 +64,15 @@ impl Client {
     }
 
     pub(super) fn with_own_connection(&self) -> Self {
-        let (base, import, authorization) =
-            (self.base.clone(), self.import.clone(), self.authorization.clone());
+        let base = self.base.clone();
+        let import = self.import.clone();
+        let authorization = self.authorization.clone();
         Self { http: Http::default(), base, import, authorization, retries: Rc::clone(&self.retries) }
     }
 
     pub(super) async fn create_user(&mut self, number: u64) -> Result<()> {
-        let (name, (first, last)) = (numbered_username(number), user_search::names(usize::try_from(number)?));
+        let name = numbered_username(number);
+        let (first, last) = user_search::names(usize::try_from(number)?);
         let user = json!({
             "schemas": ["urn:ietf:params:scim:schemas:core:2.0:User"],
             "userName": name, "externalId": external_id(number), "active": true,
@@ -83,8 +85,8 @@ impl Client {
     /// Adds users by partial imports. Those with odd numbers are members of the group, so that it grows too.
     pub(super) async fn import(&mut self, numbers: Range<u64>) -> Result<()> {
         let user = |number: u64| {
-            let (name, (first, last)) =
-                (numbered_username(number), user_search::names(usize::try_from(number)?));
+            let name = numbered_username(number);
+            let (first, last) = user_search::names(usize::try_from(number)?);
             let groups = if number % 2 == 1 { vec![format!("/{GROUP}")] } else { Vec::new() };
             anyhow::Ok(json!({
                 "username": name, "email": format!("{name}@example.com"), "firstName": first, "lastName": last,

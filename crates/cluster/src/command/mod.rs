@@ -16,9 +16,9 @@ use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 use serde::{Deserialize, Serialize};
 
 pub use self::{
-    attempt::{AttemptReservation, AttemptOutcome, AttemptPolicy, Lockout, LoginFailures},
+    attempt::{AttemptOutcome, AttemptPolicy, AttemptReservation, Lockout, LoginFailures},
     notification::{
-        EndAndNotify, EndUser, LogoutNotification, NewNotification, NotificationTargets, NotificationOutcome,
+        EndAndNotify, EndUser, LogoutNotification, NewNotification, NotificationOutcome, NotificationTargets,
     },
     once::{AfterStep, OnceKey, OnceKind, TakeStep},
     outcome::{CommandOutcome, RedemptionOutcome, RotationOutcome},
@@ -28,12 +28,12 @@ pub use self::{
     },
     rows::{Durability, Load, Loading, MarkPersisted, MoveForward, Reload, Reloading, SessionUse},
     session::{
-        AttachClient, PkceChallenge, FenceScope, LoginTaken, NewClientSession, NewCode, OfflineGrant, RedeemCode,
-        RevokeGrant, RevokedToken, RotateRefresh, SessionStep, SignIn, StartSession, Touch,
+        AttachClient, FenceScope, LoginTaken, NewClientSession, NewCode, OfflineGrant, PkceChallenge,
+        RedeemCode, RevokeGrant, RevokedToken, RotateRefresh, SessionStep, SignIn, StartSession, Touch,
     },
 };
 use crate::{
-    row::{RowKey, LogVersion},
+    row::{LogVersion, RowKey},
     session::{SessionKind, SessionTimeouts},
 };
 

@@ -4,7 +4,7 @@ use keyraft_model::{ClientUuid, RealmId, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    row::{LoadRow, RowKey, LogVersion},
+    row::{LoadRow, LogVersion, RowKey},
     session::SessionKind,
 };
 

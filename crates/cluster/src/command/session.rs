@@ -4,7 +4,7 @@ use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 use serde::{Deserialize, Serialize};
 
 use super::HandleHash;
-use crate::session::{SessionKind, SessionTimeouts, SessionNotes};
+use crate::session::{SessionKind, SessionNotes, SessionTimeouts};
 
 /// See [`super::Command::StartSession`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

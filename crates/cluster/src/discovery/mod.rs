@@ -56,7 +56,9 @@ impl Finder {
     /// Returns the addresses to try now, repeating the lookup if they come from DNS.
     pub(crate) async fn find(&self) -> Vec<String> {
         match &self.discovery {
-            PeerDiscovery::Static(addresses) => self.merge(&addresses.iter().cloned().collect(), Instant::now()),
+            PeerDiscovery::Static(addresses) => {
+                self.merge(&addresses.iter().cloned().collect(), Instant::now())
+            }
             PeerDiscovery::Dns(names) => {
                 let answer = dns::look_up(names).await;
                 self.merge(&answer, Instant::now())

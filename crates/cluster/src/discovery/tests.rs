@@ -75,7 +75,8 @@ struct Server {
 impl Server {
     async fn start() -> Self {
         let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
-        let (address, behavior) = (socket.local_addr().unwrap(), Arc::new(AtomicU8::new(0)));
+        let address = socket.local_addr().unwrap();
+        let behavior = Arc::new(AtomicU8::new(0));
         tokio::spawn(serve(socket, Arc::clone(&behavior)));
         Self { behavior, address }
     }
@@ -123,7 +124,8 @@ async fn failed_lookup_keeps_addresses_and_later_lookups_recover() {
 #[tokio::test]
 async fn addresses_expire_when_dns_stops_returning_them() {
     let finder = Finder::new(PeerDiscovery::Dns(DnsNames { names: vec![], port: 1, resolver: None }));
-    let (old, new) = ("10.0.0.1:1".to_owned(), "10.0.0.2:1".to_owned());
+    let old = "10.0.0.1:1".to_owned();
+    let new = "10.0.0.2:1".to_owned();
     let now = Instant::now();
 
     finder.merge(&[old.clone()].into(), now);

@@ -159,7 +159,8 @@ impl RaftSnapshotBuilder<Types> for Builder {
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         let image =
             self.image.take().ok_or_else(|| io::Error::other("a snapshot builder can be used only once"))?;
-        let (snapshots, head) = (self.snapshots.clone(), Header::of(&self.meta));
+        let snapshots = self.snapshots.clone();
+        let head = Header::of(&self.meta);
         let snapshot = blocking(move || snapshots.save(&head, image)).await?;
         Ok(Snapshot { meta: self.meta.clone(), snapshot })
     }

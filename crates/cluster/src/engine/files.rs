@@ -34,7 +34,8 @@ pub(crate) async fn open(dir: PathBuf) -> Result<DataFolder, Error> {
 }
 
 fn open_blocking(dir: &Path) -> Result<DataFolder, Error> {
-    let (log_dir, snapshot_dir) = (dir.join("log"), dir.join("snapshot"));
+    let log_dir = dir.join("log");
+    let snapshot_dir = dir.join("snapshot");
     for dir in [dir, &log_dir, &snapshot_dir] {
         make_dir(dir).map_err(Error::Storage)?;
     }

@@ -8,7 +8,7 @@ use openraft::async_runtime::WatchReceiver;
 use tokio::{task::AbortHandle, time::timeout};
 
 use crate::{
-    Error, ClusterSettings,
+    ClusterSettings, Error,
     engine::{log_store::LogStore, proposer::Proposer, snapshot::Snapshots},
     machine::Body,
     shared::as_f64,

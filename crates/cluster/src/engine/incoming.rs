@@ -48,7 +48,8 @@ impl Incoming {
     /// # Errors
     /// If the disk fails, or a chunk or the complete file is corrupt. The transfer is discarded.
     pub(crate) async fn take(&mut self, chunk: Chunk) -> io::Result<Step> {
-        let (path, mut transfer) = (self.path.clone(), self.current.take());
+        let path = self.path.clone();
+        let mut transfer = self.current.take();
         let (transfer, step) = blocking(move || {
             let is_begun = transfer.as_ref().is_some_and(|transfer| transfer.number == chunk.transfer);
             if !is_begun && chunk.offset == 0 {

@@ -66,7 +66,8 @@ impl Index {
         let first = self.entries.front().map_or(0, |cached| cached.entry.id.index);
         let offset = |index: u64| usize::try_from(index.saturating_sub(first)).unwrap_or(usize::MAX);
         let (from, to) = ends(range);
-        let (from, to) = (offset(from), offset(to).min(self.entries.len()));
+        let from = offset(from);
+        let to = offset(to).min(self.entries.len());
         self.entries.range(from.min(to)..to).map(|cached| &cached.entry)
     }
 

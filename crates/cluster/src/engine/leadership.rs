@@ -42,7 +42,8 @@ async fn run(
     net: &Net,
     publish: &watch::Sender<LeaderInfo>,
 ) {
-    let (mut begun, mut heard) = (None, false);
+    let mut begun = None;
+    let mut heard = false;
     let mut kept = BTreeMap::new();
     loop {
         let seen = ServerView::of(&metrics.borrow_watched());

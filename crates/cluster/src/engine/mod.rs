@@ -50,7 +50,7 @@ use openraft::{Config, ServerState, SnapshotPolicy, async_runtime::WatchReceiver
 use tokio::{sync::watch, task::AbortHandle};
 
 use crate::{
-    Error, RaftGroup, Metrics, NetworkSettings, ClusterSettings, RaftTiming,
+    ClusterSettings, Error, Metrics, NetworkSettings, RaftGroup, RaftTiming,
     command::{Command, CommandOutcome},
     engine::{
         applier::{Applier, blocking},
@@ -112,7 +112,8 @@ impl Engine {
     /// elected.
     pub(crate) async fn open(settings: ClusterSettings) -> Result<(Self, Arc<Shared>), Error> {
         let opened = files::open(settings.dir.clone()).await?;
-        let (has, supports) = (opened.state.cluster_version, versions::supported());
+        let has = opened.state.cluster_version;
+        let supports = versions::supported();
         if has > supports {
             return Err(Error::Fenced(UnknownCommand::Version { has, supports }.to_string()));
         }
@@ -447,7 +448,8 @@ async fn lead(raft: &Raft, id: u64) -> Result<(), Error> {
 
 fn config(timing: &RaftTiming, kept_entries: u64) -> Result<Arc<Config>, Error> {
     let millis = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
-    let (heartbeat, election_max) = (millis(timing.heartbeat), millis(timing.election_max));
+    let heartbeat = millis(timing.heartbeat);
+    let election_max = millis(timing.election_max);
     let config = Config {
         cluster_name: "keyraft".to_owned(),
         heartbeat_interval: heartbeat,

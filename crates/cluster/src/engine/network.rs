@@ -124,9 +124,12 @@ impl Route {
         &self,
         rpc: &AppendEntriesRequest<Types>,
     ) -> impl Future<Output = Result<AppendOutcome, RPCError<Types>>> + Send + 'static + use<> {
-        let (leader_contact, kept) = (Arc::clone(&self.routes.leader_contact), Arc::clone(&self.routes.kept));
-        let (id, term) = (self.id, rpc.vote.leader_id.term);
-        let (after, until) = (rpc.prev_log_id, rpc.last_log_id());
+        let leader_contact = Arc::clone(&self.routes.leader_contact);
+        let kept = Arc::clone(&self.routes.kept);
+        let id = self.id;
+        let term = rpc.vote.leader_id.term;
+        let after = rpc.prev_log_id;
+        let until = rpc.last_log_id();
         let sent_at = leader_contact.now();
         let pieces = convert::append(rpc, leader_contact.for_peer(term, id)).map(pieces);
         let calls = pieces.map(|pieces| {
@@ -264,7 +267,8 @@ impl RaftNetworkV2<Types> for Route {
         cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         _: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
-        let (net, target) = (self.routes.net.clone(), self.target.clone());
+        let net = self.routes.net.clone();
+        let target = self.target.clone();
         let sending = outgoing::send(net, target, vote, snapshot.snapshot, self.routes.timing.lost);
         tokio::select! {
             sent = sending => sent.map(SnapshotResponse::new).map_err(|error| match rpc_error(error) {

@@ -150,7 +150,8 @@ impl Engine {
     /// unreachable from this node does not prove that it has stopped serving.
     pub(crate) async fn applied_everywhere(&self, silent: Duration) {
         let Some(peers) = &self.proposer.peers else { return };
-        let (count, began) = (*self.proposer.applied.borrow(), Instant::now());
+        let count = *self.proposer.applied.borrow();
+        let began = Instant::now();
         let mut targets = self.proposer.others();
         let is_away = |target: &Target| peers.net.silence(target).is_some_and(|silence| silence >= silent);
         let away: Vec<u64> = targets.iter().filter(|target| is_away(target)).filter_map(|of| of.id).collect();
@@ -263,7 +264,8 @@ impl Proposer {
         let Ok(query) = wire::encode(query) else { return Vec::new() };
         let request = Request::PeerQuery(query);
         let calls = targets.iter().map(|target| {
-            let (id, call) = (target.id, peers.net.call(target, Lane::Bulk, &request, deadline));
+            let id = target.id;
+            let call = peers.net.call(target, Lane::Bulk, &request, deadline);
             async move { (id, call.await) }
         });
         let answers = future::join_all(calls).await;

@@ -179,7 +179,8 @@ impl Proposer {
     pub(crate) async fn propose_for(&self, origin: u64, entries: Vec<Vec<u8>>) -> Vec<Proposed> {
         let count = entries.len();
         let mut answers = vec![Proposed::Retry; count];
-        let (mut positions, mut proposals) = (Vec::with_capacity(count), Vec::with_capacity(count));
+        let mut positions = Vec::with_capacity(count);
+        let mut proposals = Vec::with_capacity(count);
         for (position, bytes) in entries.iter().enumerate() {
             match frame::decode::<Entry>(bytes) {
                 // A node may not propose under another node's ID, which would use up that node's sequence numbers.
@@ -328,7 +329,8 @@ impl Proposer {
     ///
     /// Returns `false` as soon as there is no recent contact, or if that contact expires first.
     pub(crate) async fn wait_until_current(&self) -> bool {
-        let (mut applied, mut lead) = (self.applied.clone(), self.lead.clone());
+        let mut applied = self.applied.clone();
+        let mut lead = self.lead.clone();
         let caught_up = async {
             loop {
                 applied.mark_unchanged();

@@ -89,7 +89,8 @@ impl Snapshots {
     }
 
     fn replace(&self, fill: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>) -> io::Result<SnapshotFile> {
-        let (part, whole) = (self.dir.join("state.part"), self.dir.join(NAME));
+        let part = self.dir.join("state.part");
+        let whole = self.dir.join(NAME);
         let mut writer = BufWriter::with_capacity(1 << 20, File::create(&part)?);
         fill(&mut writer)?;
         writer.into_inner().map_err(io::IntoInnerError::into_error)?.sync_all()?;

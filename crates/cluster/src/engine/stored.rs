@@ -82,7 +82,8 @@ impl DiskEntries {
         let at = |index: u64| {
             usize::try_from(index.saturating_sub(self.first)).unwrap_or(usize::MAX).min(self.locations.len())
         };
-        let (from, to) = (at(from).min(at(to)), at(to));
+        let from = at(from).min(at(to));
+        let to = at(to);
         (self.first + from as u64..)
             .zip(self.locations.range(from..to))
             .map(|(i, p)| (i, self.location(*p)))

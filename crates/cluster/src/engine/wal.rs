@@ -75,7 +75,8 @@ impl Wal {
         mut replay: impl FnMut(WalRecord, RecordLocation) -> io::Result<()>,
     ) -> io::Result<Self> {
         let mut closed = VecDeque::new();
-        let (mut open, mut end) = (None::<Arc<LogFile>>, None);
+        let mut open = None::<Arc<LogFile>>;
+        let mut end = None;
         let mut files = file::found(dir)?;
         while let Some(file) = files.pop_front() {
             if end.is_some_and(|end| end != file.start) {

@@ -104,7 +104,8 @@ impl State {
         let key = (sid, session.kind);
         let old = self.slot(sid.slot()).sessions.get(&key).map(|old| old.row);
         if old.is_none() {
-            let signed_in = || super::journal::AppliedEvent::SignedIn(session.realm.clone(), session.user.clone());
+            let signed_in =
+                || super::journal::AppliedEvent::SignedIn(session.realm.clone(), session.user.clone());
             self.changes.journal.record(signed_in);
         }
         let most = old.map_or(session.expires, |old| old.most.max(session.expires));
@@ -188,7 +189,8 @@ impl State {
     /// Stores a tombstone, whose realm ID must already be interned.
     pub(crate) fn put_tombstone(&mut self, key: SessionKey, tombstone: Tombstone) {
         self.usage.add(Map::Tombstones, usage::of_tombstone(&tombstone));
-        let (version, is_dirty) = (tombstone.version, tombstone.is_dirty);
+        let version = tombstone.version;
+        let is_dirty = tombstone.is_dirty;
         let old = self.in_slot(key.0.slot(), |slot| slot.put_tombstone(key, tombstone));
         self.discount_tombstone(key, old);
         if is_dirty {
@@ -271,7 +273,11 @@ impl State {
         self.clock = UnixMs(self.clock.0.saturating_add(1));
     }
 
-    pub(super) fn forget_dirty_fence(&mut self, key: &(FenceScope, SessionKind), version: crate::row::LogVersion) {
+    pub(super) fn forget_dirty_fence(
+        &mut self,
+        key: &(FenceScope, SessionKind),
+        version: crate::row::LogVersion,
+    ) {
         self.dirty.remove(Rank::End, version, DirtyKey::Fence(Box::new(key.clone())));
     }
 

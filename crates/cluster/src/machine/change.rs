@@ -5,10 +5,10 @@ use std::sync::Arc;
 use keyraft_model::{RealmId, UnixMs, UserId};
 
 use crate::{
-    command::{ChangedEntity, Durability, FenceScope, HandleHash, CommandOutcome, PendingKind, Reload},
+    command::{ChangedEntity, CommandOutcome, Durability, FenceScope, HandleHash, PendingKind, Reload},
     handle::Sid,
     machine::record::{Code, Device, Failures, Lease, OutboxEntry, Pending, Pushed, TakenKey},
-    row::{RowKey, LogVersion},
+    row::{LogVersion, RowKey},
     session::{SessionKind, UserSession},
 };
 

@@ -134,7 +134,8 @@ impl Fences {
         client: &ClientUuid,
         held: &ClientSession,
     ) -> bool {
-        let (realm, user) = (&session.realm, &session.user);
+        let realm = &session.realm;
+        let user = &session.user;
         !self.is_empty()
             && (self.ends(FenceScope::Client(realm.clone(), client.clone()), session.kind, held.started)
                 || self.ends(

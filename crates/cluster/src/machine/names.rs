@@ -65,7 +65,8 @@ impl Names {
 
     /// Releases a reference to a string.
     pub(crate) fn release(&mut self, number: u32) {
-        let (index, position) = ((number % PARTS) as usize, number / PARTS);
+        let index = (number % PARTS) as usize;
+        let position = number / PARTS;
         let part = Arc::make_mut(&mut self.parts[index]);
         let Some(slot) = part.held.get_mut(position as usize) else { return };
         let Some(held) = slot else { return };
@@ -113,7 +114,9 @@ mod tests {
     fn string_is_interned_once_and_dropped_with_its_last_reference() {
         let mut names = Names::default();
 
-        let (first, again, other) = (names.hold("shop"), names.hold("shop"), names.hold("blog"));
+        let first = names.hold("shop");
+        let again = names.hold("shop");
+        let other = names.hold("blog");
 
         assert_eq!((first, names.size()), (again, (2, 8)));
         assert_eq!((names.text(first), names.text(other)), ("shop", "blog"));

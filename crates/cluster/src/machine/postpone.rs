@@ -13,7 +13,7 @@ use crate::{
         record::OutboxEntry,
         slot::SessionKey,
     },
-    row::{RowKey, LogVersion},
+    row::{LogVersion, RowKey},
 };
 
 impl State {
@@ -47,7 +47,8 @@ impl State {
     }
 
     fn postpone_session(&mut self, key: SessionKey, up_to: LogVersion) {
-        let (slot, version) = (key.0.slot(), self.version());
+        let slot = key.0.slot();
+        let version = self.version();
         if self.slot(slot).sessions.get(&key).is_some_and(|old| old.row.is_dirty && old.row.version <= up_to)
         {
             self.make_dirty(key, version);

@@ -4,7 +4,9 @@ use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    command::{AttemptPolicy, PkceChallenge, DeviceDecision, HandleHash, LoginFailures, LogoutNotification, NewCode},
+    command::{
+        AttemptPolicy, DeviceDecision, HandleHash, LoginFailures, LogoutNotification, NewCode, PkceChallenge,
+    },
     handle::Sid,
     machine::packed::Compact,
     row::LogVersion,

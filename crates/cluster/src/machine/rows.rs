@@ -21,7 +21,7 @@ use crate::{
         state::Epoch,
     },
     maps::capacity,
-    row::{BackingRow, RowKey, LogVersion, capped},
+    row::{BackingRow, LogVersion, RowKey, capped},
     session::{SessionKind, UserSession},
 };
 
@@ -46,7 +46,8 @@ const ABSENCE: DurationMs = DurationMs(60_000);
 impl State {
     /// Whether a session that is not in memory may have a row.
     pub(crate) fn may_be_stored(&self, sid: Sid, kind: SessionKind, now: UnixMs) -> bool {
-        let (key, slot) = ((sid, kind), self.slot(sid.slot()));
+        let key = (sid, kind);
+        let slot = self.slot(sid.slot());
         self.durable.of(kind)
             && (self.epoch.over_rows || slot.stored_until > now)
             && !slot.sessions.contains_key(&key)
@@ -148,7 +149,8 @@ impl State {
             self.make_dirty(key, self.version());
             return;
         }
-        let (most, realm) = (old.row.most, self.names.text(old.realm).into());
+        let most = old.row.most;
+        let realm = self.names.text(old.realm).into();
         self.remove_session(key);
         let until = self.stored_realms.entry(realm).or_default();
         *until = (*until).max(most);
@@ -190,7 +192,8 @@ impl State {
         }
         self.in_slot(key.0.slot(), |slot| {
             if let Some(session) = slot.sessions.get_mut(&key) {
-                let (least, most) = (session.expires, row.most.max(session.expires));
+                let least = session.expires;
+                let most = row.most.max(session.expires);
                 session.row = RowMark { version, is_dirty: true, is_behind: false, least, most };
             }
         });
@@ -397,7 +400,8 @@ impl State {
     pub(crate) fn evictable(&self, from_slot: u16, max: usize) -> (Vec<SessionKey>, u16) {
         let crowded = capacity::crowded(self);
         let gives_way = |realm: u32| crowded.is_empty() || crowded.contains(&realm);
-        let (mut found, mut slot) = (Vec::new(), from_slot % SLOTS);
+        let mut found = Vec::new();
+        let mut slot = from_slot % SLOTS;
         for _ in 0..SLOTS {
             let theirs = self.slot(slot).sessions.iter().filter(|(_, session)| gives_way(session.realm));
             let cold = theirs.filter(|(key, _)| self.is_cold(**key));

@@ -169,7 +169,8 @@ impl Slot {
     }
 
     fn taken_like(&self, prefix: [u8; 8]) -> impl Iterator<Item = (&TakenKey, &Taken)> {
-        let (mut low, mut high) = ([0; 16], [0xff; 16]);
+        let mut low = [0; 16];
+        let mut high = [0xff; 16];
         low[..8].copy_from_slice(&prefix);
         high[..8].copy_from_slice(&prefix);
         self.taken.range(low..=high)

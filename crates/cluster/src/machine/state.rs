@@ -10,7 +10,7 @@ use keyraft_model::{RealmId, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    command::{Command, Durability, CommandOutcome},
+    command::{Command, CommandOutcome, Durability},
     handle::SLOTS,
     machine::{
         Body, Entry,

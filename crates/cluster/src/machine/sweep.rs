@@ -101,7 +101,8 @@ fn drop_tombstone(state: &mut State, key: SessionKey) {
     let Some(tombstone) = state.slot(key.0.slot()).tombstones.get(&key).cloned() else { return };
     if tombstone.until > state.clock && tombstone.is_dirty {
         // Not written yet; the database may be unavailable for a long time.
-        let (realm, due) = (tombstone.realm, state.clock.plus(RECHECK_DELAY).min(tombstone.until));
+        let realm = tombstone.realm;
+        let due = state.clock.plus(RECHECK_DELAY).min(tombstone.until);
         let name = state.names.text(realm).to_owned();
         state.names.hold(&name);
         state.put_tombstone(key, crate::machine::record::Tombstone { due, ..tombstone });

@@ -13,7 +13,7 @@ use crate::{
         change::{Change, Decision},
     },
     maps::{clients, user_sessions},
-    session::{RefreshChain, ClientSession},
+    session::{ClientSession, RefreshChain},
 };
 
 /// The maximum number of chains per client session. Further ones are rejected, because dropping a chain would make its
@@ -30,7 +30,9 @@ pub(crate) fn rotate(state: &State, rotate: &RotateRefresh) -> Decision {
         Ok(found) => found,
         Err(missing) => return missing.or(CommandOutcome::Rotated(RotationOutcome::NoSession)),
     };
-    let Some(held) = session.clients.get_mut(&rotate.client) else { return answer(RotationOutcome::NoClient) };
+    let Some(held) = session.clients.get_mut(&rotate.client) else {
+        return answer(RotationOutcome::NoClient);
+    };
     let reuse_id = rotate.reuse_id.clone().unwrap_or_else(|| rotate.new_reuse_id.clone());
     match advance(held, &reuse_id, rotate, now) {
         Step::Next => {}

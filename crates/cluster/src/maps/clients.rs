@@ -4,7 +4,7 @@ use keyraft_model::{ClientUuid, UnixMs};
 
 use crate::{
     SmallMap,
-    command::{AttachClient, NewClientSession, OfflineGrant, CommandOutcome},
+    command::{AttachClient, CommandOutcome, NewClientSession, OfflineGrant},
     handle::Sid,
     machine::{
         State,
@@ -70,7 +70,13 @@ pub(crate) fn attach(state: &State, attach: &AttachClient, subject_client: Optio
 }
 
 /// Decides `EndClientSession`.
-pub(crate) fn end(state: &State, sid: &str, kind: SessionKind, client: &ClientUuid, or_session: bool) -> Decision {
+pub(crate) fn end(
+    state: &State,
+    sid: &str,
+    kind: SessionKind,
+    client: &ClientUuid,
+    or_session: bool,
+) -> Decision {
     let now = state.clock;
     let nothing = CommandOutcome::Ended { sessions: Vec::new(), now };
     let (sid, session) = match user_sessions::to_change(state, sid, kind) {

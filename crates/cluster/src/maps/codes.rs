@@ -8,7 +8,9 @@ use std::sync::Arc;
 use keyraft_model::UnixMs;
 
 use crate::{
-    command::{PkceChallenge, HandleHash, NewCode, OfflineGrant, CommandOutcome, RedeemCode, RedemptionOutcome},
+    command::{
+        CommandOutcome, HandleHash, NewCode, OfflineGrant, PkceChallenge, RedeemCode, RedemptionOutcome,
+    },
     handle::Sid,
     machine::{
         State,
@@ -39,7 +41,9 @@ pub(crate) fn find<'a>(state: &'a State, sid: &str, hash: &HandleHash) -> Option
 
 /// Decides `RedeemCode`.
 pub(crate) fn redeem(state: &State, redeem: &RedeemCode) -> Decision {
-    let Some(code) = find(state, &redeem.sid, &redeem.hash) else { return answer(RedemptionOutcome::Unknown) };
+    let Some(code) = find(state, &redeem.sid, &redeem.hash) else {
+        return answer(RedemptionOutcome::Unknown);
+    };
     match &code.state {
         CodeState::Burnt => answer(RedemptionOutcome::Unknown),
         CodeState::Redeemed { at } => reused(state, code, *at),
@@ -82,7 +86,11 @@ struct AuthorizationRequest<'a> {
 }
 
 /// Returns the reason to reject a redemption, if any.
-fn rejection(code: &Code, request: &AuthorizationRequest<'_>, redeem: &RedeemCode) -> Option<RedemptionOutcome> {
+fn rejection(
+    code: &Code,
+    request: &AuthorizationRequest<'_>,
+    redeem: &RedeemCode,
+) -> Option<RedemptionOutcome> {
     if code.client != redeem.client {
         return Some(RedemptionOutcome::OtherClient);
     }
@@ -107,7 +115,10 @@ fn first(state: &State, code: &Code, request: &AuthorizationRequest<'_>, hash: H
         Ok(session) => session,
         Err(Missing::NotLoaded(key)) => return Decision::only(CommandOutcome::NotLoaded { key }),
         Err(Missing::Gone) => {
-            return Decision::with(redeemed(RedemptionOutcome::SessionEnded), mark(code, hash, CodeState::Burnt));
+            return Decision::with(
+                redeemed(RedemptionOutcome::SessionEnded),
+                mark(code, hash, CodeState::Burnt),
+            );
         }
     };
     if !session.clients.contains_key(&code.client) {
@@ -124,15 +135,16 @@ fn first(state: &State, code: &Code, request: &AuthorizationRequest<'_>, hash: H
 
 /// Ends what the first redemption created: the client session, and an offline one started since.
 fn reused(state: &State, code: &Code, at: UnixMs) -> Decision {
-    let [online, offline] =
-        [SessionKind::Online, SessionKind::Offline].map(|kind| user_sessions::find(state, code.sid, kind, state.clock));
+    let [online, offline] = [SessionKind::Online, SessionKind::Offline]
+        .map(|kind| user_sessions::find(state, code.sid, kind, state.clock));
     for found in [&online, &offline] {
         // Sessions that are not in memory must be ended too.
         if let Err(Missing::NotLoaded(key)) = found {
             return Decision::only(CommandOutcome::NotLoaded { key: key.clone() });
         }
     }
-    let (online, offline) = (online.ok(), offline.ok());
+    let online = online.ok();
+    let offline = offline.ok();
     let changes = [
         online.as_ref().and_then(|session| without_client(code, session, UnixMs(i64::MIN))),
         offline.as_ref().and_then(|session| without_client(code, session, at)),

@@ -8,7 +8,10 @@ use std::sync::Arc;
 use keyraft_model::{ClientUuid, RealmId, UnixMs};
 
 use crate::{
-    command::{DeviceDecision, DeviceRequest, HandleHash, OfflineGrant, CommandOutcome, PollOutcome, SignIn, StartDevice},
+    command::{
+        CommandOutcome, DeviceDecision, DeviceRequest, HandleHash, OfflineGrant, PollOutcome, SignIn,
+        StartDevice,
+    },
     handle::{SLOTS, digest, slot_of_user_code},
     machine::{
         State,
@@ -67,7 +70,9 @@ pub(crate) fn approve(state: &State, sign_in: &SignIn, user_code: &HandleHash) -
     else {
         return Decision::only(CommandOutcome::Decided(false));
     };
-    let (sid, user, scope) = (session.sid.clone(), session.user.clone(), held.scope.clone());
+    let sid = session.sid.clone();
+    let user = session.user.clone();
+    let scope = held.scope.clone();
     let yes = DeviceDecision::Approve { sid, user, scope, notes: SessionNotes::new() };
     decision.changes.extend(decide(state, &session.realm, user_code, &yes).changes);
     decision
@@ -88,7 +93,10 @@ pub(crate) fn poll(state: &State, slot: u16, device_code: &HandleHash, client: &
         DeviceState::Waiting => {
             let is_soon = device.polled.is_some_and(|last| now.since(last) < device.interval);
             let polled = if is_soon { PollOutcome::SlowDown } else { PollOutcome::Pending };
-            Decision::with(CommandOutcome::Polled(polled), put(Device { polled: Some(now), ..device.clone() }))
+            Decision::with(
+                CommandOutcome::Polled(polled),
+                put(Device { polled: Some(now), ..device.clone() }),
+            )
         }
         DeviceState::Decided(decision) => {
             let polled = match decision.clone() {

@@ -4,7 +4,7 @@
 use keyraft_model::{DurationMs, UnixMs};
 
 use crate::{
-    command::{LeaseState, CommandOutcome},
+    command::{CommandOutcome, LeaseState},
     machine::{
         State,
         change::{Change, Decision},

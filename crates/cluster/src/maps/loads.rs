@@ -7,14 +7,14 @@
 use keyraft_model::UnixMs;
 
 use crate::{
-    command::{Command, FenceScope, Load, Loading, MoveForward, CommandOutcome, SessionUse},
+    command::{Command, CommandOutcome, FenceScope, Load, Loading, MoveForward, SessionUse},
     handle::Sid,
     machine::{
         State,
         change::{Change, Decision},
     },
     maps::{capacity, outbox, user_sessions},
-    row::{LoadRow, BackingRow, RowKey, LogVersion},
+    row::{BackingRow, LoadRow, LogVersion, RowKey},
     session::{SessionKind, UserSession},
     versions,
 };
@@ -94,15 +94,23 @@ fn load(state: &State, load: &Load) -> Decision {
 fn note_gone(state: &State, key: &RowKey) -> Option<Change> {
     let RowKey::Session { sid, kind } = key else { return None };
     let sid = Sid::parse(sid)?;
-    let (key, slot) = ((sid, *kind), state.slot(sid.slot()));
+    let key = (sid, *kind);
+    let slot = state.slot(sid.slot());
     let is_known = slot.sessions.contains_key(&key) || slot.tombstones.contains_key(&key);
     (!is_known).then_some(Change::Absent { sid, kind: *kind })
 }
 
 /// Checks whether a session with this key may be loaded at all. An absence marker does not block a load with a proven
 /// later use.
-fn check_loadable(state: &State, sid: Sid, kind: SessionKind, read_at: u64, is_proven: bool) -> Result<(), Loading> {
-    let (key, slot) = ((sid, kind), state.slot(sid.slot()));
+fn check_loadable(
+    state: &State,
+    sid: Sid,
+    kind: SessionKind,
+    read_at: u64,
+    is_proven: bool,
+) -> Result<(), Loading> {
+    let key = (sid, kind);
+    let slot = state.slot(sid.slot());
     if slot.sessions.contains_key(&key) {
         return Err(Loading::AlreadyLoaded);
     }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use keyraft_model::{DurationMs, RealmId, UnixMs, UserId};
 
 use crate::{
-    command::{AttemptReservation, AttemptOutcome, AttemptPolicy, Lockout, LoginFailures, CommandOutcome},
+    command::{AttemptOutcome, AttemptPolicy, AttemptReservation, CommandOutcome, Lockout, LoginFailures},
     handle::slot_of_user,
     machine::{
         State,
@@ -180,7 +180,8 @@ fn wait_for(failures: u32, policy: &AttemptPolicy) -> DurationMs {
     if policy.is_only_permanent() {
         return DurationMs::ZERO;
     }
-    let (failures, factor) = (i64::from(failures), i64::from(policy.failure_factor.max(1)));
+    let failures = i64::from(failures);
+    let factor = i64::from(policy.failure_factor.max(1));
     let times = if policy.linear { 1 + failures - factor } else { failures / factor };
     DurationMs(policy.wait_increment.0.saturating_mul(times))
 }

@@ -21,7 +21,7 @@ pub(crate) mod token_exchange;
 pub(crate) mod user_sessions;
 
 use crate::{
-    command::{Command, OfflineGrant, CommandOutcome},
+    command::{Command, CommandOutcome, OfflineGrant},
     machine::{
         State,
         change::{Change, Decision},
@@ -63,7 +63,9 @@ pub(crate) fn decide(state: &State, command: &Command) -> Decision {
         Command::TakeStep(step) => single_use::take_step(state, step),
         Command::Revoke { realm, jti, lifespan } => revocations::revoke(state, realm, jti, *lifespan),
         Command::StartOffline { sid, client, session_limits, client_limits, scope } => {
-            let (session_limits, client_limits, scope) = (*session_limits, *client_limits, scope.clone());
+            let session_limits = *session_limits;
+            let client_limits = *client_limits;
+            let scope = scope.clone();
             clients::start_offline(state, sid, client, &OfflineGrant { session_limits, client_limits, scope })
         }
         Command::SetNotes { sid, kind, notes } => user_sessions::set_notes(state, sid, *kind, notes),

@@ -7,8 +7,8 @@ use keyraft_model::{ClientUuid, DurationMs, UnixMs};
 
 use crate::{
     command::{
-        EndAndNotify, EndUser, FenceScope, Loading, LogoutNotification, NewNotification, NotificationTargets,
-        CommandOutcome, NotificationOutcome,
+        CommandOutcome, EndAndNotify, EndUser, FenceScope, Loading, LogoutNotification, NewNotification,
+        NotificationOutcome, NotificationTargets,
     },
     machine::{
         State,
@@ -38,8 +38,13 @@ pub(crate) fn end(state: &State, end: &EndAndNotify) -> Decision {
 }
 
 /// Decides `EndSessions`.
-pub(crate) fn end_several(state: &State, which: &[(String, SessionKind)], notify: &NotificationTargets) -> Decision {
-    let (mut stood, mut changes) = (Vec::new(), Vec::new());
+pub(crate) fn end_several(
+    state: &State,
+    which: &[(String, SessionKind)],
+    notify: &NotificationTargets,
+) -> Decision {
+    let mut stood = Vec::new();
+    let mut changes = Vec::new();
     for (sid, kind) in which {
         let one = user_sessions::end(state, sid, *kind);
         let CommandOutcome::Ended { sessions, .. } = one.outcome else { return one };
@@ -94,7 +99,9 @@ pub(crate) fn notify(state: &State, notifications: &[NewNotification]) -> Decisi
 /// Returns the changes that queue notifications. IDs are derived from the entry's index, so they are unique within an
 /// epoch.
 fn entries(state: &State, notifications: &[NewNotification]) -> impl Iterator<Item = Change> {
-    let (now, version, is_dirty) = (state.clock, state.version(), state.durable.outbox);
+    let now = state.clock;
+    let version = state.version();
+    let is_dirty = state.durable.outbox;
     let first = (version.epoch << 52) | (version.index << 8);
     (first..).zip(notifications.iter().take(MAX_PER_COMMAND as usize)).map(move |(id, new)| {
         let NewNotification { issuer, realm, user, sid, kind, clients } = new.clone();
@@ -132,7 +139,10 @@ pub(crate) fn take(state: &State, max: u32, lifespan: DurationMs) -> Decision {
         })
         .collect();
     let notifications = taken.iter().map(|entry| entry.notification.clone()).collect();
-    Decision { outcome: CommandOutcome::Notifications(notifications), changes: taken.into_iter().map(put).collect() }
+    Decision {
+        outcome: CommandOutcome::Notifications(notifications),
+        changes: taken.into_iter().map(put).collect(),
+    }
 }
 
 /// Decides `SettleNotifications`.
@@ -143,7 +153,8 @@ pub(crate) fn settle(state: &State, settled: &[(u64, NotificationOutcome)]) -> D
 
 fn settle_one(state: &State, id: u64, how: &NotificationOutcome) -> Option<Change> {
     let entry = state.slot(0).outbox.get(&id).filter(|entry| !entry.is_settled)?;
-    let (version, is_dirty) = (state.version(), state.durable.outbox);
+    let version = state.version();
+    let is_dirty = state.durable.outbox;
     match how {
         NotificationOutcome::Retry { clients, after } => {
             let next_at = state.clock.plus(*after);
@@ -156,7 +167,9 @@ fn settle_one(state: &State, id: u64, how: &NotificationOutcome) -> Option<Chang
             let notification = LogoutNotification { clients: Vec::new(), ..entry.notification.clone() };
             Some(put(OutboxEntry { notification, is_settled: true, version, is_dirty }))
         }
-        NotificationOutcome::Delivered | NotificationOutcome::GivenUp => Some(Change::LogoutNotification { id, entry: None }),
+        NotificationOutcome::Delivered | NotificationOutcome::GivenUp => {
+            Some(Change::LogoutNotification { id, entry: None })
+        }
     }
 }
 

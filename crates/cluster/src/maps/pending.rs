@@ -6,7 +6,7 @@ use keyraft_model::RealmId;
 use std::sync::Arc;
 
 use crate::{
-    command::{HandleHash, CommandOutcome, PendingKind, PutPending},
+    command::{CommandOutcome, HandleHash, PendingKind, PutPending},
     handle::{digest, first_ten_bits},
     machine::{
         State,

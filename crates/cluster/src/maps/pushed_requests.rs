@@ -6,7 +6,7 @@ use std::sync::Arc;
 use keyraft_model::{ClientUuid, RealmId};
 
 use crate::{
-    command::{HandleHash, CommandOutcome, PushRequest},
+    command::{CommandOutcome, HandleHash, PushRequest},
     handle::{digest, slot_of_sid},
     machine::{
         State,

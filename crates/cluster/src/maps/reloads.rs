@@ -6,7 +6,7 @@
 use keyraft_model::RealmId;
 
 use crate::{
-    command::{CommandOutcome, Reload, Reloading, NotificationOutcome},
+    command::{CommandOutcome, NotificationOutcome, Reload, Reloading},
     machine::{
         State,
         change::{Change, Decision},

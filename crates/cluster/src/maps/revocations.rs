@@ -3,7 +3,7 @@
 use keyraft_model::{DurationMs, RealmId, UnixMs};
 
 use crate::{
-    command::{HandleHash, CommandOutcome},
+    command::{CommandOutcome, HandleHash},
     handle::{digest, first_ten_bits},
     machine::{
         State,

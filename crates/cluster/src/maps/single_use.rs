@@ -3,7 +3,7 @@
 use keyraft_model::{DurationMs, RealmId, UnixMs, UserId};
 
 use crate::{
-    command::{AfterStep, AttemptOutcome, HandleHash, OnceKey, OnceKind, CommandOutcome, TakeStep},
+    command::{AfterStep, AttemptOutcome, CommandOutcome, HandleHash, OnceKey, OnceKind, TakeStep},
     handle::{digest, slot_of_owner, slot_of_user},
     machine::{
         State,
@@ -66,7 +66,8 @@ pub(crate) fn take_in(
     realm: &RealmId,
     lifespan: DurationMs,
 ) -> Option<Change> {
-    let (realm, expires) = (realm.clone(), state.clock.plus(lifespan));
+    let realm = realm.clone();
+    let expires = state.clock.plus(lifespan);
     (!is_taken(state, slot, key)).then_some(Change::Take { slot, key, realm, expires })
 }
 

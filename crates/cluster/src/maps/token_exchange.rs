@@ -44,14 +44,16 @@ impl UserSession {
         exchange_client: &ClientUuid,
     ) -> Option<(String, String)> {
         let held = self.clients.get(exchange_client)?;
-        let is_news = self.kind == SessionKind::Online && !is_exchange_client(self, subject_client, exchange_client);
+        let is_news =
+            self.kind == SessionKind::Online && !is_exchange_client(self, subject_client, exchange_client);
         is_news.then(|| (name(subject_client, exchange_client), held.started.0.to_string()))
     }
 }
 
 /// Returns the direct and transitive token-exchange clients of a client.
 fn all<'a>(session: &'a UserSession, subject_client: &'a ClientUuid) -> Vec<&'a ClientUuid> {
-    let (mut found, mut subject_clients) = (Vec::new(), vec![subject_client]);
+    let mut found = Vec::new();
+    let mut subject_clients = vec![subject_client];
     while let Some(subject_client) = subject_clients.pop() {
         for client in session.clients.keys() {
             if !found.contains(&client) && is_exchange_client(session, subject_client, client) {

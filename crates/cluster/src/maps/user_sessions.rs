@@ -7,7 +7,7 @@ use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 
 use crate::{
     SmallMap,
-    command::{LoginTaken, CommandOutcome, SessionStep, SignIn, StartSession, Touch},
+    command::{CommandOutcome, LoginTaken, SessionStep, SignIn, StartSession, Touch},
     handle::{self, Sid, slot_and_tag_of_user},
     machine::{
         State,
@@ -15,7 +15,7 @@ use crate::{
     },
     maps::{capacity, clients, codes, login_failures, pending, single_use},
     row::RowKey,
-    session::{ClientSession, SessionKind, SessionTimeouts, SessionNotes, UserSession},
+    session::{ClientSession, SessionKind, SessionNotes, SessionTimeouts, UserSession},
 };
 
 /// Returns the session with this ID if it is live at `now`, with only its live parts.
@@ -96,7 +96,9 @@ pub(crate) struct AlreadyTaken;
 /// determined.
 pub(crate) fn is_authentication_void(state: &State, realm: &RealmId, user: &UserId, proven: UnixMs) -> bool {
     let is_forgotten = proven.plus(crate::machine::fences::Fences::MEMORY) <= state.clock;
-    is_forgotten || state.fences.ends_user(realm, user, SessionKind::Online, proven) || state.epoch.refuses(proven)
+    is_forgotten
+        || state.fences.ends_user(realm, user, SessionKind::Online, proven)
+        || state.epoch.refuses(proven)
 }
 
 /// Returns the changes that consume the login in progress which a session start refers to.
@@ -107,7 +109,8 @@ pub(crate) fn take_login(
     login: Option<&LoginTaken>,
 ) -> Result<Vec<Change>, AlreadyTaken> {
     let Some(login) = login else { return Ok(Vec::new()) };
-    let (realm, user) = (&session.realm, &session.user);
+    let realm = &session.realm;
+    let user = &session.user;
     if is_authentication_void(state, realm, user, login.proven) {
         return Err(AlreadyTaken);
     }
@@ -142,7 +145,8 @@ pub(crate) fn start(state: &State, start: &StartSession, kind: SessionKind) -> D
     let sid =
         Sid::parse(&start.sid).filter(|sid| sid.slot() == handle::slot_of_user(&start.realm, &start.user));
     let Some(sid) = sid else { return Decision::only(CommandOutcome::NoSession) };
-    let (key, slot) = ((sid, kind), state.slot(sid.slot()));
+    let key = (sid, kind);
+    let slot = state.slot(sid.slot());
     if slot.sessions.contains_key(&key) || slot.tombstones.contains_key(&key) {
         return Decision::only(CommandOutcome::NoSession);
     }

@@ -64,7 +64,8 @@ pub(crate) enum Step {
 pub(crate) fn next(input: &BootstrapInput<'_>) -> Step {
     if let Some(row) = input.row {
         if row.cluster != input.cluster {
-            let (theirs, ours) = (&row.cluster, input.cluster);
+            let theirs = &row.cluster;
+            let ours = input.cluster;
             return Step::Refuse(format!(
                 "this database belongs to the cluster {theirs:?}, and this node to {ours:?}"
             ));
@@ -236,7 +237,8 @@ mod tests {
 
     #[test]
     fn formation_waits_for_missing_or_unseen_nodes() {
-        let (a, b) = (node("a", "abc"), node("b", "abc"));
+        let a = node("a", "abc");
+        let b = node("b", "abc");
 
         assert!(matches!(decide(&a, std::slice::from_ref(&b), None, NOW, false), Step::Wait(_)));
         assert!(matches!(decide(&a, &[b.clone(), node("c", "c")], None, NOW, false), Step::Wait(_)));

@@ -353,7 +353,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn silence_of_a_new_learner_counts_from_its_admission() {
-        let (mut leadership, timeout) = (Leadership::begin(), MemberTimeouts::default().remove);
+        let mut leadership = Leadership::begin();
+        let timeout = MemberTimeouts::default().remove;
         assert_eq!(plan_with(&mut leadership, &[]), None);
         tokio::time::advance(2 * timeout).await;
 

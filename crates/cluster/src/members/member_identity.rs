@@ -64,7 +64,8 @@ impl Members {
             return self.adopt(member_identity).await;
         }
         if member_identity.cluster != self.cluster {
-            let (theirs, ours) = (&member_identity.cluster, &self.cluster);
+            let theirs = &member_identity.cluster;
+            let ours = &self.cluster;
             return Err(Error::Fenced(format!(
                 "the data folder belongs to the cluster {theirs:?}, and this node to {ours:?}"
             )));
@@ -75,7 +76,8 @@ impl Members {
                 Err(Error::Fenced(other_cluster(&row, &self.cluster)))
             }
             Ok(Some(row)) if row.epoch > member_identity.epoch => {
-                let (now, own) = (row.epoch, member_identity.epoch);
+                let now = row.epoch;
+                let own = member_identity.epoch;
                 Err(Error::Fenced(format!(
                     "the cluster was formed anew (epoch {now}); the data folder is of epoch {own}. Run `keyraft \
                      cluster join` to set it aside and join anew"
@@ -216,7 +218,8 @@ impl Members {
             self.wait("there is no database to form a cluster over".to_owned());
             return;
         };
-        let (epoch, names) = (row.epoch, row.members.join(", "));
+        let epoch = row.epoch;
+        let names = row.members.join(", ");
         match registry.form(row).await {
             Ok(won) if won.epoch == epoch => {
                 tracing::info!(
@@ -270,7 +273,8 @@ impl Members {
     }
 
     async fn save(&self, identity: DiskIdentity) -> Result<(), Error> {
-        let (saved, dir) = (identity.clone(), self.dir.clone());
+        let saved = identity.clone();
+        let dir = self.dir.clone();
         let saving = Arc::clone(&self.saving).lock_owned().await;
         let save = tokio::task::spawn_blocking(move || {
             let _saving = saving;

@@ -23,7 +23,8 @@ const HOPS: u8 = 2;
 impl Members {
     /// Handles a request from an admitted peer.
     pub(crate) fn serve(self: &Arc<Self>, bytes: &[u8]) -> BoxFuture<'static, Vec<u8>> {
-        let (members, envelope) = (Arc::clone(self), decode::<Envelope>(bytes));
+        let members = Arc::clone(self);
+        let envelope = decode::<Envelope>(bytes);
         async move {
             let answer = match envelope {
                 Some(envelope) => members.answer(envelope).await,

@@ -43,7 +43,8 @@ pub(super) async fn heartbeats(members: Arc<Members>) {
 
 async fn heartbeat(members: &Arc<Members>, id: u64, target: Target) {
     let Some(net) = members.net.get() else { return };
-    let (sent, began) = (time::wall_us() / 1_000, Instant::now());
+    let sent = time::wall_us() / 1_000;
+    let began = Instant::now();
     if let Some(MembershipResponse::StatusHeartbeat(heartbeat)) =
         ask(net, &target, MembershipRequest::StatusHeartbeat).await
     {

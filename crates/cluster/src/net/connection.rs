@@ -72,7 +72,8 @@ impl Connection {
         let waiting = Arc::<Waiters>::default();
         let (from, to) = tokio::io::split(stream);
         let reader = {
-            let (waiting, close) = (Arc::clone(&waiting), Arc::clone(&close));
+            let waiting = Arc::clone(&waiting);
+            let close = Arc::clone(&close);
             let guard = CloseGuard { waiting, close };
             tokio::spawn(async move {
                 let ended = receive(from, &guard.waiting, keepalive.silence).await;

@@ -14,7 +14,7 @@ use tokio::{
 };
 
 use super::{
-    CaSeed, CallError, Formation, Lane, Net, NetworkSettings, Serve, Target, Tcp, PeerTls, Transport,
+    CaSeed, CallError, Formation, Lane, Net, NetworkSettings, PeerTls, Serve, Target, Tcp, Transport,
     authority::Authority,
     connection::{Connection, Keepalive},
     frames, handshake,
@@ -22,7 +22,7 @@ use super::{
     tls::TlsIdentity,
     wire::{self, ClusterVersion, Hello, Rejection, Request, Response},
 };
-use crate::{PeerDiscovery, FoundingSettings, Member, PeerInfo, RaftTiming, probe_peers, versions};
+use crate::{FoundingSettings, Member, PeerDiscovery, PeerInfo, RaftTiming, probe_peers, versions};
 
 /// Responds to `ReadIndex` with 42, echoes `Members`, and never responds to `PeerQuery`.
 #[derive(Debug)]
@@ -94,7 +94,8 @@ async fn end_of(settings: &NetworkSettings, id: u64) -> End {
         addr: addr.clone(),
         ..Hello::default()
     };
-    let (identity, serve) = (Arc::new(TlsIdentity::new(settings).unwrap()), Arc::new(Echo(hello)));
+    let identity = Arc::new(TlsIdentity::new(settings).unwrap());
+    let serve = Arc::new(Echo(hello));
     let transport = Tcp::start(listener, Arc::clone(&identity), Arc::clone(&serve) as _, &timing());
     End { net: Net::new(Arc::new(transport)), addr, identity, serve }
 }
@@ -144,7 +145,8 @@ fn target(of: &End, name: &str, id: u64) -> Target {
 
 #[tokio::test]
 async fn concurrent_requests_get_their_own_responses() {
-    let (alice, bob) = (end("alice", 1).await, end("bob", 2).await);
+    let alice = end("alice", 1).await;
+    let bob = end("bob", 2).await;
     alice.net.keep(&[(2, Member::new("bob", bob.addr.clone()))].into());
 
     let to = target(&bob, "bob", 2);
@@ -165,7 +167,8 @@ async fn concurrent_requests_get_their_own_responses() {
 
 #[tokio::test]
 async fn peer_must_match_the_targeted_name_and_id() {
-    let (alice, bob) = (end("alice", 1).await, end("bob", 2).await);
+    let alice = end("alice", 1).await;
+    let bob = end("bob", 2).await;
 
     assert_eq!(alice.ask(&target(&bob, "bob", 2)).await, Ok(Response::ReadIndex(42)));
     assert_eq!(alice.ask(&Target::at(bob.addr.clone())).await, Ok(Response::ReadIndex(42)));
@@ -320,7 +323,8 @@ impl rustls::client::ResolvesClientCert for NoCertificate {
 
 #[tokio::test]
 async fn arbitrary_bytes_from_unauthenticated_callers_close_only_their_connection() {
-    let (alice, bob) = (end("alice", 1).await, end("bob", 2).await);
+    let alice = end("alice", 1).await;
+    let bob = end("bob", 2).await;
     let mut seed = 7_u64;
     let mut next = move || {
         seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
@@ -358,7 +362,8 @@ async fn arbitrary_bytes_from_unauthenticated_callers_close_only_their_connectio
 
 #[tokio::test]
 async fn oversized_frame_from_a_member_closes_the_connection() {
-    let (alice, bob) = (end("alice", 1).await, end("bob", 2).await);
+    let alice = end("alice", 1).await;
+    let bob = end("bob", 2).await;
     let to = Target::at(bob.addr.clone());
     let (mut stream, _) = handshake::connect(&alice.identity, &*alice.serve, &to, SECOND).await.unwrap();
 
@@ -378,11 +383,13 @@ async fn oversized_frame_from_a_member_closes_the_connection() {
 async fn half_open_connection_is_detected_within_the_timeout() {
     // Detection comes a tenth before the timeout; that margin must exceed the delays on a busy machine.
     let lost = Duration::from_secs(4);
-    let (alice, bob) = (end("alice", 1).await, end("bob", 2).await);
+    let alice = end("alice", 1).await;
+    let bob = end("bob", 2).await;
     // Accepts the connection, completes the handshake and then stays silent, as if its machine had failed.
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let addr = listener.local_addr().unwrap().to_string();
-    let (identity, serve) = (Arc::clone(&bob.identity), Arc::clone(&bob.serve));
+    let identity = Arc::clone(&bob.identity);
+    let serve = Arc::clone(&bob.serve);
     let gone = tokio::spawn(async move {
         let (stream, _) = listener.accept().await.unwrap();
         let accepted = handshake::accept(&identity, &*serve, stream, SECOND).await.unwrap();
@@ -406,7 +413,8 @@ async fn half_open_connection_is_detected_within_the_timeout() {
 async fn connection_is_reestablished_when_a_peer_returns() {
     let alice = end("alice", 1).await;
     let bob = end("bob", 2).await;
-    let (addr, member) = (bob.addr.clone(), Member::new("bob", bob.addr.clone()));
+    let addr = bob.addr.clone();
+    let member = Member::new("bob", bob.addr.clone());
     alice.net.keep(&[(2, member.clone())].into());
     let to = Target::member(2, &member);
     assert!(alice.ask(&to).await.is_ok());

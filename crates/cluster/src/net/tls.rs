@@ -72,7 +72,9 @@ impl TlsIdentity {
         let uri = NodeUri::new(&settings.cluster, &settings.name)
             .ok_or("the cluster's and the node's name may hold letters, digits, '.', '_' and '-' only")?;
         let source = match &settings.tls {
-            PeerTls::Derived(seeds) if seeds.is_empty() => return Err("no master key to derive from".to_owned()),
+            PeerTls::Derived(seeds) if seeds.is_empty() => {
+                return Err("no master key to derive from".to_owned());
+            }
             PeerTls::Derived(seeds) => {
                 let authorities = seeds.iter().map(|seed| Authority::new(&uri.cluster, seed));
                 let authorities = authorities.collect::<Result<_, _>>().map_err(|error| error.to_string())?;

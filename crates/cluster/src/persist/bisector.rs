@@ -116,7 +116,9 @@ mod tests {
 
     #[test]
     fn database_counts_as_rejecting_all_until_it_accepts_a_row() {
-        let (mut bisector, mut dirty, now) = (Bisector::new(), Dirty::default(), Instant::now());
+        let mut bisector = Bisector::new();
+        let mut dirty = Dirty::default();
+        let now = Instant::now();
         for (rows, is_all) in [(0..5, false), (5..40, true), (40..41, false)] {
             for index in rows {
                 dirty.add(Rank::Other, LogVersion { epoch: 1, index }, DirtyKey::LogoutNotification(index));
@@ -130,7 +132,9 @@ mod tests {
 
     #[test]
     fn many_rejected_rows_block_no_others_and_are_written_once_accepted() {
-        let (mut bisector, mut dirty, now) = (Bisector::new(), Dirty::default(), Instant::now());
+        let mut bisector = Bisector::new();
+        let mut dirty = Dirty::default();
+        let now = Instant::now();
         for index in 0..2_000 {
             dirty.add(Rank::Other, LogVersion { epoch: 1, index }, DirtyKey::LogoutNotification(index));
         }

@@ -12,12 +12,12 @@ use tokio::{
 
 use super::{ALONE, CHECK, GATHER, MARKED, PAUSE, bisector::Bisector, hand_over::HandOver};
 use crate::{
-    Error, ClusterView,
-    backing::{Backing, BackingError, RowBatch, BatchOutcome},
-    command::{Command, Durability, MarkPersisted, CommandOutcome},
+    ClusterView, Error,
+    backing::{Backing, BackingError, BatchOutcome, RowBatch},
+    command::{Command, CommandOutcome, Durability, MarkPersisted},
     engine::proposer::Proposer,
     machine::{Body, dirty::DirtyChange},
-    row::{BackingRow, RowKey, LogVersion},
+    row::{BackingRow, LogVersion, RowKey},
     shared::{Shared, as_f64},
 };
 
@@ -239,7 +239,8 @@ impl Writer {
     /// The log records that it has started writing before it does, so that a position row found later is always its
     /// own.
     async fn begin(&self) -> Result<(), RoundError> {
-        let (epoch, version) = (self.view().epoch(), self.view().position());
+        let epoch = self.view().epoch();
+        let version = self.view().position();
         let found = self.backing.position().await?;
         // Another node may have become the leader and written that position while the read was under way.
         self.proposer.read().await?;

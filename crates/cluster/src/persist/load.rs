@@ -8,9 +8,9 @@ use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
 use tokio::time::{sleep, timeout};
 
 use crate::{
-    Error, ClusterView,
+    ClusterView, Error,
     backing::{Backing, BackingError, FoundRows, SessionOwner},
-    command::{Command, FenceScope, Load, Loading, CommandOutcome, SessionUse},
+    command::{Command, CommandOutcome, FenceScope, Load, Loading, SessionUse},
     engine::proposer::Proposer,
     machine::Body,
     row::{LoadRow, RowKey},
@@ -61,18 +61,25 @@ impl Loader {
         })
     }
 
-    async fn load_few(&self, sessions: &[(String, SessionKind)], used: Option<&SessionUse>) -> Result<(), Error> {
+    async fn load_few(
+        &self,
+        sessions: &[(String, SessionKind)],
+        used: Option<&SessionUse>,
+    ) -> Result<(), Error> {
         for _ in 0..TRIES {
             let view = ClusterView::new(Arc::clone(&self.shared));
-            let (read_at, flushed, is_held) = (view.applied(), view.persisted(), view.loads_held());
+            let read_at = view.applied();
+            let flushed = view.persisted();
+            let is_held = view.loads_held();
             // The database was restored from a backup, and may be stale until the resync is done.
             let answer = if is_held { None } else { Some(self.read_rows(sessions).await?) };
             let Some(FoundRows { rows, .. }) = answer.filter(|answer| answer.position >= flushed) else {
                 sleep(PAUSE * 10).await;
                 continue;
             };
-            let is_row =
-                |(sid, kind): &&(String, SessionKind)| rows.iter().any(|found| is_of(&found.row.key, sid, *kind));
+            let is_row = |(sid, kind): &&(String, SessionKind)| {
+                rows.iter().any(|found| is_of(&found.row.key, sid, *kind))
+            };
             let absent = sessions.iter().filter(|session| !is_row(session)).cloned().collect();
             let load = Load { rows, absent, read_at, used: used.cloned() };
             let CommandOutcome::Loaded { rows, absent } =

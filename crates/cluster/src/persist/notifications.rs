@@ -2,7 +2,7 @@
 
 use super::flush::{RoundError, Writer};
 use crate::{
-    command::{Command, Load, Loading, CommandOutcome},
+    command::{Command, CommandOutcome, Load, Loading},
     row::{LoadRow, RowKey},
 };
 

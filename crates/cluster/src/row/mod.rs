@@ -121,7 +121,11 @@ impl BackingRow {
     }
 
     /// Builds the row of a logout notification that awaits delivery.
-    pub(crate) fn of_notification(notification: &LogoutNotification, version: LogVersion, now: UnixMs) -> Self {
+    pub(crate) fn of_notification(
+        notification: &LogoutNotification,
+        version: LogVersion,
+        now: UnixMs,
+    ) -> Self {
         Self {
             key: RowKey::Outbox { id: notification.id },
             realm: notification.realm.clone(),
@@ -153,9 +157,6 @@ impl BackingRow {
     }
 
     /// Decodes the session of a live row.
-    ///
-    /// # Errors
-    /// [`RowError::Payload`] and [`RowError::Mismatch`].
     pub fn session(&self) -> Result<UserSession, RowError> {
         let session = payload::session(&self.payload)?;
         let key = RowKey::Session { sid: session.sid.clone(), kind: session.kind };
@@ -167,9 +168,6 @@ impl BackingRow {
     }
 
     /// Decodes the logout notification of an outbox row.
-    ///
-    /// # Errors
-    /// [`RowError::Payload`] and [`RowError::Mismatch`].
     pub fn notification(&self) -> Result<LogoutNotification, RowError> {
         let notification = payload::notification(&self.payload)?;
         let is_same = self.key == RowKey::Outbox { id: notification.id } && notification.realm == self.realm;
@@ -189,9 +187,6 @@ impl BackingRow {
     }
 
     /// Validates the row's times.
-    ///
-    /// # Errors
-    /// [`RowError::Expiry`] and [`RowError::Creation`].
     pub fn check(&self, now: UnixMs) -> Result<(), RowError> {
         if self.expires < Self::EARLIEST || self.expires > now.plus(Self::MAX_LIFETIME) {
             return Err(RowError::Expiry);

@@ -9,7 +9,7 @@ use super::RowError;
 use crate::{
     SmallMap,
     command::LogoutNotification,
-    session::{RefreshChain, ClientSession, SessionKind, SessionTimeouts, UserSession},
+    session::{ClientSession, RefreshChain, SessionKind, SessionTimeouts, UserSession},
 };
 
 const VERSION: u8 = 1;

@@ -14,7 +14,12 @@ use crate::{
 
 impl ClusterView {
     /// Returns all live sessions of a user.
-    pub fn sessions_of_user(&self, realm: &RealmId, user: &UserId, kind: SessionKind) -> Vec<Arc<UserSession>> {
+    pub fn sessions_of_user(
+        &self,
+        realm: &RealmId,
+        user: &UserId,
+        kind: SessionKind,
+    ) -> Vec<Arc<UserSession>> {
         let state = self.shared.read();
         user_sessions::of_user(&state, realm, user, kind, self.now).map(Arc::new).collect()
     }
@@ -89,7 +94,9 @@ impl ClusterView {
             let state = self.shared.read();
             let count = |number, kind| state.counters.of_realm(number, kind);
             let number = state.names.find(realm.as_str());
-            number.is_some_and(|number| count(number, SessionKind::Online) + count(number, SessionKind::Offline) > 0)
+            number.is_some_and(|number| {
+                count(number, SessionKind::Online) + count(number, SessionKind::Offline) > 0
+            })
         };
         (0..if has_sessions { SLOTS } else { 0 }).flat_map(move |slot| {
             let state = self.shared.read();
@@ -141,7 +148,8 @@ impl ClusterView {
         clients
             .into_iter()
             .map(|client| {
-                let (online, offline) = (exact(&client, SessionKind::Online), exact(&client, SessionKind::Offline));
+                let online = exact(&client, SessionKind::Online);
+                let offline = exact(&client, SessionKind::Offline);
                 (client, online, offline)
             })
             .filter(|(_, online, offline)| online + offline > 0)

@@ -7,7 +7,7 @@ use crate::{
     command::{ChangeRecord, Durability},
     handle::Sid,
     maps::capacity,
-    row::{BackingRow, RowKey, LogVersion},
+    row::{BackingRow, LogVersion, RowKey},
     session::SessionKind,
 };
 

@@ -10,10 +10,11 @@ use std::{
 use keyraft_cluster::{
     Cluster, ClusterSettings,
     command::{
-        AttemptPolicy, PkceChallenge, Command, HandleHash, NewClientSession, NewCode, CommandOutcome, RedeemCode, StartSession,
+        AttemptPolicy, Command, CommandOutcome, HandleHash, NewClientSession, NewCode, PkceChallenge,
+        RedeemCode, StartSession,
     },
     handle,
-    session::{SessionTimeouts, SessionNotes, UserSession},
+    session::{SessionNotes, SessionTimeouts, UserSession},
 };
 use keyraft_model::{ClientUuid, DurationMs, RealmId, UserId};
 

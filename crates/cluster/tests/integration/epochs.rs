@@ -11,7 +11,7 @@ use std::{
 use futures::future::BoxFuture;
 use keyraft_cluster::{
     Cluster, ClusterSettings,
-    backing::{Backing, BackingError, RowBatch, BatchOutcome, FoundRows, MigratedRealms, SessionOwner},
+    backing::{Backing, BackingError, BatchOutcome, FoundRows, MigratedRealms, RowBatch, SessionOwner},
     row::{BackingRow, LogVersion},
     session::SessionKind,
 };
@@ -72,7 +72,11 @@ impl Backing for Position {
         Box::pin(async { Ok(FoundRows::default()) })
     }
 
-    fn notifications(&self, _: Option<u64>, _: usize) -> BoxFuture<'_, Result<Vec<BackingRow>, BackingError>> {
+    fn notifications(
+        &self,
+        _: Option<u64>,
+        _: usize,
+    ) -> BoxFuture<'_, Result<Vec<BackingRow>, BackingError>> {
         Box::pin(async { Ok(Vec::new()) })
     }
 
@@ -81,7 +85,12 @@ impl Backing for Position {
         Box::pin(async { Ok(MigratedRealms { written, ..MigratedRealms::default() }) })
     }
 
-    fn open_realm(&self, _: RealmId, _: String, floor: LogVersion) -> BoxFuture<'_, Result<(), BackingError>> {
+    fn open_realm(
+        &self,
+        _: RealmId,
+        _: String,
+        floor: LogVersion,
+    ) -> BoxFuture<'_, Result<(), BackingError>> {
         self.floors.lock().unwrap().push(floor);
         Box::pin(async { Ok(()) })
     }
@@ -93,7 +102,9 @@ async fn first_view_of_a_new_epoch_is_in_a_later_second_than_its_start() {
     let stored = Mutex::new(Some(LogVersion { epoch: 1, index: 9 }));
     let backing = Arc::new(Position { stored, ..Position::default() });
     let cluster =
-        Cluster::open(ClusterSettings { backing: Some(backing), ..ClusterSettings::new(folder.path()) }).await.unwrap();
+        Cluster::open(ClusterSettings { backing: Some(backing), ..ClusterSettings::new(folder.path()) })
+            .await
+            .unwrap();
 
     let view = view(&cluster).await;
 

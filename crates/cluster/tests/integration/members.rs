@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use futures::future::join_all;
 use keyraft_cluster::{
-    Error, ClusterOperation, RaftRole,
+    ClusterOperation, Error, RaftRole,
     command::{Command, CommandOutcome, RedemptionOutcome},
     offline,
     session::SessionKind,
@@ -377,7 +377,8 @@ async fn sole_voter_serves_nothing_before_applying_its_log() {
 async fn first_response_after_a_recovery_belongs_to_the_new_epoch() {
     let mut lab = Lab::new(1);
     lab.start_all(&[0]).await;
-    let (alice, bob) = ("alice".into(), "bob".into());
+    let alice = "alice".into();
+    let bob = "bob".into();
     let session = sign_in(lab.cluster(0), &alice, Some(CODE)).await;
     lab.stop(0).await;
     let survivor = offline::Survivor {

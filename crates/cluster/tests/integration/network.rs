@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use keyraft_cluster::{
     Cluster, Error, RaftTiming,
-    command::{Command, OnceKey, OnceKind, CommandOutcome, RedemptionOutcome},
+    command::{Command, CommandOutcome, OnceKey, OnceKind, RedemptionOutcome},
     session::SessionKind,
 };
 use keyraft_model::DurationMs;
@@ -24,7 +24,10 @@ async fn write_on_one_node_is_visible_on_all() {
         let session = sign_in(nodes.node(teller), &alice(), None).await;
         for reader in 1..=3 {
             let view = view(nodes.node(reader)).await;
-            assert!(view.session(&session.sid, SessionKind::Online).is_some(), "told at {teller}, read at {reader}");
+            assert!(
+                view.session(&session.sid, SessionKind::Online).is_some(),
+                "told at {teller}, read at {reader}"
+            );
         }
     }
 }
@@ -146,7 +149,8 @@ async fn lagging_node_catches_up_from_a_snapshot() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rolling_master_key_rotation_keeps_all_sessions() {
-    let (old, new) = ([1; 32], [2; 32]);
+    let old = [1; 32];
+    let new = [2; 32];
     let mut nodes = Nodes::start(3).await;
     nodes.leader().await;
     let session = sign_in(nodes.node(1), &alice(), None).await;

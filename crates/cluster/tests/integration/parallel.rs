@@ -5,8 +5,8 @@ use std::future::Future;
 use keyraft_cluster::{
     Cluster, Error,
     command::{
-        AttachClient, AttemptReservation, AttemptOutcome, Command, FenceScope, Lockout, CommandOutcome, RedemptionOutcome,
-        RotateRefresh, RotationOutcome,
+        AttachClient, AttemptOutcome, AttemptReservation, Command, CommandOutcome, FenceScope, Lockout,
+        RedemptionOutcome, RotateRefresh, RotationOutcome,
     },
     session::{SessionKind, SessionNotes},
 };
@@ -35,7 +35,8 @@ async fn concurrent_redemptions_of_one_code_succeed_once() {
     let session = sign_in(&cluster, &alice(), Some(CODE)).await;
 
     let outcomes = at_once(64, |_| {
-        let (cluster, sid) = (cluster.clone(), session.sid.clone());
+        let cluster = cluster.clone();
+        let sid = session.sid.clone();
         async move { cluster.write(redeem(&sid, CODE)).await.unwrap() }
     })
     .await;
@@ -59,7 +60,8 @@ async fn concurrent_uses_of_one_refresh_token_succeed_once() {
     let session = sign_in(&cluster, &alice(), None).await;
 
     let outcomes = at_once(64, |number| {
-        let (cluster, sid) = (cluster.clone(), session.sid.clone());
+        let cluster = cluster.clone();
+        let sid = session.sid.clone();
         let rotate = RotateRefresh {
             sid,
             kind: SessionKind::Online,
@@ -75,7 +77,9 @@ async fn concurrent_uses_of_one_refresh_token_succeed_once() {
     })
     .await;
 
-    let rotated = |outcome: &&CommandOutcome| matches!(outcome, CommandOutcome::Rotated(RotationOutcome::Rotated { .. }));
+    let rotated = |outcome: &&CommandOutcome| {
+        matches!(outcome, CommandOutcome::Rotated(RotationOutcome::Rotated { .. }))
+    };
     assert_eq!(outcomes.iter().filter(rotated).count(), 1);
 }
 
@@ -146,9 +150,11 @@ async fn nothing_succeeds_after_a_logout_was_answered() {
     let cluster = folder.open().await;
     let session = sign_in(&cluster, &alice(), None).await;
     let uses = at_once(8, |_| {
-        let (cluster, sid) = (cluster.clone(), session.sid.clone());
+        let cluster = cluster.clone();
+        let sid = session.sid.clone();
         async move {
-            let is_alive = async || cluster.view().await.unwrap().session(&sid, SessionKind::Online).is_some();
+            let is_alive =
+                async || cluster.view().await.unwrap().session(&sid, SessionKind::Online).is_some();
             while is_alive().await {
                 tokio::task::yield_now().await;
             }
@@ -165,7 +171,10 @@ async fn nothing_succeeds_after_a_logout_was_answered() {
         }
     });
     let end = async {
-        cluster.write(Command::EndSession { sid: session.sid.clone(), kind: SessionKind::Online }).await.unwrap();
+        cluster
+            .write(Command::EndSession { sid: session.sid.clone(), kind: SessionKind::Online })
+            .await
+            .unwrap();
         cluster.view().await.unwrap().session(&session.sid, SessionKind::Online)
     };
 
@@ -238,7 +247,12 @@ async fn reading_writes_nothing() {
         async move {
             for _ in 0..1_000 {
                 assert!(
-                    cluster.view().await.unwrap().session("AAAAAAAAAAAAAAAAAAAAAAAA", SessionKind::Online).is_none()
+                    cluster
+                        .view()
+                        .await
+                        .unwrap()
+                        .session("AAAAAAAAAAAAAAAAAAAAAAAA", SessionKind::Online)
+                        .is_none()
                 );
             }
         }

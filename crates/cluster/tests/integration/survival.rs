@@ -8,9 +8,10 @@ use std::{
 };
 
 use keyraft_cluster::{
-    Cluster, Error, ClusterSettings,
+    Cluster, ClusterSettings, Error,
     command::{
-        AttemptReservation, AttemptOutcome, Command, FenceScope, Lockout, OnceKey, OnceKind, CommandOutcome, RedemptionOutcome,
+        AttemptOutcome, AttemptReservation, Command, CommandOutcome, FenceScope, Lockout, OnceKey, OnceKind,
+        RedemptionOutcome,
     },
     session::SessionKind,
 };
@@ -24,10 +25,14 @@ use crate::common::{self, CODE, Folder, HOUR, alice, five_attempts, lab, redeem,
 async fn child() {
     let Ok(dir) = std::env::var("KEYRAFT_TEST_DIR") else { return };
     let cluster =
-        Cluster::open(ClusterSettings { snapshot_after_bytes: 200_000, ..ClusterSettings::new(dir) }).await.unwrap();
+        Cluster::open(ClusterSettings { snapshot_after_bytes: 200_000, ..ClusterSettings::new(dir) })
+            .await
+            .unwrap();
     let session = sign_in(&cluster, &alice(), Some(CODE)).await;
     let redeemed = cluster.write(redeem(&session.sid, CODE)).await.unwrap();
-    assert!(matches!(redeemed, CommandOutcome::Redeemed(r) if matches!(*r, RedemptionOutcome::Redeemed { .. })));
+    assert!(
+        matches!(redeemed, CommandOutcome::Redeemed(r) if matches!(*r, RedemptionOutcome::Redeemed { .. }))
+    );
     fail(&cluster, 1).await;
     fail(&cluster, 2).await;
     cluster.write(take()).await.unwrap();
@@ -65,7 +70,9 @@ fn say(sid: &str) {
 }
 
 async fn fail(cluster: &Cluster, attempt: u64) {
-    let (realm, user, policy) = (lab(), alice(), five_attempts());
+    let realm = lab();
+    let user = alice();
+    let policy = five_attempts();
     let reserve = Command::ReserveAttempt { realm: realm.clone(), user: user.clone(), attempt, policy };
     assert_eq!(cluster.write(reserve).await.unwrap(), CommandOutcome::Attempt(AttemptReservation::Reserved));
     let settle = Command::SettleAttempt {
@@ -131,7 +138,8 @@ async fn full_disk_stops_the_node_and_loses_no_acknowledged_write() {
         .env("KEYRAFT_TEST_DIR", folder.path())
         .output()
         .unwrap();
-    let (said, why) = (String::from_utf8_lossy(&ran.stdout), String::from_utf8_lossy(&ran.stderr));
+    let said = String::from_utf8_lossy(&ran.stdout);
+    let why = String::from_utf8_lossy(&ran.stderr);
     let sids: Vec<_> = said.lines().filter_map(sid_of).collect();
     assert!(sids.len() > 40 && said.contains("it has stopped"), "{said}\n{why}");
 

@@ -6,7 +6,7 @@ use http::HeaderMap;
 use keyraft_core::{
     ClientView, Core, Error, RealmView, UserRecord,
     directory::ReadPurpose,
-    identity::actor::{Actor, RequestInfo, AdminResource},
+    identity::actor::{Actor, AdminResource, RequestInfo},
 };
 use keyraft_model::{ClientUuid, EntityKind, UnixMs, UserId};
 use keyraft_oidc::Oidc;
@@ -74,7 +74,8 @@ pub(super) async fn actor(
     principal: &Principal,
     realm: &RealmView,
 ) -> Result<Actor, Error> {
-    let (ip, issuer) = (origin.client_ip.to_string(), Some(origin.issuer(&realm.settings)));
+    let ip = origin.client_ip.to_string();
+    let issuer = Some(origin.issuer(&realm.settings));
     let request = RequestInfo { ip, issuer, ..RequestInfo::default() };
     Ok(core.administrator(principal, realm).await?.with_request(request))
 }

@@ -74,7 +74,8 @@ async fn dispatch(
     if !req.is_secure_enough() {
         return Err(Error::Denied("this realm requires HTTPS"));
     }
-    let (is_post, uri) = (request.method() == Method::POST, request.uri().clone());
+    let is_post = request.method() == Method::POST;
+    let uri = request.uri().clone();
     let Some(session) = Session::find(&oidc, &req.realm, cookies, !is_htmx(&req.headers)).await? else {
         return Ok(unauthenticated(req, &uri, is_post));
     };

@@ -58,7 +58,8 @@ pub(super) async fn show(
     resources: &[String],
 ) -> Result<Page, Error> {
     let cursor = cx.query.get("before").and_then(|before| before.parse().ok()).map(UnixMs);
-    let (before, size) = (cursor.unwrap_or(UnixMs(i64::MAX)), usize::from(PAGE_SIZE));
+    let before = cursor.unwrap_or(UnixMs(i64::MAX));
+    let size = usize::from(PAGE_SIZE);
     let revisions =
         cx.core.admin().list_revisions(&cx.actor, &cx.realm, object, before, PAGE_SIZE + 1).await?;
     let ResourceEvents { mut events, searched_to } =

@@ -94,11 +94,13 @@ pub(super) fn signed_out(req: &RealmRequest, status: StatusCode, message: &str) 
 
 /// Renders a page without the side column, after an act that ended the administrator's session.
 pub(super) fn last_page(cx: &Context, page: &Page) -> Response {
-    let (realm, root) = (cx.realm.title(), cx.origin.admin_root());
+    let realm = cx.realm.title();
+    let root = cx.origin.admin_root();
     Layout { page, realm, root, navigation: None, message: None, csrf_token: String::new() }.respond()
 }
 
 fn without_navigation(req: &RealmRequest, page: &Page) -> Response {
-    let (realm, root) = (req.realm.title(), req.origin.admin_root());
+    let realm = req.realm.title();
+    let root = req.origin.admin_root();
     Layout { page, realm, root, navigation: None, message: None, csrf_token: String::new() }.respond()
 }

@@ -18,7 +18,8 @@ impl Navigation {
     pub(super) fn of(cx: &Context) -> Self {
         let area = cx.path.split('/').next().unwrap_or_default();
         let link = |text: &str, path: &str| cx.link(text, path).current(path.split('/').next() == Some(area));
-        let (principal, realm) = (cx.principal(), &cx.realm);
+        let principal = cx.principal();
+        let realm = &cx.realm;
         let account = format!("{}/account/", cx.origin.issuer(&principal.realm.settings));
         let mut groups = vec![
             (

@@ -69,7 +69,8 @@ pub(super) struct Matches {
 impl Matches {
     /// Keeps the first few names: one that equals the search, those that start with it, and then the others.
     fn best(mut names: Vec<String>, search: &str) -> Self {
-        let (search, mut seen) = (text::lower(search), BTreeSet::new());
+        let search = text::lower(search);
+        let mut seen = BTreeSet::new();
         names.retain(|name| seen.insert(name.clone()));
         names.sort_by_cached_key(|name| rank(name, &search));
         let note = match names.len() {
@@ -126,8 +127,12 @@ impl Picker {
 
     pub(super) async fn search(self, cx: &Context, search: &str) -> Result<Matches, Error> {
         let realm = &cx.realm;
-        let groups =
-            || realm.groups.iter().filter(|group| cx.may(Permission::ViewGroups, AdminResource::Group(&group.id)));
+        let groups = || {
+            realm
+                .groups
+                .iter()
+                .filter(|group| cx.may(Permission::ViewGroups, AdminResource::Group(&group.id)))
+        };
         let names = match self {
             _ if search.chars().count() > MAX_SEARCH => Vec::new(),
             Self::Role => roles(cx, search, '.', |_| true).await?,
@@ -143,8 +148,9 @@ impl Picker {
             }
             Self::Organization if realm.organizations_enabled() => {
                 let all = realm.organizations.iter();
-                let visible =
-                    all.filter(|one| cx.may(Permission::ViewOrganizations, AdminResource::Organization(&one.id)));
+                let visible = all.filter(|one| {
+                    cx.may(Permission::ViewOrganizations, AdminResource::Organization(&one.id))
+                });
                 containing(visible.map(|one| &one.alias), search)
             }
             Self::Flow if cx.has(Permission::ViewRealm) => {
@@ -198,7 +204,8 @@ async fn users(cx: &Context, search: &str) -> Result<Vec<String>, Error> {
 }
 
 async fn clients(cx: &Context, search: &str) -> Result<Vec<keyraft_model::Client>, Error> {
-    let (search, max) = (ClientSearch::Containing(search), Some(CANDIDATES.into()));
+    let search = ClientSearch::Containing(search);
+    let max = Some(CANDIDATES.into());
     match cx.core.admin().search_clients(&cx.actor, &cx.realm, search, 0, max).await {
         Err(Error::Denied(_)) => Ok(Vec::new()),
         found => Ok(found?.into_iter().map(|visible| visible.client).collect()),

@@ -64,7 +64,8 @@ impl Session {
             return Ok(None);
         };
         let Ok(active) =
-            local_client::find(oidc, AdmissionPath::AdminConsole, home, CLIENT, &ticket.sid, ticket.issued).await?
+            local_client::find(oidc, AdmissionPath::AdminConsole, home, CLIENT, &ticket.sid, ticket.issued)
+                .await?
         else {
             return Ok(None);
         };

@@ -81,7 +81,8 @@ pub(super) async fn start(State(oidc): State<Oidc>, req: RealmRequest, Query(que
     let next = query.get("next").unwrap_or_default();
     let without_query = next.split('?').next().unwrap_or_default();
     let next = [next, without_query].into_iter().find(is_path).unwrap_or_default().to_owned();
-    let (state, pending) = (random::alphanumeric(22), Pending { verifier: random::base64url(32), next });
+    let state = random::alphanumeric(22);
+    let pending = Pending { verifier: random::base64url(32), next };
     Sealer::new(&oidc.core, &req.realm).set(
         &mut cookies,
         PENDING,
@@ -153,9 +154,10 @@ async fn finish(
             ));
         }
     };
-    let issued = oidc.core.sessions.view().await?.now();
+    let issued = oidc.core.now().await?;
     let Ok(active) =
-        local_client::find(oidc, admission::AdmissionPath::AdminConsole, &req.realm, CLIENT, &sid, issued).await?
+        local_client::find(oidc, admission::AdmissionPath::AdminConsole, &req.realm, CLIENT, &sid, issued)
+            .await?
     else {
         return Ok(layout::signed_out(req, StatusCode::FORBIDDEN, "The session has ended."));
     };

@@ -19,7 +19,8 @@ pub(super) struct Section {
 impl Document {
     pub(super) fn render(markdown: &str) -> Self {
         let events: Vec<Event<'_>> = Parser::new_ext(markdown, Options::ENABLE_TABLES).collect();
-        let (mut body, mut sections) = (String::new(), Vec::new());
+        let mut body = String::new();
+        let mut sections = Vec::new();
         for chunk in events.chunk_by(|_, next| !matches!(next, Event::Start(Tag::Heading { .. }))) {
             let end = chunk.iter().position(|event| matches!(event, Event::End(TagEnd::Heading(_))));
             let heading = plain_text(&chunk[..end.unwrap_or_default()]);
@@ -61,7 +62,8 @@ fn plain_text(events: &[Event<'_>]) -> String {
 fn anchor(heading: &str, earlier: &[Section]) -> String {
     let mut slug = heading.to_lowercase().replace(' ', "-");
     slug.retain(|character| character.is_alphanumeric() || matches!(character, '-' | '_'));
-    let (mut anchor, mut repeats) = (slug.clone(), 0);
+    let mut anchor = slug.clone();
+    let mut repeats = 0;
     while earlier.iter().any(|section| section.anchor == anchor) {
         repeats += 1;
         anchor = format!("{slug}-{repeats}");

@@ -7,7 +7,7 @@ use keyraft_realm::user_profile::is_email;
 use super::{
     MAX_COLUMNS, Unreadable, quoted,
     records::{Record, Records},
-    target::{MAX_NAME, ColumnTarget},
+    target::{ColumnTarget, MAX_NAME},
 };
 
 /// The separators that spreadsheets write by default.

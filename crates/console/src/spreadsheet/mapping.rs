@@ -3,7 +3,7 @@
 use keyraft_management::user_jobs::ImportRow;
 use keyraft_realm::user_profile::UserProfile;
 
-use super::{Sheet, ColumnTarget, Unreadable, quoted, row::RowBuilder, target::MAX_NAME};
+use super::{ColumnTarget, Sheet, Unreadable, quoted, row::RowBuilder, target::MAX_NAME};
 
 /// The maximum number of values in an import. It bounds the memory that many short cells or many grants take.
 const MAX_VALUES: usize = 2_000_000;

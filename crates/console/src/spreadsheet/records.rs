@@ -48,7 +48,8 @@ impl<'a> Records<'a> {
         if self.number > MAX_LINES {
             return Err(Unreadable(format!("The file has more than {MAX_LINES} rows, with the empty ones.")));
         }
-        let (number, mut cells) = (self.number, Vec::new());
+        let number = self.number;
+        let mut cells = Vec::new();
         while cells.len() < MAX_CELLS {
             let at_cell =
                 |cause| Unreadable(format!("Row {number}, column {}: {cause}", column_letters(cells.len())));

@@ -1,6 +1,6 @@
 //! Words the results of a user job, for the console and the command line.
 
-use keyraft_management::user_jobs::{JobAction, RowOutcome, Problem, RowResult, UserJob};
+use keyraft_management::user_jobs::{JobAction, Problem, RowOutcome, RowResult, UserJob};
 use keyraft_realm::representation::passwords::PasswordKind;
 
 use super::csv;

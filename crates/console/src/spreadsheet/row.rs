@@ -7,7 +7,7 @@ use keyraft_management::{
 use keyraft_model::{MultiAttributes, credential_type, secrets::is_placeholder};
 use keyraft_realm::{representation::input::List, user_profile::UserProfile};
 
-use super::{Grants, ColumnTarget, VALUE_SEPARATOR, quoted, target::is_settable_attribute};
+use super::{ColumnTarget, Grants, VALUE_SEPARATOR, quoted, target::is_settable_attribute};
 
 /// Booleans as people type them, and as spreadsheets write them in several languages.
 const TRUE: &str =
@@ -72,7 +72,9 @@ impl<'a> RowBuilder<'a> {
                 self.values += names(cell).count();
                 user.required_actions.get_or_insert_default().0.extend(names(cell).map(str::to_owned));
             }
-            ColumnTarget::Attribute(name) if self.profile.attribute(name).is_some_and(|own| !own.multivalued) => {
+            ColumnTarget::Attribute(name)
+                if self.profile.attribute(name).is_some_and(|own| !own.multivalued) =>
+            {
                 self.add_attribute(name, vec![cell.into()])?;
             }
             ColumnTarget::Attribute(name) => {

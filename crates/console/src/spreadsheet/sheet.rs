@@ -3,7 +3,7 @@
 use encoding_rs::Encoding;
 
 use super::{
-    SheetFormat, MAX_BYTES, MAX_CELL, MAX_COLUMNS, MAX_ROWS, Unreadable, column_letters, encoding,
+    MAX_BYTES, MAX_CELL, MAX_COLUMNS, MAX_ROWS, SheetFormat, Unreadable, column_letters, encoding,
     header::{self, Header},
     quoted,
     records::{Record, Records},
@@ -80,7 +80,8 @@ impl Sheet {
             '\t' => "tabs".into(),
             other => format!("{other:?}"),
         };
-        let (encoding, row) = (self.encoding.name(), self.header.record.number);
+        let encoding = self.encoding.name();
+        let row = self.header.record.number;
         format!("Read as {encoding}, separated by {separator}, with the headings in row {row}.")
     }
 
@@ -106,7 +107,9 @@ impl Sheet {
         let header = &self.header.record;
         let mut is_used: Vec<_> = header.cells.iter().map(|heading| !heading.is_empty()).collect();
         let headed = is_used.iter().rposition(|is_used| *is_used).map_or(0, |last| last + 1);
-        let (mut titles, mut repeats, mut widths) = (Vec::new(), Vec::new(), Vec::new());
+        let mut titles = Vec::new();
+        let mut repeats = Vec::new();
+        let mut widths = Vec::new();
         for record in self.records() {
             let record = record?;
             self.check_cells(&record)?;

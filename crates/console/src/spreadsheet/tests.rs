@@ -17,9 +17,12 @@ fn profile() -> UserProfile {
 }
 
 fn read_as(file: impl AsRef<[u8]>, format: &SheetFormat) -> Result<Vec<Value>, Unreadable> {
-    let (sheet, profile) = (Sheet::read(file.as_ref(), format)?, profile());
-    let target = |column: &Column| ColumnTarget::of_heading(&column.heading, &profile).unwrap_or(ColumnTarget::Skip);
-    let mapping = SheetMapping { targets: sheet.columns.iter().map(target).collect(), grants: Grants::default() };
+    let sheet = Sheet::read(file.as_ref(), format)?;
+    let profile = profile();
+    let target =
+        |column: &Column| ColumnTarget::of_heading(&column.heading, &profile).unwrap_or(ColumnTarget::Skip);
+    let mapping =
+        SheetMapping { targets: sheet.columns.iter().map(target).collect(), grants: Grants::default() };
     Ok(mapping.rows(&sheet, &profile)?.iter().map(|row| json!(row)).collect())
 }
 
@@ -119,7 +122,8 @@ fn limits_are_exact() {
 
 #[test]
 fn named_format_replaces_the_detection() {
-    let format = SheetFormat { separator: Some("!".into()), encoding: Some("cp1251".into()), header_row: Some(2) };
+    let format =
+        SheetFormat { separator: Some("!".into()), encoding: Some("cp1251".into()), header_row: Some(2) };
     let rows = read_as(b"user!mail!last\nmail!first\na@example.com!\xc8\xe2\xe0\xed", &format).unwrap();
     assert_eq!(
         rows[0]["user"],

@@ -17,52 +17,43 @@ pub fn is_removable_by_owner(kind: &str) -> bool {
 
 impl Core {
     /// Adds a credential to a user's existing ones, and revokes their trusted devices.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn add_credential(
         &self,
         realm: &RealmView,
         user: &UserId,
         credential: &Credential,
     ) -> Result<(), Error> {
-        let of = &realm.id;
+        let realm_id = &realm.id;
         self.write(async |tx| {
-            trusted_devices::revoke_all(&tx, of, user).await?;
-            credentials::insert(&tx, of, user, credential).await
+            trusted_devices::revoke_all(&tx, realm_id, user).await?;
+            credentials::insert(&tx, realm_id, user, credential).await
         })
         .await?;
         Ok(())
     }
 
     /// Stores a credential in place of the user's others of its type, and revokes their trusted devices.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn replace_credential(
         &self,
         realm: &RealmView,
         user: &UserId,
         credential: &Credential,
     ) -> Result<(), Error> {
-        let of = &realm.id;
+        let realm_id = &realm.id;
         self.write(async |tx| {
-            for held in credentials::list(&tx, of, user).await? {
+            for held in credentials::list(&tx, realm_id, user).await? {
                 if held.value.kind == credential.kind {
-                    credentials::delete(&tx, of, user, &held.value.id).await?;
+                    credentials::delete(&tx, realm_id, user, &held.value.id).await?;
                 }
             }
-            trusted_devices::revoke_all(&tx, of, user).await?;
-            credentials::insert(&tx, of, user, credential).await
+            trusted_devices::revoke_all(&tx, realm_id, user).await?;
+            credentials::insert(&tx, realm_id, user, credential).await
         })
         .await?;
         Ok(())
     }
 
     /// Lists a user's credentials, without their secrets and without the password history.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn list_credentials(
         &self,
         actor: &Actor,
@@ -93,8 +84,8 @@ impl Core {
         id: &CredentialId,
     ) -> Result<(), Error> {
         self.require_user_or_self(actor, realm, Permission::ManageUsers, user).await?;
-        let of = &realm.id;
-        let found = self.credentials(of, user).await?.into_iter().find(|held| held.id == *id);
+        let realm_id = &realm.id;
+        let found = self.credentials(realm_id, user).await?.into_iter().find(|held| held.id == *id);
         if actor.is_self(realm, user) {
             if !is_removable_by_owner(&found.as_ref().ok_or(Error::NotFound(EntityKind::Credential))?.kind) {
                 return Err(Error::Denied("users cannot delete a credential of this type"));
@@ -115,15 +106,14 @@ impl Core {
             }
         }
         let was_there = self
-            .write_audited(&audit, async |tx| trusted_devices::delete_and_revoke(&tx, of, user, id).await)
+            .write_audited(&audit, async |tx| {
+                trusted_devices::delete_and_revoke(&tx, realm_id, user, id).await
+            })
             .await?;
         if was_there { Ok(()) } else { Err(Error::NotFound(EntityKind::Credential)) }
     }
 
     /// Sets a credential's label. As in Keycloak, only its owner may set an empty one.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Invalid`], [`Error::NotFound`].
     pub async fn label_credential(
         &self,
         actor: &Actor,
@@ -137,13 +127,13 @@ impl Core {
             return Err(invalid(Field::MissingLabel, "Credential label must not be empty"));
         }
         keyraft_realm::representation::merge::fits("userLabel", label, 255)?;
-        let of = &realm.id;
+        let realm_id = &realm.id;
         self.write_audited(&actor.without_event(realm), async |tx| {
-            let listed = credentials::list(&tx, of, user).await?;
+            let listed = credentials::list(&tx, realm_id, user).await?;
             let found = listed.into_iter().find(|held| held.value.id == *id);
             let found = found.ok_or(Error::NotFound(EntityKind::Credential))?;
             let named = Credential { user_label: Some(label.to_owned()), ..found.value };
-            credentials::update(&tx, of, user, &named, found.ver).await?;
+            credentials::update(&tx, realm_id, user, &named, found.ver).await?;
             Ok::<_, Error>(())
         })
         .await

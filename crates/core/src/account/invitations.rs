@@ -7,9 +7,6 @@ use crate::{Core, Error, RealmView, identity::memberships::join, storage::read::
 
 impl Core {
     /// An invitation to any organization of the realm, expired or not.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn invitation(&self, view: &RealmView, id: &InvitationId) -> Result<Option<Invitation>, Error> {
         if is_unstorable(id.as_str()) {
             return Ok(None);
@@ -28,7 +25,8 @@ impl Core {
         invitation: &Invitation,
         user: &UserId,
     ) -> Result<(), Error> {
-        let (realm, organization) = (&view.id, &invitation.organization);
+        let realm = &view.id;
+        let organization = &invitation.organization;
         self.write(async |tx| {
             if !invitations::delete(&tx, realm, organization, &invitation.id).await? {
                 return Err(Error::NotFound(EntityKind::Invitation));

@@ -12,9 +12,6 @@ use crate::{
 impl Core {
     /// Whether a user may delete their account: the realm has `delete_account` enabled, the user has the role
     /// `delete-account` of the client `account`, and no read-only federation provider owns the user.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn may_delete_own_account(&self, realm: &RealmView, user: &UserRecord) -> Result<bool, Error> {
         if BuiltInAction::DeleteAccount.enabled_in(&realm.required_actions).is_none()
             || federation::is_read_only(realm, &user.user)

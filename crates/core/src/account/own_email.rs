@@ -90,7 +90,8 @@ impl Core {
     ) -> Result<(), Error> {
         actor.require_self(realm, user)?;
         let (EmailChange::Direct(new) | EmailChange::Confirmed { new, .. }) = change;
-        let (of, new) = (&realm.id, &fold::lower(new));
+        let realm_id = &realm.id;
+        let new = &fold::lower(new);
         if federation::has_providers(realm) {
             let record = self.user(realm, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
             self.is_free(realm, &validate(realm, &record.user, scopes, new)?, Some(user)).await?;
@@ -99,11 +100,12 @@ impl Core {
             Box::pin(self.update_own_entry(realm, &record.user, &changed)).await?;
         }
         self.write(async |tx| {
-            let mut found = users::find(&tx, of, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
+            let mut found =
+                users::find(&tx, realm_id, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
             let values = validate(realm, &found.value, scopes, new)?;
             names::are_free(&tx, realm, &values, Some(user)).await?;
             apply(realm, &mut found.value, change, new)?;
-            users::update(&tx, of, &found.value, found.ver, !realm.duplicate_emails_allowed).await?;
+            users::update(&tx, realm_id, &found.value, found.ver, !realm.duplicate_emails_allowed).await?;
             Ok::<_, Error>(())
         })
         .await

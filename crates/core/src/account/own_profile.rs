@@ -28,7 +28,8 @@ impl Core {
         update: impl Fn(&MultiAttributes) -> MultiAttributes + Send + Sync,
     ) -> Result<(), Error> {
         actor.require_self(realm, user)?;
-        let (of, update) = (&realm.id, &update);
+        let realm_id = &realm.id;
+        let update = &update;
         if federation::has_providers(realm) {
             let record = self.user(realm, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
             if let Some(changed) = updated(&self.store, realm, &record.user, scopes, update).await? {
@@ -36,9 +37,9 @@ impl Core {
             }
         }
         self.write(async |tx| {
-            let found = users::find(&tx, of, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
+            let found = users::find(&tx, realm_id, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
             if let Some(changed) = updated(&tx, realm, &found.value, scopes, update).await? {
-                users::update(&tx, of, &changed, found.ver, !realm.duplicate_emails_allowed).await?;
+                users::update(&tx, realm_id, &changed, found.ver, !realm.duplicate_emails_allowed).await?;
             }
             Ok::<_, Error>(())
         })

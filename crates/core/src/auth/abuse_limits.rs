@@ -77,9 +77,6 @@ struct Request<'a> {
 
 impl Core {
     /// Refuses a self-registration if its limit is already reached, and counts nothing.
-    ///
-    /// # Errors
-    /// [`Error::RateLimited`]; [`Error::Unavailable`].
     pub async fn check_registration_limit(&self, realm: &RealmView, ip: IpAddr) -> Result<(), Error> {
         let request = Request { action: Action::Registration, realm, ip, user: None };
         if let Some(counter) = Counter::of(request, Limit::Registrations)
@@ -92,18 +89,12 @@ impl Core {
     }
 
     /// Counts a self-registration whose form is valid. Call it before the account is created.
-    ///
-    /// # Errors
-    /// [`Error::RateLimited`]; [`Error::Unavailable`].
     pub(super) async fn admit_registration(&self, realm: &RealmView, ip: IpAddr) -> Result<(), Error> {
         let request = Request { action: Action::Registration, realm, ip, user: None };
         self.count_within(request, &[Limit::Registrations]).await?.then_some(()).ok_or(Error::RateLimited)
     }
 
     /// Counts a verification email that a login is about to send.
-    ///
-    /// # Errors
-    /// [`Error::RateLimited`]; [`Error::Unavailable`].
     pub async fn admit_verification_mail(
         &self,
         realm: &RealmView,
@@ -118,9 +109,6 @@ impl Core {
     /// Counts a password reset request against its IP address, and returns whether it may go on.
     ///
     /// To prevent account enumeration, call it before the username is looked up and give the same response either way.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn may_request_reset(&self, realm: &RealmView, ip: IpAddr) -> Result<bool, Error> {
         let request = Request { action: Action::ResetMail, realm, ip, user: None };
         self.count_within(request, &[Limit::AddressMails]).await
@@ -129,9 +117,6 @@ impl Core {
     /// Counts a password reset email against its recipient, and returns whether it may be sent.
     ///
     /// Call it after the response: the time that it takes would reveal that the account exists.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn may_send_reset_mail(
         &self,
         realm: &RealmView,

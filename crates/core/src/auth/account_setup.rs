@@ -31,7 +31,8 @@ pub fn due<'a>(realm: &RealmView, user: &'a User, login: Option<FlowLogin<'_>>) 
     let is_enabled = |action: BuiltInAction| action.enabled_in(&realm.required_actions).is_some();
     let mut due: BTreeSet<&str> = user.required_actions.iter().map(String::as_str).collect();
     let expects_address = login.is_some() || user.email.as_deref().is_some_and(|email| !email.is_empty());
-    if realm.verify_email && !user.email_verified && expects_address && is_enabled(BuiltInAction::VerifyEmail) {
+    if realm.verify_email && !user.email_verified && expects_address && is_enabled(BuiltInAction::VerifyEmail)
+    {
         due.insert(BuiltInAction::VerifyEmail.alias());
     }
     let Some(login) = login else { return due };

@@ -196,13 +196,21 @@ impl ActionToken {
         redirect_uri: &str,
     ) -> Self {
         let nobody = User::default();
-        let (user, lifespan) = (user.unwrap_or(&nobody), invitation.expires.since(invitation.sent));
+        let user = user.unwrap_or(&nobody);
+        let lifespan = invitation.expires.since(invitation.sent);
         Self {
             jti: invitation.id.to_string(),
             eml: Some(invitation.email.clone()),
             reduri: Some(redirect_uri.to_owned()),
             org_id: Some(invitation.organization.clone()),
-            ..Self::new(ActionTokenPurpose::JoinOrganization, issuer, user, client_id, invitation.sent, lifespan)
+            ..Self::new(
+                ActionTokenPurpose::JoinOrganization,
+                issuer,
+                user,
+                client_id,
+                invitation.sent,
+                lifespan,
+            )
         }
     }
 
@@ -255,16 +263,14 @@ impl ActionToken {
     }
 
     /// Verifies a link's `key`: its signature, issuer, audience, type and expiry.
-    ///
-    /// # Errors
-    /// [`ActionTokenError`].
     pub fn read(realm: &RealmView, issuer: &str, key: &str, now: UnixMs) -> Result<Self, ActionTokenError> {
         let keys = realm.keys.verifying(Algorithm::HS512);
         let verified = jose::verify(keys, &[Algorithm::HS512], key).map_err(|_| ActionTokenError::Invalid)?;
         let kid = verified.header.kid().map(str::to_owned);
         let token: Self = verified.into_claims().map_err(|_| ActionTokenError::Invalid)?;
         // Check the type first to prevent token confusion: identity cookies are signed with the same key.
-        let is_ours = ActionTokenPurpose::parse(&token.typ).is_some() && token.iss == issuer && token.aud == issuer;
+        let is_ours =
+            ActionTokenPurpose::parse(&token.typ).is_some() && token.iss == issuer && token.aud == issuer;
         if !is_ours {
             return Err(ActionTokenError::Invalid);
         }
@@ -315,15 +321,13 @@ impl Ticket {
 
 impl Core {
     /// Whether a link was used, was superseded by a password change, or is [void](Core::void_reason).
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn is_action_token_spent(&self, realm: &RealmView, token: &ActionToken) -> Result<bool, Error> {
         // The use of an invitation is recorded in the database.
         if token.purpose() == ActionTokenPurpose::JoinOrganization {
             return Ok(false);
         }
-        let (view, user) = (self.sessions.view().await?, UserId::from(token.sub.as_str()));
+        let view = self.sessions.view().await?;
+        let user = UserId::from(token.sub.as_str());
         if view.is_taken(&token.ticket().once_key(realm, &user))
             || self.void_reason(realm, &view, SignedItem::Link(token)).await?.is_some()
         {
@@ -334,9 +338,6 @@ impl Core {
     }
 
     /// Whether [`Core::consume_action_token`] has succeeded for a ticket. Unlike a spent link, that proves its use.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn is_action_token_consumed(
         &self,
         realm: &RealmView,
@@ -349,9 +350,6 @@ impl Core {
     /// Consumes a user's action token. Returns `true` if this is its first use.
     ///
     /// `opened` is when [`Core::is_action_token_spent`] accepted the link. If the Raft log was lost since, the link is refused.
-    ///
-    /// # Errors
-    /// [`Error::Busy`], [`Error::Unavailable`].
     pub async fn consume_action_token(
         &self,
         realm: &RealmView,
@@ -359,7 +357,7 @@ impl Core {
         ticket: &Ticket,
         opened: UnixMs,
     ) -> Result<bool, Error> {
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         // A page opened from the link can outlive the token by up to a day, and the marker must outlive the page.
         let left = ticket.exp.saturating_sub(now.secs()).max(0).saturating_add(MARKER_GRACE_SECS);
         self.sessions.take_issued(ticket.once_key(realm, user), opened, DurationMs::from_secs(left)).await
@@ -372,9 +370,16 @@ mod tests {
 
     #[test]
     fn reset_link_without_a_password_version_is_superseded_by_a_later_second() {
-        let (user, issued) = (User::default(), UnixMs(10_500));
-        let link =
-            ActionToken::new(ActionTokenPurpose::ResetCredentials, "iss", &user, "shop", issued, DurationMs(60_000));
+        let user = User::default();
+        let issued = UnixMs(10_500);
+        let link = ActionToken::new(
+            ActionTokenPurpose::ResetCredentials,
+            "iss",
+            &user,
+            "shop",
+            issued,
+            DurationMs(60_000),
+        );
         let held = |kind: &str, created_date| {
             [Credential { kind: kind.into(), created_date, ..Credential::default() }]
         };

@@ -101,7 +101,12 @@ impl Admitted {
     }
 
     /// Checks that a session command is about this user, and records the second factor in its notes.
-    pub(super) fn stamp(&self, realm: &RealmId, user: &UserId, notes: &mut SessionNotes) -> Result<(), Error> {
+    pub(super) fn stamp(
+        &self,
+        realm: &RealmId,
+        user: &UserId,
+        notes: &mut SessionNotes,
+    ) -> Result<(), Error> {
         if *realm != self.realm || *user != self.record.user.id {
             return Err(Error::Internal("a session was requested for a user who was not admitted".into()));
         }
@@ -134,7 +139,9 @@ impl Core {
         evidence: AdmissionEvidence<'_>,
     ) -> Result<Result<Admitted, AdmissionRefusal>, Error> {
         let purpose = match path {
-            AdmissionPath::AccessToken | AdmissionPath::Audience | AdmissionPath::UmaGrant => ReadPurpose::Token,
+            AdmissionPath::AccessToken | AdmissionPath::Audience | AdmissionPath::UmaGrant => {
+                ReadPurpose::Token
+            }
             _ => ReadPurpose::Session,
         };
         let Some(record) = self.current_user(realm, user, purpose).await? else {
@@ -189,9 +196,6 @@ impl Core {
     }
 
     /// Whether brute-force detection refuses a user for now.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn is_locked_out(&self, realm: &RealmView, user: &UserId) -> Result<bool, Error> {
         if !realm.brute_force_protected {
             return Ok(false);

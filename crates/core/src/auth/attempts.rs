@@ -7,8 +7,8 @@
 use std::time::Duration;
 
 use keyraft_cluster::command::{
-    AfterStep, AttemptReservation, AttemptOutcome, AttemptPolicy, Command, Lockout, OnceKey, CommandOutcome, SessionStep,
-    SignIn, TakeStep,
+    AfterStep, AttemptOutcome, AttemptPolicy, AttemptReservation, Command, CommandOutcome, Lockout, OnceKey,
+    SessionStep, SignIn, TakeStep,
 };
 use keyraft_crypto::random;
 use keyraft_model::{DurationMs, Realm, RealmId, UserId};
@@ -227,7 +227,9 @@ pub async fn reserve(sessions: &Sessions, realm: &Realm, user: Option<&UserId>) 
         let outcome = timed(sessions, command).await;
         reservation.count_if_abandoned();
         match outcome? {
-            CommandOutcome::Attempt(AttemptReservation::Reserved) => return Ok(Admission::Allowed(Some(reservation))),
+            CommandOutcome::Attempt(AttemptReservation::Reserved) => {
+                return Ok(Admission::Allowed(Some(reservation)));
+            }
             CommandOutcome::Attempt(AttemptReservation::Locked { .. }) => {
                 // There is nothing to settle, and timing must not reveal that either.
                 simulate_command(sessions).await?;
@@ -269,9 +271,6 @@ pub async fn settle(
 
 /// Whether a user has recently failed at a second factor. A login without one must then clear no failures, or the
 /// password would buy unlimited guesses.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn has_failed_second_factor(
     sessions: &Sessions,
     realm: &Realm,
@@ -286,9 +285,6 @@ pub async fn has_failed_second_factor(
 }
 
 /// Clears the login failures of one user, or of all users of a realm.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn clear(sessions: &Sessions, realm: &RealmId, user: Option<&UserId>) -> Result<(), Error> {
     let command = Command::ClearFailures { realm: realm.clone(), user: user.cloned() };
     sessions.write(command).await.map(|_| ())

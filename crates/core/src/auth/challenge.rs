@@ -7,7 +7,7 @@
 
 use std::net::IpAddr;
 
-use keyraft_cluster::command::{AttemptOutcome, Command, OnceKey, OnceKind, CommandOutcome};
+use keyraft_cluster::command::{AttemptOutcome, Command, CommandOutcome, OnceKey, OnceKind};
 use keyraft_crypto::{digest, encoding};
 use keyraft_model::{DurationMs, EventError, UnixMs, UserId};
 use keyraft_realm::flows::code_options::CodeOptions;
@@ -130,7 +130,8 @@ impl Core {
         ip: IpAddr,
         secondary: bool,
     ) -> Result<CredentialCheck, Error> {
-        let (realm, address) = (challenge.realm, ip.to_string());
+        let realm = challenge.realm;
+        let address = ip.to_string();
         let limited = self.begin_limited_login(realm, &address, None).await?;
         let user = challenge.recipient.map(|recipient| recipient.user);
         let Admission::Allowed(reservation) = attempts::reserve(&self.sessions, realm, user).await? else {
@@ -157,9 +158,6 @@ impl Core {
 
     /// Checks and consumes a code that verifies a new recipient. A wrong one is limited like any guess, but is no failed
     /// login.
-    ///
-    /// # Errors
-    /// [`Error::Busy`]; [`Error::Unavailable`].
     pub async fn confirm_recipient(
         &self,
         challenge: &LoginChallenge<'_>,
@@ -170,15 +168,12 @@ impl Core {
     }
 
     /// Checks the key of a link and consumes it if it is correct. A key cannot be guessed, so a wrong one is not counted.
-    ///
-    /// # Errors
-    /// [`Error::Busy`]; [`Error::Unavailable`].
     pub async fn check_email_link(
         &self,
         challenge: &LoginChallenge<'_>,
         key: &str,
     ) -> Result<CredentialCheck, Error> {
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let is_correct = digest::constant_time_eq(key.as_bytes(), self.email_link_key(challenge).as_bytes());
         let Some(recipient) = challenge.recipient.filter(|_| is_correct && !challenge.is_expired(now)) else {
             return Ok(CredentialCheck::Invalid);
@@ -195,7 +190,8 @@ impl Core {
 
     async fn guess(&self, challenge: &LoginChallenge<'_>, code: &str, ip: IpAddr) -> Result<Guess, Error> {
         let view = self.sessions.view().await?;
-        let Some(ChallengeRecipient { user, .. }) = challenge.recipient.filter(|_| !challenge.is_expired(view.now()))
+        let Some(ChallengeRecipient { user, .. }) =
+            challenge.recipient.filter(|_| !challenge.is_expired(view.now()))
         else {
             return self.simulate_guess().await.map(|()| Guess::Wrong);
         };

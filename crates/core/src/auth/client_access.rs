@@ -165,9 +165,6 @@ impl Core {
     /// Checks that a client admits a user. Its own service account is always admitted.
     ///
     /// It reads only the cached realm and user, and the cached clients of roles that the user holds.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn check_client_access(
         &self,
         realm: &RealmView,
@@ -335,7 +332,9 @@ mod tests {
 
     #[test]
     fn client_access_by_client_role_depends_on_the_roles_client() {
-        let (realm, user, api) = (realm(), user(&["of-api", "buyer"], &[]), ClientUuid::from("id-api"));
+        let realm = realm();
+        let user = user(&["of-api", "buyer"], &[]);
+        let api = ClientUuid::from("id-api");
         let client = client(&[(AccessList::ClientRoles, "my.api.buyer##api.bigbuyer")]);
 
         assert_eq!(evaluate(&realm, &client, &user), Ok(Verdict::OnlyIf(vec![(&api, "my.api")])));
@@ -343,8 +342,10 @@ mod tests {
 
     #[test]
     fn client_access_with_one_malformed_list_admits_nobody() {
-        let (realm, user) = (realm(), user(&["buyer"], &["staff"]));
-        let (many, long) = (["/staff"; MAX_NAMES + 1].join(SEPARATOR), format!("/{}", "x".repeat(MAX_NAME)));
+        let realm = realm();
+        let user = user(&["buyer"], &["staff"]);
+        let many = ["/staff"; MAX_NAMES + 1].join(SEPARATOR);
+        let long = format!("/{}", "x".repeat(MAX_NAME));
         for paths in [
             " ",
             "##",

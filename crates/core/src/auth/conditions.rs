@@ -28,9 +28,6 @@ impl NamedRoles {
 
 impl Core {
     /// Finds the roles that the conditions of a realm's flows name.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn roles_of_conditions(&self, realm: &RealmView) -> Result<NamedRoles, Error> {
         let mut found = HashMap::new();
         let names: Vec<&String> = realm

@@ -111,9 +111,6 @@ pub fn is_missing(items: &[ConsentItem<'_>], consent: Option<&Consent>) -> bool 
 
 impl Core {
     /// Adds client scopes to a user's consent for a client.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn grant_consent(
         &self,
         realm: &RealmId,
@@ -158,7 +155,8 @@ mod tests {
                 ..ClientScope::default()
             }
         };
-        let (quiet, loud) = (scope("quiet", "false"), scope("loud", "true"));
+        let quiet = scope("quiet", "false");
+        let loud = scope("loud", "true");
         let mut client = Client { id: "shop".into(), ..Client::default() };
         let ids = |client: &Client, scopes: &[&ClientScope]| -> Vec<String> {
             let items = super::items(&realm, client, &UserRecord::default(), scopes.iter().copied());

@@ -10,7 +10,7 @@ use keyraft_cluster::command::{AttemptOutcome, Lockout, OnceKey, OnceKind};
 use keyraft_crypto::{
     Secret, digest,
     otp::{Otp, OtpKind},
-    password::{self, PasswordHash, HashParameters},
+    password::{self, HashParameters, PasswordHash},
 };
 use keyraft_federation::ldap::users::BindOutcome;
 use keyraft_model::{
@@ -299,16 +299,19 @@ impl Core {
     /// Returns the decoy hash for a password that cannot be correct.
     ///
     /// The cost is the same for every spelling of a username and every password, whether or not the user is locked out.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn decoy(&self, realm: &RealmView, user: Option<&UserId>, name: &str) -> Result<PasswordHash, Error> {
+    pub async fn decoy(
+        &self,
+        realm: &RealmView,
+        user: Option<&UserId>,
+        name: &str,
+    ) -> Result<PasswordHash, Error> {
         let held = match user {
             Some(id) => self.credentials(&realm.id, id).await?,
             None => Vec::new(),
         };
         let own = held.iter().find(|credential| credential.kind == credential_type::PASSWORD);
-        let kinds = match own.and_then(|own| PasswordHash::from_keycloak(&own.credential_data, &own.secret_data).ok())
+        let kinds = match own
+            .and_then(|own| PasswordHash::from_keycloak(&own.credential_data, &own.secret_data).ok())
         {
             Some(hash) => vec![*hash.parameters()],
             None => self.hash_kinds(realm).await?,
@@ -338,7 +341,9 @@ impl Core {
         password: Secret,
         wanted: HashParameters,
     ) {
-        let (core, realm, user) = (self.clone(), realm.id.clone(), user.id.clone());
+        let core = self.clone();
+        let realm = realm.id.clone();
+        let user = user.id.clone();
         tokio::spawn(async move {
             let Ok(hash) = core.hasher.hash("rehash", wanted, password).await else { return };
             let renewed = Credential {
@@ -379,7 +384,8 @@ impl Core {
                 let now_secs = view.now().secs().unsigned_abs();
                 let Some(step) = otp.matched_step(&code, now_secs, window) else { return Ok(None) };
                 let to_take = step_to_take(realm, user, credential, &otp, step);
-                let (from, step_end) = (accepted_from(&otp, step, window), accepted_from(&otp, step + 1, 0));
+                let from = accepted_from(&otp, step, window);
+                let step_end = accepted_from(&otp, step + 1, 0);
                 // Prevents replay: the step's marker may have been lost with the Raft log, or be on another server.
                 if to_take.is_some()
                     && (predates_epoch(&view, from) || cut_off::may_be_replayed(realm, from..=step_end))
@@ -401,9 +407,6 @@ impl Core {
 
     /// Consumes a time step of a TOTP credential. Returns `false` if it was used before and the realm allows no reuse
     /// (RFC 6238 section 5.2).
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn take_otp_step(
         &self,
         realm: &RealmView,

@@ -84,12 +84,16 @@ impl CutOff {
         }
         let SignedItem::Link(link) = signed else { return Some(Records::LogAndMigrated) };
         match link.purpose() {
-            ActionTokenPurpose::ResetCredentials | ActionTokenPurpose::ExecuteActions => Some(match self.revocations {
-                Revocations::TokensAndLinks => Records::LogAndMigrated,
-                _ => Records::LogAndPassword(link),
-            }),
+            ActionTokenPurpose::ResetCredentials | ActionTokenPurpose::ExecuteActions => {
+                Some(match self.revocations {
+                    Revocations::TokensAndLinks => Records::LogAndMigrated,
+                    _ => Records::LogAndPassword(link),
+                })
+            }
             // Keycloak keeps no marker for these. The user or the invitation shows their use, and both were migrated.
-            ActionTokenPurpose::VerifyEmail | ActionTokenPurpose::UpdateEmail | ActionTokenPurpose::JoinOrganization => Some(Records::Log),
+            ActionTokenPurpose::VerifyEmail
+            | ActionTokenPurpose::UpdateEmail
+            | ActionTokenPurpose::JoinOrganization => Some(Records::Log),
             // Only the login in progress shows its use.
             ActionTokenPurpose::LinkIdentityProvider => None,
         }
@@ -178,9 +182,6 @@ impl Core {
     /// Returns why a token or link is refused although the current log does not list it as spent or revoked.
     ///
     /// Only one that Keycloak issued before a migration costs a read of the database.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn void_reason(
         &self,
         realm: &RealmView,
@@ -192,10 +193,13 @@ impl Core {
             Ok(Records::Log) => Ok(None),
             Ok(Records::LogAndMigrated) => {
                 let id = revocation_id(&signed.keycloak_id());
-                Ok(Box::pin(migrated_revocations::contains(&self.store, &id)).await?.then_some(CutOffReason::Revoked))
+                Ok(Box::pin(migrated_revocations::contains(&self.store, &id))
+                    .await?
+                    .then_some(CutOffReason::Revoked))
             }
             Ok(Records::LogAndPassword(link)) => {
-                Ok((!Box::pin(password_links::is_unused(self, realm, link)).await?).then_some(CutOffReason::Imported))
+                Ok((!Box::pin(password_links::is_unused(self, realm, link)).await?)
+                    .then_some(CutOffReason::Imported))
             }
             Err(void) => Ok(Some(void)),
         }
@@ -221,6 +225,6 @@ pub fn revocation_id(keycloak_id: &str) -> String {
 
 /// Deletes migrated revocations whose tokens have expired.
 pub(crate) async fn reap_round(core: Core) -> Result<(), Error> {
-    let before = core.sessions.view().await?.now().minus(GRACE);
+    let before = core.now().await?.minus(GRACE);
     Ok(migrated_revocations::reap(&core.store, before, REAP_BATCH).await?)
 }

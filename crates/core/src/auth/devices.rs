@@ -1,7 +1,8 @@
 //! Stores pending device authorizations in the cluster (RFC 8628).
 
 use keyraft_cluster::command::{
-    Command, DeviceDecision, HandleHash, OfflineGrant, CommandOutcome, PollOutcome, SessionStep, SignIn, StartDevice,
+    Command, CommandOutcome, DeviceDecision, HandleHash, OfflineGrant, PollOutcome, SessionStep, SignIn,
+    StartDevice,
 };
 use keyraft_model::{ClientUuid, RealmId};
 
@@ -9,7 +10,7 @@ use crate::{
     Error,
     auth::{
         admission::Admitted,
-        sessions::{Sessions, SessionStart, stamp, started, unexpected},
+        sessions::{SessionStart, Sessions, stamp, started, unexpected},
     },
 };
 
@@ -27,9 +28,6 @@ impl Sessions {
     }
 
     /// Records the user's decision for a user code. Returns whether the authorization was still undecided.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn decide_device(
         &self,
         realm: &RealmId,
@@ -65,9 +63,6 @@ impl Sessions {
     }
 
     /// Polls for the decision on a device authorization. A decision is returned only once.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn poll_device(
         &self,
         slot: u16,

@@ -47,17 +47,11 @@ pub fn check(realm: &RealmView, client: &ClientView, user: &UserRecord) -> Resul
 }
 
 /// Checks the realm alone.
-///
-/// # Errors
-/// [`Ineligible::RealmDisabled`].
 pub fn check_realm(realm: &RealmView) -> Result<(), Ineligible> {
     if realm.enabled { Ok(()) } else { Err(Ineligible::RealmDisabled) }
 }
 
 /// Checks the realm and the client, for callers that do not know the user yet.
-///
-/// # Errors
-/// [`Ineligible::RealmDisabled`], [`Ineligible::ClientDisabled`].
 pub fn check_client(realm: &RealmView, client: &ClientView) -> Result<(), Ineligible> {
     check_realm(realm)?;
     if client.client.enabled { Ok(()) } else { Err(Ineligible::ClientDisabled) }

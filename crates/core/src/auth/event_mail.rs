@@ -30,8 +30,10 @@ pub fn run(
     heartbeat: TaskHeartbeat,
 ) -> BoxFuture<'static, ()> {
     Box::pin(async move {
-        let (core, public_url) = (&core, public_url.as_str());
-        let (mut sending, mut busy) = (FuturesUnordered::new(), Vec::new());
+        let core = &core;
+        let public_url = public_url.as_str();
+        let mut sending = FuturesUnordered::new();
+        let mut busy = Vec::new();
         while !core.store.is_closed() {
             while let Some((lane, notice)) = core.events.notices.take(&busy) {
                 busy.push(lane.clone());
@@ -72,7 +74,7 @@ async fn send(
         notices::count("limited");
         return Ok(());
     }
-    let now = core.sessions.view().await?.now();
+    let now = core.now().await?;
     let waited = i64::try_from(notice.queued.elapsed().as_millis()).unwrap_or(i64::MAX);
     let base_url = realm.settings.frontend_url().unwrap_or(public_url);
     if let Some(message) =

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use keyraft_crypto::{
     Secret,
-    password::{PasswordHash, Hasher},
+    password::{Hasher, PasswordHash},
 };
 use keyraft_model::Realm;
 
@@ -18,9 +18,6 @@ const MAX_RESERVED_WAIT: Duration = Duration::from_secs(8);
 impl Core {
     /// Sheds a password login during an overload, before its user is read and its attempt is reserved. At several times
     /// the capacity, those steps would cost more than the hashes and delay all other requests.
-    ///
-    /// # Errors
-    /// [`Error::Busy`].
     pub fn check_hashing_capacity(&self, ip: &str) -> Result<(), Error> {
         if self.hasher.sheds(ip) { Err(error(keyraft_crypto::Error::Busy)) } else { Ok(()) }
     }

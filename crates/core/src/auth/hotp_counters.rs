@@ -11,9 +11,6 @@ use crate::{Core, Error, auth::webauthn_keys};
 
 impl Core {
     /// As [`Core::credentials`], with current HOTP and WebAuthn counters.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn credentials_with_counters(
         &self,
         realm: &RealmId,

@@ -43,13 +43,14 @@ impl Core {
             .requires_second_factor(&principal.realm, Some(&principal.client.client), &principal.user)
             .await?;
         let evidence = AdmissionEvidence { second_factor: is_strong.into(), ..AdmissionEvidence::default() };
-        let user = &match self.admit(AdmissionPath::Impersonation, realm, None, &user.user.id, evidence).await? {
-            Ok(admitted) => admitted,
-            Err(AdmissionRefusal::Ineligible(Ineligible::RealmDisabled)) => {
-                return Err(invalid("realm", "Realm not enabled"));
-            }
-            Err(_) => return Err(invalid("user", "User is disabled")),
-        };
+        let user =
+            &match self.admit(AdmissionPath::Impersonation, realm, None, &user.user.id, evidence).await? {
+                Ok(admitted) => admitted,
+                Err(AdmissionRefusal::Ineligible(Ineligible::RealmDisabled)) => {
+                    return Err(invalid("realm", "Realm not enabled"));
+                }
+                Err(_) => return Err(invalid("user", "User is disabled")),
+            };
         if user.user.service_account_client.is_some() {
             return Err(invalid("user", "Service accounts cannot be impersonated"));
         }

@@ -48,9 +48,6 @@ fn notification(issuer: &str, session: &UserSession, clients: Vec<ClientUuid>) -
 
 impl Sessions {
     /// Ends the online and offline sessions of a user. With an `issuer`, their clients are notified.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn end_of_user(
         &self,
         realm: &RealmId,
@@ -59,7 +56,8 @@ impl Sessions {
     ) -> Result<(), Error> {
         let scope = FenceScope::User(realm.clone(), user.clone());
         let Some(issuer) = issuer else { return self.end_before(scope, &BOTH_KINDS).await };
-        let (mut seen, mut notifications) = (BTreeSet::new(), Vec::new());
+        let mut seen = BTreeSet::new();
+        let mut notifications = Vec::new();
         for session in self.of_user(realm, user, &BOTH_KINDS).await? {
             // An offline session has the `sid` of the online one that it came from.
             let is_new = |client: &&ClientUuid| seen.insert((session.sid.clone(), (*client).clone()));
@@ -115,7 +113,8 @@ impl Core {
         user: &UserId,
     ) -> Result<(), Error> {
         let Some(issuer) = self.issuers.resolve(actor, realm) else { return Ok(()) };
-        let (mut ending, mut listeners) = (BTreeSet::new(), BTreeSet::new());
+        let mut ending = BTreeSet::new();
+        let mut listeners = BTreeSet::new();
         let sessions = self.sessions.of_user(&realm.id, user, &[SessionKind::Online]).await?;
         for session in &sessions {
             for id in session.clients.keys() {
@@ -138,7 +137,8 @@ impl Core {
         clients: &[Client],
     ) -> Result<Vec<NewNotification>, Error> {
         let Some(issuer) = actor.request().issuer.clone() else { return Ok(Vec::new()) };
-        let (mut by_sid, mut is_cut) = (BTreeMap::new(), false);
+        let mut by_sid = BTreeMap::new();
+        let mut is_cut = false;
         let mut names = Names::default();
         for kind in BOTH_KINDS {
             for client in clients.iter().filter(|client| listens(client)) {

@@ -97,14 +97,15 @@ impl NewUser {
 
     /// Writes the user with their roles, groups and credentials.
     pub async fn insert(&self, tx: &Tx, realm: &RealmView, held: &[Credential]) -> Result<(), Error> {
-        let (of, UserRecord { user, roles, groups, .. }) = (&realm.id, &self.0);
-        users::insert(tx, of, user, !realm.duplicate_emails_allowed).await?;
-        role_lists::add(tx, of, RolesOf::User(&user.id), roles).await?;
+        let realm_id = &realm.id;
+        let UserRecord { user, roles, groups, .. } = &self.0;
+        users::insert(tx, realm_id, user, !realm.duplicate_emails_allowed).await?;
+        role_lists::add(tx, realm_id, RolesOf::User(&user.id), roles).await?;
         for group in groups {
-            users::join_group(tx, of, &user.id, group).await?;
+            users::join_group(tx, realm_id, &user.id, group).await?;
         }
         for credential in held {
-            credentials::insert(tx, of, &user.id, credential).await?;
+            credentials::insert(tx, realm_id, &user.id, credential).await?;
         }
         Ok(())
     }

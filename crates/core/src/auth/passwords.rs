@@ -2,7 +2,7 @@
 
 use keyraft_crypto::{
     Secret,
-    password::{PasswordHash, HashParameters},
+    password::{HashParameters, PasswordHash},
     random,
 };
 use keyraft_model::{
@@ -27,7 +27,8 @@ use crate::{
 const READ_ONLY: PasswordViolation = PasswordViolation { key: "readOnlyPasswordMessage", argument: None };
 
 /// The text is a placeholder or a hash, which no realm accepts.
-const NOT_A_PASSWORD: PasswordViolation = PasswordViolation { key: "invalidPasswordBlacklistedMessage", argument: None };
+const NOT_A_PASSWORD: PasswordViolation =
+    PasswordViolation { key: "invalidPasswordBlacklistedMessage", argument: None };
 
 /// One day in milliseconds.
 const DAY_MS: i64 = 86_400_000;
@@ -37,9 +38,6 @@ impl Core {
     ///
     /// Unless their provider takes new passwords, a linked user can only replace one that is stored here. If the provider
     /// is read-only, that password must also be temporary or expired, because the user could not sign in otherwise.
-    ///
-    /// # Errors
-    /// [`Error::Busy`]; [`Error::Unavailable`].
     pub async fn validate_new_password(
         &self,
         realm: &RealmView,
@@ -57,7 +55,7 @@ impl Core {
 
     async fn may_replace_linked(&self, realm: &RealmView, user: &User) -> Result<bool, Error> {
         let stored = self.credentials(&realm.id, &user.id).await?;
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let is_due = user.required_actions.iter().any(|action| action == UPDATE_PASSWORD)
             || PasswordPolicy::of(realm.password_policy.as_deref()).has_expired(&stored, now);
         Ok(stored.iter().any(|held| held.kind == PASSWORD)
@@ -88,14 +86,17 @@ impl Core {
         password: &Secret,
         ip: &str,
     ) -> Result<Result<(), PasswordViolation>, Error> {
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let history_to_check = history_to_check(policy, stored, now);
         for credential in history_to_check {
-            let Ok(hash) = PasswordHash::from_keycloak(&credential.credential_data, &credential.secret_data) else {
+            let Ok(hash) = PasswordHash::from_keycloak(&credential.credential_data, &credential.secret_data)
+            else {
                 continue;
             };
             if self.hasher.verify(ip, &hash, password.clone()).await.map_err(hashing::error)? {
-                return Ok(Err(policy.history().map_or_else(PasswordViolation::generic, PasswordViolation::history)));
+                return Ok(Err(policy
+                    .history()
+                    .map_or_else(PasswordViolation::generic, PasswordViolation::history)));
             }
         }
         Ok(Ok(()))
@@ -110,7 +111,8 @@ impl Core {
         ip: &str,
     ) -> Result<Option<Credential>, Error> {
         let stored = self.credentials(realm, user).await?.into_iter().find(|held| held.kind == PASSWORD);
-        let hash = stored.as_ref().map(|held| PasswordHash::from_keycloak(&held.credential_data, &held.secret_data));
+        let hash =
+            stored.as_ref().map(|held| PasswordHash::from_keycloak(&held.credential_data, &held.secret_data));
         let Some(Ok(hash)) = hash else { return Ok(None) };
         let is_match = self.hasher.verify(ip, &hash, Secret::new(text)).await.map_err(hashing::error)?;
         Ok(stored.filter(|_| is_match))
@@ -158,7 +160,8 @@ impl Core {
         temporary: bool,
         ip: &str,
     ) -> Result<(), Error> {
-        let (audit, new) = (Audit::default(), NewPassword { password, temporary });
+        let audit = Audit::default();
+        let new = NewPassword { password, temporary };
         if Box::pin(self.set_directory_password(&audit, realm, user, &new, ProfileEditor::User)).await? {
             return Ok(());
         }
@@ -178,15 +181,12 @@ impl Core {
             return Ok(());
         }
         let NewPassword { password, temporary } = new;
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let credential = self.new_password(realm, password, now, ip).await?;
         self.store_password(audit, realm, user, credential, temporary).await
     }
 
     /// Sets a permanent password from [`Self::new_password`], for a user whose password is not in a directory.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn set_hashed_password(
         &self,
         realm: &RealmView,
@@ -206,7 +206,8 @@ impl Core {
     ) -> Result<(), Error> {
         let now = UnixMs(credential.created_date);
         let policy = PasswordPolicy::of(realm.password_policy.as_deref());
-        let (id, unique_email) = (&realm.id, !realm.duplicate_emails_allowed);
+        let id = &realm.id;
+        let unique_email = !realm.duplicate_emails_allowed;
         self.write_audited(audit, async |tx| {
             let Some(mut found) = users::find(&tx, id, user).await? else { return Ok(()) };
             replace(&tx, id, user, &credential, &policy, now).await?;
@@ -249,7 +250,8 @@ pub async fn replace(
     };
     credentials::update(tx, realm, user, &successor(&previous.value, password), previous.ver).await?;
     if kept.contains(&&previous.value.id) {
-        let (id, kind) = (random::uuid().into(), PASSWORD_HISTORY.into());
+        let id = random::uuid().into();
+        let kind = PASSWORD_HISTORY.into();
         credentials::insert(tx, realm, user, &Credential { id, kind, ..previous.value }).await?;
     }
     Ok(())
@@ -271,14 +273,20 @@ fn successor(previous: &Credential, password: &Credential) -> Credential {
 ///
 /// # Errors
 /// The first violated policy.
-pub async fn check_new(policy: &PasswordPolicy, user: &User, password: &Secret) -> Result<(), PasswordViolation> {
+pub async fn check_new(
+    policy: &PasswordPolicy,
+    user: &User,
+    password: &Secret,
+) -> Result<(), PasswordViolation> {
     if password.expose().len() > MAX_PASSWORD {
         return Err(PasswordViolation::generic());
     }
     if PasswordKind::of(password.expose()) != PasswordKind::Plain {
         return Err(NOT_A_PASSWORD);
     }
-    policy.check(password.expose(), PasswordSubject { username: &user.username, email: user.email.as_deref() }).await
+    policy
+        .check(password.expose(), PasswordSubject { username: &user.username, email: user.email.as_deref() })
+        .await
 }
 
 /// The stored passwords that a new one must differ from: the last few (`passwordHistory` counts the present

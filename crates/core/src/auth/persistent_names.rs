@@ -43,7 +43,8 @@ impl Core {
             });
         }
         // The transaction may run several times. Its last run has seen the name that a concurrent login stored.
-        let (new, chosen) = (generate(), Mutex::new(None));
+        let new = generate();
+        let chosen = Mutex::new(None);
         self.change_user(realm, &user.id, |user| {
             let known = stored(user, client_id).map(str::to_owned);
             if known.is_none() {

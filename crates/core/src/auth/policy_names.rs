@@ -11,9 +11,6 @@ use crate::{
 
 impl Core {
     /// Looks up the mentioned users and clients. Those that do not exist are left out.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn authorization_names(
         &self,
         realm: &RealmView,

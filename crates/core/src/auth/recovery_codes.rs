@@ -115,15 +115,13 @@ fn spend(credential: &Credential, typed: &str) -> Option<(Credential, usize)> {
     let left = unused.codes.len();
     let mut data: JsonObject = serde_json::from_str(&credential.credential_data).unwrap_or_default();
     data.insert("remainingCodes".into(), left.into());
-    let (secret_data, credential_data) = (json!(unused).to_string(), json!(data).to_string());
+    let secret_data = json!(unused).to_string();
+    let credential_data = json!(data).to_string();
     Some((Credential { secret_data, credential_data, ..credential.clone() }, left))
 }
 
 impl Core {
     /// Returns the state of a user's set; `None` if they have no unused code.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn remaining_recovery_codes(
         &self,
         realm: &RealmView,
@@ -131,8 +129,9 @@ impl Core {
     ) -> Result<Option<RemainingCodes>, Error> {
         let held = self.credentials(&realm.id, user).await?;
         let unused = held.iter().find(|held| held.kind == RECOVERY_CODES).and_then(Unused::of);
-        Ok(unused
-            .and_then(|Unused { codes }| Some(RemainingCodes { next: codes.first()?.number, count: codes.len() })))
+        Ok(unused.and_then(|Unused { codes }| {
+            Some(RemainingCodes { next: codes.first()?.number, count: codes.len() })
+        }))
     }
 
     /// Checks and consumes the user's next recovery code. The last one removes the set and adds the required action
@@ -178,28 +177,29 @@ impl Core {
         user: &UserId,
         code: &str,
     ) -> Result<bool, Error> {
-        let (of, unique_email) = (&realm.id, !realm.duplicate_emails_allowed);
-        let cached = self.credentials(of, user).await?;
+        let realm_id = &realm.id;
+        let unique_email = !realm.duplicate_emails_allowed;
+        let cached = self.credentials(realm_id, user).await?;
         // A wrong code opens no transaction.
         if cached.iter().find(|held| held.kind == RECOVERY_CODES).and_then(|set| spend(set, code)).is_none() {
             return Ok(false);
         }
         self.write(async |tx| {
-            let rows = credentials::list(&tx, of, user).await?;
+            let rows = credentials::list(&tx, realm_id, user).await?;
             let Some(row) = rows.iter().find(|row| row.value.kind == RECOVERY_CODES) else {
                 return Ok(false);
             };
             // Compare again with the row that is replaced: another login may have used the code.
             let Some((set, left)) = spend(&row.value, code) else { return Ok(false) };
             // The versioned update also decides a race for the last code.
-            credentials::update(&tx, of, user, &set, row.ver).await?;
+            credentials::update(&tx, realm_id, user, &set, row.ver).await?;
             if left > 0 {
                 return Ok(true);
             }
-            trusted_devices::delete_and_revoke(&tx, of, user, &set.id).await?;
-            if let Some(mut found) = users::find(&tx, of, user).await? {
+            trusted_devices::delete_and_revoke(&tx, realm_id, user, &set.id).await?;
+            if let Some(mut found) = users::find(&tx, realm_id, user).await? {
                 require_new_set(&mut found.value);
-                users::update(&tx, of, &found.value, found.ver, unique_email).await?;
+                users::update(&tx, realm_id, &found.value, found.ver, unique_email).await?;
             }
             Ok::<_, Error>(true)
         })

@@ -122,7 +122,7 @@ impl Core {
         if invitation.is_none() {
             self.check_registration_limit(realm, ip).await?;
         }
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
 
         let mut user = User {
             id: UserId::random(),
@@ -161,7 +161,8 @@ impl Core {
             self.admit_registration(realm, ip).await?;
         }
         let record = UserRecord { user, ..UserRecord::default() };
-        Box::pin(self.add_user(realm, UserOrigin::Registration(invitation), record, held, given.as_ref())).await
+        Box::pin(self.add_user(realm, UserOrigin::Registration(invitation), record, held, given.as_ref()))
+            .await
     }
 }
 

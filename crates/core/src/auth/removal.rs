@@ -54,7 +54,11 @@ impl RemovalReason {
 }
 
 /// Whether the account of a legacy user store has the id, the username or the email address of a deleted user.
-pub(crate) async fn was_removed(on: &impl ReadSource, realm: &RealmId, account: &User) -> Result<bool, Error> {
+pub(crate) async fn was_removed(
+    on: &impl ReadSource,
+    realm: &RealmId,
+    account: &User,
+) -> Result<bool, Error> {
     let email = account.email.as_deref().unwrap_or_default();
     Ok(!removed_users::matching(on, realm, account.id.as_str(), &account.username, email).await?.is_empty())
 }
@@ -141,7 +145,7 @@ impl Core {
         id: &UserId,
         removal: RemovalReason,
     ) -> Result<(), Error> {
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         self.write_audited(audit, async |tx| {
             let found = users::load(&tx, &realm.id, id).await?.ok_or(Error::NotFound(EntityKind::User))?;
             actor.require_permissions_of_user(realm, &found.value)?;

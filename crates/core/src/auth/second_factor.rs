@@ -111,9 +111,6 @@ pub fn are_two(realm: &Realm, verified: &[&str]) -> bool {
 
 impl Core {
     /// Whether the realm or the client requires a second factor of a user.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn requires_second_factor(
         &self,
         realm: &RealmView,
@@ -134,9 +131,6 @@ impl Core {
     }
 
     /// Whether the realm or any of its clients requires a second factor of a user. It may read the database.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn requires_second_factor_anywhere(
         &self,
         realm: &RealmView,
@@ -156,7 +150,9 @@ impl Core {
     /// Returns the clients that have a requirement of their own.
     pub async fn clients_with_second_factor(&self, realm: &RealmView) -> Result<Vec<Client>, Error> {
         let mut found = clients::containing(&self.store, &realm.id, client_attribute::SECOND_FACTOR).await?;
-        found.retain(|client| SecondFactorRequirement::of(&client.attributes) != SecondFactorRequirement::Nobody);
+        found.retain(|client| {
+            SecondFactorRequirement::of(&client.attributes) != SecondFactorRequirement::Nobody
+        });
         Ok(found)
     }
 
@@ -180,9 +176,6 @@ impl Core {
     }
 
     /// Returns the attribute and a description of the first listed role or group that does not exist.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn unknown_name_in(
         &self,
         realm: &RealmView,

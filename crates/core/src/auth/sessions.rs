@@ -11,8 +11,9 @@ use std::sync::Arc;
 use keyraft_cluster::{
     Cluster, ClusterView,
     command::{
-        AttachClient, Command, OfflineGrant, OnceKey, CommandOutcome, PushRequest, RedeemCode, RedemptionOutcome,
-        RevokeGrant, RotateRefresh, RotationOutcome, SessionStep, SignIn, StartSession, Touch,
+        AttachClient, Command, CommandOutcome, OfflineGrant, OnceKey, PushRequest, RedeemCode,
+        RedemptionOutcome, RevokeGrant, RotateRefresh, RotationOutcome, SessionStep, SignIn, StartSession,
+        Touch,
     },
     session::{SessionKind, SessionTimeouts, UserSession},
 };
@@ -177,9 +178,6 @@ impl Sessions {
     }
 
     /// Records a use of a session if the last recorded one is old enough to matter. Returns the cluster time.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn touch(
         &self,
         realm: &RealmView,
@@ -205,9 +203,6 @@ impl Sessions {
     }
 
     /// Sets a note on a user session if that still exists.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn note(&self, session: &UserSession, name: String, value: String) -> Result<(), Error> {
         let notes = vec![(name, Some(value))];
         self.write(Command::SetNotes { sid: session.sid.clone(), kind: session.kind, notes })
@@ -216,9 +211,6 @@ impl Sessions {
     }
 
     /// Records an admitted user's second factor in an offline session that started before they verified it.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn note_second_factor(&self, user: &Admitted, session: &UserSession) -> Result<(), Error> {
         if user.evidence().second_factor == SecondFactor::Missing || second_factor::is_noted(&session.notes) {
             return Ok(());
@@ -227,9 +219,6 @@ impl Sessions {
     }
 
     /// Waits until the log has every session that started in the same millisecond as this one.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn await_contemporaries(&self, session: &UserSession) -> Result<(), Error> {
         // The log's clock never goes back, so they all precede a later entry.
         tokio::time::sleep(std::time::Duration::from_millis(2)).await;
@@ -290,7 +279,8 @@ impl Sessions {
         value: Vec<u8>,
         lifespan: DurationMs,
     ) -> Result<(), Error> {
-        let (realm, client) = (realm.clone(), client.clone());
+        let realm = realm.clone();
+        let client = client.clone();
         let push = PushRequest { realm, handle, client, value, lifespan };
         match self.write(Command::PushRequest(push)).await? {
             CommandOutcome::Done { .. } => Ok(()),
@@ -309,9 +299,6 @@ impl Sessions {
 
     /// Revokes a session's token together with what was obtained by exchanging its client's tokens. Returns whether
     /// there was anything to revoke.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn revoke_grant(&self, revoke: RevokeGrant) -> Result<bool, Error> {
         Ok(self.write(Command::RevokeGrant(revoke)).await? != CommandOutcome::NoSession)
     }
@@ -327,7 +314,8 @@ impl Sessions {
         grant: OfflineGrant,
     ) -> Result<SessionStart, Error> {
         let OfflineGrant { session_limits, client_limits, scope } = grant;
-        let (sid, client) = (sid.to_owned(), client.clone());
+        let sid = sid.to_owned();
+        let client = client.clone();
         started(
             self.write(Command::StartOffline { sid, client, session_limits, client_limits, scope }).await?,
         )
@@ -356,7 +344,9 @@ pub fn new_limits(realm: &RealmView, kind: SessionKind, remembered: bool) -> Ses
 
 pub(crate) fn started(outcome: CommandOutcome) -> Result<SessionStart, Error> {
     match outcome {
-        CommandOutcome::Started { session, now } => Ok(SessionStart::Started { session: Box::new(session), now }),
+        CommandOutcome::Started { session, now } => {
+            Ok(SessionStart::Started { session: Box::new(session), now })
+        }
         CommandOutcome::NoSession => Ok(SessionStart::NoSession),
         CommandOutcome::LoginTaken => Ok(SessionStart::LoginTaken),
         CommandOutcome::OtherUser => Ok(SessionStart::OtherUser),

@@ -47,7 +47,8 @@ fn valid_hash(credential: &Credential, factors: &str, now: UnixMs) -> Option<Str
 }
 
 fn is_trusted(user: &User, held: &[Credential], secret: &str, now: UnixMs) -> bool {
-    let (factors, hash) = (factors(user, held), digest::sha256_base64url(secret.as_bytes()));
+    let factors = factors(user, held);
+    let hash = digest::sha256_base64url(secret.as_bytes());
     let mut valid = held.iter().filter_map(|held| valid_hash(held, &factors, now));
     valid.any(|stored| digest::constant_time_eq(stored.as_bytes(), hash.as_bytes()))
 }
@@ -89,9 +90,6 @@ impl NewDevice {
 
 impl Core {
     /// Whether a browser with this secret is a trusted device of the user.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn is_trusted_device(
         &self,
         realm: &RealmView,
@@ -103,9 +101,6 @@ impl Core {
     }
 
     /// Trusts a device and returns its secret. The caller has verified the user's second factor.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn trust_device(
         &self,
         realm: &RealmView,
@@ -124,9 +119,6 @@ impl Core {
     }
 
     /// Deletes the user's devices whose trust has ended.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn remove_expired_devices(
         &self,
         realm: &RealmView,
@@ -209,7 +201,8 @@ mod tests {
 
     #[test]
     fn trusted_device_needs_its_secret_and_expires() {
-        let (user, held) = (User::default(), held_with(&[0, 50]));
+        let user = User::default();
+        let held = held_with(&[0, 50]);
         let trusted = |secret, now| is_trusted(&user, &held, secret, UnixMs(now));
 
         assert!(trusted("secret-0", 99) && trusted("secret-50", 100));
@@ -220,7 +213,8 @@ mod tests {
     #[test]
     fn trusted_device_ends_when_a_factor_changes() {
         let after = |change: fn(&mut User, &mut Vec<Credential>)| {
-            let (mut user, mut held) = (User::default(), held_with(&[0]));
+            let mut user = User::default();
+            let mut held = held_with(&[0]);
             change(&mut user, &mut held);
             is_trusted(&user, &held, "secret-0", UnixMs(1))
         };

@@ -14,9 +14,6 @@ impl Core {
     ///
     /// It never returns a service account: its roles belong to its client and must not be reachable by password or
     /// email. In a realm with user federation, the providers are asked too.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn find_user(&self, realm: &RealmView, name: &str) -> Result<Option<Arc<UserRecord>>, Error> {
         let named = self.find_stored_user(realm, name).await?;
         let is_local = named.as_ref().is_some_and(|named| federation::link(&named.user).is_none());
@@ -62,9 +59,6 @@ impl Core {
     }
 
     /// Replaces a credential unless it has changed since it was read.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub(crate) async fn renew_credential(
         &self,
         realm: &RealmId,
@@ -73,8 +67,10 @@ impl Core {
         renewed: &Credential,
     ) -> Result<(), Error> {
         self.write(|tx| {
-            let (realm, user) = (realm.clone(), user.clone());
-            let (was, renewed) = (was.clone(), renewed.clone());
+            let realm = realm.clone();
+            let user = user.clone();
+            let was = was.clone();
+            let renewed = renewed.clone();
             async move {
                 let now = credentials::list(&tx, &realm, &user).await?;
                 // A concurrent change by the user or an administrator takes precedence.
@@ -89,9 +85,6 @@ impl Core {
     }
 
     /// Disables a user whom brute-force detection has locked out permanently (Keycloak's `permanentLockout`).
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub(crate) async fn lock_out_permanently(&self, realm: &RealmView, user: &UserId) -> Result<(), Error> {
         self.change_user(realm, user, |user| {
             user.enabled = false;
@@ -101,9 +94,6 @@ impl Core {
     }
 
     /// Removes a required action from a user.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn remove_required_action(
         &self,
         realm: &RealmView,
@@ -137,7 +127,8 @@ impl Core {
         if federation::has_providers(realm) {
             self.update_mapped_fields(realm, user, &change).await?;
         }
-        let (id, unique_email) = (&realm.id, !realm.duplicate_emails_allowed);
+        let id = &realm.id;
+        let unique_email = !realm.duplicate_emails_allowed;
         self.write_audited(audit, async |tx| {
             if let Some(mut found) = users::find(&tx, id, user).await? {
                 change(&mut found.value);

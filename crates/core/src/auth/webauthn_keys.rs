@@ -38,18 +38,12 @@ pub(crate) fn has_counter(credential: &Credential) -> bool {
 
 impl Core {
     /// Returns a user's WebAuthn keys of both types.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn webauthn_keys(&self, realm: &RealmId, user: &UserId) -> Result<Vec<WebAuthnKey>, Error> {
         Ok(self.credentials(realm, user).await?.iter().filter_map(WebAuthnKey::of).collect())
     }
 
     /// Stores the counter of a verified assertion. Returns `false` if the stored counter is already as high, which
     /// suggests a cloned authenticator, or if the key is gone.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn advance_webauthn_counter(
         &self,
         realm: &RealmId,

@@ -105,9 +105,6 @@ impl From<X509Refusal> for RefusedCertificate {
 
 impl Core {
     /// Returns the user whom a certificate signs in under a step's configuration.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn user_of_certificate(
         &self,
         realm: &RealmView,
@@ -120,7 +117,9 @@ impl Core {
         };
         let user = match self.user_of_identity(realm, config, &identity).await? {
             Ok(user) => user,
-            Err(reason) => return Ok(Err(RefusedCertificate { reason, identity: Some(identity), user: None })),
+            Err(reason) => {
+                return Ok(Err(RefusedCertificate { reason, identity: Some(identity), user: None }));
+            }
         };
         let reason = if self.is_locked_out(realm, &user.user.id).await? {
             X509Refusal::LockedOut

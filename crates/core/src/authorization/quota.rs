@@ -2,7 +2,7 @@
 //!
 //! A change that adds nothing is never refused, so a user who is over a limit can still clean up.
 
-use keyraft_authz::{PolicySetEdit, PolicySet};
+use keyraft_authz::{PolicySet, PolicySetEdit};
 use keyraft_model::UserId;
 
 use crate::Error;

@@ -23,7 +23,7 @@ pub use self::{
     resource::{create_resource, put_resource, put_scope},
     rule::typed_policy,
     search::{PolicyQuery, ResourceQuery, ScopeQuery, search_policies, search_resources, search_scopes},
-    transfer::{ImportMode, AuthorizationImportProblem, export, import},
+    transfer::{AuthorizationImportProblem, ImportMode, export, import},
 };
 use keyraft_realm::representation::merge::invalid;
 

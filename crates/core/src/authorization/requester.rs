@@ -47,7 +47,7 @@ impl Core {
             Some(client_id) => self.client(realm, client_id).await?,
             None => None,
         };
-        let mut requester = of_user(realm, user, client.as_deref(), self.sessions.view().await?.now());
+        let mut requester = of_user(realm, user, client.as_deref(), self.now().await?);
         // A service account acts as its client.
         let own_client = user.user.service_account_client.clone();
         requester.service_account_of = own_client.filter(|own| requester.client.as_ref() == Some(own));

@@ -9,7 +9,7 @@ pub mod settings;
 use std::{sync::Arc, time::Duration};
 
 use futures::{FutureExt as _, future::BoxFuture};
-use keyraft_authz::{PolicySetChanges, PolicySetEdit, PolicySet};
+use keyraft_authz::{PolicySet, PolicySetChanges, PolicySetEdit};
 use keyraft_model::{ClientUuid, EntityKind, RealmId};
 use keyraft_store::{
     Error as StoreError, Tx, clients,
@@ -61,7 +61,8 @@ impl Core {
         client: &ClientUuid,
         change: impl Fn(&mut PolicySetEdit) -> Result<(T, Audit), Error> + Send + Sync,
     ) -> Result<T, Error> {
-        let (key, deadline) = ((realm.id.clone(), client.clone()), Instant::now() + MAX_WAIT);
+        let key = (realm.id.clone(), client.clone());
+        let deadline = Instant::now() + MAX_WAIT;
         let _turn =
             timeout_at(deadline, self.policy_sets.writers.lock(&key)).await.map_err(|_| Error::Busy)?;
         let mut current = self.current_revision(realm, client).await?;
@@ -87,15 +88,15 @@ impl Core {
         if self.current_revision(realm, client).await?.is_some() {
             return Ok(());
         }
-        let of = &realm.id;
+        let realm_id = &realm.id;
         self.write(async |tx| {
             let mut found =
-                clients::find(&tx, of, client).await?.ok_or(Error::NotFound(EntityKind::Client))?;
+                clients::find(&tx, realm_id, client).await?.ok_or(Error::NotFound(EntityKind::Client))?;
             if !settings::is_enabled(&found.value) {
                 found.value.authorization_services_enabled = Some(true);
                 found.value.extra.shift_remove(settings::FIELD);
-                clients::update(&tx, of, &found.value, found.ver).await?;
-                settings::install_empty(&tx, of, client).await?;
+                clients::update(&tx, realm_id, &found.value, found.ver).await?;
+                settings::install_empty(&tx, realm_id, client).await?;
             }
             Ok::<_, Error>(())
         })
@@ -103,9 +104,6 @@ impl Core {
     }
 
     /// Returns the realm's resource servers, each with its client.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn resource_servers(
         &self,
         realm: &RealmView,
@@ -153,8 +151,8 @@ impl Core {
         client_ver: i64,
     ) -> BoxFuture<'a, Result<Option<Arc<Revision>>, Error>> {
         Box::pin(async move {
-            let (cached, read) =
-                (|| self.cached_revision(&key, client_ver), || self.read_revision(key.clone()));
+            let cached = || self.cached_revision(&key, client_ver);
+            let read = || self.read_revision(key.clone());
             let shared = self.policy_sets.loads.get(key.clone(), self.caches.read_start(), &cached, &read);
             if let Some(revision) = or_cached(shared.boxed(), std::future::ready(None).boxed()).await? {
                 return Ok(Some(revision));
@@ -169,8 +167,11 @@ impl Core {
     fn read_revision(&self, key: Key) -> BoxFuture<'static, Result<Option<Arc<Revision>>, StoreError>> {
         let core = self.clone();
         Box::pin(async move {
-            let (generation, known) = (core.caches.generation(&key.0), core.policy_sets.last(&key));
-            let (realm, client, known) = (&key.0, &key.1, known.as_ref());
+            let generation = core.caches.generation(&key.0);
+            let known = core.policy_sets.last(&key);
+            let realm = &key.0;
+            let client = &key.1;
+            let known = known.as_ref();
             // Most changes of a client leave its resource server as it is, and this node knows its own.
             if let Some(known) = known
                 && let Some(found) = rows::find(&core.store, realm, client).await?
@@ -223,7 +224,8 @@ impl Core {
             {
                 return self.write_audit(audit).await.map(|()| true);
             }
-            let (realm, client) = (&key.0, &key.1);
+            let realm = &key.0;
+            let client = &key.1;
             let update = ResourceServerUpdate { server: &set.server, put: &put, removed: &removed };
             let written = self.write_audited(audit, async |tx| {
                 let head = rows::update(&tx, realm, &base.head, update).await?;

@@ -9,7 +9,10 @@ use keyraft_authz::{
 };
 use keyraft_model::{
     AuthzScopeId, ClientUuid, JsonObject,
-    script::{self, ScriptInput, ScriptCatalog, ScriptFailureCause, ScriptEffect, Failure, ScriptIdentity, ScriptKind, Output, Script, ScriptVerdict},
+    script::{
+        self, Failure, Output, Script, ScriptCatalog, ScriptEffect, ScriptFailureCause, ScriptIdentity,
+        ScriptInput, ScriptKind, ScriptVerdict,
+    },
 };
 use tokio::time::Instant;
 
@@ -40,7 +43,8 @@ impl Core {
     ) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             let PolicyRequest { realm, set, subject, claims } = request;
-            let (snapshot, identity) = (scripts::snapshot(realm, subject), identity(requester, claims));
+            let snapshot = scripts::snapshot(realm, subject);
+            let identity = identity(requester, claims);
             let began = Instant::now();
             // A script that hit a limit would occupy a worker again for every other resource.
             let mut stopped: Option<Failure> = None;
@@ -63,7 +67,11 @@ impl Core {
                     let output = self.run_script(realm, call.script, &snapshot, &input).await;
                     output.and_then(|output| decision(call.script, output))
                 };
-                stopped = result.as_ref().err().filter(|failure| failure.cause != ScriptFailureCause::Exception).cloned();
+                stopped = result
+                    .as_ref()
+                    .err()
+                    .filter(|failure| failure.cause != ScriptFailureCause::Exception)
+                    .cloned();
                 requester.scripts.insert(call, result);
             }
         })
@@ -73,7 +81,11 @@ impl Core {
     ///
     /// # Errors
     /// The database is unavailable.
-    pub async fn policy_scripts(&self, realm: &RealmView, server: &ClientUuid) -> Result<ScriptCatalog, Error> {
+    pub async fn policy_scripts(
+        &self,
+        realm: &RealmView,
+        server: &ClientUuid,
+    ) -> Result<ScriptCatalog, Error> {
         let runs_none = realm.scripts.of(ScriptKind::Policy).next().is_none()
             || self.has_authorization_schema(realm, server)
             || Box::pin(self.is_management(realm, server)).await?;
@@ -85,7 +97,11 @@ impl Core {
 fn decision(script: &Script, output: Output) -> Result<ScriptDecision, Failure> {
     let claims = output.effects.into_iter().map(|effect| match effect {
         ScriptEffect::PermissionClaim(name, values) => Ok((name, values)),
-        _ => Err(Failure::new(script, ScriptFailureCause::Exception, "a policy can change only the permission's claims")),
+        _ => Err(Failure::new(
+            script,
+            ScriptFailureCause::Exception,
+            "a policy can change only the permission's claims",
+        )),
     });
     Ok(ScriptDecision {
         grants: output.verdict == Some(ScriptVerdict::Allow),
@@ -113,18 +129,21 @@ fn identity(requester: &Requester, claims: &JsonObject) -> ScriptIdentity {
 fn permission(set: &PolicySet, call: &ScriptCall) -> script::ScriptPermission {
     let scopes = |ids: &[AuthzScopeId]| {
         let known = ids.iter().filter_map(|id| set.scope(id));
-        known.map(|scope| script::ScriptScope { id: scope.id.to_string(), name: scope.name.clone() }).collect()
+        known
+            .map(|scope| script::ScriptScope { id: scope.id.to_string(), name: scope.name.clone() })
+            .collect()
     };
-    let resource = call.resource.as_ref().and_then(|id| set.resource(id)).map(|resource| script::ScriptResource {
-        id: resource.id.to_string(),
-        name: resource.name.clone(),
-        display_name: resource.display_name.clone(),
-        kind: resource.kind.clone(),
-        owner: resource.owner.as_ref().map_or_else(|| set.server.id.to_string(), ToString::to_string),
-        owner_managed_access: resource.owner_managed_access,
-        uris: resource.uris.clone(),
-        scopes: scopes(&resource.scopes),
-        attributes: resource.attributes.clone(),
-    });
+    let resource =
+        call.resource.as_ref().and_then(|id| set.resource(id)).map(|resource| script::ScriptResource {
+            id: resource.id.to_string(),
+            name: resource.name.clone(),
+            display_name: resource.display_name.clone(),
+            kind: resource.kind.clone(),
+            owner: resource.owner.as_ref().map_or_else(|| set.server.id.to_string(), ToString::to_string),
+            owner_managed_access: resource.owner_managed_access,
+            uris: resource.uris.clone(),
+            scopes: scopes(&resource.scopes),
+            attributes: resource.attributes.clone(),
+        });
     script::ScriptPermission { resource, scopes: scopes(&call.scopes), claims: call.claims.clone() }
 }

@@ -90,9 +90,6 @@ pub fn expiry(tokens: &Tokens) -> Option<i64> {
 
 impl Core {
     /// Verifies a provider's token, and updates or creates its user as a login does. As in Keycloak, no flow runs.
-    ///
-    /// # Errors
-    /// [`ExternalError`].
     pub async fn user_of_external_token(
         &self,
         realm: &RealmView,
@@ -100,7 +97,8 @@ impl Core {
         token: ExternalToken<'_>,
         apple_user: Option<&str>,
     ) -> Result<ExternalUser, ExternalError> {
-        let identity = UpstreamConnection::new(self, realm, provider).client()?.identify(token, apple_user).await?;
+        let identity =
+            UpstreamConnection::new(self, realm, provider).client()?.identify(token, apple_user).await?;
         let identity =
             mappers::preprocess(&realm.settings, provider, identity).map_err(UpstreamError::Misconfigured)?;
         let Some(user) = self.brokered_user(realm, &provider.alias, &identity.subject).await? else {
@@ -120,9 +118,6 @@ impl Core {
 
     /// Records a session that was started for a provider's token, so that the provider's logout ends it and the token
     /// can be retrieved again.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn record_external_exchange(
         &self,
         provider: &IdentityProvider,
@@ -133,9 +128,6 @@ impl Core {
     }
 
     /// Returns the provider's tokens of a session or, failing that, those that are stored with the user's link.
-    ///
-    /// # Errors
-    /// [`BrokerTokenError`].
     pub async fn tokens_for_exchange(
         &self,
         realm: &Arc<RealmView>,
@@ -145,7 +137,10 @@ impl Core {
     ) -> Result<Tokens, BrokerTokenError> {
         let is_linked = user.federated_identities().any(|link| link.identity_provider == provider.alias);
         if let Some(session) = session.filter(|_| is_linked) {
-            match self.current_tokens(realm, provider, StoredTokensKey::Session(key_of(session, &provider.alias))).await {
+            match self
+                .current_tokens(realm, provider, StoredTokensKey::Session(key_of(session, &provider.alias)))
+                .await
+            {
                 Err(BrokerTokenError::Missing) => {}
                 found => return found,
             }

@@ -118,9 +118,6 @@ impl Core {
     /// Returns the account with the proposed user's email address, unless the realm allows duplicates, or else the one
     /// with their username. Where users sign in with either, an address also collides with a username and the reverse.
     /// Users of directories count.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn existing_account(
         &self,
         realm: &RealmView,
@@ -154,9 +151,6 @@ impl Core {
     }
 
     /// Whether the provider's answer proves that its user owns `account`.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn is_vouched_for(
         &self,
         realm: &RealmView,
@@ -172,9 +166,6 @@ impl Core {
 
     /// Whether control of the account's mailbox proves ownership of the account. It does not if the address is
     /// unverified and the account is in use: its owner may have entered a victim's address, and would keep their access.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn is_mailbox_proof(&self, realm: &RealmView, account: &User) -> Result<bool, Error> {
         if account.email_verified {
             return Ok(true);

@@ -109,9 +109,6 @@ pub fn linked_accounts(realm: &RealmView, user: &User) -> Vec<LinkedAccount> {
 }
 
 /// Returns the link that a user may remove. `has_credential` is the result of [`Core::has_own_credential`].
-///
-/// # Errors
-/// [`UnlinkRefusal`].
 pub fn removable(
     realm: &RealmView,
     user: &User,
@@ -136,9 +133,6 @@ pub fn removable(
 
 impl Core {
     /// Whether the user has one of the [`LINKING_ROLES`] within the client's scope.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn may_link_accounts(&self, principal: &Principal) -> Result<bool, Error> {
         let realm = &principal.realm;
         let Some(account) = self.client(realm, "account").await? else { return Ok(false) };
@@ -149,9 +143,6 @@ impl Core {
     }
 
     /// Whether the user has a password or, in a realm that enables passkeys, a passkey.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn has_own_credential(&self, realm: &RealmView, user: &UserId) -> Result<bool, Error> {
         let has_passkeys =
             realm.webauthn_policy(WebAuthnPolicyKind::Passwordless).passkeys_enabled == Some(true);
@@ -162,9 +153,6 @@ impl Core {
     }
 
     /// Removes the caller's own link to a provider, with its stored tokens, and returns it.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn remove_own_link(
         &self,
         actor: &Actor,

@@ -29,15 +29,12 @@ impl Core {
     }
 
     /// Returns a brokered login that has neither ended nor expired.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn broker_login<T: DeserializeOwned>(
         &self,
         realm: &RealmView,
         id: &str,
     ) -> Result<Option<T>, Error> {
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let json = broker_logins::find(&self.store, &realm.id, id, now).await?;
         let login = json.map(|json| serde_json::from_str(&json)).transpose();
         login.map_err(|_| Error::Internal("a stored brokered login is unreadable".into()))
@@ -53,14 +50,11 @@ impl Core {
         id: &str,
         login: &T,
     ) -> Result<bool, Error> {
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         Ok(broker_logins::update(&self.store, &realm.id, id, &to_json(login)?, now).await?)
     }
 
     /// Deletes a brokered login, and returns whether it existed.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn delete_broker_login(&self, realm: &RealmView, id: &str) -> Result<bool, Error> {
         Ok(broker_logins::delete(&self.store, &realm.id, id).await?)
     }
@@ -68,7 +62,7 @@ impl Core {
 
 /// Runs one round of the job that deletes abandoned logins.
 pub(crate) async fn reap_round(core: Core) -> Result<(), Error> {
-    let now = core.sessions.view().await?.now();
+    let now = core.now().await?;
     broker_logins::reap(&core.store, now, REAP_BATCH).await?;
     Ok(())
 }

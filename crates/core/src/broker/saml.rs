@@ -6,7 +6,7 @@ mod response;
 
 use keyraft_crypto::{der, keys::KeyMaterial};
 use keyraft_federation::saml::check_addressing;
-pub use keyraft_federation::saml::{SamlCheck, FailedSamlCheck, SamlProviderSettings, is_saml, response_in};
+pub use keyraft_federation::saml::{FailedSamlCheck, SamlCheck, SamlProviderSettings, is_saml, response_in};
 use keyraft_model::IdentityProvider;
 use keyraft_wire::saml::{
     Error as SamlError, TrustedElement,
@@ -28,7 +28,10 @@ use crate::{
 ///
 /// # Errors
 /// The realm has no active RS256 key, or the provider's algorithm cannot sign.
-pub fn signer(realm: &RealmView, settings: SamlProviderSettings<'_>) -> Result<Option<SamlSigner>, SamlError> {
+pub fn signer(
+    realm: &RealmView,
+    settings: SamlProviderSettings<'_>,
+) -> Result<Option<SamlSigner>, SamlError> {
     if !settings.signs_requests() {
         return Ok(None);
     }
@@ -36,7 +39,11 @@ pub fn signer(realm: &RealmView, settings: SamlProviderSettings<'_>) -> Result<O
 }
 
 /// Returns the key's name for the header of a message that is sent by `binding`, if the provider wants it there.
-pub fn key_hint(settings: SamlProviderSettings<'_>, binding: Binding, signer: Option<&SamlSigner>) -> Option<String> {
+pub fn key_hint(
+    settings: SamlProviderSettings<'_>,
+    binding: Binding,
+    signer: Option<&SamlSigner>,
+) -> Option<String> {
     signer.filter(|_| binding == Binding::Redirect && settings.adds_key_hint())?.key_name()
 }
 
@@ -49,9 +56,6 @@ impl Core {
     /// Verifies the signature, the issuer and the destination of a provider's message that arrived at `endpoint`.
     ///
     /// Without `validateSignature`, the result is not signed.
-    ///
-    /// # Errors
-    /// [`FailedSamlCheck`].
     pub async fn verify_saml_provider_message(
         &self,
         realm: &RealmView,
@@ -85,17 +89,21 @@ impl Core {
         let Some(url) = settings.metadata_url().filter(|_| settings.uses_metadata_url()) else {
             let configured = self.unexpired(settings.certificates());
             if configured.is_empty() {
-                return Err(SamlCheck::Signature.failed("every signingCertificate has expired or cannot be read"));
+                return Err(
+                    SamlCheck::Signature.failed("every signingCertificate has expired or cannot be read")
+                );
             }
             return Ok(verify(Some(&configured))?);
         };
-        let cached = self.published_certificates(realm, settings, url, MetadataFreshness::Cached(None)).await?;
+        let cached =
+            self.published_certificates(realm, settings, url, MetadataFreshness::Cached(None)).await?;
         match verify(Some(&cached)) {
             // A wrong signature inside a CBC ciphertext is reported as a failure to decrypt.
             Err(SamlError::Signature(_) | SamlError::Key(_) | SamlError::Decryption) => {}
             result => return Ok(result?),
         }
-        let fresh = self.published_certificates(realm, settings, url, MetadataFreshness::AfterFailure).await?;
+        let fresh =
+            self.published_certificates(realm, settings, url, MetadataFreshness::AfterFailure).await?;
         Ok(verify(Some(&fresh))?)
     }
 
@@ -128,7 +136,10 @@ impl Core {
 
 /// Returns the entity that `idpEntityId` names, or else the only identity provider. In the metadata of a federation, no
 /// other member's key may stand in.
-fn entity_of<'a>(entities: &'a [EntityDescriptor], settings: SamlProviderSettings<'_>) -> Option<&'a EntityDescriptor> {
+fn entity_of<'a>(
+    entities: &'a [EntityDescriptor],
+    settings: SamlProviderSettings<'_>,
+) -> Option<&'a EntityDescriptor> {
     let providers: Vec<_> = entities.iter().filter(|entity| entity.identity_provider.is_some()).collect();
     match providers.as_slice() {
         [only] if settings.idp_entity_id().is_none() => Some(only),

@@ -37,9 +37,6 @@ pub fn is_brokered(session: &UserSession) -> bool {
 
 impl Core {
     /// Records a brokered login once its session exists, and stores the tokens if the provider's `storeToken` says so.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn record_brokered_login(
         &self,
         realm: &RealmView,
@@ -128,7 +125,7 @@ impl Core {
 
 /// Runs one round of the job that deletes the rows of ended sessions.
 pub(crate) async fn prune(core: Core) -> Result<(), Error> {
-    let now = core.sessions.view().await?.now();
+    let now = core.now().await?;
     while core.job_lease.is_held() {
         let mut checked = Vec::new();
         for key in broker_sessions::due(&core.store, now).await? {
@@ -164,7 +161,8 @@ pub fn next_check(now: UnixMs, expires: UnixMs) -> UnixMs {
 
 /// The key of the row that links a session to an identity provider.
 pub fn key_of(session: &UserSession, alias: &str) -> BrokerSessionKey {
-    let (realm, user) = (session.realm.clone(), session.user.clone());
+    let realm = session.realm.clone();
+    let user = session.user.clone();
     BrokerSessionKey { realm, user, sid: session.sid.clone(), alias: alias.to_owned() }
 }
 

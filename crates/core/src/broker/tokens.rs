@@ -51,9 +51,6 @@ pub enum BrokerTokenError {
 
 impl Core {
     /// Stores the tokens of a provider's answer if it has `storeToken` and the user is linked to that identity.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn store_broker_tokens(
         &self,
         realm: &RealmView,
@@ -66,7 +63,7 @@ impl Core {
         }
         let link = &link_of(realm, user, provider, identity.subject.clone());
         let row = &StoredTokensKey::Link(link.clone());
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         self.write(async |tx| {
             let previous = broker_tokens::find(&tx, link).await?;
             let previous = previous.and_then(|sealed| row.open(&self.keys, &sealed)).unwrap_or_default();
@@ -78,9 +75,6 @@ impl Core {
     }
 
     /// Returns a user's stored tokens, after refreshing an access token that is about to expire.
-    ///
-    /// # Errors
-    /// [`BrokerTokenError`].
     pub async fn broker_tokens(
         &self,
         realm: &Arc<RealmView>,
@@ -92,7 +86,12 @@ impl Core {
         }
         let identity = user.federated_identities().find(|one| one.identity_provider == provider.alias);
         let subject = identity.ok_or(BrokerTokenError::NotLinked)?.user_id.unwrap_or_default();
-        self.current_tokens(realm, provider, StoredTokensKey::Link(link_of(realm, &user.id, provider, subject))).await
+        self.current_tokens(
+            realm,
+            provider,
+            StoredTokensKey::Link(link_of(realm, &user.id, provider, subject)),
+        )
+        .await
     }
 
     /// Returns the tokens of a row, refreshed if necessary.
@@ -106,16 +105,19 @@ impl Core {
         row: StoredTokensKey,
     ) -> Result<Tokens, BrokerTokenError> {
         let validity = provider.setting(broker_config::MIN_VALIDITY_TOKEN);
-        let (deadline, mut awaited) = (Instant::now() + MAX_WAIT, String::new());
+        let deadline = Instant::now() + MAX_WAIT;
+        let mut awaited = String::new();
         while Instant::now() < deadline {
             let sealed = row.find(&self.store).await.map_err(Error::from)?;
             let sealed = sealed.ok_or(BrokerTokenError::Missing)?;
             let tokens = row.open(&self.keys, &sealed).ok_or(BrokerTokenError::Missing)?;
-            if !needs_refresh(&tokens, self.sessions.view().await?.now(), validity) {
+            if !needs_refresh(&tokens, self.now().await?, validity) {
                 return Ok(tokens);
             }
             if sealed != awaited && self.sessions.take_once(row.lease(&sealed), REFRESH_LEASE).await? {
-                let (core, realm, provider) = (self.clone(), Arc::clone(realm), provider.clone());
+                let core = self.clone();
+                let realm = Arc::clone(realm);
+                let provider = provider.clone();
                 // A task, so that a caller who disconnects does not lose a rotated refresh token.
                 let refresh = async move { core.refresh_row(&realm, &provider, &row, &sealed, tokens).await };
                 return tokio::spawn(refresh).await.map_err(|error| Error::Internal(error.to_string()))?;
@@ -135,7 +137,7 @@ impl Core {
         sealed: &str,
         tokens: Tokens,
     ) -> Result<Tokens, BrokerTokenError> {
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let refresh_token = tokens.get("refresh_token").unwrap_or_default();
         let answer = self.refresh_upstream_tokens(realm, provider, refresh_token).await;
         let answer = answer.map(|new| succeed(&tokens, new, now));

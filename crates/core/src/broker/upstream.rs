@@ -11,7 +11,7 @@ use keyraft_crypto::{
 use keyraft_federation::{
     identity::{BrokeredIdentity, Tokens},
     upstream::{
-        AuthorizationRequest, Callback, BrokerHost, HttpRequest, HttpResponse, LogoutToken, ProviderState,
+        AuthorizationRequest, BrokerHost, Callback, HttpRequest, HttpResponse, LogoutToken, ProviderState,
         Upstream, UpstreamError, UrlOrigin,
     },
 };
@@ -67,7 +67,8 @@ impl<'a> UpstreamConnection<'a> {
         provider: &'a IdentityProvider,
         state: Arc<ProviderState>,
     ) -> Self {
-        let (mut provider, name) = (Cow::Borrowed(provider), IdentityProvider::CLIENT_SECRET);
+        let mut provider = Cow::Borrowed(provider);
+        let name = IdentityProvider::CLIENT_SECRET;
         if let Some(secret) = core.vault.entry(&realm.name, provider.config(name)) {
             provider
                 .to_mut()
@@ -157,9 +158,6 @@ fn failure(error: &OutboundError) -> UpstreamError {
 
 impl Core {
     /// Returns the URL at which the provider authenticates the user.
-    ///
-    /// # Errors
-    /// [`UpstreamError`].
     pub async fn upstream_authorization_url(
         &self,
         realm: &RealmView,
@@ -170,9 +168,6 @@ impl Core {
     }
 
     /// Redeems an authorization code, verifies the provider's answers, and applies the mappers that change an identity.
-    ///
-    /// # Errors
-    /// [`UpstreamError`].
     pub async fn redeem_upstream_code(
         &self,
         realm: &RealmView,
@@ -184,9 +179,6 @@ impl Core {
     }
 
     /// Redeems a refresh token.
-    ///
-    /// # Errors
-    /// [`UpstreamError`].
     pub async fn refresh_upstream_tokens(
         &self,
         realm: &RealmView,
@@ -197,9 +189,6 @@ impl Core {
     }
 
     /// Verifies a provider's back-channel logout token.
-    ///
-    /// # Errors
-    /// [`UpstreamError`].
     pub async fn verify_upstream_logout_token(
         &self,
         realm: &RealmView,

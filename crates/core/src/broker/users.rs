@@ -113,7 +113,7 @@ impl Core {
         let mut user = User {
             id: UserId::random(),
             enabled: true,
-            created_timestamp: self.sessions.view().await?.now().0,
+            created_timestamp: self.now().await?.0,
             email_verified: is_vouched_for(provider, identity, reviewed.email.as_deref()),
             ..reviewed
         };
@@ -207,9 +207,6 @@ impl Core {
 
     /// Makes a user a member of the provider's organization. Only a new user is managed, because a managed member is
     /// deleted with their membership.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn add_brokered_member(
         &self,
         realm: &RealmView,
@@ -285,7 +282,8 @@ fn update_profile(
     identity: &BrokeredIdentity,
     user: &mut User,
 ) {
-    let (before, is_forced) = (user.email.clone(), mappers.mode == SyncMode::Force);
+    let before = user.email.clone();
+    let is_forced = mappers.mode == SyncMode::Force;
     if is_forced {
         user.first_name = identity.first_name.clone().or(user.first_name.take());
         user.last_name = identity.last_name.clone().or(user.last_name.take());

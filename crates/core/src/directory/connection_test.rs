@@ -142,9 +142,6 @@ impl Core {
     }
 
     /// Tests a stored provider step by step, up to reading a user. Only a caller who may view users gets its attributes.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn diagnose_directory(
         &self,
         actor: &Actor,

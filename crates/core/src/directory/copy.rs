@@ -69,7 +69,8 @@ impl Source<'_> {
     }
 
     fn copy(&self, realm: &RealmView, stored: &UserRecord, is_new: bool) -> UserRecord {
-        let (mut record, before) = (stored.clone(), &stored.user);
+        let mut record = stored.clone();
+        let before = &stored.user;
         let UserRecord { user, groups, roles, .. } = &mut record;
         let trusts_email = self.provider.component.setting(directory_config::TRUST_EMAIL);
         let is_renamed =

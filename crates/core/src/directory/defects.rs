@@ -25,10 +25,12 @@ pub fn defects(provider: &Component, components: &[Component], groups: &GroupInd
     if is_ldap(provider) {
         let mappers: Vec<_> = components.iter().filter(|of| of.parent_id == provider.id.as_str()).collect();
         let errors = Directory::defects(provider).into_iter().chain(LdapUsers::defects(provider, &mappers));
-        let of_memberships = mappers.iter().filter(|mapper| MembershipMapper::runs(mapper)).filter_map(|mapper| {
-            let error = MembershipMapper::new(provider, mapper).and_then(|read| read.check_path(groups)).err()?;
-            Some(format!("mapper {:?}: {}", mapper.name.as_deref().unwrap_or_default(), cause(error)))
-        });
+        let of_memberships =
+            mappers.iter().filter(|mapper| MembershipMapper::runs(mapper)).filter_map(|mapper| {
+                let error =
+                    MembershipMapper::new(provider, mapper).and_then(|read| read.check_path(groups)).err()?;
+                Some(format!("mapper {:?}: {}", mapper.name.as_deref().unwrap_or_default(), cause(error)))
+            });
         found.extend(
             errors.map(cause).chain(of_memberships).map(|why| format!("cannot sign its users in: {why}")),
         );

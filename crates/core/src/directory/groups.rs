@@ -77,7 +77,8 @@ impl Memberships {
         groups: &mut Vec<GroupId>,
         roles: &mut Vec<RoleId>,
     ) {
-        let (mut origins, exclusive) = (Origins::of(user), self.exclusive.as_deref());
+        let mut origins = Origins::of(user);
+        let exclusive = self.exclusive.as_deref();
         self.groups.apply(is_new, &mut origins.groups, groups, |id| {
             exclusive.is_some_and(|all| all.groups.find(id).is_some())
         });
@@ -91,9 +92,6 @@ impl Core {
     /// Returns the current realm if `realm` lacks a group or role of a directory user, because reading the user created it.
     ///
     /// In the older view, the user would lack the roles that the group inherits, and skip the steps that depend on them.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn realm_with_memberships(
         &self,
         realm: &RealmView,
@@ -107,9 +105,6 @@ impl Core {
     }
 
     /// Reads the memberships of users, in the order of `entries`, and creates the groups and roles that are missing.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub(crate) async fn directory_memberships(
         &self,
         realm: &RealmView,

@@ -61,9 +61,6 @@ enum Outcome {
 
 impl Core {
     /// Returns the user of an entry, created or refreshed, unless another user has its name or address.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub(super) async fn import_entry(
         &self,
         realm: &RealmView,
@@ -71,7 +68,8 @@ impl Core {
         entry: &UserEntry,
     ) -> Result<Lookup<Arc<UserRecord>>, Error> {
         // A lookup must not undo changes that are stored here only.
-        let read = if provider.edit_mode() == EditMode::Unsynced { ReadExtent::Always } else { ReadExtent::All };
+        let read =
+            if provider.edit_mode() == EditMode::Unsynced { ReadExtent::Always } else { ReadExtent::All };
         match self.import(realm, provider, std::slice::from_ref(entry), read).await?.pop() {
             Some(Outcome::Added(id) | Outcome::Known(id) | Outcome::KeptNames(id, _)) => {
                 Ok(self.user(realm, &id).await?.into())
@@ -92,9 +90,6 @@ impl Core {
     }
 
     /// Creates or updates the users of one page of a sync, in few transactions.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub(crate) async fn import_page(
         &self,
         realm: &RealmView,
@@ -141,8 +136,9 @@ impl Core {
     ) -> Result<Vec<Outcome>, Error> {
         let memberships = self.directory_memberships(realm, provider, entries).await?;
         let known = self.imported_users(realm, provider, entries).await?;
-        let now = self.sessions.view().await?.now();
-        let (mut outcomes, mut pending) = (vec![Outcome::Failed(String::new()); entries.len()], Vec::new());
+        let now = self.now().await?;
+        let mut outcomes = vec![Outcome::Failed(String::new()); entries.len()];
+        let mut pending = Vec::new();
         for (place, (entry, memberships)) in entries.iter().zip(&memberships).enumerate() {
             let source = Source { provider, entry, memberships, read, keeps_names: false };
             let mut stored = known.get(&entry.id);
@@ -265,14 +261,16 @@ impl Core {
 
     /// The users who have the id, the username or the email address of `wanted`.
     async fn holders(&self, realm: &RealmView, wanted: &User) -> Result<Vec<User>, Error> {
-        let (on, of, email) = (&self.store, &realm.id, wanted.email.as_deref().unwrap_or_default());
+        let on = &self.store;
+        let realm_id = &realm.id;
+        let email = wanted.email.as_deref().unwrap_or_default();
         if [&wanted.username, email].into_iter().any(crate::storage::read::is_unstorable) {
             return Ok(Vec::new());
         }
         let found = [
-            users::find(on, of, &wanted.id).await?,
-            users::find_by_username(on, of, &wanted.username).await?,
-            users::find_by_email(on, of, email).await?,
+            users::find(on, realm_id, &wanted.id).await?,
+            users::find_by_username(on, realm_id, &wanted.username).await?,
+            users::find_by_email(on, realm_id, email).await?,
         ];
         let mut holders: Vec<_> = found.into_iter().flatten().map(|found| found.value).collect();
         holders.dedup_by(|one, other| one.id == other.id);
@@ -329,24 +327,26 @@ async fn write(tx: &Tx, realm: &RealmView, batch: &[Pending<'_>]) -> Result<Vec<
 ///
 /// Returns whether that disables the user.
 async fn update(tx: &Tx, realm: &RealmView, source: Source<'_>, id: &UserId) -> Result<bool, Error> {
-    let of = &realm.id;
-    let found = users::load(tx, of, id).await?;
+    let realm_id = &realm.id;
+    let found = users::load(tx, realm_id, id).await?;
     let Some(found) = found.filter(|found| source.provider.owns(&found.value.user)) else { return Ok(false) };
-    let (before, after) = (&found.value, source.known_user(realm, &found.value));
+    let before = &found.value;
+    let after = source.known_user(realm, &found.value);
     if after.user != before.user {
         check_names(&after.user)?;
-        users::update(tx, of, &after.user, found.ver, !realm.duplicate_emails_allowed).await?;
+        users::update(tx, realm_id, &after.user, found.ver, !realm.duplicate_emails_allowed).await?;
     }
     for group in without(&before.groups, &after.groups) {
-        users::leave_group(tx, of, id, &group).await?;
+        users::leave_group(tx, realm_id, id, &group).await?;
     }
     for group in without(&after.groups, &before.groups) {
-        users::join_group(tx, of, id, &group).await?;
+        users::join_group(tx, realm_id, id, &group).await?;
     }
-    let (lost, gained) = (without(&before.roles, &after.roles), without(&after.roles, &before.roles));
+    let lost = without(&before.roles, &after.roles);
+    let gained = without(&after.roles, &before.roles);
     if !lost.is_empty() || !gained.is_empty() {
-        role_lists::remove(tx, of, RolesOf::User(id), &lost).await?;
-        role_lists::add(tx, of, RolesOf::User(id), &gained).await?;
+        role_lists::remove(tx, realm_id, RolesOf::User(id), &lost).await?;
+        role_lists::add(tx, realm_id, RolesOf::User(id), &gained).await?;
     }
     Ok(before.user.enabled && !after.user.enabled)
 }

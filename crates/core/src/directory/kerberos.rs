@@ -8,7 +8,9 @@ use std::sync::Arc;
 
 use keyraft_cluster::command::{OnceKey, OnceKind};
 use keyraft_crypto::Secret;
-use keyraft_federation::kerberos::{AcceptedToken, Kdc, KerberosError, MAX_SKEW, KerberosPrincipal, KerberosService, SpnegoToken};
+use keyraft_federation::kerberos::{
+    AcceptedToken, Kdc, KerberosError, KerberosPrincipal, KerberosService, MAX_SKEW, SpnegoToken,
+};
 use keyraft_model::{
     Component, DurationMs, HasSettings as _, RealmId, User, setting::directory_config, text,
 };
@@ -73,18 +75,17 @@ impl Core {
     /// Verifies a `Negotiate` token and returns its user, who is imported if need be. Providers are tried by priority.
     ///
     /// A directory that fails is skipped. Its error is returned unless another provider has the user.
-    ///
-    /// # Errors
-    /// [`Error::Busy`], [`Error::Unavailable`].
     pub async fn negotiate(&self, realm: &RealmView, token: &[u8]) -> Result<NegotiateOutcome, Error> {
         let token = match SpnegoToken::parse(token) {
             Ok(token) => token,
             Err(error) => return Ok(NegotiateOutcome::Refused(error)),
         };
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let mut providers = federation::enabled_providers(realm);
         providers.retain(|provider| takes_tickets(provider));
-        let (mut verified, mut refusal, mut outage) = (None, None, None);
+        let mut verified = None;
+        let mut refusal = None;
+        let mut outage = None;
         for provider in &providers {
             let service = self.kerberos_service(realm, provider).await;
             let (accepted, service) =
@@ -96,7 +97,9 @@ impl Core {
                     }
                 };
             if verified.is_none() && !self.take_authenticator(realm, &accepted).await? {
-                return Ok(NegotiateOutcome::Refused(KerberosError::Refused("the authenticator was used before")));
+                return Ok(NegotiateOutcome::Refused(KerberosError::Refused(
+                    "the authenticator was used before",
+                )));
             }
             let found = if provider.provider_id != PROVIDER {
                 self.ldap_user_of_principal(realm, provider, &service, &accepted.client).await
@@ -140,9 +143,6 @@ impl Core {
     }
 
     /// Whether the KDC accepts a password for a user of this provider. The caller counts the attempt.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub(crate) async fn kerberos_password(
         &self,
         realm: &RealmView,
@@ -157,8 +157,8 @@ impl Core {
             (false, name) => name.or(Some(&user.username)),
         };
         let Some(principal) = name.and_then(|name| local_principal(provider, name)) else { return Ok(false) };
-        let (service, now) =
-            (self.kerberos_service(realm, provider).await?, self.sessions.view().await?.now());
+        let service = self.kerberos_service(realm, provider).await?;
+        let now = self.now().await?;
         let mut kdc = Kdc::find(&service, self.directory_network()).await?;
         Ok(kdc.check_password(principal.name(), password, now).await?)
     }
@@ -166,9 +166,6 @@ impl Core {
     /// Finds the user of a typed name at a `kerberos` provider with password authentication.
     ///
     /// A user is imported only for a principal that the KDC knows, that may sign in and that has no instance.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub(crate) async fn kerberos_user(
         &self,
         realm: &RealmView,
@@ -179,8 +176,8 @@ impl Core {
             !principal.has_instance() && provider.setting(directory_config::ALLOW_PASSWORD_AUTHENTICATION)
         });
         let Some(principal) = principal else { return Ok(None) };
-        let (service, now) =
-            (self.kerberos_service(realm, provider).await?, self.sessions.view().await?.now());
+        let service = self.kerberos_service(realm, provider).await?;
+        let now = self.now().await?;
         if !Kdc::find(&service, self.directory_network()).await?.knows(principal.name(), now).await? {
             return Ok(None);
         }

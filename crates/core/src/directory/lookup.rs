@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use keyraft_federation::ldap::{SearchFilter, LdapError, users::UserEntry};
+use keyraft_federation::ldap::{LdapError, SearchFilter, users::UserEntry};
 use keyraft_model::{
     Component, HasSettings as _, RefusalReason, UserId,
     setting::directory_config,
@@ -28,7 +28,8 @@ impl Core {
         name: &str,
         stored: Option<Arc<UserRecord>>,
     ) -> Result<Option<Arc<UserRecord>>, Error> {
-        let (typed, name) = (name.trim(), lower(name.trim()));
+        let typed = name.trim();
+        let name = lower(name.trim());
         let may_be_email = realm.login_with_email_allowed && name.contains('@');
         if let Some(stored) = stored
             && let Some(found) = self.revalidate(realm, stored, ReadPurpose::SignIn).await?
@@ -40,7 +41,8 @@ impl Core {
             return Ok(None);
         }
         let providers = federation::enabled_providers(realm);
-        let (mut failed, mut miss) = (Vec::new(), None);
+        let mut failed = Vec::new();
+        let mut miss = None;
         for field in [EMAIL, USERNAME].into_iter().skip(usize::from(!may_be_email)) {
             for provider in &providers {
                 if failed.contains(&&provider.id) {
@@ -112,7 +114,8 @@ impl Core {
     ) -> Result<Option<Arc<UserRecord>>, Error> {
         let Some((link, name)) = id.split_external() else { return Ok(None) };
         let Some(component) = federation::component(realm, link) else { return Ok(None) };
-        if !FederationProvider::of(&component).enabled || component.setting(directory_config::IMPORT_ENABLED) {
+        if !FederationProvider::of(&component).enabled || component.setting(directory_config::IMPORT_ENABLED)
+        {
             return Ok(None);
         }
         let found = self.ask_provider(realm, &component, USERNAME, name).await?.found();

@@ -8,7 +8,7 @@ use tokio::net::TcpStream;
 
 use crate::{
     Core,
-    services::outbound::{OutboundGuard, OutboundError, UrlSource, tls::OutboundTls},
+    services::outbound::{OutboundError, OutboundGuard, UrlSource, tls::OutboundTls},
 };
 
 /// Direct connections: as in Keycloak, HTTP proxies do not apply to LDAP and Kerberos.

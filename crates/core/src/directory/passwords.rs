@@ -14,7 +14,7 @@ use keyraft_model::{
     setting::directory_config,
 };
 use keyraft_realm::{
-    federation::{self, EditMode, FederationKind, PASSWORD_VERSION, FederationProvider},
+    federation::{self, EditMode, FederationKind, FederationProvider, PASSWORD_VERSION},
     policies::password::PasswordViolation,
     required_actions::BuiltInAction,
     user_profile::ProfileEditor,
@@ -30,9 +30,6 @@ use crate::{
 
 impl Core {
     /// As [`Core::credentials`], with a description of the password that the user's provider checks.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn credentials_with_federated(
         &self,
         realm: &RealmId,
@@ -104,26 +101,28 @@ impl Core {
         };
         let (provider, entry) = self.writable_entry(realm, user).await?;
         provider.set_password(&entry, &new.password, editor).await?;
-        let (of, version) = (&realm.id, &random::uuid());
+        let realm_id = &realm.id;
+        let version = &random::uuid();
         self.write_audited(audit, async |tx| {
-            let Some(mut found) = users::find(&tx, of, id).await? else { return Ok(()) };
-            trusted_devices::revoke_all(&tx, of, id).await?;
-            for held in credentials::list(&tx, of, id).await? {
+            let Some(mut found) = users::find(&tx, realm_id, id).await? else { return Ok(()) };
+            trusted_devices::revoke_all(&tx, realm_id, id).await?;
+            for held in credentials::list(&tx, realm_id, id).await? {
                 if matches!(held.value.kind.as_str(), PASSWORD | PASSWORD_HISTORY) {
-                    credentials::delete(&tx, of, id, &held.value.id).await?;
+                    credentials::delete(&tx, realm_id, id, &held.value.id).await?;
                 }
             }
             // Voids reset links and logins in progress, as a change of a stored password does.
             found.value.extra.insert(PASSWORD_VERSION.into(), version.as_str().into());
             found.value.required_actions.retain(|action| action != UPDATE_PASSWORD);
             found.value.required_actions.extend(new.temporary.then(|| UPDATE_PASSWORD.to_owned()));
-            users::update(&tx, of, &found.value, found.ver, !realm.duplicate_emails_allowed).await?;
+            users::update(&tx, realm_id, &found.value, found.ver, !realm.duplicate_emails_allowed).await?;
             Ok::<_, keyraft_store::Error>(())
         })
         .await?;
         if new.temporary {
             // Active Directory has a flag of its own, which also applies to Windows logins.
-            let (mut before, mut after) = (user.clone(), user.clone());
+            let mut before = user.clone();
+            let mut after = user.clone();
             before.required_actions.clear();
             after.required_actions = vec![UPDATE_PASSWORD.to_owned()];
             self.update_entry(realm, &before, &after).await?;

@@ -83,7 +83,9 @@ impl Core {
     ) -> Result<Option<Arc<LdapProvider>>, Error> {
         let key = (realm.id.clone(), id.clone());
         let found = federation::component(realm, id.as_str());
-        let Some(component) = found.filter(|found| FederationProvider::of(found).kind == FederationKind::Ldap) else {
+        let Some(component) =
+            found.filter(|found| FederationProvider::of(found).kind == FederationKind::Ldap)
+        else {
             return Ok(None);
         };
         let mappers: Vec<_> = federation::mappers(realm, id.as_str()).collect();

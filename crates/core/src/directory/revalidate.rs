@@ -38,9 +38,6 @@ pub enum ReadPurpose {
 
 impl Core {
     /// As [`Core::user`], after a check in the user's directory. For a local user it costs nothing more.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn current_user(
         &self,
         realm: &RealmView,
@@ -111,7 +108,8 @@ impl Core {
                 return if held.iter().any(|held| held.kind == PASSWORD) { Ok(false) } else { Err(error) };
             }
         };
-        let (checks, key) = (&self.directories.checks, (realm.id.clone(), record.user.id.clone()));
+        let checks = &self.directories.checks;
+        let key = (realm.id.clone(), record.user.id.clone());
         let always_asks = purpose == ReadPurpose::SignIn
             || (purpose == ReadPurpose::Administration && record.user.external_name().is_some());
         let last = checks.get(&key).filter(|_| !always_asks);
@@ -153,7 +151,8 @@ impl Core {
         }
         let all = self.directory_memberships(realm, provider, std::slice::from_ref(&entry)).await?;
         let memberships = all.first().ok_or_else(|| Error::Internal("an entry has no memberships".into()))?;
-        let source = Source { provider, entry: &entry, memberships, read: ReadExtent::Always, keeps_names: false };
+        let source =
+            Source { provider, entry: &entry, memberships, read: ReadExtent::Always, keeps_names: false };
         self.refresh_user(realm, source, record).await
     }
 
@@ -186,12 +185,13 @@ impl Core {
 
     /// Deletes a user, unless they were unlinked or given another entry in the meantime.
     pub(super) async fn remove_user_of_entry(&self, realm: &RealmView, user: &User) -> Result<(), Error> {
-        let (of, id) = (&realm.id, &user.id);
+        let realm_id = &realm.id;
+        let id = &user.id;
         let is_same = |now: &User| {
             now.federation_link == user.federation_link && now.attribute(LDAP_ID) == user.attribute(LDAP_ID)
         };
-        let now = self.sessions.view().await?.now();
-        let removal = self.write(async |tx| match users::find(&tx, of, id).await? {
+        let now = self.now().await?;
+        let removal = self.write(async |tx| match users::find(&tx, realm_id, id).await? {
             Some(found) if is_same(&found.value) => {
                 RemovalReason::Final.delete(&tx, realm, id, now).await.map(|()| true)
             }

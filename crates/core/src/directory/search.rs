@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use keyraft_federation::ldap::{SearchFilter, LdapError, users::UserEntry};
+use keyraft_federation::ldap::{LdapError, SearchFilter, users::UserEntry};
 use keyraft_model::{
     Component, User,
     user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, USERNAME},
@@ -34,7 +34,8 @@ impl Core {
         max: i64,
     ) -> Result<Vec<User>, Error> {
         let stored = async || users::search(&self.store, &realm.id, query, first, max).await;
-        let (mut page, mut failed) = (stored().await?, Vec::new());
+        let mut page = stored().await?;
+        let mut failed = Vec::new();
         if i64::try_from(page.len()).is_ok_and(|found| found < max) {
             for provider in federation::enabled_providers(realm) {
                 match self.import_matching(realm, &provider, query).await {
@@ -47,7 +48,8 @@ impl Core {
             }
             page = stored().await?;
         }
-        let (began, mut listed) = (Instant::now(), Vec::with_capacity(page.len()));
+        let began = Instant::now();
+        let mut listed = Vec::with_capacity(page.len());
         for user in page.into_iter().map(|found| found.value) {
             let link = federation::link(&user).filter(|link| !failed.iter().any(|other| other == link));
             let Some((link, left)) = link.zip(PATIENCE.checked_sub(began.elapsed())) else {
@@ -55,7 +57,8 @@ impl Core {
                 continue;
             };
             let Some(record) = self.user(realm, &user.id).await? else { continue };
-            match tokio::time::timeout(left, self.check_entry(realm, &record, ReadPurpose::Administration)).await
+            match tokio::time::timeout(left, self.check_entry(realm, &record, ReadPurpose::Administration))
+                .await
             {
                 Ok(Ok(true)) => {
                     listed.extend(self.checked_user(realm, &user.id).await?.map(|now| now.user.clone()));

@@ -47,9 +47,6 @@ impl Core {
     ///
     /// `manage-users` is enough for what a periodic sync does. A disabled provider requires `manage-realm`, and so does a
     /// sync to the directory, which would nest the directory's groups as the caller has arranged the local ones.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`], [`Error::Unavailable`].
     pub async fn start_directory_sync(
         &self,
         actor: &Actor,
@@ -76,14 +73,12 @@ impl Core {
         let audit = actor.audit(realm, OperationType::Action, ResourceType::Realm, path);
         let acquired =
             if is_ldap { self.acquire_sync(&realm.id, provider, kind.clone()).await? } else { None };
-        let (core, is_ignored) = (self.clone(), acquired.is_none());
+        let core = self.clone();
+        let is_ignored = acquired.is_none();
         let task = spans::spawn(async move {
             let run = match acquired {
                 Some(sync) => sync.run().await?,
-                None => SyncRun {
-                    result: SyncResult::ignored(),
-                    ..SyncRun::new(kind, core.sessions.view().await?.now())
-                },
+                None => SyncRun { result: SyncResult::ignored(), ..SyncRun::new(kind, core.now().await?) },
             };
             let audit = audit.verbatim(|| json!({"result": run.result, "action": run.kind.action()}));
             core.write_audit(&audit).await?;
@@ -95,9 +90,6 @@ impl Core {
     /// Returns the running and the last sync of a provider, on whichever node they ran.
     ///
     /// Skipped entries name users, so only a caller who may view users gets them.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn directory_sync_status(
         &self,
         actor: &Actor,
@@ -109,7 +101,7 @@ impl Core {
             return Ok(SyncStatus::default());
         };
         let mut state = State::read(&doc);
-        if held_until <= self.sessions.view().await?.now() {
+        if held_until <= self.now().await? {
             state.close_abandoned();
         }
         if !actor.has(Permission::ViewUsers) {

@@ -33,9 +33,6 @@ pub fn is_handle_of(handle: &str, id: &UserId) -> bool {
 
 impl Core {
     /// Returns the id that a handle stands for. No such user may exist.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn id_of_user_handle(&self, realm: &RealmView, handle: &str) -> Result<UserId, Error> {
         let short = handle.strip_prefix("h:").filter(|_| handle.len() <= MAX_BYTES && !handle.contains('\0'));
         let Some((_, name)) = short.and_then(|rest| rest.split_once(':')) else { return Ok(handle.into()) };

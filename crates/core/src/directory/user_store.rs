@@ -77,23 +77,25 @@ impl Core {
             let policy = &PasswordPolicy::of(realm.password_policy.as_deref());
             let must_change = passwords::check_new(policy, user, &password).await.is_err()
                 && BuiltInAction::UpdatePassword.enabled_in(&realm.required_actions).is_some();
-            let now = self.sessions.view().await?.now();
+            let now = self.now().await?;
             let credential = &self.new_password(realm, password.clone(), now, ip).await?;
-            let (of, id) = (&realm.id, &user.id);
+            let realm_id = &realm.id;
+            let id = &user.id;
             let written = self.write(async |tx| {
-                let Some(mut found) = users::find(&tx, of, id).await? else { return Ok(Err(None)) };
-                let held = credentials::list(&tx, of, id).await?;
+                let Some(mut found) = users::find(&tx, realm_id, id).await? else { return Ok(Err(None)) };
+                let held = credentials::list(&tx, realm_id, id).await?;
                 let current = held.into_iter().map(|row| row.value).find(|held| held.kind == PASSWORD);
                 if current.as_ref() != stored {
                     return Ok(Err(current));
                 }
-                passwords::replace(&tx, of, id, credential, policy, now).await?;
+                passwords::replace(&tx, realm_id, id, credential, policy, now).await?;
                 let actions = &mut found.value.required_actions;
                 if must_change && !actions.iter().any(|action| action == UPDATE_PASSWORD) {
                     actions.push(UPDATE_PASSWORD.to_owned());
                 }
                 federation::leave_store(realm, &mut found.value);
-                users::update(&tx, of, &found.value, found.ver, !realm.duplicate_emails_allowed).await?;
+                users::update(&tx, realm_id, &found.value, found.ver, !realm.duplicate_emails_allowed)
+                    .await?;
                 Ok::<_, keyraft_store::Error>(Ok(()))
             });
             match written.await? {

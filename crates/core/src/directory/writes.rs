@@ -14,7 +14,7 @@ use keyraft_model::{
     user_attribute::{EMAIL, LOCALE, USERNAME},
 };
 use keyraft_realm::{
-    federation::{self, EditMode, LDAP_ID, FederationProvider},
+    federation::{self, EditMode, FederationProvider, LDAP_ID},
     representation::merge::invalid,
     user_profile,
 };

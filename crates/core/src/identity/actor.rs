@@ -181,9 +181,6 @@ impl Actor {
     }
 
     /// Checks that the actor has `permission` for a resource of `realm`.
-    ///
-    /// # Errors
-    /// [`Error::Denied`].
     pub fn require(
         &self,
         realm: &RealmView,
@@ -209,16 +206,17 @@ impl Actor {
     }
 
     /// Checks an operation that users may also perform on their own account.
-    ///
-    /// # Errors
-    /// [`Error::Denied`].
     pub fn require_or_self(
         &self,
         realm: &RealmView,
         permission: Permission,
         user: &UserId,
     ) -> Result<(), Error> {
-        if self.is_self(realm, user) { Ok(()) } else { self.require(realm, permission, AdminResource::User(user)) }
+        if self.is_self(realm, user) {
+            Ok(())
+        } else {
+            self.require(realm, permission, AdminResource::User(user))
+        }
     }
 
     /// Checks an operation that only users themselves may perform.
@@ -273,9 +271,6 @@ impl Actor {
     }
 
     /// Checks that the actor has every permission that the user has.
-    ///
-    /// # Errors
-    /// [`Error::Denied`].
     pub fn require_permissions_of_user(&self, realm: &RealmView, user: &UserRecord) -> Result<(), Error> {
         if self.has_all_permissions_of_user(realm, user) {
             Ok(())
@@ -298,9 +293,6 @@ impl Actor {
 
 impl Core {
     /// The actor for a user who administers `target`. A user of neither that realm nor `master` has no permissions.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn administrator(&self, principal: &Principal, target: &RealmView) -> Result<Actor, Error> {
         let kind = Kind::Administrator(AuthDetails {
             realm_id: principal.realm.id.clone(),
@@ -331,7 +323,8 @@ impl Core {
     pub async fn importer(&self, realm: &RealmView) -> Result<Actor, Error> {
         let admin_roles = Arc::clone(&self.management(realm).await?.admin_roles);
         let kind = Kind::Administrator(AuthDetails { realm_id: realm.id.clone(), ..AuthDetails::default() });
-        let (roles, held) = (AdminRole::ALL.into_iter().collect(), admin_roles.iter().collect());
+        let roles = AdminRole::ALL.into_iter().collect();
+        let held = admin_roles.iter().collect();
         Ok(Actor { roles, held, admin_roles, ..Actor::new(kind, realm.id.clone()) })
     }
 
@@ -347,7 +340,11 @@ impl Core {
             return actor.require(realm, permission, AdminResource::User(user));
         }
         let record = Box::pin(self.user(realm, user)).await?;
-        actor.require(realm, permission, record.as_deref().map_or(AdminResource::AllUsers, AdminResource::UserRecord))
+        actor.require(
+            realm,
+            permission,
+            record.as_deref().map_or(AdminResource::AllUsers, AdminResource::UserRecord),
+        )
     }
 
     /// Like [`Self::require_user`], for an operation that users may also perform on their own account.

@@ -131,7 +131,13 @@ impl Actor {
     }
 
     /// Starts a `USER` event. `subpath` follows the user's path, and is empty or starts with a slash.
-    pub fn audit_user(&self, realm: &RealmView, operation: OperationType, user: &UserId, subpath: &str) -> Audit {
+    pub fn audit_user(
+        &self,
+        realm: &RealmView,
+        operation: OperationType,
+        user: &UserId,
+        subpath: &str,
+    ) -> Audit {
         self.audit(realm, operation, ResourceType::User, format_args!("users/{user}{subpath}"))
     }
 }
@@ -296,7 +302,7 @@ impl Core {
         if !audit.is_pending() {
             return Ok(Vec::new());
         }
-        let time = self.sessions.view().await?.now();
+        let time = self.now().await?;
         Ok(audit.events.iter().map(|event| AdminEvent { time, ..event.clone() }).collect())
     }
 
@@ -314,7 +320,8 @@ impl Core {
     {
         let messages: Vec<_> = events.iter().flat_map(|event| audit.receivers.messages(event)).collect();
         let stored = audit.to_store(events);
-        let (events, messages) = (stored.as_slice(), messages.as_slice());
+        let events = stored.as_slice();
+        let messages = messages.as_slice();
         let taken = audit.stage.as_ref().and_then(|(_, stage)| stage.take(events));
         let revision = audit.stage.as_ref().map(|(realm, _)| realm).zip(taken.as_ref());
         let companion = audit.stage.as_ref().and_then(|(_, stage)| stage.lock().companion.clone());

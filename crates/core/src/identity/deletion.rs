@@ -23,7 +23,8 @@ impl Core {
     where
         R: Future<Output = Result<bool, StoreError>> + Send,
     {
-        let (mut cursor, delete) = (DependentsCursor::default(), &delete);
+        let mut cursor = DependentsCursor::default();
+        let delete = &delete;
         loop {
             let from = &cursor;
             let step = self.write_audited(audit, async |tx| {

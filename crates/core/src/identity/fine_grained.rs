@@ -38,7 +38,9 @@ use crate::{Core, Error, RealmView, authorization::requester};
 
 pub use self::lifecycle::DeletedEntities;
 pub use self::{
-    check::{Check, ClientAction, GroupAction, ListedKind, OrganizationAction, RoleAction, UserAction, Visible},
+    check::{
+        Check, ClientAction, GroupAction, ListedKind, OrganizationAction, RoleAction, UserAction, Visible,
+    },
     switches::{ManagementPermissions, ProtectedEntity},
 };
 
@@ -195,7 +197,7 @@ impl Core {
                 return Ok(None);
             }
         }
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         Ok(Some(Grants {
             version,
             set,
@@ -247,7 +249,8 @@ pub(crate) fn applied_policies<'a>(
     set: &'a PolicySet,
     permissions: impl IntoIterator<Item = &'a Policy>,
 ) -> Vec<(&'a Policy, bool)> {
-    let (mut found, mut seen) = (Vec::new(), HashSet::new());
+    let mut found = Vec::new();
+    let mut seen = HashSet::new();
     let mut pending: Vec<_> = permissions.into_iter().map(|permission| (permission, false)).collect();
     while let Some((policy, is_negated)) = pending.pop() {
         // Evaluation ignores the logic of a permission.

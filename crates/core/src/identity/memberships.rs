@@ -14,7 +14,8 @@ pub async fn join(
     mut found: Versioned<User>,
     managed: bool,
 ) -> Result<(), Error> {
-    let (realm, unique_email) = (&view.id, !view.duplicate_emails_allowed);
+    let realm = &view.id;
+    let unique_email = !view.duplicate_emails_allowed;
     organizations::find(tx, realm, id).await?.ok_or(Error::NotFound(EntityKind::Organization))?;
     if found.value.membership(id).is_some() {
         return Err(Error::Conflict { what: Conflict::Member, name: found.value.username });

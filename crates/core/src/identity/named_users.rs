@@ -11,9 +11,6 @@ use crate::{ClientView, Core, Error, RealmView, UserRecord};
 
 impl Core {
     /// Whether the tokens of `user` at this client may have claims about `named`, whom a value of the scope names.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn may_disclose_named_user(
         &self,
         realm: &Arc<RealmView>,

@@ -19,23 +19,24 @@ pub(crate) async fn are_free(
 ) -> Result<(), Error> {
     let first =
         |name: &str| submitted.get(name).and_then(|values| values.first()).map(|value| fold::lower(value));
-    let (settings, of) = (&realm.settings, &realm.id);
+    let settings = &realm.settings;
+    let realm_id = &realm.id;
     let email = first(user_attribute::EMAIL).filter(|email| !email.is_empty());
     let username =
         if settings.registration_email_as_username { email.clone() } else { first(user_attribute::USERNAME) };
     let is_other = |found: Option<Versioned<User>>| found.is_some_and(|user| Some(&user.value.id) != own);
     if let Some(email) = email.filter(|_| !settings.duplicate_emails_allowed) {
-        let is_taken = is_email_taken(on, of, &email, own).await?;
+        let is_taken = is_email_taken(on, realm_id, &email, own).await?;
         let by_name = settings.login_with_email_allowed;
-        if is_taken || (by_name && is_other(users::find_by_username(on, of, &email).await?)) {
+        if is_taken || (by_name && is_other(users::find_by_username(on, realm_id, &email).await?)) {
             return Err(Error::Conflict { what: Conflict::Email, name: email });
         }
     }
     if let Some(username) = username.filter(|username| !username.is_empty()) {
-        let by_name = users::find_by_username(on, of, &username).await?;
+        let by_name = users::find_by_username(on, realm_id, &username).await?;
         let by_email =
             by_name.is_none() && settings.login_with_email_allowed && !settings.duplicate_emails_allowed;
-        if is_other(by_name) || (by_email && is_email_taken(on, of, &username, own).await?) {
+        if is_other(by_name) || (by_email && is_email_taken(on, realm_id, &username, own).await?) {
             return Err(Error::Conflict { what: Conflict::Username, name: username });
         }
     }

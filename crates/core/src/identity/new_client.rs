@@ -39,8 +39,8 @@ pub fn new_client(
     read: impl FnOnce(JsonObject) -> Result<Client, Error>,
 ) -> Result<Client, Error> {
     let has = |name| fields.get(name).is_some_and(Value::is_array);
-    let (has_origins, has_scopes) =
-        (has("webOrigins"), has("defaultClientScopes") || has("optionalClientScopes"));
+    let has_origins = has("webOrigins");
+    let has_scopes = has("defaultClientScopes") || has("optionalClientScopes");
     fill_defaults(&mut fields);
     let mut client = read(fields)?;
     client

@@ -11,7 +11,7 @@ mod resolved;
 
 use keyraft_model::{
     ComponentId,
-    workflow::{ExpressionCall, EventKind, Expression, NameKind, ResourceKind, WorkflowStep, StepKind},
+    workflow::{EventKind, Expression, ExpressionCall, NameKind, ResourceKind, StepKind, WorkflowStep},
 };
 
 pub use self::resolved::ResolvedWorkflow;
@@ -82,7 +82,8 @@ impl Footprint {
         let ResolvedWorkflow { realm, workflow, .. } = *resolved;
         let is_scheduled = workflow.schedule.is_some();
         let awaited = |call: &ExpressionCall<EventKind>| resolved.awaited(call);
-        let tested = |call: &ExpressionCall<_>| resolved.tested(call).filter(|fact| fact.is_administered(realm));
+        let tested =
+            |call: &ExpressionCall<_>| resolved.tested(call).filter(|fact| fact.is_administered(realm));
         let starts = workflow.on.iter().flat_map(Expression::calls).filter(|call| !call.is_negated);
         let tests = || workflow.condition.iter().flat_map(Expression::calls);
         let needs = starts

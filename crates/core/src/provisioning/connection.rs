@@ -67,11 +67,16 @@ impl ProvisioningConnection<'_> {
     /// Looks for a user, and a group if those are sent, with a random name. Returns the last outcome.
     pub async fn test(self) -> Result<Outcome, Error> {
         let name = keyraft_crypto::random::uuid();
-        let (outcome, answer) = self.send(&ProvisioningSubject::User(name.as_str().into()), ProvisioningCall::Find(&name)).await?;
+        let (outcome, answer) = self
+            .send(&ProvisioningSubject::User(name.as_str().into()), ProvisioningCall::Find(&name))
+            .await?;
         if answer.is_none() || !self.settings.groups {
             return Ok(outcome);
         }
-        Ok(self.send(&ProvisioningSubject::Group(name.as_str().into()), ProvisioningCall::Find(&name)).await?.0)
+        Ok(self
+            .send(&ProvisioningSubject::Group(name.as_str().into()), ProvisioningCall::Find(&name))
+            .await?
+            .0)
     }
 
     /// Returns the bearer token, and the client that obtained it.
@@ -108,7 +113,8 @@ fn without(text: &str, secret: &Secret) -> String {
     let secret = Secret::new(secret.expose().trim().to_ascii_lowercase());
     let width = secret.expose().chars().count().clamp(1, MIN_QUOTED);
     let letters: Vec<char> = text.chars().collect();
-    let (mut kept, mut masked_until) = (String::new(), 0);
+    let mut kept = String::new();
+    let mut masked_until = 0;
     for (at, letter) in letters.iter().enumerate() {
         let part = letters.get(at..at + width).map(String::from_iter);
         if part.is_some_and(|part| secret.expose().contains(&part.to_ascii_lowercase())) {

@@ -80,7 +80,8 @@ pub(crate) fn send(batch: ProvisioningBatch<'_>) -> BoxFuture<'_, Result<Vec<Han
         let ProvisioningBatch { core, realm, target, messages, connections, now } = batch;
         let connection = connections.acquire().await;
         let scope = ProvisioningScope::load(core, realm, target).await?;
-        let ids: Vec<UserId> = messages.iter().filter_map(|it| ProvisioningSubject::from_key(&it.id)?.user()).collect();
+        let ids: Vec<UserId> =
+            messages.iter().filter_map(|it| ProvisioningSubject::from_key(&it.id)?.user()).collect();
         let users = scope.users(&ids).await?;
         drop(connection);
         let (groups, is_paused, rules) = Default::default();
@@ -92,7 +93,8 @@ pub(crate) fn send(batch: ProvisioningBatch<'_>) -> BoxFuture<'_, Result<Vec<Han
 
 async fn handle(shared: &Shared<'_>, message: &WebhookMessage) -> Handled {
     let Some(subject) = ProvisioningSubject::from_key(&message.id) else { return Handled::Unneeded };
-    let (start, now) = (Instant::now(), shared.now);
+    let start = Instant::now();
+    let now = shared.now;
     let mut sender = Sender { shared, scope: &shared.scope, requests: Vec::new(), last: None };
     let result = match &subject {
         ProvisioningSubject::User(id) => Box::pin(sender.user(id)).await,
@@ -231,7 +233,8 @@ impl Sender<'_> {
     async fn put(&mut self, entry: &mut Entry, document: &ProvisioningDocument) -> Result<(), Stop> {
         self.recover(entry).await?;
         if entry.link.remote_id.is_empty() || !self.update(entry, document).await? {
-            entry.link = ProvisioningLink { name: document.name.clone(), active: true, ..ProvisioningLink::default() };
+            entry.link =
+                ProvisioningLink { name: document.name.clone(), active: true, ..ProvisioningLink::default() };
             match self.find(entry).await? {
                 Some(remote) => self.adopt(entry, remote, document).await?,
                 None => self.create(entry, document).await?,
@@ -256,7 +259,12 @@ impl Sender<'_> {
         Ok(())
     }
 
-    async fn adopt(&mut self, entry: &mut Entry, remote: RemoteResource, document: &ProvisioningDocument) -> Result<(), Stop> {
+    async fn adopt(
+        &mut self,
+        entry: &mut Entry,
+        remote: RemoteResource,
+        document: &ProvisioningDocument,
+    ) -> Result<(), Stop> {
         // Prevents account takeover by a user who chooses the name of an account in the application.
         if !self.scope.settings.adopt && remote.external_id.as_deref() != Some(entry.subject.id()) {
             return Err(Stop::Refused("the application already has this name, and adoption is off"));
@@ -374,7 +382,9 @@ impl Sender<'_> {
     }
 
     async fn save(&self, entry: &Entry) -> Result<(), Stop> {
-        let (core, queue, subject) = (self.scope.core, &self.scope.queue, &entry.subject);
+        let core = self.scope.core;
+        let queue = &self.scope.queue;
+        let subject = &entry.subject;
         let mut link = ProvisioningLink { generation: self.scope.state.generation, ..entry.link.clone() };
         let _connection = self.shared.connections.acquire().await;
         if core.job_lease.is_held() {
@@ -387,8 +397,10 @@ impl Sender<'_> {
             link = stored;
         }
         invalidate(&mut link);
-        provisioning::put_link(&core.store, queue, subject, &ProvisioningLink { active: true, ..link }).await?;
-        let (subjects, now) = (std::slice::from_ref(subject), self.shared.now);
+        provisioning::put_link(&core.store, queue, subject, &ProvisioningLink { active: true, ..link })
+            .await?;
+        let subjects = std::slice::from_ref(subject);
+        let now = self.shared.now;
         core.write(async |tx: Tx| provisioning::enqueue(&tx, queue, subjects, now).await).await?;
         Err(Stop::Interrupted)
     }

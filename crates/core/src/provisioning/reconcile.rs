@@ -9,8 +9,8 @@ use keyraft_model::{ComponentId, DurationMs, UnixMs};
 use keyraft_realm::provisioning::ProvisioningTarget;
 use keyraft_store::{
     Error as StoreError, Tx, clients, components,
-    provisioning::{self, ReconciliationPhase, Reconciliation, ProvisioningSubject},
-    webhook_messages::{self, WebhookQueue, MessageState},
+    provisioning::{self, ProvisioningSubject, Reconciliation, ReconciliationPhase},
+    webhook_messages::{self, MessageState, WebhookQueue},
 };
 
 use super::{scan::Action, scope::ProvisioningScope};
@@ -110,7 +110,8 @@ async fn step(scope: &ProvisioningScope<'_>) -> Result<bool, Error> {
             restart(&mut state, &rules, 0, now);
         }
     }
-    let (is_counting, mut subjects) = (state.phase == ReconciliationPhase::Count, Vec::new());
+    let is_counting = state.phase == ReconciliationPhase::Count;
+    let mut subjects = Vec::new();
     if is_counting || state.phase != ReconciliationPhase::Idle && has_capacity(scope, now).await? {
         let (differences, last) = scope.page(state.phase, &state.after).await?;
         for difference in differences {
@@ -132,7 +133,8 @@ async fn step(scope: &ProvisioningScope<'_>) -> Result<bool, Error> {
     store(scope, &state, &subjects, now).await?;
     if is_counting && state.phase != ReconciliationPhase::Count && state.held > 0 {
         metrics::counter!("keyraft_provisioning_holds_total").increment(1);
-        let (realm, client) = (scope.realm.name.as_str(), scope.client.client.client_id.as_str());
+        let realm = scope.realm.name.as_str();
+        let client = scope.client.client.client_id.as_str();
         tracing::warn!(
             realm,
             client,
@@ -144,7 +146,8 @@ async fn step(scope: &ProvisioningScope<'_>) -> Result<bool, Error> {
 }
 
 async fn has_capacity(scope: &ProvisioningScope<'_>, now: UnixMs) -> Result<bool, Error> {
-    let (db, most) = (&scope.core.store, retention::kept(MessageState::Pending) / 2);
+    let db = &scope.core.store;
+    let most = retention::kept(MessageState::Pending) / 2;
     let due = webhook_messages::due(db, &scope.queue, (UnixMs(0), now), BACKLOG.into()).await?;
     Ok(due.len() < usize::from(BACKLOG)
         && webhook_messages::count(db, &scope.queue, MessageState::Pending, most).await? < most)
@@ -157,7 +160,8 @@ async fn store(
     subjects: &[ProvisioningSubject],
     now: UnixMs,
 ) -> Result<(), Error> {
-    let (queue, read) = (&scope.queue, &scope.state);
+    let queue = &scope.queue;
+    let read = &scope.state;
     let written = scope.core.write(async |tx: Tx| {
         if provisioning::reconciliation(&tx, queue).await? == *read {
             provisioning::put_reconciliation(&tx, queue, state).await?;

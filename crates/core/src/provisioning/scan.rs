@@ -6,7 +6,7 @@ use std::{
 };
 
 use keyraft_model::{GroupId, UserId};
-use keyraft_store::provisioning::{self, ProvisioningLink, ReconciliationPhase, ProvisioningSubject};
+use keyraft_store::provisioning::{self, ProvisioningLink, ProvisioningSubject, ReconciliationPhase};
 use serde::Serialize;
 
 use super::scope::{ProvisioningScope, Wanted};
@@ -85,7 +85,12 @@ impl ReconciliationPreview {
     }
 }
 
-fn compare(subject: ProvisioningSubject, wanted: Wanted, link: ProvisioningLink, differs_otherwise: bool) -> Option<Difference> {
+fn compare(
+    subject: ProvisioningSubject,
+    wanted: Wanted,
+    link: ProvisioningLink,
+    differs_otherwise: bool,
+) -> Option<Difference> {
     let (action, name) = match wanted {
         Wanted::Present(document) if link.remote_id.is_empty() => (Action::Create, document.name),
         Wanted::Present(document) if differs_otherwise || link.digest != document.digest() => {
@@ -101,7 +106,8 @@ fn compare(subject: ProvisioningSubject, wanted: Wanted, link: ProvisioningLink,
 impl ProvisioningScope<'_> {
     /// Returns the changes that a reconciliation would send.
     pub async fn preview(&self) -> Result<ReconciliationPreview, Error> {
-        let (start, mut preview) = (Instant::now(), ReconciliationPreview::default());
+        let start = Instant::now();
+        let mut preview = ReconciliationPreview::default();
         for phase in [ReconciliationPhase::Links, ReconciliationPhase::Groups, ReconciliationPhase::Users] {
             let mut next = Some(String::new());
             while let Some(after) = next {
@@ -132,7 +138,8 @@ impl ProvisioningScope<'_> {
         let last = links.last().map(|(subject, _)| subject.key());
         let ids: Vec<UserId> = links.iter().filter_map(|(subject, _)| subject.user()).collect();
         let records = self.users(&ids).await?;
-        let (mut found, mut remote_ids) = (Vec::new(), HashMap::new());
+        let mut found = Vec::new();
+        let mut remote_ids = HashMap::new();
         for (subject, link) in links {
             let link = self.in_generation(link);
             let (wanted, differs_otherwise) = match &subject {
@@ -160,7 +167,9 @@ impl ProvisioningScope<'_> {
         for id in member.map(|record| record.groups.as_slice()).unwrap_or_default() {
             if !remote_ids.contains_key(id) {
                 let remote_id = match self.wanted_group(id).await? {
-                    Wanted::Present(_) => Some(self.link(&ProvisioningSubject::Group(id.clone())).await?.remote_id),
+                    Wanted::Present(_) => {
+                        Some(self.link(&ProvisioningSubject::Group(id.clone())).await?.remote_id)
+                    }
                     _ => None,
                 };
                 remote_ids.insert(id.clone(), remote_id);
@@ -180,9 +189,11 @@ impl ProvisioningScope<'_> {
             self.realm.groups.iter().map(|group| &group.id).filter(|id| id.as_str() > after).collect();
         ids.sort_unstable();
         ids.truncate(PAGE.into());
-        let (mut found, last) = (Vec::new(), ids.last().map(ToString::to_string));
+        let mut found = Vec::new();
+        let last = ids.last().map(ToString::to_string);
         for id in ids {
-            let (subject, wanted) = (ProvisioningSubject::Group(id.clone()), self.wanted_group(id).await?);
+            let subject = ProvisioningSubject::Group(id.clone());
+            let wanted = self.wanted_group(id).await?;
             if matches!(wanted, Wanted::Present(_)) && self.link(&subject).await?.name.is_empty() {
                 found.extend(compare(subject, wanted, ProvisioningLink::default(), false));
             }
@@ -192,11 +203,17 @@ impl ProvisioningScope<'_> {
 
     async fn new_users(&self, after: &str) -> Result<Page, Error> {
         let users = provisioning::users_after(&self.core.store, &self.queue, after, PAGE.into()).await?;
-        let (mut found, last) = (Vec::new(), users.last().map(|(id, _)| id.to_string()));
+        let mut found = Vec::new();
+        let last = users.last().map(|(id, _)| id.to_string());
         let ids: Vec<_> = users.into_iter().filter(|(_, is_linked)| !is_linked).map(|(id, _)| id).collect();
         for record in self.users(&ids).await? {
             let wanted = self.wanted_user(Some(&record)).await?;
-            found.extend(compare(ProvisioningSubject::User(record.user.id), wanted, ProvisioningLink::default(), false));
+            found.extend(compare(
+                ProvisioningSubject::User(record.user.id),
+                wanted,
+                ProvisioningLink::default(),
+                false,
+            ));
         }
         Ok((found, last))
     }

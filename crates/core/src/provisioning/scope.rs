@@ -6,10 +6,10 @@ use keyraft_crypto::digest;
 use keyraft_model::{EntityKind, GroupId, UserId};
 use keyraft_realm::{
     federation,
-    provisioning::{Settings, ProvisioningTarget},
+    provisioning::{ProvisioningTarget, Settings},
 };
 use keyraft_store::{
-    provisioning::{self, ProvisioningLink, Reconciliation, ProvisioningSubject},
+    provisioning::{self, ProvisioningLink, ProvisioningSubject, Reconciliation},
     users::holdings,
     webhook_messages::WebhookQueue,
 };
@@ -56,7 +56,11 @@ pub(super) fn invalidate(link: &mut ProvisioningLink) {
 
 impl<'a> ProvisioningScope<'a> {
     /// Fails with [`Error::NotFound`] if the client is deleted.
-    pub async fn load(core: &'a Core, realm: &'a RealmView, target: &'a ProvisioningTarget) -> Result<Self, Error> {
+    pub async fn load(
+        core: &'a Core,
+        realm: &'a RealmView,
+        target: &'a ProvisioningTarget,
+    ) -> Result<Self, Error> {
         let client =
             core.client_by_id(realm, &target.client).await?.ok_or(Error::NotFound(EntityKind::Client))?;
         let queue = target.queue(realm);
@@ -79,8 +83,8 @@ impl<'a> ProvisioningScope<'a> {
 
     /// Reads users from the database. A cache may still lack a change whose message is already due.
     pub(super) async fn users(&self, ids: &[UserId]) -> Result<Vec<UserRecord>, Error> {
-        let of = &self.realm.id;
-        Ok(self.core.store.read(async |tx| holdings::records_by_id(&tx, of, ids).await).await?)
+        let realm_id = &self.realm.id;
+        Ok(self.core.store.read(async |tx| holdings::records_by_id(&tx, realm_id, ids).await).await?)
     }
 
     pub(super) async fn link(&self, subject: &ProvisioningSubject) -> Result<ProvisioningLink, Error> {
@@ -137,7 +141,11 @@ impl<'a> ProvisioningScope<'a> {
     /// Returns the groups that a user must leave in the application; all of them without a record.
     ///
     /// A deleted or excluded group keeps its members, because its own removal may wait for a confirmation.
-    pub(super) fn groups_to_leave(&self, link: &ProvisioningLink, record: Option<&UserRecord>) -> Vec<GroupId> {
+    pub(super) fn groups_to_leave(
+        &self,
+        link: &ProvisioningLink,
+        record: Option<&UserRecord>,
+    ) -> Vec<GroupId> {
         let has_left = |id: &GroupId| {
             record.is_none_or(|it| !it.groups.contains(id) && self.realm.groups.find(id).is_some())
         };

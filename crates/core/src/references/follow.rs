@@ -4,7 +4,9 @@ use keyraft_model::{EntityKind, Group, RealmId};
 use keyraft_realm::{admin_roles::Permission, group_index::GroupIndex, representation::merge::invalid};
 use keyraft_store::{Tx, client_scopes, clients, components, flows, groups, realms, roles};
 
-use super::{ReferenceEffect, Kind, EntityNames, ReferenceOwner, Site, names::role_readings, sites::Document};
+use super::{
+    EntityNames, Kind, ReferenceEffect, ReferenceOwner, Site, names::role_readings, sites::Document,
+};
 use crate::{Error, RealmView, auth::client_access::AccessList, identity::actor::Actor};
 
 /// The creation, rename or move of an entity.
@@ -34,41 +36,42 @@ impl Rename<'_> {
             return Ok(());
         }
         Box::pin(self.follow_in_stores(tx, realm)).await?;
-        let (of, written) = (&realm.id, &mut Vec::new());
-        let found = realms::find(tx, of).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
+        let realm_id = &realm.id;
+        let written = &mut Vec::new();
+        let found = realms::find(tx, realm_id).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
         if let Some(changed) = self.rewritten(realm, &found.value, written)? {
             realms::update(tx, &changed, found.ver).await?;
         }
-        for found in flows::list_configs(tx, of).await? {
+        for found in flows::list_configs(tx, realm_id).await? {
             if let Some(changed) = self.rewritten(realm, &found.value, written)? {
-                flows::update_config(tx, of, &changed, found.ver).await?;
+                flows::update_config(tx, realm_id, &changed, found.ver).await?;
             }
         }
-        for found in components::list(tx, of).await? {
+        for found in components::list(tx, realm_id).await? {
             if let Some(changed) = self.rewritten(realm, &found.value, written)? {
-                components::update(tx, of, &changed, found.ver).await?;
+                components::update(tx, realm_id, &changed, found.ver).await?;
             }
         }
-        for found in client_scopes::list(tx, of).await? {
+        for found in client_scopes::list(tx, realm_id).await? {
             if let Some(changed) = self.rewritten(realm, &found.value, written)? {
-                client_scopes::update(tx, of, &changed, found.ver).await?;
+                client_scopes::update(tx, realm_id, &changed, found.ver).await?;
             }
         }
         let mut affected = std::collections::BTreeSet::new();
         for marker in [self.from.marker_in_clients(), self.to.marker_in_clients()].into_iter().flatten() {
-            for client in clients::containing(tx, of, &marker).await? {
+            for client in clients::containing(tx, realm_id, &marker).await? {
                 affected.extend(self.rewritten(realm, &client, written)?.map(|changed| changed.id));
             }
         }
         for id in affected {
-            if let Some(found) = clients::find(tx, of, &id).await?
+            if let Some(found) = clients::find(tx, realm_id, &id).await?
                 && let Some(changed) = self.rewritten(realm, &found.value, written)?
             {
-                clients::update(tx, of, &changed, found.ver).await?;
+                clients::update(tx, realm_id, &changed, found.ver).await?;
             }
         }
         for (kind, name) in written {
-            if self.names_another(tx, of, *kind, name).await? {
+            if self.names_another(tx, realm_id, *kind, name).await? {
                 return Err(invalid(
                     "name",
                     format!("A rule or mapper would refer to it as '{name}', which also names another"),
@@ -84,8 +87,9 @@ impl Rename<'_> {
         let is_own = |id: &str| self.from.ids.iter().any(|own| own == id);
         match kind {
             Kind::Group | Kind::GroupName | Kind::OrganizationGroup => {
-                let all =
-                    GroupIndex::new(groups::list(tx, of).await?.into_iter().map(|found| found.value).collect());
+                let all = GroupIndex::new(
+                    groups::list(tx, of).await?.into_iter().map(|found| found.value).collect(),
+                );
                 let organization =
                     |group: &Group| all.with_ancestors(&group.id).last().and_then(|top| top.parent.clone());
                 let own = all.iter().find(|group| is_own(group.id.as_str())).and_then(organization);
@@ -116,7 +120,8 @@ impl Rename<'_> {
         stored: &D,
         written: &mut Vec<(Kind, String)>,
     ) -> Result<Option<D>, Error> {
-        let (mut changed, mut result) = (stored.clone(), Ok(()));
+        let mut changed = stored.clone();
+        let mut result = Ok(());
         changed.visit(&mut |site, name| {
             let before = name.clone();
             if result.is_ok() {
@@ -160,10 +165,14 @@ impl Rename<'_> {
                 self.may_grant,
                 "a mapper or workflow gives users what has this name, and it carries permissions that the caller lacks",
             ),
-            (ReferenceEffect::Admits, ReferenceOwner::Client(id, _)) if realm.provisioning_of(id).is_some() => (
-                self.actor.has(Permission::ManageClients) && self.actor.has(Permission::ViewUsers),
-                "an application receives the users who have this name, so taking it needs manage-clients and view-users",
-            ),
+            (ReferenceEffect::Admits, ReferenceOwner::Client(id, _))
+                if realm.provisioning_of(id).is_some() =>
+            {
+                (
+                    self.actor.has(Permission::ManageClients) && self.actor.has(Permission::ViewUsers),
+                    "an application receives the users who have this name, so taking it needs manage-clients and view-users",
+                )
+            }
             (ReferenceEffect::Admits | ReferenceEffect::Restricts, ReferenceOwner::Client(..)) => (
                 self.actor.has(Permission::ManageClients),
                 "a client admits users by this name, so taking it needs manage-clients",

@@ -81,11 +81,9 @@ impl EntityNames {
     }
 
     /// Returns the names of a group, with its ancestors as they are stored now. Its paths cover its subgroups.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn of_group(on: &impl ReadSource, realm: &RealmView, group: &Group) -> Result<Self, Error> {
-        let (mut line, mut above) = (vec![group.clone()], group.parent.clone());
+        let mut line = vec![group.clone()];
+        let mut above = group.parent.clone();
         while line.len() <= MAX_DEPTH
             && let Some(parent) =
                 above.as_ref().filter(|id| realm.organizations.find(&id.as_str().into()).is_none())

@@ -17,7 +17,8 @@ pub(super) fn naming<'a>(set: &'a PolicySet, ids: &[String]) -> Vec<(&'a Policy,
             entries(&policy.rule).into_iter().partition(|(id, _)| ids.iter().any(|own| own == id));
         let restricts =
             is_negated || (!others.is_empty() && named.iter().any(|(_, is_required)| *is_required));
-        (!named.is_empty()).then_some((policy, if restricts { ReferenceEffect::Restricts } else { ReferenceEffect::Admits }))
+        (!named.is_empty())
+            .then_some((policy, if restricts { ReferenceEffect::Restricts } else { ReferenceEffect::Admits }))
     };
     applied.into_iter().filter_map(with_effect).collect()
 }

@@ -6,7 +6,7 @@ use keyraft_authz::PolicySet;
 use keyraft_model::{GroupId, RoleId, client_attribute};
 use keyraft_store::{ReadSource, clients};
 
-use super::{ReferenceEffect, Kind, Visit, names::role_readings, policies, visit_all, visit_realm};
+use super::{Kind, ReferenceEffect, Visit, names::role_readings, policies, visit_all, visit_realm};
 use crate::{Error, RealmView, auth::client_access::AccessList};
 
 /// The ids of the roles and groups that a restricting rule names, and of all that a restricting authorization policy names.

@@ -18,8 +18,9 @@ use keyraft_realm::{
 use serde_json::Value;
 
 use super::{
+    Kind,
     ReferenceEffect::{self, Admits, Describes, Grants, Restricts},
-    Kind, ReferenceOwner, Site,
+    ReferenceOwner, Site,
 };
 use crate::auth::{
     client_access::{AccessList, SEPARATOR},
@@ -61,7 +62,8 @@ impl Document for Realm {
             }
         });
         self.identity_provider_mappers.edit(|mapper| {
-            let owner = ReferenceOwner::ProviderMapper(mapper.identity_provider_alias.clone().unwrap_or_default());
+            let owner =
+                ReferenceOwner::ProviderMapper(mapper.identity_provider_alias.clone().unwrap_or_default());
             let of_organization = mapper.config(broker_mapper_config::GROUP_TYPE) == Some("ORGANIZATION");
             if let Some(config) = &mut mapper.config {
                 in_config(&owner, broker_mapper_config::ALL, config, &mut |site, name| match site.kind {
@@ -89,7 +91,12 @@ impl Document for AuthenticatorConfig {
 
 impl Document for RequiredAction {
     fn visit(&mut self, visit: &mut Visit<'_>) {
-        in_config(&ReferenceOwner::RequiredAction(self.alias.clone()), action_config::ALL, &mut self.config, visit);
+        in_config(
+            &ReferenceOwner::RequiredAction(self.alias.clone()),
+            action_config::ALL,
+            &mut self.config,
+            visit,
+        );
     }
 }
 
@@ -105,7 +112,8 @@ impl Document for Component {
                 in_user_profile(text, visit);
             }
         }
-        let (id, name) = (&self.provider_id, self.name.clone().unwrap_or_default());
+        let id = &self.provider_id;
+        let name = self.name.clone().unwrap_or_default();
         let (settings, owner) = if let Some(policy) = ProviderDescriptor::find(POLICIES, id) {
             (policy.settings, ReferenceOwner::RegistrationPolicy(name))
         } else if let Some(mapper) = ProviderDescriptor::find(LDAP_MAPPERS, id) {
@@ -152,7 +160,10 @@ impl Document for Client {
 }
 
 /// The keys of the settings that name an entity.
-fn declared<'a>(owner: &'a ReferenceOwner, settings: &[Setting]) -> impl Iterator<Item = (&'static str, Site<'a>)> {
+fn declared<'a>(
+    owner: &'a ReferenceOwner,
+    settings: &[Setting],
+) -> impl Iterator<Item = (&'static str, Site<'a>)> {
     settings.iter().filter_map(move |setting| {
         let (target, effect) = setting.reference?;
         Some((setting.key, Site { owner, kind: target.into(), effect }))
@@ -189,8 +200,11 @@ fn in_workflow(id: String, effect: ReferenceEffect, component: &mut Component, v
 }
 
 fn in_requirement(owner: &ReferenceOwner, attributes: &mut Attributes, visit: &mut Visit<'_>) {
-    let effect =
-        if matches!(SecondFactorRequirement::of(attributes), SecondFactorRequirement::Listed(_)) { Restricts } else { Describes };
+    let effect = if matches!(SecondFactorRequirement::of(attributes), SecondFactorRequirement::Listed(_)) {
+        Restricts
+    } else {
+        Describes
+    };
     for (list, key) in second_factor::LISTS {
         in_list(Site { owner, kind: Kind::Listed(list), effect }, attributes.get_mut(key), visit);
     }
@@ -225,7 +239,10 @@ fn in_user_profile(text: &mut String, visit: &mut Visit<'_>) {
         for place in ["/required/scopes", "/selector/scopes"] {
             for scope in attribute.pointer_mut(place).and_then(Value::as_array_mut).into_iter().flatten() {
                 if let Value::String(name) = scope {
-                    visit(Site { owner: &ReferenceOwner::UserProfile, kind: Kind::ClientScope, effect }, name);
+                    visit(
+                        Site { owner: &ReferenceOwner::UserProfile, kind: Kind::ClientScope, effect },
+                        name,
+                    );
                 }
             }
         }
@@ -238,7 +255,9 @@ fn in_user_profile(text: &mut String, visit: &mut Visit<'_>) {
 /// Policies that do not parse refuse every request, and stay as they are.
 fn in_client_policies(realm: &mut Realm, visit: &mut Visit<'_>) {
     let mut in_provider = |name: &str, id: &str, config: &mut Option<JsonObject>| {
-        for (key, site) in declared(&ReferenceOwner::ClientPolicy(name.to_owned()), client_policies::settings_of(id)) {
+        for (key, site) in
+            declared(&ReferenceOwner::ClientPolicy(name.to_owned()), client_policies::settings_of(id))
+        {
             let values = match config.as_mut().and_then(|config| config.get_mut(key)) {
                 Some(Value::Array(values)) => values.as_mut_slice(),
                 Some(value) => std::slice::from_mut(value),

@@ -7,7 +7,7 @@ use keyraft_model::{Component, setting::user_store_config as config, text::lower
 use keyraft_realm::{admin_roles::Permission, federation, representation::merge::invalid};
 use keyraft_store::{Tx, components};
 
-use super::{ReferenceEffect, Kind, Rename, RestrictingIds, sites::Document as _};
+use super::{Kind, ReferenceEffect, Rename, RestrictingIds, sites::Document as _};
 use crate::{
     Error, RealmView,
     authorization::resource_servers,
@@ -170,7 +170,10 @@ async fn follow_pairs(
         ));
     }
     store.visit(&mut |site, name| {
-        if site.kind == Kind::InStore(old.kind) && site.effect == ReferenceEffect::Grants && followed.contains(name) {
+        if site.kind == Kind::InStore(old.kind)
+            && site.effect == ReferenceEffect::Grants
+            && followed.contains(name)
+        {
             name.clone_from(&new.name);
         }
     });

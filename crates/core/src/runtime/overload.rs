@@ -32,7 +32,8 @@ mod tests {
 
     #[test]
     fn overload_is_logged_once_in_ten_seconds() {
-        let (mut last, start) = (None, Instant::now());
+        let mut last = None;
+        let start = Instant::now();
 
         let logged = (0..25).filter(|secs| is_due(&mut last, start + Duration::from_secs(*secs)));
 

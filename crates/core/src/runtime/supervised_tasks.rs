@@ -52,7 +52,8 @@ impl SupervisedTasks {
         Work: Fn(TaskHeartbeat) -> Running + Send + Sync + 'static,
         Running: Future<Output = ()> + Send + 'static,
     {
-        let (loops, heartbeat) = (self.clone(), TaskHeartbeat::new(name));
+        let loops = self.clone();
+        let heartbeat = TaskHeartbeat::new(name);
         lock(&self.0).push(heartbeat.clone());
         tokio::spawn(async move {
             let once = async || work(heartbeat.clone()).await;
@@ -94,12 +95,14 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn supervised_task_is_restarted_after_a_panic() {
-        let (loops, begun) = (SupervisedTasks::default(), Arc::new(AtomicU32::new(0)));
+        let loops = SupervisedTasks::default();
+        let begun = Arc::new(AtomicU32::new(0));
         let (done, mut is_done) = tokio::sync::mpsc::channel(1);
 
         let counted = Arc::clone(&begun);
         loops.start("shaky", move |_| {
-            let (begun, done) = (Arc::clone(&counted), done.clone());
+            let begun = Arc::clone(&counted);
+            let done = done.clone();
             async move {
                 assert!(begun.fetch_add(1, Ordering::Relaxed) == 2, "not yet");
                 done.send(()).await.expect("the receiver is open");

@@ -152,7 +152,11 @@ mod tests {
     #[test]
     fn metadata_is_renewed_when_it_is_old_or_suspect_but_not_in_a_flood() {
         let at = |secs: i64| UnixMs::from_secs(1_000_000 + secs);
-        let entity = EntityDescriptor { cache_seconds: Some(600), valid_until: Some(at(3_000)), ..EntityDescriptor::default() };
+        let entity = EntityDescriptor {
+            cache_seconds: Some(600),
+            valid_until: Some(at(3_000)),
+            ..EntityDescriptor::default()
+        };
         let entry =
             Entry { entities: Some([entity].into()), fetched: at(0), attempted: at(0), ..Entry::default() };
         let hourly = MetadataFreshness::Cached(Some(DurationMs::from_secs(3_600)));

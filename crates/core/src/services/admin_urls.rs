@@ -72,8 +72,9 @@ pub async fn notify_clients(
     clients: impl IntoIterator<Item = &Client>,
     action_for: impl Fn(&Client) -> AdminAction,
 ) -> Result<Value, Error> {
-    let now = core.sessions.view().await?.now();
-    let (mut due, mut results) = (Vec::new(), Vec::new());
+    let now = core.now().await?;
+    let mut due = Vec::new();
+    let mut results = Vec::new();
     for client in clients {
         for address in target_urls(client) {
             let action_for = action_for(client);

@@ -8,7 +8,7 @@ use keyraft_cluster::{
 };
 use keyraft_model::{
     Client, HookKind, JsonObject, ProtocolMapper, UnixMs,
-    script::{ScriptInput, Output, ScriptHttpRequest, Script, ScriptSnapshot},
+    script::{Output, Script, ScriptHttpRequest, ScriptInput, ScriptSnapshot},
     setting::mapper_config,
 };
 use keyraft_realm::{
@@ -120,7 +120,8 @@ impl<'a> ExternalCalls<'a> {
     ) -> Result<Output, Error> {
         let MapperRequest { realm, client, user, ref session, ref http, .. } = self.request;
         let snapshot = self.snapshot.get_or_insert_with(|| {
-            let (session, request) = (Some(session), Some(http.clone()));
+            let session = Some(session);
+            let request = Some(http.clone());
             scripts::snapshot(
                 realm,
                 scripts::ScriptSubject { user: Some(user), client: Some(client), session, request },
@@ -151,7 +152,8 @@ impl<'a> ExternalCalls<'a> {
         });
         let call = HookCall { hook, kind: HookKind::Claims, operation: "claims.add", data };
         let answer = self.core.call_hook::<Answer>(realm, call).await;
-        let answer = answer.map_err(|error| self.refusal(mapper, MapperSource::Hook(hook), error.to_string()))?;
+        let answer =
+            answer.map_err(|error| self.refusal(mapper, MapperSource::Hook(hook), error.to_string()))?;
         let mut claims = answer.claims.unwrap_or_default();
         claims.retain(|_, value| !value.is_null());
         self.check_count(mapper, MapperSource::Hook(hook), claims.len())?;

@@ -74,12 +74,13 @@ impl Core {
             if realm.keys.active(algorithm).is_some() {
                 return Ok(realm);
             }
-            let now_secs = self.sessions.view().await?.now().secs().unsigned_abs();
+            let now_secs = self.now().await?.secs().unsigned_abs();
             let component = new_key(&realm.settings, algorithm, now_secs).await?;
             let id = &realm.id;
             self.store
                 .write(|tx| {
-                    let (id, component) = (id.clone(), component.clone());
+                    let id = id.clone();
+                    let component = component.clone();
                     async move { components::insert(&tx, &id, &component).await }
                 })
                 .await

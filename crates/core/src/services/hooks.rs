@@ -174,7 +174,8 @@ pub(crate) fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, HookError> {
 }
 
 fn record(realm: &RealmView, call: &HookCall<'_>, duration: Duration, error: Option<&HookError>) {
-    let (kind, outcome) = (call.kind.as_str(), error.map_or("answered", HookError::outcome));
+    let kind = call.kind.as_str();
+    let outcome = error.map_or("answered", HookError::outcome);
     metrics::counter!("keyraft_hook_calls_total", "kind" => kind, "outcome" => outcome).increment(1);
     metrics::histogram!("keyraft_hook_call_seconds", "kind" => kind).record(duration);
     if let Some(error) = error {
@@ -188,7 +189,8 @@ mod tests {
 
     #[test]
     fn busy_hook_refuses_further_calls_and_delays_no_other_hook() {
-        let (calls, realm) = (RunningCalls::default(), RealmId::from("shop"));
+        let calls = RunningCalls::default();
+        let realm = RealmId::from("shop");
         let mut running: Vec<_> = (0..MAX_RUNNING).map(|_| calls.start(&realm, "slow").unwrap()).collect();
 
         assert!(calls.start(&realm, "slow").is_none());

@@ -89,17 +89,18 @@ async fn apply_due(core: &Core, realm: &Realm, due: &Due<'_>, now: UnixMs) -> Re
     for key in &due.to_replace {
         successors.push(key_providers::successor(&key.value, &realm.name, now).await?);
     }
-    let (of, replaced) = (&realm.id, due.to_replace.iter().zip(&successors));
+    let realm_id = &realm.id;
+    let replaced = due.to_replace.iter().zip(&successors);
     let written = core
         .write(async |tx| {
             for (key, successor) in replaced.clone() {
-                components::update(&tx, of, &passive(&key.value, now), key.ver).await?;
-                components::insert(&tx, of, successor).await?;
+                components::update(&tx, realm_id, &passive(&key.value, now), key.ver).await?;
+                components::insert(&tx, realm_id, successor).await?;
             }
             for key in &due.to_delete {
                 // Check its version too: it may have been activated again.
-                components::update(&tx, of, &key.value, key.ver).await?;
-                components::delete(&tx, of, &key.value.id).await?;
+                components::update(&tx, realm_id, &key.value, key.ver).await?;
+                components::delete(&tx, realm_id, &key.value.id).await?;
             }
             Ok::<_, StoreError>(())
         })
@@ -109,7 +110,9 @@ async fn apply_due(core: &Core, realm: &Realm, due: &Due<'_>, now: UnixMs) -> Re
         written => written?,
     }
     for (key, successor) in replaced {
-        let (realm, key, successor) = (&realm.name, &key.value.id, &successor.id);
+        let realm = &realm.name;
+        let key = &key.value.id;
+        let successor = &successor.id;
         tracing::info!(%realm, %key, %successor, "rotated a signing key; the old key still verifies");
     }
     for key in &due.to_delete {

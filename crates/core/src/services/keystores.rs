@@ -6,7 +6,7 @@ use std::{
     path::{self, Path, PathBuf},
 };
 
-use keyraft_crypto::keystore::{KeystoreFormat, KeystoreError, KeystoreFile};
+use keyraft_crypto::keystore::{KeystoreError, KeystoreFile, KeystoreFormat};
 use keyraft_model::{Component, Setting, UnixMs, setting::key_config as config};
 use keyraft_realm::{
     key_providers::{
@@ -95,8 +95,10 @@ impl Keystores {
             let stored = component.config(setting).unwrap_or_default();
             self.vault.resolve(realm, stored).map_err(|error| refused(setting, error))
         };
-        let (of_file, of_key) = (password(config::KEYSTORE_PASSWORD)?, password(config::KEY_PASSWORD)?);
-        let (mut loaded, realm) = (component.clone(), realm.to_owned());
+        let of_file = password(config::KEYSTORE_PASSWORD)?;
+        let of_key = password(config::KEY_PASSWORD)?;
+        let mut loaded = component.clone();
+        let realm = realm.to_owned();
         let task = decrypt(move || {
             let bytes = read(&folder, &realm, loaded.config(config::KEYSTORE).unwrap_or_default())?;
             let file = KeystoreFile::open(&bytes, Some(&of_file)).map_err(|error| match error {

@@ -82,8 +82,8 @@ impl From<reqwest::Error> for OutboundError {
             if error.is_connect() { TlsRefusal::of_handshake(&error) } else { TlsRefusal::of(&error) };
         if let Some(refusal) = refusal {
             // Logged here, because many callers report only that their request failed.
-            let (host, port) =
-                (error.url().and_then(Url::host_str), error.url().and_then(Url::port_or_known_default));
+            let host = error.url().and_then(Url::host_str);
+            let port = error.url().and_then(Url::port_or_known_default);
             tracing::warn!(host, port, reason = %refusal, "outbound TLS connection failed");
             return Self::Tls(refusal);
         }
@@ -164,7 +164,11 @@ impl Outbound {
     /// # Errors
     /// Fails if TLS cannot be initialised.
     #[expect(clippy::disallowed_methods, reason = "this is the guard that all others must use")]
-    pub fn with(guard: OutboundGuard, recaptcha: RecaptchaUrls, egress: Egress) -> Result<Self, reqwest::Error> {
+    pub fn with(
+        guard: OutboundGuard,
+        recaptcha: RecaptchaUrls,
+        egress: Egress,
+    ) -> Result<Self, reqwest::Error> {
         let tls = OutboundTls::new(&egress.roots);
         let builder = || {
             Client::builder()
@@ -176,8 +180,9 @@ impl Outbound {
         };
         let client =
             |reach| builder().dns_resolver(Arc::new(Resolver { guard: guard.clone(), reach })).build();
-        let (public, private, local) =
-            (client(Reach::Public)?, client(Reach::Private)?, client(Reach::Local)?);
+        let public = client(Reach::Public)?;
+        let private = client(Reach::Private)?;
+        let local = client(Reach::Local)?;
         let mut proxied = HashMap::new();
         for proxy in egress.proxies.all() {
             if !proxied.contains_key(proxy) {
@@ -357,7 +362,8 @@ fn check_url(guard: &OutboundGuard, url: &str, reach: Reach) -> Result<Url, Outb
 
 impl Resolve for Resolver {
     fn resolve(&self, name: Name) -> Resolving {
-        let (guard, reach) = (self.guard.clone(), self.reach);
+        let guard = self.guard.clone();
+        let reach = self.reach;
         Box::pin(async move {
             let allowed = guard.resolve_within(name.as_str(), 0, reach).await?;
             Ok(Box::new(allowed.into_iter()) as Addrs)

@@ -12,7 +12,10 @@ use http::HeaderMap;
 use keyraft_cluster::session::UserSession;
 use keyraft_model::{
     Client, MultiAttributes,
-    script::{ScriptInput, ScriptFailureCause, Failure, Output, ScriptHttpRequest, ScriptRunner, Script, ScriptSnapshot},
+    script::{
+        Failure, Output, Script, ScriptFailureCause, ScriptHttpRequest, ScriptInput, ScriptRunner,
+        ScriptSnapshot,
+    },
 };
 
 use self::lookup::RealmLookup;
@@ -114,7 +117,9 @@ impl Core {
         let lookup = RealmLookup { core: self, realm };
         let result = match self.script_runner.get() {
             Some(runner) => runner.run(script, snapshot, call, &lookup).await,
-            None => Err(Failure::new(script, ScriptFailureCause::Unavailable, "this process runs no scripts")),
+            None => {
+                Err(Failure::new(script, ScriptFailureCause::Unavailable, "this process runs no scripts"))
+            }
         };
         result.inspect_err(|error| tracing::warn!(realm = %realm.name, %error, "script failed"))
     }
@@ -139,8 +144,12 @@ mod tests {
         let plain = ["username", "x-country-code"];
         let fields = secret.iter().chain(&plain).map(|name| ((*name).to_owned(), vec!["/?key=v".to_owned()]));
         let part: Option<MultiAttributes> = Some(fields.collect());
-        let request =
-            ScriptHttpRequest { headers: part.clone(), query: part.clone(), form: part, ..ScriptHttpRequest::default() };
+        let request = ScriptHttpRequest {
+            headers: part.clone(),
+            query: part.clone(),
+            form: part,
+            ..ScriptHttpRequest::default()
+        };
 
         let request = without_credentials(request);
 

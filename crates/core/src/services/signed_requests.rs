@@ -83,7 +83,8 @@ mod tests {
 
     #[test]
     fn webhook_signature_matches_the_reference_libraries() {
-        let (secret, id) = ("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw", "msg_p5jXN8AQM9LWM0D4loKWxJek");
+        let secret = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
+        let id = "msg_p5jXN8AQM9LWM0D4loKWxJek";
 
         let signed = signature(&[secret], id, 1_614_265_330, r#"{"test": 2432232314}"#);
 

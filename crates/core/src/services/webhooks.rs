@@ -7,10 +7,10 @@ pub mod request;
 pub mod retention;
 
 use keyraft_model::{AdminEvent, Event, RealmId, UnixMs};
-use keyraft_realm::webhooks::{WebhookFormat, Webhook, admin_type, user_type};
+use keyraft_realm::webhooks::{Webhook, WebhookFormat, admin_type, user_type};
 use keyraft_store::{
     events::StoredEvent,
-    webhook_messages::{WebhookMessage, DeliveryProgress, WebhookQueue, MessageState},
+    webhook_messages::{DeliveryProgress, MessageState, WebhookMessage, WebhookQueue},
 };
 use serde_json::{Value, json};
 
@@ -66,7 +66,8 @@ pub(crate) fn of_user_event(realm: &RealmView, stored: &StoredEvent) -> Vec<Webh
     if !is_wanted(realm, &stored.event) {
         return Vec::new();
     }
-    let (kind, mut data) = (user_type(&stored.event.kind), represent(stored));
+    let kind = user_type(&stored.event.kind);
+    let mut data = represent(stored);
     cut_texts(&mut data);
     let receivers = realm.event_receivers().filter(|webhook| webhook.wants_user_event(&stored.event));
     receivers

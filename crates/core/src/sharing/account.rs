@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use keyraft_authz::{PolicySetEdit, PolicySet};
+use keyraft_authz::{PolicySet, PolicySetEdit};
 use keyraft_model::{
     AuthzScopeId, ResourceId, TicketId, UnixMs, UserId,
     authorization::{Resource, Scope, Ticket},
@@ -99,9 +99,6 @@ impl UserResource {
 
 impl Core {
     /// Returns a page of a user's resources whose name contains `name`, ordered by name.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn user_resources(
         &self,
         realm: &RealmView,
@@ -112,7 +109,8 @@ impl Core {
         max: usize,
     ) -> Result<Vec<UserResource>, Error> {
         let servers = self.resource_servers(realm).await?;
-        let (name, mut found) = (Like::new(name.map(str::to_owned).as_ref()), Vec::new());
+        let name = Like::new(name.map(str::to_owned).as_ref());
+        let mut found = Vec::new();
         for (client, set) in &servers {
             let mut resources = select(set, user, selection);
             resources.retain(|resource| name.matches(Some(&resource.name)));
@@ -129,9 +127,6 @@ impl Core {
     }
 
     /// Returns a resource that a user owns.
-    ///
-    /// # Errors
-    /// [`SharingError::ResourceNotFound`] or [`SharingError::NotResourceOwner`].
     pub async fn owned_resource(
         &self,
         realm: &RealmView,
@@ -153,9 +148,6 @@ impl Core {
     }
 
     /// Returns the users with granted or else with requested access to a resource, ordered by username.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn shares<'a>(
         &self,
         realm: &RealmView,
@@ -196,9 +188,6 @@ impl Core {
     }
 
     /// Grants access to a resource that [`Self::owned_resource`] has returned. Either all grants apply or none.
-    ///
-    /// # Errors
-    /// [`SharingError`].
     pub async fn share_resource(
         &self,
         realm: &RealmView,
@@ -210,7 +199,7 @@ impl Core {
             let rule = format!("One request can grant at most {MAX_GRANTED_SCOPES} scopes");
             return Err(SharingError::Invalid(rule));
         }
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         self.edit_or_refuse(realm, &owned.client.client.id, owned.resource.owner.as_ref(), |edit| {
             let current =
                 edit.resource(&owned.resource.id).filter(|found| found.owner == owned.resource.owner);

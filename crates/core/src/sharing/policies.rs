@@ -86,14 +86,12 @@ impl UmaPolicyInput {
 impl ProtectionCaller {
     /// Returns the caller's matching permissions, ordered by name; `None` if the query's resource or scope is unknown.
     pub fn find_policies<'a>(&self, set: &'a PolicySet, query: PolicyQuery) -> Option<Vec<&'a Policy>> {
-        let (owner, kind) = (Some(self.policy_owner().to_string()), Some(Rule::Uma.type_name().to_owned()));
+        let owner = Some(self.policy_owner().to_string());
+        let kind = Some(Rule::Uma.type_name().to_owned());
         search_policies(set, &PolicyQuery { owner, kind, permission: Some(true), ..query })
     }
 
     /// Returns a user-managed permission on one of the caller's resources, with that resource.
-    ///
-    /// # Errors
-    /// [`SharingError`].
     pub fn policy<'a>(
         &self,
         set: &'a PolicySet,
@@ -126,9 +124,6 @@ impl ProtectionCaller {
 
 impl Core {
     /// Creates a permission on the caller's resource, and returns its representation. Like Keycloak, it has no admin event.
-    ///
-    /// # Errors
-    /// [`SharingError`].
     pub async fn create_uma_policy(
         &self,
         caller: &ProtectionCaller,
@@ -168,9 +163,6 @@ impl Core {
     }
 
     /// Replaces the settings and subjects of the caller's permission.
-    ///
-    /// # Errors
-    /// [`SharingError`].
     pub async fn update_uma_policy(
         &self,
         caller: &ProtectionCaller,
@@ -179,7 +171,8 @@ impl Core {
         input: &UmaPolicyInput,
     ) -> Result<(), SharingError> {
         caller.policy(set, id)?;
-        let (subjects, actor) = (self.subjects_of(&caller.realm, input).await?, self.auditor(caller).await?);
+        let subjects = self.subjects_of(&caller.realm, input).await?;
+        let actor = self.auditor(caller).await?;
         self.edit_or_refuse(&caller.realm, caller.server(), caller.owner(), |edit| {
             let (stored, resource) = caller.policy(edit, id)?;
             if !input.names_only(resource) {
@@ -191,16 +184,14 @@ impl Core {
                 fields.extend(input.to_object().into_iter().filter(|(name, _)| name != "id"));
             }
             subjects.save(edit, permission)?;
-            let (kind, path) = (ResourceType::AuthorizationPolicy, format!("{PATH}/{id}"));
+            let kind = ResourceType::AuthorizationPolicy;
+            let path = format!("{PATH}/{id}");
             Ok(((), actor.audit(&caller.realm, OperationType::Update, kind, path).verbatim(|| recorded)))
         })
         .await
     }
 
     /// Deletes the caller's permission, unless granted tickets stand on it.
-    ///
-    /// # Errors
-    /// [`SharingError`].
     pub async fn delete_uma_policy(&self, caller: &ProtectionCaller, id: &str) -> Result<(), SharingError> {
         let actor = self.auditor(caller).await?;
         self.edit_or_refuse(&caller.realm, caller.server(), caller.owner(), |edit| {
@@ -210,16 +201,14 @@ impl Core {
             }
             let recorded = summary(permission);
             edit.remove_policy(&id.into());
-            let (kind, path) = (ResourceType::AuthorizationPolicy, format!("{PATH}/{id}"));
+            let kind = ResourceType::AuthorizationPolicy;
+            let path = format!("{PATH}/{id}");
             Ok(((), actor.audit(&caller.realm, OperationType::Delete, kind, path).verbatim(|| recorded)))
         })
         .await
     }
 
     /// Returns Keycloak's `UmaPermissionRepresentation` of a permission that the caller has found.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn uma_policy_representation(
         &self,
         caller: &ProtectionCaller,
@@ -253,7 +242,8 @@ fn scopes_of(
     let find = |name: &String| set.scope_by_name(name).filter(|scope| resource.scopes.contains(&scope.id));
     let ids: Option<Vec<_>> = names.iter().map(|name| Some(find(name)?.id.clone())).collect();
     let mut ids = ids.ok_or_else(|| {
-        let (names, id) = (names.join(", "), &resource.id);
+        let names = names.join(", ");
+        let id = &resource.id;
         invalid(&format!("Some of the scopes [[{names}]] are not valid for resource [{id}]"))
     })?;
     ids.sort();

@@ -9,7 +9,7 @@ use super::{ProtectionCaller, SharingError};
 use crate::{
     Core, Error,
     authorization::representation::{
-        self, SubjectNames, OwnerInput, ResourceInput, ResourceQuery, ScopeInput, mentioned, show_resource,
+        self, OwnerInput, ResourceInput, ResourceQuery, ScopeInput, SubjectNames, mentioned, show_resource,
     },
 };
 
@@ -18,9 +18,6 @@ const PATH: &str = "authz/protection/resource_set";
 
 impl ProtectionCaller {
     /// Returns Keycloak's `UmaResourceRepresentation` of a resource that the caller manages.
-    ///
-    /// # Errors
-    /// [`SharingError`].
     pub fn registered_resource(&self, set: &PolicySet, id: &str) -> Result<ResourceInput, SharingError> {
         let mut output = show_resource(set, &SubjectNames::default(), self.managed(set, id)?, true);
         for scope in output.scopes.iter_mut().flat_map(|scopes| &mut scopes.0) {
@@ -56,7 +53,8 @@ impl Core {
     ) -> Result<ResourceInput, SharingError> {
         let owner = OwnerInput { id: Some(caller.owner_id(caller.owner()).to_owned()), name: None };
         let input = ResourceInput { owner: Some(owner), ..input };
-        let (actor, names) = (self.auditor(caller).await?, caller.names());
+        let actor = self.auditor(caller).await?;
+        let names = caller.names();
         self.edit_or_refuse(&caller.realm, caller.server(), caller.owner(), |edit| {
             require_remote_management(edit)?;
             // An id takes precedence over a name, so it would capture all requests for the resource server's resource.
@@ -66,7 +64,8 @@ impl Core {
             }
             let id = representation::create_resource(edit, &names, &input)?;
             let output = show_resource(edit, &names, caller.managed(edit, id.as_str())?, true);
-            let (kind, path) = (ResourceType::AuthorizationResource, format!("{PATH}/{id}"));
+            let kind = ResourceType::AuthorizationResource;
+            let path = format!("{PATH}/{id}");
             let audit = actor.audit(&caller.realm, OperationType::Create, kind, path);
             let audit = audit.verbatim(|| with_uma_scopes(recorded(&input, id.as_str())).to_object().into());
             Ok((with_uma_scopes(ResourceInput { attributes: None, ..output }), audit))
@@ -75,20 +74,19 @@ impl Core {
     }
 
     /// Replaces a resource that the caller manages. It keeps its owner.
-    ///
-    /// # Errors
-    /// [`SharingError`].
     pub async fn update_registered_resource(
         &self,
         caller: &ProtectionCaller,
         id: &str,
         input: &ResourceInput,
     ) -> Result<(), SharingError> {
-        let (actor, input) = (self.auditor(caller).await?, recorded(input, id));
+        let actor = self.auditor(caller).await?;
+        let input = recorded(input, id);
         self.edit_or_refuse(&caller.realm, caller.server(), caller.owner(), |edit| {
             caller.managed(edit, id)?;
             representation::put_resource(edit, &SubjectNames::default(), &input)?;
-            let (kind, path) = (ResourceType::AuthorizationResource, format!("{PATH}/{id}"));
+            let kind = ResourceType::AuthorizationResource;
+            let path = format!("{PATH}/{id}");
             let audit = actor.audit(&caller.realm, OperationType::Update, kind, path);
             Ok(((), audit.verbatim(|| input.to_object().into())))
         })
@@ -96,15 +94,18 @@ impl Core {
     }
 
     /// Deletes a resource that the caller manages, with its tickets and user-managed permissions.
-    ///
-    /// # Errors
-    /// [`SharingError`].
-    pub async fn delete_registered_resource(&self, caller: &ProtectionCaller, id: &str) -> Result<(), SharingError> {
-        let (actor, names) = (self.auditor(caller).await?, caller.names());
+    pub async fn delete_registered_resource(
+        &self,
+        caller: &ProtectionCaller,
+        id: &str,
+    ) -> Result<(), SharingError> {
+        let actor = self.auditor(caller).await?;
+        let names = caller.names();
         self.edit_or_refuse(&caller.realm, caller.server(), caller.owner(), |edit| {
             let deleted = show_resource(edit, &names, caller.managed(edit, id)?, true);
             edit.remove_resource(&id.into());
-            let (kind, path) = (ResourceType::AuthorizationResource, format!("{PATH}/{id}"));
+            let kind = ResourceType::AuthorizationResource;
+            let path = format!("{PATH}/{id}");
             let audit = actor.audit(&caller.realm, OperationType::Delete, kind, path);
             Ok(((), audit.verbatim(|| deleted.to_object().into())))
         })
@@ -115,9 +116,6 @@ impl Core {
     ///
     /// A user's search is limited to their own resources. As in Keycloak, `matching_uri` then still falls back to the
     /// resource server's.
-    ///
-    /// # Errors
-    /// [`SharingError`].
     pub async fn find_registered_resources(
         &self,
         caller: &ProtectionCaller,

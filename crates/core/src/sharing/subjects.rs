@@ -1,6 +1,6 @@
 //! The roles, groups, clients and users of a user-managed permission, which are stored as policies that it applies.
 
-use keyraft_authz::{PolicySetEdit, PolicySet};
+use keyraft_authz::{PolicySet, PolicySetEdit};
 use keyraft_model::{
     ClientUuid, GroupId, PolicyId, RoleId, UserId,
     authorization::{GroupRef, Policy, Requirement, Rule},
@@ -48,7 +48,8 @@ impl Subjects {
             if let Some(part) = kept {
                 edit.put_policy(Policy { rule, ..part.clone() })?;
             } else if !is_empty {
-                let (id, name) = (PolicyId::random(), keyraft_crypto::random::uuid());
+                let id = PolicyId::random();
+                let name = keyraft_crypto::random::uuid();
                 permission.policies.push(id.clone());
                 edit.put_policy(Policy {
                     id,

@@ -46,10 +46,11 @@ pub struct TicketFilter<'a> {
 
 impl Core {
     /// Creates a ticket for a resource that the caller manages, and returns its representation.
-    ///
-    /// # Errors
-    /// [`SharingError`].
-    pub async fn create_ticket(&self, caller: &ProtectionCaller, input: &TicketInput) -> Result<Value, SharingError> {
+    pub async fn create_ticket(
+        &self,
+        caller: &ProtectionCaller,
+        input: &TicketInput,
+    ) -> Result<Value, SharingError> {
         let invalid = SharingError::InvalidTicket;
         if input.id.is_some() {
             return Err(invalid("created permissions should not have id"));
@@ -65,7 +66,7 @@ impl Core {
                 return Err(invalid("created permissions should have requester or requesterName"));
             }
         };
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         self.edit_or_refuse(&caller.realm, caller.server(), caller.owner(), |edit| {
             let resource =
                 edit.resource(&id.into()).ok_or_else(|| SharingError::UnknownResource(id.into()))?;
@@ -101,12 +102,13 @@ impl Core {
     }
 
     /// Grants a ticket, or deletes it if the input does not grant it.
-    ///
-    /// # Errors
-    /// [`SharingError`].
-    pub async fn decide_ticket(&self, caller: &ProtectionCaller, input: &TicketInput) -> Result<(), SharingError> {
+    pub async fn decide_ticket(
+        &self,
+        caller: &ProtectionCaller,
+        input: &TicketInput,
+    ) -> Result<(), SharingError> {
         let id = input.id.as_deref().ok_or(SharingError::TicketNotFound)?;
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         self.edit_or_refuse(&caller.realm, caller.server(), caller.owner(), |edit| {
             let (ticket, resource) = find(edit, id)?;
             if !caller.manages(resource) {
@@ -125,9 +127,6 @@ impl Core {
     }
 
     /// Deletes a ticket, which its requester may do too.
-    ///
-    /// # Errors
-    /// [`SharingError`].
     pub async fn delete_ticket(&self, caller: &ProtectionCaller, id: &str) -> Result<(), SharingError> {
         self.edit_or_refuse(&caller.realm, caller.server(), caller.owner(), |edit| {
             let (ticket, resource) = find(edit, id)?;
@@ -142,9 +141,6 @@ impl Core {
     }
 
     /// Returns the matching tickets with their resources, ordered by id. A user finds only those that they own or requested.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn find_tickets<'a>(
         &self,
         caller: &ProtectionCaller,
@@ -184,9 +180,6 @@ impl Core {
     }
 
     /// Returns the representation of a ticket that was found, on request with the names of what it refers to.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn ticket_representation(
         &self,
         caller: &ProtectionCaller,
@@ -218,7 +211,11 @@ impl Core {
     }
 
     /// Resolves the id or username in a filter. Any other text stays as it is, because it may be the resource server's id.
-    async fn filtered_user(&self, caller: &ProtectionCaller, key: Option<&str>) -> Result<Option<UserId>, Error> {
+    async fn filtered_user(
+        &self,
+        caller: &ProtectionCaller,
+        key: Option<&str>,
+    ) -> Result<Option<UserId>, Error> {
         let Some(key) = key else { return Ok(None) };
         let found = self.sharing_user(&caller.realm, key).await?;
         Ok(Some(found.map_or_else(|| key.into(), |found| found.user.id.clone())))

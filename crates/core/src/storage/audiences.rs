@@ -24,7 +24,9 @@ pub(super) struct Miss {
 impl Miss {
     /// Whether no client can have taken the name since. The log names clients by id, so a change of any client counts.
     fn is_current(self, invalidations: &dyn Invalidations) -> bool {
-        [ChangeKind::Client, ChangeKind::Whole].into_iter().all(|kind| invalidations.last_of_kind(kind) <= self.as_of)
+        [ChangeKind::Client, ChangeKind::Whole]
+            .into_iter()
+            .all(|kind| invalidations.last_of_kind(kind) <= self.as_of)
     }
 }
 
@@ -73,9 +75,12 @@ mod tests {
 
     #[test]
     fn audience_is_looked_up_again_after_a_change_of_a_client_or_an_import() {
-        for (kind, is_current) in
-            [(ChangeKind::Client, false), (ChangeKind::Whole, false), (ChangeKind::Realm, true), (ChangeKind::User, true)]
-        {
+        for (kind, is_current) in [
+            (ChangeKind::Client, false),
+            (ChangeKind::Whole, false),
+            (ChangeKind::Realm, true),
+            (ChangeKind::User, true),
+        ] {
             let fake = FakeInvalidations::default();
             fake.note(ChangeKind::Client, "earlier", 1);
             let miss = Miss { at: Instant::now(), as_of: fake.seq() };

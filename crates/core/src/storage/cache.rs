@@ -17,7 +17,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use keyraft_crypto::password::{PasswordHash, HashParameters};
+use keyraft_crypto::password::{HashParameters, PasswordHash};
 use keyraft_model::{ClientUuid, Credential, RealmId, UserId, credential_type};
 use keyraft_store::{Db, changes::ChangeKind};
 use quick_cache::sync::Cache;
@@ -142,7 +142,10 @@ impl Caches {
     pub fn realm(&self, name: &str) -> Option<Arc<RealmView>> {
         let cached = self.realms.get(name)?;
         let id = &cached.value.settings.id;
-        cached.stamp.is_current(self.invalidations(), ChangeKind::Realm, id, id.as_str()).then_some(cached.value)
+        cached
+            .stamp
+            .is_current(self.invalidations(), ChangeKind::Realm, id, id.as_str())
+            .then_some(cached.value)
     }
 
     /// Returns a realm by id.
@@ -167,7 +170,8 @@ impl Caches {
 
     /// Caches a realm.
     pub fn cache_realm(&self, reading: ReadStart, view: &Arc<RealmView>) {
-        let (name, stamp) = (&view.name, Arc::new(Stamp::new(view.ver, reading.as_of)));
+        let name = &view.name;
+        let stamp = Arc::new(Stamp::new(view.ver, reading.as_of));
         self.realms.insert(name.clone(), Cached { value: Arc::clone(view), stamp: Arc::clone(&stamp) });
         self.names.insert(view.id.clone(), name.clone());
         if !self.is_admitted(reading, ChangeKind::Realm, &view.id, view.id.as_str()) {
@@ -274,9 +278,6 @@ impl Caches {
 
     /// Returns the password hash parameters in use in a realm, sampled at most once a minute. The last sample is used
     /// while the database is unavailable.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn hash_kinds(&self, db: &Db, realm: &RealmId) -> Result<Arc<[HashParameters]>, Error> {
         let last = self.hash_kinds.get(realm);
         if let Some((at, kinds)) = &last
@@ -294,7 +295,9 @@ impl Caches {
         };
         let kinds: Arc<[HashParameters]> = sample
             .iter()
-            .filter_map(|stored| PasswordHash::from_keycloak(&stored.credential_data, &stored.secret_data).ok())
+            .filter_map(|stored| {
+                PasswordHash::from_keycloak(&stored.credential_data, &stored.secret_data).ok()
+            })
             .map(|hash| *hash.parameters())
             .collect();
         self.hash_kinds.insert(realm.clone(), (Instant::now(), Arc::clone(&kinds)));
@@ -311,8 +314,8 @@ mod tests {
     #[test]
     fn a_realm_is_stale_from_its_commit_on_and_is_kept_for_updating() {
         let caches = Caches::new(Arc::new(FakeInvalidations::default()));
-        let (view, reading) =
-            (Arc::new(RealmView::of(keyraft_store::RealmParts::default())), caches.read_start());
+        let view = Arc::new(RealmView::of(keyraft_store::RealmParts::default()));
+        let reading = caches.read_start();
         let state = || (caches.realm(&view.name).is_some(), caches.last_realm(&view.name).is_some());
 
         caches.cache_realm(reading, &view);
@@ -328,7 +331,8 @@ mod tests {
     #[test]
     fn a_read_is_cached_unless_its_own_entity_was_committed_meanwhile() {
         let caches = Caches::new(Arc::new(FakeInvalidations::default()));
-        let (lab, alice) = (RealmId::from("lab"), UserId::from("alice"));
+        let lab = RealmId::from("lab");
+        let alice = UserId::from("alice");
         let user = User { id: alice.clone(), ..User::default() };
         let record = Arc::new(UserRecord { user, ..UserRecord::default() });
         let is_cached_after = |commit: &dyn Fn()| {

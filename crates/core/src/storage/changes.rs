@@ -15,8 +15,8 @@ use std::{
 };
 
 use keyraft_store::{
-    AfterCommit, EntityChange, Db, Error as StoreError, Tx, changes,
-    changes::{ChangeRow, ChangeCursor, ChangeKind},
+    AfterCommit, Db, EntityChange, Error as StoreError, Tx, changes,
+    changes::{ChangeCursor, ChangeKind, ChangeRow},
 };
 use tokio::time::{MissedTickBehavior, interval};
 
@@ -226,8 +226,9 @@ mod tests {
         let masters = MasterKeys::parse(["a passphrase of more than 32 characters"]).expect("is long enough");
         let (store, keys) = seal::open_store(&settings, &masters, "here").await.expect("opens");
         let (other, _) = seal::open_store(&settings, &masters, "there").await.expect("opens");
-        let cluster =
-            Cluster::open(keyraft_cluster::ClusterSettings::new(folder.join("cluster"))).await.expect("opens");
+        let cluster = Cluster::open(keyraft_cluster::ClusterSettings::new(folder.join("cluster")))
+            .await
+            .expect("opens");
         let hasher = Hasher::with_threads(1).expect("starts");
         let core = Core::new(store, cluster, hasher, keys, Outbound::new(true).expect("is made"));
         let realm = Realm { id: "r".into(), name: "demo".into(), ..Realm::default() };

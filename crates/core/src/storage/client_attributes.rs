@@ -14,9 +14,6 @@ impl Core {
     /// Returns a client whose attribute `name` has this value: an enabled SAML client if there is one.
     ///
     /// Only the first lookup of such a client on each node searches the database.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn saml_client_with(
         &self,
         realm: &RealmView,
@@ -27,7 +24,8 @@ impl Core {
             return Ok(None);
         }
         let has_value = |client: &Client| client.attribute(name) == Some(value);
-        let (hints, key) = (&self.caches.clients_by_attribute, (realm.id.clone(), name, value.to_owned()));
+        let hints = &self.caches.clients_by_attribute;
+        let key = (realm.id.clone(), name, value.to_owned());
         if let Some(id) = hints.get(&key)
             && let Some(view) = self.client_by_id(realm, &id).await?
             && view.client.enabled
@@ -47,9 +45,6 @@ impl Core {
     /// Returns the enabled client that authenticates as this subject of an identity provider; `None` if several do.
     ///
     /// Only the first lookup of such a client on each node searches the database.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn federated_client(
         &self,
         realm: &RealmView,

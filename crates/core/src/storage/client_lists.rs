@@ -9,25 +9,16 @@ use crate::{Core, Error, RealmView};
 
 impl Core {
     /// Returns the ids of the browser and direct grant flows that clients use as overrides.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn flows_of_clients(&self, realm: &RealmId) -> Result<Vec<String>, Error> {
         Ok(clients::flow_overrides(&self.store, realm).await?)
     }
 
     /// Returns the clients that every user's list of applications shows (`alwaysDisplayInConsole`).
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn always_shown_clients(&self, realm: &RealmId) -> Result<Vec<Client>, Error> {
         Ok(clients::always_shown(&self.store, realm).await?)
     }
 
     /// Returns the `client_id` of each of these clients that still exists.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn client_ids(
         &self,
         realm: &RealmView,

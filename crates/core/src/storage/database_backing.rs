@@ -3,9 +3,9 @@
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures::future::BoxFuture;
 use keyraft_cluster::{
-    backing::{Backing, BackingError, RowBatch, BatchOutcome, FoundRows, MigratedRealms, SessionOwner},
+    backing::{Backing, BackingError, BatchOutcome, FoundRows, MigratedRealms, RowBatch, SessionOwner},
     command::FenceScope,
-    row::{LoadRow, BackingRow, RowKey, LogVersion},
+    row::{BackingRow, LoadRow, LogVersion, RowKey},
     session::SessionKind,
 };
 use keyraft_model::{RealmId, UnixMs, UserId};

@@ -328,7 +328,8 @@ mod tests {
 
     #[tokio::test]
     async fn disk_cache_file_survives_a_restart_is_bound_to_its_key_and_is_encrypted() {
-        let ((folder, keys), fake) = (folder_and_keys(), FakeInvalidations::default());
+        let (folder, keys) = folder_and_keys();
+        let fake = FakeInvalidations::default();
         let first = DiskCache::open(&folder, &keys);
         first.offer(&fake, || shop(&fake, 4));
         first.flush().await;
@@ -348,8 +349,10 @@ mod tests {
 
     #[tokio::test]
     async fn a_slow_read_does_not_replace_a_newer_file() {
-        let ((folder, keys), fake) = (folder_and_keys(), FakeInvalidations::default());
-        let (disk_cache, slow) = (DiskCache::open(&folder, &keys), shop(&fake, 4));
+        let (folder, keys) = folder_and_keys();
+        let fake = FakeInvalidations::default();
+        let disk_cache = DiskCache::open(&folder, &keys);
+        let slow = shop(&fake, 4);
         fake.note(ChangeKind::Client, "id", 5);
 
         disk_cache.insert(&fake, shop(&fake, 5)).await;
@@ -362,8 +365,10 @@ mod tests {
 
     #[tokio::test]
     async fn files_of_the_previous_release_are_read_until_they_are_replaced() {
-        let ((folder, keys), fake) = (folder_and_keys(), FakeInvalidations::default());
-        let (disk_cache, alice) = (DiskCache::open(&folder, &keys), DiskCacheKey::User("lab", "alice"));
+        let (folder, keys) = folder_and_keys();
+        let fake = FakeInvalidations::default();
+        let disk_cache = DiskCache::open(&folder, &keys);
+        let alice = DiskCacheKey::User("lab", "alice");
         let files = &disk_cache.0.as_ref().expect("is open").files;
         for (key, doc) in [
             (&SHOP, r#"{"client":{"id":"id","clientId":"shop"},"scope_mappings":["r"]}"#),
@@ -388,7 +393,8 @@ mod tests {
 
     #[test]
     fn disk_cache_file_is_current_until_its_entity_or_the_epoch_changes() {
-        let (fake, lab) = (FakeInvalidations::default(), RealmId::from("lab"));
+        let fake = FakeInvalidations::default();
+        let lab = RealmId::from("lab");
         let copy = Stamped::new(&fake, 0, 4, ());
         let foreign = Stamped { epoch: 2, ..Stamped::new(&fake, 0, 4, ()) };
 

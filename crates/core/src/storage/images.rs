@@ -55,11 +55,9 @@ impl ImageCache {
 
 impl Core {
     /// Returns an image of a realm. While the database is unavailable, a cached one is returned whatever its age.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn branding_image(&self, realm: &RealmView, id: ImageId) -> Result<Option<Image>, Error> {
-        let (cache, key) = (&self.images.0, (realm.id.clone(), id));
+        let cache = &self.images.0;
+        let key = (realm.id.clone(), id);
         let cached = match cache.get(&key) {
             Some((image, read_at)) if read_at.elapsed() < RECHECK_AFTER => return Ok(Some(image)),
             cached => cached.map(|(image, _)| image),
@@ -93,7 +91,7 @@ impl Core {
 
 /// Runs one round of the job that deletes unused images.
 pub(crate) async fn prune_round(core: Core) -> Result<(), Error> {
-    let now = core.sessions.view().await?.now();
+    let now = core.now().await?;
     core.prune_branding_images(now).await
 }
 
@@ -146,7 +144,8 @@ pub async fn add(
     name: &str,
     now: UnixMs,
 ) -> Result<ImageInfo, Error> {
-    let (id, stored) = (image.id.to_string(), branding_images::list(tx, realm).await?);
+    let id = image.id.to_string();
+    let stored = branding_images::list(tx, realm).await?;
     let (same, others): (Vec<_>, Vec<_>) = stored.into_iter().partition(|stored| stored.id == id);
     let total: usize = others.iter().map(|other| usize::try_from(other.size).unwrap_or_default()).sum();
     branding::check_quota(others.len() + 1, total + image.bytes.len())?;

@@ -42,7 +42,9 @@ pub(crate) enum ClientKey {
 impl Core {
     pub(crate) async fn shared_realm(&self, name: &str) -> Loaded<RealmView> {
         let read = || {
-            let (core, name, reading) = (self.clone(), name.to_owned(), self.caches.read_start());
+            let core = self.clone();
+            let name = name.to_owned();
+            let reading = self.caches.read_start();
             async move {
                 if let Some(last) = core.caches.last_realm(&name)
                     && let Some(from) = &last.position
@@ -78,7 +80,9 @@ impl Core {
             return Ok(Some(view));
         }
         let read = || {
-            let (core, id, reading) = (self.clone(), id.clone(), self.caches.read_start());
+            let core = self.clone();
+            let id = id.clone();
+            let reading = self.caches.read_start();
             async move {
                 Ok(realm_parts::load(&core.store, &id).await?.map(|parts| core.cache_realm(reading, parts)))
             }
@@ -101,8 +105,10 @@ impl Core {
             ClientKey::Id(id) => self.caches.client_by_id(realm, id),
         };
         let read = || {
-            let (core, realm, key, reading) =
-                (self.clone(), realm.clone(), key.clone(), self.caches.read_start());
+            let core = self.clone();
+            let realm = realm.clone();
+            let key = key.clone();
+            let reading = self.caches.read_start();
             async move {
                 let found = match &key {
                     ClientKey::ClientId(name) => {
@@ -143,8 +149,8 @@ impl Core {
                 return;
             }
             for some in missing.chunks(records::MANY) {
-                let (reading, read) =
-                    (self.caches.read_start(), records::find_many(&self.store, realm, some));
+                let reading = self.caches.read_start();
+                let read = records::find_many(&self.store, realm, some);
                 let Ok(Ok(found)) = tokio::time::timeout(SLOW_READ, read).await else { return };
                 for client in found {
                     self.cache_client(reading, realm, client);
@@ -167,8 +173,10 @@ impl Core {
 
     pub(crate) async fn shared_user(&self, realm: &RealmId, id: &UserId) -> Loaded<UserRecord> {
         let read = || {
-            let (core, realm, id, reading) =
-                (self.clone(), realm.clone(), id.clone(), self.caches.read_start());
+            let core = self.clone();
+            let realm = realm.clone();
+            let id = id.clone();
+            let reading = self.caches.read_start();
             async move {
                 let Some(found) = users::load(&core.store, &realm, &id).await? else { return Ok(None) };
                 let invalidations = core.caches.invalidations();

@@ -7,7 +7,9 @@ use std::time::{Duration, Instant};
 
 use keyraft_crypto::random;
 use keyraft_model::RealmId;
-pub use keyraft_store::realm_migrations::{RealmMigration, MigrationPhase, MigrationRun, find, finish, keep_closed, list_closed};
+pub use keyraft_store::realm_migrations::{
+    MigrationPhase, MigrationRun, RealmMigration, find, finish, keep_closed, list_closed,
+};
 use keyraft_store::{
     Db, Error as StoreError,
     leases::{self, LeaseLoss, LeaseRenewal},
@@ -109,9 +111,6 @@ impl Lease {
 /// Begins a run, and closes its realm, which need not exist yet. The realm stays closed until a run finishes.
 ///
 /// Call [`wait_until_closed`] before reading what a request could still change.
-///
-/// # Errors
-/// [`StoreError::Unavailable`].
 pub async fn begin(db: &Db, realm: &RealmId, name: &str, is_final: bool) -> Result<MigrationRun, StoreError> {
     // Frees the id of a deleted realm, whose purge would otherwise delete the new rows.
     realms::sweep(db, realm).await?;
@@ -121,9 +120,6 @@ pub async fn begin(db: &Db, realm: &RealmId, name: &str, is_final: bool) -> Resu
 }
 
 /// Waits until running nodes refuse the realms of all begun runs: 2 s, unless no node has ever run.
-///
-/// # Errors
-/// [`StoreError::Unavailable`].
 pub async fn wait_until_closed(db: &Db) -> Result<(), StoreError> {
     if has_any_node_run(db).await? {
         sleep(PROPAGATION).await;
@@ -135,9 +131,6 @@ pub async fn wait_until_closed(db: &Db) -> Result<(), StoreError> {
 ///
 /// Gives up once no realm has opened for `timeout`, and at once if no node has ever run. The realms then open as soon
 /// as all members run, with a release that can migrate.
-///
-/// # Errors
-/// [`StoreError::Unavailable`].
 pub async fn wait_until_open(db: &Db, timeout: Duration) -> Result<bool, StoreError> {
     let is_open = has_any_node_run(db).await? && wait_until_reloaded(db, timeout).await?;
     if is_open {
@@ -147,11 +140,9 @@ pub async fn wait_until_open(db: &Db, timeout: Duration) -> Result<bool, StoreEr
 }
 
 /// Waits until no finished run awaits the leader. Returns `false` once no realm has opened for `timeout`.
-///
-/// # Errors
-/// [`StoreError::Unavailable`].
 pub async fn wait_until_reloaded(db: &Db, timeout: Duration) -> Result<bool, StoreError> {
-    let (mut fewest, mut progressed) = (usize::MAX, Instant::now());
+    let mut fewest = usize::MAX;
+    let mut progressed = Instant::now();
     loop {
         let left = list_written(db).await?.len();
         if left < fewest {
@@ -167,7 +158,10 @@ pub async fn wait_until_reloaded(db: &Db, timeout: Duration) -> Result<bool, Sto
 /// Returns the finished runs whose realms the cluster has yet to reload.
 pub(crate) async fn list_written(db: &Db) -> Result<Vec<MigrationRun>, StoreError> {
     let closed = list_closed(db).await?.into_iter();
-    Ok(closed.filter(|migration| migration.phase == MigrationPhase::Written).map(|migration| migration.run).collect())
+    Ok(closed
+        .filter(|migration| migration.phase == MigrationPhase::Written)
+        .map(|migration| migration.run)
+        .collect())
 }
 
 async fn has_any_node_run(db: &Db) -> Result<bool, StoreError> {

@@ -143,18 +143,12 @@ impl OwnerRow {
     }
 
     /// Writes a record unless the row has changed since it was read, and returns whether it did.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn replace(&self, db: &Db, record: &OwnerRecord) -> Result<bool, Error> {
         let doc = serde_json::to_string(record).map_err(unusable)?;
         Ok(server_state::put(db, NAME, &doc, self.ver).await?)
     }
 
     /// Shows a server that has asked that the owner is running and keeps the database for now.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn answer(&self, db: &Db) -> Result<(), Error> {
         if self.record.is_asked {
             self.replace(db, &OwnerRecord { is_asked: false, successor: None, ..self.record.clone() })
@@ -167,7 +161,12 @@ impl OwnerRow {
     ///
     /// # Errors
     /// [`Error::Unavailable`]. An outage thus never counts as the owner's silence.
-    pub async fn ask(self, db: &Db, successor: Option<&Server>, timeout: Duration) -> Result<OwnerAnswer, Error> {
+    pub async fn ask(
+        self,
+        db: &Db,
+        successor: Option<&Server>,
+        timeout: Duration,
+    ) -> Result<OwnerAnswer, Error> {
         let successor = self.record.successor.as_ref().or(successor).cloned();
         let question = OwnerRecord { is_asked: true, successor, ..self.record.clone() };
         // Repeating an open question would look like an answer to the server that asked first.

@@ -66,9 +66,6 @@ impl Core {
     }
 
     /// As [`Core::realm_by_id`], but a closed realm is `None`, for work that must go on with other realms.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn realm_unless_closed(&self, id: &RealmId) -> Result<Option<Arc<RealmView>>, Error> {
         self.realm_by_id(id)
             .await
@@ -90,9 +87,6 @@ impl Core {
     }
 
     /// Returns a client by `client_id`, even if it is disabled.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn client(&self, realm: &RealmView, client_id: &str) -> Result<Option<Arc<ClientView>>, Error> {
         let id = &realm.id;
         if let Some(view) = self.caches.client(id, client_id) {
@@ -110,29 +104,27 @@ impl Core {
         id: &'a RealmId,
         client_id: &'a str,
     ) -> BoxFuture<'a, Result<Option<Arc<ClientView>>, Error>> {
-        let copied =
-            self.client_from_disk_cache(id, DiskCacheKey::Client(id.as_str(), client_id)).map(|found| found.map(Some));
+        let copied = self
+            .client_from_disk_cache(id, DiskCacheKey::Client(id.as_str(), client_id))
+            .map(|found| found.map(Some));
         or_cached(self.shared_client(id, ClientKey::ClientId(client_id.to_owned())).boxed(), copied.boxed())
             .boxed()
     }
 
     /// Returns a client by id.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn client_by_id(
         &self,
         realm: &RealmView,
         id: &ClientUuid,
     ) -> Result<Option<Arc<ClientView>>, Error> {
-        let of = &realm.id;
-        if let Some(view) = self.caches.client_by_id(of, id) {
+        let realm_id = &realm.id;
+        if let Some(view) = self.caches.client_by_id(realm_id, id) {
             return Ok(Some(view));
         }
         if is_unstorable(id.as_str()) {
             return Ok(None);
         }
-        self.load_client_by_id(of, id).await
+        self.load_client_by_id(realm_id, id).await
     }
 
     /// Reads a client that is not cached, by its id.
@@ -148,9 +140,6 @@ impl Core {
     }
 
     /// Returns a user by id, with roles and groups.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn user(&self, realm: &RealmView, id: &UserId) -> Result<Option<Arc<UserRecord>>, Error> {
         self.record(&realm.id, id).await
     }
@@ -176,9 +165,6 @@ impl Core {
     }
 
     /// As [`Core::find_user`], without asking any provider.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn find_stored_user(
         &self,
         realm: &RealmView,
@@ -194,7 +180,8 @@ impl Core {
         name: &'a str,
     ) -> BoxFuture<'a, Result<Option<Arc<UserRecord>>, Error>> {
         Box::pin(async move {
-            let (of, name) = (&realm.id, text::lower(name.trim()));
+            let realm_id = &realm.id;
+            let name = text::lower(name.trim());
             if is_unstorable(&name) {
                 return Ok(None);
             }
@@ -203,7 +190,7 @@ impl Core {
                 .map(|found| found.map(|found| Some(found.user.id.clone())));
             let read = self.id_of(realm, &name).map_err(Arc::new);
             let Some(id) = or_cached(read.boxed(), remembered.boxed()).await? else { return Ok(None) };
-            self.caches.user_cache.cache_name(of, name, &id);
+            self.caches.user_cache.cache_name(realm_id, name, &id);
             self.user(realm, &id).await
         })
     }
@@ -211,27 +198,25 @@ impl Core {
     /// Resolves a lower-cased name to a user id. To prevent account enumeration by timing, the same queries run whether
     /// or not it exists.
     async fn id_of(&self, realm: &RealmView, name: &str) -> Result<Option<UserId>, keyraft_store::Error> {
-        let of = &realm.id;
+        let realm_id = &realm.id;
         let is_email = realm.login_with_email_allowed && name.contains('@');
-        let by_email = if is_email { users::find_by_email(&self.store, of, name).await? } else { None };
-        let by_username = users::find_by_username(&self.store, of, name).await?;
+        let by_email = if is_email { users::find_by_email(&self.store, realm_id, name).await? } else { None };
+        let by_username = users::find_by_username(&self.store, realm_id, name).await?;
         Ok(by_email.or(by_username).map(|found| found.value.id))
     }
 
     /// The service account of a client.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub fn service_account<'a>(
         &'a self,
         realm: &'a RealmView,
         client: &'a ClientUuid,
     ) -> BoxFuture<'a, Result<Option<Arc<UserRecord>>, Error>> {
         Box::pin(async move {
-            let of = &realm.id;
-            let read = users::find_service_account(&self.store, of, client)
+            let realm_id = &realm.id;
+            let read = users::find_service_account(&self.store, realm_id, client)
                 .map_ok(|found| found.map(|found| found.value.id));
-            let remembered = self.service_account_from_disk_cache(of, client).map(|found| found.map(Some));
+            let remembered =
+                self.service_account_from_disk_cache(realm_id, client).map(|found| found.map(Some));
             let Some(id) = or_cached(read.map_err(Arc::new).boxed(), remembered.boxed()).await? else {
                 return Ok(None);
             };
@@ -243,9 +228,6 @@ impl Core {
     /// The credentials of a user, in the order in which they are offered.
     ///
     /// Their HOTP counters may be stale; see [`Core::credentials_with_counters`].
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn credentials(&self, realm: &RealmId, user: &UserId) -> Result<Vec<Credential>, Error> {
         if let Some(held) = self.caches.credentials(realm, user) {
             return Ok(held);
@@ -285,9 +267,6 @@ impl Core {
     }
 
     /// Returns a user's consent for a client, or `None` if it was never granted or was revoked.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn consent(
         &self,
         realm: &RealmId,

@@ -48,7 +48,9 @@ impl MemberRegistry for ClusterRegistry {
         members: Vec<String>,
     ) -> BoxFuture<'_, Result<(), RegistryError>> {
         async move {
-            let (epoch, at, members) = (number(epoch)?, number(at)?, text(&members)?);
+            let epoch = number(epoch)?;
+            let at = number(at)?;
+            let members = text(&members)?;
             cluster::set_members(&self.0, epoch, at, &members).await.map_err(unavailable)
         }
         .boxed()
@@ -56,7 +58,9 @@ impl MemberRegistry for ClusterRegistry {
 
     fn record_boot(&self, epoch: u64, id: u64, boot: u64) -> BoxFuture<'_, Result<bool, RegistryError>> {
         async move {
-            let (epoch, id, boot) = (number(epoch)?, number(id)?, number(boot)?);
+            let epoch = number(epoch)?;
+            let id = number(id)?;
+            let boot = number(boot)?;
             cluster::record_boot(&self.0, epoch, id, boot).await.map_err(unavailable)
         }
         .boxed()

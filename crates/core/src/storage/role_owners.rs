@@ -25,9 +25,6 @@ impl RoleOwners {
 
 impl Core {
     /// Reads the clients that own any of the roles.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn role_owners(&self, realm: &RealmView, roles: &[&Role]) -> Result<RoleOwners, Error> {
         let mut ids: Vec<_> = roles.iter().filter_map(|role| role.client.as_ref()).collect();
         ids.sort_unstable();

@@ -16,7 +16,7 @@ use keyraft_crypto::{
     seal::{DataKey, DataKeys, MasterKeys},
 };
 use keyraft_store::{
-    Db, SealError, Sealer, DbSettings,
+    Db, DbSettings, SealError, Sealer,
     data_keys::{self, WrappedKey},
     migrate,
 };
@@ -63,9 +63,6 @@ impl Sealer for StoreSealer {
 
 /// Opens the database, migrates its schema and unwraps its data keys. The first start creates a data key. `holder`
 /// identifies this node during the migration.
-///
-/// # Errors
-/// [`OpenError`].
 pub async fn open_store(
     settings: &DbSettings,
     masters: &MasterKeys,
@@ -94,9 +91,6 @@ pub struct OpenedStore {
 
 /// As [`open_store`], but also succeeds without the database if this node has opened it before. The file `kept` holds
 /// the data keys, wrapped as in the database.
-///
-/// # Errors
-/// [`OpenError`].
 pub async fn open_store_or_saved_keys(
     settings: &DbSettings,
     masters: &MasterKeys,
@@ -128,9 +122,6 @@ pub async fn catch_up(store: &Db, holder: &str) -> Result<(), keyraft_store::Err
 }
 
 /// Whether the database holds the data keys that were saved in the file `kept`.
-///
-/// # Errors
-/// [`keyraft_store::Error::Unavailable`].
 pub async fn has_saved_keys(store: &Db, kept: &Path) -> Result<bool, keyraft_store::Error> {
     let rows = data_keys::list(store).await?;
     let saved = read_saved_data_keys(kept).await;
@@ -161,17 +152,11 @@ async fn read_saved_data_keys(kept: &Path) -> Option<Vec<WrappedKey>> {
 }
 
 /// Opens a database without migrating it. Encrypted values cannot be read.
-///
-/// # Errors
-/// [`OpenError::Store`].
 pub async fn open_without_migrating(settings: &DbSettings) -> Result<Db, OpenError> {
     Ok(Db::open(settings, Arc::new(StoreSealer::default())).await?)
 }
 
 /// Opens a database with its keys, and neither migrates it nor creates or rewraps a key.
-///
-/// # Errors
-/// [`OpenError`].
 pub async fn open_unchanged(settings: &DbSettings, masters: &MasterKeys) -> Result<Db, OpenError> {
     let sealer = Arc::new(StoreSealer::default());
     let db = Db::open(settings, sealer.clone()).await?;
@@ -188,17 +173,11 @@ fn unwrap_all(wrapped: &[WrappedKey], masters: &MasterKeys) -> Result<DataKeys, 
 }
 
 /// As [`open_without_migrating`], but the database need not be available.
-///
-/// # Errors
-/// [`OpenError::Store`].
 pub async fn open_lazy(settings: &DbSettings) -> Result<Db, OpenError> {
     Ok(Db::open_lazy(settings, Arc::new(StoreSealer::default())).await?)
 }
 
 /// Returns the migration steps that a start would run, in order, without changing anything.
-///
-/// # Errors
-/// [`OpenError::Store`].
 pub async fn plan(settings: &DbSettings) -> Result<Vec<migrate::MigrationStep>, OpenError> {
     let db = open_without_migrating(settings).await?;
     let steps = migrate::plan(&db).await?;
@@ -207,9 +186,6 @@ pub async fn plan(settings: &DbSettings) -> Result<Vec<migrate::MigrationStep>, 
 }
 
 /// Migrates the schema and returns the number of steps. `holder` identifies the migrating process.
-///
-/// # Errors
-/// [`OpenError::Store`].
 pub async fn migrate(settings: &DbSettings, holder: &str) -> Result<usize, OpenError> {
     let db = open_without_migrating(settings).await?;
     let steps = migrate::run(&db, holder).await?;
@@ -323,7 +299,8 @@ mod tests {
     #[tokio::test]
     async fn store_opens_with_saved_keys_while_the_database_is_unavailable() {
         let folder = std::env::temp_dir().join(format!("keyraft-kept-{}", keyraft_crypto::random::uuid()));
-        let (there, kept) = (folder.join("k.db"), folder.join("keys"));
+        let there = folder.join("k.db");
+        let kept = folder.join("keys");
         let here = DbSettings::new(format!("sqlite:{}", there.display()));
         let mut gone = DbSettings::new("postgres://nobody@127.0.0.1:9/none?sslmode=disable");
         gone.acquire_timeout = std::time::Duration::from_millis(200);

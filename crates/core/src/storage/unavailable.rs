@@ -141,7 +141,8 @@ impl Core {
                 copy.is_current(invalidations, ChangeKind::Client, realm, copy.doc.client.id.as_str())
             })
             .await?;
-        let (ver, as_of) = (copy.ver(), copy.as_of());
+        let ver = copy.ver();
+        let as_of = copy.as_of();
         let ClientRecord { client, scope_mappings } = copy.doc;
         let view = Arc::new(ClientView { client, ver, scope_mappings });
         self.caches.cache_client(reading.with_as_of(as_of), realm, &view);
@@ -159,7 +160,8 @@ impl Core {
                 },
             )
             .await?;
-        let (ver, as_of) = (copy.ver(), copy.as_of());
+        let ver = copy.ver();
+        let as_of = copy.as_of();
         let user = Arc::new(copy.doc);
         self.caches.cache_user(reading.with_as_of(as_of), realm, &user, ver);
         Some(user)
@@ -171,8 +173,8 @@ impl Core {
         realm: &RealmView,
         typed: &str,
     ) -> Option<Arc<UserRecord>> {
-        let of = &realm.id;
-        let id = self.caches.user_cache.named(of, typed.to_owned())?;
+        let realm_id = &realm.id;
+        let id = self.caches.user_cache.named(realm_id, typed.to_owned())?;
         let found = self.user(realm, &id).await.ok().flatten()?;
         let is_address = realm.login_with_email_allowed && found.user.email.as_deref() == Some(typed);
         (is_address || found.user.username == typed).then_some(found)

@@ -64,7 +64,9 @@ fn upward_uses(files: &[(String, String)]) -> Vec<String> {
     let mut found = Vec::new();
     for (path, source) in files.iter().filter(|(path, _)| !path.contains("/tests")) {
         let source = source.split("\nmod tests {").next().unwrap_or_default();
-        let (own, code, blocks) = (Some(layer_of(path)), compact(source), compact(&core_blocks(source)));
+        let own = Some(layer_of(path));
+        let code = compact(source);
+        let blocks = compact(&core_blocks(source));
         let roots = ["crate::", &"super::".repeat(path.split('/').count())];
         let imports =
             roots.iter().flat_map(|root| modules_below(&code, root)).filter(|name| layer(name) > own);

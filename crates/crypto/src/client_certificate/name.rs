@@ -96,7 +96,9 @@ impl DistinguishedName {
         if text.len() > MAX_TEXT {
             return None;
         }
-        let (mut parts, mut part, mut rest) = (Vec::new(), Vec::new(), text);
+        let mut parts = Vec::new();
+        let mut part = Vec::new();
+        let mut rest = text;
         loop {
             let (keyword, after) = rest.split_once('=')?;
             let (value, after) = Value::read(after.trim_start())?;
@@ -173,7 +175,9 @@ impl Value {
             return extra.is_empty().then(|| (Self::of(&any), rest));
         }
         let is_quoted = text.starts_with('"');
-        let (mut at, mut value, mut significant) = (usize::from(is_quoted), Vec::new(), 0);
+        let mut at = usize::from(is_quoted);
+        let mut value = Vec::new();
+        let mut significant = 0;
         loop {
             match (text.as_bytes().get(at).copied(), is_quoted) {
                 (None, true) | (Some(b'"'), false) => return None,

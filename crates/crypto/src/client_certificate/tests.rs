@@ -9,7 +9,8 @@ const NOW: i64 = 1_800_000_000;
 type Signer = Issuer<'static, KeyPair>;
 
 fn issue(name: &str, is_ca: bool, issuer: Option<&Signer>) -> (Vec<u8>, Signer) {
-    let (mut params, key) = (CertificateParams::default(), KeyPair::generate().unwrap());
+    let mut params = CertificateParams::default();
+    let key = KeyPair::generate().unwrap();
     params.distinguished_name = rcgen::DistinguishedName::new();
     params.distinguished_name.push(DnType::OrganizationName, "Acme, Inc.");
     params.distinguished_name.push(DnType::CommonName, name);

@@ -40,7 +40,8 @@ impl std::fmt::Debug for TrustStore {
 impl TrustStore {
     /// Creates a store. A certificate that is not a CA's is trusted itself, but vouches for no other.
     pub fn new(certificates: Vec<CertificateDer<'static>>) -> Self {
-        let (mut roots, mut intermediates) = (Anchors::default(), Anchors::default());
+        let mut roots = Anchors::default();
+        let mut intermediates = Anchors::default();
         for certificate in &certificates {
             if let Ok(parsed) = der::certificate(certificate)
                 && is_ca(&parsed)
@@ -137,8 +138,8 @@ impl Anchors {
     /// Returns the anchor that signed a certificate of version 1, which `openssl x509 -req` makes and `webpki` cannot
     /// read. An anchor with name constraints does not count, because they are not evaluated here.
     fn issuer_of(&self, leaf: &X509Certificate<'_>) -> Option<Path> {
-        let (message, signature): (&[u8], &[u8]) =
-            (leaf.tbs_certificate.as_ref(), &leaf.signature_value.data);
+        let message: &[u8] = leaf.tbs_certificate.as_ref();
+        let signature: &[u8] = &leaf.signature_value.data;
         let found = self.anchors.iter().zip(&self.certificates).find(|(anchor, certificate)| {
             anchor.name_constraints.is_none()
                 && der::certificate(certificate)

@@ -27,7 +27,8 @@ fn verify<const N: usize>(
     allowed: &[Algorithm],
     token: &str,
 ) -> Result<VerifiedJws, Error> {
-    let (own, inbound) = (super::verify(keys, allowed, token), verify_inbound(keys, allowed, token));
+    let own = super::verify(keys, allowed, token);
+    let inbound = verify_inbound(keys, allowed, token);
     assert_eq!(format!("{own:?}"), format!("{inbound:?}"));
     own
 }
@@ -72,7 +73,8 @@ fn signed_token_verifies_and_returns_its_claims() {
 
 #[test]
 fn header_cannot_choose_the_algorithm() {
-    let (ec, hmac) = (key(), hmac_key(Algorithm::HS256));
+    let ec = key();
+    let hmac = hmac_key(Algorithm::HS256);
     let keys = [ec.verifying_key(), hmac.verifying_key()];
     let by_hmac = sign(&hmac, HeaderFields::default(), &json!({})).unwrap();
     let unsigned = format!("{}.{}.", encoding::base64url(br#"{"alg":"none"}"#), encoding::base64url(b"{}"));
@@ -100,7 +102,8 @@ fn public_key_is_not_accepted_as_hmac_secret() {
 #[test]
 fn jwk_with_alg_verifies_only_that_algorithm() {
     let rsa = KeyMaterial::generate_rsa(crate::keys::RsaBits::B2048, "demo", 0).unwrap();
-    let (rs, ps) = (rsa.signing_key(Algorithm::RS256).unwrap(), rsa.signing_key(Algorithm::PS256).unwrap());
+    let rs = rsa.signing_key(Algorithm::RS256).unwrap();
+    let ps = rsa.signing_key(Algorithm::PS256).unwrap();
     let token = sign(&ps, HeaderFields::default(), &json!({})).unwrap();
     let allowed = [Algorithm::RS256, Algorithm::PS256];
 
@@ -125,7 +128,8 @@ fn modified_token_is_rejected() {
 
 #[test]
 fn key_embedded_in_the_header_is_ignored() {
-    let (ours, theirs) = (key(), key());
+    let ours = key();
+    let theirs = key();
     let jwk = serde_json::to_string(&theirs.jwk().unwrap()).unwrap();
     let header = format!(r#"{{"alg":"ES256","jwk":{jwk},"jku":"https://mallory.example/jwks"}}"#);
 
@@ -176,7 +180,8 @@ fn malformed_and_oversized_tokens_are_rejected() {
 
 #[test]
 fn kid_narrows_the_candidate_keys() {
-    let (first, second) = (key(), key());
+    let first = key();
+    let second = key();
     let keys = [first.verifying_key(), second.verifying_key()];
     let named = |kid| sign(&second, HeaderFields { kid, ..HeaderFields::default() }, &json!({})).unwrap();
 

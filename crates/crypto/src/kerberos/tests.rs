@@ -31,8 +31,8 @@ fn n_fold_matches_rfc_3961_appendix_a() {
 
 #[test]
 fn ciphertext_stealing_matches_rfc_3962_appendix_b() {
-    let (key, text) =
-        (b"chicken teriyaki", b"I would like the General Gau's Chicken, please, and wonton soup.");
+    let key = b"chicken teriyaki";
+    let text = b"I would like the General Gau's Chicken, please, and wonton soup.";
     for expected in [
         "c6353568f2bf8cb4d8a580362da7ff7f97",
         "fc00783e0efdb2c1d445d4c8eff7ed2297687268d6ecccc0c07b25e25ecfe5",

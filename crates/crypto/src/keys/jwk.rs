@@ -47,7 +47,8 @@ impl Jwk {
                 ("RSA", KeyParameters::Rsa { n: encoding::base64url(n), e: encoding::base64url(e) })
             }
             PublicKey::Ec { curve, x, y } => {
-                let (x, y) = (encoding::base64url(x), encoding::base64url(y));
+                let x = encoding::base64url(x);
+                let y = encoding::base64url(y);
                 ("EC", KeyParameters::Ec { crv: curve.as_str(), x, y })
             }
             PublicKey::Ed25519 { x } => {

@@ -2,16 +2,20 @@
 
 use std::fmt;
 
-use aws_lc_rs::encoding::AsDer as _;
-use aws_lc_rs::rsa::KeySize;
-use aws_lc_rs::signature::{EcdsaKeyPair, Ed25519KeyPair, KeyPair as _, RsaKeyPair};
+use aws_lc_rs::{
+    encoding::AsDer as _,
+    rsa::KeySize,
+    signature::{EcdsaKeyPair, Ed25519KeyPair, KeyPair as _, RsaKeyPair},
+};
 use zeroize::Zeroizing;
 
-use super::algorithm::{Algorithm, Curve};
-use super::certificate;
-use super::jwk::Jwk;
-use super::public::PublicKey;
-use super::signing::SigningKey;
+use super::{
+    algorithm::{Algorithm, Curve},
+    certificate,
+    jwk::Jwk,
+    public::PublicKey,
+    signing::SigningKey,
+};
 use crate::{Error, cipher::OaepKey, der, encoding, random};
 
 /// Sizes of RSA keys that may be generated.
@@ -250,7 +254,8 @@ impl KeyMaterial {
     /// # Errors
     /// `KeyUnusable` when the algorithm does not match the key type.
     pub fn signing_key(&self, algorithm: Algorithm) -> Result<SigningKey, Error> {
-        let (kid, certificate) = (Some(self.kid.clone()), self.certificate.clone());
+        let kid = Some(self.kid.clone());
+        let certificate = self.certificate.clone();
         match &self.kind {
             Kind::Rsa(pkcs1) => SigningKey::rsa(rsa_pair(pkcs1)?, kid, algorithm, certificate),
             Kind::Ec { curve, pkcs8, agreement: false } if algorithm == curve.algorithm() => {

@@ -84,7 +84,8 @@ impl PublicKey {
             }),
             (Some("EC"), Some(curve)) => {
                 let curve: Curve = curve.parse()?;
-                let (x, y) = (number("x")?, number("y")?);
+                let x = number("x")?;
+                let y = number("y")?;
                 if x.len() != curve.coordinate_len() || y.len() != curve.coordinate_len() {
                     return Err(Error::KeyUnusable("coordinate of a wrong length"));
                 }

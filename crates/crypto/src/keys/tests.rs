@@ -43,7 +43,8 @@ fn keycloak_components_yield_identical_kids_and_jwks() {
 fn keycloak_tokens_verify_with_private_and_public_keys() {
     let keycloak = keycloak();
     for (alg, token) in object(&keycloak["tokens"]) {
-        let (algorithm, token) = (alg.parse::<Algorithm>().unwrap(), token.as_str().unwrap());
+        let algorithm = alg.parse::<Algorithm>().unwrap();
+        let token = token.as_str().unwrap();
         let kid = jose::decode_unverified(token).unwrap().header.kid().unwrap().to_owned();
         let entry = keycloak["keys"].as_array().unwrap().iter().find(|entry| entry["kid"] == kid).unwrap();
 
@@ -148,7 +149,8 @@ fn empty_component_has_no_key_and_malformed_component_fails() {
 
 #[test]
 fn key_rejects_algorithms_of_other_key_types() {
-    let (ec, ed) = (KeyMaterial::generate_ec(Curve::P256).unwrap(), KeyMaterial::generate_ed25519().unwrap());
+    let ec = KeyMaterial::generate_ec(Curve::P256).unwrap();
+    let ed = KeyMaterial::generate_ed25519().unwrap();
     let secret = KeyMaterial::generate_secret(64);
 
     assert!(ec.signing_key(Algorithm::ES384).is_err() && ec.signing_key(Algorithm::HS256).is_err());

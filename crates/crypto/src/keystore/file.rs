@@ -164,7 +164,8 @@ impl KeystoreFile {
         // Java wraps a secret like a private key.
         let info = key.decrypt(password)?;
         let mut fields = Ber(&info).take(SEQUENCE)?;
-        let (_version, _algorithm) = (fields.number()?, fields.identified()?);
+        let _version = fields.number()?;
+        let _algorithm = fields.identified()?;
         fields.octets()
     }
 
@@ -189,7 +190,9 @@ impl Key {
 /// `Malformed` for any other input, `WrongPassword`, `UnsupportedAlgorithm` or `Limit`.
 pub fn decrypt_pkcs8(der: &[u8], password: &Secret) -> Result<Zeroizing<Vec<u8>>> {
     let mut fields = Ber(der).take(SEQUENCE)?;
-    let (scheme, encrypted, password) = (fields.identified()?, fields.octets()?, bounded(password)?);
+    let scheme = fields.identified()?;
+    let encrypted = fields.octets()?;
+    let password = bounded(password)?;
     if encrypted.len() > MAX_KEY_BYTES {
         Err(KeystoreError::Limit("64 KiB for a key"))
     } else if scheme.0 == jks::PROTECTOR {

@@ -86,7 +86,8 @@ fn sha1(parts: &[&[u8]]) -> [u8; 20] {
 
 /// Returns the salt, the key encrypted with a stream of digests, and a digest that verifies the password.
 fn protected(own: &OwnKey<'_>) -> Vec<u8> {
-    let (password, key): (_, Zeroizing<Vec<u8>>) = (utf16(own.password.expose()), pkcs8(own.pkcs1));
+    let password = utf16(own.password.expose());
+    let key: Zeroizing<Vec<u8>> = pkcs8(own.pkcs1);
     let salt: [u8; 20] = random::bytes();
     [&salt[..], &masked(&password, salt, &key), &sha1(&[&password, &key])].concat()
 }

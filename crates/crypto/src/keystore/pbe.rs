@@ -99,7 +99,8 @@ impl<'a> Pbe<'a> {
     /// Verifies the fields of a `MacData` (RFC 7292 section 4).
     pub(super) fn verify(&mut self, mut mac: Ber<'_>, content: &[u8]) -> Result<()> {
         let mut info = mac.take(SEQUENCE)?;
-        let ((oid, mut parameters), tag) = (info.identified()?, info.octets()?);
+        let (oid, mut parameters) = info.identified()?;
+        let tag = info.octets()?;
         let verify = |algorithm, key: &[u8]| {
             hmac::verify(&hmac::Key::new(algorithm, key), content, &tag)
                 .map_err(|_| KeystoreError::WrongPassword)
@@ -117,7 +118,8 @@ impl<'a> Pbe<'a> {
             _ if oid == SHA1 => hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY,
             _ => return Err(KeystoreError::UnsupportedAlgorithm),
         };
-        let (hash, salt) = (algorithm.digest_algorithm(), mac.octets()?);
+        let hash = algorithm.digest_algorithm();
+        let salt = mac.octets()?;
         let rounds = if mac.peek().is_some() { mac.number()? } else { 1 };
         for password in self.bmp_readings() {
             self.spend(rounds, 1)?;
@@ -150,8 +152,9 @@ impl<'a> Pbe<'a> {
         length: usize,
         encrypted: &[u8],
     ) -> Result<Option<Bytes>> {
-        let (hash, salt, rounds) =
-            (&digest::SHA1_FOR_LEGACY_USE_ONLY, parameters.octets()?, parameters.number()?);
+        let hash = &digest::SHA1_FOR_LEGACY_USE_ONLY;
+        let salt = parameters.octets()?;
+        let rounds = parameters.number()?;
         for password in self.bmp_readings() {
             self.spend(rounds, length.div_ceil(hash.output_len()) + 1)?;
             let kdf = Kdf { hash, password: &password, salt: &salt, rounds };
@@ -165,7 +168,8 @@ impl<'a> Pbe<'a> {
     }
 
     fn pbes2(&mut self, mut parameters: Ber<'_>, encrypted: &[u8]) -> Result<Option<Bytes>> {
-        let (kdf, (oid, mut iv)) = (parameters.identified()?, parameters.identified()?);
+        let kdf = parameters.identified()?;
+        let (oid, mut iv) = parameters.identified()?;
         let (cbc, length): (Cbc, usize) = match oid.strip_prefix(AES) {
             Some([2]) => (cipher::cbc_decrypt, 16),
             Some([22]) => (cipher::cbc_decrypt, 24),
@@ -178,7 +182,8 @@ impl<'a> Pbe<'a> {
 
     /// PBES1 (RFC 8018 section 6.1), which is common in the client keys of pgJDBC.
     fn md5_and_des(&mut self, mut parameters: Ber<'_>, encrypted: &[u8]) -> Result<Option<Bytes>> {
-        let (salt, rounds) = (parameters.octets()?, parameters.number()?);
+        let salt = parameters.octets()?;
+        let rounds = parameters.number()?;
         self.spend(rounds, 1)?;
         let first = Md5::new().chain_update(self.password).chain_update(salt.as_slice()).finalize();
         let derived = (1..rounds).fold(first, |last, _| Md5::digest(last));
@@ -193,7 +198,8 @@ impl<'a> Pbe<'a> {
             return Err(KeystoreError::UnsupportedAlgorithm);
         }
         let mut parameters = rest.take(SEQUENCE)?;
-        let (salt, rounds) = (parameters.octets()?, parameters.number()?);
+        let salt = parameters.octets()?;
+        let rounds = parameters.number()?;
         let stated = if parameters.peek() == Some(INTEGER) { parameters.number()? as usize } else { 0 };
         // Prevents forgery: a MAC key of a few bytes could be guessed.
         let length =

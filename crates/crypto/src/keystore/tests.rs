@@ -23,8 +23,10 @@ fn file(name: &str, bytes: &[u8]) -> String {
 #[test]
 fn keystores_are_readable_by_openssl_and_keytool() {
     let made = KeyMaterial::generate_rsa(RsaBits::B2048, "shop", 1_800_000_000).expect("makes");
-    let (pkcs1, certificate) = (made.private_der().expect("a key"), made.certificate().expect("one"));
-    let (key_password, password) = (Secret::new("key password"), Secret::new("store password"));
+    let pkcs1 = made.private_der().expect("a key");
+    let certificate = made.certificate().expect("one");
+    let key_password = Secret::new("key password");
+    let password = Secret::new("store password");
     let own = OwnKey { alias: "Shop", pkcs1, certificate, password: &key_password };
     let store = Keystore {
         own: Some(own),
@@ -38,7 +40,8 @@ fn keystores_are_readable_by_openssl_and_keytool() {
         password: &password,
         now_ms: 1_800_000_000_000,
     };
-    let (jks, p12) = (file("a.jks", &store.to_jks()), file("a.p12", &whole.to_pkcs12().expect("writes")));
+    let jks = file("a.jks", &store.to_jks());
+    let p12 = file("a.p12", &whole.to_pkcs12().expect("writes"));
 
     if let Some(said) = run("openssl", &["pkcs12", "-in", &p12, "-passin", "pass:store password", "-nodes"]) {
         assert!(said.contains("PRIVATE KEY") && said.matches("BEGIN CERTIFICATE").count() == 2, "{said}");

@@ -173,7 +173,8 @@ mod tests {
                     hash_length,
                     salt_length: 16,
                 };
-                let (mut fast, mut slow) = (vec![0; hash_length], vec![0; hash_length]);
+                let mut fast = vec![0; hash_length];
+                let mut slow = vec![0; hash_length];
 
                 assert!(argon2_with_libsodium(&of(Argon2Variant::Id), password, &[salt; 16], &mut fast));
                 let params = Params::new(memory_kib, iterations, 1, Some(hash_length)).unwrap();

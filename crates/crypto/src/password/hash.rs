@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-use super::derive::{BCRYPT_KEY_BYTES, Argon2Memory, derive};
+use super::derive::{Argon2Memory, BCRYPT_KEY_BYTES, derive};
 use super::imported;
 use super::parameters::{Argon2Variant, Argon2Version, HashParameters, Pbkdf2Digest, limits};
 use crate::secret::Secret;
@@ -63,7 +63,11 @@ impl PasswordHash {
     ///
     /// # Errors
     /// As [`HashParameters::check`].
-    pub fn create(parameters: HashParameters, password: &Secret, memory: &mut Argon2Memory) -> Result<Self, Error> {
+    pub fn create(
+        parameters: HashParameters,
+        password: &Secret,
+        memory: &mut Argon2Memory,
+    ) -> Result<Self, Error> {
         let mut hash = Self::salted(parameters);
         hash.value = hash.derive(password, memory)?;
         Ok(hash)
@@ -177,7 +181,11 @@ impl PasswordHash {
     }
 
     /// Derives the value of `password` with this hash's parameters and salt.
-    pub(super) fn derive(&self, password: &Secret, memory: &mut Argon2Memory) -> Result<Zeroizing<Vec<u8>>, Error> {
+    pub(super) fn derive(
+        &self,
+        password: &Secret,
+        memory: &mut Argon2Memory,
+    ) -> Result<Zeroizing<Vec<u8>>, Error> {
         self.parameters.check()?;
         let mut value = Zeroizing::new(vec![0; self.parameters.hash_length()]);
         derive(&self.parameters, password.expose().as_bytes(), &self.salt, &mut value, memory)?;

@@ -148,7 +148,12 @@ impl Hasher {
         self.0.0.lock().queue.sheds(client)
     }
 
-    async fn derive(&self, client: &str, hash: PasswordHash, password: Secret) -> Result<Zeroizing<Vec<u8>>, Error> {
+    async fn derive(
+        &self,
+        client: &str,
+        hash: PasswordHash,
+        password: Secret,
+    ) -> Result<Zeroizing<Vec<u8>>, Error> {
         hash.parameters().check()?;
         let (reply, answer) = oneshot::channel();
         self.0.0.enqueue(client, Job { hash, password, reply })?;
@@ -329,7 +334,11 @@ mod tests {
         HashParameters::Pbkdf2 { digest: Pbkdf2Digest::Sha512, iterations: 500_000, hash_length: 64 };
 
     fn abandoned(parameters: HashParameters) -> Job {
-        Job { hash: PasswordHash::salted(parameters), password: Secret::new("x"), reply: oneshot::channel().0 }
+        Job {
+            hash: PasswordHash::salted(parameters),
+            password: Secret::new("x"),
+            reply: oneshot::channel().0,
+        }
     }
 
     #[test]

@@ -111,7 +111,11 @@ pub(super) fn modular_crypt(cost: u32, salt: &[u8], value: &[u8]) -> String {
 fn bcrypt(cost: &str, rest: &str) -> Option<PasswordHash> {
     let (salt, value) = rest.split_at_checked(BCRYPT_SALT_CHARS)?;
     let parameters = HashParameters::Bcrypt { cost: cost.parse().ok()? };
-    Some(PasswordHash::from_parts(parameters, BCRYPT_BASE64.decode(salt).ok()?, BCRYPT_BASE64.decode(value).ok()?))
+    Some(PasswordHash::from_parts(
+        parameters,
+        BCRYPT_BASE64.decode(salt).ok()?,
+        BCRYPT_BASE64.decode(value).ok()?,
+    ))
 }
 
 fn plain_scrypt(credential: &CredentialData, salt: Option<&str>, value: &str) -> Result<PasswordHash, Error> {
@@ -137,13 +141,21 @@ fn packed_scrypt(costs: &str, salt: &str, value: &str) -> Option<PasswordHash> {
 }
 
 fn scrypt(cost: u32, block_size: u32, parallelism: u32, salt: &str, value: &str) -> Option<PasswordHash> {
-    let (salt, value) = (encoding::from_base64(salt)?, encoding::from_base64(value)?);
+    let salt = encoding::from_base64(salt)?;
+    let value = encoding::from_base64(value)?;
     let parameters = HashParameters::Scrypt { cost, block_size, parallelism, hash_length: value.len() };
     Some(PasswordHash::from_parts(parameters, salt, value))
 }
 
-fn phc_argon2(variant: &str, version: Argon2Version, costs: &str, salt: &str, value: &str) -> Option<PasswordHash> {
-    let (salt, value) = (encoding::from_base64(salt)?, encoding::from_base64(value)?);
+fn phc_argon2(
+    variant: &str,
+    version: Argon2Version,
+    costs: &str,
+    salt: &str,
+    value: &str,
+) -> Option<PasswordHash> {
+    let salt = encoding::from_base64(salt)?;
+    let value = encoding::from_base64(value)?;
     let parameters = HashParameters::Argon2 {
         variant: match variant {
             "argon2id" => Argon2Variant::Id,

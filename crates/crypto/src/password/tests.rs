@@ -132,7 +132,8 @@ fn malformed_hash_error_names_the_field() {
         let refused = PasswordHash::from_keycloak(credential, secret).unwrap_err();
         assert!(matches!(refused, Error::HashMalformed(named) if named == member), "{member}: {refused}");
     }
-    let unknown = PasswordHash::from_keycloak(r#"{"hashIterations":10,"algorithm":"firebase-scrypt"}"#, good.1);
+    let unknown =
+        PasswordHash::from_keycloak(r#"{"hashIterations":10,"algorithm":"firebase-scrypt"}"#, good.1);
     assert!(matches!(unknown, Err(Error::HashAlgorithmUnknown(name)) if name == "firebase-scrypt"));
 }
 
@@ -147,7 +148,11 @@ fn policy_selects_parameters_and_outdated_hashes_need_rehash() {
     let sha512 = HashParameters::from_policy(Some("pbkdf2-sha512"), Some(-1)).unwrap();
     assert_eq!((sha512.iterations(), sha512.hash_length()), (210_000, 64));
     let sha256 = HashParameters::from_policy(Some("pbkdf2-sha256"), Some(1_000)).unwrap();
-    assert!(!PasswordHash::from_keycloak(KEYCLOAK_HASHES[2].0, KEYCLOAK_HASHES[2].1).unwrap().needs_rehash(&sha256));
+    assert!(
+        !PasswordHash::from_keycloak(KEYCLOAK_HASHES[2].0, KEYCLOAK_HASHES[2].1)
+            .unwrap()
+            .needs_rehash(&sha256)
+    );
     assert!(HashParameters::from_policy(Some("pbkdf2"), Some(5_000_001)).is_err());
 }
 
@@ -180,7 +185,8 @@ fn nondefault_salt_length_needs_rehash_and_has_matching_decoys() {
         crate::encoding::base64(b"somesalt")
     );
     let stored = PasswordHash::from_keycloak(&argon2("id", "1.3", "256", 2, "1"), &secret).unwrap();
-    let same_cost = PasswordHash::from_keycloak(&argon2("id", "1.3", "256", 2, "1"), KEYCLOAK_HASHES[0].1).unwrap();
+    let same_cost =
+        PasswordHash::from_keycloak(&argon2("id", "1.3", "256", 2, "1"), KEYCLOAK_HASHES[0].1).unwrap();
 
     let decoy = decoy(b"key", "nobody", &[*stored.parameters()]);
 

@@ -76,9 +76,11 @@ mod tests {
             "{bcrypt}$2b$04$BF6E3FyvyzljE0OcJj8U8OZcoJVBomI1oiNJLyWGowRUX7BXFog0a",
         ] {
             let read = PasswordHash::from_text(text).expect(text);
-            let stored = PasswordHash::from_keycloak(&read.credential_data(), &read.secret_data()).expect(text);
-            let verifies =
-                |password: &str| stored.verify(&Secret::new(password), &mut Argon2Memory::default()).expect(text);
+            let stored =
+                PasswordHash::from_keycloak(&read.credential_data(), &read.secret_data()).expect(text);
+            let verifies = |password: &str| {
+                stored.verify(&Secret::new(password), &mut Argon2Memory::default()).expect(text)
+            };
 
             assert!(is_hash_text(text) && verifies("password") && !verifies(text), "{text}");
         }

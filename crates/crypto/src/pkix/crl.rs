@@ -59,9 +59,11 @@ impl Crl {
 
     fn read(bytes: &[u8]) -> Option<Self> {
         let mut fields = Reader(Signed::read(bytes)?.data.content);
-        let (_version, _algorithm) = (fields.take(INTEGER), fields.take(SEQUENCE)?);
+        let _version = fields.take(INTEGER);
+        let _algorithm = fields.take(SEQUENCE)?;
         let issuer = X500Name::of(&X509Name::from_der(fields.element(SEQUENCE)?.encoded).ok()?.1).canonical();
-        let (this_update, next_update) = (fields.time()?, fields.time());
+        let this_update = fields.time()?;
+        let next_update = fields.time();
         let mut crl = Self { issuer, this_update, next_update, ..Self::default() };
         let mut entries = Reader(fields.take(SEQUENCE).unwrap_or_default());
         while !entries.is_empty() {

@@ -96,7 +96,8 @@ pub(super) struct Signed<'a> {
 impl<'a> Signed<'a> {
     pub(super) fn read(bytes: &'a [u8]) -> Option<Self> {
         let mut fields = Reader::of_sequence(bytes)?;
-        let (data, algorithm) = (fields.element(SEQUENCE)?, fields.take(SEQUENCE)?);
+        let data = fields.element(SEQUENCE)?;
+        let algorithm = fields.take(SEQUENCE)?;
         let signature = fields.take(BIT_STRING)?.strip_prefix(&[0])?;
         Some(Self { data, algorithm, signature, rest: fields.0 })
     }

@@ -82,9 +82,12 @@ impl OcspQuery<'_> {
             return Err("the response is not signed by an authorized responder");
         }
         let mut data = Reader(signed.data.content);
-        let (_version, _responder, _produced_at) = (data.take(CONSTRUCTED), data.any(), data.any());
+        let _version = data.take(CONSTRUCTED);
+        let _responder = data.any();
+        let _produced_at = data.any();
         let mut answers = Reader(data.take(SEQUENCE).ok_or(MALFORMED)?);
-        let (names, extensions) = (self.names(), data.take(CONSTRUCTED + 1).unwrap_or_default());
+        let names = self.names();
+        let extensions = data.take(CONSTRUCTED + 1).unwrap_or_default();
         while let Some(answer) = answers.take(SEQUENCE) {
             let mut answer = Reader(answer);
             let mut id = Reader(answer.take(SEQUENCE).ok_or(MALFORMED)?);

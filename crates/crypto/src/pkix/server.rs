@@ -89,9 +89,6 @@ pub enum ServerCertificateVerdict {
 
 /// Checks the first certificate of `chain` for `host` at `now` (Unix seconds). The caller verifies the handshake's
 /// signature.
-///
-/// # Errors
-/// [`ServerCertificateFault`].
 pub fn verify(
     trust: &TrustStore,
     chain: &[CertificateDer<'static>],
@@ -102,7 +99,11 @@ pub fn verify(
     let leaf = Certificate::read(first).ok_or(ServerCertificateFault::Unusable)?;
     if !leaf.is_valid_at(now) {
         let is_early = now < leaf.fields.validity().not_before.timestamp();
-        return Err(if is_early { ServerCertificateFault::NotValidYet } else { ServerCertificateFault::Expired });
+        return Err(if is_early {
+            ServerCertificateFault::NotValidYet
+        } else {
+            ServerCertificateFault::Expired
+        });
     }
     // The truststore may list the certificates of clients, which must not impersonate a server.
     if leaf.extension(EXTENDED_KEY_USAGE).is_some()
@@ -135,7 +136,11 @@ pub fn verify(
     }
     // The last one is the most specific (RFC 2818 §3.1).
     let name = leaf.fields.subject().iter_common_name().last().and_then(|name| name.as_str().ok());
-    if name.is_some_and(|name| names(name, host)) { Ok(ServerCertificateVerdict::Trusted) } else { Err(ServerCertificateFault::Name) }
+    if name.is_some_and(|name| names(name, host)) {
+        Ok(ServerCertificateVerdict::Trusted)
+    } else {
+        Err(ServerCertificateFault::Name)
+    }
 }
 
 /// Whether a common name stands for the host. A wildcard is the whole first label, before at least two others.

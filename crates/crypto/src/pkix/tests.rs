@@ -30,9 +30,11 @@ struct Pki {
 
 impl Pki {
     fn new() -> Self {
-        let (params, key) = (CertificateParams::default(), KeyPair::generate().unwrap());
+        let params = CertificateParams::default();
+        let key = KeyPair::generate().unwrap();
         let ca = params.self_signed(&key).unwrap().der().to_vec();
-        let (issuer, mut user) = (Issuer::new(params, key), CertificateParams::default());
+        let issuer = Issuer::new(params, key);
+        let mut user = CertificateParams::default();
         user.distinguished_name.push(DnType::CommonName, "Lovelace, Ada");
         user.distinguished_name.push(DnType::CustomDnType(vec![2, 5, 4, 12]), "Dr");
         user.serial_number = Some(vec![SERIAL].into());
@@ -81,7 +83,8 @@ impl Pki {
         let sequence = |parts: &[&[u8]]| element(SEQUENCE, parts);
         let octets = |bytes: &[u8]| element(OCTET_STRING, &[bytes]);
         let ocsp = |last: u8| element(OID, &[&[0x2b, 6, 1, 5, 5, 7, 0x30, 1, last]]);
-        let ([user, ca], time) = (self.path(), element(0x18, &[b"20300101000000Z"]));
+        let [user, ca] = self.path();
+        let time = element(0x18, &[b"20300101000000Z"]);
         let hashes = [octets(&digest::sha1(user.issuer_der())), octets(&ca.key_hash())].concat();
         let answer = sequence(&[&sequence(&[&sequence(&[]), &hashes, &[INTEGER, 1, serial]]), status, &time]);
         let extensions = sequence(&[&sequence(&[&ocsp(2), &octets(&octets(&[nonce; 16]))])]);
@@ -95,7 +98,8 @@ impl Pki {
 
     fn status(&self, response: &[u8], now_secs: i64) -> Result<OcspStatus, &'static str> {
         let [user, ca] = self.path();
-        OcspQuery { certificate: &user, issuer: &ca, responder: None, nonce: [1; 16], now_secs }.status(response)
+        OcspQuery { certificate: &user, issuer: &ca, responder: None, nonce: [1; 16], now_secs }
+            .status(response)
     }
 }
 
@@ -117,7 +121,8 @@ fn certificate_yields_its_names_usages_and_distribution_points() {
 
 #[test]
 fn crl_admits_only_a_certificate_that_it_covers_and_does_not_list() {
-    let (pki, users) = (Pki::new(), CrlScope::UserCertsOnly);
+    let pki = Pki::new();
+    let users = CrlScope::UserCertsOnly;
     assert_eq!(pki.check(pki.crl(1, POINT, users), NOW), Ok(()));
     for (list, now, reason) in [
         (pki.crl(SERIAL, POINT, users), NOW, "revoked"),

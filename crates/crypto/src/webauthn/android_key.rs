@@ -74,8 +74,10 @@ impl<'a> KeyDescription<'a> {
         for tag in [INTEGER, ENUMERATED, INTEGER, ENUMERATED] {
             take(tag)?;
         }
-        let (challenge, _unique_id) = (take(OCTET_STRING)?, take(OCTET_STRING)?);
-        let (software, hardware) = (authorizations(take(SEQUENCE)?)?, authorizations(take(SEQUENCE)?)?);
+        let challenge = take(OCTET_STRING)?;
+        let _unique_id = take(OCTET_STRING)?;
+        let software = authorizations(take(SEQUENCE)?)?;
+        let hardware = authorizations(take(SEQUENCE)?)?;
         Some(Self { challenge, software, hardware })
     }
 }

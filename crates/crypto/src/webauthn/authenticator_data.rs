@@ -2,7 +2,7 @@
 
 use super::cbor::Map;
 use super::cose::CoseKey;
-use super::{Error, CeremonyExpectations, MAX_CREDENTIAL_ID, MAX_OBJECT};
+use super::{CeremonyExpectations, Error, MAX_CREDENTIAL_ID, MAX_OBJECT};
 use crate::digest;
 
 const TRUNCATED: Error = Error::Malformed("truncated authenticator data");

@@ -33,7 +33,8 @@ impl CoseKey {
             (Some(OKP), Some(ED25519)) => PublicKey::from_ed25519(bytes(-2)?).map_err(|_| INCOMPLETE)?,
             (Some(EC2), Some(id)) => {
                 let curve = Curve::ALL.into_iter().find(|curve| curve_id(*curve) == id).ok_or(INCOMPLETE)?;
-                let (x, y) = (bytes(-2)?.to_vec(), bytes(-3)?.to_vec());
+                let x = bytes(-2)?.to_vec();
+                let y = bytes(-3)?.to_vec();
                 if x.len() != curve.coordinate_len() || y.len() != curve.coordinate_len() {
                     return Err(INCOMPLETE);
                 }

@@ -65,7 +65,11 @@ fn stored(vector: &Value, counter: u32) -> StoredCredential {
     StoredCredential::parse(&data.to_string()).unwrap()
 }
 
-fn authenticate(expected: &CeremonyExpectations<'_>, stored: &StoredCredential, response: &Value) -> Result<u32, Error> {
+fn authenticate(
+    expected: &CeremonyExpectations<'_>,
+    stored: &StoredCredential,
+    response: &Value,
+) -> Result<u32, Error> {
     let [client, data, signature] =
         ["clientDataJSON", "authenticatorData", "signature"].map(|name| bytes(&response[name]));
     verify_assertion(expected, stored, &client, &data, &signature).map(|assertion| assertion.counter)
@@ -97,8 +101,10 @@ fn registrations_get_the_verdict_of_fido2() {
 fn assertions_get_the_verdict_of_fido2() {
     assert_eq!(vectors("assertions").len(), 39);
     for vector in vectors("assertions") {
-        let expected =
-            CeremonyExpectations { requires_user_verification: vector["requiresVerification"] == true, ..ceremony() };
+        let expected = CeremonyExpectations {
+            requires_user_verification: vector["requiresVerification"] == true,
+            ..ceremony()
+        };
         compare(vector, "fido2", &authenticate(&expected, &stored(vector, 0), vector));
     }
 }
@@ -165,7 +171,8 @@ fn counter_must_grow_once_it_is_in_use() {
 
 #[test]
 fn aaguid_list_needs_a_trusted_certificate_under_every_conveyance() {
-    let (listed, other) = ([AAGUID.to_uppercase()], [AAGUID.replace('0', "1")]);
+    let listed = [AAGUID.to_uppercase()];
+    let other = [AAGUID.replace('0', "1")];
     for conveyance in ["not specified", "none", "direct"] {
         let policy = AttestationPolicy { conveyance, acceptable_aaguids: &listed, ..direct() };
         assert_eq!(attest(policy, "packed"), Ok(Attestation::Trusted));

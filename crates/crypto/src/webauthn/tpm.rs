@@ -67,7 +67,8 @@ pub(super) struct PublicArea {
 impl PublicArea {
     pub(super) fn parse(bytes: &[u8]) -> Option<Self> {
         let mut fields = Reader(bytes);
-        let (kind, name_algorithm) = (fields.number()?, fields.number()?);
+        let kind = fields.number()?;
+        let name_algorithm = fields.number()?;
         let hash = match name_algorithm {
             0x0004 => DigestAlgorithm::Sha1,
             0x000b => DigestAlgorithm::Sha256,
@@ -75,7 +76,8 @@ impl PublicArea {
             0x000d => DigestAlgorithm::Sha512,
             _ => return None,
         };
-        let (_attributes, _policy) = (fields.array::<4>()?, fields.sized()?);
+        let _attributes = fields.array::<4>()?;
+        let _policy = fields.sized()?;
         // Only a storage key has a symmetric algorithm.
         fields.number().filter(|symmetric| *symmetric == ALG_NULL)?;
         fields.skip_scheme()?;
@@ -100,10 +102,14 @@ pub(super) struct CertifyInfo<'a> {
 impl<'a> CertifyInfo<'a> {
     pub(super) fn parse(bytes: &'a [u8]) -> Option<Self> {
         let mut fields = Reader(bytes);
-        let (magic, kind) = (fields.array()?, fields.number()?);
-        let (_signer, extra_data) = (fields.sized()?, fields.sized()?);
-        let (_clock, _firmware) = (fields.array::<17>()?, fields.array::<8>()?);
-        let (name, _qualified_name) = (fields.sized()?, fields.sized()?);
+        let magic = fields.array()?;
+        let kind = fields.number()?;
+        let _signer = fields.sized()?;
+        let extra_data = fields.sized()?;
+        let _clock = fields.array::<17>()?;
+        let _firmware = fields.array::<8>()?;
+        let name = fields.sized()?;
+        let _qualified_name = fields.sized()?;
         fields.0.is_empty().then_some(Self { magic, kind, extra_data, name })
     }
 }
@@ -135,7 +141,9 @@ impl<'a> Reader<'a> {
     }
 
     fn rsa_key(&mut self) -> Option<PublicKey> {
-        let (bits, exponent, modulus) = (self.number()?, self.array::<4>()?, self.sized()?);
+        let bits = self.number()?;
+        let exponent = self.array::<4>()?;
+        let modulus = self.sized()?;
         let exponent = if exponent == [0; 4] { 65_537_u32.to_be_bytes() } else { exponent };
         (usize::from(bits) == 8 * modulus.len()).then(|| PublicKey::rsa(modulus, &exponent))
     }

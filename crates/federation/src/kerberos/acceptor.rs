@@ -5,7 +5,7 @@ use keyraft_model::UnixMs;
 
 use super::{
     KerberosError::{self, Malformed, Refused},
-    MAX_SKEW, KerberosPrincipal, KerberosService, SpnegoToken,
+    KerberosPrincipal, KerberosService, MAX_SKEW, SpnegoToken,
     der::{self, Fields, flag},
     messages::{self, Encrypted, Usage, VERSION, tag},
 };
@@ -27,9 +27,6 @@ pub struct AcceptedToken {
 
 impl KerberosService {
     /// Verifies a client's token.
-    ///
-    /// # Errors
-    /// [`KerberosError::Refused`], [`KerberosError::Malformed`].
     pub fn accept(&self, token: &SpnegoToken<'_>, now: UnixMs) -> Result<AcceptedToken, KerberosError> {
         let request = Fields::of_message(token.request, tag::AP_REQ)?;
         if (request.integer(0)?, request.integer(1)?) != (VERSION.into(), tag::AP_REQ.into()) {
@@ -60,7 +57,8 @@ impl KerberosService {
 
 /// Proves the service to the client by returning the authenticator's time under the session key.
 fn ap_reply(authenticator: &Fields<'_>, session_key: &KerberosKey) -> Result<Vec<u8>, KerberosError> {
-    let (time, microseconds) = (authenticator.get(5)?.to_vec(), authenticator.get(4)?.to_vec());
+    let time = authenticator.get(5)?.to_vec();
+    let microseconds = authenticator.get(4)?.to_vec();
     let part =
         der::message(tag::AP_REP_PART, &[(0, time), (1, microseconds), (3, der::integer(messages::nonce()))]);
     let part = messages::encrypt(session_key, Usage::ApReply, &part)?;

@@ -37,7 +37,8 @@ pub(super) fn content(bytes: &[u8], tag: u8) -> Result<&[u8], KerberosError> {
 
 /// Returns the encoded items of a `SEQUENCE`.
 pub(super) fn items(bytes: &[u8]) -> Result<Vec<&[u8]>, KerberosError> {
-    let (mut rest, mut items) = (content(bytes, SEQUENCE)?, Vec::new());
+    let mut rest = content(bytes, SEQUENCE)?;
+    let mut items = Vec::new();
     while !rest.is_empty() {
         if items.len() == MAX_ITEMS {
             return Err(Malformed("more than 32 items in a sequence"));

@@ -77,10 +77,10 @@ struct Derivation {
 
 impl<'a> Kdc<'a> {
     /// Finds the KDCs in `krb5.conf`. It does not connect.
-    ///
-    /// # Errors
-    /// [`KerberosError::Misconfigured`].
-    pub async fn find(service: &'a KerberosService, network: Arc<dyn Network>) -> Result<Self, KerberosError> {
+    pub async fn find(
+        service: &'a KerberosService,
+        network: Arc<dyn Network>,
+    ) -> Result<Self, KerberosError> {
         let mut kdc = Self::at(service, Vec::new(), network)?;
         kdc.addresses = krb5_conf::find(kdc.target.realm()).await?;
         Ok(kdc)
@@ -98,9 +98,6 @@ impl<'a> Kdc<'a> {
     }
 
     /// Checks that a KDC answers for the realm.
-    ///
-    /// # Errors
-    /// [`KerberosError`].
     pub async fn probe(&mut self, now: UnixMs) -> Result<(), KerberosError> {
         let reply = self.exchange(&self.request(self.target, None, 0, now)).await?;
         match error_of(&reply)? {
@@ -111,9 +108,6 @@ impl<'a> Kdc<'a> {
     }
 
     /// Whether the realm has a principal of this name that may sign in. No password is tried, so no failure is counted.
-    ///
-    /// # Errors
-    /// [`KerberosError`].
     pub async fn knows(&mut self, name: &str, now: UnixMs) -> Result<bool, KerberosError> {
         let Some(client) = self.client(name) else { return Ok(false) };
         let reply = self.exchange(&self.request(&client, None, messages::nonce(), now)).await?;
@@ -136,7 +130,8 @@ impl<'a> Kdc<'a> {
         now: UnixMs,
     ) -> Result<bool, KerberosError> {
         let Some(client) = self.client(name).filter(|_| !password.is_empty()) else { return Ok(false) };
-        let (nonce, mut derived) = (messages::nonce(), None);
+        let nonce = messages::nonce();
+        let mut derived = None;
         let mut reply = self.exchange(&self.request(&client, None, nonce, now)).await?;
         if let Some((PREAUTH_REQUIRED, Some(methods))) = error_of(&reply)? {
             let derivation = Derivation::offered(methods, &client)?.into_iter().next();
@@ -286,7 +281,8 @@ impl Derivation {
     }
 
     async fn key(&self, password: &Secret) -> Result<KerberosKey, KerberosError> {
-        let (Self { kind, salt, iterations }, password) = (self.clone(), password.clone());
+        let Self { kind, salt, iterations } = self.clone();
+        let password = password.clone();
         let permit = DERIVATIONS.acquire().await;
         let derived = tokio::task::spawn_blocking(move || {
             let _permit = permit;

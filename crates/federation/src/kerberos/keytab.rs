@@ -21,7 +21,8 @@ pub(super) struct Entry {
 impl Keytab {
     /// Parses a file, leaving out entries with other encryption types; `None` if it is no keytab.
     pub(super) fn parse(file: &[u8]) -> Option<Self> {
-        let (mut reader, mut entries) = (Reader(file.strip_prefix(&[5, 2])?), Vec::new());
+        let mut reader = Reader(file.strip_prefix(&[5, 2])?);
+        let mut entries = Vec::new();
         while !reader.0.is_empty() {
             let size = i32::from_be_bytes(reader.array()?);
             let record = reader.take(usize::try_from(size.unsigned_abs()).ok()?)?;

@@ -32,9 +32,6 @@ pub struct SpnegoToken<'a> {
 
 impl<'a> SpnegoToken<'a> {
     /// Unwraps a token, with or without SPNEGO.
-    ///
-    /// # Errors
-    /// [`KerberosError::OtherMechanism`], [`KerberosError::Malformed`].
     pub fn parse(token: &'a [u8]) -> Result<Self, KerberosError> {
         if token.len() > MAX_TOKEN {
             return Err(Malformed("the token exceeds 48,000 bytes"));

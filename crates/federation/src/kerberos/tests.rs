@@ -71,7 +71,8 @@ fn time(secs: i64) -> Vec<u8> {
 
 impl TestTicket {
     fn encode(&self) -> Vec<u8> {
-        let (client, service) = (principal(self.client), principal(self.service));
+        let client = principal(self.client);
+        let service = principal(self.service);
         let part = der::message(
             tag::TICKET_PART,
             &[

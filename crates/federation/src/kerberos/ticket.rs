@@ -5,7 +5,7 @@ use keyraft_model::UnixMs;
 
 use super::{
     KerberosError::{self, Malformed, Refused},
-    MAX_SKEW, KerberosPrincipal, KerberosService,
+    KerberosPrincipal, KerberosService, MAX_SKEW,
     der::{Fields, flag},
     messages::{Encrypted, Usage, VERSION, read_key, read_principal, tag},
 };
@@ -28,7 +28,8 @@ impl KerberosService {
         if outer.integer(0)? != i64::from(VERSION) {
             return Err(Malformed("the ticket is not of Kerberos 5"));
         }
-        let (service, encrypted) = (read_principal(&outer, 1)?, Encrypted::read(&outer.fields(3)?)?);
+        let service = read_principal(&outer, 1)?;
+        let encrypted = Encrypted::read(&outer.fields(3)?)?;
         if !self.keytab.entries.iter().any(|entry| entry.principal.eq_ignore_case(&service)) {
             return Err(Refused("the ticket is for another service principal"));
         }

@@ -80,7 +80,11 @@ pub struct Capability {
 }
 
 /// Tests each server of a provider up to `depth`. The steps of a server end with its first failure.
-pub async fn diagnose(provider: &Component, network: Arc<dyn Network>, depth: LdapTestDepth) -> Vec<StepResult> {
+pub async fn diagnose(
+    provider: &Component,
+    network: Arc<dyn Network>,
+    depth: LdapTestDepth,
+) -> Vec<StepResult> {
     let settings = match Settings::of(provider) {
         Ok(settings) => settings,
         Err(error) => {
@@ -104,9 +108,6 @@ pub async fn diagnose(provider: &Component, network: Arc<dyn Network>, depth: Ld
 }
 
 /// Reads the capabilities of the first server that answers.
-///
-/// # Errors
-/// [`LdapError`].
 pub async fn capabilities(
     provider: &Component,
     network: Arc<dyn Network>,
@@ -136,11 +137,16 @@ struct Test<'a> {
 impl Test<'_> {
     /// Runs the steps, and returns `None` at the first failure.
     async fn run(&mut self, depth: LdapTestDepth) -> Option<()> {
-        let (provider, network, url) = (self.provider, &**self.network, self.server.to_string());
+        let provider = self.provider;
+        let network = &**self.network;
+        let url = self.server.to_string();
         self.record(LdapTestStep::Url, &url, Ok(()))?;
         let opened = Connection::open(network, self.server, self.settings).await;
-        let mut connection =
-            self.record(LdapTestStep::Connection, &url, opened.map_err(|error| LdapTestFailure::of_io(&error)))?;
+        let mut connection = self.record(
+            LdapTestStep::Connection,
+            &url,
+            opened.map_err(|error| LdapTestFailure::of_io(&error)),
+        )?;
         if self.server.security != Security::None {
             let secured = connection.secure(network, self.server, self.settings).await;
             let secured = secured.map_err(|error| LdapTestFailure::new("SSLHandshakeFailed", &error));
@@ -165,7 +171,11 @@ impl Test<'_> {
         provider.config.insert("connectionUrl".to_owned(), vec![url]);
         let base = setting(&provider, directory_config::USERS_DN.key).unwrap_or_default();
         let users = open_users(&provider, Arc::clone(self.network)).await;
-        let users = self.record(LdapTestStep::UsersDn, base, users.map_err(|error| LdapTestFailure::of_ldap(&error)))?;
+        let users = self.record(
+            LdapTestStep::UsersDn,
+            base,
+            users.map_err(|error| LdapTestFailure::of_ldap(&error)),
+        )?;
         let mut found = users.directory().search(&users.search_named(), 1).await;
         if found.as_ref().is_ok_and(Vec::is_empty) {
             // An entry without a username shows that the attribute is wrong.
@@ -175,13 +185,22 @@ impl Test<'_> {
             Ok(Some(entry)) => entry,
             Ok(None) => {
                 let reason = "no entry matches the object classes, the filter and the search scope";
-                return self.record(LdapTestStep::FirstUser, base, Err(LdapTestFailure::new("NameNotFound", &reason)));
+                return self.record(
+                    LdapTestStep::FirstUser,
+                    base,
+                    Err(LdapTestFailure::new("NameNotFound", &reason)),
+                );
             }
-            Err(error) => return self.record(LdapTestStep::FirstUser, base, Err(LdapTestFailure::of_ldap(&error))),
+            Err(error) => {
+                return self.record(LdapTestStep::FirstUser, base, Err(LdapTestFailure::of_ldap(&error)));
+            }
         };
         let dn = entry.dn.to_string();
-        let user =
-            self.record(LdapTestStep::FirstUser, &dn, users.parse(entry).map_err(|error| LdapTestFailure::of_ldap(&error)))?;
+        let user = self.record(
+            LdapTestStep::FirstUser,
+            &dn,
+            users.parse(entry).map_err(|error| LdapTestFailure::of_ldap(&error)),
+        )?;
         let mut attributes =
             vec![("LDAP_ID".to_owned(), vec![user.id]), ("username".to_owned(), vec![user.username])];
         for name in SAMPLE {
@@ -191,7 +210,12 @@ impl Test<'_> {
         Some(())
     }
 
-    fn record<T>(&mut self, step: LdapTestStep, subject: &str, result: Result<T, LdapTestFailure>) -> Option<T> {
+    fn record<T>(
+        &mut self,
+        step: LdapTestStep,
+        subject: &str,
+        result: Result<T, LdapTestFailure>,
+    ) -> Option<T> {
         let failure = result.as_ref().err().cloned();
         self.steps.push(StepResult { step, subject: subject.to_owned(), failure, attributes: Vec::new() });
         result.ok()
@@ -199,10 +223,12 @@ impl Test<'_> {
 }
 
 async fn bind(provider: &Component, mut connection: Connection) -> Result<(), LdapTestFailure> {
-    let bind = service_bind(provider).map_err(|error| LdapTestFailure::new("AuthenticationFailure", &error))?;
+    let bind =
+        service_bind(provider).map_err(|error| LdapTestFailure::new("AuthenticationFailure", &error))?;
     match bind {
         Some(bind) => {
-            let response = connection.exchange(&bind).await.map_err(|error| LdapTestFailure::of_io(&error))?;
+            let response =
+                connection.exchange(&bind).await.map_err(|error| LdapTestFailure::of_io(&error))?;
             response.check().map_err(|error| LdapTestFailure::of_ldap(&error))
         }
         None if setting(provider, directory_config::AUTH_TYPE.key) == Some("simple") => {

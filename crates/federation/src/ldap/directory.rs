@@ -9,7 +9,7 @@ use ldap3_proto::proto::{
 };
 
 use super::{
-    Dn, LdapEntry, LdapError, Pages, SearchScope, LdapSearch,
+    Dn, LdapEntry, LdapError, LdapSearch, Pages, SearchScope,
     message::Request,
     pool::Pool,
     referral::Route,
@@ -47,11 +47,9 @@ keyraft_model::redacted_debug!(LdapChange);
 
 impl Directory {
     /// Reads the connection settings of a provider. It does not connect.
-    ///
-    /// # Errors
-    /// [`LdapError::Misconfigured`].
     pub fn new(provider: &Component, network: Arc<dyn Network>) -> Result<Self, LdapError> {
-        let (settings, bind) = (Settings::of(provider)?, service_bind(provider)?);
+        let settings = Settings::of(provider)?;
+        let bind = service_bind(provider)?;
         let referred = settings.referred.iter().map(|server| {
             let alone = Settings { servers: vec![server.clone()], referred: Vec::new(), ..settings };
             Pool::new(alone, bind.clone(), Arc::clone(&network))
@@ -73,9 +71,6 @@ impl Directory {
 
     /// Returns the first `max` entries that match. A base that does not exist is an error. A failure behind a referral
     /// is one too, unless `max` entries are found or one is on the provider's own server.
-    ///
-    /// # Errors
-    /// [`LdapError`].
     pub async fn search(&self, search: &LdapSearch, max: usize) -> Result<Vec<LdapEntry>, LdapError> {
         if max == 0 {
             return Ok(Vec::new());
@@ -93,9 +88,6 @@ impl Directory {
     }
 
     /// Adds an entry.
-    ///
-    /// # Errors
-    /// [`LdapError`].
     pub async fn add(&self, dn: &Dn, attributes: Vec<(String, Vec<Vec<u8>>)>) -> Result<(), LdapError> {
         let attributes = attributes.into_iter().map(|(atype, vals)| LdapPartialAttribute { atype, vals });
         let add = LdapAddRequest { dn: dn.to_string(), attributes: attributes.collect() };
@@ -103,17 +95,11 @@ impl Directory {
     }
 
     /// Changes an entry.
-    ///
-    /// # Errors
-    /// [`LdapError`].
     pub async fn modify(&self, dn: &Dn, changes: Vec<LdapChange>) -> Result<(), LdapError> {
         if changes.is_empty() { Ok(()) } else { self.write(dn, modification(dn, changes)).await }
     }
 
     /// Gives an entry the first RDN of `to`. Its parent stays.
-    ///
-    /// # Errors
-    /// [`LdapError`].
     pub async fn rename(&self, dn: &Dn, to: &Dn) -> Result<(), LdapError> {
         let newrdn = to.first_rdn();
         let rename =
@@ -122,9 +108,6 @@ impl Directory {
     }
 
     /// Deletes an entry that has no children.
-    ///
-    /// # Errors
-    /// [`LdapError`].
     pub async fn delete(&self, dn: &Dn) -> Result<(), LdapError> {
         self.write(dn, Request::new(LdapOp::DelRequest(dn.to_string()))).await
     }

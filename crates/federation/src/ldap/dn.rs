@@ -42,9 +42,6 @@ struct Part {
 
 impl Dn {
     /// Parses a name. Spaces around separators, and the quotes and semicolons of RFC 1779, are accepted.
-    ///
-    /// # Errors
-    /// [`LdapError::Invalid`].
     pub fn parse(text: &str) -> Result<Self, LdapError> {
         if text.len() > MAX_LENGTH {
             return Err(LdapError::Invalid(format!("a DN is longer than {MAX_LENGTH} bytes")));
@@ -205,7 +202,8 @@ fn escape(value: &str) -> String {
 }
 
 fn rdns(mut text: &str) -> Option<Vec<Rdn>> {
-    let (mut rdns, mut parts) = (Vec::new(), Vec::new());
+    let mut rdns = Vec::new();
+    let mut parts = Vec::new();
     if text.trim_matches(' ').is_empty() {
         return Some(rdns);
     }
@@ -232,8 +230,10 @@ fn rdns(mut text: &str) -> Option<Vec<Rdn>> {
 
 /// Reads the value at the start of `text`, and returns it with its written length.
 fn value(text: &str) -> Option<(String, usize)> {
-    let (bytes, is_quoted) = (text.as_bytes(), text.starts_with('"'));
-    let (mut value, mut at) = (Vec::new(), usize::from(is_quoted));
+    let bytes = text.as_bytes();
+    let is_quoted = text.starts_with('"');
+    let mut value = Vec::new();
+    let mut at = usize::from(is_quoted);
     // The lengths of the value and of its text without trailing spaces.
     let mut end = (0, 0);
     loop {

@@ -45,9 +45,6 @@ enum Operator {
 
 impl SearchFilter {
     /// Parses a filter that an administrator wrote.
-    ///
-    /// # Errors
-    /// [`LdapError::Invalid`].
     pub fn parse(text: &str) -> Result<Self, LdapError> {
         Ok(Self::all(parse::parse(text)?.into_iter().map(Self)))
     }
@@ -224,7 +221,10 @@ mod tests {
             ("(member=cn=Doe\\, Jo)", SearchFilter::equal("member", "cn=Doe\\, Jo")),
             ("(objectGUID=\\00\\ff)", SearchFilter::equal_bytes("objectGUID", &[0, 255])),
             ("(cn=**a**)", SearchFilter::contains("cn", "a")),
-            (" (& (a=*)\n (b;x=c*) ) ", SearchFilter::all([SearchFilter::present("a"), SearchFilter::starts_with("b;x", "c")])),
+            (
+                " (& (a=*)\n (b;x=c*) ) ",
+                SearchFilter::all([SearchFilter::present("a"), SearchFilter::starts_with("b;x", "c")]),
+            ),
         ] {
             assert_eq!(parsed(text), filter, "{text}");
         }
@@ -274,9 +274,12 @@ mod tests {
 
     #[test]
     fn filter_with_an_invalid_attribute_or_nul_matches_nothing() {
-        for filter in
-            [SearchFilter::equal("a)(b", "c"), SearchFilter::equal("a", "b\0"), SearchFilter::equal("a", ""), SearchFilter::any([])]
-        {
+        for filter in [
+            SearchFilter::equal("a)(b", "c"),
+            SearchFilter::equal("a", "b\0"),
+            SearchFilter::equal("a", ""),
+            SearchFilter::any([]),
+        ] {
             assert_eq!(filter, parsed("(!(objectClass=*))"));
         }
     }

@@ -180,7 +180,8 @@ impl Pool {
         let mut servers: Vec<(usize, &Server)> = self.settings.servers.iter().enumerate().collect();
         let failed = self.state().failed.clone();
         servers.sort_by_key(|(index, _)| failed[*index].filter(|at| at.elapsed() < DEMOTION));
-        let (mut reasons, mut has_timed_out) = (Vec::new(), false);
+        let mut reasons = Vec::new();
+        let mut has_timed_out = false;
         for (index, server) in servers {
             let attempt = self.attempt(server, first, limit).await;
             self.state().failed[index] = attempt.is_err().then(Instant::now);

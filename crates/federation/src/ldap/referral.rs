@@ -179,9 +179,12 @@ mod tests {
     #[test]
     fn referrals_are_limited_in_depth_and_number() {
         let settings = settings("ldap://own", "ldap://a").unwrap();
-        let add =
-            |route: &mut Route, n: u8| route.add(&settings, &[format!("ldap://a/o={n}")], SearchScope::Subtree);
-        let (mut deep, mut wide, mut circular) = (route(), route(), route());
+        let add = |route: &mut Route, n: u8| {
+            route.add(&settings, &[format!("ldap://a/o={n}")], SearchScope::Subtree)
+        };
+        let mut deep = route();
+        let mut wide = route();
+        let mut circular = route();
 
         assert_eq!((0..99).filter(|n| add(&mut deep, *n) && deep.advance()).count(), MAX_HOPS);
         assert_eq!((0..99).filter(|n| add(&mut wide, *n)).count(), MAX_REFERRALS);

@@ -10,7 +10,7 @@ use ldap3_proto::{
 };
 
 use super::{
-    Directory, Dn, LdapEntry, SearchFilter, LdapError, code,
+    Directory, Dn, LdapEntry, LdapError, SearchFilter, code,
     connection::failure,
     message::{Request, Response},
     pool::{Lane, Lease},
@@ -214,7 +214,8 @@ impl Pages {
                 LdapOp::SearchResultEntry(entry) => {
                     let entry = convert(entry, self.search.base.server)?;
                     // Referrals may overlap, and a lookup must not take one entry for two.
-                    let is_same = |known: &LdapEntry| known.dn.server == entry.dn.server && known.dn == entry.dn;
+                    let is_same =
+                        |known: &LdapEntry| known.dn.server == entry.dn.server && known.dn == entry.dn;
                     if self.limit.is_none() || !entry.dn.is_referred() || !entries.iter().any(is_same) {
                         entries.push(entry);
                     }
@@ -240,7 +241,8 @@ impl Pages {
 
     fn refer(&mut self, urls: &[String]) {
         // In a search of one level, the reference stands for one child.
-        let scope = if self.search.scope == SearchScope::Subtree { SearchScope::Subtree } else { SearchScope::Base };
+        let scope =
+            if self.search.scope == SearchScope::Subtree { SearchScope::Subtree } else { SearchScope::Base };
         let settings = &self.directory.pool.settings;
         if self.directory.expects_referrals
             && !self.route.has(settings, urls, scope)
@@ -256,7 +258,9 @@ impl Pages {
         if !matches!(response.message.op, LdapOp::SearchResultDone(_)) {
             return Err(LdapError::Invalid("the response does not fit the search".to_owned()));
         }
-        let (result, cookie, is_full) = (response.check(), response.cookie(), self.limit == Some(count));
+        let result = response.check();
+        let cookie = response.cookie();
+        let is_full = self.limit == Some(count);
         if result.is_ok() && !cookie.is_empty() {
             // Closing the connection frees the server's state of an unfinished search.
             return Ok(if is_full { State::Done } else { State::Paused(lease, cookie) });

@@ -110,9 +110,6 @@ impl fmt::Display for Server {
 }
 
 /// Parses a configured name, such as `usersDn`. It is relative to the base DN in `connectionUrl`, if there is one.
-///
-/// # Errors
-/// [`LdapError::Invalid`].
 pub fn configured_dn(provider: &Component, name: &str) -> Result<Dn, LdapError> {
     let urls = setting(provider, directory_config::CONNECTION_URL.key).unwrap_or_default();
     let first = urls.split_whitespace().find_map(|url| Server::parse(url, false));

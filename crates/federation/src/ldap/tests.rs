@@ -33,7 +33,7 @@ use tokio_rustls::{
 
 use super::{
     Directory, SearchFilter,
-    users::{ReadExtent, UserEntry, LdapUsers},
+    users::{LdapUsers, ReadExtent, UserEntry},
 };
 use crate::network::{Network, Stream};
 
@@ -121,6 +121,7 @@ fn imported(users: &LdapUsers, entry: &UserEntry) -> User {
 
 /// A user with those names and no other data.
 fn person(username: &str, first: &str, last: &str) -> User {
-    let (first_name, last_name) = (Some(first.to_owned()), Some(last.to_owned()));
+    let first_name = Some(first.to_owned());
+    let last_name = Some(last.to_owned());
     User { username: username.to_owned(), first_name, last_name, enabled: true, ..User::default() }
 }

@@ -14,7 +14,7 @@ use jiff::Timestamp;
 use keyraft_model::{Component, UnixMs, User, user_attribute::USERNAME};
 
 use self::{mappers::Mappers, schema::Schema};
-use super::{Directory, Dn, LdapEntry, SearchFilter, LdapError, Pages, SearchScope, LdapSearch};
+use super::{Directory, Dn, LdapEntry, LdapError, LdapSearch, Pages, SearchFilter, SearchScope};
 
 /// The maximum length of a username and of an id, in characters.
 const MAX_NAME: usize = 255;
@@ -119,9 +119,11 @@ impl LdapUsers {
     /// # Errors
     /// [`LdapError`]. An entry that is malformed or not unique is an error, not a missing user.
     pub async fn by_id(&self, id: &str) -> Result<Option<UserEntry>, LdapError> {
-        let filter = SearchFilter::all([self.schema.id.filter(id)].into_iter().chain(self.schema.custom.clone()));
+        let filter =
+            SearchFilter::all([self.schema.id.filter(id)].into_iter().chain(self.schema.custom.clone()));
         // An id has no namesake, so an entry counts even if another server fails.
-        let mut pages = Pages::new(self.directory.clone(), LdapSearch { filter, ..self.search(None) }, Some(2));
+        let mut pages =
+            Pages::new(self.directory.clone(), LdapSearch { filter, ..self.search(None) }, Some(2));
         let mut found = pages.next().await?.unwrap_or_default();
         if found.len() > 1 {
             return Err(LdapError::Invalid(format!(
@@ -133,9 +135,6 @@ impl LdapUsers {
     }
 
     /// Whether a user who was not found could be behind a referral.
-    ///
-    /// # Errors
-    /// [`LdapError`].
     pub async fn may_be_elsewhere(&self, user: &User) -> Result<bool, LdapError> {
         if !self.directory.expects_referrals {
             return Ok(false);
@@ -162,9 +161,6 @@ impl LdapUsers {
     }
 
     /// Whether the directory shows at least one user.
-    ///
-    /// # Errors
-    /// [`LdapError`].
     pub async fn shows_any(&self) -> Result<bool, LdapError> {
         self.shows_any_at(self.schema.base.clone(), self.schema.scope).await
     }
@@ -180,9 +176,6 @@ impl LdapUsers {
     }
 
     /// Returns the first `max` of the provider's users that match. Malformed entries are logged and left out.
-    ///
-    /// # Errors
-    /// [`LdapError`].
     pub async fn find(&self, filter: Option<SearchFilter>, max: usize) -> Result<Vec<UserEntry>, LdapError> {
         let entries = self.directory.search(&self.search(filter), max).await?;
         let parse =
@@ -195,7 +188,9 @@ impl LdapUsers {
         let since = changed_since.and_then(|time| Timestamp::from_millisecond(time.0).ok());
         self.directory.pages(self.search(since.map(|time| {
             let time = time.strftime("%Y%m%d%H%M%S.0Z").to_string();
-            SearchFilter::any(["createTimestamp", "modifyTimestamp"].map(|name| SearchFilter::at_least(name, &time)))
+            SearchFilter::any(
+                ["createTimestamp", "modifyTimestamp"].map(|name| SearchFilter::at_least(name, &time)),
+            )
         })))
     }
 

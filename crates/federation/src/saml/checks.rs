@@ -3,13 +3,14 @@
 use keyraft_wire::saml::{TrustedElement, binding::Binding, uri, xml::SAML};
 use url::Url;
 
-use super::{SamlCheck, PrincipalSource, FailedSamlCheck, SamlProviderSettings, refusal::quoted};
+use super::{FailedSamlCheck, PrincipalSource, SamlCheck, SamlProviderSettings, refusal::quoted};
 
 /// Checks the `Destination` and the `Issuer` of a message that arrived at `endpoint`.
-///
-/// # Errors
-/// [`SamlCheck::MissingDestination`], [`SamlCheck::Destination`], [`SamlCheck::Issuer`] or [`SamlCheck::Document`].
-pub fn check_addressing(settings: SamlProviderSettings<'_>, message: &TrustedElement, endpoint: &str) -> Result<(), FailedSamlCheck> {
+pub fn check_addressing(
+    settings: SamlProviderSettings<'_>,
+    message: &TrustedElement,
+    endpoint: &str,
+) -> Result<(), FailedSamlCheck> {
     let element = message.element();
     check_destination(element.attribute("Destination"), message.is_signed(), endpoint)?;
     let issuer = element.optional(SAML, "Issuer")?.map(keyraft_wire::saml::xml::Element::text);
@@ -17,18 +18,29 @@ pub fn check_addressing(settings: SamlProviderSettings<'_>, message: &TrustedEle
 }
 
 /// A signed message must name its destination (SAML Bindings, section 3.5.5.2).
-pub(super) fn check_destination(named: Option<&str>, is_signed: bool, endpoint: &str) -> Result<(), FailedSamlCheck> {
+pub(super) fn check_destination(
+    named: Option<&str>,
+    is_signed: bool,
+    endpoint: &str,
+) -> Result<(), FailedSamlCheck> {
     match named {
-        None if is_signed => Err(SamlCheck::MissingDestination.failed("the signed message has no Destination")),
+        None if is_signed => {
+            Err(SamlCheck::MissingDestination.failed("the signed message has no Destination"))
+        }
         Some(named) if !is_same_url(named, endpoint) => {
-            Err(SamlCheck::Destination.failed(format!("the Destination is {}, not {endpoint:?}", quoted(named))))
+            Err(SamlCheck::Destination
+                .failed(format!("the Destination is {}, not {endpoint:?}", quoted(named))))
         }
         _ => Ok(()),
     }
 }
 
 /// As in Keycloak, any issuer passes if `idpEntityId` is not set.
-pub(super) fn check_issuer(settings: SamlProviderSettings<'_>, issuer: Option<&str>, of: &str) -> Result<(), FailedSamlCheck> {
+pub(super) fn check_issuer(
+    settings: SamlProviderSettings<'_>,
+    issuer: Option<&str>,
+    of: &str,
+) -> Result<(), FailedSamlCheck> {
     match settings.idp_entity_id() {
         Some(expected) if issuer != Some(expected) => {
             let found = issuer.map_or_else(|| "missing".to_owned(), quoted);
@@ -52,7 +64,8 @@ pub fn check_settings(settings: SamlProviderSettings<'_>) -> Result<(), FailedSa
         url.and_then(|url| Url::parse(url).ok()).is_some_and(|url| matches!(url.scheme(), "http" | "https"))
     };
     let is_transient = settings.name_id_format() == uri::NAME_ID_TRANSIENT;
-    let (validates, uses_metadata) = (settings.validates_signatures(), settings.uses_metadata_url());
+    let validates = settings.validates_signatures();
+    let uses_metadata = settings.uses_metadata_url();
     let faults = [
         (!is_http(settings.sign_on_url()), "singleSignOnServiceUrl is not an HTTP URL"),
         (
@@ -76,7 +89,10 @@ pub fn check_settings(settings: SamlProviderSettings<'_>) -> Result<(), FailedSa
             "a transient NameID cannot be the principal",
         ),
         (
-            matches!(settings.principal(), PrincipalSource::Attribute("") | PrincipalSource::FriendlyAttribute("")),
+            matches!(
+                settings.principal(),
+                PrincipalSource::Attribute("") | PrincipalSource::FriendlyAttribute("")
+            ),
             "principalAttribute is not set",
         ),
         (

@@ -14,7 +14,7 @@ use keyraft_wire::saml::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::{SamlCheck, PrincipalSource, FailedSamlCheck, SamlProviderSettings, name_id_note};
+use super::{FailedSamlCheck, PrincipalSource, SamlCheck, SamlProviderSettings, name_id_note};
 use crate::identity::{BrokeredIdentity, Claims, Tokens};
 
 /// The maximum length in characters of a principal.
@@ -39,10 +39,10 @@ pub struct Statements {
 }
 
 /// Returns the user whom an assertion describes, without tokens.
-///
-/// # Errors
-/// [`SamlCheck::Principal`].
-pub fn identity_of(settings: SamlProviderSettings<'_>, assertion: &Assertion) -> Result<BrokeredIdentity, FailedSamlCheck> {
+pub fn identity_of(
+    settings: SamlProviderSettings<'_>,
+    assertion: &Assertion,
+) -> Result<BrokeredIdentity, FailedSamlCheck> {
     let first = |is_wanted: &dyn Fn(&Attribute) -> bool| {
         assertion.attributes.iter().filter(|one| is_wanted(one)).find_map(|one| one.values.first().cloned())
     };
@@ -59,7 +59,8 @@ pub fn identity_of(settings: SamlProviderSettings<'_>, assertion: &Assertion) ->
     };
     // Otherwise all users with an empty name would share one account.
     let subject = principal.filter(|principal| !principal.trim().is_empty());
-    let subject = subject.ok_or_else(|| SamlCheck::Principal.failed(format!("the assertion has no {source}")))?;
+    let subject =
+        subject.ok_or_else(|| SamlCheck::Principal.failed(format!("the assertion has no {source}")))?;
     let session_id = assertion.authn_statements.first().and_then(|statement| statement.session_index.clone());
     if subject.chars().count() > MAX_ID {
         return Err(SamlCheck::Principal.failed(format!("the principal is longer than {MAX_ID} characters")));
@@ -69,7 +70,9 @@ pub fn identity_of(settings: SamlProviderSettings<'_>, assertion: &Assertion) ->
         return Err(SamlCheck::Principal.failed(reason));
     }
     if name_id.is_some_and(|name_id| name_id_note(name_id).len() > MAX_NAME_ID_BYTES) {
-        return Err(SamlCheck::Principal.failed(format!("the NameID is larger than {MAX_NAME_ID_BYTES} bytes")));
+        return Err(
+            SamlCheck::Principal.failed(format!("the NameID is larger than {MAX_NAME_ID_BYTES} bytes"))
+        );
     }
     let named_email = name_id.filter(|name_id| name_id.format.as_deref() == Some(uri::NAME_ID_EMAIL));
     let email = first(&|one| one.name == EMAIL_OID || one.friendly_name.as_deref() == Some("email"))

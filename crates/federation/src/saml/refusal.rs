@@ -90,7 +90,9 @@ impl From<Error> for FailedSamlCheck {
         let check = match error {
             Error::TooLarge(_) | Error::Malformed(_) | Error::Invalid(_) => SamlCheck::Document,
             Error::Unsupported(_) | Error::Unsigned(_) | Error::Signature(_) => SamlCheck::Signature,
-            Error::NotEncrypted | Error::Decryption | Error::UnsupportedEncryption(_) => SamlCheck::Encryption,
+            Error::NotEncrypted | Error::Decryption | Error::UnsupportedEncryption(_) => {
+                SamlCheck::Encryption
+            }
             Error::Key(_) => SamlCheck::Settings,
         };
         check.failed(error.to_string())

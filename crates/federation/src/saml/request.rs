@@ -20,7 +20,11 @@ pub struct LoginParameters<'a> {
 }
 
 /// Returns the request for a login. As in Keycloak, it is never passive.
-pub fn authn_request(settings: SamlProviderSettings<'_>, header: MessageHeader, login: LoginParameters<'_>) -> AuthnRequest {
+pub fn authn_request(
+    settings: SamlProviderSettings<'_>,
+    header: MessageHeader,
+    login: LoginParameters<'_>,
+) -> AuthnRequest {
     let format = Some(settings.name_id_format().to_owned());
     let hint = login.hint.map(str::trim).filter(|hint| !hint.is_empty() && settings.sends_login_hint());
     let context = RequestedContext {

@@ -12,7 +12,7 @@ use keyraft_wire::saml::{
 };
 
 use super::{
-    SamlCheck, FailedSamlCheck, SamlProviderSettings,
+    FailedSamlCheck, SamlCheck, SamlProviderSettings,
     checks::{check_destination, check_issuer, is_same_url},
     refusal::quoted,
 };
@@ -50,10 +50,11 @@ pub struct ResponseExpectations<'a> {
 
 impl ProviderResponse {
     /// Reads an opened response. `keys` decrypt its name identifier and attributes.
-    ///
-    /// # Errors
-    /// [`SamlCheck::Document`] or [`SamlCheck::Encryption`].
-    pub fn read(opened: &OpenedResponse, keys: &[&KeyMaterial], shows_signature: bool) -> Result<Self, FailedSamlCheck> {
+    pub fn read(
+        opened: &OpenedResponse,
+        keys: &[&KeyMaterial],
+        shows_signature: bool,
+    ) -> Result<Self, FailedSamlCheck> {
         let assertion = opened.assertion.as_ref();
         Ok(Self {
             envelope: StatusResponse::read(&opened.response, ResponseKind::Authentication)?,
@@ -65,8 +66,13 @@ impl ProviderResponse {
     }
 
     /// Returns every check that fails, in Keycloak's order. Without any, there is an assertion.
-    pub fn refusals(&self, settings: SamlProviderSettings<'_>, expected: ResponseExpectations<'_>) -> Vec<FailedSamlCheck> {
-        let (header, skew) = (&self.envelope.header, settings.clock_skew());
+    pub fn refusals(
+        &self,
+        settings: SamlProviderSettings<'_>,
+        expected: ResponseExpectations<'_>,
+    ) -> Vec<FailedSamlCheck> {
+        let header = &self.envelope.header;
+        let skew = settings.clock_skew();
         let destination =
             check_destination(header.destination.as_deref(), self.shows_signature, expected.endpoint);
         let answered = self.envelope.in_response_to.as_deref();
@@ -112,7 +118,9 @@ impl ProviderResponse {
             return Ok(());
         }
         let first = results.into_iter().next();
-        first.unwrap_or_else(|| Err(SamlCheck::Confirmation.failed("the assertion has no bearer confirmation")))
+        first.unwrap_or_else(|| {
+            Err(SamlCheck::Confirmation.failed("the assertion has no bearer confirmation"))
+        })
     }
 
     fn check_bearer(
@@ -154,7 +162,11 @@ fn bearers(assertion: &Assertion) -> impl Iterator<Item = &SubjectConfirmation> 
     assertion.confirmations.iter().filter(|confirmation| confirmation.method == uri::CONFIRMATION_BEARER)
 }
 
-fn check_request(answered: Option<&str>, expected: ResponseExpectations<'_>, of: &str) -> Result<(), FailedSamlCheck> {
+fn check_request(
+    answered: Option<&str>,
+    expected: ResponseExpectations<'_>,
+    of: &str,
+) -> Result<(), FailedSamlCheck> {
     let reason = match (answered.filter(|id| !id.is_empty()), expected.request_id) {
         (answered, asked) if answered == asked => return Ok(()),
         (None, _) => format!("the {of} has no InResponseTo"),
@@ -199,7 +211,10 @@ fn check_period(assertion: &Assertion, now: UnixMs, skew: DurationMs) -> Result<
 }
 
 /// As in Keycloak, the endpoint is an audience too. `OneTimeUse` always holds.
-fn check_conditions(assertion: &Assertion, expected: ResponseExpectations<'_>) -> Result<(), FailedSamlCheck> {
+fn check_conditions(
+    assertion: &Assertion,
+    expected: ResponseExpectations<'_>,
+) -> Result<(), FailedSamlCheck> {
     let refuse = |reason: String| Err(SamlCheck::Conditions.failed(reason));
     let conditions = assertion.conditions.as_ref();
     let Some(conditions) = conditions.filter(|conditions| !conditions.audience_restrictions.is_empty())

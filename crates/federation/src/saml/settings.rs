@@ -4,7 +4,7 @@ use keyraft_model::{DurationMs, HasSettings as _, IdentityProvider, setting::bro
 use keyraft_wire::saml::{
     Error,
     binding::Binding,
-    signature::{PeerCertificate, KeyName, SignatureMethod},
+    signature::{KeyName, PeerCertificate, SignatureMethod},
     uri,
 };
 
@@ -148,9 +148,6 @@ impl<'a> SamlProviderSettings<'a> {
     }
 
     /// `signatureAlgorithm`.
-    ///
-    /// # Errors
-    /// [`Error::Unsupported`].
     pub fn signature_method(self) -> Result<SignatureMethod, Error> {
         SignatureMethod::for_signing(self.text(broker_config::SIGNATURE_ALGORITHM.key))
     }

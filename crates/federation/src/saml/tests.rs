@@ -2,7 +2,7 @@
 
 use keyraft_model::{IdentityProvider, UnixMs};
 use keyraft_wire::saml::{
-    assertion::{Assertion, Attribute, Conditions, SubjectConfirmation, NameId},
+    assertion::{Assertion, Attribute, Conditions, NameId, SubjectConfirmation},
     message::{MessageHeader, SamlStatus, StatusResponse},
     uri,
 };
@@ -46,10 +46,17 @@ fn response() -> ProviderResponse {
         conditions: Some(conditions),
         ..Assertion::default()
     };
-    let header =
-        MessageHeader { issuer: Some("idp".into()), destination: Some(ENDPOINT.into()), ..MessageHeader::default() };
+    let header = MessageHeader {
+        issuer: Some("idp".into()),
+        destination: Some(ENDPOINT.into()),
+        ..MessageHeader::default()
+    };
     ProviderResponse {
-        envelope: StatusResponse { header, in_response_to: Some("asked".into()), status: SamlStatus::success() },
+        envelope: StatusResponse {
+            header,
+            in_response_to: Some("asked".into()),
+            status: SamlStatus::success(),
+        },
         assertion: Some(assertion),
         shows_signature: true,
         has_loose_envelope: false,
@@ -70,7 +77,11 @@ fn conditions(response: &mut ProviderResponse) -> &mut Conditions {
 
 fn failed(response: &ProviderResponse, expected: ResponseExpectations<'_>) -> Vec<SamlCheck> {
     let provider = provider(&json!({ "idpEntityId": "idp", "allowedClockSkew": "5" }));
-    response.refusals(SamlProviderSettings(&provider), expected).into_iter().map(|refusal| refusal.check).collect()
+    response
+        .refusals(SamlProviderSettings(&provider), expected)
+        .into_iter()
+        .map(|refusal| refusal.check)
+        .collect()
 }
 
 #[test]

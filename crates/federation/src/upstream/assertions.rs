@@ -36,9 +36,6 @@ impl<'a> Upstream<'a> {
     }
 
     /// Verifies the signature of an assertion, whether or not `validateSignature` is on.
-    ///
-    /// # Errors
-    /// [`UpstreamError`].
     pub async fn verify_assertion(&self, token: &str) -> Result<(), UpstreamError> {
         let keys = match self.key_url()? {
             Some(url) => {
@@ -52,9 +49,6 @@ impl<'a> Upstream<'a> {
     }
 
     /// Applies the provider's restrictions on users to the claims of a grant, as to those of a login.
-    ///
-    /// # Errors
-    /// [`UpstreamError::NotAdmitted`], [`UpstreamError::Misconfigured`].
     pub fn admit_assertion(&self, claims: &JsonObject) -> Result<(), UpstreamError> {
         self.check_hosted_domain(claims)?;
         self.check_essential_claim(claims)

@@ -5,8 +5,8 @@ use oauth2::{CsrfToken, PkceCodeChallenge, PkceCodeVerifier, Scope};
 use openidconnect::{Nonce, core::CoreAuthenticationFlow};
 
 use super::{
-    AuthorizationRequest, AuthorizationExchange, Upstream, UpstreamError, misconfigured, parameter, settings::Pkce,
-    token::redirect_url,
+    AuthorizationExchange, AuthorizationRequest, Upstream, UpstreamError, misconfigured, parameter,
+    settings::Pkce, token::redirect_url,
 };
 
 /// The parameters that are never forwarded, because they would let a client replace parts of the broker's request.
@@ -26,15 +26,13 @@ const RESERVED: [&str; 11] = [
 
 impl<'a> Upstream<'a> {
     /// Returns the URL at which the provider authenticates the user.
-    ///
-    /// # Errors
-    /// [`UpstreamError`].
     pub async fn authorization_url(
         &self,
         request: AuthorizationRequest<'_>,
     ) -> Result<String, UpstreamError> {
         let endpoints = self.endpoints().await?;
-        let (state, redirect) = (CsrfToken::new(request.state.to_owned()), redirect_url(request.exchange)?);
+        let state = CsrfToken::new(request.state.to_owned());
+        let redirect = redirect_url(request.exchange)?;
         let scopes = self.scopes().into_iter().map(|scope| Scope::new(scope.to_owned()));
         // `openidconnect` always sends a nonce.
         let mut url = if self.uses_nonce() {
@@ -102,7 +100,8 @@ impl<'a> Upstream<'a> {
     where
         'a: 'r,
     {
-        let (settings, id) = (self.settings, self.kind.id);
+        let settings = self.settings;
+        let id = self.kind.id;
         let passed = |name, switch| parameter(request.parameters, name).filter(|_| settings.is_on(switch));
         let own = [
             ("login_hint", passed("login_hint", broker_config::LOGIN_HINT)),

@@ -124,7 +124,8 @@ impl Upstream<'_> {
         key: &SigningKey,
         endpoints: &Endpoints,
     ) -> Result<Vec<(&'static str, String)>, UpstreamError> {
-        let (settings, now) = (self.settings, self.host.now());
+        let settings = self.settings;
+        let now = self.host.now();
         let client_id = settings.client_id()?;
         // The audience is compared as text, so the token URL is sent as it was typed.
         let token_url = settings.text(broker_config::TOKEN_URL.key).filter(|_| !self.kind.is_social());

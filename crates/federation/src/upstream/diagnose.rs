@@ -3,8 +3,8 @@
 use keyraft_crypto::random;
 
 use super::{
-    AuthorizationExchange, Upstream, UpstreamError, check_settings, endpoints::Endpoints, invalid, keys::KeySource,
-    misconfigured, token::TokenError,
+    AuthorizationExchange, Upstream, UpstreamError, check_settings, endpoints::Endpoints, invalid,
+    keys::KeySource, misconfigured, token::TokenError,
 };
 
 /// A step of the test.
@@ -67,7 +67,8 @@ impl Upstream<'_> {
             Ok(endpoints) => endpoints,
             Err(error) => return findings([settings, failed(&error), skipped(), skipped()]),
         };
-        let (code, code_verifier) = (random::base64url(32), random::base64url(32));
+        let code = random::base64url(32);
+        let code_verifier = random::base64url(32);
         let exchange = AuthorizationExchange { redirect_uri, nonce: "", code_verifier: &code_verifier };
         let (keys, answer) =
             tokio::join!(self.test_keys(&endpoints), self.exchange_code(&endpoints, &code, exchange));
@@ -80,7 +81,12 @@ impl Upstream<'_> {
             Err(TokenError::Failed(error)) => return findings([settings, failed(&error), keys, skipped()]),
             Ok(_) => (UpstreamTestOutcome::Failed, "The token endpoint accepted a random code.".to_owned()),
         };
-        findings([settings, (UpstreamTestOutcome::Passed, "The token endpoint answers.".to_owned()), keys, client])
+        findings([
+            settings,
+            (UpstreamTestOutcome::Passed, "The token endpoint answers.".to_owned()),
+            keys,
+            client,
+        ])
     }
 
     fn test_settings(&self) -> Result<Verdict, UpstreamError> {
@@ -135,9 +141,10 @@ fn client_verdict(code: &str) -> Verdict {
                 "The provider answered {code}. Check the client ID, the secret and the authentication method."
             ),
         ),
-        _ => {
-            (UpstreamTestOutcome::Doubtful, format!("The provider answered {code}, which says nothing about the client."))
-        }
+        _ => (
+            UpstreamTestOutcome::Doubtful,
+            format!("The provider answered {code}, which says nothing about the client."),
+        ),
     }
 }
 

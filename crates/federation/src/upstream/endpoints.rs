@@ -123,10 +123,8 @@ impl Upstream<'_> {
 }
 
 pub(super) fn configured(settings: Settings<'_>) -> Result<Endpoints, UpstreamError> {
-    let (authorization, token) = (
-        settings.required(broker_config::AUTHORIZATION_URL.key)?,
-        settings.required(broker_config::TOKEN_URL.key)?,
-    );
+    let authorization = settings.required(broker_config::AUTHORIZATION_URL.key)?;
+    let token = settings.required(broker_config::TOKEN_URL.key)?;
     Ok(Endpoints {
         jwks: settings.url(broker_config::JWKS_URL.key)?,
         issuers: settings.list(broker_config::ISSUER.key).map(str::to_owned).collect(),
@@ -141,7 +139,8 @@ pub(super) fn facebook(settings: Settings<'_>) -> Result<Endpoints, UpstreamErro
         .chain(settings.list(broker_config::FETCHED_FIELDS.key));
     let mut profile = http_url(&format!("{GRAPH}/me"), "the user info URL")?;
     profile.query_pairs_mut().append_pair("fields", &fields.collect::<Vec<_>>().join(",").replace(' ', ""));
-    let (authorization, token) = (format!("{GRAPH}/oauth/authorize"), format!("{GRAPH}/oauth/access_token"));
+    let authorization = format!("{GRAPH}/oauth/authorize");
+    let token = format!("{GRAPH}/oauth/access_token");
     Endpoints::new(&authorization, &token, Some(profile.as_str()))
 }
 
@@ -186,7 +185,8 @@ fn openshift(base: &str, source: &Url, metadata: &JsonObject) -> Result<Endpoint
         url.filter(|url| url.scheme() == "https" || url.scheme() == source.scheme())
             .ok_or_else(|| invalid(format!("the metadata has no secure {name}")))
     };
-    let (authorization, token) = (url("authorization_endpoint")?, url("token_endpoint")?);
+    let authorization = url("authorization_endpoint")?;
+    let token = url("token_endpoint")?;
     let profile = format!("{base}/apis/user.openshift.io/v1/users/~");
     Ok(Endpoints {
         // No administrator has seen this URL.

@@ -50,9 +50,6 @@ impl Upstream<'_> {
     /// Verifies a token by its signature if the settings allow that, and otherwise by asking the provider.
     ///
     /// `apple_user` is the JSON with the name that Apple gives an app at the first sign-in.
-    ///
-    /// # Errors
-    /// [`UpstreamError`].
     pub async fn identify(
         &self,
         token: ExternalToken<'_>,

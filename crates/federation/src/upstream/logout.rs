@@ -52,9 +52,6 @@ impl Upstream<'_> {
     /// Validates a logout token (Back-Channel Logout 1.0 section 2.6).
     ///
     /// Anyone can post one, so its signature is checked even if `validateSignature` is off.
-    ///
-    /// # Errors
-    /// [`UpstreamError`].
     pub async fn verify_logout_token(&self, token: &str) -> Result<LogoutToken, UpstreamError> {
         const WHAT: &str = "the logout token";
         if !self.kind.is_openid {
@@ -83,12 +80,14 @@ impl Upstream<'_> {
             }
             Some(_) => Err(refusal(&format!("has an invalid {name}"))),
         };
-        let (subject, session_id) = (id("sub")?, id("sid")?);
+        let subject = id("sub")?;
+        let session_id = id("sid")?;
         if subject.is_none() && session_id.is_none() {
             return Err(refusal("has neither sub nor sid"));
         }
         let id = id("jti")?.ok_or_else(|| refusal("has no jti"))?;
-        let (now, skew) = (self.host.now(), self.settings.skew());
+        let now = self.host.now();
+        let skew = self.settings.skew();
         let issued = claims.get("iat").and_then(numeric_date).ok_or_else(|| refusal("has no iat"))?;
         if issued <= now - skew - MAX_AGE || issued > now + skew + MAX_AHEAD {
             return Err(refusal("was not issued recently"));

@@ -173,7 +173,8 @@ impl Upstream<'_> {
 
     /// Checks `exp` and `nbf`, where present.
     pub(super) fn check_times(&self, claims: &JsonObject, what: &str) -> Result<(), UpstreamError> {
-        let (now, skew) = (self.host.now(), self.settings.skew());
+        let now = self.host.now();
+        let skew = self.settings.skew();
         let time = |name| claims.get(name).filter(|time| !time.is_null()).map(numeric_date);
         if time("exp").is_some_and(|time| time.is_none_or(|time| time <= now - skew)) {
             return Err(invalid(format!("{what} has expired")));
@@ -236,7 +237,8 @@ pub(super) fn reduced_id_token(encoded: &str) -> Result<CoreIdToken, String> {
     let jose::UnverifiedJws { header, mut claims, .. } =
         decode(encoded, ID_TOKEN).map_err(|error| error.to_string())?;
     claims.retain(|name, _| ["iss", "sub", "aud", "exp", "iat", "nonce"].contains(&name.as_str()));
-    let (urn, subject) = (issuer(&claims).map(issuer_urn), text(&claims, "sub"));
+    let urn = issuer(&claims).map(issuer_urn);
+    let subject = text(&claims, "sub");
     claims.extend(urn.map(|urn| ("iss".to_owned(), Value::String(urn))));
     claims.extend(subject.map(|subject| ("sub".to_owned(), Value::String(subject))));
     for name in ["exp", "iat"] {

@@ -82,7 +82,8 @@ impl Profile {
             return Err(invalid("the profile contains a NUL character"));
         }
         let email_verified = self.email_verified.or_else(|| is_verified(self.email.as_deref(), &claims));
-        let (email, session_id) = (self.email, self.session_id);
+        let email = self.email;
+        let session_id = self.session_id;
         Ok(BrokeredIdentity {
             subject,
             username,
@@ -100,7 +101,8 @@ impl Profile {
 /// Reads `email_verified` from the ID token and the userinfo response. A document vouches only for the address that it
 /// names, and a denial wins.
 fn is_verified(email: Option<&str>, claims: &Claims) -> Option<bool> {
-    let (mut own, mut other) = (None, None);
+    let mut own = None;
+    let mut other = None;
     for document in [&claims.id_token, &claims.user_info] {
         let Some(statement) = text(document, "email_verified") else { continue };
         if text(document, "email")

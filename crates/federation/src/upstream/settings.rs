@@ -94,7 +94,8 @@ pub(super) fn http_url(text: &str, name: &str) -> Result<Url, UpstreamError> {
 /// # Errors
 /// [`UpstreamError::Misconfigured`] with the first fault.
 pub fn check_settings(provider: &IdentityProvider) -> Result<(), UpstreamError> {
-    let (kind, settings) = (Kind::of(provider)?, Settings(provider));
+    let kind = Kind::of(provider)?;
+    let settings = Settings(provider);
     settings.client_id()?;
     settings.pkce()?;
     settings.essential_claim()?;

@@ -168,7 +168,8 @@ impl Mock {
         parameters: &[(&str, &str)],
         response: &[(&str, &str)],
     ) -> Result<BrokeredIdentity, UpstreamError> {
-        let (parameters, response) = (&pairs(parameters), &pairs(&[response, &[("code", "c0de")]].concat()));
+        let parameters = &pairs(parameters);
+        let response = &pairs(&[response, &[("code", "c0de")]].concat());
         self.client().redeem(Callback { exchange: EXCHANGE, parameters, response }).await
     }
 }

@@ -25,8 +25,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{
-    AuthorizationExchange, HttpRequest, HttpResponse, Upstream, UpstreamError, UrlOrigin, client_auth::Credentials,
-    endpoints::Endpoints, invalid, keys::ProviderKey, misconfigured, openid::reduced_id_token,
+    AuthorizationExchange, HttpRequest, HttpResponse, Upstream, UpstreamError, UrlOrigin,
+    client_auth::Credentials, endpoints::Endpoints, invalid, keys::ProviderKey, misconfigured,
+    openid::reduced_id_token,
 };
 use crate::identity::Tokens;
 
@@ -124,7 +125,8 @@ impl<'a> Upstream<'a> {
             return Err(invalid(format!("the code is longer than {MAX_CODE} bytes")).into());
         }
         let Credentials { auth_type, secret, parameters, header } = self.credentials(endpoints)?;
-        let (code, redirect) = (AuthorizationCode::new(code.to_owned()), redirect_url(exchange)?);
+        let code = AuthorizationCode::new(code.to_owned());
+        let redirect = redirect_url(exchange)?;
         let (mut openid, mut oauth);
         let mut request: CodeTokenRequest<'_, BasicErrorResponse, TokenReply> = if self.kind.is_openid {
             openid = self.openid_client(endpoints)?.set_auth_type(auth_type).set_redirect_uri(redirect);
@@ -192,7 +194,8 @@ impl<'c> AsyncHttpClient<'c> for Transport<'_> {
 ///
 /// Of an error only a well-formed code is kept, because it is logged and shown to administrators.
 pub(super) fn normalize(response: &HttpResponse) -> Result<HttpResponse, UpstreamError> {
-    let (status, body) = (response.status(), response.body().trim_ascii());
+    let status = response.status();
+    let body = response.body().trim_ascii();
     let mut members = if body.starts_with(b"{") {
         jose::lenient::parse_object(body).unwrap_or_default()
     } else {

@@ -62,7 +62,8 @@ impl AssertionUse {
 
     /// Returns the provider's rules for this use, with Keycloak's defaults.
     pub fn rules(self, provider: &IdentityProvider) -> AssertionRules<'_> {
-        let (settings, kind) = (Settings(provider), provider.provider_id.as_str());
+        let settings = Settings(provider);
+        let kind = provider.provider_id.as_str();
         let number = |setting| settings.0.setting(setting);
         let is_grant = self == Self::Grant;
         let is_workload = matches!(kind, KUBERNETES | SPIFFE);

@@ -90,7 +90,8 @@ impl DeferredStart {
             is_own,
             "the database is not the one that this node used before; restore it, or restart the node"
         );
-        let (start, now) = (Arc::clone(self), cluster_time(&self.core).await?);
+        let start = Arc::clone(self);
+        let now = cluster_time(&self.core).await?;
         // An import computes for long, and this thread also answers the probes.
         let created_admin = tokio::task::spawn_blocking(move || {
             Handle::current().block_on(async {

@@ -16,7 +16,8 @@ const SWITCHES: [&str; 5] = ["-v", "--verbose", "--optimized", "--auto-build", "
 
 /// Returns the rewritten arguments, of which the first is the program.
 pub(super) fn rewrite(original: Vec<OsString>) -> Vec<OsString> {
-    let (mut kept, mut moved) = (Vec::<OsString>::new(), Vec::new());
+    let mut kept = Vec::<OsString>::new();
+    let mut moved = Vec::new();
     let mut arguments = original.iter().peekable();
     kept.extend(arguments.next().cloned());
     while let Some(argument) = arguments.next_if(|argument| *argument != "--") {

@@ -1,7 +1,7 @@
 //! Creates a client of the admin API from the options of a command.
 
 use anyhow::bail;
-use keyraft_apply::admin_client::{ServerAddress, AdminLogin, AdminClient};
+use keyraft_apply::admin_client::{AdminClient, AdminLogin, ServerAddress};
 use keyraft_crypto::Secret;
 
 use super::bootstrap_admin::read;
@@ -21,7 +21,12 @@ pub(super) fn server(options: &Connection) -> anyhow::Result<AdminClient> {
 fn login(options: &Connection) -> anyhow::Result<AdminLogin> {
     let realm = options.login_realm.clone();
     if let (Some(id), Some(variable)) = (&options.client_id, &options.secret_env) {
-        return Ok(AdminLogin { realm, name: id.clone(), secret: Secret::new(read(variable)?), is_client: true });
+        return Ok(AdminLogin {
+            realm,
+            name: id.clone(),
+            secret: Secret::new(read(variable)?),
+            is_client: true,
+        });
     }
     let name = options.username.clone();
     let secret = match &options.password_env {

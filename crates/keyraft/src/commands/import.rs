@@ -13,8 +13,8 @@ use keyraft_store::Db;
 use keyraft_transfer::{
     Transfer, bootstrap,
     import::{
-        ImportBatch, IfRealmExists, ImportedBatch, MaskedSecrets, TransferProgress,
-        files::{self, Placeholders, ImportSource},
+        IfRealmExists, ImportBatch, ImportedBatch, MaskedSecrets, TransferProgress,
+        files::{self, ImportSource, Placeholders},
     },
 };
 
@@ -49,7 +49,8 @@ pub(super) fn run(options: Import) -> anyhow::Result<()> {
             let (store, hasher) = offline::open(&config).await?;
             let now = offline::now();
             let imported = Box::pin(async {
-                let mut batch = ImportBatch::prepare(&store, &hasher, sources, if_exists, now, progress).await?;
+                let mut batch =
+                    ImportBatch::prepare(&store, &hasher, sources, if_exists, now, progress).await?;
                 bootstrap::ensure_master(&mut batch, &store, &hasher, &first, now).await?;
                 batch.write(&store, progress).await
             });
@@ -83,13 +84,16 @@ pub(crate) async fn first_start(
         Transfer::new(&core).keep_masked_secrets();
     }
     let sources = if import { sources_to_import(config, &core.vault)? } else { Vec::new() };
-    let (store, hasher, first) = (&core.store, &core.hasher, assemble::first_admin(config));
+    let store = &core.store;
+    let hasher = &core.hasher;
+    let first = assemble::first_admin(config);
     if sources.is_empty() {
         return Ok(bootstrap::run(store, hasher, &first, now).await?);
     }
     let progress = TransferProgress::default();
     let imported = Box::pin(async {
-        let mut batch = ImportBatch::prepare(store, hasher, sources, IfRealmExists::Skip, now, &progress).await?;
+        let mut batch =
+            ImportBatch::prepare(store, hasher, sources, IfRealmExists::Skip, now, &progress).await?;
         bootstrap::ensure_master(&mut batch, store, hasher, &first, now).await?;
         batch.write(store, &progress).await
     });
@@ -111,9 +115,16 @@ pub(crate) async fn rehearse_start(store: &Db, config: &Config, import: bool) ->
         let sources = sources_to_import(config, &vault)?;
         let hasher = Hasher::start()?;
         let progress = TransferProgress::default();
-        Box::pin(ImportBatch::prepare(store, &hasher, sources, IfRealmExists::Skip, offline::now(), &progress))
-            .await
-            .context("nothing was imported")?;
+        Box::pin(ImportBatch::prepare(
+            store,
+            &hasher,
+            sources,
+            IfRealmExists::Skip,
+            offline::now(),
+            &progress,
+        ))
+        .await
+        .context("nothing was imported")?;
     }
     Ok(())
 }

@@ -9,7 +9,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, bail, ensure};
 use keyraft_apply::admin_client::AdminClient;
-use keyraft_console::spreadsheet::{self, SheetFormat, Grants, MAX_BYTES, SheetMapping, Sheet, report};
+use keyraft_console::spreadsheet::{self, Grants, MAX_BYTES, Sheet, SheetFormat, SheetMapping, report};
 use keyraft_management::user_jobs::{ExistingUserPolicy, ImportRow, JobAction, JobState, UserJob};
 use keyraft_model::user_attribute::LOCALE;
 use keyraft_realm::user_profile::UserProfile;

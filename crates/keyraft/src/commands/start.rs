@@ -66,7 +66,9 @@ pub(super) fn run(mode: Mode, options: Start) -> anyhow::Result<()> {
     };
     // Requests can keep their threads busy indefinitely, above all with signatures, and a heartbeat queued behind them
     // would cause an election. Heartbeats do not queue behind probes and background work either.
-    let (requests, cluster, node) = (super::runtime(&config)?, thread("cluster")?, thread("node")?);
+    let requests = super::runtime(&config)?;
+    let cluster = thread("cluster")?;
+    let node = thread("node")?;
     let threads = Threads { requests: requests.handle().clone(), cluster: cluster.handle().clone() };
     node.block_on(serve(&config, &data_dir, admin_password, options.import_realm, threads))
 }
@@ -101,7 +103,8 @@ async fn serve(
         control::listen(&config.general.data_dir, operators.clone()).await?;
     }
     let readiness = Readiness::starting(is_clustered.then(|| operators.clone()));
-    let (stop, closed) = (Stop::new(), Stop::new());
+    let stop = Stop::new();
+    let closed = Stop::new();
     loops.start("samples", {
         let metrics = metrics.clone();
         move |pulse| run_metrics_upkeep(metrics.clone(), pulse)
@@ -136,7 +139,8 @@ async fn serve(
     readiness.serving(app.probe());
     tracing::info!("ready after {} ms", began.elapsed().as_millis());
     tokio::spawn({
-        let (readiness, step_down) = (readiness.clone(), app.step_down());
+        let readiness = readiness.clone();
+        let step_down = app.step_down();
         async move {
             readiness.stopped().await;
             step_down.await;
@@ -235,7 +239,8 @@ impl Monitoring {
 
     /// Adds the endpoints that belong on the main ports.
     fn add_to(self, router: Router, config: &Config) -> Router {
-        let (endpoints, path) = (config.management.main_endpoints(), config.http.relative_path.as_str());
+        let endpoints = config.management.main_endpoints();
+        let path = config.http.relative_path.as_str();
         management::main_routes(endpoints, path, self.readiness, self.metrics).merge(router)
     }
 }

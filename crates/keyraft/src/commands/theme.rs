@@ -16,7 +16,8 @@ pub(super) fn run(command: ThemeCommand) -> anyhow::Result<()> {
     let ThemeCommand::Convert(Convert { source, output, name, with }) = command;
     let converted = theme::convert(&source, name.as_deref(), &with).map_err(anyhow::Error::msg)?;
 
-    let (shown, folder) = (output.display(), std::path::absolute(&output)?);
+    let shown = output.display();
+    let folder = std::path::absolute(&output)?;
     ensure!(!folder.exists(), "{shown} already exists; name a new folder");
     let is_reserved = folder.file_name().is_some_and(|name| is_built_in_theme(&name.to_string_lossy()));
     ensure!(!is_reserved, "{shown} has the name of a built-in theme; choose another");

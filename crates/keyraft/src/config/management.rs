@@ -168,7 +168,8 @@ impl Management {
 impl Config {
     /// Returns the TLS settings of the management port, if it serves HTTPS.
     pub(crate) fn management_tls(&self) -> Option<Tls<'_>> {
-        let (own, https) = (Some(&self.management).filter(|own| own.allows_tls())?, &self.https);
+        let own = Some(&self.management).filter(|own| own.allows_tls())?;
+        let https = &self.https;
         let pem = KeyFiles::pem(
             own.certificate_file.as_ref().or(https.certificate_file.as_ref()),
             own.certificate_key_file.as_ref().or(https.certificate_key_file.as_ref()),

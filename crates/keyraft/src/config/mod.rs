@@ -223,10 +223,12 @@ impl Config {
 
     /// Reads all sources, without the production checks.
     pub(crate) fn read(mode: Mode, sources: &Sources) -> Loaded {
-        let (mut problems, mut warnings) = (Vec::new(), Vec::new());
+        let mut problems = Vec::new();
+        let mut warnings = Vec::new();
         let mut values = sources::gather(sources, &mut problems);
         let (tracing, telemetry) = traces::read(&mut values, mode, &mut warnings);
-        let (v, p) = (&values, &mut problems);
+        let v = &values;
+        let p = &mut problems;
         let mut config = Self {
             mode,
             general: General::read(v, mode, p),

@@ -206,7 +206,8 @@ impl Mtls {
 /// Collects the problems of these settings.
 pub(super) fn check(config: &Config, problems: &mut Vec<Problem>, warnings: &mut Vec<String>) {
     let mtls = &config.mtls;
-    let (has_cas, names) = (!config.client_trust.certificates().is_empty(), config.names());
+    let has_cas = !config.client_trust.certificates().is_empty();
+    let names = config.names();
     let is_required = mtls.client_auth == ClientAuth::Required;
     let is_header = |name: &String| http::HeaderName::try_from(name.as_str()).is_ok();
     let refusals = [

@@ -1,6 +1,6 @@
 //! Settings for the connections that the server opens.
 
-use keyraft_core::services::outbound::{OutboundGuard, MailProxy, Proxies, RecaptchaUrls};
+use keyraft_core::services::outbound::{MailProxy, OutboundGuard, Proxies, RecaptchaUrls};
 use keyraft_crypto::Secret;
 use url::Url;
 

@@ -41,7 +41,9 @@ pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>, warnings: &mut
 
 /// Returns a warning for each protection that is switched off.
 fn risks(config: &Config) -> impl Iterator<Item = &'static str> {
-    let (hostname, http, proxy) = (&config.hostname, &config.http, &config.proxy);
+    let hostname = &config.hostname;
+    let http = &config.http;
+    let proxy = &config.proxy;
     let is_plain = |url: &Url| url.scheme() == "http" && !is_loopback_name(url.host_str());
     let risks = [
         (
@@ -87,7 +89,8 @@ fn check_secrets(config: &Config, problems: &mut Vec<Problem>) {
         let line = "KEYRAFT_MASTER_KEY: \"<output of openssl rand -base64 32>\"";
         problems.push(Problem::new("master_key", message, remedy).with_line(line));
     }
-    let (user, client) = (&config.bootstrap_admin.username, &config.bootstrap_admin.client_id);
+    let user = &config.bootstrap_admin.username;
+    let client = &config.bootstrap_admin.client_id;
     let provided = [
         ("bootstrap_admin.password", &config.bootstrap_admin.password, user),
         ("bootstrap_admin.client_secret", &config.bootstrap_admin.client_secret, client),

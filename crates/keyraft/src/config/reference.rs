@@ -61,7 +61,8 @@ fn row(field: &Field) -> String {
     if field.secret {
         names.insert(1, format!("{}_FILE", field.variable()));
     }
-    let (names, description) = (names.join("` `"), description.replace("\n\n", " "));
+    let names = names.join("` `");
+    let description = description.replace("\n\n", " ");
     format!("| `{}` | `{names}` | {default} | {description} |", field.key())
 }
 

@@ -3,7 +3,7 @@
 use std::{io, path::PathBuf, time::Duration};
 
 use keyraft_model::script::ScriptCatalog;
-use keyraft_script::{CallLimits, WorkerPool, PoolSettings};
+use keyraft_script::{CallLimits, PoolSettings, WorkerPool};
 
 use super::{Config, problem::Problem, section::section};
 
@@ -66,7 +66,10 @@ impl Config {
             time: self.scripts.time_limit,
             memory_bytes: usize::from(self.scripts.memory_mib) << 20,
         };
-        Ok(Some(WorkerPool::new(catalog, PoolSettings { program, workers: self.scripts.workers.into(), limits })))
+        Ok(Some(WorkerPool::new(
+            catalog,
+            PoolSettings { program, workers: self.scripts.workers.into(), limits },
+        )))
     }
 }
 

@@ -114,7 +114,8 @@ impl Values {
 
 /// Reads all layers, lowest precedence first.
 pub(crate) fn gather(sources: &Sources, problems: &mut Vec<Problem>) -> Values {
-    let (mut toml, mut conf) = (Values::default(), None);
+    let mut toml = Values::default();
+    let mut conf = None;
     if let Some(path) = &sources.file
         && let Some(text) = read_config_file(path, problems)
     {

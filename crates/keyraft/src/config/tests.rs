@@ -41,8 +41,9 @@ fn precedence_is_flag_then_environment_then_file_then_default() {
         let loaded = Config::read(Mode::Dev, &sources);
         (loaded.config.http.port, loaded.values.origin("http.port"))
     };
-    let (flag, ours, theirs) =
-        ([("http.port", "1004")], ("KEYRAFT_HTTP_PORT", "1003"), ("KC_HTTP_PORT", "1002"));
+    let flag = [("http.port", "1004")];
+    let ours = ("KEYRAFT_HTTP_PORT", "1003");
+    let theirs = ("KC_HTTP_PORT", "1002");
 
     assert_eq!(port(&[], &[], None), (8080, Origin::Default));
     assert_eq!(port(&[], &[], Some(&file)), (1001, Origin::File(file.0.clone(), 2)));
@@ -318,7 +319,8 @@ fn urls_follow_the_request_by_default_only_in_dev_mode() {
     let list = [("KC_HOSTNAME", "sso.example.com"), ("KC_PROXY_HEADERS", "xforwarded")];
     let names = |mode| Config::read(mode, &environment(&list)).config.names();
 
-    let (dev, production) = (names(Mode::Dev), names(Mode::Production));
+    let dev = names(Mode::Dev);
+    let production = names(Mode::Production);
 
     assert_eq!((dev.frontend, dev.host.as_deref()), (None, Some("sso.example.com")));
     assert_eq!(dev.trusted, [keyraft_web::hostname::IpRange::ALL]);
@@ -370,7 +372,8 @@ fn control_characters_in_values_do_not_reach_the_terminal() {
 
 #[test]
 fn reference_lists_every_setting() {
-    let (text, table) = (reference::reference(), reference::markdown());
+    let text = reference::reference();
+    let table = reference::markdown();
 
     for field in fields() {
         assert!(text.contains(&field.variable()) && table.contains(&field.variable()), "{}", field.key());

@@ -112,7 +112,8 @@ pub(super) fn read(values: &mut Values, mode: Mode, warnings: &mut Vec<String>) 
     tracing.enabled &= problems.is_empty();
     // The value is left out: a malformed URL may contain a password.
     warnings.extend(problems.iter().map(|problem| {
-        let (setting, origin) = (&problem.setting, values.origin(&problem.setting));
+        let setting = &problem.setting;
+        let origin = values.origin(&problem.setting);
         format!("tracing is off: {setting} from {origin} cannot be read. {}", problem.remedy)
     }));
     if tracing.enabled {

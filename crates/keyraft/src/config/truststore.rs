@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use keyraft_crypto::{
     Secret,
-    keystore::{KeystoreFormat, KeystoreError},
+    keystore::{KeystoreError, KeystoreFormat},
 };
 use rustls::{
     RootCertStore,
@@ -157,8 +157,8 @@ impl Trusted {
             _ if self.named_file.is_some() && self.named_file == path.canonicalize().ok() => Ok(()),
             Ok(Some(store)) => {
                 // Keycloak reads only PKCS #12 here, and only by its extension.
-                let is_keycloaks =
-                    KeystoreFormat::of(&bytes) == Some(KeystoreFormat::Pkcs12) && has_extension(&PKCS12_EXTENSIONS);
+                let is_keycloaks = KeystoreFormat::of(&bytes) == Some(KeystoreFormat::Pkcs12)
+                    && has_extension(&PKCS12_EXTENSIONS);
                 let roots = if is_keycloaks { &mut self.roots } else { &mut self.server_roots };
                 extend(roots, store.trusted_certificates().map(|der| der.to_vec().into()).collect())
             }

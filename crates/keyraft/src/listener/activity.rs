@@ -62,7 +62,8 @@ impl Activity {
     }
 
     fn next_check(&self) -> Option<Instant> {
-        let (state, now) = (self.state(), Instant::now());
+        let state = self.state();
+        let now = Instant::now();
         // A request that ends from now on sets no earlier deadline than this.
         let latest = now + self.idle_timeout;
         if state.requests > 0 {

@@ -54,7 +54,8 @@ async fn read_v2(
     let mut fixed = [0; 4];
     stream.read_exact(&mut fixed).await?;
     header.extend(fixed);
-    let (start, length) = (header.len(), usize::from(u16::from_be_bytes([fixed[2], fixed[3]])));
+    let start = header.len();
+    let length = usize::from(u16::from_be_bytes([fixed[2], fixed[3]]));
     if start + length > MAX_V2 {
         return Err(io::Error::other("it is too long"));
     }

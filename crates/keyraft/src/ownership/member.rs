@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use keyraft_cluster::Cluster;
 use keyraft_core::{
     Error,
-    storage::owner::{OwnerAnswer, HAND_OVER_TIMEOUT, OwnerRow, Server},
+    storage::owner::{HAND_OVER_TIMEOUT, OwnerAnswer, OwnerRow, Server},
 };
 use keyraft_store::{Db, realms};
 

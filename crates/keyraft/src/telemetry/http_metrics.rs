@@ -53,7 +53,8 @@ impl Service<Request> for HttpMetrics {
     fn call(&mut self, request: Request) -> Self::Future {
         let method = method_name(request.method());
         let uri = request.extensions().get::<MatchedPath>().cloned();
-        let (active, began) = (Active::new(), Instant::now());
+        let active = Active::new();
+        let began = Instant::now();
         let inner = self.0.call(request);
         Box::pin(async move {
             let response = inner.await?;

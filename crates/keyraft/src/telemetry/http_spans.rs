@@ -33,7 +33,8 @@ pub(crate) fn with_server_spans(router: Router) -> Router {
 
 /// Leaves out the query and the headers, which carry codes and tokens.
 fn server_span(request: &Request) -> Span {
-    let (method, path) = (method_name(request.method()), request.uri().path());
+    let method = method_name(request.method());
+    let path = request.uri().path();
     let route = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str);
     let span = tracing::info_span!(
         "server",

@@ -89,7 +89,8 @@ async fn the_default_keystore_is_served_and_reloaded_unless_it_is_unreadable() {
 
 #[test]
 fn keystores_are_trusted_for_servers_or_clients_by_their_option() {
-    let (paths, clients) = ("KC_TRUSTSTORE_PATHS", "KC_HTTPS_TRUST_STORE_FILE");
+    let paths = "KC_TRUSTSTORE_PATHS";
+    let clients = "KC_HTTPS_TRUST_STORE_FILE";
     for (option, file, counts, problem, warning) in [
         (paths, "@openssl-trust.p12", (1, 1), None, None),
         (paths, "@cacerts", (1, 0), None, None),
@@ -159,8 +160,8 @@ fn a_renewed_database_keystore_is_decoded_again() {
 
 #[test]
 fn the_config_keystore_has_the_lowest_precedence_and_its_values_are_hidden() {
-    let (file, password) =
-        (("KC_CONFIG_KEYSTORE", "@secrets.p12"), ("KC_CONFIG_KEYSTORE_PASSWORD", "changeit"));
+    let file = ("KC_CONFIG_KEYSTORE", "@secrets.p12");
+    let password = ("KC_CONFIG_KEYSTORE_PASSWORD", "changeit");
     let loaded = read(&[file, password, ("KC_DB_SCHEMA", "${my.schema}"), ("KC_DB_PASSWORD", "own")]);
 
     assert_says(&loaded, None, None);

@@ -82,7 +82,8 @@ async fn send_to_typed(cx: &mut AuthContext, typed: &str) -> Result<Result<(), s
     cx.auth_session.notes.insert(TYPED.to_owned(), typed.chars().take(PhoneNumber::MAX_INPUT).collect());
     let country_code =
         SmsSettings::of(&cx.browser.realm.required_actions).and_then(|settings| settings.country_code);
-    let (codes, number) = (codes(cx), PhoneNumber::parse(typed, country_code));
+    let codes = codes(cx);
+    let number = PhoneNumber::parse(typed, country_code);
     if codes.last(cx).map(|sent| sent.to) != number {
         codes.forget(cx);
     }
@@ -97,7 +98,8 @@ async fn confirm(
     sent: &SentCode,
     form: &Fields,
 ) -> Result<ActionOutcome, Error> {
-    let (codes, masked) = (codes(cx), sent.to.masked());
+    let codes = codes(cx);
+    let masked = sent.to.masked();
     let details = [
         sms::EVENT_DETAIL,
         ("custom_required_action", action_id::CONFIGURE_SMS),

@@ -10,7 +10,7 @@ use keyraft_core::{
 use keyraft_model::{EventError, EventType, PageError, action_id};
 use keyraft_web::{Fields, Page};
 
-use super::{BuiltInAction, ActionOutcome, Prepared, RequiredAction};
+use super::{ActionOutcome, BuiltInAction, Prepared, RequiredAction};
 use crate::{
     auth_context::AuthContext,
     identity,
@@ -64,7 +64,8 @@ impl RequiredAction for DeleteAccount {
             if !cx.take_link().await? {
                 return Ok(ActionOutcome::Stale);
             }
-            let (realm, origin) = (&cx.browser.realm, &cx.browser.origin);
+            let realm = &cx.browser.realm;
+            let origin = &cx.browser.origin;
             let owner = Actor::user(&realm.id, &user.user.id).with_request(RequestInfo {
                 ip: origin.client_ip.to_string(),
                 issuer: Some(origin.issuer(&realm.settings)),

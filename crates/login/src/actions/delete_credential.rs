@@ -10,7 +10,7 @@ use keyraft_core::{Error, UserRecord, account::credentials::is_removable_by_owne
 use keyraft_model::{CredentialSummary, EventError, EventType, PageError, action_id, credential_type};
 use keyraft_web::{Fields, Messages, Page};
 
-use super::{BuiltInAction, ActionOutcome, Change, Prepared, RequiredAction};
+use super::{ActionOutcome, BuiltInAction, Change, Prepared, RequiredAction};
 use crate::{
     auth_context::AuthContext,
     pages::ConfirmDeletionPage,
@@ -84,7 +84,8 @@ impl RequiredAction for DeleteCredential {
             if !cx.take_link().await? {
                 return Ok(ActionOutcome::Stale);
             }
-            let (realm, id) = (&cx.browser.realm, &user.user.id);
+            let realm = &cx.browser.realm;
+            let id = &user.user.id;
             match cx.core().delete_credential(&Actor::user(&realm.id, id), realm, id, &credential.id).await {
                 Ok(()) => emit(cx, &credential, None),
                 // The form was submitted twice.

@@ -13,7 +13,7 @@ use keyraft_model::{EventError, EventType, IdentityProvider, PageError, action_i
 use keyraft_realm::admin_roles::Principal;
 use keyraft_web::{Fields, Page};
 
-use super::{BuiltInAction, ActionOutcome, Change, Prepared, RequiredAction};
+use super::{ActionOutcome, BuiltInAction, Change, Prepared, RequiredAction};
 use crate::{
     auth_context::AuthContext,
     broker::{Purpose, providers},
@@ -112,7 +112,8 @@ pub(crate) async fn refusal(cx: &AuthContext, user: &UserRecord) -> Result<Optio
 
 async fn has_role(cx: &AuthContext) -> Result<bool, Error> {
     let Some(user) = cx.user.clone() else { return Ok(false) };
-    let (realm, client) = (Arc::clone(&cx.browser.realm), Arc::clone(&cx.browser.client));
+    let realm = Arc::clone(&cx.browser.realm);
+    let client = Arc::clone(&cx.browser.client);
     cx.core()
         .may_link_accounts(&Principal { realm, user, client, scopes: cx.scope_names(), token_roles: None })
         .await

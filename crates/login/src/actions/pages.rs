@@ -195,7 +195,8 @@ pub(crate) fn profile_fields(
 
 /// Completes the profile form of a Keycloakify theme, which posts nothing for a choice whose options are all unticked.
 pub(crate) fn with_empty_choices(cx: &AuthContext, form: &Fields) -> Fields {
-    let (t, mut pairs) = (texts(cx), form.clone().into_pairs());
+    let t = texts(cx);
+    let mut pairs = form.clone().into_pairs();
     if t.appearance().is_keycloakify() {
         let fields = profile_fields(cx, &t, &MultiAttributes::default(), &[], true);
         let choices = fields.into_iter().filter(|field| field.control.is_multiple());

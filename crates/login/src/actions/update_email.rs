@@ -21,7 +21,7 @@ use keyraft_model::{
 use keyraft_realm::user_profile::ProfileFault;
 use keyraft_web::{Fields, Page, Tone, layout, page::redirect};
 
-use super::{BuiltInAction, ActionOutcome, Change, Prepared, RequiredAction, update_profile::taken};
+use super::{ActionOutcome, BuiltInAction, Change, Prepared, RequiredAction, update_profile::taken};
 use crate::{
     auth_context::AuthContext,
     auth_session::FlowBinding,
@@ -100,7 +100,8 @@ impl RequiredAction for UpdateEmail {
             profile: cx.browser.realm.profile(),
             field: &field,
             may_discard: may_discard(cx, user),
-            may_cancel: pending(user).is_none() && super::is_cancellable(cx, BuiltInAction::UpdateEmail, user),
+            may_cancel: pending(user).is_none()
+                && super::is_cancellable(cx, BuiltInAction::UpdateEmail, user),
         };
         Page::new(&page, &t).into_response()
     }
@@ -150,7 +151,8 @@ async fn change(
     typed: &str,
     ends_sessions: bool,
 ) -> Result<ActionOutcome, Error> {
-    let (realm, scopes) = (Arc::clone(&cx.browser.realm), cx.scope_names());
+    let realm = Arc::clone(&cx.browser.realm);
+    let scopes = cx.scope_names();
     let new = cx.core().check_new_email(&realm, &user.user, &scopes, typed).await?;
     if email_step::address_needs_step_up(cx).await? {
         return Err(Error::Profile(vec![taken(EMAIL, "acrNotFulfilled")]));
@@ -172,7 +174,8 @@ async fn store(
     change: EmailChange<'_>,
     ends_sessions: bool,
 ) -> Result<(), Error> {
-    let (realm, id) = (&cx.browser.realm, &user.user.id);
+    let realm = &cx.browser.realm;
+    let id = &user.user.id;
     cx.core().update_own_email(&Actor::user(&realm.id, id), realm, id, &cx.scope_names(), change).await?;
     let (EmailChange::Direct(new) | EmailChange::Confirmed { new, .. }) = change;
     let mut details = vec![("updated_email", new)];

@@ -13,7 +13,7 @@ use keyraft_model::{EventType, PageError, User, user_attribute};
 use keyraft_realm::{federation, required_actions::BuiltInAction};
 use keyraft_web::{
     Fields,
-    cookies::{LOCALE, CookieLifetime},
+    cookies::{CookieLifetime, LOCALE},
     messages::RealmLocales,
 };
 

@@ -84,14 +84,15 @@ impl RequiredAction for UpdatePassword {
                 if is_remote {
                     return Ok(None);
                 }
-                let now = core.sessions.view().await?.now();
+                let now = core.now().await?;
                 core.new_password(&realm, password.clone(), now, &ip).await.map(Some)
             }
             .await;
             let hashed = match hashed {
                 Err(Error::Password(violation)) => return Ok(rejected(cx, &violation)),
                 Err(Error::Busy) => {
-                    let page = cx.action_page(BuiltInAction::UpdatePassword, &Notice::Problem(view::OVERLOADED));
+                    let page =
+                        cx.action_page(BuiltInAction::UpdatePassword, &Notice::Problem(view::OVERLOADED));
                     return Ok(ActionOutcome::Respond(Box::new(view::overloaded(page))));
                 }
                 other => other?,

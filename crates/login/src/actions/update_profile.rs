@@ -10,7 +10,7 @@ use keyraft_model::{Conflict, EventType, MultiAttributes, PageError, User, actio
 use keyraft_realm::user_profile::{self, ProfileChange, ProfileEditor, ProfileFault};
 use keyraft_web::Fields;
 
-use super::{BuiltInAction, ActionOutcome, Prepared, RequiredAction, pages};
+use super::{ActionOutcome, BuiltInAction, Prepared, RequiredAction, pages};
 use crate::{
     auth_context::AuthContext,
     authenticators::email_step,

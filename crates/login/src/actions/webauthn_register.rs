@@ -9,7 +9,7 @@ use futures::future::BoxFuture;
 use keyraft_core::{Error, UserRecord};
 use keyraft_crypto::{
     encoding,
-    webauthn::{self, CoseAlgorithm, AttestationPolicy, ExpectedRegistration, StoredCredential},
+    webauthn::{self, AttestationPolicy, CoseAlgorithm, ExpectedRegistration, StoredCredential},
 };
 use keyraft_model::{Credential, CredentialId, EventError, EventType, WebAuthnPolicy, credential_type};
 use keyraft_realm::required_actions::BuiltInAction;

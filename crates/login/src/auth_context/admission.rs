@@ -2,7 +2,9 @@
 
 use keyraft_core::{
     Error, UserRecord,
-    auth::admission::{Admitted, AdmissionEvidence, AuthenticationLevel, AdmissionPath, AdmissionRefusal, missing_membership},
+    auth::admission::{
+        AdmissionEvidence, AdmissionPath, AdmissionRefusal, Admitted, AuthenticationLevel, missing_membership,
+    },
 };
 
 use super::AuthContext;
@@ -32,7 +34,8 @@ impl AuthContext {
         let provider = self.broker_provider();
         // A user who is not a member yet may still finish a registration or a password reset, but gets no session.
         let requires_membership = self.completion.requires_membership
-            || (path != AdmissionPath::RequiredAction && organization::browser_flow_requires_membership(self));
+            || (path != AdmissionPath::RequiredAction
+                && organization::browser_flow_requires_membership(self));
         let aliases =
             requires_membership.then(|| self.protocol().organizations(&self.browser, &self.request));
         let evidence = AdmissionEvidence {
@@ -43,7 +46,8 @@ impl AuthContext {
             second_factor: self.has_second_factor().into(),
             ..AdmissionEvidence::default()
         };
-        let (realm, client) = (&self.browser.realm, &self.browser.client);
+        let realm = &self.browser.realm;
+        let client = &self.browser.client;
         let admitted =
             Box::pin(self.core().admit(path, realm, Some(client), &user.user.id, evidence)).await?;
         Ok(admitted.map_err(|refusal| match (refusal, &aliases) {

@@ -13,7 +13,7 @@ use crate::{
     auth_session::FlowBinding,
     custom_steps::{
         StepRejection,
-        hook::{LoginDetails, HookQuestion},
+        hook::{HookQuestion, LoginDetails},
         script::{PendingScript, ScriptLogin, ScriptState, input},
     },
     flow::{FlowFailure, NextStep},

@@ -7,7 +7,7 @@ use super::AuthContext;
 use crate::{
     actions,
     auth_session::FlowBinding,
-    flow::{self, FlowFacts, FlowFailure, Flows, Session, NextStep, levels},
+    flow::{self, FlowFacts, FlowFailure, Flows, NextStep, Session, levels},
     identity::CookieIdentity,
 };
 
@@ -21,7 +21,8 @@ impl AuthContext {
 
     /// Calls `run` with the facts of this login, for a user with credentials of these types.
     pub(crate) fn with_facts<T>(&self, credentials: &[&str], run: impl FnOnce(&FlowFacts<'_>) -> T) -> T {
-        let (realm, user) = (&*self.browser.realm, self.user.as_deref().or(self.candidates.unstored_user()));
+        let realm = &*self.browser.realm;
+        let user = self.user.as_deref().or(self.candidates.unstored_user());
         let scopes: Vec<&str> =
             realm.scopes_of(&self.request.scopes).map(|scope| scope.name.as_str()).collect();
         let session =
@@ -100,7 +101,8 @@ impl AuthContext {
     /// Returns the maximum authentication age in seconds for the requested action, which prevents account takeover from
     /// an unattended browser.
     fn max_age_of_action(&self) -> Option<i64> {
-        let (realm, alias) = (&self.browser.realm, self.request.action_name()?);
+        let realm = &self.browser.realm;
+        let alias = self.request.action_name()?;
         if self
             .identity
             .as_ref()

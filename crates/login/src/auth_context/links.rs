@@ -50,7 +50,8 @@ impl AuthContext {
 impl Links<'_> {
     /// Returns the URL of the broker login endpoint of an identity provider.
     pub(crate) fn to_provider(&self, alias: &str) -> String {
-        let (alias, code) = (keyraft_web::extract::segment(alias), self.cx.tab_code());
+        let alias = keyraft_web::extract::segment(alias);
+        let code = self.cx.tab_code();
         format!("{}/broker/{alias}/login?session_code={code}&{}", self.base, self.continuation)
     }
 

@@ -47,7 +47,11 @@ impl AuthContext {
             FlowBinding::PostBrokerLogin => self.post_login_flow().is_none(),
             binding => binding == FlowBinding::Link,
         };
-        match if has_no_flow { Ok(NextStep::Done(FlowCompletion::default())) } else { self.interpret_discreetly() } {
+        match if has_no_flow {
+            Ok(NextStep::Done(FlowCompletion::default()))
+        } else {
+            self.interpret_discreetly()
+        } {
             Ok(NextStep::Ask(prompt))
                 if !authenticators::is_answerable(prompt.authenticator, self.auth_session.binding) =>
             {

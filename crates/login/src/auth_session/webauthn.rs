@@ -32,7 +32,8 @@ pub(crate) struct Validity {
 impl Sealing {
     /// Generates a challenge of 64 bytes.
     pub(crate) fn challenge(&self, scope: ChallengeScope<'_>, validity: Validity) -> Vec<u8> {
-        let (issued, expires) = (validity.issued.0.to_be_bytes(), validity.expires.0.to_be_bytes());
+        let issued = validity.issued.0.to_be_bytes();
+        let expires = validity.expires.0.to_be_bytes();
         let body = [&issued[..], &expires, &random::bytes::<RANDOM_BYTES>()].concat();
         [&body[..], &self.challenge_tag(scope, &body)].concat()
     }
@@ -87,7 +88,9 @@ mod tests {
 
     #[test]
     fn challenge_opens_only_unchanged_in_its_scope_until_it_expires() {
-        let (sealing, realm, other) = (sealing(), RealmId::from("r"), RealmId::from("o"));
+        let sealing = sealing();
+        let realm = RealmId::from("r");
+        let other = RealmId::from("o");
         let client = ClientRef { realm: &realm, client_id: "shop" };
         let tab = TabRef { browser: "b", tab_id: "t", level: None, action: "" };
         let scope = ChallengeScope { client, tab, purpose: "get" };
@@ -115,7 +118,8 @@ mod tests {
 
     #[test]
     fn decoy_credential_ids_depend_on_the_username_but_not_its_spelling() {
-        let (sealing, realm) = (sealing(), RealmId::from("r"));
+        let sealing = sealing();
+        let realm = RealmId::from("r");
         let ids = |name| sealing.decoy_credential_ids(&realm, "webauthn", name);
 
         assert_eq!(ids("nobody"), ids(" Nobody"));

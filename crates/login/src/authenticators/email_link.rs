@@ -21,7 +21,7 @@ use super::{
 use crate::{
     auth_context::AuthContext,
     browser_request::BrowserRequest,
-    flow::{Context, FlowFailure, Outcome, Prompt, NextStep, tree::NodeId},
+    flow::{Context, FlowFailure, NextStep, Outcome, Prompt, tree::NodeId},
     login::Login,
     view::{self, Notice},
 };
@@ -87,7 +87,8 @@ async fn waiting_step(cx: &mut AuthContext) -> Result<Option<Prompt>, Error> {
 
 async fn check(cx: &mut AuthContext, prompt: &Prompt, key: &str) -> Result<Option<Response>, Error> {
     let step = EmailStep::of(cx, prompt)?;
-    let (realm, user) = (Arc::clone(&cx.browser.realm), cx.user.clone());
+    let realm = Arc::clone(&cx.browser.realm);
+    let user = cx.user.clone();
     let challenge = step.challenge(&realm, user.as_deref(), step.sent_at.unwrap_or_default());
     let check = cx.core().check_email_link(&challenge, key).await?;
     if let Some(page) = email_step::conclude(cx, prompt, check, Notice::Problem("emailLinkInvalid")).await? {

@@ -9,7 +9,7 @@ use axum::response::{IntoResponse as _, Response};
 use keyraft_core::{
     Error, RealmView, UserRecord,
     auth::{
-        challenge::{LoginChallenge, ChallengeChannel, ChallengeRecipient},
+        challenge::{ChallengeChannel, ChallengeRecipient, LoginChallenge},
         credential_check::CredentialCheck,
     },
 };
@@ -17,7 +17,7 @@ use keyraft_model::{EntityKind, EventError, EventType, UnixMs};
 use keyraft_realm::flows::{
     code_options::CodeOptions,
     extensions::email_options,
-    providers::{self, Authenticator, ExecutionConfig, EMAIL_FACTOR},
+    providers::{self, Authenticator, EMAIL_FACTOR, ExecutionConfig},
 };
 use keyraft_web::{Page, time};
 

@@ -10,7 +10,7 @@ use super::{Authenticate, Form, username_form};
 use crate::{
     auth_context::AuthContext,
     auth_session::FlowBinding,
-    flow::{Context, FlowFailure, Flows, Outcome, Prompt, NextStep, tree::NodeId},
+    flow::{Context, FlowFailure, Flows, NextStep, Outcome, Prompt, tree::NodeId},
     view::Notice,
 };
 

@@ -123,7 +123,8 @@ async fn send(cx: &mut AuthContext, prompt: &Prompt) -> Result<Notice, Error> {
     // An earlier step's attempt must not stay reserved while a slow SMTP server answers.
     cx.attempt.settle(&cx.login.services().core.sessions).await?;
     let user = cx.user.clone().ok_or(Error::NotFound(EntityKind::User))?;
-    let (realm, address) = (Arc::clone(&cx.browser.realm), user.user.email.clone().unwrap_or_default());
+    let realm = Arc::clone(&cx.browser.realm);
+    let address = user.user.email.clone().unwrap_or_default();
     match cx.core().admit_verification_mail(&realm, &user.user.id, cx.browser.origin.client_ip).await {
         Err(Error::RateLimited) => return Ok(RATE_LIMITED),
         admitted => admitted?,
@@ -177,7 +178,8 @@ fn challenge(cx: &AuthContext, prompt: &Prompt, notice: &Notice) -> Response {
 
 /// Handles the link. The browser that asked for it continues its login; any other must confirm first.
 pub(crate) async fn follow(cx: AuthContext, link: VerifiedLink) -> Result<Response, Error> {
-    let (realm, user) = (&cx.browser.realm, &link.user.user);
+    let realm = &cx.browser.realm;
+    let user = &link.user.user;
     let [alias, username] =
         [&link.token.idpa, &link.token.idpu].map(|name| name.as_deref().unwrap_or_default());
     if !link.is_own {

@@ -113,7 +113,8 @@ fn emit_changes(cx: &AuthContext, before: &MultiAttributes, after: &MultiAttribu
         let [previous, updated] = [before, after]
             .map(|values| values.get(name).and_then(|values| values.first()).map_or("", String::as_str));
         if previous != updated {
-            let (was, is) = (format!("previous_{name}"), format!("updated_{name}"));
+            let was = format!("previous_{name}");
+            let is = format!("updated_{name}");
             cx.event_about(None, kind, None, &[("context", "IDP_REVIEW"), (&was, previous), (&is, updated)]);
         }
     }

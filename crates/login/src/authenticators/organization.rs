@@ -23,7 +23,7 @@ use crate::{
     auth_session::FlowBinding,
     broker::Purpose,
     flow::{
-        Context, FlowFacts, FlowFailure, Flows, Outcome, Prompt, NextStep,
+        Context, FlowFacts, FlowFailure, Flows, NextStep, Outcome, Prompt,
         dry_run::dry_run,
         tree::{NodeId, Tree},
     },

@@ -105,7 +105,8 @@ pub(super) async fn check(
 ) -> Result<Option<Response>, Error> {
     let password = Secret::new(form.get("password").unwrap_or_default());
     let ip = cx.browser.origin.client_ip.to_string();
-    let (realm, name) = (Arc::clone(&cx.browser.realm), &cx.auth_session.attempted);
+    let realm = Arc::clone(&cx.browser.realm);
+    let name = &cx.auth_session.attempted;
     let proof = cx.core().check_password(&realm, user.as_deref(), name, password, &ip).await;
     let error = match proof {
         Ok(CredentialCheck::Valid(attempt)) => {

@@ -44,7 +44,8 @@ impl Form for RecoveryCodeForm {
     ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
         Box::pin(async move {
             let code = form.get("recoveryCodeInput").unwrap_or_default();
-            let (realm, ip) = (Arc::clone(&cx.browser.realm), cx.browser.origin.client_ip.to_string());
+            let realm = Arc::clone(&cx.browser.realm);
+            let ip = cx.browser.origin.client_ip.to_string();
             let Some(user) = cx.user.clone() else {
                 cx.core().reject_otp_of_unknown_user(&realm, code, &ip).await?;
                 return reject(cx, prompt, EventError::UserNotFound).await;

@@ -13,7 +13,8 @@ impl Authenticate for Redirector {
     /// As in Keycloak, `kc_idp_hint` replaces the default provider, and an empty hint leads to the next alternative. So
     /// does a provider that is disabled, or whose organization is.
     fn authenticate(&self, node: NodeId, context: &mut Context<'_>) -> Result<Outcome, FlowFailure> {
-        let (config, facts) = (context.config(node), context.facts);
+        let config = context.config(node);
+        let facts = context.facts;
         let default = config.filled(flow_config::DEFAULT_PROVIDER.key);
         let named = facts.idp_hint.or(default);
         Ok(match named.and_then(|alias| links::active(facts.realm, alias)) {

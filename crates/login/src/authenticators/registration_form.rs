@@ -65,7 +65,8 @@ impl Form for RegistrationForm {
 
 /// Checks the form and creates the user.
 async fn register(cx: &mut AuthContext, prompt: &Prompt, form: &Fields) -> Result<Option<Response>, Error> {
-    let (core, realm) = (cx.core().clone(), cx.browser.realm.clone());
+    let core = cx.core().clone();
+    let realm = cx.browser.realm.clone();
     let parts = Parts::of(&realm, &prompt.execution);
     if !parts.creates_user {
         return Ok(Some(cx.refuse(&FlowFailure::NoAlternativeSucceeded).await));
@@ -176,7 +177,9 @@ fn form_attributes(cx: &AuthContext, form: &Fields) -> MultiAttributes {
     let profile = realm.profile();
     let editable = profile
         .attributes()
-        .filter(|attribute| attribute.may_edit(ProfileEditor::User) || attribute.name == user_attribute::USERNAME)
+        .filter(|attribute| {
+            attribute.may_edit(ProfileEditor::User) || attribute.name == user_attribute::USERNAME
+        })
         .filter(|attribute| {
             !(attribute.name == user_attribute::USERNAME && realm.registration_email_as_username)
         });

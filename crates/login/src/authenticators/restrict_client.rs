@@ -10,8 +10,10 @@ pub(super) struct RestrictClient;
 
 impl Authenticate for RestrictClient {
     fn authenticate(&self, node: NodeId, context: &mut Context<'_>) -> Result<Outcome, FlowFailure> {
-        let (step, facts) = (&context.tree.nodes[node], context.facts);
-        let (roles, name) = (&facts.realm.roles, extensions::restricting_role(step.config));
+        let step = &context.tree.nodes[node];
+        let facts = context.facts;
+        let roles = &facts.realm.roles;
+        let name = extensions::restricting_role(step.config);
         let Some(role) = facts.client.and_then(|client| roles.find_by_name(Some(client), name)) else {
             return match extensions::unknown_role(step.name, step.config, roles.iter()) {
                 Some(_) => Err(FlowFailure::Broken(step.name.to_owned())),

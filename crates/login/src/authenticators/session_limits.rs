@@ -63,18 +63,12 @@ pub struct LimitedLogin<'a> {
 
 impl LimitedLogin<'_> {
     /// Returns the failure for a reached limit that denies new sessions.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn denial(&self, core: &Core) -> Result<Option<FlowFailure>, Error> {
         let others = self.other_sessions(core, false, None).await?;
         Ok(self.denial_among(&others))
     }
 
     /// Checks the limits again after the login has entered `session` at `now`, and undoes that if concurrent logins came first.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn late_denial(
         &self,
         core: &Core,
@@ -104,9 +98,6 @@ impl LimitedLogin<'_> {
     }
 
     /// The sessions to end now that the session `sid` has started.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn displaced(&self, core: &Core, sid: &str) -> Result<Vec<(String, SessionKind)>, Error> {
         let mut others = self.other_sessions(core, true, Some(sid)).await?;
         let mut displaced = Vec::new();

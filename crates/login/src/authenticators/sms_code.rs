@@ -109,7 +109,8 @@ async fn send(cx: &mut AuthContext) -> Result<Notice, Error> {
 }
 
 async fn check(cx: &AuthContext, code: Option<&str>) -> Result<CredentialCheck, Error> {
-    let (codes, sent) = (codes(cx), pending(cx).await?);
+    let codes = codes(cx);
+    let sent = pending(cx).await?;
     let Some((challenge, code)) = sent.as_ref().and_then(|sent| codes.challenge(cx, sent)).zip(code) else {
         return Ok(CredentialCheck::Invalid);
     };

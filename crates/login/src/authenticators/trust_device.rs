@@ -136,7 +136,8 @@ async fn trust(cx: &mut AuthContext, user: &User, lifespan: DurationMs) -> Resul
     let device =
         NewDevice { label: Some(label).filter(|label| !label.is_empty()), expires: cx.now.plus(lifespan) };
     let secret = cx.core().trust_device(&cx.browser.realm, user, &device, cx.now).await?;
-    let (cookies, part) = (&mut cx.browser.cookies, cookie_part(user));
+    let cookies = &mut cx.browser.cookies;
+    let part = cookie_part(user);
     let others: Vec<_> = cookies.parts(TRUST).into_iter().filter(|other| *other != part).collect();
     for old in others.iter().take((others.len() + 1).saturating_sub(MAX_USERS)) {
         cookies.clear_part(TRUST, old);

@@ -104,7 +104,8 @@ fn is_user_identified(cx: &AuthContext) -> bool {
 
 /// Returns the script's input for an authentication with a key of type `kind`.
 fn request(cx: &AuthContext, kind: &'static str) -> Ceremony {
-    let (party, is_identified) = (RelyingParty::authenticating(cx, kind), is_user_identified(cx));
+    let party = RelyingParty::authenticating(cx, kind);
+    let is_identified = is_user_identified(cx);
     let mut allowed = cx.ceremony.ids(kind);
     if is_identified && allowed.is_empty() {
         let sealing = &cx.login.services().sealing;

@@ -9,7 +9,7 @@ use axum::response::{IntoResponse as _, Response};
 use futures::future::BoxFuture;
 use keyraft_core::{
     Error, RealmView, UserRecord,
-    auth::x509::{self, X509Refusal, RefusedCertificate},
+    auth::x509::{self, RefusedCertificate, X509Refusal},
 };
 use keyraft_crypto::client_certificate::ClientCertificate;
 use keyraft_model::{EventType, FlowId, HasSettings as _, setting::x509_config};
@@ -141,8 +141,10 @@ async fn identify(cx: &AuthContext, prompt: &Prompt) -> Result<Option<Arc<UserRe
     };
     let mut details = x509::event_details(presented);
     details.extend(refused.identity.map(|identity| ("username", identity)));
-    if let X509Refusal::NotConfigured | X509Refusal::Invalid(_) | X509Refusal::NoIdentity | X509Refusal::Ambiguous =
-        refused.reason
+    if let X509Refusal::NotConfigured
+    | X509Refusal::Invalid(_)
+    | X509Refusal::NoIdentity
+    | X509Refusal::Ambiguous = refused.reason
     {
         details.push(("reason", refused.reason.to_string()));
     }

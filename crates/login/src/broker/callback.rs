@@ -8,7 +8,7 @@ use http::StatusCode;
 use keyraft_core::Error;
 use keyraft_federation::{
     identity::BrokeredIdentity,
-    upstream::{Callback, AuthorizationExchange, UpstreamError},
+    upstream::{AuthorizationExchange, Callback, UpstreamError},
 };
 use keyraft_model::{EventType, IdentityProvider, PageError};
 use keyraft_web::{Fields, Form, extract::segment, page::redirect};
@@ -175,7 +175,8 @@ pub(super) async fn refuse_closed(
     provider: &IdentityProvider,
     pending: &Pending,
 ) -> Result<Option<Response>, Error> {
-    let (alias, is_link) = (provider.alias.as_str(), pending.linker.is_some());
+    let alias = provider.alias.as_str();
+    let is_link = pending.linker.is_some();
     let is_answered = cx.core().sessions.view().await?.is_taken(&pending.once_key(&cx.browser.realm.id));
     if is_answered || cx.is_over().await? {
         return Ok(Some(cx.abort(AbortReason::Expired).await));
@@ -239,12 +240,17 @@ async fn redeem(
     pending: &Pending,
     answer: &Fields,
 ) -> Result<BrokeredIdentity, UpstreamError> {
-    let (redirect_uri, nonce, code_verifier) =
-        (cx.broker_endpoint(&provider.alias), pending.nonce(), pending.code_verifier());
+    let redirect_uri = cx.broker_endpoint(&provider.alias);
+    let nonce = pending.nonce();
+    let code_verifier = pending.code_verifier();
     let parameters = forwarding::parameters(&cx.request, pending.login_hint.as_deref());
     let response = answer.clone().into_pairs();
     let callback = Callback {
-        exchange: AuthorizationExchange { redirect_uri: &redirect_uri, nonce: &nonce, code_verifier: &code_verifier },
+        exchange: AuthorizationExchange {
+            redirect_uri: &redirect_uri,
+            nonce: &nonce,
+            code_verifier: &code_verifier,
+        },
         parameters: &parameters,
         response: &response,
     };

@@ -122,8 +122,8 @@ pub(super) async fn declined(
         _ => {
             let mut details = vec![("identity_provider", provider.alias.as_str()), ("reason", reason)];
             details.extend((!description.is_empty()).then_some(("error_description", description.as_str())));
-            let (kind, error) =
-                (EventType::IdentityProviderLoginError, Some(EventError::IdentityProviderLoginFailure));
+            let kind = EventType::IdentityProviderLoginError;
+            let error = Some(EventError::IdentityProviderLoginFailure);
             if code == "access_denied" {
                 // Keycloak emits no event, and many providers describe a cancellation too.
                 cx.core().events.remember(&cx.build_event(cx.user.as_deref(), kind, error, &details));

@@ -71,7 +71,9 @@ impl AuthContext {
         if !self.take_link().await? {
             return Ok(Err(PageError::ExpiredAction));
         }
-        let (core, realm, id) = (self.core(), &self.browser.realm, &user.user.id);
+        let core = self.core();
+        let realm = &self.browser.realm;
+        let id = &user.user.id;
         let is_new = core.brokered_user(realm, &provider.alias, &identity.subject).await?.is_none();
         if is_new {
             // As in Keycloak, only a first login grants `read-token`, which also opens the tokens of other providers.

@@ -57,7 +57,8 @@ struct Scope<'a> {
 
 impl Pending {
     pub(super) fn new(cx: &AuthContext, linker: Option<String>, login_hint: Option<String>) -> Self {
-        let (client_id, seed) = (cx.request.client_id.clone(), random::bytes());
+        let client_id = cx.request.client_id.clone();
+        let seed = random::bytes();
         Self { client_id, issued_at: cx.now, linker, login_hint, is_retry: false, seed }
     }
 
@@ -106,7 +107,8 @@ impl Pending {
         provider: &IdentityProvider,
         state: &str,
     ) -> Option<(Self, Fields)> {
-        let (cookies, tab_id) = (req.cookies(), tab_of(state));
+        let cookies = req.cookies();
+        let tab_id = tab_of(state);
         let value = read(&cookies, tab_id);
         let scope = Scope { realm: &req.realm.id, browser: cookies.get(BROWSER)?, provider, state };
         let (pending, client_data) = Self::open(sealing, scope, &value)?;
@@ -222,8 +224,11 @@ mod tests {
             internal_id: Some(id.into()),
             ..IdentityProvider::default()
         };
-        let (asked, other, recreated) = (provider("a", "1"), provider("b", "1"), provider("a", "2"));
-        let (realm, elsewhere) = (RealmId::from("r"), RealmId::from("o"));
+        let asked = provider("a", "1");
+        let other = provider("b", "1");
+        let recreated = provider("a", "2");
+        let realm = RealmId::from("r");
+        let elsewhere = RealmId::from("o");
         let scope = Scope { realm: &realm, browser: "b", provider: &asked, state: "s.t" };
         let value = pending(1).seal(&sealing, scope, "data").expect("small");
 

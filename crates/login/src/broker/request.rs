@@ -5,7 +5,7 @@ use http::StatusCode;
 use keyraft_crypto::{digest, encoding};
 use keyraft_federation::{
     saml::is_saml,
-    upstream::{AuthorizationRequest, AuthorizationExchange, UpstreamError},
+    upstream::{AuthorizationExchange, AuthorizationRequest, UpstreamError},
 };
 use keyraft_model::{HasSettings as _, IdentityProvider, PageError, setting::broker_config};
 use keyraft_web::{
@@ -183,12 +183,17 @@ async fn authorization_redirect(
     pending: &Pending,
     state: &str,
 ) -> Result<Response, UpstreamError> {
-    let (redirect_uri, nonce, code_verifier) =
-        (cx.broker_endpoint(&provider.alias), pending.nonce(), pending.code_verifier());
+    let redirect_uri = cx.broker_endpoint(&provider.alias);
+    let nonce = pending.nonce();
+    let code_verifier = pending.code_verifier();
     let locale = view::texts(cx).lang().to_owned();
     let parameters = forwarding::parameters(&cx.request, pending.login_hint.as_deref());
     let request = AuthorizationRequest {
-        exchange: AuthorizationExchange { redirect_uri: &redirect_uri, nonce: &nonce, code_verifier: &code_verifier },
+        exchange: AuthorizationExchange {
+            redirect_uri: &redirect_uri,
+            nonce: &nonce,
+            code_verifier: &code_verifier,
+        },
         state,
         parameters: &parameters,
         locale: &locale,

@@ -9,7 +9,7 @@ use axum::{
 };
 use http::{StatusCode, header};
 use keyraft_core::{RealmView, broker::saml::SamlAnswer};
-use keyraft_federation::saml::{SamlCheck, FailedSamlCheck, is_saml};
+use keyraft_federation::saml::{FailedSamlCheck, SamlCheck, is_saml};
 use keyraft_model::{EventError, EventType, IdentityProvider, PageError};
 use keyraft_web::{
     Fields, Form, Frame, Messages, Page,
@@ -71,7 +71,8 @@ pub(super) async fn by_query(
     url_name: Option<&str>,
     raw_query: Option<String>,
 ) -> Response {
-    let decoded = ReceivedMessage::from_query(raw_query.as_deref().unwrap_or_default()).map_err(FailedSamlCheck::from);
+    let decoded =
+        ReceivedMessage::from_query(raw_query.as_deref().unwrap_or_default()).map_err(FailedSamlCheck::from);
     let fields = req.query.clone();
     dispatch(login, req, provider, url_name, &fields, decoded).await
 }
@@ -106,7 +107,8 @@ async fn dispatch(
     let received = match (decoded, fields.filled("SAMLart")) {
         (Ok(Some(received)), None) => received,
         (Ok(None), Some(artifact)) if url_name.is_none() && fields.duplicated().is_none() => {
-            let (answer, relay_state) = (SamlAnswer::Artifact(artifact), fields.get("RelayState"));
+            let answer = SamlAnswer::Artifact(artifact);
+            let relay_state = fields.get("RelayState");
             return Box::pin(response::solicited(login, req, provider, answer, relay_state)).await;
         }
         (Err(refusal), _) => return refuse(login, &req, provider, &refusal),
@@ -121,7 +123,12 @@ async fn dispatch(
         return Box::pin(saml_logout::receive(login, req, provider, received, &endpoint)).await;
     }
     let Some(encoded) = fields.get("SAMLResponse").filter(|_| received.document.is(SAMLP, "Response")) else {
-        return refuse(login, &req, provider, &SamlCheck::Document.failed("the message is not expected here"));
+        return refuse(
+            login,
+            &req,
+            provider,
+            &SamlCheck::Document.failed("the message is not expected here"),
+        );
     };
     let answer = SamlAnswer::Response(&received, encoded);
     match url_name {
@@ -171,9 +178,15 @@ pub(super) fn refuse(
 }
 
 /// Logs a refused message that belongs to no login, and emits its event.
-pub(super) fn report(login: &Login, req: &BrowserRequest, provider: &IdentityProvider, refusal: &FailedSamlCheck) {
+pub(super) fn report(
+    login: &Login,
+    req: &BrowserRequest,
+    provider: &IdentityProvider,
+    refusal: &FailedSamlCheck,
+) {
     log(&req.realm, provider, refusal);
-    let (error, details) = (refusal.check.event_error(), details(&provider.alias, refusal));
+    let error = refusal.check.event_error();
+    let details = details(&provider.alias, refusal);
     failure::emit_stray(login, req, EventType::IdentityProviderResponseError, error, &details);
 }
 

@@ -12,15 +12,15 @@ use keyraft_core::{
         saml::{decryption_keys, key_hint, signer},
     },
 };
-use keyraft_federation::saml::{SamlCheck, FailedSamlCheck, SamlProviderSettings, is_saml};
+use keyraft_federation::saml::{FailedSamlCheck, SamlCheck, SamlProviderSettings, is_saml};
 use keyraft_model::{DurationMs, EntityKind, EventError, EventType, IdentityProvider, PageError, UnixMs};
 use keyraft_web::{Frame, Page, page::redirect, pages::FormPostPage};
 use keyraft_wire::{
     oauth::redirect_uri,
     saml::{
         Error as SamlError, TrustedElement,
-        binding::{Binding, OutgoingMessage, MessageParameter, ReceivedMessage},
-        message::{MessageHeader, LogoutRequest, ResponseKind, StatusResponse},
+        binding::{Binding, MessageParameter, OutgoingMessage, ReceivedMessage},
+        message::{LogoutRequest, MessageHeader, ResponseKind, StatusResponse},
         xml::{Element, SAMLP},
     },
 };
@@ -30,7 +30,7 @@ use crate::{
     browser_request::BrowserRequest,
     error_pages,
     login::Login,
-    logout::{AwaitedParty, LogoutInitiator, Logout, Sequence, saml_status},
+    logout::{AwaitedParty, Logout, LogoutInitiator, Sequence, saml_status},
     view,
 };
 
@@ -100,10 +100,13 @@ async fn accept_request(
     message: &TrustedElement,
     relay_state: Option<String>,
 ) -> Result<Response, Failure> {
-    let (core, realm, settings) = (logout.core(), &*logout.req.realm, SamlProviderSettings(provider));
-    let request = LogoutRequest::read(message, &decryption_keys(realm, settings)).map_err(FailedSamlCheck::from)?;
+    let core = logout.core();
+    let realm = &*logout.req.realm;
+    let settings = SamlProviderSettings(provider);
+    let request =
+        LogoutRequest::read(message, &decryption_keys(realm, settings)).map_err(FailedSamlCheck::from)?;
     let valid = validity(&request, settings.clock_skew());
-    if !valid.contains(&core.sessions.view().await?.now()) {
+    if !valid.contains(&core.now().await?) {
         return Err(SamlCheck::Conditions.failed("the LogoutRequest has expired or is not valid yet").into());
     }
     // The lookup comes first, so that the provider can retry with the same request after a database outage.
@@ -120,7 +123,8 @@ async fn accept_request(
         }
     }
     let request_id = request.header.id;
-    let mut sequence = Sequence::new(LogoutInitiator::Provider { alias: alias.clone(), request_id, relay_state });
+    let mut sequence =
+        Sequence::new(LogoutInitiator::Provider { alias: alias.clone(), request_id, relay_state });
     let mut is_signed_out = false;
     for session in sessions {
         let is_own = own.as_ref() == Some(&session.sid);
@@ -215,12 +219,14 @@ async fn send(
         return Ok(None);
     };
     let unwritable = |error: SamlError| Error::Internal(error.to_string());
-    let (binding, signer) = (settings.logout_binding(), signer(&req.realm, settings).map_err(unwritable)?);
+    let binding = settings.logout_binding();
+    let signer = signer(&req.realm, settings).map_err(unwritable)?;
     let header = MessageHeader {
         key_hint: key_hint(settings, binding, signer.as_ref()),
         ..MessageHeader::new(&settings.entity_id(&req.issuer), Some(url), now)
     };
-    let outgoing = OutgoingMessage { parameter, message: write(header), relay_state, signer: signer.as_ref() };
+    let outgoing =
+        OutgoingMessage { parameter, message: write(header), relay_state, signer: signer.as_ref() };
     if binding == Binding::Redirect {
         return Ok(Some(redirect(StatusCode::FOUND, &outgoing.into_url(url).map_err(unwritable)?)));
     }

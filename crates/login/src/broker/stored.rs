@@ -55,7 +55,8 @@ impl AuthContext {
 
     /// Stores a change to [`AuthContext::brokered`], which becomes `None` if the login has ended meanwhile.
     pub(crate) async fn save_brokered(&mut self) -> Result<(), Error> {
-        let (core, realm) = (&self.login.services().core, &self.browser.realm);
+        let core = &self.login.services().core;
+        let realm = &self.browser.realm;
         let Some(login) = self.brokered.as_deref_mut() else { return Ok(()) };
         if !login.is_stored {
             let expires = self.now.plus(auth_session::tab_lifespan(realm.access_code_lifespan_login));

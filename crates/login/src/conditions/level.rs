@@ -1,6 +1,6 @@
 //! `conditional-level-of-authentication`: holds if its level is needed and the session does not have it.
 
-use keyraft_realm::flows::providers::{FlowCondition, ExecutionConfig};
+use keyraft_realm::flows::providers::{ExecutionConfig, FlowCondition};
 
 use crate::flow::{Context, Status, levels::Level, tree::NodeId};
 

@@ -10,7 +10,8 @@ use crate::{
 
 /// Trust does not count towards a level above 1, whether that level is requested or the sub-flow would grant it.
 pub(super) fn holds(node: NodeId, context: &Context<'_>) -> bool {
-    let (tree, facts) = (context.tree, context.facts);
+    let tree = context.tree;
+    let facts = context.facts;
     if tree.nodes[node].name == TRUST_CONDITION && context.config(node).0.is_none() {
         return false;
     }

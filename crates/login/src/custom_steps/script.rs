@@ -13,7 +13,10 @@ use keyraft_core::{
 };
 use keyraft_model::{
     Attributes, Client, EventError, FlowId, RefusalReason,
-    script::{ScriptAuthentication, ScriptInput, ScriptFailureCause, Failure, ScriptKind, ScriptHttpRequest, Script, ScriptVerdict},
+    script::{
+        Failure, Script, ScriptAuthentication, ScriptFailureCause, ScriptHttpRequest, ScriptInput,
+        ScriptKind, ScriptVerdict,
+    },
 };
 use serde::{Deserialize, Serialize};
 
@@ -94,7 +97,9 @@ impl<'a> ScriptLogin<'a> {
                 Ok(ScriptVerdict::Allow) => true,
                 Ok(ScriptVerdict::Attempted) => false,
                 // As in Keycloak, a failure without a page of its own leads to the next alternative.
-                Ok(ScriptVerdict::Failure { message: None, status: None, .. }) if step.has_alternatives => false,
+                Ok(ScriptVerdict::Failure { message: None, status: None, .. }) if step.has_alternatives => {
+                    false
+                }
                 Ok(ScriptVerdict::Failure { error, message, status }) => {
                     return Ok(Some(refused(script, &error, message.as_deref(), status)));
                 }
@@ -113,7 +118,8 @@ impl<'a> ScriptLogin<'a> {
         step: &PendingScript,
         state: &mut ScriptState,
     ) -> Result<Result<ScriptVerdict, Failure>, Error> {
-        let (realm, user) = (self.realm, self.user.filter(|_| step.has_user));
+        let realm = self.realm;
+        let user = self.user.filter(|_| step.has_user);
         let subject = ScriptSubject { user, client: Some(self.client), session: None, request: self.request };
         let call = ScriptInput::Authenticate(Box::new(ScriptAuthentication {
             protocol: self.protocol.to_owned(),
@@ -169,7 +175,9 @@ fn refused(script: &Script, flow_error: &str, message: Option<&str>, status: Opt
 /// A fault of the script has Keycloak's page. An overload must not look like a wrong password.
 fn failed(failure: &Failure) -> StepRejection {
     let (status, default_key) = match failure.cause {
-        ScriptFailureCause::Exception | ScriptFailureCause::Memory => (StatusCode::BAD_REQUEST, "invalidUserMessage"),
+        ScriptFailureCause::Exception | ScriptFailureCause::Memory => {
+            (StatusCode::BAD_REQUEST, "invalidUserMessage")
+        }
         ScriptFailureCause::Timeout | ScriptFailureCause::Busy | ScriptFailureCause::Unavailable => {
             (StatusCode::SERVICE_UNAVAILABLE, "internalServerError")
         }

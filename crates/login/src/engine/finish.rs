@@ -27,7 +27,7 @@ use crate::{
     authenticators::{spnego, webauthn},
     flow::{levels, references},
     identity::{self, REMEMBER_ME},
-    protocol::{AbortReason, EventDetails, FinishedLogin, SessionGrant, GrantedSession},
+    protocol::{AbortReason, EventDetails, FinishedLogin, GrantedSession, SessionGrant},
     second_factor, view,
 };
 
@@ -59,7 +59,8 @@ impl AuthContext {
             Err(why) => return Ok(self.abort(why).await),
         };
         self.protocol().complete_grant(&self.browser, &self.request, &finished, &sid, &mut grant).await?;
-        let (secret, device) = (grant.secret.clone(), grant.device);
+        let secret = grant.secret.clone();
+        let device = grant.device;
         let step = if joined.is_some() {
             self.join(&sid, &user, grant, &finished)
         } else {
@@ -155,7 +156,13 @@ impl AuthContext {
         Box::pin(self.next()).await
     }
 
-    fn start(&self, sid: String, user: &UserRecord, grant: SessionGrant, finished: &FinishedLogin) -> SessionStep {
+    fn start(
+        &self,
+        sid: String,
+        user: &UserRecord,
+        grant: SessionGrant,
+        finished: &FinishedLogin,
+    ) -> SessionStep {
         let realm = &self.browser.realm;
         let remember_me = self.auth_session.remember_me && realm.remember_me;
         let mut notes = grant.notes;
@@ -185,7 +192,13 @@ impl AuthContext {
         SessionStep::Start(start, SessionKind::Online)
     }
 
-    fn join(&self, sid: &str, user: &UserRecord, grant: SessionGrant, finished: &FinishedLogin) -> SessionStep {
+    fn join(
+        &self,
+        sid: &str,
+        user: &UserRecord,
+        grant: SessionGrant,
+        finished: &FinishedLogin,
+    ) -> SessionStep {
         let mut notes = grant.notes;
         notes.extend(self.custom_steps.scripts.session_notes());
         notes.extend(self.brokered_notes());
@@ -227,7 +240,8 @@ impl AuthContext {
     /// nothing about concurrent password guessing.
     async fn resets_failures(&self, user: &Admitted) -> Result<bool, Error> {
         let has_factor = self.proofs().iter().any(|kind| second_factor::GUARDED.contains(kind));
-        let (sessions, realm) = (&self.core().sessions, &self.browser.realm);
+        let sessions = &self.core().sessions;
+        let realm = &self.browser.realm;
         Ok(self.is_fresh()
             && !webauthn::is_only_credential(self)
             && !spnego::is_only_credential(self)
@@ -263,7 +277,8 @@ impl AuthContext {
     /// Whether this login has already finished, or was invalidated by signing its user out everywhere.
     pub(crate) async fn is_over(&self) -> Result<bool, Error> {
         let Some(user) = &self.auth_session.user else { return Ok(false) };
-        let (view, realm) = (self.core().sessions.view().await?, &self.browser.realm.id);
+        let view = self.core().sessions.view().await?;
+        let realm = &self.browser.realm.id;
         Ok(view.is_login_taken(realm, user, &self.login_id())
             || view.is_authentication_void(realm, user, self.auth_session.started_at))
     }

@@ -18,7 +18,8 @@ pub(crate) struct Demands {
 /// Runs the flow as a caller who has no session, declines a redirect, prefers the password and passes every step.
 pub(crate) fn dry_run(alias: &str, facts: &FlowFacts<'_>) -> Demands {
     let facts = &FlowFacts { session: None, idp_hint: Some(""), scripts: None, ..*facts };
-    let (mut progress, mut factors) = (FlowProgress::default(), Vec::new());
+    let mut progress = FlowProgress::default();
+    let mut factors = Vec::new();
     let completion = loop {
         let prompt = match next(alias, &progress, facts) {
             Ok(NextStep::Ask(prompt)) => prompt,

@@ -100,9 +100,6 @@ impl Context<'_> {
     }
 
     /// The existing account, if a step has looked for it and no form has named another user.
-    ///
-    /// # Errors
-    /// [`FlowFailure::Ineligible`].
     pub(crate) fn account_to_prove(&self, first: FirstLoginFacts) -> Result<Option<Existing>, FlowFailure> {
         let existing = first.existing.filter(|_| self.has_found_account && !first.names_other_user);
         match existing.and_then(|existing| existing.ineligible) {

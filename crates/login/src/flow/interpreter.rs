@@ -8,13 +8,13 @@ use keyraft_core::directory::kerberos;
 use keyraft_model::{Requirement, credential_type, setting::flow_config};
 use keyraft_realm::{
     flows::providers::{
-        Authenticator, ExecutionConfig, ConfiguredFor, EMAIL, EXTENSIONS, KERBEROS, NEW_ACCOUNT, FlowProvider,
+        Authenticator, ConfiguredFor, EMAIL, EXTENSIONS, ExecutionConfig, FlowProvider, KERBEROS, NEW_ACCOUNT,
     },
     required_actions::BuiltInAction,
 };
 
 use super::{
-    FlowCompletion, FlowFacts, FlowFailure, FlowProgress, Prompt, NextStep,
+    FlowCompletion, FlowFacts, FlowFailure, FlowProgress, NextStep, Prompt,
     levels::LevelState,
     tree::{NodeId, ROOT, Tree},
 };
@@ -96,7 +96,11 @@ pub(crate) struct Context<'a> {
     missing: Option<FlowFailure>,
 }
 
-pub(super) fn run(tree: &Tree<'_>, progress: &FlowProgress, facts: &FlowFacts<'_>) -> Result<NextStep, FlowFailure> {
+pub(super) fn run(
+    tree: &Tree<'_>,
+    progress: &FlowProgress,
+    facts: &FlowFacts<'_>,
+) -> Result<NextStep, FlowFailure> {
     let mut context = Context {
         tree,
         facts,
@@ -327,7 +331,8 @@ impl<'a> Context<'a> {
     /// The step to take where the flow stopped at `origin`: the user's choice, else `origin` itself. If that is not
     /// built, the first other option is picked, as the user could.
     fn pick(&self, origin: NodeId, options: &[NodeId]) -> Result<(NodeId, Authenticator), FlowFailure> {
-        let (nodes, progress) = (&self.tree.nodes, self.progress);
+        let nodes = &self.tree.nodes;
+        let progress = self.progress;
         // In Keycloak a direct grant fails at the first step that it cannot answer.
         let may_switch = self.facts.is_interactive || nodes[origin].is_third_party();
         let candidates = std::iter::once(&origin).chain(options.iter().filter(|_| may_switch));
@@ -357,7 +362,8 @@ impl<'a> Context<'a> {
         if let Some(kind) = self.verified_by(step) {
             self.verified.push(step);
             // The extensions report no credential to Keycloak, and a condition on `none` may demand a further factor.
-            let is_extension = node.provider.is_some_and(|row| FlowProvider::find(EXTENSIONS, row.id).is_some());
+            let is_extension =
+                node.provider.is_some_and(|row| FlowProvider::find(EXTENSIONS, row.id).is_some());
             self.used.extend((kind != EMAIL && kind != NEW_ACCOUNT && !is_extension).then_some(kind));
         } else if Property::CountsAsPassword.of(node.authenticator()) {
             self.used.push(credential_type::PASSWORD);

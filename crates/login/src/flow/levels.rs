@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use keyraft_cluster::session::UserSession;
 use keyraft_model::{HasSettings as _, UnixMs, setting::flow_config};
-use keyraft_realm::flows::providers::{FlowCondition, ExecutionConfig, EMAIL_FACTOR};
+use keyraft_realm::flows::providers::{EMAIL_FACTOR, ExecutionConfig, FlowCondition};
 
 use super::{
     Flows,

@@ -8,10 +8,12 @@ use keyraft_model::{
     credential_type::{OTP, PASSWORD, RECOVERY_CODES, SMS, WEBAUTHN, WEBAUTHN_PASSWORDLESS},
     setting::flow_config,
 };
-use keyraft_realm::flows::providers::{self, FlowCondition, EMAIL, EMAIL_FACTOR, FlowProviderKind, REDIRECTOR};
+use keyraft_realm::flows::providers::{
+    self, EMAIL, EMAIL_FACTOR, FlowCondition, FlowProviderKind, REDIRECTOR,
+};
 
 use super::{
-    Device, FlowFacts, FlowFailure, Flows, FlowProgress, Prompt, NextStep,
+    Device, FlowFacts, FlowFailure, FlowProgress, Flows, NextStep, Prompt,
     first_login::{EmailProof, Existing, FirstLoginFacts, Profile},
     interpreter,
     tree::{Node, ROOT, Tree},
@@ -149,7 +151,9 @@ fn review_clients(flow: &Flow) -> Vec<FlowWarning> {
     let running: Vec<_> =
         required.map_or_else(|| with(Requirement::Alternative).map(name).collect(), |step| vec![name(step)]);
     let Some(first) = running.first() else { return vec![FlowWarning::NoEnabledStep] };
-    let is_built = |id: &String| providers::find(id).is_some_and(|row| row.kind == FlowProviderKind::ClientAuthenticator);
+    let is_built = |id: &String| {
+        providers::find(id).is_some_and(|row| row.kind == FlowProviderKind::ClientAuthenticator)
+    };
     let mut warnings = Vec::new();
     if !running.iter().any(is_built) {
         warnings.push(FlowWarning::AdmitsNobody(FlowFailure::NotBuilt(first.clone())));
@@ -169,8 +173,9 @@ fn structure(tree: &Tree<'_>) -> Vec<FlowWarning> {
         let steps = || node.steps.iter().map(|step| &tree.nodes[*step]);
         if !node.is_flow {
             let is_refused = node.provider.is_none_or(|row| row.support == Support::Refuses);
-            warnings
-                .extend((is_refused && !node.is_alternative()).then(|| FlowWarning::NotRun(node.name.into())));
+            warnings.extend(
+                (is_refused && !node.is_alternative()).then(|| FlowWarning::NotRun(node.name.into())),
+            );
             continue;
         }
         let has_condition = !node.conditions.is_empty() || steps().any(Node::is_third_party);
@@ -216,7 +221,8 @@ enum Trait<'a> {
 
 /// Returns the traits that a flow's conditions name, and whether they can make each condition hold and fail.
 fn traits<'a>(tree: &Tree<'a>) -> (Vec<Trait<'a>>, bool) {
-    let (mut traits, mut is_complete) = (Vec::new(), true);
+    let mut traits = Vec::new();
+    let mut is_complete = true;
     for &(id, condition) in tree.nodes.iter().flat_map(|node| &node.conditions) {
         let config = tree.nodes[id].config;
         let found = match condition {
@@ -284,7 +290,10 @@ impl<'a> Trial<'a> {
         let linked = match purpose {
             FlowPurpose::Registration => Some(FlowBinding::Registration),
             FlowPurpose::ResetCredentials => Some(FlowBinding::ResetCredentials),
-            FlowPurpose::Browser | FlowPurpose::DirectGrant | FlowPurpose::FirstBrokerLogin | FlowPurpose::Clients => None,
+            FlowPurpose::Browser
+            | FlowPurpose::DirectGrant
+            | FlowPurpose::FirstBrokerLogin
+            | FlowPurpose::Clients => None,
         };
         let is_offered = linked.is_none_or(|binding| {
             let step = interpreter::run(tree, &FlowProgress::default(), &FlowFacts::anonymous(realm));
@@ -304,7 +313,10 @@ impl<'a> Trial<'a> {
             password_only: BTreeSet::new(),
         };
         for combination in 0..1_usize << traits.len() {
-            let (mut user, mut roles, mut scopes, mut level) = (UserRecord::default(), vec![], vec![], None);
+            let mut user = UserRecord::default();
+            let mut roles = vec![];
+            let mut scopes = vec![];
+            let mut level = None;
             let mut device = Device::Untrusted;
             for (_, held) in traits.iter().enumerate().filter(|(bit, _)| (combination >> bit) & 1 == 1) {
                 match *held {
@@ -425,8 +437,9 @@ impl<'a> Trial<'a> {
             warnings.push(FlowWarning::SkipsEmail);
         }
         warnings.extend((!self.is_offered).then_some(FlowWarning::NotOffered));
-        warnings
-            .extend((self.lacks_trust_prompt && self.runs_left > 0).then_some(FlowWarning::TrustNeverOffered));
+        warnings.extend(
+            (self.lacks_trust_prompt && self.runs_left > 0).then_some(FlowWarning::TrustNeverOffered),
+        );
         warnings.extend(self.failures.into_iter().filter_map(|failure| match failure {
             FlowFailure::NoCredential => Some(FlowWarning::SkipsCredentials),
             FlowFailure::NotBuilt(name) => Some(FlowWarning::NotRun(name)),

@@ -4,7 +4,7 @@ use keyraft_core::RealmView;
 use keyraft_model::{AuthenticatorConfig, Execution, Flow, FlowId, Requirement, script::ScriptCatalog};
 use keyraft_realm::flows::{
     extensions,
-    providers::{self, Authenticator, FlowCondition, ExecutionConfig, FlowProviderKind, FlowProvider},
+    providers::{self, Authenticator, ExecutionConfig, FlowCondition, FlowProvider, FlowProviderKind},
 };
 
 use super::FlowFailure;
@@ -41,7 +41,9 @@ impl<'a> Flows<'a> {
 
     /// The configuration of an execution.
     pub fn config(&self, execution: &Execution) -> ExecutionConfig<'a> {
-        ExecutionConfig(execution.config.as_ref().and_then(|id| self.configs.iter().find(|config| config.id == *id)))
+        ExecutionConfig(
+            execution.config.as_ref().and_then(|id| self.configs.iter().find(|config| config.id == *id)),
+        )
     }
 
     /// The configuration of the execution with this id.
@@ -99,7 +101,10 @@ impl Node<'_> {
     pub(crate) fn authenticator(&self) -> Option<Authenticator> {
         match self.provider?.kind {
             FlowProviderKind::Authenticator(authenticator) => Some(authenticator),
-            FlowProviderKind::Condition(_) | FlowProviderKind::FormAction(_) | FlowProviderKind::ClientAuthenticator | FlowProviderKind::NotBuilt => None,
+            FlowProviderKind::Condition(_)
+            | FlowProviderKind::FormAction(_)
+            | FlowProviderKind::ClientAuthenticator
+            | FlowProviderKind::NotBuilt => None,
         }
     }
 
@@ -167,7 +172,9 @@ impl<'a> Tree<'a> {
             });
             let id = self.nodes.len();
             match provider.map(|provider| provider.kind) {
-                Some(FlowProviderKind::Condition(condition)) => self.nodes[parent].conditions.push((id, condition)),
+                Some(FlowProviderKind::Condition(condition)) => {
+                    self.nodes[parent].conditions.push((id, condition))
+                }
                 _ => self.nodes[parent].steps.push(id),
             }
             self.nodes.push(Node {

@@ -62,7 +62,10 @@ async fn deliver(core: Core, protocols: Arc<LoginProtocols>) -> Result<(), Error
 }
 
 /// Starts the deliveries that are due, up to [`MAX_IN_FLIGHT`].
-async fn start_due(round: &Arc<Round>, running: &mut JoinSet<(u64, NotificationOutcome)>) -> Result<(), Error> {
+async fn start_due(
+    round: &Arc<Round>,
+    running: &mut JoinSet<(u64, NotificationOutcome)>,
+) -> Result<(), Error> {
     let Ok(capacity @ 1..) = u32::try_from(MAX_IN_FLIGHT.saturating_sub(running.len())) else {
         return Ok(());
     };
@@ -70,7 +73,7 @@ async fn start_due(round: &Arc<Round>, running: &mut JoinSet<(u64, NotificationO
     if notifications.is_empty() {
         return Ok(());
     }
-    let now = round.core.sessions.view().await?.now();
+    let now = round.core.now().await?;
     for notification in notifications {
         let round = Arc::clone(round);
         running.spawn(async move { (notification.id, notify_clients(&round, &notification, now).await) });
@@ -79,7 +82,11 @@ async fn start_due(round: &Arc<Round>, running: &mut JoinSet<(u64, NotificationO
 }
 
 /// Notifies the clients of one notification, and returns which of them need another attempt.
-async fn notify_clients(round: &Round, notification: &LogoutNotification, now: UnixMs) -> NotificationOutcome {
+async fn notify_clients(
+    round: &Round,
+    notification: &LogoutNotification,
+    now: UnixMs,
+) -> NotificationOutcome {
     let realm = match round.core.realm_by_id(&notification.realm).await {
         Ok(Some(realm)) => realm,
         Ok(None) => return NotificationOutcome::GivenUp,

@@ -43,9 +43,6 @@ impl<'a> Logout<'a> {
     }
 
     /// Returns the session of the request's identity cookie.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn own_session(self) -> Result<Option<Arc<UserSession>>, Error> {
         let found = identity::find(self.core(), &self.req.realm, &self.req.issuer, &self.cookies()).await?;
         Ok(found.map(|identity| identity.session))
@@ -74,9 +71,6 @@ impl<'a> Logout<'a> {
     ///
     /// Only the session's own browser (`is_own`) makes visits: their messages hold the user's names at other parties,
     /// which must not reach a client that calls without a browser.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn end(
         self,
         sequence: &mut Sequence,
@@ -100,9 +94,11 @@ impl<'a> Logout<'a> {
         let visits = channels.iter().filter(|one| matches!(one.channel, FrontChannel::Visit(_)));
         let visited: Vec<_> = visits.map(|one| one.client.clone()).collect();
         let informed = InformedClients { initiator: initiator.as_ref(), visited: &visited };
-        let (realm, issuer) = (&*self.req.realm, self.req.issuer.as_str());
+        let realm = &*self.req.realm;
+        let issuer = self.req.issuer.as_str();
         let ended =
-            Box::pin(end_except(self.core(), realm, issuer, &session.sid, SessionKind::Online, informed)).await?;
+            Box::pin(end_except(self.core(), realm, issuer, &session.sid, SessionKind::Online, informed))
+                .await?;
         let Some(ended) = ended.into_iter().next() else { return Ok(None) };
         for one in channels {
             match one.channel {
@@ -132,7 +128,8 @@ impl<'a> Logout<'a> {
                     continue;
                 }
             };
-            let (client, has_back_channel) = (&view.client, back_channel(&view.client).is_some());
+            let client = &view.client;
+            let has_back_channel = back_channel(&view.client).is_some();
             if !self.is_allowed(sequence, client) {
                 sequence.is_partial |= !has_back_channel;
                 continue;
@@ -155,7 +152,9 @@ impl<'a> Logout<'a> {
             issuer: &self.req.issuer,
             ..PolicyContext::new(realm, PolicyEvent::FrontChannelLogout, Some(client))
         };
-        let Err(violation) = realm.client_policies().run(&cx, &mut PolicyEffects::default()) else { return true };
+        let Err(violation) = realm.client_policies().run(&cx, &mut PolicyEffects::default()) else {
+            return true;
+        };
         let mut event = self.event(EventType::LogoutError, Some(&client.client_id));
         event.error = Some(violation.error.to_string());
         event.details.extend(violation.details());
@@ -183,7 +182,8 @@ impl<'a> Logout<'a> {
             LogoutInitiator::Client { .. } => (random::base64url(24), None),
             LogoutInitiator::Provider { .. } => return Ok(()),
         };
-        let (realm, issuer) = (&*self.req.realm, self.req.issuer.as_str());
+        let realm = &*self.req.realm;
+        let issuer = self.req.issuer.as_str();
         let visit =
             Box::pin(self.core().continue_logout_upstream(realm, issuer, ended, initiating, &state)).await;
         let Some(visit) = visit else { return Ok(()) };

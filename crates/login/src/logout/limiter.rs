@@ -90,7 +90,8 @@ mod tests {
     /// Sends `count` concurrent requests to a client that needs `takes` for each. Returns how many were deferred, and
     /// when the last of those was.
     async fn put_off(lanes: &Lanes, client: &str, count: usize, takes: Duration) -> (usize, Duration) {
-        let (client, began) = (ClientUuid::from(client), Instant::now());
+        let client = ClientUuid::from(client);
+        let began = Instant::now();
         let post = || async {
             tokio::time::sleep(takes).await;
             if takes < DEADLINE { Ok(()) } else { Err(()) }

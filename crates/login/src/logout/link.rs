@@ -42,9 +42,6 @@ impl Remainder {
 
 impl Logout<'_> {
     /// Continues the logout whose `state` an OpenID Connect provider has returned; `None` if there is no such logout.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn resume_with_state(self, state: &str) -> Result<Option<Response>, Error> {
         let Some(remainder) = Remainder::open(self, state) else {
             return self.resume(state, &AwaitedParty::OpenIdProvider, true).await;
@@ -84,7 +81,8 @@ impl Logout<'_> {
         let heading = t.get("successLogout");
         let home = next.or_else(|| {
             let client = client?;
-            let (root, base) = (client.client.root_url.as_deref(), client.client.base_url.as_deref());
+            let root = client.client.root_url.as_deref();
+            let base = client.client.base_url.as_deref();
             redirect_uri::home(root, base, self.req.client_base(&client.client))
         });
         let back = name.as_deref().map(|name| t.with("backTo", &[name]));

@@ -20,7 +20,7 @@ use keyraft_web::{
 use keyraft_wire::{oauth::redirect_uri, saml::message::new_id};
 use serde_json::Value;
 
-use super::{AwaitedParty, LogoutInitiator, Logout, LogoutMessage, Sequence};
+use super::{AwaitedParty, Logout, LogoutInitiator, LogoutMessage, Sequence};
 use crate::{
     broker::saml_logout, browser_request::BrowserRequest, error_pages, identity::session_digest,
     login::Login, pages::SigningOutPage, view,
@@ -75,7 +75,9 @@ impl Logout<'_> {
         party: &AwaitedParty,
         has_succeeded: bool,
     ) -> Result<Option<Response>, Error> {
-        let (core, realm, key) = (self.core(), &self.req.realm.id, record_key(key));
+        let core = self.core();
+        let realm = &self.req.realm.id;
+        let key = record_key(key);
         let waiting: Option<(AwaitedParty, Sequence)> = core.logout_record(realm, &key).await?;
         // The party is compared first, so that another one can neither advance nor cancel the logout.
         let Some((_, mut sequence)) = waiting.filter(|(awaited, _)| awaited == party) else {
@@ -120,12 +122,14 @@ impl Logout<'_> {
             .client_by_id(&self.req.realm, &id)
             .await?
             .ok_or(Error::NotFound(EntityKind::Client))?;
-        let (key, protocol) = (new_id(), self.login.services().protocols.of(&view.client));
+        let key = new_id();
+        let protocol = self.login.services().protocols.of(&view.client);
         let message = LogoutMessage::Request { id: &key, state };
         let response = protocol.send_logout(self.req, &view.client, message).await?;
         let mut response = response.ok_or(Error::NotFound(EntityKind::LogoutUrl))?;
         if !rest.visits.is_empty() || rest.upstream.is_some() {
-            let (secret, mut cookies) = (random::base64url(24), self.cookies());
+            let secret = random::base64url(24);
+            let mut cookies = self.cookies();
             cookies.set(VISITOR, &secret, CookieLifetime::For(RETURN_LIFESPAN));
             cookies.apply(response.headers_mut());
             rest.visitor = Some(session_digest(&secret));

@@ -2,7 +2,7 @@
 
 use askama::Template;
 use keyraft_crypto::encoding;
-use keyraft_web::{PageContext, Frame, Html, LoginPage, Messages, Notice};
+use keyraft_web::{Frame, Html, LoginPage, Messages, Notice, PageContext};
 use serde_json::json;
 
 /// Shows the secret for an authenticator app and prompts for its first OTP.

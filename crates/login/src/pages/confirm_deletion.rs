@@ -1,7 +1,7 @@
 //! The page of the required actions `delete_credential` and `delete_account`.
 
 use askama::Template;
-use keyraft_web::{PageContext, Frame, LoginPage, Messages};
+use keyraft_web::{Frame, LoginPage, Messages, PageContext};
 use serde_json::json;
 
 /// Asks for confirmation before something is deleted.

@@ -1,7 +1,7 @@
 //! The confirmation page of an emailed link.
 
 use askama::Template;
-use keyraft_web::{PageContext, Frame, LoginPage, Messages, mail::action_name};
+use keyraft_web::{Frame, LoginPage, Messages, PageContext, mail::action_name};
 use serde_json::json;
 
 /// Asks for confirmation before a link takes effect, because mail scanners open links too.

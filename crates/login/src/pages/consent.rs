@@ -1,7 +1,7 @@
 //! The consent page.
 
 use askama::Template;
-use keyraft_web::{PageContext, Frame, LoginPage, Messages, Notice};
+use keyraft_web::{Frame, LoginPage, Messages, Notice, PageContext};
 use serde_json::json;
 
 /// A scope that the client requests.

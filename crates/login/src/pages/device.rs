@@ -1,7 +1,7 @@
 //! The page for entering a device's user code (RFC 8628 section 3.3).
 
 use askama::Template;
-use keyraft_web::{PageContext, Frame, LoginPage, Messages, Notice};
+use keyraft_web::{Frame, LoginPage, Messages, Notice, PageContext};
 use serde_json::json;
 
 /// Prompts for the user code that a device shows.

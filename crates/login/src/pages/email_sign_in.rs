@@ -1,7 +1,7 @@
 //! The page of `keyraft-email-code` and `keyraft-email-link`.
 
 use askama::Template;
-use keyraft_web::{PageContext, Frame, LoginPage, Messages, Notice};
+use keyraft_web::{Frame, LoginPage, Messages, Notice, PageContext};
 use serde_json::json;
 
 /// The times of an email that was sent, formatted for display.

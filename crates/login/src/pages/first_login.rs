@@ -2,7 +2,7 @@
 
 use askama::Template;
 use keyraft_realm::user_profile::UserProfile;
-use keyraft_web::{PageContext, Frame, LoginPage, Messages, Notice, Tone};
+use keyraft_web::{Frame, LoginPage, Messages, Notice, PageContext, Tone};
 use serde_json::json;
 
 use super::{ProfileField, profile_context};

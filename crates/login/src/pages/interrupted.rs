@@ -1,7 +1,7 @@
 //! The pages for a login that another one has superseded. Each offers a way to continue.
 
 use askama::Template;
-use keyraft_web::{PageContext, Frame, LoginPage, Messages};
+use keyraft_web::{Frame, LoginPage, Messages, PageContext};
 use serde_json::json;
 
 /// Shown for a form from an outdated page; offers to continue or restart the login.

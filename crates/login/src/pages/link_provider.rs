@@ -1,7 +1,7 @@
 //! The page of the required action `idp_link`.
 
 use askama::Template;
-use keyraft_web::{PageContext, Frame, LoginPage, Messages};
+use keyraft_web::{Frame, LoginPage, Messages, PageContext};
 use serde_json::json;
 
 /// Asks for confirmation before the browser goes to an identity provider to link an account.

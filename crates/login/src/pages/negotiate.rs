@@ -1,7 +1,7 @@
 //! The page of `auth-spnego`.
 
 use askama::Template;
-use keyraft_web::{PageContext, Frame, LoginPage, Messages};
+use keyraft_web::{Frame, LoginPage, Messages, PageContext};
 
 /// Shown only by a browser without a Kerberos ticket. It submits itself, or has a button without JavaScript.
 #[derive(Debug, Template)]

@@ -1,7 +1,7 @@
 //! The page for a user whom the client does not admit.
 
 use askama::Template;
-use keyraft_web::{PageContext, Frame, LoginPage, Messages, Notice, Tone};
+use keyraft_web::{Frame, LoginPage, Messages, Notice, PageContext, Tone};
 use serde_json::json;
 
 /// Shown after authentication; offers to sign in as another user.

@@ -1,7 +1,7 @@
 //! The OTP page (`auth-otp-form`).
 
 use askama::Template;
-use keyraft_web::{PageContext, Frame, Html, LoginPage, Messages, Notice, Tone};
+use keyraft_web::{Frame, Html, LoginPage, Messages, Notice, PageContext, Tone};
 use serde_json::json;
 
 /// An OTP credential: an authenticator app or device.

@@ -1,7 +1,7 @@
 //! The page that shows an authorization code to the user of an installed application.
 
 use askama::Template;
-use keyraft_web::{PageContext, Frame, LoginPage, Messages};
+use keyraft_web::{Frame, LoginPage, Messages, PageContext};
 use serde_json::json;
 
 /// Shows a code to copy.

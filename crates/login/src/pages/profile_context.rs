@@ -2,7 +2,7 @@
 
 use keyraft_model::JsonObject;
 use keyraft_realm::user_profile::{Attribute, Group, UserProfile};
-use keyraft_web::{PageContext, Messages, Notice};
+use keyraft_web::{Messages, Notice, PageContext};
 use serde_json::{Value, json};
 
 use super::ProfileField;

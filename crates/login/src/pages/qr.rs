@@ -15,7 +15,8 @@ const SCALE: usize = 4;
 /// Renders a QR code, black on white in any theme. `None` if the text is too long.
 pub fn qr_code(text: &str, t: &Messages) -> Option<Html> {
     let code = QrCode::with_error_correction_level(text, EcLevel::M).ok()?;
-    let (width, colors) = (code.width(), code.to_colors());
+    let width = code.width();
+    let colors = code.to_colors();
     let mut path = String::new();
     for (y, row) in colors.chunks(width).enumerate() {
         let mut x = 0;

@@ -1,7 +1,7 @@
 //! The pages that ask for a recovery code and that show a new set.
 
 use askama::Template;
-use keyraft_web::{PageContext, Frame, LoginPage, Messages, Notice, extract::query_value};
+use keyraft_web::{Frame, LoginPage, Messages, Notice, PageContext, extract::query_value};
 use serde_json::json;
 
 /// Prompts for the next recovery code (`auth-recovery-authn-code-form`).

@@ -2,7 +2,7 @@
 
 use askama::Template;
 use keyraft_realm::user_profile::UserProfile;
-use keyraft_web::{PageContext, Frame, LoginPage, Messages, Notice};
+use keyraft_web::{Frame, LoginPage, Messages, Notice, PageContext};
 use serde_json::json;
 
 use super::{

@@ -1,7 +1,7 @@
 //! The "forgot password" page (`reset-credentials-choose-user`).
 
 use askama::Template;
-use keyraft_web::{PageContext, Frame, LoginPage, Messages, Notice};
+use keyraft_web::{Frame, LoginPage, Messages, Notice, PageContext};
 use serde_json::json;
 
 /// Prompts for a username or email address.

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use askama::Template;
-use keyraft_web::{PageContext, Frame, LoginPage, Messages};
+use keyraft_web::{Frame, LoginPage, Messages, PageContext};
 use serde_json::json;
 
 /// One step that the user can pick.
@@ -46,7 +46,8 @@ impl LoginPage for SelectAuthenticatorPage<'_> {
         context.form(self.action, None);
         let mut selections = Vec::new();
         for Alternative { id, label, .. } in self.alternatives {
-            let (name, help) = (format!("{label}-display-name"), format!("{label}-help-text"));
+            let name = format!("{label}-display-name");
+            let help = format!("{label}-help-text");
             context.translate(self.t, &name);
             context.translate(self.t, &help);
             selections.push(json!({

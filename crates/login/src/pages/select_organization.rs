@@ -2,7 +2,7 @@
 
 use askama::Template;
 use keyraft_model::Organization;
-use keyraft_web::{PageContext, Frame, LoginPage, Messages};
+use keyraft_web::{Frame, LoginPage, Messages, PageContext};
 use serde_json::json;
 
 /// Lists the organizations that the user can continue with.

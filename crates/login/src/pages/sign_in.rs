@@ -2,7 +2,7 @@
 
 use askama::Template;
 use keyraft_model::DurationMs;
-use keyraft_web::{PageContext, Frame, Html, LoginPage, Messages, Notice, Tone};
+use keyraft_web::{Frame, Html, LoginPage, Messages, Notice, PageContext, Tone};
 use serde_json::json;
 
 use super::{

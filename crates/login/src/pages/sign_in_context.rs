@@ -1,6 +1,6 @@
 //! The parts of a theme's context that the first pages of a login share.
 
-use keyraft_web::{PageContext, Notice};
+use keyraft_web::{Notice, PageContext};
 use serde_json::json;
 
 use super::{Ceremony, ProviderButton, Remember, sign_in::is_about_input};

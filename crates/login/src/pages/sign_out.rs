@@ -3,7 +3,7 @@
 use askama::Template;
 use keyraft_web::layout::Link;
 use keyraft_web::pages::InfoPage;
-use keyraft_web::{PageContext, Frame, LoginPage, Messages};
+use keyraft_web::{Frame, LoginPage, Messages, PageContext};
 use serde_json::json;
 
 /// Asks for confirmation, because a link alone must not sign a user out.

@@ -1,7 +1,7 @@
 //! The pages of `keyraft-sms-code` and `keyraft-configure-sms`.
 
 use askama::Template;
-use keyraft_web::{PageContext, Frame, LoginPage, Messages, Notice};
+use keyraft_web::{Frame, LoginPage, Messages, Notice, PageContext};
 use serde::Serialize;
 use serde_json::json;
 

@@ -1,7 +1,7 @@
 //! The page of the required action `TERMS_AND_CONDITIONS`.
 
 use askama::Template;
-use keyraft_web::{PageContext, Frame, LoginPage, Messages};
+use keyraft_web::{Frame, LoginPage, Messages, PageContext};
 
 /// Asks the user to accept the terms, whose text a realm sets with `termsText`.
 #[derive(Debug, Template)]

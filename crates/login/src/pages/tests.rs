@@ -36,12 +36,12 @@ fn fields(t: &Messages) -> Vec<ProfileField> {
 }
 
 /// Every page in a typical state, by name.
-#[expect(clippy::too_many_lines, reason = "a list: one page after the other")]
 fn samples(t: &Messages) -> Vec<(&'static str, String)> {
     let frame = frame(t);
     let links = frame.clone().in_languages(&["en", "de", "ar"], "/realms/example/here?tab_id=Qw3rTy7uIoP");
-    let (action, reset, register) =
-        (action_url("authenticate"), action_url("reset-credentials"), action_url("registration"));
+    let action = action_url("authenticate");
+    let reset = action_url("reset-credentials");
+    let register = action_url("registration");
     let remember = Some(Remember { checked: false, span: DurationMs::from_secs(30 * 86_400) });
     let notice = |key: &'static str| Some(Notice::new(Tone::Warning, t.get(key)));
     let sign_in = |username: &'static str, wrong: bool| UsernamePasswordPage {
@@ -236,7 +236,8 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         is_manual: false,
         may_cancel: true,
     };
-    let (confirm_heading, todo) = (t.get("confirmExecutionOfActions"), ["UPDATE_PASSWORD".to_owned()]);
+    let confirm_heading = t.get("confirmExecutionOfActions");
+    let todo = ["UPDATE_PASSWORD".to_owned()];
     let confirm_link = ConfirmLinkPage {
         t,
         frame: &frame,

@@ -1,7 +1,7 @@
 //! The page of `keyraft-trust-device`.
 
 use askama::Template;
-use keyraft_web::{PageContext, Frame, LoginPage, Messages};
+use keyraft_web::{Frame, LoginPage, Messages, PageContext};
 use serde_json::json;
 
 /// Asks whether this browser may skip the second factor.

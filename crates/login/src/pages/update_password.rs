@@ -1,7 +1,7 @@
 //! The page of the required action `UPDATE_PASSWORD`.
 
 use askama::Template;
-use keyraft_web::{PageContext, Frame, LoginPage, Messages, Notice};
+use keyraft_web::{Frame, LoginPage, Messages, Notice, PageContext};
 use serde_json::json;
 
 /// Prompts for a new password, only once because it can be revealed. Scripts may also post `password-confirm`.

@@ -2,7 +2,7 @@
 
 use askama::Template;
 use keyraft_model::UnixMs;
-use keyraft_web::{PageContext, Frame, LoginPage, Messages, Notice, time};
+use keyraft_web::{Frame, LoginPage, Messages, Notice, PageContext, time};
 use serde_json::json;
 
 /// Reports that a verification email was sent, or offers to send one.

@@ -2,7 +2,7 @@
 
 use askama::Template;
 use keyraft_web::{
-    PageContext, Frame, LoginPage, Messages, Notice,
+    Frame, LoginPage, Messages, Notice, PageContext,
     assets::{self, Asset},
 };
 use serde_json::{Value, json};

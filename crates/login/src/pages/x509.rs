@@ -1,7 +1,7 @@
 //! The page of `auth-x509-client-username-form`.
 
 use askama::Template;
-use keyraft_web::{PageContext, Frame, LoginPage, Messages, Notice};
+use keyraft_web::{Frame, LoginPage, Messages, Notice, PageContext};
 use serde_json::json;
 
 /// Asks whether to sign in as the user of a client certificate.

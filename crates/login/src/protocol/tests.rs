@@ -10,7 +10,13 @@ impl LoginProtocol for Named {
         self.0
     }
 
-    fn grant(&self, _: &BrowserContext, _: &LoginRequest, _: &FinishedLogin, _: &str) -> Result<SessionGrant, AbortReason> {
+    fn grant(
+        &self,
+        _: &BrowserContext,
+        _: &LoginRequest,
+        _: &FinishedLogin,
+        _: &str,
+    ) -> Result<SessionGrant, AbortReason> {
         Err(AbortReason::NotAllowed)
     }
 
@@ -54,7 +60,12 @@ impl LoginProtocol for Named {
         Box::pin(async { Ok(()) })
     }
 
-    fn refuse<'a>(&'a self, _: &'a BrowserContext, _: &'a LoginRequest, _: AbortReason) -> BoxFuture<'a, Response> {
+    fn refuse<'a>(
+        &'a self,
+        _: &'a BrowserContext,
+        _: &'a LoginRequest,
+        _: AbortReason,
+    ) -> BoxFuture<'a, Response> {
         Box::pin(async { Response::default() })
     }
 }

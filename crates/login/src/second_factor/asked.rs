@@ -68,8 +68,14 @@ pub(super) async fn demands_of(
     };
     let mut demands = Vec::new();
     for (scopes, level) in [(&[][..], None), (&all_scopes, Some(i64::MAX))] {
-        let facts =
-            FlowFacts { user, credentials: held, roles: &roles, scopes, level, ..FlowFacts::anonymous(realm) };
+        let facts = FlowFacts {
+            user,
+            credentials: held,
+            roles: &roles,
+            scopes,
+            level,
+            ..FlowFacts::anonymous(realm)
+        };
         demands.extend(flows.iter().filter(is_chosen).map(|alias| dry_run(alias, &facts)));
     }
     Ok(demands)

@@ -43,9 +43,6 @@ enum Missing {
 }
 
 /// Whether a session is too weak to change its user's credential of this type.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn needs_step_up(
     core: &Core,
     realm: &RealmView,
@@ -54,7 +51,8 @@ pub async fn needs_step_up(
     kind: &str,
     now: UnixMs,
 ) -> Result<bool, Error> {
-    let (proofs, ages) = (proofs_of(session), levels::ages(session, now));
+    let proofs = proofs_of(session);
+    let ages = levels::ages(session, now);
     Guard { core, realm, user, proofs, has_mailbox: false, has_confirmed_owner: false, ages }
         .refuses(kind)
         .await
@@ -121,8 +119,8 @@ impl<'a> Guard<'a> {
         if kind == EMAIL_FACTOR && self.address_guards_enrolment().await? {
             return Ok(Some(Missing::EnrolmentLink));
         }
-        let (in_use, time_to_act) =
-            (flows_in_use(core, realm).await?, realm.access_code_lifespan_user_action);
+        let in_use = flows_in_use(core, realm).await?;
+        let time_to_act = realm.access_code_lifespan_user_action;
         if in_use
             .iter()
             .any(|alias| !levels::may_remove(Flows::of(realm), alias, kind, &self.ages, time_to_act))

@@ -13,9 +13,6 @@ use super::asked::{demands_of, flows_in_use, has_factor};
 use crate::flow::dry_run::Demands;
 
 /// Whether a flow in use asks a user with credentials of these types for a factor that the password grant cannot verify.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub fn password_grant_skips_factor<'a>(
     core: &'a Core,
     realm: &'a RealmView,

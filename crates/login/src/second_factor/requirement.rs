@@ -23,7 +23,7 @@ use crate::{
     actions::{self, Change},
     auth_context::AuthContext,
     auth_session::FlowBinding,
-    flow::{FlowFailure, Prompt, NextStep},
+    flow::{FlowFailure, NextStep, Prompt},
 };
 
 /// The id of this step. It belongs to no flow.
@@ -54,7 +54,9 @@ impl AuthContext {
         let is_action_link = self.auth_session.binding == FlowBinding::Link
             && self.auth_session.link.as_ref().is_some_and(|link| link.ends_here);
         if let Some(user) = self.user.clone().filter(|_| !is_action_link) {
-            let (core, realm, client) = (self.core(), &self.browser.realm, &self.browser.client.client);
+            let core = self.core();
+            let realm = &self.browser.realm;
+            let client = &self.browser.client.client;
             let is_missing = !self.is_first_login()
                 && !self.has_second_factor()
                 && core.requires_second_factor(realm, Some(client), &user).await?;
@@ -84,7 +86,8 @@ impl AuthContext {
 
     /// Whether this login, together with the session that it continues, has verified two factors.
     pub(crate) fn has_second_factor(&self) -> bool {
-        let (realm, factors) = (&self.browser.realm, self.factors());
+        let realm = &self.browser.realm;
+        let factors = self.factors();
         let verified_user = self.auth_session.notes.get(USER_VERIFIED).map(String::as_str);
         let has_verified_passkey = factors.contains(&WEBAUTHN_PASSWORDLESS)
             && self.user.as_ref().is_some_and(|user| Some(user.user.id.as_str()) == verified_user);
@@ -187,7 +190,8 @@ impl AuthContext {
 
     /// Returns the prompt for the user's factors that this login has not used. The password is one only after a possession.
     fn factor_prompt(&self) -> Option<Prompt> {
-        let (origin, used) = (FlowId::from(STEP), self.factors());
+        let origin = FlowId::from(STEP);
+        let used = self.factors();
         let usable = AUTHENTICATORS.into_iter().filter(|(kind, _)| {
             holds(self, kind) && !used.contains(kind) && (*kind != PASSWORD || self.rests_on_possession())
         });

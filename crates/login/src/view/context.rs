@@ -1,7 +1,7 @@
 //! The part of a theme's context that all pages of a login in progress share.
 
 use keyraft_model::client_attribute::{LOGO_URI, POLICY_URI, TOS_URI};
-use keyraft_web::{PageContext, Messages, context::ContextSource};
+use keyraft_web::{Messages, PageContext, context::ContextSource};
 use serde_json::json;
 
 use super::{client_link, home};
@@ -10,7 +10,8 @@ use crate::auth_context::AuthContext;
 impl ContextSource for AuthContext {
     /// Prevents user enumeration by reading nothing of the user.
     fn describe(&self, t: &Messages, context: &mut PageContext) {
-        let (browser, links) = (&self.browser, self.links());
+        let browser = &self.browser;
+        let links = self.links();
         let url = |endpoint| links.to(endpoint, None, false);
         ContextSource::describe(&browser.client.client, t, context);
         context.add(json!({

@@ -188,7 +188,8 @@ pub(crate) fn fail(t: &Messages, frame: &Frame<'_>, at: UnixMs, error: &Error) -
         tracing::error!(%error, source, "login failed with an internal error");
     }
     let key = key.as_str();
-    let (sentence, advice) = (t.get(key), advice(t, key, ""));
+    let sentence = t.get(key);
+    let advice = advice(t, key, "");
     let advice = advice.as_deref();
     let cause = ErrorCause::new(key, "");
     let page = ErrorPage { t, frame, sentence: &sentence, advice, cause, id, at, back: None, restart: None };
@@ -253,7 +254,8 @@ struct ExitLinks<'a> {
 
 /// Returns the client's home URL, if it has one.
 pub(crate) fn home(client: &ClientView, realm: &RealmView, origin: &RequestOrigin) -> Option<String> {
-    let (root, base) = (client.client.root_url.as_deref(), client.client.base_url.as_deref());
+    let root = client.client.root_url.as_deref();
+    let base = client.client.base_url.as_deref();
     redirect_uri::home(root, base, origin.client_base(&realm.settings, &client.client))
 }
 
@@ -261,7 +263,8 @@ fn plain(req: &BrowserRequest, status: StatusCode, key: PageError, exits: ExitLi
     let key = key.as_str();
     let t = Messages::for_locale(&req.realm.settings, &Locales::read(&req.headers, &req.query));
     let frame = Frame::of_realm(&t, &req.realm.settings, &req.origin.root);
-    let (sentence, advice) = (t.get(key), advice(&t, key, ""));
+    let sentence = t.get(key);
+    let advice = advice(&t, key, "");
     let client_id = req.query.filled("client_id").map(str::to_owned);
     let page = ErrorPage {
         t: &t,

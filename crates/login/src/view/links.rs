@@ -66,7 +66,8 @@ pub(crate) fn info(cx: &AuthContext, heading: &str, detail: &str, back: Option<&
     let t = texts(cx);
     let client = client_name(&cx.browser, &t);
     let frame = frame(cx, &t, &client);
-    let (heading, detail) = (t.get(heading), t.get(detail));
+    let heading = t.get(heading);
+    let detail = t.get(detail);
     let text = t.with("backTo", &[&client]);
     let account = format!("{}/account/", cx.browser.origin.issuer(&cx.browser.realm.settings));
     // Without a client to return to, link to the account pages.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use indexmap::IndexMap;
 use keyraft_authz::{
     PolicySet,
-    evaluation::{self, ResourceAccess, EvaluationContext, AccessExplanation, PolicyResult, PolicyScripts},
+    evaluation::{self, AccessExplanation, EvaluationContext, PolicyResult, PolicyScripts, ResourceAccess},
 };
 use keyraft_core::{
     ClientView, Error, Field, RealmView, UserRecord,
@@ -219,7 +219,10 @@ fn refused(error: evaluation::Error) -> Error {
 }
 
 /// Returns what a request asks for.
-fn all_asked<'a>(context: EvaluationContext<'a>, entries: &[ResourceInput]) -> Result<Vec<ResourceAccess<'a>>, Error> {
+fn all_asked<'a>(
+    context: EvaluationContext<'a>,
+    entries: &[ResourceInput],
+) -> Result<Vec<ResourceAccess<'a>>, Error> {
     let mut all = Vec::new();
     for entry in entries {
         all.extend(asked(context.set, entry)?);
@@ -256,7 +259,8 @@ impl Administration<'_> {
         let asking = self.client_by_id(realm, &through).await?;
         let asking = asking.ok_or_else(|| missing("clientId", "Client", through.as_str()))?;
         let user = if let Some(user) = input.user_id.as_deref().filter(|user| !user.is_empty()) {
-            let mentioned = MentionedSubjects { users: [user.to_owned()].into(), ..MentionedSubjects::default() };
+            let mentioned =
+                MentionedSubjects { users: [user.to_owned()].into(), ..MentionedSubjects::default() };
             let names = self.authorization_names(realm, &mentioned).await?;
             self.user(realm, names.user(user).ok_or_else(|| missing("userId", "User", user))?).await?
         } else {
@@ -295,7 +299,10 @@ impl Administration<'_> {
                 entry.scope_list().iter().filter_map(|scope| scope.name.clone()).collect();
             let trial = self.explain_admin_permission(realm, &set, &requester, kind, entity, &scopes).await?;
             let id = trial.explanation.asked.resource.map_or(trial.id, |resource| resource.id.to_string());
-            vec![AccessVerdict { resource: Some((id, trial.name)), ..AccessVerdict::of(&set, trial.explanation) }]
+            vec![AccessVerdict {
+                resource: Some((id, trial.name)),
+                ..AccessVerdict::of(&set, trial.explanation)
+            }]
         } else {
             requester.scripts = PolicyScripts::new(self.policy_scripts(realm, &client.client.id).await?);
             let context = EvaluationContext { set: &set, realm, requester: &requester };

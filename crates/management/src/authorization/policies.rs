@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use keyraft_authz::{PolicySetEdit, PolicySet};
+use keyraft_authz::{PolicySet, PolicySetEdit};
 use keyraft_core::{
     ClientView, Error, RealmView,
     authorization::representation::{
-        SubjectNames, PolicyForm, PolicyInput, PolicyQuery, ResourceInput, ScopeInput, build_policy, mentioned,
-        search_policies, show_policy, typed_policy, with_targets,
+        PolicyForm, PolicyInput, PolicyQuery, ResourceInput, ScopeInput, SubjectNames, build_policy,
+        mentioned, search_policies, show_policy, typed_policy, with_targets,
     },
     identity::{
         actor::Actor,
@@ -100,7 +100,8 @@ fn summary(policy: &Policy) -> PolicyInput {
 }
 
 fn with_defaults(input: PolicyInput) -> PolicyInput {
-    let (logic, strategy) = (input.logic.unwrap_or_default(), input.decision_strategy.unwrap_or_default());
+    let logic = input.logic.unwrap_or_default();
+    let strategy = input.decision_strategy.unwrap_or_default();
     PolicyInput { logic: Some(logic), decision_strategy: Some(strategy), ..input }
 }
 
@@ -248,7 +249,8 @@ impl Administration<'_> {
             } else {
                 resource.display_name.clone()
             };
-            let (id, name) = (Some(id.to_string()), Some(resource.name.clone()));
+            let id = Some(id.to_string());
+            let name = Some(resource.name.clone());
             resources.push(ResourceInput { name, display_name, id, ..ResourceInput::default() });
         }
         let associated = policy.policies.iter().filter_map(|id| set.policy(id));

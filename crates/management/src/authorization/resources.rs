@@ -150,7 +150,8 @@ impl Administration<'_> {
             let owner =
                 input.owner.clone().unwrap_or(OwnerInput { id: Some(server.to_string()), name: None });
             let recorded = ResourceInput { id: shown.id.clone(), owner: Some(owner), ..input.clone() };
-            let audit = audit(actor, realm, client, OperationType::Create, AuthorizationResource, "/resource");
+            let audit =
+                audit(actor, realm, client, OperationType::Create, AuthorizationResource, "/resource");
             Ok((shown, audit.created(id).verbatim(|| recorded.to_object().into())))
         })
         .await
@@ -170,7 +171,8 @@ impl Administration<'_> {
     ) -> Result<(), Error> {
         self.manage_ordinary_server(actor, realm, client).await?;
         let input = ResourceInput { id: Some(id.to_string()), ..input.clone() };
-        let (names, path) = (representation::SubjectNames::default(), format!("/resource/{id}"));
+        let names = representation::SubjectNames::default();
+        let path = format!("/resource/{id}");
         self.edit_resource_server(realm, &client.client.id, |edit| {
             edit.resource(id).ok_or(MISSING)?;
             representation::put_resource(edit, &names, &input)?;
@@ -193,7 +195,8 @@ impl Administration<'_> {
     ) -> Result<(), Error> {
         let set = self.manage_ordinary_server(actor, realm, client).await?;
         let shown = self.show_resources(realm, &set, set.resource(id).as_slice(), true).await?.pop();
-        let (shown, path) = (shown.ok_or(MISSING)?, format!("/resource/{id}"));
+        let shown = shown.ok_or(MISSING)?;
+        let path = format!("/resource/{id}");
         self.edit_resource_server(realm, &client.client.id, |edit| {
             edit.resource(id).ok_or(MISSING)?;
             edit.remove_resource(id);

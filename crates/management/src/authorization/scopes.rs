@@ -126,12 +126,15 @@ impl Administration<'_> {
         input: &ScopeInput,
     ) -> Result<(), Error> {
         self.manage_ordinary_server(actor, realm, client).await?;
-        let (input, path) =
-            (ScopeInput { id: Some(id.to_string()), ..input.clone() }, format!("/scope/{id}"));
+        let input = ScopeInput { id: Some(id.to_string()), ..input.clone() };
+        let path = format!("/scope/{id}");
         self.edit_resource_server(realm, &client.client.id, |edit| {
             edit.scope(id).ok_or(MISSING)?;
             put_scope(edit, &input)?;
-            Ok(((), audit(actor, realm, client, OperationType::Update, AuthorizationScope, &path).input(&input)))
+            Ok((
+                (),
+                audit(actor, realm, client, OperationType::Update, AuthorizationScope, &path).input(&input),
+            ))
         })
         .await
     }
@@ -156,7 +159,10 @@ impl Administration<'_> {
                 return Err(Error::Invalid { field: Field::Scope, rule });
             }
             edit.remove_scope(id);
-            Ok(((), audit(actor, realm, client, OperationType::Delete, AuthorizationScope, &path).input(&shown)))
+            Ok((
+                (),
+                audit(actor, realm, client, OperationType::Delete, AuthorizationScope, &path).input(&shown),
+            ))
         })
         .await
     }

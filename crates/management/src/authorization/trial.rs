@@ -3,11 +3,12 @@
 use std::net::IpAddr;
 
 use keyraft_core::{
-    ClientView, Error, RealmView, UserRecord, authorization::requester::RequesterOrigin, identity::actor::Actor,
+    ClientView, Error, RealmView, UserRecord, authorization::requester::RequesterOrigin,
+    identity::actor::Actor,
 };
 use serde_json::{Value, json};
 
-use super::{TrialEvaluation, EvaluationInput, evaluation::TrialRequester};
+use super::{EvaluationInput, TrialEvaluation, evaluation::TrialRequester};
 use crate::Administration;
 
 /// The example access token that an evaluation is about.

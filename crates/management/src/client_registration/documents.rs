@@ -20,7 +20,7 @@ use keyraft_model::{
     client_attribute::{self, CIMD_CACHE_EXPIRY},
 };
 use keyraft_realm::{
-    client_policies::{PolicyContext, DocumentRules, PolicyEvent, PolicyParameters, PolicyViolation, host},
+    client_policies::{DocumentRules, PolicyContext, PolicyEvent, PolicyParameters, PolicyViolation, host},
     representation::json,
 };
 use keyraft_store::clients;
@@ -124,7 +124,7 @@ impl Administration<'_> {
         let (mut document, cache_secs) = self.fetch_document(client_id, documents.limits).await?;
         document.entry("token_endpoint_auth_method").or_insert_with(|| "none".into());
         rules.iter().try_for_each(|rule| rule.check_document(client_id, redirect_uri, &document))?;
-        let expiry = self.sessions.view().await?.now().secs() + cache_secs;
+        let expiry = self.now().await?.secs() + cache_secs;
         let actor = Actor::registrant(&realm.id).with_request(request);
         let written = async {
             let mut registration = client_metadata::registration(realm, &document)?.0;
@@ -153,13 +153,15 @@ impl Administration<'_> {
         let Some(expiry) = client.attribute(CIMD_CACHE_EXPIRY) else {
             // Prevents impersonation: a registrant took the URL before the policy existed.
             if client.registration_access_token.is_some() {
-                return Err(
-                    PolicyViolation::new(EventError::InvalidClientMetadata, "Client Identifier in use").into()
-                );
+                return Err(PolicyViolation::new(
+                    EventError::InvalidClientMetadata,
+                    "Client Identifier in use",
+                )
+                .into());
             }
             return Ok(false);
         };
-        let now = self.sessions.view().await?.now().secs();
+        let now = self.now().await?.secs();
         Ok(client.enabled && now >= CIMD_CACHE_EXPIRY.parse(Some(expiry)))
     }
 

@@ -61,10 +61,8 @@ const USER_CLAIMS: [(&str, &str); 5] = [
 /// Returns the reserved claim that a mapper would fill with a value of the registrant's or the user's choice.
 fn forged_claim(mapper: &MapperInput) -> Option<String> {
     let setting = |key: &str| mapper.config.as_ref()?.0.get(key)?.as_deref();
-    let (kind, claim) = (
-        mapper.protocol_mapper.as_deref()?,
-        claim_path::split(setting(mapper_config::CLAIM_NAME.key)?.trim()).into_iter().next()?,
-    );
+    let kind = mapper.protocol_mapper.as_deref()?;
+    let claim = claim_path::split(setting(mapper_config::CLAIM_NAME.key)?.trim()).into_iter().next()?;
     let reads = |property: &str| {
         let is_reader = kind == "oidc-usermodel-property-mapper"
             || (kind == "oidc-usermodel-attribute-mapper" && property != "emailVerified");

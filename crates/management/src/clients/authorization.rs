@@ -97,20 +97,20 @@ impl Switch {
         client: &Client,
         initial: Option<&Value>,
     ) -> Result<(), Error> {
-        let of = &realm.id;
+        let realm_id = &realm.id;
         if self == Self::Off {
-            return Ok(resource_servers::delete(tx, of, &client.id).await?);
+            return Ok(resource_servers::delete(tx, realm_id, &client.id).await?);
         }
         let role = match protection_role(realm, client) {
             Some(role) => role.clone(),
-            None => add_protection_role(tx, of, client).await?,
+            None => add_protection_role(tx, realm_id, client).await?,
         };
-        if let Some(account) = users::find_service_account(tx, of, &client.id).await? {
-            role_lists::add(tx, of, RolesOf::User(&account.value.id), &[role]).await?;
+        if let Some(account) = users::find_service_account(tx, realm_id, &client.id).await? {
+            role_lists::add(tx, realm_id, RolesOf::User(&account.value.id), &[role]).await?;
         }
         match initial {
             Some(json) => settings::install(tx, realm, &client.id, json).await,
-            None => Ok(settings::install_empty(tx, of, &client.id).await?),
+            None => Ok(settings::install_empty(tx, realm_id, &client.id).await?),
         }
     }
 }

@@ -17,7 +17,8 @@ const ALGORITHM: &str = client_attribute::CIBA_BACKCHANNEL_AUTH_REQUEST_SIGNING_
 
 /// Checks the delivery mode, the notification endpoint and the algorithm of signed requests.
 pub(super) fn validate(realm: &RealmView, client: &Client) -> Vec<RuleResult> {
-    let (policy, mode) = (CibaPolicy::of(&realm.settings, client), client.attribute(MODE));
+    let policy = CibaPolicy::of(&realm.settings, client);
+    let mode = client.attribute(MODE);
     let mut results = Vec::new();
     if mode.is_some_and(|mode| !DELIVERY_MODES.contains(&mode)) {
         results.push(refuse(MODE, "Unsupported requested CIBA Backchannel Token Delivery Mode"));

@@ -112,9 +112,6 @@ struct KeyPair<'a> {
 
 impl Administration<'_> {
     /// The keys that a client stores under `prefix`.
-    ///
-    /// # Errors
-    /// [`Error::Denied`].
     pub async fn client_keys(
         &self,
         actor: &Actor,
@@ -146,7 +143,7 @@ impl Administration<'_> {
         prefix: &str,
     ) -> Result<ClientKeys, Error> {
         self.require_configure_client(actor, realm, &view.client.id).await?;
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let key = new_key(&view.client.client_id, RsaBits::B4096, KEY_LIFETIME, now).await?;
         let keys = ClientKeys {
             private_key: key.private_der().map(encoding::base64),
@@ -225,7 +222,7 @@ impl Administration<'_> {
         })?;
         let lifetime = positive(input.validity)
             .map_or(KEY_LIFETIME, |years| Duration::from_hours(years.min(100) * 365 * 24));
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let key = new_key(&view.client.client_id, bits, lifetime, now).await?;
         let certificate = key.certificate().unwrap_or_default();
         let stored = ClientKeys { certificate: Some(encoding::base64(certificate)), ..ClientKeys::default() };
@@ -243,7 +240,7 @@ impl Administration<'_> {
         input: &KeystoreInput,
         pair: KeyPair<'_>,
     ) -> Result<Vec<u8>, Error> {
-        let now_ms = self.sessions.view().await?.now().0;
+        let now_ms = self.now().await?.0;
         let KeyPair { pkcs1, certificate, passwords: (key_password, password) } = pair;
         let alias = input.key_alias.as_deref().unwrap_or(&client.client_id);
         let own = pkcs1.map(|pkcs1| OwnKey { alias, pkcs1, certificate, password: &key_password });
@@ -274,7 +271,13 @@ impl Administration<'_> {
 }
 
 fn audit(actor: &Actor, realm: &RealmView, view: &ClientView, prefix: &str, action: &str) -> Audit {
-    client_audit(actor, realm, OperationType::Action, &view.client, &format!("/certificates/{prefix}/{action}"))
+    client_audit(
+        actor,
+        realm,
+        OperationType::Action,
+        &view.client,
+        &format!("/certificates/{prefix}/{action}"),
+    )
 }
 
 /// The update that replaces the keys under `prefix`.

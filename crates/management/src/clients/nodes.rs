@@ -27,9 +27,13 @@ impl Administration<'_> {
             return Err(invalid(Field::Host, format!("Character '{character}' not allowed.")));
         }
         fits("node", host, 255)?;
-        let now = self.sessions.view().await?.now().secs();
-        let audit =
-            actor.audit(realm, OperationType::Create, ResourceType::ClusterNode, format!("clients/{id}/nodes"));
+        let now = self.now().await?.secs();
+        let audit = actor.audit(
+            realm,
+            OperationType::Create,
+            ResourceType::ClusterNode,
+            format!("clients/{id}/nodes"),
+        );
         self.change_client(&audit.created(host), realm, id, |client| {
             client.register_node(host, now);
             Ok(())
@@ -38,9 +42,6 @@ impl Administration<'_> {
     }
 
     /// Removes a cluster node of a client.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn remove_client_node(
         &self,
         actor: &Actor,

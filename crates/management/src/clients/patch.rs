@@ -46,7 +46,8 @@ impl Administration<'_> {
         patch: &ClientPatch,
     ) -> Result<(), Error> {
         self.require_configure_client(actor, realm, &view.client.id).await?;
-        let (patch, updater) = (&patch.0, self.client_updater(actor, realm, Source::AdminApi).await?);
+        let patch = &patch.0;
+        let updater = self.client_updater(actor, realm, Source::AdminApi).await?;
         require_kept(patch, "clientId")?;
         let (_, _, kind) = as_update(realm, &view.client, patch, &updater)?;
         let apply = |stored: &Client, now: UnixMs| {

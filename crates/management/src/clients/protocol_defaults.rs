@@ -101,7 +101,8 @@ pub(super) async fn new_key(
     lifetime: Duration,
     now: UnixMs,
 ) -> Result<KeyMaterial, Error> {
-    let (name, now) = (client_id.to_owned(), u64::try_from(now.secs()).unwrap_or(0));
+    let name = client_id.to_owned();
+    let now = u64::try_from(now.secs()).unwrap_or(0);
     let made = tokio::task::spawn_blocking(move || KeyMaterial::generate_rsa_for(bits, &name, now, lifetime));
     let made = made.await.map_err(|error| Error::Unavailable(Box::new(error)))?;
     made.map_err(|error| Error::Unavailable(Box::new(error)))

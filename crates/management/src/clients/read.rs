@@ -40,9 +40,6 @@ pub enum ClientSearch<'a> {
 
 impl Administration<'_> {
     /// A page of the clients that the caller may view, by `clientId`.
-    ///
-    /// # Errors
-    /// [`Error::Denied`].
     pub async fn search_clients(
         &self,
         actor: &Actor,
@@ -72,9 +69,6 @@ impl Administration<'_> {
     }
 
     /// Like [`Administration::visible_client`], after running the client policies for reading a client.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::ClientPolicy`].
     pub async fn view_client(
         &self,
         actor: &Actor,
@@ -87,9 +81,6 @@ impl Administration<'_> {
     }
 
     /// A client as the actor may see it, for showing its secret or its adapter settings.
-    ///
-    /// # Errors
-    /// [`Error::Denied`].
     pub async fn visible_client(
         &self,
         actor: &Actor,

@@ -32,18 +32,12 @@ enum Checks {
 }
 
 /// Validates a client by all rules, then checks the lengths of its names.
-///
-/// # Errors
-/// [`Error::Invalid`].
 pub(super) fn check(client: &Client, others: Vec<RuleResult>) -> Result<(), Error> {
     check_with_urls_of(client, client, others)
 }
 
 /// Validates what a request makes of `stored`. A URL that it keeps must only not run script, because an import admits
 /// URLs that a request cannot set.
-///
-/// # Errors
-/// [`Error::Invalid`].
 pub(super) fn check_request(
     stored: &Client,
     client: &Client,
@@ -114,9 +108,6 @@ fn validate(client: &Client, with_urls: &Client) -> Vec<RuleResult> {
 ///
 /// Only the schemes are checked in built-in clients, whose URLs may contain the realm's name unescaped, and in clients with
 /// a `${placeholder}` in a URL, which the import report lists.
-///
-/// # Errors
-/// [`Error::Invalid`].
 pub fn check_imported_urls(client: &Client) -> Result<(), Error> {
     let fields = [&client.root_url, &client.base_url, &client.admin_url].into_iter().flatten();
     let is_url =
@@ -437,7 +428,8 @@ mod tests {
     #[test]
     fn an_imported_client_with_a_placeholder_has_only_its_schemes_checked() {
         let is_accepted = |root: &str, redirect: &str| {
-            let (root_url, redirect_uris) = (Some(root.to_owned()), vec![redirect.to_owned()]);
+            let root_url = Some(root.to_owned());
+            let redirect_uris = vec![redirect.to_owned()];
             check_imported_urls(&Client { root_url, redirect_uris, ..Client::default() }).is_ok()
         };
 

@@ -152,7 +152,8 @@ impl Administration<'_> {
                 .map_or_else(|| "90 days".to_owned(), |secs| format!("the client policy's {secs} seconds"));
             return Err(invalid("gracePeriod", format!("The grace period must be between 0 and {limit}")));
         }
-        let (secret, now) = (random::alphanumeric(SECRET_LENGTH), self.sessions.view().await?.now());
+        let secret = random::alphanumeric(SECRET_LENGTH);
+        let now = self.now().await?;
         let audit = client_audit(actor, realm, OperationType::Action, &view.client, "/client-secret");
         self.change_client(&audit.verbatim(masked_secret), realm, &view.client.id, |client| {
             replace(client, secret.clone(), grace, now);
@@ -164,9 +165,6 @@ impl Administration<'_> {
     }
 
     /// Deletes a client's rotated secret, which ends its grace period.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn drop_rotated_secret(
         &self,
         actor: &Actor,

@@ -56,21 +56,23 @@ pub(super) async fn sync(
     client: &Client,
     now: UnixMs,
 ) -> Result<Option<UserId>, Error> {
-    let (of, named) = (&realm.id, new_record(realm, client, now).user.username);
-    match users::find_service_account(tx, of, &client.id).await? {
+    let realm_id = &realm.id;
+    let named = new_record(realm, client, now).user.username;
+    match users::find_service_account(tx, realm_id, &client.id).await? {
         None if client.service_accounts_enabled => add(tx, actor, realm, client, now).await?,
         Some(account) if !client.service_accounts_enabled => {
             RemovalReason::Final.delete(tx, realm, &account.value.id, now).await?;
             return Ok(Some(account.value.id));
         }
         Some(account) if account.value.username != named => {
-            let found =
-                users::load(tx, of, &account.value.id).await?.ok_or(Error::NotFound(EntityKind::User))?;
+            let found = users::load(tx, realm_id, &account.value.id)
+                .await?
+                .ok_or(Error::NotFound(EntityKind::User))?;
             let mut renamed = found.value.clone();
             renamed.user.username = named;
             actor.require_no_gain(realm, Some(&found.value), &renamed)?;
             actor.require_unguarded_client(realm, client, Some(&renamed))?;
-            users::update(tx, of, &renamed.user, found.ver, !realm.duplicate_emails_allowed).await?;
+            users::update(tx, realm_id, &renamed.user, found.ver, !realm.duplicate_emails_allowed).await?;
         }
         _ => {}
     }

@@ -7,7 +7,10 @@ use keyraft_model::Client;
 use keyraft_realm::{
     admin_roles::MASTER,
     authz,
-    client_policies::{PolicyContext, PolicyEffects, PolicyEvent, PolicyViolation, conditions::ParsedCondition, updater::ClientUpdater},
+    client_policies::{
+        PolicyContext, PolicyEffects, PolicyEvent, PolicyViolation, conditions::ParsedCondition,
+        updater::ClientUpdater,
+    },
     client_secrets::RotationPeriods,
     representation::input::Input,
 };
@@ -87,9 +90,6 @@ impl Administration<'_> {
 }
 
 /// Runs the policies on an input that creates a client or updates `stored`, and lets them change it.
-///
-/// # Errors
-/// [`Error::ClientPolicy`].
 pub(crate) fn check_input(
     updater: &ClientUpdater,
     realm: &RealmView,
@@ -122,7 +122,8 @@ pub(crate) fn check_result(
     }
     // A representation without a preview is rejected when it is stored, with a more useful error.
     let Ok(client) = clients::preview(realm, stored, representation) else { return Ok(None) };
-    let event = if stored.is_some() { PolicyEvent::Updated(updater) } else { PolicyEvent::Registered(updater) };
+    let event =
+        if stored.is_some() { PolicyEvent::Updated(updater) } else { PolicyEvent::Registered(updater) };
     let mut effects = PolicyEffects::default();
     realm.client_policies().run(&PolicyContext::new(realm, event, Some(&client)), &mut effects)?;
     Ok(effects.secret_rotation)

@@ -6,7 +6,7 @@ use keyraft_core::{
     Error, RealmView,
     directory::groups::{GROUP_MAPPER, HARDCODED_GROUP, HARDCODED_ROLE, MembershipMapper, ROLE_MAPPER},
 };
-use keyraft_federation::ldap::{SearchFilter, LdapError};
+use keyraft_federation::ldap::{LdapError, SearchFilter};
 use keyraft_model::{
     Component, HasSettings as _, RealmId,
     setting::{Number, directory_config, ldap_mapper_config},
@@ -124,7 +124,8 @@ fn check_mapper(realm: &RealmView, mapper: &Component) -> Result<(), Error> {
         refuse(setting(mapper, key).is_none(), key, rule)?;
     }
     let parent = realm.components.iter().find(|parent| parent.id.as_str() == mapper.parent_id);
-    let (is, text) = (|flag| mapper.setting(flag), |key| setting(mapper, key).unwrap_or_default());
+    let is = |flag| mapper.setting(flag);
+    let text = |key| setting(mapper, key).unwrap_or_default();
     match mapper.provider_id.as_str() {
         "user-attribute-ldap-mapper" | "certificate-ldap-mapper" => {
             let rule = "With Binary attribute enabled, the 'Always read value from LDAP' must be enabled too";
@@ -180,7 +181,10 @@ fn check_mapper(realm: &RealmView, mapper: &Component) -> Result<(), Error> {
         }
         _ => {}
     }
-    match parent.filter(|_| MembershipMapper::runs(mapper)).map(|parent| MembershipMapper::new(parent, mapper)) {
+    match parent
+        .filter(|_| MembershipMapper::runs(mapper))
+        .map(|parent| MembershipMapper::new(parent, mapper))
+    {
         Some(Err(LdapError::Misconfigured(rule))) => {
             Err(invalid(rule.split(':').next().unwrap_or_default(), &rule))
         }
@@ -246,7 +250,8 @@ fn mapper_change<'a>(
     } else if mapper.name.as_deref() == Some("username") && username != username_attribute(before) {
         Some(("ldap.attribute", username))
     } else {
-        let imports = MembershipMapper::runs(mapper) && setting(mapper, ldap_mapper_config::MODE.key) == Some("IMPORT");
+        let imports =
+            MembershipMapper::runs(mapper) && setting(mapper, ldap_mapper_config::MODE.key) == Some("IMPORT");
         (imports && !provider.setting(directory_config::IMPORT_ENABLED)).then_some(("mode", "READ_ONLY"))
     }
 }

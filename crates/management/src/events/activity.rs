@@ -76,9 +76,6 @@ impl SignInActivity {
 
 impl Administration<'_> {
     /// Counts the stored sign-ins of the last `hours` hours.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn sign_in_activity(
         &self,
         actor: &Actor,
@@ -87,8 +84,12 @@ impl Administration<'_> {
     ) -> Result<SignInActivity, Error> {
         actor.require(realm, Permission::ViewEvents, AdminResource::Realm)?;
         self.events_written().await;
-        let from = UnixMs(self.sessions.view().await?.now().0 - i64::from(hours) * HOUR_MS);
-        Ok(SignInActivity::of(from, hours, events::count_hourly(&self.store, &realm.id, from, MAX_COUNTED).await?))
+        let from = UnixMs(self.now().await?.0 - i64::from(hours) * HOUR_MS);
+        Ok(SignInActivity::of(
+            from,
+            hours,
+            events::count_hourly(&self.store, &realm.id, from, MAX_COUNTED).await?,
+        ))
     }
 }
 

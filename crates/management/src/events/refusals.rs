@@ -62,9 +62,6 @@ pub struct Refusals {
 
 impl Administration<'_> {
     /// Finds the refusals of a realm. In `master`, an error id also finds an error page that belongs to no realm.
-    ///
-    /// # Errors
-    /// [`Error::Denied`].
     pub fn find_refusals<'a>(
         &'a self,
         actor: &'a Actor,
@@ -81,8 +78,11 @@ impl Administration<'_> {
             };
             let mut refusals = self.gather_refusals(&query).await;
             if let Some(id) = search.error_id.filter(|_| refusals.found.is_empty()) {
-                let anywhere =
-                    Query { realm: None, terms: vec![RefusalSearchTerm::ErrorId(id.to_owned())], ..query.clone() };
+                let anywhere = Query {
+                    realm: None,
+                    terms: vec![RefusalSearchTerm::ErrorId(id.to_owned())],
+                    ..query.clone()
+                };
                 // Prevents reading across realms: of another realm's refusal, at most the realm is disclosed.
                 for refusal in self.gather_refusals(&anywhere).await.found {
                     if refusal.realm_id.is_empty() {
@@ -131,7 +131,8 @@ impl Administration<'_> {
         };
         let known: HashSet<String> = found.iter().filter_map(|refusal| refusal.error_id.clone()).collect();
         let is_new = |refusal: &Event| refusal.error_id.as_ref().is_none_or(|id| !known.contains(id));
-        let (mut after, mut matched) = (EventCursor::start(false), 0);
+        let mut after = EventCursor::start(false);
+        let mut matched = 0;
         for _ in 0..MAX_SCANNED / PAGE {
             let (page, end) = events::list(&self.store, &realm.id, &filter, &after, PAGE).await?;
             let matches = page.iter().map(|stored| &stored.event).filter(|event| query.matches(event));

@@ -17,7 +17,7 @@ use keyraft_realm::{
 };
 use keyraft_store::{Error as StoreError, Tx, required_actions as rows};
 
-use super::{ActionConfigInput, ActionInput, ActionRegistration, MoveDirection, FlowError, authorize};
+use super::{ActionConfigInput, ActionInput, ActionRegistration, FlowError, MoveDirection, authorize};
 use crate::Administration;
 
 /// The required actions of a realm, by rising priority.
@@ -122,9 +122,6 @@ impl Administration<'_> {
     }
 
     /// Swaps a required action with its neighbour.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn move_required_action(
         &self,
         actor: &Actor,
@@ -141,9 +138,6 @@ impl Administration<'_> {
     }
 
     /// Removes a required action from the realm, if it is there.
-    ///
-    /// # Errors
-    /// [`Error::Denied`].
     pub async fn delete_required_action(
         &self,
         actor: &Actor,
@@ -179,7 +173,8 @@ impl Administration<'_> {
         realm: &RealmView,
         change: impl Fn(&mut Actions) -> Result<(), Error> + Send + Sync,
     ) -> Result<(), Error> {
-        let (id, change) = (&realm.id, &change);
+        let id = &realm.id;
+        let change = &change;
         self.write_audited(audit, async |tx| {
             let before = rows::list(&tx, id).await?;
             let mut after: Actions = before.iter().map(|found| found.value.clone()).collect();
@@ -223,7 +218,8 @@ fn validated(
     let numbers = [action_config::MAX_AUTH_AGE.untyped(), action_config::WARNING_THRESHOLD.untyped()];
     let mut numbers = numbers.into_iter().filter_map(Setting::as_number);
     if let Some(wrong) = numbers.find_map(|number| config.checked(number.within(0, u32::MAX.into())).err()) {
-        let (field, message) = (wrong.key.to_owned(), "error-invalid-value".to_owned());
+        let field = wrong.key.to_owned();
+        let message = "error-invalid-value".to_owned();
         return Err(Error::Profile(vec![ProfileFault { field, message, params: vec![] }]));
     }
     SmsSettings::parse(&config)?;
@@ -249,7 +245,8 @@ fn shift(actions: &mut Actions, alias: &str, down: bool) -> bool {
     let Some(at) = actions.iter().position(|action| action.alias == alias) else { return false };
     let other = if down { at.checked_add(1) } else { at.checked_sub(1) };
     if let Some(other) = other.filter(|other| *other < actions.len()) {
-        let (a, b) = (actions[at].priority, actions[other].priority);
+        let a = actions[at].priority;
+        let b = actions[other].priority;
         (actions[at].priority, actions[other].priority) = (b, a);
         actions.swap(at, other);
     }

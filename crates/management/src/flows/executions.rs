@@ -11,7 +11,7 @@ use keyraft_realm::{
 };
 
 use super::{
-    MoveDirection, ExecutionInput, ExecutionUpdate, FlowError, NewFlow, ProviderExecutionInput, SubFlowInput,
+    ExecutionInput, ExecutionUpdate, FlowError, MoveDirection, NewFlow, ProviderExecutionInput, SubFlowInput,
     authorize,
 };
 use crate::Administration;
@@ -78,16 +78,14 @@ impl Administration<'_> {
     }
 
     /// Creates an execution of a provider or of an existing sub-flow, and returns its id.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Invalid`]; [`FlowError::BuiltIn`], [`FlowError::Rejected`], [`FlowError::Endless`].
     pub async fn create_execution(
         &self,
         actor: &Actor,
         realm: &RealmView,
         input: &ExecutionInput,
     ) -> Result<FlowId, FlowError> {
-        let audit = authorize(actor, realm, OperationType::Create, ResourceType::AuthExecution, "executions")?;
+        let audit =
+            authorize(actor, realm, OperationType::Create, ResourceType::AuthExecution, "executions")?;
         let rejected = |text: &str| FlowError::Rejected(text.to_owned());
         let non_empty = |field: &Option<String>| field.clone().filter(|text| !text.is_empty());
         let parent =
@@ -126,9 +124,6 @@ impl Administration<'_> {
     /// Changes the requirement and priority of an execution, and the alias and description of its sub-flow.
     ///
     /// `flow` only names the admin event's path: as in Keycloak, the execution may belong to any flow.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Invalid`]; [`FlowError::NoExecution`], [`FlowError::Taken`].
     pub async fn update_execution(
         &self,
         actor: &Actor,
@@ -158,9 +153,6 @@ impl Administration<'_> {
     }
 
     /// Swaps an execution with its neighbour.
-    ///
-    /// # Errors
-    /// [`Error::Denied`]; [`FlowError::NoExecution`], [`FlowError::BuiltIn`].
     pub async fn move_execution(
         &self,
         actor: &Actor,

@@ -40,25 +40,16 @@ pub struct NewFlow<'a> {
 
 impl Flows {
     /// Returns the flow with that id.
-    ///
-    /// # Errors
-    /// [`FlowError::NoFlow`].
     pub fn flow(&self, id: &FlowId) -> Result<&Flow, FlowError> {
         self.flows.iter().find(|flow| flow.id == *id).ok_or(FlowError::NoFlow)
     }
 
     /// Returns the configuration with that id.
-    ///
-    /// # Errors
-    /// [`FlowError::NoConfig`].
     pub fn config(&self, id: &FlowId) -> Result<&AuthenticatorConfig, FlowError> {
         self.configs.iter().find(|config| config.id == *id).ok_or(FlowError::NoConfig)
     }
 
     /// Returns the execution with that id and the flow that contains it.
-    ///
-    /// # Errors
-    /// [`FlowError::NoExecution`].
     pub fn execution(&self, id: &FlowId) -> Result<(&Flow, &Execution), FlowError> {
         let of = |flow: &Flow| flow.executions.iter().position(|step| step.id == *id);
         let found = self.flows.iter().find_map(|flow| Some((flow, flow.executions.get(of(flow)?)?)));
@@ -83,9 +74,6 @@ impl Flows {
     }
 
     /// Adds a flow.
-    ///
-    /// # Errors
-    /// [`FlowError::NoAlias`], [`FlowError::Taken`], [`FlowError::NoKind`].
     pub fn add(&mut self, fields: &NewFlow<'_>) -> Result<FlowId, FlowError> {
         if fields.alias.is_empty() {
             return Err(FlowError::NoAlias);
@@ -117,9 +105,6 @@ impl Flows {
     }
 
     /// Replaces a flow's own fields.
-    ///
-    /// # Errors
-    /// [`FlowError::NoFlow`], [`FlowError::NoAlias`], [`FlowError::Taken`], [`FlowError::NoKind`].
     pub fn update(&mut self, id: &FlowId, fields: &NewFlow<'_>) -> Result<(), FlowError> {
         if fields.alias.is_empty() {
             return Err(FlowError::NoAlias);
@@ -140,9 +125,6 @@ impl Flows {
     }
 
     /// Deletes a flow with its executions and sub-flows.
-    ///
-    /// # Errors
-    /// [`FlowError::NoFlow`], [`FlowError::BuiltIn`].
     pub fn delete(&mut self, id: &FlowId) -> Result<(), FlowError> {
         if self.flow(id)?.built_in {
             return Err(FlowError::BuiltIn);
@@ -173,9 +155,6 @@ impl Flows {
     }
 
     /// Copies a flow as `name`, with the id `id`. The aliases of the copied sub-flows and configurations begin with `name`.
-    ///
-    /// # Errors
-    /// [`FlowError::NoFlow`], [`FlowError::NoAlias`], [`FlowError::Taken`].
     pub fn copy(&mut self, alias: &str, name: &str, id: FlowId) -> Result<FlowId, FlowError> {
         if self.is_taken(name) {
             return Err(FlowError::Taken);
@@ -274,9 +253,6 @@ impl Flows {
     }
 
     /// Sets an execution's requirement and priority.
-    ///
-    /// # Errors
-    /// [`FlowError::NoExecution`].
     pub fn require(
         &mut self,
         id: &FlowId,
@@ -292,9 +268,6 @@ impl Flows {
     }
 
     /// Sets a sub-flow's alias and description.
-    ///
-    /// # Errors
-    /// [`FlowError::NoFlow`], [`FlowError::Taken`].
     pub fn rename(&mut self, id: &FlowId, alias: &str, description: Option<&str>) -> Result<(), FlowError> {
         if self.flow(id)?.alias != alias && self.is_taken(alias) {
             return Err(FlowError::Taken);
@@ -306,9 +279,6 @@ impl Flows {
     }
 
     /// Swaps an execution's priority with that of the previous or next one.
-    ///
-    /// # Errors
-    /// [`FlowError::NoExecution`], [`FlowError::BuiltIn`].
     pub fn shift(&mut self, id: &FlowId, down: bool) -> Result<(), FlowError> {
         let parent = self.changeable(id)?;
         let flow = self.by_id(&parent)?;
@@ -316,7 +286,8 @@ impl Flows {
         let at = steps.iter().position(|step| step.id == *id).ok_or(FlowError::NoExecution)?;
         let other = if down { at.checked_add(1) } else { at.checked_sub(1) };
         if let Some(other) = other.filter(|other| *other < steps.len()) {
-            let (a, b) = (steps[at].priority, steps[other].priority);
+            let a = steps[at].priority;
+            let b = steps[other].priority;
             (steps[at].priority, steps[other].priority) = (b, a);
             order::sort_executions(flow);
         }
@@ -324,9 +295,6 @@ impl Flows {
     }
 
     /// Removes an execution with its configuration and sub-flow.
-    ///
-    /// # Errors
-    /// [`FlowError::NoExecution`], [`FlowError::BuiltIn`].
     pub fn remove_step(&mut self, id: &FlowId) -> Result<(), FlowError> {
         let parent = self.changeable(id)?;
         let steps = &mut self.by_id(&parent)?.executions;
@@ -394,9 +362,6 @@ impl Flows {
     }
 
     /// Removes a configuration, also from the executions that use it.
-    ///
-    /// # Errors
-    /// [`FlowError::NoConfig`].
     pub fn unconfigure(&mut self, id: &FlowId) -> Result<(), FlowError> {
         self.config(id)?;
         self.configs.retain(|known| known.id != *id);

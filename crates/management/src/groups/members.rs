@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     Error, RealmView, UserRecord,
-    directory::groups::{MembershipEdit, MappedEntity},
+    directory::groups::{MappedEntity, MembershipEdit},
     identity::{
         actor::{Actor, AdminResource},
         audit::Audit,
@@ -51,9 +51,6 @@ impl MembershipChange<'_> {
 
 impl Administration<'_> {
     /// Lists a page of a group's direct members whom the caller may view.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn list_members(
         &self,
         actor: &Actor,
@@ -72,9 +69,6 @@ impl Administration<'_> {
     }
 
     /// Counts a group's direct members.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn count_group_members(
         &self,
         actor: &Actor,
@@ -184,7 +178,11 @@ impl Administration<'_> {
                 OperationType::Create
             } else {
                 if actor.may_offboard(realm, &record.user) {
-                    actor.require(realm, Permission::ManageGroupMembership, AdminResource::Group(&group.id))?;
+                    actor.require(
+                        realm,
+                        Permission::ManageGroupMembership,
+                        AdminResource::Group(&group.id),
+                    )?;
                 } else {
                     require_manager(actor, realm, record, &group.id)?;
                 }
@@ -254,7 +252,9 @@ fn require_manager<'a>(
 ) -> Result<Tree<'a>, Error> {
     let tree = Tree::of(realm, Some(group));
     match tree.for_permissions(actor) {
-        Tree::Realm => actor.require(realm, Permission::ManageGroupMembership, AdminResource::Group(group))?,
+        Tree::Realm => {
+            actor.require(realm, Permission::ManageGroupMembership, AdminResource::Group(group))?
+        }
         Tree::Organization(id) => {
             actor.require(realm, Permission::ManageMembers, AdminResource::Organization(&id.into()))?;
         }
@@ -272,7 +272,9 @@ fn require_viewer(
 ) -> Result<(), Error> {
     match Tree::of(realm, Some(group)).for_permissions(actor) {
         Tree::Realm => actor.require(realm, Permission::ViewUsers, AdminResource::Group(group)),
-        Tree::Organization(id) => actor.require(realm, of_organization, AdminResource::Organization(&id.into())),
+        Tree::Organization(id) => {
+            actor.require(realm, of_organization, AdminResource::Organization(&id.into()))
+        }
     }
 }
 

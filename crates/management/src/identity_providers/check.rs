@@ -165,7 +165,9 @@ fn saml(view: &RealmView, idp: &IdentityProvider) -> Result<(), Error> {
         return Err(invalid("metadataDescriptorUrl", rule));
     }
     // A transient name would create another user at every login.
-    if settings.name_id_format() == NAME_ID_TRANSIENT && matches!(settings.principal(), PrincipalSource::Subject) {
+    if settings.name_id_format() == NAME_ID_TRANSIENT
+        && matches!(settings.principal(), PrincipalSource::Subject)
+    {
         let rule = "Can not have Transient NameID Policy Format together with SUBJECT Principal Type";
         return Err(invalid("principalType", rule));
     }

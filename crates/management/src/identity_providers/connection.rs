@@ -12,7 +12,9 @@ use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
 
 use super::{IdentityProviderInput, find};
 use crate::Administration;
-pub use keyraft_federation::upstream::{UpstreamTestFinding, UpstreamTestOutcome, UpstreamTestStep, signs_in};
+pub use keyraft_federation::upstream::{
+    UpstreamTestFinding, UpstreamTestOutcome, UpstreamTestStep, signs_in,
+};
 
 impl Administration<'_> {
     /// Tests a provider's stored settings. `redirect_uri` is its broker endpoint.
@@ -28,7 +30,8 @@ impl Administration<'_> {
     ) -> Result<[UpstreamTestFinding; 4], Error> {
         actor.require(view, Permission::ManageIdentityProviders, AdminResource::Realm)?;
         let provider = find(&view.settings, alias).ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
-        self.diagnose_provider(view, &provider, UpstreamConnection::new(self, view, &provider), redirect_uri).await
+        self.diagnose_provider(view, &provider, UpstreamConnection::new(self, view, &provider), redirect_uri)
+            .await
     }
 
     /// Tests the provider that saving `input` would create, or make of the one with the alias `stored`.
@@ -48,8 +51,13 @@ impl Administration<'_> {
             Some(alias) => self.check_changed_provider(actor, view, alias, input).await?,
             None => self.check_new_provider(actor, view, input).await?,
         };
-        self.diagnose_provider(view, &provider, UpstreamConnection::isolated(self, view, &provider), redirect_uri)
-            .await
+        self.diagnose_provider(
+            view,
+            &provider,
+            UpstreamConnection::isolated(self, view, &provider),
+            redirect_uri,
+        )
+        .await
     }
 
     async fn diagnose_provider(
@@ -67,9 +75,6 @@ impl Administration<'_> {
     }
 
     /// Replaces this node's copy of a provider's JWK Set or SAML metadata. Returns whether one was fetched.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn reload_identity_provider_keys(
         &self,
         actor: &Actor,

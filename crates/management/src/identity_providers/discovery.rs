@@ -79,7 +79,7 @@ impl Administration<'_> {
         let fetched = self.outbound.get(url, UrlSource::Administrator).await;
         let document = fetched
             .map_err(|error| invalid("fromUrl", format!("The metadata could not be fetched: {error}")))?;
-        let mut config = parse(provider_id, &document, self.sessions.view().await?.now())?;
+        let mut config = parse(provider_id, &document, self.now().await?)?;
         config.insert("metadataDescriptorUrl".to_owned(), url.into());
         Ok(config)
     }

@@ -131,9 +131,6 @@ impl Administration<'_> {
     }
 
     /// Deletes a mapper.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn remove_identity_provider_mapper(
         &self,
         actor: &Actor,

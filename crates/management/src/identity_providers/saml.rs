@@ -3,7 +3,7 @@
 use keyraft_model::{JsonObject, UnixMs};
 use keyraft_wire::saml::{
     Error,
-    metadata::{self, ServiceEndpoint, EntityDescriptor, SsoDescriptor},
+    metadata::{self, EntityDescriptor, ServiceEndpoint, SsoDescriptor},
     uri,
 };
 
@@ -23,11 +23,14 @@ pub(super) fn parse(document: &[u8], now: UnixMs) -> Result<JsonObject, Error> {
 }
 
 fn config(entity: &EntityDescriptor, role: &SsoDescriptor, now: UnixMs) -> JsonObject {
-    let (sign_on, logout) = (preferred(&role.sign_on_services), preferred(&role.logout_services));
-    let is_post =
-        |service: Option<&ServiceEndpoint>| service.is_some_and(|service| service.binding == uri::BINDING_POST);
+    let sign_on = preferred(&role.sign_on_services);
+    let logout = preferred(&role.logout_services);
+    let is_post = |service: Option<&ServiceEndpoint>| {
+        service.is_some_and(|service| service.binding == uri::BINDING_POST)
+    };
     let resolution = role.artifact_services.iter().find(|service| service.binding == uri::BINDING_SOAP);
-    let (signing, encryption) = (certificates(role, "signing"), certificates(role, "encryption"));
+    let signing = certificates(role, "signing");
+    let encryption = certificates(role, "encryption");
     let signs_requests = role.signed_requests == Some(true);
     let is_hidden = entity.attributes.iter().any(|attribute| {
         attribute.name == HIDDEN.0 && attribute.values.iter().any(|value| value.trim() == HIDDEN.1)

@@ -10,13 +10,13 @@ use keyraft_core::{
 };
 use keyraft_model::{
     Group, GroupId, User,
-    filter::{Filter, GroupCondition, FilterPage, TextTest, EntityTimes, UserCondition},
+    filter::{EntityTimes, Filter, FilterPage, GroupCondition, TextTest, UserCondition},
     text,
 };
 use keyraft_realm::{admin_roles::Permission, federation, representation::merge::invalid};
 use keyraft_store::{
     change_times,
-    filter::{MAX_CANDIDATES, FilterScope, find_users, groups_with_member},
+    filter::{FilterScope, MAX_CANDIDATES, find_users, groups_with_member},
     users::{holdings, search::SearchRestriction},
 };
 
@@ -90,7 +90,8 @@ impl Administration<'_> {
             Some(root) => realm.organization_groups.children(Some(&root)),
             None => realm.groups.children(None),
         };
-        let (mut memberships, mut times) = (Vec::new(), Vec::new());
+        let mut memberships = Vec::new();
+        let mut times = Vec::new();
         for condition in filter.conditions() {
             match condition {
                 GroupCondition::Member(test) => {
@@ -114,7 +115,8 @@ impl Administration<'_> {
                 GroupCondition::Created(test) => test.matches(times.created),
                 GroupCondition::Modified(test) => test.matches(times.modified),
             };
-            filter.matches(&holds) && actor.may(realm, Permission::ViewGroups, AdminResource::Group(&group.id))
+            filter.matches(&holds)
+                && actor.may(realm, Permission::ViewGroups, AdminResource::Group(&group.id))
         });
         Ok(FilterPage::of(found.map(|(group, _)| group).collect(), first, max))
     }
@@ -140,9 +142,6 @@ impl Administration<'_> {
     }
 
     /// Adds their direct roles and groups to users from [`Self::filter_users`], but no consents or credentials.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn user_records(
         &self,
         actor: &Actor,

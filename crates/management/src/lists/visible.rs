@@ -13,7 +13,7 @@ use keyraft_model::{Client, User, UserId};
 use keyraft_realm::admin_roles::Permission;
 use keyraft_store::{
     UserQuery,
-    users::search::{self, SearchBase, IdSets, SearchRestriction},
+    users::search::{self, IdSets, SearchBase, SearchRestriction},
 };
 
 use crate::Administration;
@@ -71,7 +71,8 @@ impl Administration<'_> {
         max: Option<i64>,
     ) -> Result<Vec<User>, Error> {
         let Some(restriction) = restriction_of(actor, realm) else { return Ok(Vec::new()) };
-        let (query, max) = (query_among(among, restriction), max.unwrap_or(i64::MAX));
+        let query = query_among(among, restriction);
+        let max = max.unwrap_or(i64::MAX);
         Ok(super::values(Box::pin(search::search(&self.store, &realm.id, &query, first, max)).await?))
     }
 
@@ -99,7 +100,8 @@ impl Administration<'_> {
         if let [user] = users {
             return self.require_user(actor, realm, Permission::ViewUsers, user.borrow()).await;
         }
-        let among = SearchBase::Users(users.iter().map(|id| Borrow::<UserId>::borrow(id).to_string()).collect());
+        let among =
+            SearchBase::Users(users.iter().map(|id| Borrow::<UserId>::borrow(id).to_string()).collect());
         // In this order, a user who is deleted in between causes no refusal.
         let visible = self.count_visible(actor, realm, among.clone()).await?;
         let all = query_among(among, SearchRestriction::default());
@@ -133,7 +135,8 @@ impl Administration<'_> {
         } else {
             visible.allowed.len()
         });
-        let (mut found, mut read) = (Vec::new(), 0);
+        let mut found = Vec::new();
+        let mut read = 0;
         while found.len() < end {
             let batch = self.list_clients(realm, search, read, Some(CLIENT_BATCH)).await?;
             if batch.is_empty() {

@@ -20,9 +20,6 @@ const MAX_URL: usize = 2_048;
 const MAX_LABEL: usize = 63;
 
 /// Builds a new organization from a representation.
-///
-/// # Errors
-/// [`Error::Invalid`].
 pub(super) fn created(view: &RealmView, representation: &OrganizationInput) -> Result<Organization, Error> {
     let name = representation.name.as_deref().filter(|name| !name.trim().is_empty());
     let name = name.ok_or_else(|| invalid("name", "Name can not be null"))?;
@@ -42,9 +39,6 @@ pub(super) fn created(view: &RealmView, representation: &OrganizationInput) -> R
 }
 
 /// Applies a representation to an organization. Its id and alias are kept.
-///
-/// # Errors
-/// [`Error::Invalid`].
 pub(super) fn filled(
     view: &RealmView,
     representation: &OrganizationInput,
@@ -99,7 +93,8 @@ fn domains(
             return Err(invalid("domains", format!("Invalid domain format: {name}")));
         }
         if let Some(other) = view.organizations.find_by_domain(&name).filter(|other| other.id != of.id) {
-            let (other, realm) = (&other.name, &view.name);
+            let other = &other.name;
+            let realm = &view.name;
             let taken = format!("Domain {name} is already linked to organization {other} in realm {realm}");
             return Err(invalid("domains", taken));
         }

@@ -47,7 +47,7 @@ impl Administration<'_> {
             ResourceType::Organization,
             format_args!("organizations/{id}"),
         );
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let mut next = Some(Step::Dependents(DependentsCursor::default()));
         while let Some(step) = next.take() {
             let step = &step;

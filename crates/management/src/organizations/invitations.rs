@@ -147,7 +147,8 @@ impl Administration<'_> {
         last_name: Option<&str>,
         former: Option<&InvitationId>,
     ) -> Result<InvitationDraft, Error> {
-        let (realm, email) = (&view.id, text::lower(email.trim()));
+        let realm = &view.id;
+        let email = text::lower(email.trim());
         if email.is_empty() {
             return Err(invalid("email", "Email is required to invite a member"));
         }
@@ -155,7 +156,7 @@ impl Administration<'_> {
             return Err(invalid("email", "Invalid email format"));
         }
         let conflict = |what| Err(Error::Conflict { what, name: email.clone() });
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let known = invitations::find_by_email(&self.store, realm, &organization.id, &email).await?;
         let known = known.filter(|known| Some(&known.id) != former);
         if known.as_ref().is_some_and(|known| !known.is_expired(now)) {
@@ -184,7 +185,7 @@ impl Administration<'_> {
         last_name: Option<String>,
         user: Option<User>,
     ) -> Result<InvitationDraft, Error> {
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let lifespan = DurationMs::from_secs(view.action_token_generated_by_admin_lifespan);
         let known = user.as_ref().map(|user| (user.first_name.clone(), user.last_name.clone()));
         let (first_name, last_name) = known.unwrap_or((first_name, last_name));
@@ -246,7 +247,8 @@ impl Administration<'_> {
         invitation: &Invitation,
         former: Option<&InvitationId>,
     ) -> Result<(), Error> {
-        let (realm, organization) = (&view.id, &invitation.organization);
+        let realm = &view.id;
+        let organization = &invitation.organization;
         let written = self
             .write_audited(audit, async |tx| {
                 organizations::find(&tx, realm, organization)
@@ -283,9 +285,6 @@ impl Administration<'_> {
     }
 
     /// Lists a page of an organization's invitations, by id.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn list_invitations(
         &self,
         actor: &Actor,
@@ -300,16 +299,15 @@ impl Administration<'_> {
     }
 
     /// Deletes an invitation. Its link stops working.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn delete_invitation(
         &self,
         actor: &Actor,
         view: &RealmView,
         invitation: &Invitation,
     ) -> Result<(), Error> {
-        let (realm, organization, id) = (&view.id, &invitation.organization, &invitation.id);
+        let realm = &view.id;
+        let organization = &invitation.organization;
+        let id = &invitation.id;
         actor.require(view, Permission::ManageOrganizations, AdminResource::Organization(organization))?;
         let audit =
             audit_invitation(actor, view, OperationType::Delete, invitation, &format!("invitations/{id}"));

@@ -119,7 +119,9 @@ impl Administration<'_> {
                 (alias.to_owned(), None, audit)
             }
         };
-        let (realm, stored, alias) = (&view.id, &organization, &alias);
+        let realm = &view.id;
+        let stored = &organization;
+        let alias = &alias;
         let link = &|entries: &mut ProviderEntries| {
             if let Some(new) = &new {
                 identity_providers::insert(entries, new)?;

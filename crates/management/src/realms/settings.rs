@@ -407,8 +407,8 @@ mod tests {
         assert_eq!(other.extra["webAuthnPolicyResidentKey"], "not specified");
         assert!(!other.extra.contains_key("webAuthnPolicyPasswordlessResidentKey"));
 
-        let (name, enabled) =
-            ("webAuthnPolicyPasswordlessRpEntityName", "webAuthnPolicyPasswordlessPasskeysEnabled");
+        let name = "webAuthnPolicyPasswordlessRpEntityName";
+        let enabled = "webAuthnPolicyPasswordlessPasskeysEnabled";
         let with_passkeys = updated(&realm, &json!({name: "n", enabled: true}));
         assert!(
             updated(&with_passkeys, &json!({"webAuthnPolicyRpEntityName": "n"})).extra.contains_key(enabled)

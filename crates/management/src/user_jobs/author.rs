@@ -9,7 +9,7 @@ use keyraft_core::{
     ClientView, Core, Error, RealmView,
     auth::eligibility,
     directory::ReadPurpose,
-    identity::actor::{Actor, RequestInfo, AdminResource},
+    identity::actor::{Actor, AdminResource, RequestInfo},
 };
 use keyraft_model::{Client, ClientUuid, RealmId, RoleId, UserId};
 use keyraft_realm::admin_roles::{Permission, Principal};
@@ -138,7 +138,8 @@ impl Author {
         let Some(realm) = core.realm_by_id(&self.realm).await? else { return Ok(None) };
         let user = core.current_user(&realm, &self.user, ReadPurpose::Token).await?;
         let client = core.client_by_id(&realm, &self.client).await?;
-        let (scopes, token_roles) = (self.scopes.clone(), self.token_roles.clone());
+        let scopes = self.scopes.clone();
+        let token_roles = self.token_roles.clone();
         Ok(user.zip(client).map(|(user, client)| Principal { realm, user, client, scopes, token_roles }))
     }
 }

@@ -25,7 +25,8 @@ impl Step<'_> {
             .ok_or(Error::NotFound(EntityKind::User))?;
         report.result.username.clone_from(&record.user.username);
         report.result.user_id = Some(id.clone());
-        let require_manager = || actor.require(realm, Permission::ManageUsers, AdminResource::UserRecord(record));
+        let require_manager =
+            || actor.require(realm, Permission::ManageUsers, AdminResource::UserRecord(record));
         match &job.action {
             JobAction::Enable => {
                 let enabled = ("enabled".to_owned(), true.into());

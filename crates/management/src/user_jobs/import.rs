@@ -65,8 +65,8 @@ impl Step<'_> {
     ) -> Result<(), Error> {
         let Self { admin, actor, realm, job, .. } = self;
         let input = UserInput { enabled: row.user.enabled.or(Some(true)), ..row.user.clone() };
-        let (roles, invitation) =
-            (self.roles(row).await?, invitation.filter(|_| input.enabled == Some(true)));
+        let roles = self.roles(row).await?;
+        let invitation = invitation.filter(|_| input.enabled == Some(true));
         let has_later_steps = !roles.is_empty() || invitation.is_some();
         if job.dry_run || has_later_steps {
             let planned = admin.check_new_user(actor, realm, &input, id.clone()).await?;

@@ -11,7 +11,7 @@ use keyraft_realm::representation::merge::invalid;
 use keyraft_store::{UserQuery, users::search};
 
 use super::{
-    ImportRow, JobAction, MAX_ROWS, PasswordCounts, Problem, JobSubjects, passwords,
+    ImportRow, JobAction, JobSubjects, MAX_ROWS, PasswordCounts, Problem, passwords,
     stored::{self, Item, PART_ROWS},
 };
 use crate::lists::visible::restrict;
@@ -91,7 +91,8 @@ async fn matching(
     let Some(query) = &restrict(actor, realm, query) else { return Ok(Vec::new()) };
     core.store
         .read(async |tx| {
-            let (mut items, mut first) = (Vec::new(), 0);
+            let mut items = Vec::new();
+            let mut first = 0;
             loop {
                 let page = search::search(&tx, &realm.id, query, first, PAGE.into()).await?;
                 let is_last = page.len() < PAGE.into();

@@ -13,7 +13,7 @@ use keyraft_realm::representation::merge::invalid;
 use serde_json::{Value, json};
 
 use super::{
-    Invitation, JobAction, RowOutcome, Problem, RowResult,
+    Invitation, JobAction, Problem, RowOutcome, RowResult,
     stored::{self, Definition, Item},
     worker::JobTexts,
 };

@@ -98,9 +98,12 @@ pub(super) async fn write_input(
     parts: Vec<String>,
 ) -> Result<UserJobRecord, Error> {
     let (author, doc, progress) = Default::default();
-    let draft = UserJobRecord { key, state: None, author, time: now, due: now.plus(INPUT_RETENTION), doc, progress };
+    let draft =
+        UserJobRecord { key, state: None, author, time: now, due: now.plus(INPUT_RETENTION), doc, progress };
     core.write(async |tx| user_jobs::put(&tx, &draft).await).await?;
-    let (mut parts, mut batch, mut bytes) = ((0..).zip(parts).peekable(), Vec::new(), 0);
+    let mut parts = (0..).zip(parts).peekable();
+    let mut batch = Vec::new();
+    let mut bytes = 0;
     while let Some((number, part)) = parts.next() {
         bytes += part.len();
         batch.push((number, part));

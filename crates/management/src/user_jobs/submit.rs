@@ -55,17 +55,20 @@ impl Administration<'_> {
         JobInput { action, subjects, dry_run, label }: JobInput,
     ) -> BoxFuture<'a, Result<UserJob, Error>> {
         Box::pin(async move {
-            let (owner, author) = (author::require_manager(actor, realm)?, Author::new(actor, submitter)?);
+            let owner = author::require_manager(actor, realm)?;
+            let author = Author::new(actor, submitter)?;
             self.check_job(actor, realm, &action).await?;
             let plan::Plan { total, parts, passwords } =
                 plan::of(self, actor, realm, &action, subjects).await?;
-            let (key, now) = (key(realm, &keyraft_crypto::random::uuid()), self.sessions.view().await?.now());
+            let key = key(realm, &keyraft_crypto::random::uuid());
+            let now = self.now().await?;
             let draft = stored::write_input(self, key, now, parts).await?;
             let definition =
                 Definition { label: stored::shortened(&label), action, dry_run, total, author, passwords };
             let record = running(draft.key, owner, now, &definition)?;
             let job = stored::status(&record)?;
-            let audit = audit(actor, realm, OperationType::Create, "").created(&job.id).verbatim(|| json!(job));
+            let audit =
+                audit(actor, realm, OperationType::Create, "").created(&job.id).verbatim(|| json!(job));
             let written = self.write_audited(&audit, async |tx| admit(&tx, actor, &record).await).await;
             if matches!(written, Err(Error::Invalid { .. })) {
                 user_jobs::delete(&self.store, &record.key).await?;
@@ -87,7 +90,8 @@ impl Administration<'_> {
         submitter: Submitter<'_>,
         id: &str,
     ) -> Result<UserJob, Error> {
-        let (owner, author) = (author::require_manager(actor, realm)?, Author::new(actor, submitter)?);
+        let owner = author::require_manager(actor, realm)?;
+        let author = Author::new(actor, submitter)?;
         let checked = self.visible_job(actor, realm, id).await?;
         // Results do not show a row's roles or password, so nobody may lend their permissions to another's rows.
         if checked.author != owner {
@@ -95,7 +99,7 @@ impl Administration<'_> {
         }
         let definition = Definition { dry_run: false, author, ..stored::decode(&checked.doc)? };
         self.check_job(actor, realm, &definition.action).await?;
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let record = &running(checked.key, owner, now, &definition)?;
         self.write_audited(&audit(actor, realm, OperationType::Action, &format!("/{id}/run")), async |tx| {
             let found =
@@ -156,7 +160,8 @@ async fn admit(tx: &Tx, actor: &Actor, record: &UserJobRecord) -> Result<(), Err
 ///
 /// A delegated administrator needs only `query-users`, and must not be able to block everybody else's jobs.
 fn check_room(actor: &Actor, authors: &[String]) -> Result<(), Error> {
-    let (caller, is_delegated) = (author::id_of(actor)?, !actor.has(Permission::ManageUsers));
+    let caller = author::id_of(actor)?;
+    let is_delegated = !actor.has(Permission::ManageUsers);
     let own = authors.iter().filter(|author| **author == caller).count();
     let limit = if is_delegated { MAX_RUNNING - RESERVED } else { MAX_RUNNING };
     let (subject, jobs) = if is_delegated && own >= MAX_PER_DELEGATE {
@@ -182,7 +187,13 @@ fn check_number(field: &str, chosen: usize) -> Result<(), Error> {
     }
 }
 
-fn running(key: UserJobKey, author: String, now: UnixMs, definition: &Definition) -> Result<UserJobRecord, Error> {
-    let (doc, progress) = (stored::encode(definition)?, stored::encode(&Progress::default())?);
+fn running(
+    key: UserJobKey,
+    author: String,
+    now: UnixMs,
+    definition: &Definition,
+) -> Result<UserJobRecord, Error> {
+    let doc = stored::encode(definition)?;
+    let progress = stored::encode(&Progress::default())?;
     Ok(UserJobRecord { key, state: Some(JobState::Running), author, time: now, due: now, doc, progress })
 }

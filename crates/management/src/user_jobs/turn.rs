@@ -14,7 +14,7 @@ use keyraft_store::{
 use tokio::time::Instant;
 
 use super::{
-    INPUT_RETENTION, JobState, RowOutcome, RETENTION,
+    INPUT_RETENTION, JobState, RETENTION, RowOutcome,
     step::{Report, Step},
     stored::{self, Definition, Item, PART_ROWS, Progress},
     worker::JobTexts,
@@ -62,8 +62,8 @@ pub(super) struct Turn {
 impl Turn {
     /// Claims a job, unless another node is faster.
     pub(super) async fn claim(core: &Core, texts: JobTexts, key: UserJobKey) -> Result<Option<Self>, Error> {
-        let (lease, now) =
-            (UserJobLease { key, holder: keyraft_crypto::random::uuid() }, core.sessions.view().await?.now());
+        let lease = UserJobLease { key, holder: keyraft_crypto::random::uuid() };
+        let now = core.now().await?;
         let claimed =
             core.write(async |tx| user_jobs::claim(&tx, &lease, now, now.plus(LEASE)).await).await?;
         let Some((claims, progress)) = claimed else { return Ok(None) };
@@ -72,7 +72,8 @@ impl Turn {
     }
 
     pub(super) async fn run(mut self) {
-        let (core, lease) = (self.core.clone(), self.lease.clone());
+        let core = self.core.clone();
+        let lease = self.lease.clone();
         tracing::debug!(job = %lease.key, "working on a user job");
         let worked = tokio::select! {
             worked = Box::pin(self.work()) => worked,
@@ -95,12 +96,14 @@ impl Turn {
                 "The server failed repeatedly at the next row. Its log has the cause.".into(),
             ));
         }
-        let (core, key, deadline) = (self.core.clone(), self.lease.key.clone(), Instant::now() + LENGTH);
-        let now = core.sessions.view().await?.now();
+        let core = self.core.clone();
+        let key = self.lease.key.clone();
+        let deadline = Instant::now() + LENGTH;
+        let now = core.now().await?;
         let Some(record) = user_jobs::find(&core.store, &key, now).await? else { return Ok(End::Lost) };
         let job: Definition = stored::decode(&record.doc)?;
-        let (mut items, mut is_repeated) =
-            (Vec::new().into_iter(), self.progress.is_in_turn || self.claims > 1);
+        let mut items = Vec::new().into_iter();
+        let mut is_repeated = self.progress.is_in_turn || self.claims > 1;
         self.progress.is_in_turn = true;
         for position in self.progress.counts.processed()..job.total {
             if self.progress.unsent >= MAX_UNSENT {
@@ -164,7 +167,8 @@ impl Turn {
 
     /// Stores the pending results, and returns whether this turn may continue.
     async fn save(&mut self) -> Result<bool, Error> {
-        let (results, progress) = (std::mem::take(&mut self.pending), stored::encode(&self.progress)?);
+        let results = std::mem::take(&mut self.pending);
+        let progress = stored::encode(&self.progress)?;
         let lease = &self.lease;
         Ok(self.core.write(async |tx| user_jobs::advance(&tx, lease, &progress, &results).await).await?)
     }
@@ -193,12 +197,12 @@ impl Turn {
     }
 
     async fn release(&self, state: JobState, span: DurationMs) -> Result<bool, Error> {
-        let due = self.core.sessions.view().await?.now().plus(span);
+        let due = self.core.now().await?.plus(span);
         Ok(self.core.write(async |tx| user_jobs::release(&tx, &self.lease, state, due).await).await?)
     }
 }
 
 async fn renew(core: &Core, lease: &UserJobLease) -> Result<bool, Error> {
-    let now = core.sessions.view().await?.now();
+    let now = core.now().await?;
     Ok(user_jobs::renew(&core.store, lease, now.plus(LEASE)).await?)
 }

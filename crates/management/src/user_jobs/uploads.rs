@@ -55,7 +55,8 @@ impl Administration<'_> {
         for old in user_jobs::older_files(&self.store, &realm.id, &author, MAX_FILES - 1).await? {
             user_jobs::delete(&self.store, &old).await?;
         }
-        let (key, now) = (key(realm, &keyraft_crypto::random::uuid()), self.sessions.view().await?.now());
+        let key = key(realm, &keyraft_crypto::random::uuid());
+        let now = self.now().await?;
         let draft = stored::write_input(self, key, now, parts(&upload.bytes)).await?;
         let doc =
             stored::encode(&Description { name: stored::shortened(&upload.name), size: upload.bytes.len() })?;
@@ -65,13 +66,11 @@ impl Administration<'_> {
     }
 
     /// Returns one of the caller's files.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn user_upload(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<Upload, Error> {
         let record = self.own_upload(actor, realm, id).await?.ok_or(MISSING)?;
         let Description { name, size } = stored::decode(&record.doc)?;
-        let (mut bytes, mut number) = (Vec::with_capacity(size), 0);
+        let mut bytes = Vec::with_capacity(size);
+        let mut number = 0;
         while bytes.len() < size {
             let part = user_jobs::rows::find_input(&self.store, &record.key, number).await?.ok_or(MISSING)?;
             STANDARD
@@ -83,17 +82,19 @@ impl Administration<'_> {
     }
 
     /// Deletes one of the caller's files, if it exists.
-    ///
-    /// # Errors
-    /// [`Error::Denied`].
     pub async fn delete_user_upload(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<(), Error> {
         let Some(record) = self.own_upload(actor, realm, id).await? else { return Ok(()) };
         Ok(user_jobs::delete(&self.store, &record.key).await?)
     }
 
-    async fn own_upload(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<Option<UserJobRecord>, Error> {
+    async fn own_upload(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &str,
+    ) -> Result<Option<UserJobRecord>, Error> {
         let author = require_importer(actor, realm)?;
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let found = user_jobs::find(&self.store, &key(realm, id), now).await?;
         Ok(found.filter(|record| record.state.is_none() && record.author == author))
     }

@@ -55,7 +55,7 @@ pub fn run(core: Core, texts: JobTexts, heartbeat: TaskHeartbeat) -> BoxFuture<'
 }
 
 async fn claim(core: &Core, texts: JobTexts, turns: &mut JoinSet<()>) -> Result<(), Error> {
-    let now = core.sessions.view().await?.now();
+    let now = core.now().await?;
     for key in user_jobs::claimable(&core.store, now).await? {
         if turns.len() >= CONCURRENT {
             break;
@@ -69,7 +69,7 @@ async fn claim(core: &Core, texts: JobTexts, turns: &mut JoinSet<()>) -> Result<
 
 /// Deletes the jobs and files whose retention has ended.
 pub(crate) async fn prune(core: Core) -> Result<(), Error> {
-    let now = core.sessions.view().await?.now();
+    let now = core.now().await?;
     Ok(user_jobs::prune(&core.store, now).await?)
 }
 

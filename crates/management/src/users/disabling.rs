@@ -142,9 +142,6 @@ impl Administration<'_> {
     }
 
     /// Lists the first enabled users whom [`Self::report_refused_offboarding`] has marked.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn list_refused_offboardings(
         &self,
         actor: &Actor,

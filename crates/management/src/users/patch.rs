@@ -35,8 +35,9 @@ impl Administration<'_> {
             may_have_credentials(&record.user)?;
         }
         require_kept(patch, "username")?;
-        let audit =
-            actor.audit_user(realm, OperationType::Update, &record.user.id, "").patch(UserInput::CLASS, patch);
+        let audit = actor
+            .audit_user(realm, OperationType::Update, &record.user.id, "")
+            .patch(UserInput::CLASS, patch);
         self.update_user_with(actor, &audit, realm, record, &[], &|stored| as_update(stored, patch)).await
     }
 

@@ -32,9 +32,6 @@ impl Administration<'_> {
     }
 
     /// Lists a page of the markers of deleted users by username. `search` is a whole id, username or email address.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn list_removed_users(
         &self,
         actor: &Actor,
@@ -58,9 +55,6 @@ impl Administration<'_> {
     }
 
     /// Deletes the marker of a deleted user, so that a legacy user store can create them again.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn forget_removed_user(
         &self,
         actor: &Actor,
@@ -68,8 +62,12 @@ impl Administration<'_> {
         id: &UserId,
     ) -> Result<(), Error> {
         actor.require(realm, Permission::ManageUsers, AdminResource::Realm)?;
-        let audit =
-            actor.audit(realm, OperationType::Delete, ResourceType::Custom, format_args!("removed-users/{id}"));
+        let audit = actor.audit(
+            realm,
+            OperationType::Delete,
+            ResourceType::Custom,
+            format_args!("removed-users/{id}"),
+        );
         self.write_audited(&audit, async |tx| {
             let existed = !is_unstorable(id.as_str()) && removed_users::delete(&tx, &realm.id, id).await?;
             if existed { Ok(()) } else { Err(Error::NotFound(EntityKind::User)) }

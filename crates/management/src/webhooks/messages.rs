@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 use super::{audit, find, queue};
 use crate::{Administration, provisioning};
-pub use keyraft_store::webhook_messages::{DeliveryAttempt, WebhookMessage, MessageState};
+pub use keyraft_store::webhook_messages::{DeliveryAttempt, MessageState, WebhookMessage};
 
 /// The deepest row that paging reaches.
 const MAX_LISTED: usize = 10_100;
@@ -51,7 +51,9 @@ impl Outbox {
     fn audit(&self, actor: &Actor, realm: &RealmView, below: &str) -> Audit {
         match self {
             Self::Webhook(id) => audit(actor, realm, OperationType::Action, &format!("{id}{below}")),
-            Self::Provisioning(client) => provisioning::audit(actor, realm, OperationType::Action, client, below),
+            Self::Provisioning(client) => {
+                provisioning::audit(actor, realm, OperationType::Action, client, below)
+            }
         }
     }
 }
@@ -107,9 +109,6 @@ impl Administration<'_> {
     }
 
     /// Counts an endpoint's messages in a state, up to the number that is kept.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn count_webhook_messages(
         &self,
         actor: &Actor,
@@ -122,9 +121,6 @@ impl Administration<'_> {
     }
 
     /// Returns a message with its payload.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn webhook_message(
         &self,
         actor: &Actor,
@@ -142,9 +138,6 @@ impl Administration<'_> {
     }
 
     /// Makes a message due now, with the same id and payload and a new series of attempts.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn resend_webhook_message(
         &self,
         actor: &Actor,
@@ -156,7 +149,7 @@ impl Administration<'_> {
         if is_unstorable(message) {
             return Err(Error::NotFound(EntityKind::Message));
         }
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let audit = outbox.audit(actor, realm, &format!("/messages/{message}/resend"));
         self.write_audited(&audit, async |tx| {
             let mut found = webhook_messages::find(&tx, queue, message)
@@ -171,9 +164,6 @@ impl Administration<'_> {
     }
 
     /// Makes all failed messages of an endpoint due now, and returns their number.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn resend_failed_webhook_messages(
         &self,
         actor: &Actor,
@@ -181,7 +171,7 @@ impl Administration<'_> {
         outbox: &Outbox,
     ) -> Result<u64, Error> {
         let queue = &outbox.open(actor, realm, true)?;
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let audit = outbox.audit(actor, realm, "/resend-failed");
         let mut total = 0;
         // Bounded, because messages can fail again while this runs.
@@ -203,10 +193,15 @@ impl Administration<'_> {
     ///
     /// # Errors
     /// [`Error::Denied`], [`Error::NotFound`]. A failed request is a message in the state `failed`.
-    pub async fn test_webhook(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<WebhookMessage, Error> {
+    pub async fn test_webhook(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &str,
+    ) -> Result<WebhookMessage, Error> {
         actor.require(realm, Permission::ManageEvents, AdminResource::Realm)?;
         let webhook = find(realm, id)?;
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let event = keyraft_crypto::random::uuid();
         let data = json!({"id": event, "time": now, "realmId": realm.id});
         let mut message =

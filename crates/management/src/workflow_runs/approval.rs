@@ -17,7 +17,7 @@ use keyraft_model::{
 use keyraft_realm::admin_roles::{MASTER, Permission};
 use keyraft_store::{
     Tx, realm_parts,
-    workflows::{self, WorkflowApproval, NEVER, WorkflowState},
+    workflows::{self, NEVER, WorkflowApproval, WorkflowState},
 };
 use serde::{Deserialize, Serialize};
 
@@ -68,7 +68,11 @@ pub(super) struct Approved<'a> {
 }
 
 impl<'a> Approved<'a> {
-    pub(super) async fn of(core: &Core, realm: &'a RealmView, state: &WorkflowState) -> Result<Option<Self>, Error> {
+    pub(super) async fn of(
+        core: &Core,
+        realm: &'a RealmView,
+        state: &WorkflowState,
+    ) -> Result<Option<Self>, Error> {
         let saved = Document::of(state);
         let Some((workflow, saved)) = realm.workflow(&state.id).zip(saved) else { return Ok(None) };
         let resolved = ResolvedWorkflow::of(core, realm, workflow).await?;
@@ -116,7 +120,11 @@ fn names(resolved: &ResolvedWorkflow<'_>) -> Vec<(String, Option<String>)> {
         .collect()
 }
 
-fn approval(resolved: &ResolvedWorkflow<'_>, author: Option<Author>, now: UnixMs) -> Result<WorkflowApproval, Error> {
+fn approval(
+    resolved: &ResolvedWorkflow<'_>,
+    author: Option<Author>,
+    now: UnixMs,
+) -> Result<WorkflowApproval, Error> {
     let workflow = resolved.workflow;
     let document =
         Document { author, digest: sha256_base64url(workflow.outline.as_bytes()), names: names(resolved) };
@@ -158,8 +166,12 @@ impl Administration<'_> {
         workflow: &Workflow,
     ) -> Result<WorkflowApproval, Error> {
         require_workflow_admin(actor, realm)?;
-        let now = self.sessions.view().await?.now();
-        approval(&ResolvedWorkflow::of(self, realm, workflow).await?, Some(Author::new(actor, submitter)?), now)
+        let now = self.now().await?;
+        approval(
+            &ResolvedWorkflow::of(self, realm, workflow).await?,
+            Some(Author::new(actor, submitter)?),
+            now,
+        )
     }
 
     /// Lists the workflows that run in a user's name, in the realms in which the actor has every admin role.

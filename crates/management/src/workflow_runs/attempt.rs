@@ -9,7 +9,7 @@ use keyraft_core::{
 };
 use keyraft_model::{
     DurationMs, UnixMs, UserId,
-    workflow::{Reaction, ResourceKind, WorkflowStep, StepKind, key},
+    workflow::{Reaction, ResourceKind, StepKind, WorkflowStep, key},
 };
 use keyraft_realm::representation::merge::invalid;
 use keyraft_store::{
@@ -89,7 +89,8 @@ impl Attempt<'_> {
     }
 
     fn warn(&self, step: &WorkflowStep, reason: &str) {
-        let (realm, workflow) = (&self.realm.name, &self.approved.resolved.workflow.name);
+        let realm = &self.realm.name;
+        let workflow = &self.approved.resolved.workflow.name;
         tracing::warn!(realm, workflow, step = %step.kind, resource = self.run.resource, reason, "workflow step failed");
     }
 
@@ -176,7 +177,8 @@ impl Attempt<'_> {
         let Some(view) = core.client_by_id(realm, &self.run.resource.as_str().into()).await? else {
             return self.skip_to(None).await;
         };
-        let (admin, client) = (core.admin(), &view.client);
+        let admin = core.admin();
+        let client = &view.client;
         if step.kind == StepKind::Restart || (step.kind == StepKind::DisableClient && !client.enabled) {
             return self.skip_to(self.next(step)).await;
         }
@@ -234,7 +236,12 @@ impl Attempt<'_> {
     pub(super) fn postponed(&self, earlier_attempts: i64) -> WorkflowRun {
         let delay = DurationMs::from_secs((60_i64 << earlier_attempts.clamp(0, 10)).min(12 * 3_600));
         let is_delayed = self.run.is_delayed || self.is_untried();
-        WorkflowRun { due: self.now.plus(delay), attempts: earlier_attempts + 1, is_delayed, ..self.run.renewed() }
+        WorkflowRun {
+            due: self.now.plus(delay),
+            attempts: earlier_attempts + 1,
+            is_delayed,
+            ..self.run.renewed()
+        }
     }
 
     pub(super) async fn skip_to(&mut self, to: Option<WorkflowRun>) -> Result<Outcome, Error> {
@@ -243,11 +250,13 @@ impl Attempt<'_> {
 
     /// Replaces or ends the run. Returns `false` if it has changed since it was read.
     pub(super) async fn advance(&mut self, to: Option<WorkflowRun>) -> Result<bool, Error> {
-        let (of, from, next) = (&self.realm.id, &self.run, to.as_slice());
+        let realm_id = &self.realm.id;
+        let from = &self.run;
+        let next = to.as_slice();
         let write = self.core.write(async |tx| {
-            let is_claimed = runs::claim(&tx, of, from).await?;
+            let is_claimed = runs::claim(&tx, realm_id, from).await?;
             if is_claimed {
-                runs::insert(&tx, of, next).await?;
+                runs::insert(&tx, realm_id, next).await?;
             }
             Ok::<_, Error>(is_claimed)
         });

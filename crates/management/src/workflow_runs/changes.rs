@@ -6,7 +6,7 @@ use keyraft_core::{
 };
 use keyraft_model::{
     Group, JsonObject, MultiAttributes, OperationType, Role, User,
-    workflow::{WorkflowStep, StepKind, key, names_action},
+    workflow::{StepKind, WorkflowStep, key, names_action},
 };
 use keyraft_realm::{
     federation,
@@ -46,7 +46,8 @@ pub(super) fn plan<'a>(
     if let Some(name) = step.kind.required_key().filter(|name| step.value(name).is_none()) {
         return Err(format!("The step needs '{name}' under 'with'."));
     }
-    let (realm, user) = (resolved.realm, &record.user);
+    let realm = resolved.realm;
+    let user = &record.user;
     let roles = step.values(key::ROLE).iter().map(|name| resolved.role(name));
     let groups = step.values(key::GROUP).iter().map(|path| resolved.group(path));
     let has_role = |role: &&Role| record.roles.contains(&role.id);
@@ -112,7 +113,8 @@ fn actions(realm: &RealmView, step: &WorkflowStep, user: &User) -> Result<Option
 }
 
 fn attributes(realm: &RealmView, step: &WorkflowStep, user: &User) -> Vec<Change<'static>> {
-    let (stored, profile) = (user_profile::values_of(user), realm.profile_of(user));
+    let stored = user_profile::values_of(user);
+    let profile = realm.profile_of(user);
     let mut wanted = step.attributes();
     wanted.retain(|name, values| stored.get(name).map_or(!values.is_empty(), |held| *held != *values));
     let (declared, hidden): (MultiAttributes, MultiAttributes) = wanted.into_iter().partition(|(name, _)| {

@@ -41,7 +41,10 @@ impl AuditCompanion for Advance {
             if let Some(risk) = &self.risk {
                 risk.check(tx, &self.realm).await?;
             }
-            events::set_cause(tx, CausingStep { workflow: self.from.workflow.clone(), chain: self.from.chain + 1 });
+            events::set_cause(
+                tx,
+                CausingStep { workflow: self.from.workflow.clone(), chain: self.from.chain + 1 },
+            );
             Ok(())
         })
     }

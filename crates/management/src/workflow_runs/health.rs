@@ -5,7 +5,7 @@ use keyraft_core::{
     Core, Error, RealmView,
     identity::{
         actor::Actor,
-        workflows::{StepGuardState, PrivilegedSteps, ResolvedWorkflow},
+        workflows::{PrivilegedSteps, ResolvedWorkflow, StepGuardState},
     },
 };
 use keyraft_model::{
@@ -67,14 +67,15 @@ impl WorkflowHealth {
             health.stop(NOT_APPROVED.to_owned());
         }
         for flaw in ResolvedWorkflow::of(core, realm, workflow).await?.flaws() {
-            let list = if flaw.impact == FlawImpact::Ignored { &mut health.warnings } else { &mut health.errors };
+            let list =
+                if flaw.impact == FlawImpact::Ignored { &mut health.warnings } else { &mut health.errors };
             list.insert(flaw.message);
         }
         health.lending = workflow.steps.iter().find_map(|step| privileged.get(&step.id).copied());
         health.errors.extend((health.lending == Some(StepGuardState::Withheld)).then(withheld));
-        health
-            .warnings
-            .extend((health.lending == Some(StepGuardState::Waived)).then(|| LENDS_ADMIN_ACCESS.help.to_owned()));
+        health.warnings.extend(
+            (health.lending == Some(StepGuardState::Waived)).then(|| LENDS_ADMIN_ACCESS.help.to_owned()),
+        );
         Ok(health)
     }
 }
@@ -90,9 +91,6 @@ pub(super) fn withheld() -> String {
 
 impl Administration<'_> {
     /// Examines the workflows with these ids, and returns the results in their order.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn examine_workflows(
         &self,
         actor: &Actor,

@@ -50,7 +50,8 @@ impl Attempt<'_> {
     }
 
     fn notification<'s>(&self, step: &'s WorkflowStep, user: &User) -> Notification<'s> {
-        let (workflow, values) = (self.approved.resolved.workflow, user_profile::values_of(user));
+        let workflow = self.approved.resolved.workflow;
+        let values = user_profile::values_of(user);
         let next = workflow.step_after(step);
         let delay = next.map(|next| next.after).unwrap_or_default();
         let days = delay.secs() / 86_400;

@@ -157,7 +157,8 @@ impl Turn {
     }
 
     async fn rounds(&self) -> Result<bool, Error> {
-        let (end, mut has_worked) = (Instant::now() + SLICE, false);
+        let end = Instant::now() + SLICE;
+        let mut has_worked = false;
         while Instant::now() < end && self.round().await? {
             has_worked = true;
         }
@@ -222,7 +223,9 @@ impl Turn {
         approved: Option<&Approved<'_>>,
         privileged: &PrivilegedSteps,
     ) -> Result<bool, Error> {
-        let (core, now, end) = (&self.core, self.now().await?, Instant::now() + SLICE);
+        let core = &self.core;
+        let now = self.now().await?;
+        let end = Instant::now() + SLICE;
         if state.paused_until > now {
             return Ok(false);
         }
@@ -272,8 +275,8 @@ impl Turn {
 
     /// Returns the base URL for emails, and the issuer for logout notifications. Without a known URL, both are empty.
     fn request<'a>(&'a self, approved: &'a Approved<'_>) -> (&'a str, RequestInfo) {
-        let (realm, of_author) =
-            (approved.resolved.realm, approved.author.as_ref().map(|author| author.base_url.as_str()));
+        let realm = approved.resolved.realm;
+        let of_author = approved.author.as_ref().map(|author| author.base_url.as_str());
         let base_url = realm
             .frontend_url()
             .or(self.settings.public_url.as_deref())
@@ -303,6 +306,6 @@ impl Turn {
     }
 
     async fn now(&self) -> Result<UnixMs, Error> {
-        Ok(self.core.sessions.view().await?.now())
+        self.core.now().await
     }
 }

@@ -61,11 +61,15 @@ pub(super) async fn proceed(
     state: &WorkflowState,
     now: UnixMs,
 ) -> Result<(), Error> {
-    let (of, workflow, from) = (&resolved.realm.id, resolved.workflow, &state.search);
-    let (mut to, mut new) = (ScheduledSearch { at: NEVER, after: String::new(), found: 0 }, Vec::new());
+    let of = &resolved.realm.id;
+    let workflow = resolved.workflow;
+    let from = &state.search;
+    let mut to = ScheduledSearch { at: NEVER, after: String::new(), found: 0 };
+    let mut new = Vec::new();
     if let Some(schedule) = workflow.schedule {
         let mut page = candidates::after(&core.store, of, workflow, &from.after).await?;
-        let (mut last, mut found) = (page.last().map(|candidate| candidate.name.clone()), from.found);
+        let mut last = page.last().map(|candidate| candidate.name.clone());
+        let mut found = from.found;
         page.retain(|candidate| !candidate.is_in_progress);
         for candidate in eligible(core, resolved, page).await? {
             if found >= schedule.batch_size {
@@ -79,10 +83,13 @@ pub(super) async fn proceed(
         }
         to = match last {
             Some(after) if found < schedule.batch_size => ScheduledSearch { at: from.at, after, found },
-            after => ScheduledSearch { at: now.plus(schedule.every), after: after.unwrap_or_default(), found: 0 },
+            after => {
+                ScheduledSearch { at: now.plus(schedule.every), after: after.unwrap_or_default(), found: 0 }
+            }
         };
     }
-    let (to, new) = (&to, &new);
+    let to = &to;
+    let new = &new;
     core.write(async |tx| {
         if workflows::advance_search(&tx, of, state, to).await? {
             runs::insert(&tx, of, new).await?;
@@ -97,7 +104,9 @@ async fn eligible(
     resolved: &ResolvedWorkflow<'_>,
     page: Vec<WorkflowCandidate>,
 ) -> Result<Vec<WorkflowCandidate>, Error> {
-    let (realm, workflow, mut kept) = (resolved.realm, resolved.workflow, Vec::new());
+    let realm = resolved.realm;
+    let workflow = resolved.workflow;
+    let mut kept = Vec::new();
     for candidate in page {
         let is_exempt = match &candidate.user {
             Some(user) => is_exempt(workflow, user),
@@ -135,7 +144,9 @@ impl Administration<'_> {
         require_workflow_admin(actor, realm)?;
         self.require_no_new_mistake(realm, workflow).await?;
         let resolved = ResolvedWorkflow::of(self, realm, workflow).await?;
-        let (mut preview, mut after, mut left) = (WorkflowPreview::default(), String::new(), MAX_EXAMINED);
+        let mut preview = WorkflowPreview::default();
+        let mut after = String::new();
+        let mut left = MAX_EXAMINED;
         for (name, id) in workflow.names.iter().zip(&resolved.ids) {
             if id.is_none() && !preview.missing.contains(name) {
                 preview.missing.push(name.clone());

@@ -22,11 +22,12 @@ pub(super) async fn apply(
     workflows: &[Approved<'_>],
     resource: &str,
 ) -> Result<(), Error> {
-    let of = &realm.id;
+    let realm_id = &realm.id;
     let applied = core.write(async |tx| {
-        let (events, mut looping) = (events::take(&tx, of, resource).await?, Vec::new());
-        let user = users::load(&tx, of, &resource.into()).await?.map(|found| found.value);
-        let current = runs::of_resource(&tx, of, resource).await?;
+        let events = events::take(&tx, realm_id, resource).await?;
+        let mut looping = Vec::new();
+        let user = users::load(&tx, realm_id, &resource.into()).await?.map(|found| found.value);
+        let current = runs::of_resource(&tx, realm_id, resource).await?;
         for Approved { resolved, .. } in workflows {
             let workflow = resolved.workflow;
             let before = current.iter().find(|run| run.workflow == workflow.id);
@@ -42,11 +43,11 @@ pub(super) async fn apply(
             }
             let exists = match workflow.supports {
                 ResourceKind::Users => user.is_some(),
-                ResourceKind::Clients => clients::find(&tx, of, &resource.into()).await?.is_some(),
+                ResourceKind::Clients => clients::find(&tx, realm_id, &resource.into()).await?.is_some(),
             };
             match effect.run.filter(|_| exists) {
-                Some(run) => runs::put(&tx, of, &run).await?,
-                None => runs::delete(&tx, of, &workflow.id, resource).await?,
+                Some(run) => runs::put(&tx, realm_id, &run).await?,
+                None => runs::delete(&tx, realm_id, &workflow.id, resource).await?,
             }
         }
         Ok::<_, Error>(looping)
@@ -71,8 +72,16 @@ struct Effect {
 }
 
 impl Effect {
-    fn add(&mut self, resolved: &ResolvedWorkflow<'_>, resource: &str, user: Option<&UserRecord>, event: &WorkflowEvent) {
-        let (workflow, is_in_progress, chain) = (resolved.workflow, self.run.is_some(), event.cause.chain);
+    fn add(
+        &mut self,
+        resolved: &ResolvedWorkflow<'_>,
+        resource: &str,
+        user: Option<&UserRecord>,
+        event: &WorkflowEvent,
+    ) {
+        let workflow = resolved.workflow;
+        let is_in_progress = self.run.is_some();
+        let chain = event.cause.chain;
         if event.cause.workflow == workflow.id || !workflow.listens_to(event.kind) {
             return;
         }

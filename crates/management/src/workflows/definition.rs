@@ -2,13 +2,15 @@
 
 use keyraft_model::{
     Component, ComponentId, JsonObject, MultiAttributes, RealmId,
-    workflow::{WorkflowFlaw, LENDS_ADMIN_ACCESS, STEP_PROVIDER, WORKFLOW_PROVIDER, key, parse_duration, steps_of},
+    workflow::{
+        LENDS_ADMIN_ACCESS, STEP_PROVIDER, WORKFLOW_PROVIDER, WorkflowFlaw, key, parse_duration, steps_of,
+    },
 };
 use keyraft_realm::representation::json::strip_nulls;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::workflow_runs::{WorkflowRun, WorkflowHealth, asks_for_author};
+use crate::workflow_runs::{WorkflowHealth, WorkflowRun, asks_for_author};
 
 /// A workflow, as Keycloak's `WorkflowRepresentation`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -114,10 +116,9 @@ impl Definition {
             restart_in_progress: text(key::RESTART_IN_PROGRESS),
         };
         // A misspelled `if` is shown, or saving the workflow back would drop it and select everybody.
-        let misspelled = workflow
-            .config
-            .iter()
-            .filter(|(name, values)| WorkflowFlaw::of_field(name, values).is_some_and(|flaw| flaw.is_mistake));
+        let misspelled = workflow.config.iter().filter(|(name, values)| {
+            WorkflowFlaw::of_field(name, values).is_some_and(|flaw| flaw.is_mistake)
+        });
         let mut extra: JsonObject =
             misspelled.map(|(name, values)| (name.clone(), values.join(" ").into())).collect();
         if workflow.config(LENDS_ADMIN_ACCESS.key).is_some_and(|flag| flag.eq_ignore_ascii_case("true")) {
@@ -191,8 +192,8 @@ impl Definition {
         });
         // Unknown fields are stored, so that the workflow's state can name them.
         let others = self.extra.iter().map(|(name, value)| (name.clone(), strings(value)));
-        let unknown =
-            others.filter(|(name, values)| !values.is_empty() && WorkflowFlaw::of_field(name, values).is_some());
+        let unknown = others
+            .filter(|(name, values)| !values.is_empty() && WorkflowFlaw::of_field(name, values).is_some());
         let workflow = Component {
             id: id.clone(),
             provider_id: super::PROVIDER_ID.to_owned(),

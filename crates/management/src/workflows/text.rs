@@ -45,7 +45,10 @@ impl Definition {
         })?;
         match documents.as_slice() {
             [(line, json)] => read(json.as_bytes(), *line, true),
-            all => Err(UnreadableWorkflow::Syntax(format!("Expected one YAML document, but found {}", all.len()))),
+            all => Err(UnreadableWorkflow::Syntax(format!(
+                "Expected one YAML document, but found {}",
+                all.len()
+            ))),
         }
     }
 }
@@ -58,10 +61,15 @@ fn bounded(bytes: &[u8]) -> Result<&[u8], UnreadableWorkflow> {
 }
 
 fn read(bytes: &[u8], first_line: usize, is_yaml: bool) -> Result<Definition, UnreadableWorkflow> {
-    let (shape, dialect) = (Shape::Class("WorkflowRepresentation"), JsonDialect { is_yaml, substitute: None });
+    let shape = Shape::Class("WorkflowRepresentation");
+    let dialect = JsonDialect { is_yaml, substitute: None };
     let mut value = file::read(bytes, 0, &shape, dialect).map_err(|fault| {
         let line = first_line + bytes.iter().take(fault.at).filter(|byte| **byte == b'\n').count();
-        UnreadableWorkflow::Mismatch(format!("Line {line}: {}: {}", file::path("$", &fault.path), fault.cause))
+        UnreadableWorkflow::Mismatch(format!(
+            "Line {line}: {}: {}",
+            file::path("$", &fault.path),
+            fault.cause
+        ))
     })?;
     if let Some(fields) = value.as_object_mut() {
         json::strip_nulls(fields);

@@ -50,7 +50,8 @@ impl Color {
 
     /// Returns the WCAG 2 contrast ratio of two colours, from 1 to 21.
     pub fn contrast(self, other: Self) -> f64 {
-        let (one, other) = (self.luminance() + 0.05, other.luminance() + 0.05);
+        let one = self.luminance() + 0.05;
+        let other = other.luminance() + 0.05;
         one.max(other) / one.min(other)
     }
 

@@ -86,7 +86,8 @@ impl Palette {
     /// A paper that lacks contrast is ignored. An accent is moved to the nearest colour that passes, because a client's
     /// accent can meet a paper that its realm chose later.
     pub fn of(branding: &Branding, scheme: ColorScheme) -> Self {
-        let (light, dark) = (branding.accent.light, branding.accent.dark);
+        let light = branding.accent.light;
+        let dark = branding.accent.dark;
         let (tokens, paper, accent, needed) = match scheme {
             ColorScheme::Light => (&LIGHT, branding.paper.light, light, TEXT),
             ColorScheme::Dark if dark.is_some() => (&DARK, branding.paper.dark, dark, TEXT),
@@ -170,9 +171,10 @@ mod tests {
 
     #[test]
     fn paper_without_contrast_is_refused_and_ignored() {
-        for (paper, key, scheme) in
-            [(["#336699", ""], PAPER.light, ColorScheme::Light), (["", "#666666"], PAPER.dark, ColorScheme::Dark)]
-        {
+        for (paper, key, scheme) in [
+            (["#336699", ""], PAPER.light, ColorScheme::Light),
+            (["", "#666666"], PAPER.dark, ColorScheme::Dark),
+        ] {
             let Fault { attribute, message } = refusal(["", ""], paper);
             let nearest = &message[message.rfind('#').unwrap()..][..7];
             let corrected = paper.map(|color| if color.is_empty() { "" } else { nearest });

@@ -1,6 +1,6 @@
 //! The configuration of required actions.
 
-use super::{SettingKind, Literal, Number, Setting, declare, flow_config};
+use super::{Literal, Number, Setting, SettingKind, declare, flow_config};
 use crate::HookKind;
 
 declare!(

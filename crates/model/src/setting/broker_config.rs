@@ -1,6 +1,6 @@
 //! The configuration of identity providers.
 
-use super::{SettingKind, Literal, Number, Setting, declare};
+use super::{Literal, Number, Setting, SettingKind, declare};
 
 declare!(
     pub const CLIENT_ID: Setting = Setting::text("clientId", "Client ID")

@@ -1,6 +1,6 @@
 //! The configuration of identity provider mappers.
 
-use super::{ReferenceEffect, SettingKind, Setting, ReferenceTarget, declare};
+use super::{ReferenceEffect, ReferenceTarget, Setting, SettingKind, declare};
 
 declare!(
     pub const JSON_FIELD: Setting = Setting::text("jsonField", "Social Profile JSON Field Path");
@@ -10,13 +10,15 @@ declare!(
         Setting::text("attribute", "User Attribute").kind(SettingKind::UserProfileAttributeList);
     pub const ATTRIBUTE_VALUE: Setting = Setting::text("attribute.value", "User Attribute Value");
     pub const EXTERNAL_ROLE: Setting = Setting::text("external.role", "External role");
-    pub const ROLE: Setting =
-        Setting::text("role", "Role").kind(SettingKind::Role).refers_to(ReferenceTarget::Role, ReferenceEffect::Grants);
+    pub const ROLE: Setting = Setting::text("role", "Role")
+        .kind(SettingKind::Role)
+        .refers_to(ReferenceTarget::Role, ReferenceEffect::Grants);
     pub const CLAIMS: Setting = Setting::text("claims", "Claims").kind(SettingKind::Map);
     pub const ARE_CLAIM_VALUES_REGEX: Setting<bool> =
         Setting::flag("are.claim.values.regex", "Regex Claim Values");
-    pub const GROUP: Setting =
-        Setting::text("group", "Group").kind(SettingKind::Group).refers_to(ReferenceTarget::Group, ReferenceEffect::Grants);
+    pub const GROUP: Setting = Setting::text("group", "Group")
+        .kind(SettingKind::Group)
+        .refers_to(ReferenceTarget::Group, ReferenceEffect::Grants);
     pub const GROUP_TYPE: Setting = Setting::text("groupType", "Group Type");
     pub const CLAIM: Setting = Setting::text("claim", "Claim");
     pub const CLAIM_VALUE: Setting = Setting::text("claim.value", "Claim Value");

@@ -1,6 +1,6 @@
 //! The configuration of LDAP and Kerberos providers.
 
-use super::{SettingKind, Number, Setting, declare};
+use super::{Number, Setting, SettingKind, declare};
 
 declare!(
     pub const KERBEROS_REALM: Setting = Setting::text("kerberosRealm", "Kerberos realm")
@@ -98,8 +98,10 @@ declare!(
         .help("In milliseconds.")
         .kind(SettingKind::String)
         .advanced();
-    pub const READ_TIMEOUT: Number =
-        Setting::number("readTimeout", "Read timeout").help("In milliseconds.").kind(SettingKind::String).advanced();
+    pub const READ_TIMEOUT: Number = Setting::number("readTimeout", "Read timeout")
+        .help("In milliseconds.")
+        .kind(SettingKind::String)
+        .advanced();
     pub const PAGINATION: Setting<bool> = Setting::flag("pagination", "Pagination")
         .trimmed()
         .help("Reads large results in pages.")

@@ -1,6 +1,6 @@
 //! The configuration of the flow providers of Keycloak extensions, under the extensions' own keys.
 
-use super::{ReferenceEffect, SettingKind, Setting, ReferenceTarget, declare};
+use super::{ReferenceEffect, ReferenceTarget, Setting, SettingKind, declare};
 
 declare!(
     pub const ACCESS_PROVIDER: Setting = Setting::choice("accessProviderId", "Access provider")

@@ -1,6 +1,6 @@
 //! The configuration of authenticators, conditions and form actions.
 
-use super::{ReferenceEffect, SettingKind, Literal, Number, Setting, ReferenceTarget, declare};
+use super::{Literal, Number, ReferenceEffect, ReferenceTarget, Setting, SettingKind, declare};
 use crate::HookKind;
 
 declare!(

@@ -1,6 +1,6 @@
 //! The configuration of key providers.
 
-use super::{SettingKind, Literal, Number, Setting, declare};
+use super::{Literal, Number, Setting, SettingKind, declare};
 
 declare!(
     pub const PRIORITY: Setting<i64> = Setting::number("priority", "Priority")

@@ -1,6 +1,6 @@
 //! The configuration of LDAP mappers.
 
-use super::{ReferenceEffect, SettingKind, Setting, ReferenceTarget, declare};
+use super::{ReferenceEffect, ReferenceTarget, Setting, SettingKind, declare};
 
 declare!(
     pub const USER_MODEL_ATTRIBUTE: Setting = Setting::text("user.model.attribute", "User Model Attribute")

@@ -1,6 +1,6 @@
 //! The configuration of protocol mappers.
 
-use super::{ReferenceEffect, SettingKind, Setting, ReferenceTarget, declare};
+use super::{ReferenceEffect, ReferenceTarget, Setting, SettingKind, declare};
 use crate::HookKind;
 
 declare!(
@@ -48,7 +48,8 @@ declare!(
     pub const CLIENT_ROLE_MAPPING_ROLE_PREFIX: Setting =
         Setting::text("usermodel.clientRoleMapping.rolePrefix", "Role prefix")
             .help("Text in front of each role's name.");
-    pub const CLAIM_VALUE: Setting = Setting::text("claim.value", "Claim value").kind(SettingKind::Text).required();
+    pub const CLAIM_VALUE: Setting =
+        Setting::text("claim.value", "Claim value").kind(SettingKind::Text).required();
     pub const ACCESS_TOKEN_RESPONSE_CLAIM: Setting<bool> =
         Setting::flag("access.tokenResponse.claim", "Add to token response").initial("false");
     pub const ROLE: Setting = Setting::text("role", "Qualified role name")

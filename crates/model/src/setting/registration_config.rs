@@ -1,6 +1,6 @@
 //! The configuration of client registration policies.
 
-use super::{ReferenceEffect, SettingKind, Literal, Setting, ReferenceTarget, declare};
+use super::{Literal, ReferenceEffect, ReferenceTarget, Setting, SettingKind, declare};
 
 declare!(
     pub const ALLOWED_CLIENT_SCOPES: Setting =

@@ -1,6 +1,6 @@
 //! The configuration of legacy user stores. The keys in capitals are those of the extension `keycloak-user-migration`.
 
-use super::{ReferenceEffect, SettingKind, Setting, ReferenceTarget, declare};
+use super::{ReferenceEffect, ReferenceTarget, Setting, SettingKind, declare};
 use crate::HookKind;
 
 const SYNC_MODES: &[&str] = &["SYNC_FIRST_LOGIN", "SYNC_EVERY_LOGIN", "SYNC_EVERY_LOGIN_ONLY_ADD", "NO_SYNC"];
@@ -12,8 +12,10 @@ declare!(
         .help("The username is appended to it as a path segment. Passwords are sent there, so use https.")
         .required();
     pub const USES_TOKEN: Setting<bool> = Setting::flag("API_TOKEN_ENABLED", "Send a bearer token");
-    pub const TOKEN: Setting =
-        Setting::text("API_TOKEN", "Bearer token").kind(SettingKind::Password).secret().depends_on(USES_TOKEN);
+    pub const TOKEN: Setting = Setting::text("API_TOKEN", "Bearer token")
+        .kind(SettingKind::Password)
+        .secret()
+        .depends_on(USES_TOKEN);
     pub const USES_BASIC: Setting<bool> =
         Setting::flag("API_HTTP_BASIC_ENABLED", "Use HTTP Basic authentication");
     pub const BASIC_USERNAME: Setting =

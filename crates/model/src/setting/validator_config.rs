@@ -1,6 +1,6 @@
 //! The configuration of user profile validators.
 
-use super::{SettingKind, Literal, Setting, declare};
+use super::{Literal, Setting, SettingKind, declare};
 
 declare!(
     pub const MIN: Setting<Option<f64>> = Setting::decimal("min", "Smallest value");

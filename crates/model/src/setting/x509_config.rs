@@ -1,6 +1,6 @@
 //! The configuration of the X.509 authenticators, in Keycloak's order.
 
-use super::{SettingKind, Setting, declare};
+use super::{Setting, SettingKind, declare};
 
 declare!(
     pub const SOURCE: Setting =

@@ -42,7 +42,8 @@ fn days(text: &str) -> Option<i64> {
 
 /// Parses hours, minutes and seconds in this order. Only seconds can have a fraction.
 fn time(text: &str) -> Option<i64> {
-    let (mut rest, mut sum) = (text, 0_i64);
+    let mut rest = text;
+    let mut sum = 0_i64;
     for (unit, millis) in [('h', 3_600_000), ('m', 60_000)] {
         if let Some((number, after)) = rest.split_once(unit) {
             (rest, sum) = (after, sum.checked_add(times(number, millis)?)?);

@@ -184,7 +184,8 @@ impl<'a> Parser<'a> {
 
     /// Reads up to the first closing parenthesis that no backslash escapes.
     fn parameter(&mut self) -> Result<Range<usize>, String> {
-        let (start, mut is_escaped) = (self.at, false);
+        let start = self.at;
+        let mut is_escaped = false;
         for letter in self.text[start..].chars() {
             if letter == ')' && !is_escaped {
                 break;
@@ -229,9 +230,10 @@ impl<'a> Parser<'a> {
     }
 
     fn error(&self, problem: &str) -> String {
-        let (text, before) = (self.text, &self.text[..self.at]);
-        let (line, column) =
-            (before.split('\n').count(), before.chars().rev().take_while(|c| *c != '\n').count());
+        let text = self.text;
+        let before = &self.text[..self.at];
+        let line = before.split('\n').count();
+        let column = before.chars().rev().take_while(|c| *c != '\n').count();
         format!("Invalid expression: {text}\nError details:\n- Error at line {line}:{column} - {problem}")
     }
 }

@@ -1,6 +1,6 @@
 //! Tells a misspelled field, which changes what a workflow does, from one that merely has no meaning.
 
-use super::{ConditionKind, EventKind, Expression, LENDS_ADMIN_ACCESS, WorkflowStep, StepKind, key};
+use super::{ConditionKind, EventKind, Expression, LENDS_ADMIN_ACCESS, StepKind, WorkflowStep, key};
 use crate::spelling::nearest;
 
 /// The keys under which a workflow is stored.

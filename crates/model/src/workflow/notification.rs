@@ -34,7 +34,8 @@ pub enum MessagePart<'a> {
 impl<'a> MessagePart<'a> {
     /// Splits a message at `${name}` and `${name:default}`. A placeholder with neither value nor default stays as it is.
     pub fn split(message: &'a str, value_of: &dyn Fn(&str) -> Option<String>) -> Vec<Self> {
-        let (mut rest, mut parts) = (message, Vec::new());
+        let mut rest = message;
+        let mut parts = Vec::new();
         while let Some((before, inner)) = rest.split_once("${")
             && let Some((name, after)) = inner.split_once('}')
         {

@@ -1,9 +1,9 @@
 //! Validates a workflow's components, with Keycloak's messages in Keycloak's order.
 
 use super::{
-    Concurrency, ConditionKind, EventKind, Expression, WorkflowFlaw, LENDS_ADMIN_ACCESS, NameKind, ResourceKind,
-    STEP_PROVIDER, Schedule, WorkflowStep, StepKind, WORKFLOW_PROVIDER, Workflow, duration::signed_millis, key,
-    parse_duration, rewrite_names,
+    Concurrency, ConditionKind, EventKind, Expression, LENDS_ADMIN_ACCESS, NameKind, ResourceKind,
+    STEP_PROVIDER, Schedule, StepKind, WORKFLOW_PROVIDER, Workflow, WorkflowFlaw, WorkflowStep,
+    duration::signed_millis, key, parse_duration, rewrite_names,
 };
 use crate::{Component, DurationMs};
 
@@ -66,9 +66,12 @@ impl Workflow {
             ));
         }
         let (outline, names) = outline(&parts);
-        let of_workflow = workflow.config.iter().filter_map(|(name, values)| WorkflowFlaw::of_field(name, values));
-        let blank = WorkflowFlaw::of_blank(workflow.config(key::CONDITIONS), "An empty 'if' selects everybody.");
-        let unknown_fields = of_workflow.chain(blank).chain(steps.iter().flat_map(WorkflowFlaw::of_step)).collect();
+        let of_workflow =
+            workflow.config.iter().filter_map(|(name, values)| WorkflowFlaw::of_field(name, values));
+        let blank =
+            WorkflowFlaw::of_blank(workflow.config(key::CONDITIONS), "An empty 'if' selects everybody.");
+        let unknown_fields =
+            of_workflow.chain(blank).chain(steps.iter().flat_map(WorkflowFlaw::of_step)).collect();
         Ok(Self {
             id: workflow.id.clone(),
             name: name.to_owned(),
@@ -120,7 +123,8 @@ fn check_size(name: &str, parts: &[&Component]) -> Result<(), String> {
 }
 
 fn step(component: &Component) -> Result<WorkflowStep, String> {
-    let (uses, after) = (&component.provider_id, text(component, key::AFTER).unwrap_or("0"));
+    let uses = &component.provider_id;
+    let after = text(component, key::AFTER).unwrap_or("0");
     if uses.trim().is_empty() {
         return Err("Step 'uses' cannot be null or empty.".to_owned());
     }
@@ -130,7 +134,12 @@ fn step(component: &Component) -> Result<WorkflowStep, String> {
         return Err("Step 'after' configuration cannot be negative.".to_owned());
     }
     let kind = StepKind::from_name(uses).ok_or_else(|| format!("Could not find step provider: {uses}"))?;
-    Ok(WorkflowStep { id: component.id.clone(), kind, after: DurationMs(after), config: component.config.clone() })
+    Ok(WorkflowStep {
+        id: component.id.clone(),
+        kind,
+        after: DurationMs(after),
+        config: component.config.clone(),
+    })
 }
 
 fn check_restart(steps: &[WorkflowStep]) -> Result<(), String> {
@@ -176,7 +185,8 @@ fn schedule(workflow: &Component) -> Result<Option<Schedule>, String> {
 
 /// Splits a definition into [`Workflow::outline`] and [`Workflow::names`].
 fn outline(parts: &[&Component]) -> (String, Vec<(NameKind, String)>) {
-    let (mut outline, mut names) = (Vec::new(), Vec::new());
+    let mut outline = Vec::new();
+    let mut names = Vec::new();
     for mut part in parts.iter().copied().cloned() {
         rewrite_names(&mut part, &mut |kind, name| {
             names.push((kind, name.to_owned()));

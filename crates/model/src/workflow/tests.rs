@@ -133,7 +133,8 @@ fn any_text_is_parsed_without_a_panic_and_survives_escaping() {
 
 #[test]
 fn invalid_definition_is_refused() {
-    let (user, client): ((_, Pairs<'_>), (_, Pairs<'_>)) = (("disable-user", &[]), ("delete-client", &[]));
+    let user: (_, Pairs<'_>) = ("disable-user", &[]);
+    let client: (_, Pairs<'_>) = ("delete-client", &[]);
     for (result, expected) in [
         (parse(&[], &[]), "single type"),
         (parse(&[], &[user, client]), "not compatible with each other"),
@@ -152,8 +153,10 @@ fn invalid_definition_is_refused() {
 
 #[test]
 fn sign_in_starts_restarts_or_cancels_by_the_concurrency_settings() {
-    let (start, cancel) = (Some(Reaction::Start), Some(Reaction::Cancel));
-    let (on, restarts) = (("on", "user-authenticated(app)"), ("restart-in-progress", "true"));
+    let start = Some(Reaction::Start);
+    let cancel = Some(Reaction::Cancel);
+    let on = ("on", "user-authenticated(app)");
+    let restarts = ("restart-in-progress", "true");
     let cancels = ("cancel-in-progress", "user-authenticated");
     // Without a run, with one, and with one whose user fails the condition.
     for (config, expected) in [

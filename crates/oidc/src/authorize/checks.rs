@@ -406,7 +406,10 @@ pub(super) fn required_method(client: &ClientView) -> Option<&str> {
 /// # Errors
 ///
 /// The error for the client.
-pub(crate) fn check_pkce(client: &ClientView, request: &AuthorizationRequest) -> Result<PkceMethod, CheckError> {
+pub(crate) fn check_pkce(
+    client: &ClientView,
+    request: &AuthorizationRequest,
+) -> Result<PkceMethod, CheckError> {
     let required = required_method(client);
     let challenge = request.code_challenge.as_deref();
     let sent = request.code_challenge_method.as_deref();
@@ -421,9 +424,8 @@ pub(crate) fn check_pkce(client: &ClientView, request: &AuthorizationRequest) ->
     }
     let method = match sent {
         None => PkceMethod::Plain,
-        Some(text) => {
-            PkceMethod::parse(text).ok_or_else(|| invalid(RefusalReason::CodeChallengeMethodInvalid.as_str()))?
-        }
+        Some(text) => PkceMethod::parse(text)
+            .ok_or_else(|| invalid(RefusalReason::CodeChallengeMethodInvalid.as_str()))?,
     };
     if challenge.is_some_and(|challenge| !pkce::is_well_formed(challenge)) {
         return Err(invalid(RefusalReason::CodeChallengeInvalid.as_str()));

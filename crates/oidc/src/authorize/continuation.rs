@@ -4,7 +4,7 @@
 //! are repeated at the end.
 
 use keyraft_cluster::{
-    command::{PkceChallenge, HandleHash},
+    command::{HandleHash, PkceChallenge},
     session::SessionNotes,
 };
 use keyraft_core::{Error, auth::migrated::public_sid};
@@ -137,7 +137,8 @@ impl Continuation {
     /// Sets the client policies that the request passed and the browser flow that they selected.
     #[must_use]
     pub fn with_policies(self, policies: &ClientPolicies, effects: PolicyEffects) -> Self {
-        let (flow, flow_level) = (effects.browser_flow, effects.browser_flow_level);
+        let flow = effects.browser_flow;
+        let flow_level = effects.browser_flow_level;
         Self { flow, flow_level, policies: policies.fingerprint(), ..self }
     }
 
@@ -233,7 +234,8 @@ impl Continuation {
     /// Whether the client has since removed the redirect URI, which may now belong to someone else.
     pub fn is_redirect_uri_revoked(&self, core: &keyraft_core::Core, browser: &BrowserContext) -> bool {
         let base = browser.origin.client_base(&browser.realm.settings, &browser.client.client);
-        let (client, uri) = (&browser.client.client, &self.redirect_uri);
+        let client = &browser.client.client;
+        let uri = &self.redirect_uri;
         self.is_client_request()
             && !checks::is_redirect_uri(client, base, uri)
             && !crate::test_redirect::is_valid(core, &browser.origin, &browser.realm, client, uri)

@@ -13,7 +13,8 @@ use keyraft_core::{ClientView, Core, Error, RealmView, auth::migrated::OpenLogin
 use keyraft_login::{
     logout::FrontChannel,
     protocol::{
-        AbortReason, BrowserContext, EventDetails, FinishedLogin, SessionGrant, GrantedSession, LoginRequest, LoginProtocol, RestartOutcome,
+        AbortReason, BrowserContext, EventDetails, FinishedLogin, GrantedSession, LoginProtocol,
+        LoginRequest, RestartOutcome, SessionGrant,
     },
 };
 use keyraft_model::{Client, DurationMs, PageError, Realm, UnixMs};
@@ -67,7 +68,8 @@ impl LoginProtocol for OpenIdConnect {
     ) -> Result<SessionGrant, AbortReason> {
         // An unreadable continuation is rejected like any other invalid request.
         let continuation = Continuation::from_bytes(&request.continuation).ok_or(AbortReason::NotAllowed)?;
-        let (realm, client) = (&browser.realm.settings, &browser.client.client);
+        let realm = &browser.realm.settings;
+        let client = &browser.client.client;
         // The flow may have been disabled during the login. The device grant has its own setting, which each poll
         // checks.
         if continuation.device.is_none() && checks::disabled_flow_error(client, continuation.kind()).is_some()
@@ -142,7 +144,12 @@ impl LoginProtocol for OpenIdConnect {
         })
     }
 
-    fn for_organization(&self, browser: &BrowserContext, request: &LoginRequest, alias: &str) -> LoginRequest {
+    fn for_organization(
+        &self,
+        browser: &BrowserContext,
+        request: &LoginRequest,
+        alias: &str,
+    ) -> LoginRequest {
         let chosen = Continuation::from_bytes(&request.continuation).and_then(|mut continuation| {
             let name = |word| {
                 if is_open_choice(browser, word) { format!("{word}:{alias}") } else { word.to_owned() }
@@ -154,7 +161,11 @@ impl LoginProtocol for OpenIdConnect {
         LoginRequest { continuation: chosen.unwrap_or_default(), ..request.clone() }
     }
 
-    fn browser_flow(&self, browser: &BrowserContext, request: &LoginRequest) -> Option<(String, Option<i64>)> {
+    fn browser_flow(
+        &self,
+        browser: &BrowserContext,
+        request: &LoginRequest,
+    ) -> Option<(String, Option<i64>)> {
         let continuation = Continuation::from_bytes(&request.continuation)?;
         if continuation.device.is_some() {
             return enforced_flow(&browser.realm, &browser.client.client, Some(&continuation.scope));
@@ -385,7 +396,8 @@ fn with_tokens(
 
 /// Whether a scope value is an organization scope without an alias. A default scope was not asked for.
 fn is_open_choice(browser: &BrowserContext, word: &str) -> bool {
-    let (realm, defaults) = (&browser.realm, &browser.client.client.default_client_scopes);
+    let realm = &browser.realm;
+    let defaults = &browser.client.client.default_client_scopes;
     realm
         .scopes_of(&realm.organization_scopes)
         .any(|scope| scope.name == word && !defaults.contains(&scope.id))

@@ -137,7 +137,8 @@ pub(crate) async fn unpack(
     if params.standard("response_type").is_none() && scope::is_openid(params.standard("scope")) {
         return Ok(None);
     }
-    let (value, address) = (params.get("request"), params.get("request_uri"));
+    let value = params.get("request");
+    let address = params.get("request_uri");
     let Object { claims, is_encrypted, fault } = match (value, address) {
         (None, None) => return check_transport(client, Transport::Parameters).map(|()| None),
         (Some(_), Some(_)) => return Err(RequestObjectError::Both),
@@ -211,10 +212,6 @@ pub(crate) enum Transport {
 }
 
 /// Checks that the client's settings allow this transport.
-///
-/// # Errors
-///
-/// [`RequestObjectError::Required`].
 pub(crate) fn check_transport(client: &Client, sent: Transport) -> Result<(), RequestObjectError> {
     let required = required_transport(client);
     let is_content = match required {
@@ -262,7 +259,7 @@ async fn read(
     } else {
         verify(oidc, req, client, object).await?
     };
-    let now = oidc.core.sessions.view().await?.now().secs();
+    let now = oidc.core.now().await?.secs();
     let audience = if is_signed { check_audience(&claims, &req.issuer) } else { Ok(()) };
     let fault = check_times(&claims, now).and(audience).err();
     Ok(Object { claims, is_encrypted, fault })

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use keyraft_core::{Core, Error, RealmView};
 use keyraft_model::{Client, DurationMs};
 use keyraft_realm::token_protection::ProtectedContent;
-use keyraft_wire::oidc::claims::{Claim, Claims, ClaimObject};
+use keyraft_wire::oidc::claims::{Claim, ClaimObject, Claims};
 
 use super::respond::AuthorizationResponse;
 use crate::{
@@ -45,7 +45,7 @@ pub(crate) async fn seal(
     let recipient = keys.recipient(core, &realm.id, client, ProtectedContent::AuthorizationResponse).await?;
     let algorithm = Use::AuthorizationResponse.algorithm(realm, client);
     let realm = core.with_signing_key(realm, algorithm).await?;
-    let now = core.sessions.view().await?.now();
+    let now = core.now().await?;
     let end = now.plus(DurationMs::from_secs(realm.access_code_lifespan));
     let mut fields = ClaimObject::default();
     for (name, value) in answer.fields().filter(|(name, _)| *name != "iss") {

@@ -60,7 +60,8 @@ pub(crate) async fn get(
     };
     let result = Box::pin(retrieve(&oidc, &bearer, &alias)).await;
     oidc.core.events.emit(&event_of(&req, &bearer, &alias, result.as_ref().err()));
-    let (client, user) = (&bearer.client.client.client_id, &bearer.user.user.id);
+    let client = &bearer.client.client.client_id;
+    let user = &bearer.user.user.id;
     let response = match result {
         Ok(tokens) => match saml::response_in(&tokens) {
             Some(response) => ([(header::CONTENT_TYPE, "text/plain")], response).into_response(),

@@ -20,7 +20,7 @@ use keyraft_core::{
 use keyraft_model::{DurationMs, EventError, EventType, RefusalReason, UnixMs};
 use keyraft_realm::{
     ciba::CibaPolicy,
-    client_policies::{BackchannelRequest, PolicyEvent, PolicyParameters, SignedClaims, PolicyViolation},
+    client_policies::{BackchannelRequest, PolicyEvent, PolicyParameters, PolicyViolation, SignedClaims},
 };
 use keyraft_web::Form;
 use keyraft_wire::oauth::{ErrorCode, Params, scope};
@@ -106,7 +106,8 @@ impl Refusal {
 
     /// Emits the error event, for the errors that have one in Keycloak.
     fn emit(&self, oidc: &Oidc, req: &RealmRequest, form: &Params, client: Option<&ClientView>) {
-        let (kind, client) = (EventType::LoginError, client.map(|view| &view.client));
+        let kind = EventType::LoginError;
+        let client = client.map(|view| &view.client);
         let (error_name, reason) = match self {
             Self::Policy(violation) => {
                 let client_id = client.map(|client| client.client_id.as_str());
@@ -167,7 +168,7 @@ async fn acknowledge(
     if form.has_duplicates() {
         return Err(ParameterError::Duplicated.into());
     }
-    let now = oidc.core.sessions.view().await?.now();
+    let now = oidc.core.now().await?;
     let signed = signed_request::read(oidc, req, client, form, now.secs()).await?;
     let params = request::merge(form, signed.as_ref().map(|signed| &signed.claims));
     let user = find_user(oidc, req, view, request::login_hint(&params, &policy)?).await?;
@@ -199,7 +200,13 @@ async fn find_user(
     let user = oidc.core.find_user(&req.realm, hint).await?.ok_or(ParameterError::User)?;
     let admitted = oidc
         .core
-        .admit(AdmissionPath::CibaRequest, &req.realm, Some(client), &user.user.id, AdmissionEvidence::default())
+        .admit(
+            AdmissionPath::CibaRequest,
+            &req.realm,
+            Some(client),
+            &user.user.id,
+            AdmissionEvidence::default(),
+        )
         .await?;
     if admitted.is_ok() { Ok(user) } else { Err(ParameterError::User.into()) }
 }
@@ -251,7 +258,8 @@ async fn start(
     options: &Options<'_>,
     ChannelRequest { token, message }: &ChannelRequest,
 ) -> Result<String, Refusal> {
-    let (core, realm) = (&oidc.core, &req.realm.id);
+    let core = &oidc.core;
+    let realm = &req.realm.id;
     let Some(url) = core.outbound.ciba_channel() else {
         tracing::warn!("refused a CIBA request, because outbound.ciba_channel_uri is not set");
         return Err(Refusal::ChannelUnreachable);

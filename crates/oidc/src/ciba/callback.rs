@@ -153,8 +153,7 @@ async fn decide(oidc: &Oidc, req: &RealmRequest, pending: &Pending, body: &[u8])
                 Value::Number(level) => Some(level.to_string()),
                 _ => None,
             };
-            let issued =
-                (crate::notes::ISSUED.to_owned(), oidc.core.sessions.view().await?.now().0.to_string());
+            let issued = (crate::notes::ISSUED.to_owned(), oidc.core.now().await?.0.to_string());
             let notes = acr.map(|acr| (ACR_NOTE.to_owned(), acr)).into_iter().chain([issued]).collect();
             // The session starts when the client redeems the approval, and the scope is in its `auth_req_id`.
             let user = pending.token.sub.clone();

@@ -13,7 +13,7 @@ use keyraft_crypto::{
     keys::{Algorithm, VerifyingKey},
 };
 use keyraft_model::{Client, DurationMs, HasSettings as _, UnixMs, client_attribute};
-use keyraft_realm::client_secrets::{SecretGeneration, SecretError};
+use keyraft_realm::client_secrets::{SecretError, SecretGeneration};
 use keyraft_wire::oauth::{ErrorCode, Params};
 use serde_json::{Map, Value};
 
@@ -158,7 +158,7 @@ pub(super) async fn authenticate(
             ));
         }
     };
-    let now = oidc.core.sessions.view().await?.now().secs();
+    let now = oidc.core.now().await?.secs();
     let mut own = audiences(&req.issuer).to_vec();
     if let Some(base) = &req.origin.mutual_tls {
         // The aliases come from the configuration, not from the request.

@@ -2,7 +2,7 @@
 
 use keyraft_authz::pattern::Pattern;
 use keyraft_crypto::{
-    client_certificate::{ClientCertificate, DistinguishedName, CertificateSource},
+    client_certificate::{CertificateSource, ClientCertificate, DistinguishedName},
     keys::PublicKey,
 };
 use keyraft_model::{Client, HasSettings as _, client_attribute};

@@ -25,7 +25,9 @@ pub(super) async fn authenticate(
     params: &Params,
     assertion: &str,
 ) -> Result<Arc<ClientView>, ClientAuthError> {
-    let (core, realm, usage) = (&oidc.core, &req.realm, AssertionUse::Client);
+    let core = &oidc.core;
+    let realm = &req.realm;
+    let usage = AssertionUse::Client;
     if !core.features().federated_client_authentication {
         return Err(ClientAuthError::Unidentified(
             "iss is not sub, and federated client authentication is off",
@@ -54,7 +56,7 @@ pub(super) async fn authenticate(
         if !core.is_signed_by(realm, provider, assertion).await {
             continue;
         }
-        let now = core.sessions.view().await?.now().secs();
+        let now = core.now().await?.secs();
         let own: &str = &req.issuer;
         let validity = check_claims(claims, &rules, &[rules.audience.unwrap_or(own)], now)?;
         let Some(client) = core.federated_client(realm, &provider.alias, subject).await? else {

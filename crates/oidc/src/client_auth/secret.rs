@@ -2,7 +2,7 @@
 
 use keyraft_crypto::{Secret, encoding};
 use keyraft_model::{Client, client_attribute};
-use keyraft_realm::client_secrets::{SecretGeneration, SecretError};
+use keyraft_realm::client_secrets::{SecretError, SecretGeneration};
 
 use super::{ClientAuthError, Presented};
 use crate::{Oidc, client_keys, realm_request::RealmRequest};

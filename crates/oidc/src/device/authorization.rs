@@ -128,7 +128,8 @@ struct Codes {
 
 /// Handles a device authorization request.
 pub(crate) async fn post(State(oidc): State<Oidc>, req: RealmRequest, Form(form): Form) -> Response {
-    let (cors, params) = (Cors::new(&req), Params::new(form.into_pairs()));
+    let cors = Cors::new(&req);
+    let params = Params::new(form.into_pairs());
     let mut client = None;
     let codes = codes(&oidc, &req, &cors, &params, &mut client).await;
     let body = codes.and_then(|codes| {
@@ -141,8 +142,8 @@ pub(crate) async fn post(State(oidc): State<Oidc>, req: RealmRequest, Form(form)
             response
         }
         Err(error) => {
-            let (kind, client) =
-                (EventType::Oauth2DeviceAuthError, client.as_deref().map(|found| &found.client));
+            let kind = EventType::Oauth2DeviceAuthError;
+            let client = client.as_deref().map(|found| &found.client);
             if let DeviceError::Policy(violation) = &error {
                 let client_id = client.map(|client| client.client_id.as_str());
                 client_policies::emit(&oidc, &req, kind, client_id, violation);
@@ -204,7 +205,9 @@ async fn start_authorization(
     // No verifier matches a challenge that is not a hash.
     let challenge = challenge.map(|text| continuation::hash_of(text, method).unwrap_or_default());
 
-    let (realm, client, sessions) = (&req.realm.settings, &client.client, &oidc.core.sessions);
+    let realm = &req.realm.settings;
+    let client = &client.client;
+    let sessions = &oidc.core.sessions;
     let secs = |name: Setting<Option<i64>>, of_realm: i64| {
         client.setting(name).filter(|it| *it > 0).unwrap_or(of_realm)
     };

@@ -123,7 +123,9 @@ pub(crate) async fn status(req: RealmRequest, Query(query): Query) -> Response {
         Some("expired_token") => ("deviceFailedTitle", "deviceExpiredMessage"),
         Some(_) => ("deviceFailedTitle", "deviceFailedDetail"),
     };
-    let (heading, detail, again) = (t.get(heading), t.get(detail), t.get("deviceAgain"));
+    let heading = t.get(heading);
+    let detail = t.get(detail);
+    let again = t.get("deviceAgain");
     let href = verification_url(&req.issuer);
     let next = query.filled("error").map(|_| Link { text: &again, href: &href });
     let page =

@@ -13,7 +13,9 @@ use crate::{error_response::ErrorResponse, grants::GrantError};
 
 impl FlowRun<'_> {
     pub(super) async fn run_script(&mut self, step: &PendingScript) -> Result<(), GrantError> {
-        let (core, req, params) = (&self.cx.oidc.core, self.cx.req, self.cx.params);
+        let core = &self.cx.oidc.core;
+        let req = self.cx.req;
+        let params = self.cx.params;
         // An OTP is verified only once the Raft log has consumed it.
         self.attempt.settle(&core.sessions).await?;
         let mut request = ScriptRequest::read(&req.realm, &req.origin, &req.headers, std::iter::empty());

@@ -81,7 +81,11 @@ pub enum MapperEffect {
 ///
 /// # Errors
 /// As [`super::example`].
-pub async fn explain(oidc: &Oidc, case: ExampleRequest<'_>, kind: ExampleKind) -> Result<ExplainedExample, Error> {
+pub async fn explain(
+    oidc: &Oidc,
+    case: ExampleRequest<'_>,
+    kind: ExampleKind,
+) -> Result<ExplainedExample, Error> {
     let explained = with_builder(oidc, case, kind, attribute).await?;
     let access = oidc.core.check_client_access(case.realm, &case.client.client, case.user).await?;
     let refusal = refusal(case).or_else(|| access.err().map(|cause| cause.to_string()));
@@ -106,7 +110,9 @@ fn attribute(
     let refusal = token.as_ref().err().and_then(MapperFailure::of).map(ToString::to_string);
     let token = if refusal.is_some() { build(context.mappers) } else { token? };
     let target = match recipe.kind {
-        ExampleKind::AccessToken if TokenBuilder::new(*context).is_lightweight => Target::LightweightAccessToken,
+        ExampleKind::AccessToken if TokenBuilder::new(*context).is_lightweight => {
+            Target::LightweightAccessToken
+        }
         ExampleKind::AccessToken => Target::AccessToken,
         ExampleKind::IdToken => Target::IdToken,
         ExampleKind::UserInfo => Target::UserInfo,
@@ -147,7 +153,8 @@ fn attribute(
             Some(_) if target == Target::LightweightAccessToken => MapperEffect::NotLightweight,
             Some(_) => MapperEffect::OtherTarget,
         };
-        let (id, name) = (mapper.id.clone(), mapper.name.clone());
+        let id = mapper.id.clone();
+        let name = mapper.name.clone();
         mappers.push(ExplainedMapper { id, name, scope: scope.cloned(), effect });
     }
     Ok(ExplainedExample { token, claims, mappers, refusal })

@@ -124,7 +124,8 @@ impl Visit<'_> {
         };
         // Prevents login CSRF: without the cookie, the code may be another browser's and is not redeemed.
         let Some(pending) = pending else { return self.restart(destination) };
-        let (oidc, client_id) = (self.oidc, self.client.client.client_id.as_str());
+        let oidc = self.oidc;
+        let client_id = self.client.client.client_id.as_str();
         let redemption =
             CodeRedemption { client_id, code, redirect_uri: &self.callback, verifier: &pending.verifier };
         let sid = match local_client::redeem_for_session(oidc, &self.req, redemption).await? {
@@ -134,7 +135,7 @@ impl Visit<'_> {
                 return self.fail(Failure::Refused);
             }
         };
-        let issued = oidc.core.sessions.view().await?.now();
+        let issued = oidc.core.now().await?;
         // A cookie that the next check refuses would cause a redirect loop.
         if local_client::find(oidc, AdmissionPath::ForwardAuth, &self.req.realm, client_id, &sid, issued)
             .await?

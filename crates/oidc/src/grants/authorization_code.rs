@@ -85,7 +85,9 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     let outcome = cx.oidc.core.sessions.redeem(command, offline).await?;
     let (session, notes, now) = match outcome {
         RedemptionOutcome::Redeemed { session, notes, now, .. } => (session, notes, now),
-        RedemptionOutcome::Unknown | RedemptionOutcome::Reused { .. } => return Err(GrantError::CodeNotValid),
+        RedemptionOutcome::Unknown | RedemptionOutcome::Reused { .. } => {
+            return Err(GrantError::CodeNotValid);
+        }
         RedemptionOutcome::OtherClient => return Err(GrantError::CodeOfOtherClient),
         RedemptionOutcome::RedirectMismatch => return Err(GrantError::RedirectUri),
         RedemptionOutcome::VerifierMissing => return Err(GrantError::VerifierMissing),

@@ -153,7 +153,8 @@ async fn redeem(cx: GrantContext<'_>, check: &mut PolicyCheck<'_>) -> Result<Aut
 }
 
 fn ticket(cx: &GrantContext<'_>) -> Result<Ticket, CibaGrantError> {
-    let (realm, client) = (&cx.req.realm, &cx.client.client);
+    let realm = &cx.req.realm;
+    let client = &cx.client.client;
     if !CibaPolicy::of(&realm.settings, client).is_enabled || client.public_client {
         return Err(CibaGrantError::Off);
     }
@@ -164,14 +165,17 @@ fn ticket(cx: &GrantContext<'_>) -> Result<Ticket, CibaGrantError> {
 
 /// Returns the notes of the approval and the cluster's time, without consuming the approval.
 async fn approval(cx: &GrantContext<'_>, ticket: &Ticket) -> Result<(SessionNotes, UnixMs), GrantError> {
-    let (sessions, key) = (&cx.oidc.core.sessions, ticket.poll_key());
+    let sessions = &cx.oidc.core.sessions;
+    let key = ticket.poll_key();
     let view = sessions.view().await?;
     if ticket.expires <= view.now() {
         return Err(CibaGrantError::Expired.into());
     }
     let error = match view.device_answer(ticket.slot, &key, &ticket.client) {
         PollOutcome::Approved { user, notes, .. } if user == ticket.user => return Ok((notes, view.now())),
-        PollOutcome::Approved { .. } | PollOutcome::Unknown | PollOutcome::OtherClient => CibaGrantError::Unknown,
+        PollOutcome::Approved { .. } | PollOutcome::Unknown | PollOutcome::OtherClient => {
+            CibaGrantError::Unknown
+        }
         PollOutcome::Denied => CibaGrantError::Denied,
         // The poll is recorded under a marker of its own. `PollDevice` would consume a decision that arrives meanwhile.
         PollOutcome::Pending | PollOutcome::SlowDown => {
@@ -191,7 +195,8 @@ async fn is_polling_allowed(cx: &GrantContext<'_>, id: HandleHash) -> Result<boo
     if interval == 0 {
         return Ok(true);
     }
-    let (realm, owner) = (cx.req.realm.id.clone(), cx.client.client.id.to_string());
+    let realm = cx.req.realm.id.clone();
+    let owner = cx.client.client.id.to_string();
     // No assertion's `jti` has this hash; see `Ticket::poll_key`.
     let key = OnceKey { kind: OnceKind::ClientAssertion, realm, owner, id };
     cx.oidc.core.sessions.take_once(key, DurationMs::from_secs(interval)).await
@@ -200,7 +205,8 @@ async fn is_polling_allowed(cx: &GrantContext<'_>, id: HandleHash) -> Result<boo
 async fn sign_in(cx: GrantContext<'_>, ticket: &Ticket) -> Result<Authorization, GrantError> {
     let (reported, now) = approval(&cx, ticket).await?;
     cx.about.get_or_init(|| ticket.user.clone());
-    let (settings, client) = (&cx.req.realm.settings, &cx.client.client);
+    let settings = &cx.req.realm.settings;
+    let client = &cx.client.client;
     let (reached, acr) = acr::of_backchannel(settings, client, reported.get(ACR_NOTE).map(String::as_str));
     let evidence = AdmissionEvidence {
         issued: Some(notes::issued(&reported, now)),
@@ -212,7 +218,9 @@ async fn sign_in(cx: GrantContext<'_>, ticket: &Ticket) -> Result<Authorization,
     let user = cx.admit_login(AdmissionPath::CibaGrant, &ticket.user, evidence, login).await?;
     let reloaded = cx.request_for(&user).await?;
     let cx = GrantContext { req: reloaded.as_deref().unwrap_or(cx.req), ..cx };
-    let (core, realm, client) = (&cx.oidc.core, &cx.req.realm, &cx.client.client);
+    let core = &cx.oidc.core;
+    let realm = &cx.req.realm;
+    let client = &cx.client.client;
 
     let scopes = GrantedScopes::of(realm, cx.client, Some(&ticket.scope));
     let asks_for_offline = scopes.is_offline();
@@ -231,8 +239,11 @@ async fn sign_in(cx: GrantContext<'_>, ticket: &Ticket) -> Result<Authorization,
         core.grant_consent(&realm.id, &user.user.id, &client.id, &ids, now).await?;
     }
     let scope = scopes.all();
-    let kind =
-        if scopes.is_offline() && uses_refresh_tokens(cx.client) { SessionKind::Offline } else { SessionKind::Online };
+    let kind = if scopes.is_offline() && uses_refresh_tokens(cx.client) {
+        SessionKind::Offline
+    } else {
+        SessionKind::Online
+    };
     let start = new_session(&cx, &user, scope.clone(), acr, kind, now);
     let (session, now) = match core.sessions.start_unauthenticated(&user, start, kind).await? {
         SessionStart::Started { session, now } => (*session, now),
@@ -249,7 +260,8 @@ fn new_session(
     kind: SessionKind,
     now: UnixMs,
 ) -> StartSession {
-    let (realm, client) = (&cx.req.realm, &cx.client.client);
+    let realm = &cx.req.realm;
+    let client = &cx.client.client;
     StartSession {
         sid: handle::new_sid(&realm.id, &user.user.id),
         realm: realm.id.clone(),

@@ -9,7 +9,7 @@ use keyraft_cluster::{
 use keyraft_core::{
     ClientView, Error,
     auth::{
-        admission::{Admitted, AdmissionEvidence, AdmissionPath},
+        admission::{AdmissionEvidence, AdmissionPath, Admitted},
         sessions::{SessionStart, new_limits},
     },
 };
@@ -77,7 +77,7 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     let scope = cx.params.standard("scope").unwrap_or_default().to_owned();
     let (session, now) = match session {
         Some((session, now)) => (Some(session), now),
-        None => (None, cx.oidc.core.sessions.view().await?.now()),
+        None => (None, cx.oidc.core.now().await?),
     };
     Ok(Authorization {
         notes,
@@ -100,12 +100,12 @@ pub(super) async fn service_account<'a>(
     let scopes = cx.requested_scopes()?;
     let user = cx.oidc.service_account(&cx.req.realm, &client.id).await?;
     let user = user.ok_or(GrantError::ServiceAccountGone)?;
-    let user =
-        cx.admit(AdmissionPath::ClientCredentials, &user.user.id, AdmissionEvidence::default()).await.map_err(|error| {
-            match error {
-                GrantError::UserDisabled => GrantError::ServiceAccountDisabled(user.user.username.clone()),
-                other => other,
-            }
+    let user = cx
+        .admit(AdmissionPath::ClientCredentials, &user.user.id, AdmissionEvidence::default())
+        .await
+        .map_err(|error| match error {
+            GrantError::UserDisabled => GrantError::ServiceAccountDisabled(user.user.username.clone()),
+            other => other,
         })?;
     let ip = cx.req.ip();
     let notes: SessionNotes = [
@@ -125,7 +125,8 @@ async fn start(
     notes: SessionNotes,
     ip_address: String,
 ) -> Result<(UserSession, keyraft_model::UnixMs), Error> {
-    let (realm, client) = (&cx.req.realm, &cx.client.client);
+    let realm = &cx.req.realm;
+    let client = &cx.client.client;
     let start = StartSession {
         sid: handle::new_sid(&realm.id, &user.user.id),
         realm: realm.id.clone(),

@@ -94,7 +94,9 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
         ) => return Err(error),
         (Ok(approval), Some(grant)) => {
             match sessions.poll_offline(code.slot, code.hash, &client.id, grant).await? {
-                Some(SessionStart::Started { session, now }) => Approval { session: *session, now, ..approval },
+                Some(SessionStart::Started { session, now }) => {
+                    Approval { session: *session, now, ..approval }
+                }
                 Some(_) => return Err(GrantError::NoSession),
                 None => return Err(GrantError::DeviceCodeNotValid),
             }
@@ -126,7 +128,9 @@ async fn evaluate(cx: &GrantContext<'_>, polled: PollOutcome) -> Result<Approval
     let session = session.filter(|session| session.user == user).ok_or(GrantError::NoSession)?;
     let nonce = notes.get(notes::NONCE).cloned();
     let approved = session.clients.get(&cx.client.client.id).ok_or(GrantError::NoSession)?.last_use;
-    let user = cx.admit(AdmissionPath::DeviceGrant, &user, AdmissionEvidence::of_session(&session.notes, approved)).await?;
+    let user = cx
+        .admit(AdmissionPath::DeviceGrant, &user, AdmissionEvidence::of_session(&session.notes, approved))
+        .await?;
     let permit = Permit::of(cx, user, scope).await?;
     Ok(Approval { permit, session: (*session).clone(), now, nonce })
 }

@@ -8,7 +8,7 @@ mod identity_assertion;
 use futures::future::BoxFuture;
 use keyraft_core::{
     ClientView, Error,
-    auth::admission::{Admitted, AdmissionEvidence, AdmissionPath},
+    auth::admission::{AdmissionEvidence, AdmissionPath, Admitted},
     broker::assertions::{AssertionRules, AssertionUse},
 };
 use keyraft_crypto::jose;
@@ -163,7 +163,9 @@ async fn redeem(cx: GrantContext<'_>, check: &mut PolicyCheck<'_>) -> Result<Aut
 }
 
 async fn verify(cx: &GrantContext<'_>) -> Result<Assertion, GrantError> {
-    let (core, realm, client) = (&cx.oidc.core, &cx.req.realm, &cx.client.client);
+    let core = &cx.oidc.core;
+    let realm = &cx.req.realm;
+    let client = &cx.client.client;
     let usage = AssertionUse::Grant;
     let encoded = cx.params.get("assertion").ok_or(JwtGrantError::Missing)?;
     let token = jose::decode_unverified(encoded).map_err(|_| JwtGrantError::Malformed)?;
@@ -192,7 +194,7 @@ async fn verify(cx: &GrantContext<'_>) -> Result<Assertion, GrantError> {
     if !core.is_signed_by(realm, &provider, encoded).await {
         return Err(JwtGrantError::Signature.into());
     }
-    let now = core.sessions.view().await?.now();
+    let now = core.now().await?;
     let expected = audiences(client, &provider.alias, &rules, &cx.req.issuer);
     let expected: Vec<&str> = expected.iter().map(String::as_str).collect();
     let validity = check_claims(claims, &rules, &expected, now.secs()).map_err(JwtGrantError::Invalid)?;
@@ -240,5 +242,10 @@ async fn linked_user(cx: &GrantContext<'_>, assertion: &Assertion) -> Result<Adm
         Err(error) => return Err(error.into()),
     };
     cx.about.get_or_init(|| user.user.id.clone());
-    cx.admit(AdmissionPath::JwtGrant, &user.user.id, AdmissionEvidence::of_provider(&cx.req.realm, &assertion.provider)).await
+    cx.admit(
+        AdmissionPath::JwtGrant,
+        &user.user.id,
+        AdmissionEvidence::of_provider(&cx.req.realm, &assertion.provider),
+    )
+    .await
 }

@@ -2,9 +2,9 @@
 
 use keyraft_core::{
     UserRecord,
-    auth::admission::{Admitted, AdmissionEvidence, AdmissionPath, login_hook},
+    auth::admission::{AdmissionEvidence, AdmissionPath, Admitted, login_hook},
 };
-use keyraft_login::custom_steps::hook::{LoginDetails, HookQuestion};
+use keyraft_login::custom_steps::hook::{HookQuestion, LoginDetails};
 use keyraft_model::UserId;
 
 use super::{GrantContext, GrantError};
@@ -19,7 +19,8 @@ impl GrantContext<'_> {
         evidence: AdmissionEvidence<'_>,
         login: GrantLogin<'_>,
     ) -> Result<Admitted, GrantError> {
-        let (core, realm) = (&self.oidc.core, &self.req.realm);
+        let core = &self.oidc.core;
+        let realm = &self.req.realm;
         let hooks = Vec::from_iter(login_hook(realm).map(str::to_owned));
         let record = core.user(realm, user).await?.ok_or(GrantError::UserDisabled)?;
         self.about.get_or_init(|| user.clone());

@@ -125,7 +125,9 @@ async fn sign_in(cx: GrantContext<'_>, attempt: &mut SuccessfulAttempt) -> Resul
     // As in Keycloak, only an offline session is created, because no browser would use an online one.
     let is_offline = scopes.is_offline() && uses_refresh_tokens(cx.client);
     let kind = if is_offline { SessionKind::Offline } else { SessionKind::Online };
-    let (sessions, realm, user) = (&cx.oidc.core.sessions, &cx.req.realm, &authenticated.user);
+    let sessions = &cx.oidc.core.sessions;
+    let realm = &cx.req.realm;
+    let user = &authenticated.user;
     let start = new_session(&cx, &authenticated, &scope, kind);
     let started =
         if !authenticated.has_otp && has_failed_second_factor(sessions, realm, &user.user.id).await? {
@@ -147,7 +149,8 @@ fn new_session(
     scope: &str,
     kind: SessionKind,
 ) -> StartSession {
-    let (realm, client) = (&cx.req.realm, &cx.client.client);
+    let realm = &cx.req.realm;
+    let client = &cx.client.client;
     let user = &authenticated.user;
     let acr = acr::of_password(&realm.settings, client, authenticated.level);
     StartSession {

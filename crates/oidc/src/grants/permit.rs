@@ -34,7 +34,11 @@ impl Permit {
         check_consent(cx, &user, &granted).await?;
         let offline = (granted.is_offline() && uses_refresh_tokens(cx.client)).then(|| OfflineGrant {
             session_limits: limits::of_session(&realm.settings, SessionKind::Offline, false),
-            client_limits: limits::of_client_session(&realm.settings, &cx.client.client, SessionKind::Offline),
+            client_limits: limits::of_client_session(
+                &realm.settings,
+                &cx.client.client,
+                SessionKind::Offline,
+            ),
             scope: scope.clone(),
         });
         if offline.is_some() && !granted.permitted(realm, &user).is_offline() {
@@ -54,7 +58,8 @@ impl Permit {
         nonce: Option<String>,
     ) -> Result<Authorization, GrantError> {
         if let Some(offline) = self.offline.filter(|_| session.kind == SessionKind::Online) {
-            let (sessions, client) = (&cx.oidc.core.sessions, &cx.client.client.id);
+            let sessions = &cx.oidc.core.sessions;
+            let client = &cx.client.client.id;
             (session, now) = match sessions.start_offline(&session.sid, client, offline).await? {
                 SessionStart::Started { session, now } => (*session, now),
                 // The user signed out between two commands.
@@ -74,7 +79,8 @@ pub(super) async fn check_consent(
     user: &UserRecord,
     granted: &GrantedScopes<'_>,
 ) -> Result<(), GrantError> {
-    let (realm, client) = (&cx.req.realm, &cx.client.client);
+    let realm = &cx.req.realm;
+    let client = &cx.client.client;
     if !client.consent_required {
         return Ok(());
     }

@@ -37,7 +37,11 @@ impl Grant for RefreshTokenGrant {
     }
 
     fn policy_events(&self) -> PolicyEvents {
-        PolicyEvents { before: Some(PolicyEvent::Refresh), redeemed: None, response: Some(PolicyEvent::RefreshResponse) }
+        PolicyEvents {
+            before: Some(PolicyEvent::Refresh),
+            redeemed: None,
+            response: Some(PolicyEvent::RefreshResponse),
+        }
     }
 
     fn checks_certificate(&self) -> bool {
@@ -119,7 +123,8 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     if kind == SessionKind::Offline && !granted.permitted(&cx.req.realm, &user).is_offline() {
         return Err(GrantError::OfflineNotGranted);
     }
-    let (realm, client) = (&cx.req.realm, Some(&cx.client.client));
+    let realm = &cx.req.realm;
+    let client = Some(&cx.client.client);
     // A rotation records the use itself, but does not apply session limits.
     if !realm.revoke_refresh_token || !limits::are_current(&realm.settings, client, &session) {
         cx.oidc.core.sessions.touch(realm, &session, client, now).await?;
@@ -142,20 +147,25 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
 
 fn verify(cx: &GrantContext<'_>, presented: &str, now: UnixMs) -> Result<Arc<Token>, GrantError> {
     let GrantContext { oidc, req, client, .. } = cx;
-    let token = match oidc.signatures.verify(verify::TokenKind::Refresh, &req.realm, &req.issuer, presented, now) {
-        Ok(token) => token,
-        Err(Invalid::NotActive) => return Err(GrantError::RefreshTokenExpired),
-        Err(Invalid::Signature(_) | Invalid::Type | Invalid::Issuer) => {
-            return Err(GrantError::RefreshTokenInvalid);
-        }
-    };
+    let token =
+        match oidc.signatures.verify(verify::TokenKind::Refresh, &req.realm, &req.issuer, presented, now) {
+            Ok(token) => token,
+            Err(Invalid::NotActive) => return Err(GrantError::RefreshTokenExpired),
+            Err(Invalid::Signature(_) | Invalid::Type | Invalid::Issuer) => {
+                return Err(GrantError::RefreshTokenInvalid);
+            }
+        };
     if token.text("azp") != Some(&client.client.client_id) {
         return Err(GrantError::RefreshTokenOfOtherClient);
     }
     Ok(token)
 }
 
-async fn find(cx: &GrantContext<'_>, token: &Token, kind: SessionKind) -> Result<Arc<UserSession>, GrantError> {
+async fn find(
+    cx: &GrantContext<'_>,
+    token: &Token,
+    kind: SessionKind,
+) -> Result<Arc<UserSession>, GrantError> {
     let named = token.session().ok_or(GrantError::RefreshTokenInvalid)?;
     let used = SessionUse { client: cx.client.client.id.clone(), at: UnixMs::from_secs(token.issued()) };
     let found = cx.oidc.core.sessions.find_used(&cx.req.realm, named, kind, used).await?;
@@ -201,7 +211,8 @@ impl PendingRotation {
         session: &Arc<UserSession>,
         epoch_began: Option<UnixMs>,
     ) -> Option<Box<Self>> {
-        let (realm, client) = (&cx.req.realm, &cx.client.client);
+        let realm = &cx.req.realm;
+        let client = &cx.client.client;
         if !realm.revoke_refresh_token {
             return None;
         }
@@ -234,11 +245,13 @@ async fn rotate(
     epoch_began: Option<UnixMs>,
     next: Option<String>,
 ) -> Result<(UserSession, Option<Rotated>, UnixMs), GrantError> {
-    let (realm, client) = (&cx.req.realm.settings, &cx.client.client);
+    let realm = &cx.req.realm.settings;
+    let client = &cx.client.client;
     let held = session.clients.get(&client.id).ok_or(GrantError::NoClientSession)?;
     let token = live::chained(token, held, epoch_began).ok_or(GrantError::RefreshTokenInvalid)?;
-    let (chain, presented, jti) =
-        (token.reuse_id, token.id_in_chain(), next.unwrap_or_else(|| token.next_jti()));
+    let chain = token.reuse_id;
+    let presented = token.id_in_chain();
+    let jti = next.unwrap_or_else(|| token.next_jti());
     let command = RotateRefresh {
         sid: session.sid.clone(),
         kind: session.kind,
@@ -251,7 +264,9 @@ async fn rotate(
         lifespan: lifespan(session, realm),
     };
     match cx.oidc.core.sessions.rotate_from(token, command).await? {
-        RotationOutcome::Rotated { session, reuse_id, now } => Ok((session, Some(Rotated { jti, reuse_id }), now)),
+        RotationOutcome::Rotated { session, reuse_id, now } => {
+            Ok((session, Some(Rotated { jti, reuse_id }), now))
+        }
         RotationOutcome::Reused { session } => {
             let last = session.clients.get(&client.id).and_then(|held| held.chains.get(chain));
             let is_overtaken = last.is_some_and(|last| last.jti != presented);

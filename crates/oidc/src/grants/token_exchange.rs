@@ -19,7 +19,7 @@ use keyraft_cluster::{
 use keyraft_core::{
     ClientView, Error, UserRecord,
     auth::{
-        admission::{Admitted, AdmissionPath},
+        admission::{AdmissionPath, Admitted},
         consent_screen,
         sessions::SessionStart,
     },
@@ -417,7 +417,8 @@ pub(super) async fn check_consent(
     user: &UserRecord,
     scope: &str,
 ) -> Result<(), GrantError> {
-    let (realm, client) = (&cx.req.realm, &cx.client.client);
+    let realm = &cx.req.realm;
+    let client = &cx.client.client;
     if !client.consent_required {
         return Ok(());
     }
@@ -479,7 +480,8 @@ async fn link_to_subject_client(
     SubjectToken { client: subject_client, token }: SubjectToken<'_>,
     issued: Issued,
 ) -> Result<(), GrantError> {
-    let (core, heir) = (&cx.oidc.core, &cx.client.client.id);
+    let core = &cx.oidc.core;
+    let heir = &cx.client.client.id;
     let only_narrows = subject_client.id == *heir && issued != Issued::RefreshToken;
     if !only_narrows && let Some((name, value)) = session.exchange_note(&subject_client.id, heir) {
         core.sessions.note(session, name, value).await?;
@@ -503,7 +505,12 @@ fn with_guest(mut session: UserSession, client: &Client, scope: String, now: Uni
     session
 }
 
-fn client_session(cx: &GrantContext<'_>, client: &Client, kind: SessionKind, scope: String) -> NewClientSession {
+fn client_session(
+    cx: &GrantContext<'_>,
+    client: &Client,
+    kind: SessionKind,
+    scope: String,
+) -> NewClientSession {
     NewClientSession {
         client: client.id.clone(),
         limits: limits::of_client_session(&cx.req.realm.settings, client, kind),

@@ -15,7 +15,7 @@ use futures::future::BoxFuture;
 use http::{StatusCode, header};
 use keyraft_authz::{
     PolicySet, Requester,
-    evaluation::{self, EvaluationContext, RequestedAccess, PolicyScripts},
+    evaluation::{self, EvaluationContext, PolicyScripts, RequestedAccess},
 };
 use keyraft_core::{
     ClientView, Error,
@@ -107,7 +107,8 @@ async fn respond(oidc: &Oidc, req: &RealmRequest, params: &Params) -> Response {
     if !oidc.core.features().authorization {
         return TokenError::from(ParseError::GrantTypeUnsupported).error_response().into_response();
     }
-    let (cors, about) = (Cors::new(req), &OnceLock::new());
+    let cors = Cors::new(req);
+    let about = &OnceLock::new();
     let events = GrantEvents { oidc, req, grant: GrantType::UmaTicket, params, about };
     let caller = match Caller::authenticate(oidc, req, params).await {
         Ok(caller) => caller,
@@ -140,7 +141,7 @@ async fn redeem(cx: GrantContext<'_>, caller: &Caller) -> Result<Granted, Refusa
     let party = Party::identify(&cx, caller).await?;
     let user = &party.live.user;
     cx.about.get_or_init(|| user.user.id.clone());
-    let now = oidc.core.sessions.view().await?.now();
+    let now = oidc.core.now().await?;
     let previous = party.previous_permissions(&cx).await?;
     let ticket = params.get("ticket").map(|presented| Ticket::verify(oidc, req, presented, now));
     let ticket = ticket.transpose().map_err(Refusal::of_ticket)?;
@@ -169,7 +170,8 @@ async fn redeem(cx: GrantContext<'_>, caller: &Caller) -> Result<Granted, Refusa
         Some("permissions") => success(&granted, Attributes::default()),
         Some(_) => Err(Refusal::invalid_request("Invalid response_mode")),
         None => {
-            let is_kept = |earlier: &RequestedAccess| granted.iter().any(|permission| permission.keeps(earlier));
+            let is_kept =
+                |earlier: &RequestedAccess| granted.iter().any(|permission| permission.keeps(earlier));
             let is_bound =
                 mtls::binds(&party.live.client.client) || mtls::bound(&party.token.claims).is_some();
             let rpt = Rpt {
@@ -198,7 +200,8 @@ async fn resource_server(
     cx: &GrantContext<'_>,
     ticket: Option<&Ticket>,
 ) -> Result<(Arc<ClientView>, Arc<PolicySet>), Refusal> {
-    let (core, realm) = (&cx.oidc.core, &cx.req.realm);
+    let core = &cx.oidc.core;
+    let realm = &cx.req.realm;
     let name = ticket.map(|ticket| ticket.azp.as_str()).or(cx.params.get("audience"));
     let name = name.ok_or_else(|| Refusal::invalid_request("You must provide the issuedFor"))?;
     let unknown = || Refusal::invalid_request(format!("Unknown resource server id: [{name}]"));
@@ -249,7 +252,8 @@ async fn decide(
 
 /// Issues the RPT, unless it would be less protected than its client's other tokens.
 async fn issue(cx: &GrantContext<'_>, rpt: &Rpt<'_>) -> Result<Granted, Refusal> {
-    let (realm, client) = (&cx.req.realm, &rpt.party.client);
+    let realm = &cx.req.realm;
+    let client = &rpt.party.client;
     protection::check(realm, client, None).map_err(TokenError::from)?;
     protection::check_mappers(realm, rpt.server, rpt.scope()).map_err(TokenError::from)?;
     if rpt.restrictions.key.is_none() && client.client.setting(client_attribute::DPOP_BOUND_ACCESS_TOKENS) {

@@ -5,7 +5,7 @@ use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_core::auth::migrated::public_sid;
 use keyraft_login::{
     identity,
-    logout::{LogoutInitiator, Logout, Sequence},
+    logout::{Logout, LogoutInitiator, Sequence},
     pages::ClientFrame,
 };
 use keyraft_model::{Client, EventError, EventType, HasSettings as _, client_attribute};

@@ -140,7 +140,7 @@ async fn end(
     }
     let presented = params.standard("refresh_token").ok_or(LegacyError::NoToken)?;
     PolicyCheck::new(req, &client.client, params).run(PolicyEvent::Logout, None)?;
-    let now = oidc.core.sessions.view().await?.now();
+    let now = oidc.core.now().await?;
     let token = oidc.signatures.verify(TokenKind::RefreshHint, &req.realm, &req.issuer, presented, now);
     let token = token.map_err(|_| LegacyError::Invalid)?;
     if token.text("azp") != Some(&client.client.client_id) {
@@ -157,7 +157,9 @@ async fn end(
     let Some(session) = oidc.core.sessions.find_named(&req.realm, named, kind).await? else {
         return Ok(Vec::new());
     };
-    let (realm, issuer, sid) = (&*req.realm, req.issuer.as_str(), session.sid.as_str());
+    let realm = &*req.realm;
+    let issuer = req.issuer.as_str();
+    let sid = session.sid.as_str();
     if kind == SessionKind::Offline {
         let both = [SessionKind::Online, kind].map(|kind| (sid.to_owned(), kind));
         let mut ended = keyraft_core::auth::logout::end_several(&oidc.core, realm, issuer, &both).await?;

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use keyraft_realm::protected_claims::SERVER_ONLY;
-use keyraft_wire::oidc::claims::{Claim, Claims, ClaimText};
+use keyraft_wire::oidc::claims::{Claim, ClaimText, Claims};
 
 /// The placeholder for the client that owns a role.
 pub(super) const CLIENT_ID: &str = "${client_id}";

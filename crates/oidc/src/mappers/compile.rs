@@ -3,7 +3,7 @@
 use keyraft_model::{HasSettings as _, ProtocolMapper, Setting, setting::mapper_config as config};
 use keyraft_realm::{
     mappers::bounds::{self, MAX_DEPTH},
-    settings::mappers::{OidcMapper, MapperProtocol, descriptor},
+    settings::mappers::{MapperProtocol, OidcMapper, descriptor},
 };
 
 use super::{
@@ -127,8 +127,8 @@ impl Targets {
             declared.iter().any(|known| known.key == target.key)
                 && stored.setting(target.optional()).unwrap_or(default)
         };
-        let (access, id) =
-            (is(config::ACCESS_TOKEN_CLAIM, access_default), is(config::ID_TOKEN_CLAIM, false));
+        let access = is(config::ACCESS_TOKEN_CLAIM, access_default);
+        let id = is(config::ID_TOKEN_CLAIM, false);
         Self {
             access,
             lightweight: is(config::LIGHTWEIGHT_CLAIM, false),

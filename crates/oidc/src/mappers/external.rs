@@ -7,13 +7,13 @@ use keyraft_cluster::session::UserSession;
 use keyraft_core::{
     Core, Error, RealmView,
     services::{
-        external_mappers::{ExternalCalls, MapperRequest, ClaimsPurpose, MapperSource, transient_session},
+        external_mappers::{ClaimsPurpose, ExternalCalls, MapperRequest, MapperSource, transient_session},
         scripts,
     },
 };
 use keyraft_model::{
     JsonObject, MultiAttributes, ProtocolMapper,
-    script::{ScriptInput, ScriptHttpRequest},
+    script::{ScriptHttpRequest, ScriptInput},
 };
 use keyraft_realm::{
     protected_claims::{fold_case, is_protected},
@@ -76,7 +76,8 @@ impl Occasion<'_> {
             query: None,
             form: self.req.map(|_| form),
         };
-        let (purpose, scope) = (self.purpose, context.scopes.all());
+        let purpose = self.purpose;
+        let scope = context.scopes.all();
         MapperRequest { realm, client: &client.client, user, session, purpose, scope, http }
     }
 }

@@ -20,10 +20,8 @@ pub(super) struct Memberships {
 
 impl Memberships {
     pub(super) fn read(mapper: &ProtocolMapper) -> Self {
-        let (id, attributes) = (
-            mapper.setting(mapper_config::ADD_ORGANIZATION_ID),
-            mapper.setting(mapper_config::ADD_ORGANIZATION_ATTRIBUTES),
-        );
+        let id = mapper.setting(mapper_config::ADD_ORGANIZATION_ID);
+        let attributes = mapper.setting(mapper_config::ADD_ORGANIZATION_ATTRIBUTES);
         let is_single = !mapper.setting(mapper_config::MULTIVALUED.on_by_default());
         let as_objects = !is_single
             && (id || attributes || mapper.config(mapper_config::JSON_TYPE_LABEL.key) == Some("JSON"));
@@ -100,7 +98,8 @@ pub(super) struct Groups {
 
 impl Rule for Groups {
     fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
-        let (context, claim) = (token.context, token.mapper.claim.segments());
+        let context = token.context;
+        let claim = token.mapper.claim.segments();
         let memberships = context.scopes.organizations(context.realm, context.user);
         if Reserved::of(claim).is_some() {
             return;

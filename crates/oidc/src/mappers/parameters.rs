@@ -14,8 +14,10 @@ pub(super) struct ScopeValues {
 
 impl Rule for ScopeValues {
     fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
-        let (context, kind) = (token.context, token.mapper.json_type);
-        let (mut texts, mut is_list) = (Vec::<ClaimText<'a>>::new(), false);
+        let context = token.context;
+        let kind = token.mapper.json_type;
+        let mut texts = Vec::<ClaimText<'a>>::new();
+        let mut is_list = false;
         for value in context.scopes.values() {
             if value.scope.protocol_mappers.iter().all(|mapper| mapper.id != self.mapper_id) {
                 continue;
@@ -25,7 +27,9 @@ impl Rule for ScopeValues {
                 (None, _) => texts.push(value.text().into()),
                 (Some(name), Some(record)) => {
                     let before = texts.len();
-                    texts.extend(user_values::attribute(context.realm, record, name, false).map(ClaimText::from));
+                    texts.extend(
+                        user_values::attribute(context.realm, record, name, false).map(ClaimText::from),
+                    );
                     let field = BuiltInProperty::parse(name).and_then(|property| property.read(&record.user));
                     if let Some(field) = field.filter(|_| texts.len() == before) {
                         texts.push(field.into_text());

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use keyraft_model::{ClientUuid, Role};
 use keyraft_wire::oidc::claim_order;
-use keyraft_wire::oidc::claims::{Claim, Claims, ClaimObject, ClaimText};
+use keyraft_wire::oidc::claims::{Claim, ClaimObject, ClaimText, Claims};
 use serde_json::Value;
 
 use super::{Draft, Mapper, Phase, Reserved, Rule, Target, added, claim_path::filled};
@@ -160,7 +160,8 @@ pub(super) struct OfRealm {
 
 impl Rule for OfRealm {
     fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
-        let (mapper, roles) = (token.mapper, &token.context.access.realm);
+        let mapper = token.mapper;
+        let roles = &token.context.access.realm;
         if !(has_access_claims(token) && mapper.put_access(token.claims, None, roles, &self.prefix)) {
             mapper.put_roles(token.claims, mapper.claim.segments().to_vec(), roles, &self.prefix);
         }
@@ -178,7 +179,9 @@ pub(super) struct OfClients {
 
 impl Rule for OfClients {
     fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
-        let (mapper, only, all) = (token.mapper, self.only.as_deref(), &token.context.access.clients);
+        let mapper = token.mapper;
+        let only = self.only.as_deref();
+        let all = &token.context.access.clients;
         for (client, roles) in all.iter().filter(|(client, _)| only.is_none_or(|only| only == client)) {
             // If the mapper names one client, `${client_id}` in the prefix is not expanded.
             let prefix = if only.is_none() { filled(&self.prefix, client) } else { (&self.prefix).into() };
@@ -218,7 +221,13 @@ impl Mapper {
     }
 
     /// Adds role names to a custom claim; several clients may write to the same one.
-    fn put_roles<'a>(&self, claims: &mut Claims<'a>, path: Vec<String>, roles: &'a [ClaimText<'_>], prefix: &str) {
+    fn put_roles<'a>(
+        &self,
+        claims: &mut Claims<'a>,
+        path: Vec<String>,
+        roles: &'a [ClaimText<'_>],
+        prefix: &str,
+    ) {
         let mut names = prefixed(roles, prefix);
         match Reserved::of(&path) {
             Some(Reserved::Aud) => {

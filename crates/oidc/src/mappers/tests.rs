@@ -20,7 +20,8 @@ struct Tokens {
 }
 
 fn tokens(mappers: Vec<ProtocolMapper>, change: impl Fn(&mut keyraft_model::Client)) -> Tokens {
-    let (realm, user) = (realm(), alice());
+    let realm = realm();
+    let user = alice();
     let mut client = std::sync::Arc::into_inner(client(mappers)).unwrap();
     change(&mut client.client);
     let scopes = GrantedScopes::request(&realm, &client, Some("openid")).unwrap();

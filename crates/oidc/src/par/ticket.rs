@@ -36,10 +36,12 @@ impl Ticket {
     }
 
     /// Consumes the request. Returns `false` if another login has, or if the ticket has expired.
-    ///
-    /// # Errors
-    /// [`Error::Busy`], [`Error::Unavailable`].
-    pub(crate) async fn consume(&self, core: &Core, browser: &BrowserContext, now: UnixMs) -> Result<bool, Error> {
+    pub(crate) async fn consume(
+        &self,
+        core: &Core,
+        browser: &BrowserContext,
+        now: UnixMs,
+    ) -> Result<bool, Error> {
         if self.is_expired(now) {
             return Ok(false);
         }

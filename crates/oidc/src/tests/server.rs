@@ -92,7 +92,8 @@ impl TestServer {
         let master = MasterKeys::parse([encoding::base64(&random::bytes::<32>()).as_str()]).unwrap();
         let settings = keyraft_store::DbSettings::new(format!("sqlite:{}", folder.join("db").display()));
         let (store, keys) = seal::open_store(&settings, &master, "test").await.unwrap();
-        let cluster = Cluster::open(keyraft_cluster::ClusterSettings::new(folder.join("cluster"))).await.unwrap();
+        let cluster =
+            Cluster::open(keyraft_cluster::ClusterSettings::new(folder.join("cluster"))).await.unwrap();
         let hasher = Hasher::with_threads(1).unwrap();
         let core = Core::new(store, cluster, hasher, keys, Outbound::new(true).unwrap());
         seed(&core).await;
@@ -199,12 +200,14 @@ impl TestServer {
         client: &str,
         change: impl Fn(&mut Client) + Send + Sync,
     ) {
-        let (id, client) = (RealmId::from(realm), client.to_owned());
+        let id = RealmId::from(realm);
+        let client = client.to_owned();
         let change = &change;
         self.core
             .store
             .write(|tx| {
-                let (id, client) = (id.clone(), client.clone());
+                let id = id.clone();
+                let client = client.clone();
                 async move {
                     let mut found = clients::find_by_client_id(&tx, &id, &client).await?.unwrap();
                     change(&mut found.value);
@@ -236,7 +239,8 @@ async fn seed(core: &Core) {
     };
     for name in ["a", "b"] {
         let keys: Vec<_> = keys.iter().enumerate().map(|(at, key)| component(at, name, key)).collect();
-        let (store, password) = (&core.store, password.clone());
+        let store = &core.store;
+        let password = password.clone();
         insert(store, name, keys, password).await;
     }
 }
@@ -263,7 +267,9 @@ async fn insert(store: &Db, name: &str, keys: Vec<Component>, password: Credenti
     let id = RealmId::from(name);
     store
         .write(|tx| {
-            let (id, keys, password) = (id.clone(), keys.clone(), password.clone());
+            let id = id.clone();
+            let keys = keys.clone();
+            let password = password.clone();
             async move {
                 realms::insert(&tx, &realm(&id)).await?;
                 flows::insert(&tx, &id, &direct_grant()).await?;

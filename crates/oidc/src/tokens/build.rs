@@ -2,7 +2,7 @@
 
 use keyraft_core::ClientView;
 use keyraft_model::{HasSettings as _, UnixMs, client_attribute};
-use keyraft_wire::oidc::claims::{Claim, Claims, ClaimObject, ClaimText};
+use keyraft_wire::oidc::claims::{Claim, ClaimObject, ClaimText, Claims};
 
 use super::TokenContext;
 use crate::mappers::{self, Mapped, Target};

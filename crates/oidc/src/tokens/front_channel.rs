@@ -146,6 +146,7 @@ pub async fn issue(
     } else {
         None
     };
-    let (token_type, expires_in) = (bearer_type(client), end.secs() - now.secs());
+    let token_type = bearer_type(client);
+    let expires_in = end.secs() - now.secs();
     Ok(Some(FrontChannelTokens { id_token, access_token, token_type, expires_in, scope, id }))
 }

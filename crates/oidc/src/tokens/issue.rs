@@ -248,7 +248,8 @@ pub async fn issue(
     effects: &PolicyEffects,
 ) -> Result<TokenSet, IssueError> {
     let restrictions = &authorization.restrictions;
-    let (requester, client) = (client, authorization.target().unwrap_or(client));
+    let requester = client;
+    let client = authorization.target().unwrap_or(client);
     let realm = &signing_realm(&oidc.core, &req.realm, client).await?;
     let user = &authorization.user;
     let granted = GrantedScopes::of(realm, client, Some(&authorization.scope)).permitted(realm, user);
@@ -361,7 +362,8 @@ struct Expiries {
 
 impl Expiries {
     fn new(realm: &RealmView, client: &ClientView, session: Option<&UserSession>, now: UnixMs) -> Self {
-        let (realm, client) = (&realm.settings, &client.client);
+        let realm = &realm.settings;
+        let client = &client.client;
         let held = session.and_then(|session| Some((session, session.clients.get(&client.id)?)));
         Self {
             access: limits::access_token_end(realm, client, held, now),
@@ -399,7 +401,8 @@ impl<'a> TokenFactory<'a> {
         all: &'a str,
         expiries: &Expiries,
     ) -> Result<Tokens, IssueError> {
-        let (session, restrictions) = (self.authorization.session.as_ref(), &self.authorization.restrictions);
+        let session = self.authorization.session.as_ref();
+        let restrictions = &self.authorization.restrictions;
         let kind = AccessTokenType {
             session: match session.map(|session| (session.kind, self.is_guest())) {
                 Some((SessionKind::Online, false)) => "on",

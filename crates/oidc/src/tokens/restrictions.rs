@@ -225,7 +225,8 @@ pub(crate) fn has_requested_audience(token: &Token) -> bool {
 /// token that was derived from it would work with any key.
 pub(crate) fn hides_refresh_binding(realm: &RealmView, client: &Client, token: &Token) -> bool {
     let has_binding = |event| {
-        let cx = PolicyContext { scope: token.text("scope"), ..PolicyContext::new(realm, event, Some(client)) };
+        let cx =
+            PolicyContext { scope: token.text("scope"), ..PolicyContext::new(realm, event, Some(client)) };
         realm.client_policies().effects(&cx).is_none_or(|effects| effects.bind_refresh_token_only)
     };
     token.key().is_none() && [PolicyEvent::CodeGrant, PolicyEvent::Refresh].into_iter().any(has_binding)

@@ -96,7 +96,8 @@ impl Rpt<'_> {
         let limits = AccessLimits { second_factor: user.evidence().second_factor, roles: Some(self.roles) };
         let subject =
             Subject::gather_within(oidc.sources(), realm, self.server, user, scopes, limits).await?;
-        let (none, held) = (SessionNotes::new(), self.held_by(client));
+        let none = SessionNotes::new();
+        let held = self.held_by(client);
         let acr = self.held_by(self.server).or(held).and_then(|(_, held)| held.notes.get(notes::ACR));
         let lowered = crate::acr::lowered(&realm.settings, &self.server.client, acr, self.restrictions.level);
         let context = subject.context(RequestValues {
@@ -155,7 +156,8 @@ impl Rpt<'_> {
     /// The admin API reads `scope` as that of `azp`, so such a name would add the scope's roles.
     fn scopes<'r>(&'r self, realm: &'r RealmView) -> GrantedScopes<'r> {
         let scopes = GrantedScopes::of(realm, self.server, self.scope());
-        let (all, client) = (scopes.all(), &self.party.client.client);
+        let all = scopes.all();
+        let client = &self.party.client.client;
         let allowed =
             scope::words(&all).filter(|word| !lacks_optional_scope(realm, client, self.token, word));
         let allowed: Vec<String> = allowed.map(str::to_owned).collect();

@@ -326,7 +326,8 @@ mod tests {
 
     #[test]
     fn default_scopes_are_always_granted_and_optional_ones_on_request() {
-        let (realm, client) = (realm(), client(vec![]));
+        let realm = realm();
+        let client = client(vec![]);
         let granted = |requested| GrantedScopes::request(&realm, &client, requested);
 
         assert_eq!(granted(None).unwrap().visible(), "profile email");
@@ -339,7 +340,9 @@ mod tests {
 
     #[test]
     fn scope_with_role_mappings_requires_one_of_its_roles() {
-        let (realm, client, mut user) = (realm(), client(vec![]), alice());
+        let realm = realm();
+        let client = client(vec![]);
+        let mut user = alice();
         let granted = GrantedScopes::of(&realm, &client, Some("offline_access"));
         assert!(granted.clone().permitted(&realm, &user).is_offline());
 
@@ -350,7 +353,8 @@ mod tests {
 
     #[test]
     fn narrowing_removes_only_optional_scopes_and_adds_none() {
-        let (realm, client) = (realm(), client(vec![]));
+        let realm = realm();
+        let client = client(vec![]);
         let granted = GrantedScopes::of(&realm, &client, Some("openid offline_access"));
 
         let narrowed = granted.clone().narrowed(&client, "profile");

@@ -1,6 +1,6 @@
 //! Permissions and pushed claims as they appear in tickets, RPTs and responses.
 
-use keyraft_authz::evaluation::{ResourceAccess, RequestedAccess};
+use keyraft_authz::evaluation::{RequestedAccess, ResourceAccess};
 use keyraft_model::{JsonObject, MultiAttributes};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

@@ -96,7 +96,8 @@ impl Protection {
         if !req.is_secure_enough() {
             return Err(ErrorResponse::https_required().into());
         }
-        let (method, path) = (&parts.method, parts.uri.path());
+        let method = &parts.method;
+        let path = parts.uri.path();
         let bearer = match bearer::bearer_or_holder(oidc, &req.origin, &req.headers, method, path).await {
             Ok(bearer)
                 if bearer.realm.id == req.realm.id

@@ -23,7 +23,7 @@ use crate::{
     realm_request::RealmRequest,
     tokens::{
         Use, sign,
-        verify::{Invalid, TokenKind, PERMISSION_TICKET},
+        verify::{Invalid, PERMISSION_TICKET, TokenKind},
     },
 };
 
@@ -99,7 +99,8 @@ pub(super) async fn create(
     if entries.len() > MAX_ENTRIES {
         return Err(invalid(format!("A permission request has at most {MAX_ENTRIES} entries.")));
     }
-    let (mut permissions, mut pushed) = (Vec::new(), MultiAttributes::default());
+    let mut permissions = Vec::new();
+    let mut pushed = MultiAttributes::default();
     for entry in &entries {
         permissions.extend(resolve(&caller, entry)?);
         if let Some(claims) = &entry.claims {
@@ -135,7 +136,8 @@ pub(super) async fn create(
 
 /// Returns the permissions of an entry. A name can stand for a resource of the caller and one of the resource server.
 fn resolve(caller: &Protection, entry: &Entry) -> Result<Vec<Permission>, UmaError> {
-    let (set, scopes) = (&*caller.set, entry.resource_scopes.as_deref().unwrap_or_default());
+    let set = &*caller.set;
+    let scopes = entry.resource_scopes.as_deref().unwrap_or_default();
     let Some(name) = entry.resource_id.as_deref() else {
         if scopes.is_empty() {
             return Err(UmaError::bad_request("invalid_resource_id", "Resource id or name not provided."));

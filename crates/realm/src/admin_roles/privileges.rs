@@ -36,7 +36,8 @@ pub struct Privileges {
 
 impl FromIterator<Privilege> for Privileges {
     fn from_iter<T: IntoIterator<Item = Privilege>>(privileges: T) -> Self {
-        let (mut all, mut by_realm) = (Self::default(), HashMap::<RealmId, AdminRoles>::new());
+        let mut all = Self::default();
+        let mut by_realm = HashMap::<RealmId, AdminRoles>::new();
         for privilege in privileges {
             match privilege {
                 Privilege::Over(realm, role) => by_realm.entry(realm).or_default().insert(role),

@@ -2,7 +2,7 @@
 
 use keyraft_model::Client;
 
-use super::{IntentCheck, ClientUpdater};
+use super::{ClientUpdater, IntentCheck};
 use crate::RealmView;
 
 /// Request parameters, or the claims of a request object as text.

@@ -117,8 +117,13 @@ impl ClientPolicies {
         voters.map(Voter::condition)
     }
 
-    fn for_each_executor(&self, cx: &PolicyContext<'_>, mut run: impl FnMut(&dyn Executor) -> Verdict) -> Verdict {
-        let unreadable = |why: &String| PolicyViolation::request(format!("Client policies cannot be run: {why}"));
+    fn for_each_executor(
+        &self,
+        cx: &PolicyContext<'_>,
+        mut run: impl FnMut(&dyn Executor) -> Verdict,
+    ) -> Verdict {
+        let unreadable =
+            |why: &String| PolicyViolation::request(format!("Client policies cannot be run: {why}"));
         for policy in self.policies.as_ref().map_err(unreadable)? {
             if !policy.applies(cx)? {
                 continue;
@@ -135,7 +140,8 @@ impl ClientPolicies {
 impl Policy {
     /// Counts the votes. A condition that cannot vote refuses the request, unless another one rules the policy out.
     fn applies(&self, cx: &PolicyContext<'_>) -> Result<bool, PolicyViolation> {
-        let (mut applies, mut undecided) = (false, None);
+        let mut applies = false;
+        let mut undecided = None;
         for condition in &self.conditions {
             match condition.as_ref().map(|voter| voter.vote(cx)) {
                 Ok(Vote::Yes) => applies = true,

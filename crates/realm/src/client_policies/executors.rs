@@ -35,7 +35,9 @@ pub use self::{
     auth_flow::{enforced_flow, selected_flows},
     intent::IntentCheck,
 };
-use super::{PolicyContext, PolicyEffects, PolicyEvent, proposal::Proposal, provider::Provider, violation::Verdict};
+use super::{
+    PolicyContext, PolicyEffects, PolicyEvent, proposal::Proposal, provider::Provider, violation::Verdict,
+};
 
 /// The key that makes an executor correct a proposed client instead of refusing it.
 const AUTO_CONFIGURE: Setting<bool> = Setting::flag("auto-configure", "Configure automatically")

@@ -5,7 +5,8 @@ use keyraft_store::RealmParts;
 use serde_json::{Value, json};
 
 use super::{
-    PolicyContext, PolicyEffects, PolicyEvent, conditions, executors, provider::Provider, stored::GLOBAL_PROFILES, unenforced,
+    PolicyContext, PolicyEffects, PolicyEvent, conditions, executors, provider::Provider,
+    stored::GLOBAL_PROFILES, unenforced,
 };
 use crate::RealmView;
 
@@ -50,9 +51,13 @@ fn realm(policy: &Value, executor: &Value) -> Realm {
 
 /// The description with which a confidential client's password grant is refused.
 fn refusal(realm: Realm) -> Option<String> {
-    let (view, client) = (RealmView::of(RealmParts { realm, ..RealmParts::default() }), Client::default());
+    let view = RealmView::of(RealmParts { realm, ..RealmParts::default() });
+    let client = Client::default();
     let cx = PolicyContext::new(&view, PolicyEvent::PasswordGrant, Some(&client));
-    view.client_policies().run(&cx, &mut PolicyEffects::default()).err().map(|violation| violation.description)
+    view.client_policies()
+        .run(&cx, &mut PolicyEffects::default())
+        .err()
+        .map(|violation| violation.description)
 }
 
 #[test]

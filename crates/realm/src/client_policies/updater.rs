@@ -24,8 +24,14 @@ pub struct ClientUpdater {
 }
 
 /// Runs the policies before a client is read or deleted.
-pub fn check_access(realm: &RealmView, event: PolicyEvent<'_>, client: &Client) -> Result<(), PolicyViolation> {
-    realm.client_policies().run(&PolicyContext::new(realm, event, Some(client)), &mut PolicyEffects::default())
+pub fn check_access(
+    realm: &RealmView,
+    event: PolicyEvent<'_>,
+    client: &Client,
+) -> Result<(), PolicyViolation> {
+    realm
+        .client_policies()
+        .run(&PolicyContext::new(realm, event, Some(client)), &mut PolicyEffects::default())
 }
 
 impl ClientUpdater {
@@ -57,7 +63,8 @@ impl ClientUpdater {
             access_type: proposal.access_type(),
             protocol: protocol.as_deref(),
         };
-        let event = if stored.is_some() { PolicyEvent::Update(&change) } else { PolicyEvent::Register(&change) };
+        let event =
+            if stored.is_some() { PolicyEvent::Update(&change) } else { PolicyEvent::Register(&change) };
         let mut effects = PolicyEffects::default();
         realm.client_policies().run_on_proposal(
             &PolicyContext::new(realm, event, stored),
@@ -71,7 +78,11 @@ impl ClientUpdater {
     ///
     /// # Errors
     /// The first [`PolicyViolation`].
-    pub fn check_new_secret(&self, realm: &RealmView, client: &Client) -> Result<PolicyEffects, PolicyViolation> {
+    pub fn check_new_secret(
+        &self,
+        realm: &RealmView,
+        client: &Client,
+    ) -> Result<PolicyEffects, PolicyViolation> {
         let Ok(Value::Object(mut representation)) = serde_json::to_value(client) else {
             return Err(PolicyViolation::new(EventError::ServerError, "The client cannot be serialized"));
         };

@@ -6,7 +6,7 @@ use indexmap::IndexMap;
 use keyraft_model::{Attributes, Component, secrets::is_placeholder};
 
 use super::{
-    SignedEndpoint, Hook, MAX_ENDPOINTS, Webhook,
+    Hook, MAX_ENDPOINTS, SignedEndpoint, Webhook,
     secrets::{EXPIRY, SECRET, new_secret},
 };
 use crate::{Error, provisioning, representation::merge::invalid};
@@ -48,7 +48,8 @@ fn export_type<E: SignedEndpoint>(components: &[Component], is_masked: bool) -> 
 
 /// Removes all endpoints from a realm's attributes and returns their stored forms.
 pub fn take_components(attributes: &mut Attributes) -> Result<Vec<Component>, Error> {
-    let (webhooks, hooks) = (take::<Webhook>(attributes)?, take::<Hook>(attributes)?);
+    let webhooks = take::<Webhook>(attributes)?;
+    let hooks = take::<Hook>(attributes)?;
     Ok(webhooks.iter().map(Webhook::to_component).chain(hooks.iter().map(Hook::to_component)).collect())
 }
 

@@ -5,7 +5,9 @@ use keyraft_model::{
     script::{self, ScriptCatalog},
 };
 
-use super::providers::{AUTHENTICATORS, CLIENT_AUTHENTICATORS, EXTENSIONS, FORM_ACTIONS, FlowProvider, SCRIPT};
+use super::providers::{
+    AUTHENTICATORS, CLIENT_AUTHENTICATORS, EXTENSIONS, FORM_ACTIONS, FlowProvider, SCRIPT,
+};
 use crate::settings::required_actions::ACTIONS;
 
 /// The provider with that id.

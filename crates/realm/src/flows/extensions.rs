@@ -173,7 +173,11 @@ mod tests {
             ("P1M", None),
             ("30", None),
         ] {
-            assert_eq!(trust_days(TRUST_DEVICE, ExecutionConfig(Some(&with("duration", text)))), days, "{text}");
+            assert_eq!(
+                trust_days(TRUST_DEVICE, ExecutionConfig(Some(&with("duration", text)))),
+                days,
+                "{text}"
+            );
         }
     }
 

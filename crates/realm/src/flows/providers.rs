@@ -256,7 +256,10 @@ const fn form_action(action: FormAction) -> Behavior {
 }
 
 const fn client(supports_secret: bool) -> Behavior {
-    Behavior { supports_secret: Some(supports_secret), ..Behavior::new(FlowProviderKind::ClientAuthenticator) }
+    Behavior {
+        supports_secret: Some(supports_secret),
+        ..Behavior::new(FlowProviderKind::ClientAuthenticator)
+    }
 }
 
 const fn not_built() -> Behavior {

@@ -133,7 +133,8 @@ pub fn copy_key(component: &mut Component, file: &KeystoreFile, password: &Secre
     // An id that was derived from the previous key must not name another key.
     let derived = copied_key(component).and_then(|old| old.public_key().ok()?).map(|old| old.keycloak_kid());
     let kid = component.config(config::KID).filter(|kid| !kid.is_empty() && Some(*kid) != derived.as_deref());
-    let (kid, algorithm) = (kid.unwrap_or(material.kid()).to_owned(), algorithm(component).to_owned());
+    let kid = kid.unwrap_or(material.kid()).to_owned();
+    let algorithm = algorithm(component).to_owned();
     let copy = material.to_component().map_err(|error| refused(config::KEY_ALIAS, error))?;
 
     remove_copy(component);

@@ -8,7 +8,11 @@ use crate::{
 };
 
 /// Explains why a mapper would fail: its hook is missing, or its script's result is meant for a protected claim.
-pub fn defect(scripts: ScriptCatalog, mapper: &ProtocolMapper, has_hook: impl Fn(&str) -> bool) -> Option<String> {
+pub fn defect(
+    scripts: ScriptCatalog,
+    mapper: &ProtocolMapper,
+    has_hook: impl Fn(&str) -> bool,
+) -> Option<String> {
     if is_hook(&mapper.protocol_mapper) {
         let name = mapper.config(mapper_config::CLAIMS_HOOK).unwrap_or_default();
         return (!has_hook(name)).then(|| format!("there is no claims hook {name:?}"));

@@ -25,9 +25,6 @@ pub enum NoSector {
 
 /// Returns a client's sector: the host of its sector identifier URI, or else the single host of its redirect URIs.
 /// Relative ones are resolved against `root`.
-///
-/// # Errors
-/// [`NoSector`].
 pub fn sector(list: Option<&str>, client: &Client, root: &str) -> Result<String, NoSector> {
     let host = |url: &str| Url::parse(url).ok().and_then(|url| url.host_str().map(str::to_owned));
     if let Some(list) = list {

@@ -7,9 +7,9 @@ use keyraft_model::{
     AuthenticatorConfig, Client, ClientScope, Component, Group, Hashing, Organization, Realm, RequiredAction,
     Role, workflow,
 };
-use keyraft_store::{RealmParts, ReadSource, clients};
+use keyraft_store::{ReadSource, RealmParts, clients};
 
-use super::{SettingHolder, MAX_NAME, MAX_UNKNOWN, NAMESPACE, intended, is_declared, resembles_own};
+use super::{MAX_NAME, MAX_UNKNOWN, NAMESPACE, SettingHolder, intended, is_declared, resembles_own};
 use crate::{Error, RealmView};
 
 /// The most names that are reported for one realm.
@@ -106,9 +106,6 @@ impl<'a> ConfiguredEntities<'a> {
     }
 
     /// Returns the unknown names in these entities and in the realm's stored clients, with the near misses first.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn unknown_settings(&self, on: &impl ReadSource) -> Result<Vec<UnknownSetting>, Error> {
         Ok(self.unknown_settings_with(&clients::containing(on, &self.realm.id, MARKER).await?))
     }
@@ -122,7 +119,11 @@ impl<'a> ConfiguredEntities<'a> {
         found.add(SettingHolder::Realm, &self.realm.name, [&self.realm.attributes]);
         for Client { client_id, attributes, protocol_mappers, .. } in clients {
             found.add(SettingHolder::Client, client_id, [attributes]);
-            found.add(SettingHolder::ClientMapper, client_id, protocol_mappers.iter().map(|mapper| &mapper.config));
+            found.add(
+                SettingHolder::ClientMapper,
+                client_id,
+                protocol_mappers.iter().map(|mapper| &mapper.config),
+            );
         }
         for ClientScope { name, attributes, protocol_mappers, .. } in &self.scopes {
             found.add(SettingHolder::ClientScope, name, [attributes]);

@@ -158,7 +158,8 @@ fn read(path: &Path) -> Result<BloomFilter, BlacklistError> {
 /// Lines end with LF, CRLF or CR. Invalid UTF-8, which lists of leaked passwords often contain, affects only its line.
 fn for_each_password(mut file: &File, mut visit: impl FnMut(&str)) -> Result<(), BlacklistError> {
     file.rewind()?;
-    let (mut reader, mut line) = (BufReader::new(file.take(MAX_BYTES + 1)), Vec::new());
+    let mut reader = BufReader::new(file.take(MAX_BYTES + 1));
+    let mut line = Vec::new();
     if matches!(reader.fill_buf()?, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
         return Err(BlacklistError::Utf16);
     }

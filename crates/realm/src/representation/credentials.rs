@@ -8,9 +8,13 @@ pub fn renew(credential: &mut JsonObject) {
     let mut take = |name: &str| credential.shift_remove(name).filter(|value| !value.is_null());
     let Some(hashed) = take("hashedSaltedValue") else { return };
     let positive = |value: Option<Value>| value.filter(|number| number.as_i64() > Some(0));
-    let (digits, period) = (positive(take("digits")), positive(take("period")));
-    let (salt, iterations, algorithm) = (take("salt"), take("hashIterations"), take("algorithm"));
-    let (counter, device) = (take("counter"), take("device"));
+    let digits = positive(take("digits"));
+    let period = positive(take("period"));
+    let salt = take("salt");
+    let iterations = take("hashIterations");
+    let algorithm = take("algorithm");
+    let counter = take("counter");
+    let device = take("device");
     if ["secretData", "credentialData"].iter().all(|name| credential.get(*name).is_some_and(Value::is_string))
     {
         return;

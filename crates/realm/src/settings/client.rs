@@ -7,7 +7,11 @@ use super::{
 
 /// Those that do not run. An attribute that Keycloak does not read is stored and has no effect, as in Keycloak.
 pub const ATTRIBUTES: &[UnsupportedSettings] = &[
-    UnsupportedSettings::refuses(&["external.token.enabled"], IfTrue, "it gets no tokens of identity providers"),
+    UnsupportedSettings::refuses(
+        &["external.token.enabled"],
+        IfTrue,
+        "it gets no tokens of identity providers",
+    ),
     UnsupportedSettings::refuses(&["oid4vci.enabled"], IfTrue, "it gets no verifiable credentials"),
     UnsupportedSettings::refuses(
         &["allow.oidc.params.in.redirect.uris"],

@@ -2,7 +2,9 @@
 
 use keyraft_model::{
     ProviderDescriptor,
-    setting::{SettingKind, directory_config as config, ldap_mapper_config as mapper, user_store_config as store},
+    setting::{
+        SettingKind, directory_config as config, ldap_mapper_config as mapper, user_store_config as store,
+    },
     settings,
 };
 

@@ -6,15 +6,14 @@
 
 use keyraft_model::{
     ProtocolMapper, ProviderDescriptor, Setting,
-    script::{self, ScriptCatalog, Script},
+    script::{self, Script, ScriptCatalog},
     setting::mapper_config as config,
     settings,
 };
 
 use self::{
-    OidcMapper as O,
     MapperProtocol::{OpenIdConnect, Saml},
-    SamlMapper as S,
+    OidcMapper as O, SamlMapper as S,
 };
 
 /// A type of protocol mapper.
@@ -128,7 +127,8 @@ pub fn descriptor(mapper: &ProtocolMapper) -> Option<&'static MapperType> {
 /// Returns the built-in types and those of the deployed scripts.
 pub fn available(scripts: ScriptCatalog) -> impl Iterator<Item = MapperType> {
     let of_tokens = scripts.of(script::ScriptKind::OidcMapper).map(|script| script.provider(&OIDC_SCRIPT));
-    let of_assertions = scripts.of(script::ScriptKind::SamlMapper).map(|script| script.provider(&SAML_SCRIPT));
+    let of_assertions =
+        scripts.of(script::ScriptKind::SamlMapper).map(|script| script.provider(&SAML_SCRIPT));
     MAPPERS.iter().copied().chain(of_tokens).chain(of_assertions)
 }
 

@@ -17,7 +17,11 @@ const MASTER_HTML: &str = "<div class=\"kc-logo-text\"><span>Keycloak</span></di
 
 /// The fields that do not run.
 pub const FIELDS: &[UnsupportedSettings] = &[
-    UnsupportedSettings::refuses(&["federatedUsers"], IF_SET, "those of other providers than LDAP cannot sign in"),
+    UnsupportedSettings::refuses(
+        &["federatedUsers"],
+        IF_SET,
+        "those of other providers than LDAP cannot sign in",
+    ),
     UnsupportedSettings::harmless(
         &["userFederationMappers"],
         Never,
@@ -40,7 +44,11 @@ pub const FIELDS: &[UnsupportedSettings] = &[
         Never,
         "it is derived from other settings",
     ),
-    UnsupportedSettings::harmless(&["requiredCredentials"], IF_SET, "the flows decide which credentials a login needs"),
+    UnsupportedSettings::harmless(
+        &["requiredCredentials"],
+        IF_SET,
+        "the flows decide which credentials a login needs",
+    ),
     UnsupportedSettings::harmless(
         &[
             "passwordCredentialGrantAllowed",
@@ -64,7 +72,11 @@ pub const ATTRIBUTES: &[UnsupportedSettings] = &[
         Never,
         "as in Keycloak, these links last for actionTokenGeneratedByAdminLifespan or as long as the request says",
     ),
-    UnsupportedSettings::harmless(&["darkMode"], Unless(&["true"]), "pages follow the browser's colour scheme"),
+    UnsupportedSettings::harmless(
+        &["darkMode"],
+        Unless(&["true"]),
+        "pages follow the browser's colour scheme",
+    ),
     UnsupportedSettings::harmless(&["displayNameHtml"], Unless(&[MASTER_HTML]), DISPLAY_NAME_HTML),
     UnsupportedSettings::harmless(&["verifiableCredentialsEnabled"], IfTrue, NO_ENDPOINTS),
     UnsupportedSettings::harmless(

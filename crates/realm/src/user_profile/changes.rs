@@ -9,7 +9,8 @@ pub fn changes(before: &MultiAttributes, after: &MultiAttributes) -> Vec<(String
     };
     let mut details = Vec::new();
     for (name, called) in [("email", "email"), ("firstName", "first_name"), ("lastName", "last_name")] {
-        let (before, after) = (first(before, name), first(after, name));
+        let before = first(before, name);
+        let after = first(after, name);
         if before != after {
             details.push((format!("previous_{called}"), before));
             details.push((format!("updated_{called}"), after));

@@ -48,7 +48,8 @@ fn name_faults<'a>(attribute: &'a Attribute, seen: &mut HashSet<&'a str>) -> Opt
 
 fn reference_faults(attribute: &Attribute, groups: &HashSet<&str>, scopes: &[&str]) -> Vec<String> {
     let name = &attribute.name;
-    let (required, permissions) = (attribute.required.as_ref(), attribute.permissions.as_ref());
+    let required = attribute.required.as_ref();
+    let permissions = attribute.permissions.as_ref();
     let roles = [
         ("permissions.view", permissions.map(|submitted| &submitted.view)),
         ("permissions.edit", permissions.map(|submitted| &submitted.edit)),

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use keyraft_model::{HasSettings as _, User, setting::ldap_mapper_config, user_attribute::LOCALE};
 use serde_json::json;
 
-use super::{Attribute, ProfileEditor, Permissions, ROOT, UserProfile, is_internal, is_read_only};
+use super::{Attribute, Permissions, ProfileEditor, ROOT, UserProfile, is_internal, is_read_only};
 use crate::{
     RealmView,
     federation::{self, EditMode, MAX_MAPPED},
@@ -66,7 +66,8 @@ impl UserProfile {
 
 impl Attribute {
     fn lock(&mut self) {
-        let viewers = [ProfileEditor::Admin, ProfileEditor::User].into_iter().filter(|editor| self.may_view(*editor));
+        let viewers =
+            [ProfileEditor::Admin, ProfileEditor::User].into_iter().filter(|editor| self.may_view(*editor));
         let view = viewers.map(|editor| editor.role().to_owned()).collect();
         self.permissions = Some(Permissions { view, edit: Vec::new() });
     }

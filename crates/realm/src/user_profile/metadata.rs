@@ -3,7 +3,7 @@
 use keyraft_model::user_attribute;
 use serde_json::{Map, Value, json};
 
-use super::{Attribute, ProfileEditor, LOCALE, UserProfile};
+use super::{Attribute, LOCALE, ProfileEditor, UserProfile};
 
 impl UserProfile {
     /// Returns the attributes that `editor` may view, with their rules. `username_editable` is false if the username

@@ -11,7 +11,10 @@ fn attributes(values: &[(&str, &[&str])]) -> MultiAttributes {
         .collect()
 }
 
-fn admin_change<'a>(submitted: &'a MultiAttributes, stored: Option<&'a MultiAttributes>) -> ProfileChange<'a> {
+fn admin_change<'a>(
+    submitted: &'a MultiAttributes,
+    stored: Option<&'a MultiAttributes>,
+) -> ProfileChange<'a> {
     ProfileChange {
         editor: ProfileEditor::Admin,
         stored,
@@ -184,9 +187,12 @@ fn some_validators_report_every_value_and_some_a_missing_one() {
 #[test]
 fn locale_attribute_exists_only_with_internationalization() {
     let submitted = attributes(&[("username", &["upx"]), ("locale", &["de"])]);
-    for (internationalized, policy) in
-        [(true, None), (true, Some(UnmanagedPolicy::Enabled)), (false, None), (false, Some(UnmanagedPolicy::Enabled))]
-    {
+    for (internationalized, policy) in [
+        (true, None),
+        (true, Some(UnmanagedPolicy::Enabled)),
+        (false, None),
+        (false, Some(UnmanagedPolicy::Enabled)),
+    ] {
         let mut profile = UserProfile::standard();
         (profile.internationalized, profile.unmanaged_attribute_policy) = (internationalized, policy);
 
@@ -213,8 +219,8 @@ fn non_editable_attribute_keeps_its_value() {
 #[test]
 fn username_changes_only_if_editable() {
     let standard = UserProfile::standard();
-    let (stored, renamed) =
-        (attributes(&[("username", &["min"])]), attributes(&[("username", &["Renamed"])]));
+    let stored = attributes(&[("username", &["min"])]);
+    let renamed = attributes(&[("username", &["Renamed"])]);
 
     let faults = standard.check(&admin_change(&renamed, Some(&stored))).expect_err("it may not");
     assert_eq!(faults, [ProfileFault::new("username", "error-user-attribute-read-only", vec![])]);
@@ -265,7 +271,8 @@ fn a_new_user_gets_default_values() {
 fn email_as_username_replaces_the_submitted_username() {
     let standard = UserProfile::standard();
     let submitted = attributes(&[("username", &["aa1"]), ("email", &["EU@x.y"])]);
-    let named_by_email = |submitted| ProfileChange { email_as_username: true, ..admin_change(submitted, None) };
+    let named_by_email =
+        |submitted| ProfileChange { email_as_username: true, ..admin_change(submitted, None) };
 
     let expected = attributes(&[("username", &["eu@x.y"]), ("email", &["eu@x.y"])]);
     assert_eq!(standard.check(&named_by_email(&submitted)), Ok(expected));

@@ -245,7 +245,9 @@ fn is_iso_date(value: &str) -> bool {
     let mut parts = value.split('-');
     let part =
         |part: Option<&str>, width: usize| part.filter(|text| text.len() == width)?.parse::<u16>().ok();
-    let (year, month, day) = (part(parts.next(), 4), part(parts.next(), 2), part(parts.next(), 2));
+    let year = part(parts.next(), 4);
+    let month = part(parts.next(), 2);
+    let day = part(parts.next(), 2);
     matches!((year, month, day), (Some(y), Some(m), Some(d)) if is_date(y, m, d)) && parts.next().is_none()
 }
 

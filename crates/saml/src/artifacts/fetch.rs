@@ -3,7 +3,7 @@
 use keyraft_crypto::encoding;
 use keyraft_model::{Client, EventError, PageError, UnixMs, saml_attribute};
 use keyraft_wire::saml::{
-    SamlDocument, Error,
+    Error, SamlDocument,
     artifact::Artifact,
     binding::{Binding, ReceivedMessage},
     message::{ArtifactResolve, MessageHeader, ResponseKind, StatusResponse},
@@ -12,7 +12,7 @@ use keyraft_wire::saml::{
 
 use crate::{
     client,
-    incoming::{self, Accepted, Endpoint, SamlFailure, Kind, Refusal, Step},
+    incoming::{self, Accepted, Endpoint, Kind, Refusal, SamlFailure, Step},
 };
 
 /// Fetches the message of an artifact from its client, and runs all checks on it.

@@ -17,7 +17,7 @@ use keyraft_wire::saml::{
 use super::Mailbox;
 use crate::{
     Saml,
-    incoming::{Endpoint, SamlFailure, Refusal, unreadable},
+    incoming::{Endpoint, Refusal, SamlFailure, unreadable},
     soap,
 };
 
@@ -33,13 +33,18 @@ pub(crate) async fn post(State(saml): State<Saml>, req: RealmRequest, request: R
     answered.unwrap_or_else(|failure| soap::fault(&saml.core, &req, EventType::Login, failure))
 }
 
-async fn answer(saml: &Saml, req: &RealmRequest, received: &ReceivedMessage) -> Result<Response, SamlFailure> {
+async fn answer(
+    saml: &Saml,
+    req: &RealmRequest,
+    received: &ReceivedMessage,
+) -> Result<Response, SamlFailure> {
     let endpoint = Endpoint::open(&saml.core, req)?;
     if !received.document.is(SAMLP, "ArtifactResolve") {
         return Ok(soap::wrong_message());
     }
     // Only the `ID` is used before the signature is verified, so that a refusal can name it too.
-    let id = MessageHeader::read(&received.document.accept_unsigned()).map_err(|error| unreadable(&error))?.id;
+    let id =
+        MessageHeader::read(&received.document.accept_unsigned()).map_err(|error| unreadable(&error))?.id;
     let header = MessageHeader::new(&req.issuer, None, endpoint.now().await?);
     let response = |status| {
         StatusResponse { header, in_response_to: Some(id), status }.to_element(ResponseKind::Artifact)
@@ -64,17 +69,18 @@ async fn answer(saml: &Saml, req: &RealmRequest, received: &ReceivedMessage) -> 
             return soap::signed(&req.realm, client, response(SamlStatus::success()));
         }
     };
-    let (status, reason) =
-        match ArtifactResolve::read(&message).and_then(|read| Artifact::parse(&read.artifact)) {
-            Ok(artifact) => {
-                let mailbox = Mailbox { core: &saml.core, realm: &req.realm, client };
-                if let Some(message) = mailbox.take(&artifact).await? {
-                    return soap::signed(&req.realm, client, response(SamlStatus::success()).with_child(message));
-                }
-                (SamlStatus::success(), GONE.to_owned())
+    let (status, reason) = match ArtifactResolve::read(&message)
+        .and_then(|read| Artifact::parse(&read.artifact))
+    {
+        Ok(artifact) => {
+            let mailbox = Mailbox { core: &saml.core, realm: &req.realm, client };
+            if let Some(message) = mailbox.take(&artifact).await? {
+                return soap::signed(&req.realm, client, response(SamlStatus::success()).with_child(message));
             }
-            Err(error) => (denied, error.to_string()),
-        };
+            (SamlStatus::success(), GONE.to_owned())
+        }
+        Err(error) => (denied, error.to_string()),
+    };
     emit(Refusal::invalid(EventError::InvalidArtifact, reason).of(client));
     Ok(soap::unsigned(response(status)))
 }

@@ -23,7 +23,9 @@ pub(crate) async fn assertion(core: &Core, request: AssertionRequest<'_>) -> Res
 async fn issue(core: &Core, request: AssertionRequest<'_>) -> Result<ExchangeOutcome, Error> {
     let AssertionRequest { issuer, client, user, now, .. } = request;
     let settings = &client.client;
-    let Ok(consumer) = Consumer::unsolicited(settings, issuer) else { return Ok(ExchangeOutcome::NoRecipient) };
+    let Ok(consumer) = Consumer::unsolicited(settings, issuer) else {
+        return Ok(ExchangeOutcome::NoRecipient);
+    };
     let realm = &*core.with_signing_key(request.realm, Algorithm::RS256).await?;
     let Some(name_id) = name_id(core, realm, client, user, None).await? else {
         return Ok(ExchangeOutcome::Refused("the user has no name in the client's NameID format".to_owned()));

@@ -6,7 +6,7 @@ use keyraft_core::{
 };
 use keyraft_model::{
     HasSettings as _, ProtocolMapper,
-    script::{ScriptInput, Output, ScriptHttpRequest},
+    script::{Output, ScriptHttpRequest, ScriptInput},
     setting::mapper_config::SINGLE,
 };
 use keyraft_realm::{

@@ -138,7 +138,8 @@ impl<'a> Mappers<'a> {
 
     /// Runs the mappers. Roles come last among the attributes.
     pub(super) fn run(&self, login: Authentication<'a>, subject: &'a Subject<'a>) -> Draft<'a> {
-        let (roles, audiences) = (attributes::Roles::default(), vec![login.client.client.client_id.clone()]);
+        let roles = attributes::Roles::default();
+        let audiences = vec![login.client.client.client_id.clone()];
         let mut draft = Draft { login, subject, attributes: Vec::new(), roles, audiences, class_ref: None };
         for (rule, mapper) in &self.running {
             rule.write(mapper, &mut draft);

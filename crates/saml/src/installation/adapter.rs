@@ -130,7 +130,8 @@ pub(super) fn commands(installation: Installation<'_>) -> String {
         ),
     ];
     commands.extend(settings.signing.map(|(key, certificate)| {
-        let (key, certificate) = (quoted(key), quoted(certificate));
+        let key = quoted(key);
+        let certificate = quoted(certificate);
         format!(
             "{provider}/Key=KEY1:add(signing=true, \\\nPrivateKeyPem={key}, \\\nCertificatePem={certificate})"
         )

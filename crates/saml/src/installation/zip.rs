@@ -5,7 +5,9 @@ const COMMON: [u8; 10] = [20, 0, 0, 8, 0, 0, 0, 0, 0x21, 0];
 
 /// Returns an archive of files by path; `None` if a size exceeds its field.
 pub(super) fn archive<'a>(files: impl Iterator<Item = (String, &'a [u8])>) -> Option<Vec<u8>> {
-    let (mut bytes, mut directory, mut count) = (Vec::new(), Vec::new(), 0_u16);
+    let mut bytes = Vec::new();
+    let mut directory = Vec::new();
+    let mut count = 0_u16;
     for (path, content) in files {
         let size = u32::try_from(content.len()).ok()?.to_le_bytes();
         let path_length = u16::try_from(path.len()).ok()?.to_le_bytes();
@@ -19,7 +21,8 @@ pub(super) fn archive<'a>(files: impl Iterator<Item = (String, &'a [u8])>) -> Op
         count = count.checked_add(1)?;
     }
     let size = u32::try_from(directory.len()).ok()?.to_le_bytes();
-    let (offset, count) = (u32::try_from(bytes.len()).ok()?.to_le_bytes(), count.to_le_bytes());
+    let offset = u32::try_from(bytes.len()).ok()?.to_le_bytes();
+    let count = count.to_le_bytes();
     bytes.extend(directory);
     bytes.extend([&b"PK\x05\x06"[..], &[0; 4], &count, &count, &size, &offset, &[0; 2]].concat());
     Some(bytes)

@@ -16,7 +16,7 @@ use keyraft_core::{
 use keyraft_model::{Client, UnixMs};
 use keyraft_wire::saml::{
     assertion::NameId,
-    binding::{OutgoingMessage, MessageParameter},
+    binding::{MessageParameter, OutgoingMessage},
     message::{MessageHeader, ResponseKind, StatusResponse},
     soap, uri,
 };
@@ -41,7 +41,8 @@ pub(crate) async fn notify(
     notification: &LogoutNotification,
     now: UnixMs,
 ) -> Result<(), Error> {
-    let (settings, sid) = (&client.client, notification.sid.as_str());
+    let settings = &client.client;
+    let sid = notification.sid.as_str();
     let kept: Option<SessionNotes> = core.kept_name(&realm.id, sid, &settings.id).await?;
     let is_kept = kept.is_some();
     if let Some(channel) = back_channel(settings) {
@@ -53,10 +54,15 @@ pub(crate) async fn notify(
         };
         let (BackChannel::Form(url) | BackChannel::Soap(url)) = &channel;
         let header = MessageHeader::new(&notification.issuer, Some(url), now);
-        let (id, message) = (header.id.clone(), logout_request(settings, header, sid, name_id));
+        let id = header.id.clone();
+        let message = logout_request(settings, header, sid, name_id);
         let signer = document_signer(realm, settings).map_err(unwritable)?;
-        let outgoing =
-            OutgoingMessage { parameter: MessageParameter::Request, message, relay_state: None, signer: signer.as_ref() };
+        let outgoing = OutgoingMessage {
+            parameter: MessageParameter::Request,
+            message,
+            relay_state: None,
+            signer: signer.as_ref(),
+        };
         match &channel {
             BackChannel::Form(url) => by_form(core, settings, url, outgoing).await?,
             BackChannel::Soap(url) => by_soap(core, settings, url, outgoing, &id).await?,
@@ -86,7 +92,12 @@ async fn current_name(
     }))
 }
 
-async fn by_form(core: &Core, client: &Client, url: &str, outgoing: OutgoingMessage<'_>) -> Result<(), Error> {
+async fn by_form(
+    core: &Core,
+    client: &Client,
+    url: &str,
+    outgoing: OutgoingMessage<'_>,
+) -> Result<(), Error> {
     let fields = outgoing.into_fields().map_err(unwritable)?;
     let body = url::form_urlencoded::Serializer::new(String::new())
         .extend_pairs(fields)

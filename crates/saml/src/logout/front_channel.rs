@@ -14,7 +14,7 @@ use keyraft_wire::{
     saml::{
         assertion::NameId,
         binding::{Binding, MessageParameter},
-        message::{MessageHeader, LogoutRequest, ResponseKind, StatusResponse},
+        message::{LogoutRequest, MessageHeader, ResponseKind, StatusResponse},
         xml::Element,
     },
 };
@@ -129,7 +129,9 @@ pub(crate) async fn send(
     message: LogoutMessage<'_>,
 ) -> Result<Option<Response>, Error> {
     let unreadable = |error: serde_json::Error| Error::Internal(error.to_string());
-    let (realm, origin, now) = (&*req.realm, &req.origin, core.sessions.view().await?.now());
+    let realm = &*req.realm;
+    let origin = &req.origin;
+    let now = core.now().await?;
     let (parameter, binding, url, relay_state, element) = match message {
         LogoutMessage::Request { id, state } => {
             let Visit { sid, name_id, binding } = Visit::deserialize(state).map_err(unreadable)?;
@@ -146,7 +148,13 @@ pub(crate) async fn send(
                 in_response_to: Some(reply.request_id),
                 status: status(reply.is_unknown, is_partial),
             };
-            (MessageParameter::Response, binding, url, reply.relay_state, response.to_element(ResponseKind::Logout))
+            (
+                MessageParameter::Response,
+                binding,
+                url,
+                reply.relay_state,
+                response.to_element(ResponseKind::Logout),
+            )
         }
     };
     let locales = Locales::read(&req.headers, &Fields::default());

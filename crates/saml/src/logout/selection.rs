@@ -38,7 +38,8 @@ impl Selection {
         request: &LogoutRequest,
         own: Option<Arc<UserSession>>,
     ) -> Result<Self, Error> {
-        let (client, is_signed) = (&accepted.client.client.id, accepted.message.is_signed());
+        let client = &accepted.client.client.id;
+        let is_signed = accepted.message.is_signed();
         let own = own.filter(|own| own.clients.contains_key(client));
         let indexes: Vec<_> = request.session_indexes.iter().filter(|index| !index.is_empty()).collect();
         let mut selection = Self::default();

@@ -1,6 +1,6 @@
 //! Reads an application's responses.
 
-use keyraft_core::provisioning::{ProvisioningAnswer, ProvisioningCall, RemoteResource, ProvisioningSubject};
+use keyraft_core::provisioning::{ProvisioningAnswer, ProvisioningCall, ProvisioningSubject, RemoteResource};
 use serde::{Deserialize, de::IgnoredAny};
 use serde_json::Value;
 
@@ -38,7 +38,12 @@ struct Problem {
     detail: Option<String>,
 }
 
-pub(super) fn read(subject: &ProvisioningSubject, call: ProvisioningCall<'_>, status: u16, body: &[u8]) -> Result<ProvisioningAnswer, String> {
+pub(super) fn read(
+    subject: &ProvisioningSubject,
+    call: ProvisioningCall<'_>,
+    status: u16,
+    body: &[u8],
+) -> Result<ProvisioningAnswer, String> {
     if !(200..300).contains(&status) {
         return refusal(call, status, body);
     }
@@ -63,10 +68,11 @@ fn refusal(call: ProvisioningCall<'_>, status: u16, body: &[u8]) -> Result<Provi
         .filter(|it| it.schemas.iter().any(|schema| schema == urn::ERROR));
     let Problem { scim_type, detail, .. } = problem.unwrap_or_default();
     match (call, status, scim_type.as_deref()) {
-        (ProvisioningCall::AddMember(..), 409, Some("uniqueness")) | (ProvisioningCall::RemoveMember(..), 400, Some("noTarget")) => {
-            Ok(ProvisioningAnswer::Done)
+        (ProvisioningCall::AddMember(..), 409, Some("uniqueness"))
+        | (ProvisioningCall::RemoveMember(..), 400, Some("noTarget")) => Ok(ProvisioningAnswer::Done),
+        (_, 404, _) if !matches!(call, ProvisioningCall::Find(_) | ProvisioningCall::Create(_)) => {
+            Ok(ProvisioningAnswer::Missing)
         }
-        (_, 404, _) if !matches!(call, ProvisioningCall::Find(_) | ProvisioningCall::Create(_)) => Ok(ProvisioningAnswer::Missing),
         _ => {
             let reason = detail.as_deref().unwrap_or("the application refused the request");
             Err(reason.chars().filter(|letter| !letter.is_control()).take(MAX_DETAIL).collect())
@@ -74,7 +80,11 @@ fn refusal(call: ProvisioningCall<'_>, status: u16, body: &[u8]) -> Result<Provi
     }
 }
 
-fn only_match(subject: &ProvisioningSubject, name: &str, list: List) -> Result<ProvisioningAnswer, &'static str> {
+fn only_match(
+    subject: &ProvisioningSubject,
+    name: &str,
+    list: List,
+) -> Result<ProvisioningAnswer, &'static str> {
     let mut resources = list.resources.unwrap_or_default();
     if list.total_results.max(resources.len()) > 1 {
         return Err("the search for one name returned several results");
@@ -103,7 +113,10 @@ fn found(resource: Resource) -> Result<ProvisioningAnswer, &'static str> {
     if matches!(id.as_str(), "" | "." | "..") || id.len() > MAX_ID || id.contains(char::is_control) {
         return Err("the answer has no usable id");
     }
-    Ok(ProvisioningAnswer::Found(RemoteResource { id, external_id: resource.external_id.filter(|id| !id.is_empty()) }))
+    Ok(ProvisioningAnswer::Found(RemoteResource {
+        id,
+        external_id: resource.external_id.filter(|id| !id.is_empty()),
+    }))
 }
 
 #[cfg(test)]
@@ -119,7 +132,8 @@ mod tests {
         };
         let problem =
             json!({"schemas": [urn::ERROR], "scimType": "noTarget", "detail": "no\nne"}).to_string();
-        let (find, remove) = (ProvisioningCall::Find("ann"), ProvisioningCall::Remove("7"));
+        let find = ProvisioningCall::Find("ann");
+        let remove = ProvisioningCall::Remove("7");
         for (call, status, body, expected) in [
             (
                 find,

@@ -21,7 +21,10 @@ pub(crate) fn of_users(mapping: &ScimMapping, filter: &Filter<Term>) -> Result<F
 }
 
 /// Translates a filter on groups.
-pub(crate) fn of_groups(mapping: &ScimMapping, filter: &Filter<Term>) -> Result<Filter<GroupCondition>, Error> {
+pub(crate) fn of_groups(
+    mapping: &ScimMapping,
+    filter: &Filter<Term>,
+) -> Result<Filter<GroupCondition>, Error> {
     Ok(translate(filter, &|term| of_group(mapping, term))?.unwrap_or_else(Filter::nothing))
 }
 

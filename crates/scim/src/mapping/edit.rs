@@ -148,7 +148,13 @@ impl<'a> Changes<'a> {
         }
     }
 
-    fn expand(&mut self, mapping: &'a ScimMapping, op: Op, path: Path, value: &'a Value) -> Result<(), Error> {
+    fn expand(
+        &mut self,
+        mapping: &'a ScimMapping,
+        op: Op,
+        path: Path,
+        value: &'a Value,
+    ) -> Result<(), Error> {
         let Path { attribute: path, selector } = path;
         if let Some((field, sub)) = mapping.find(&path) {
             return self.push(Edit { op, field, selector, sub, value });
@@ -281,8 +287,8 @@ impl Edit<'_> {
     }
 
     fn apply_to_texts(&self, values: &mut MultiAttributes) -> Result<(), Error> {
-        let (mut all, named) =
-            (values.get(&self.field.attribute).cloned().unwrap_or_default(), self.texts()?);
+        let mut all = values.get(&self.field.attribute).cloned().unwrap_or_default();
+        let named = self.texts()?;
         match self.op {
             Op::Add => all.extend(named),
             Op::Replace => all = named,

@@ -58,8 +58,8 @@ impl Field {
         selector: Option<&Selector>,
     ) -> Vec<usize> {
         let is_selected = |index: &usize| selector.is_none_or(|selector| selector.matches(&list[*index]));
-        let (mut selected, mut new): (Vec<_>, _) =
-            ((0..list.len()).filter(is_selected).collect(), JsonObject::new());
+        let mut selected: Vec<_> = (0..list.len()).filter(is_selected).collect();
+        let mut new = JsonObject::new();
         if selected.is_empty()
             && let Some(template) = selector.map_or_else(|| Some(JsonObject::new()), Selector::template)
             && self.merge(&mut new, &template.into()).is_ok()

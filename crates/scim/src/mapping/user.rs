@@ -66,7 +66,8 @@ impl ScimMapping {
         changes: &Changes<'_>,
         client: Blocker,
     ) -> Result<UserInput, Error> {
-        let (before, mut values) = (user_profile::values_of(stored), values_of(stored));
+        let before = user_profile::values_of(stored);
+        let mut values = values_of(stored);
         if changes.is_whole {
             // A PUT replaces what only the client writes. As in Keycloak, profile attributes that it leaves out stay.
             let external_id = self.attribute_at("externalId");

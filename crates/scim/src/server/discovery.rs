@@ -164,7 +164,8 @@ pub(super) fn schemas(cx: &Context) -> Result<Vec<Value>, Error> {
     let mut all = Vec::new();
     for mapping in [ScimMapping::of_users(&cx.realm), ScimMapping::of_groups()] {
         for id in mapping.schemas() {
-            let ((name, description), attributes) = (labels(id), definitions(&mapping, id));
+            let (name, description) = labels(id);
+            let attributes = definitions(&mapping, id);
             let body = json!({"id": id, "name": name, "description": description, "attributes": attributes});
             all.push(document(cx, "Schema", body));
         }

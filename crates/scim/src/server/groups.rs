@@ -10,7 +10,7 @@ use keyraft_management::{
 };
 use keyraft_model::{
     Group, MultiAttributes, User,
-    filter::{Filter, FilterPage, TextTest, EntityTimes, UserCondition},
+    filter::{EntityTimes, Filter, FilterPage, TextTest, UserCondition},
 };
 use keyraft_realm::admin_roles::Permission;
 use serde_json::Value;
@@ -34,12 +34,14 @@ const MAX_EXTERNAL_ID: usize = 1024;
 type Movers = Vec<(Arc<UserRecord>, bool)>;
 
 pub(super) async fn list(cx: &Context, skipped: usize, count: usize) -> Result<FilterPage<Value>, Error> {
-    let (admin, mapping) = (cx.core.admin(), ScimMapping::of_groups());
+    let admin = cx.core.admin();
+    let mapping = ScimMapping::of_groups();
     let filter = conditions::of_groups(&mapping, &cx.search.filter()?)?;
     let found =
         admin.filter_groups(&cx.actor, &cx.realm, &filter, skipped, count).await.map_err(Error::of_search)?;
     let times = admin.group_times(&cx.actor, &cx.realm, &found.items).await?;
-    let (mut items, mut budget) = (Vec::new(), MAX_MEMBERSHIPS);
+    let mut items = Vec::new();
+    let mut budget = MAX_MEMBERSHIPS;
     for (group, times) in found.items.into_iter().zip(times) {
         let mut shown = Vec::new();
         if cx.search.projection.requests_memberships(&mapping) {
@@ -58,7 +60,9 @@ pub(super) async fn get(cx: &Context, id: &str) -> Result<Value, Error> {
 }
 
 pub(super) async fn create(cx: &Context) -> Result<Value, Error> {
-    let (admin, mapping, empty) = (cx.core.admin(), ScimMapping::of_groups(), Group::default());
+    let admin = cx.core.admin();
+    let mapping = ScimMapping::of_groups();
+    let empty = Group::default();
     let changes = Changes::of_resource(&mapping, &cx.body, None)?;
     let input = input_of(&edited(&empty, &changes)?);
     let movers = named_movers(cx, &empty, &changes.memberships).await?;
@@ -231,7 +235,9 @@ async fn replaceable(cx: &Context, group: &Group, movers: Movers) -> Result<Move
             kept.push((record, joins));
             continue;
         }
-        let (realm, group, user) = (&cx.realm.name, group.id.as_str(), record.user.id.as_str());
+        let realm = &cx.realm.name;
+        let group = group.id.as_str();
+        let user = record.user.id.as_str();
         tracing::warn!(
             realm,
             group,
@@ -277,7 +283,8 @@ fn too_many_members() -> Error {
 
 /// Renders a single group. Okta expects its members without asking for them, except after a PATCH.
 async fn respond(cx: &Context, group: &Group, times: EntityTimes) -> Result<Value, Error> {
-    let (mapping, projection) = (ScimMapping::of_groups(), &cx.search.projection);
+    let mapping = ScimMapping::of_groups();
+    let projection = &cx.search.projection;
     let is_requested = projection.requests_memberships(&mapping);
     let mut shown = None;
     if is_requested || (cx.method != Method::PATCH && projection.is_empty()) {
@@ -290,11 +297,17 @@ async fn respond(cx: &Context, group: &Group, times: EntityTimes) -> Result<Valu
 }
 
 fn render(cx: &Context, group: &Group, members: &[User], times: EntityTimes) -> Value {
-    let (mapping, id) = (ScimMapping::of_groups(), group.id.as_str());
+    let mapping = ScimMapping::of_groups();
+    let id = group.id.as_str();
     let mut contents = Contents { values: values_of(group), ..Contents::default() };
     if cx.is_admin_group(group) {
         contents.values.retain(|name, _| name == GROUP_NAME);
-        return cx.with_meta(mapping.render(contents, &Projection::default()), "Group", id, EntityTimes::default());
+        return cx.with_meta(
+            mapping.render(contents, &Projection::default()),
+            "Group",
+            id,
+            EntityTimes::default(),
+        );
     }
     let member = |user: &User| cx.reference("User", user.id.as_str(), &user.username, "User");
     contents.memberships = members.iter().map(member).collect();

@@ -11,7 +11,7 @@ use keyraft_management::{
 };
 use keyraft_model::{
     Group, JsonObject, User,
-    filter::{FilterPage, EntityTimes},
+    filter::{EntityTimes, FilterPage},
     user_attribute::USERNAME,
 };
 use keyraft_realm::{admin_roles::Permission, federation, representation::input::List};
@@ -32,7 +32,8 @@ use crate::{
 };
 
 pub(super) async fn list(cx: &Context) -> Result<FilterPage<Value>, Error> {
-    let (admin, mapping) = (cx.core.admin(), ScimMapping::of_users(&cx.realm));
+    let admin = cx.core.admin();
+    let mapping = ScimMapping::of_users(&cx.realm);
     let filter = conditions::of_users(&mapping, &cx.search.filter()?)?;
     let found = admin.filter_users(&cx.actor, &cx.realm, &filter, cx.search.first, cx.search.count).await;
     let found = found.map_err(Error::of_search)?;
@@ -51,7 +52,8 @@ pub(super) async fn get(cx: &Context, id: &str) -> Result<Value, Error> {
 }
 
 pub(super) async fn create(cx: &Context) -> Result<Value, Error> {
-    let (realm, mapping) = (&*cx.realm, ScimMapping::of_users(&cx.realm));
+    let realm = &*cx.realm;
+    let mapping = ScimMapping::of_users(&cx.realm);
     let changes = Changes::of_resource(&mapping, &cx.body, None)?;
     let mut input = input_of(cx, &mapping, &User::default(), &changes)?;
     let mut groups = Vec::new();
@@ -223,12 +225,18 @@ fn groups(cx: &Context, record: &UserRecord) -> Vec<JsonObject> {
 }
 
 fn render(cx: &Context, mapping: &ScimMapping, record: &UserRecord, times: EntityTimes) -> Value {
-    let (id, projection) = (record.user.id.as_str(), &cx.search.projection);
+    let id = record.user.id.as_str();
+    let projection = &cx.search.projection;
     if cx.is_admin(record) {
         let active = cx.actor.may_offboard(&cx.realm, &record.user).then_some(record.user.enabled);
         let mut name = Contents { active, ..Contents::default() };
         set(&mut name.values, USERNAME, [record.user.username.clone()]);
-        return cx.with_meta(mapping.render(name, &Projection::default()), "User", id, EntityTimes::default());
+        return cx.with_meta(
+            mapping.render(name, &Projection::default()),
+            "User",
+            id,
+            EntityTimes::default(),
+        );
     }
     let mut contents = mapping.contents_of(&record.user);
     if projection.requests_memberships(mapping) {

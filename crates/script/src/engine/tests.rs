@@ -93,7 +93,11 @@ fn errors_name_their_line() {
     ] {
         let fault = mapper(&format!("// One\nvar two;\n{source}")).unwrap_err();
 
-        assert_eq!((fault.cause, fault.line), (ScriptFailureCause::Exception, Some(3)), "{source}: {fault:?}");
+        assert_eq!(
+            (fault.cause, fault.line),
+            (ScriptFailureCause::Exception, Some(3)),
+            "{source}: {fault:?}"
+        );
     }
 }
 
@@ -101,7 +105,10 @@ fn errors_name_their_line() {
 fn limits_stop_a_script() {
     let saml = json!({"kind": "saml"});
     for source in ["for (;;) try { for (;;); } catch (e) {}", "/(a+)+b/.test('a'.repeat(99))"] {
-        assert_eq!(run_within(Duration::from_millis(50), &saml, source).unwrap_err().cause, ScriptFailureCause::Timeout);
+        assert_eq!(
+            run_within(Duration::from_millis(50), &saml, source).unwrap_err().cause,
+            ScriptFailureCause::Timeout
+        );
     }
     for source in ["for (var all = [];;) all.push({})", "'a'.repeat(1e8)"] {
         assert_eq!(mapper(source).unwrap_err().cause, ScriptFailureCause::Memory, "{source}");

@@ -19,7 +19,8 @@ pub(super) fn of_setting(text: &str) -> String {
 /// Takes the schemas out of `options`, where `preferred` overrides their `search_path`, and returns them with the other
 /// options. A malformed `search_path` stays in those, for the server to reject.
 pub(super) fn split(options: &str, preferred: Option<&str>) -> (Vec<String>, String) {
-    let (mut path, mut kept) = (None, Vec::new());
+    let mut path = None;
+    let mut kept = Vec::new();
     let mut words = words(options).into_iter();
     while let Some(word) = words.next() {
         let argument = if word == "-c" { words.next() } else { None };
@@ -41,7 +42,8 @@ pub(super) fn split(options: &str, preferred: Option<&str>) -> (Vec<String>, Str
 
 /// Splits `options` at white space; a backslash escapes the next character.
 fn words(options: &str) -> Vec<String> {
-    let (mut words, mut word) = (Vec::new(), String::new());
+    let mut words = Vec::new();
+    let mut word = String::new();
     let mut characters = options.chars();
     while let Some(character) = characters.next() {
         match character {
@@ -68,7 +70,8 @@ fn escape(word: &str) -> String {
 
 /// Returns the names in a `search_path`: quoted ones verbatim, others in lower case. `None` if it is malformed.
 fn schemas(path: &str) -> Option<Vec<String>> {
-    let (mut names, mut rest) = (Vec::new(), path.trim_ascii_start());
+    let mut names = Vec::new();
+    let mut rest = path.trim_ascii_start();
     loop {
         let mut name = String::new();
         if rest.starts_with('"') {

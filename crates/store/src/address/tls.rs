@@ -84,7 +84,8 @@ pub(super) struct Tls {
 impl Tls {
     /// Reads the files that the hosts' modes need.
     pub(super) fn load(url: &PostgresUrl, settings: &DbSettings) -> Result<Self, String> {
-        let (extra_roots, keystores) = (settings.root_certificates.as_deref(), settings.keystores.as_deref());
+        let extra_roots = settings.root_certificates.as_deref();
+        let keystores = settings.keystores.as_deref();
         let parameters = &url.parameters;
         let strongest = url.hosts.iter().map(|host| url.ssl_mode_of(host)).max().unwrap_or(SslMode::Disable);
         // As in libpq, `require` verifies only if the CA file exists.

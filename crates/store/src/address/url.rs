@@ -123,7 +123,8 @@ impl PostgresUrl {
     /// Earlier releases trimmed and decoded it, and advised writing `%` as `%25`, so it may have two readings. Both are
     /// tried, the earlier one first if the password follows that advice or has white space around it.
     pub fn set_password(&mut self, password: &str) {
-        let (mut first, trimmed) = (password.to_owned(), password.trim());
+        let mut first = password.to_owned();
+        let trimmed = password.trim();
         let mut second = decode(trimmed, false).ok().filter(|decoded| decoded != password);
         if let Some(decoded) = second.as_mut().filter(|_| password.contains("%25") || trimmed != password) {
             std::mem::swap(&mut first, decoded);

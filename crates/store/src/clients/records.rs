@@ -60,9 +60,6 @@ pub struct Page {
 }
 
 /// Finds a client by id.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn find(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -73,9 +70,6 @@ pub async fn find(
 }
 
 /// Finds a client by its case-sensitive `client_id`.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn find_by_client_id(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -86,9 +80,6 @@ pub async fn find_by_client_id(
 }
 
 /// Returns the clients with these ids that exist, in no particular order.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn find_many(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -106,16 +97,14 @@ pub async fn find_many(
 }
 
 /// Returns up to 100 clients whose ids follow `after`. The empty id precedes all.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn page(on: &impl ReadSource, realm: &RealmId, after: &ClientUuid) -> Result<Page, Error> {
     let rows = on.rows(PAGE, args![realm.as_str(), after.as_str(), i64::from(PAGE_SIZE)]).await?;
     assemble(on, realm, PAGE, &rows)
 }
 
 fn assemble(on: &impl ReadSource, realm: &RealmId, sql: Sql, rows: &[Row]) -> Result<Page, Error> {
-    let (mut page, mut clients) = (Page::default(), Vec::new());
+    let mut page = Page::default();
+    let mut clients = Vec::new();
     let mut mappings: HashMap<ClientUuid, Vec<RoleId>> = HashMap::new();
     for row in rows {
         let id: ClientUuid = row.id(sql, 0)?;

@@ -2,7 +2,7 @@
 
 use keyraft_model::{AdminEvent, Attributes, Event, JsonObject, RealmId, UnixMs};
 
-use super::{KeycloakSnapshot, KeycloakRelease};
+use super::{KeycloakRelease, KeycloakSnapshot};
 use crate::{
     Error, doc,
     events::StoredEvent,
@@ -39,9 +39,6 @@ statements! {
 const ADMIN_DETAILS_SINCE: KeycloakRelease = KeycloakRelease(26, 1);
 
 /// Returns the page of user events after a time and id.
-///
-/// # Errors
-/// [`Error::Refused`].
 pub async fn user(
     snapshot: &KeycloakSnapshot,
     realm: &RealmId,
@@ -55,9 +52,6 @@ pub async fn user(
 }
 
 /// Returns the page of admin events after a time and id. A representation of more than 1 MiB is omitted.
-///
-/// # Errors
-/// [`Error::Refused`].
 pub async fn admin(
     snapshot: &KeycloakSnapshot,
     realm: &RealmId,

@@ -2,7 +2,7 @@
 
 use keyraft_model::{Invitation, RealmId};
 
-use super::{KeycloakSnapshot, KeycloakRelease};
+use super::{KeycloakRelease, KeycloakSnapshot};
 use crate::{Error, doc, source::args, sql::statements};
 
 statements! {

@@ -26,10 +26,10 @@ const TABLES: [(&str, Sql, &str); 6] = [
 ];
 
 /// Returns the contents of each such table in words, with its number of rows of the realm.
-///
-/// # Errors
-/// [`Error::Refused`].
-pub async fn count(snapshot: &KeycloakSnapshot, realm: &RealmId) -> Result<Vec<(&'static str, usize)>, Error> {
+pub async fn count(
+    snapshot: &KeycloakSnapshot,
+    realm: &RealmId,
+) -> Result<Vec<(&'static str, usize)>, Error> {
     let mut counts = Vec::new();
     for (table, sql, what) in TABLES {
         if let Some(row) = snapshot.rows(HAS_TABLE, args![table]).await?.pop()

@@ -34,9 +34,6 @@ pub enum LinkedUsers {
 }
 
 /// Returns the links after `after`, each with the provider's response. A response of more than 1 MiB is empty.
-///
-/// # Errors
-/// [`Error::Refused`].
 pub async fn page(
     snapshot: &KeycloakSnapshot,
     realm: &RealmId,

@@ -17,9 +17,6 @@ statements! {
 }
 
 /// Returns the `jti` of the registration access token of each of these clients that has one.
-///
-/// # Errors
-/// [`Error::Refused`].
 pub async fn token_ids(
     snapshot: &KeycloakSnapshot,
     realm: &RealmId,

@@ -66,7 +66,10 @@ pub struct KeycloakResourceServer {
 ///
 /// # Errors
 /// [`Error::Refused`], also if it is too large.
-pub async fn read(snapshot: &KeycloakSnapshot, client: &ClientUuid) -> Result<Option<KeycloakResourceServer>, Error> {
+pub async fn read(
+    snapshot: &KeycloakSnapshot,
+    client: &ClientUuid,
+) -> Result<Option<KeycloakResourceServer>, Error> {
     let Some(server) = entities(snapshot, SERVER, client).await?.pop() else { return Ok(None) };
     let mut resources: Vec<Resource> = entities(snapshot, RESOURCES, client).await?;
     let mut found = parts(snapshot, RESOURCE_PARTS, client).await?;

@@ -10,9 +10,6 @@ statements! {
 }
 
 /// Returns the ids and expiry times of up to `limit` unexpired revocations of any realm, after the id `after`.
-///
-/// # Errors
-/// [`Error::Refused`].
 pub async fn page(
     snapshot: &KeycloakSnapshot,
     after: &str,

@@ -59,7 +59,8 @@ pub(super) async fn version(snapshot: &KeycloakSnapshot) -> Result<KeycloakRelea
 fn supported<'a>(history: impl Iterator<Item = &'a str>) -> Result<KeycloakRelease, String> {
     let newest = history.filter_map(|text| Some((KeycloakRelease::parse(text)?, text))).max();
     let (version, text) = newest.ok_or("the table migration_model names no schema version")?;
-    let (oldest, newest) = (KeycloakRelease::OLDEST, KeycloakRelease::NEWEST);
+    let oldest = KeycloakRelease::OLDEST;
+    let newest = KeycloakRelease::NEWEST;
     if (oldest..=newest).contains(&version) {
         return Ok(version);
     }
@@ -71,9 +72,6 @@ fn supported<'a>(history: impl Iterator<Item = &'a str>) -> Result<KeycloakRelea
 }
 
 /// Returns the names of all realms.
-///
-/// # Errors
-/// [`Error::Refused`].
 pub async fn realms(snapshot: &KeycloakSnapshot) -> Result<Vec<String>, Error> {
     let rows = snapshot.rows(REALMS, args![]).await?;
     rows.iter().map(|row| row.text(REALMS, 0)).collect()
@@ -81,9 +79,6 @@ pub async fn realms(snapshot: &KeycloakSnapshot) -> Result<Vec<String>, Error> {
 
 /// Counts the connections that look like Keycloak's. The answer does not change within a snapshot, and none is no proof
 /// that Keycloak has stopped.
-///
-/// # Errors
-/// [`Error::Refused`].
 pub async fn connections(snapshot: &KeycloakSnapshot) -> Result<i64, Error> {
     snapshot.rows(CONNECTIONS, args![]).await?.first().map_or(Ok(0), |row| row.int(CONNECTIONS, 0))
 }

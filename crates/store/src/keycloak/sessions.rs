@@ -98,9 +98,6 @@ pub struct KeycloakExecution {
 }
 
 /// Returns the page of a realm's sessions that follows `after`. An online session precedes its offline one.
-///
-/// # Errors
-/// [`Error::Refused`].
 pub async fn page(
     snapshot: &KeycloakSnapshot,
     realm: &RealmId,
@@ -113,9 +110,6 @@ pub async fn page(
 }
 
 /// Returns the online sessions with these ids.
-///
-/// # Errors
-/// [`Error::Refused`].
 pub async fn online_among(
     snapshot: &KeycloakSnapshot,
     realm: &RealmId,
@@ -126,28 +120,22 @@ pub async fn online_among(
 }
 
 /// Whether any realm has a row of an online session.
-///
-/// # Errors
-/// [`Error::Refused`].
 pub async fn has_online(snapshot: &KeycloakSnapshot) -> Result<bool, Error> {
     Ok(!snapshot.rows(ANY_ONLINE, Vec::new()).await?.is_empty())
 }
 
 /// Returns the five most frequent issuers in the 10,000 sessions that were used last, with their numbers of client
 /// sessions, most frequent first.
-///
-/// # Errors
-/// [`Error::Refused`].
 pub async fn issuers(snapshot: &KeycloakSnapshot, realm: &RealmId) -> Result<Vec<(String, i64)>, Error> {
     let rows = snapshot.rows(ISSUERS, args![realm.as_str(), ISSUER_SAMPLE]).await?;
     rows.iter().map(|row| Ok((row.text(ISSUERS, 0)?, row.int(ISSUERS, 1)?))).collect()
 }
 
 /// Returns a realm's executions of authenticators.
-///
-/// # Errors
-/// [`Error::Refused`].
-pub async fn executions(snapshot: &KeycloakSnapshot, realm: &RealmId) -> Result<Vec<KeycloakExecution>, Error> {
+pub async fn executions(
+    snapshot: &KeycloakSnapshot,
+    realm: &RealmId,
+) -> Result<Vec<KeycloakExecution>, Error> {
     let rows = snapshot.rows(EXECUTIONS, args![realm.as_str()]).await?;
     let execution = |row: &Row| {
         let text = |column| row.text(EXECUTIONS, column);
@@ -161,7 +149,11 @@ pub async fn executions(snapshot: &KeycloakSnapshot, realm: &RealmId) -> Result<
     rows.iter().map(execution).collect()
 }
 
-async fn with_clients(snapshot: &KeycloakSnapshot, sql: Sql, rows: Vec<Row>) -> Result<Vec<KeycloakSession>, Error> {
+async fn with_clients(
+    snapshot: &KeycloakSnapshot,
+    sql: Sql,
+    rows: Vec<Row>,
+) -> Result<Vec<KeycloakSession>, Error> {
     let ids = rows.iter().map(|row| row.text(sql, 0)).collect::<Result<Vec<_>, _>>()?;
     let mut clients: HashMap<_, Vec<_>> = HashMap::new();
     for row in snapshot.rows_among(CLIENTS, args![MAX_DATA], &ids).await? {

@@ -113,10 +113,11 @@ pub struct KeycloakSetting {
 }
 
 /// Returns the settings of a realm's entities of one kind.
-///
-/// # Errors
-/// [`Error::Refused`].
-pub async fn facts(snapshot: &KeycloakSnapshot, realm: &RealmId, kind: KeycloakEntityKind) -> Result<Vec<KeycloakSetting>, Error> {
+pub async fn facts(
+    snapshot: &KeycloakSnapshot,
+    realm: &RealmId,
+    kind: KeycloakEntityKind,
+) -> Result<Vec<KeycloakSetting>, Error> {
     let sql = match kind {
         KeycloakEntityKind::Realm => REALM,
         KeycloakEntityKind::Client => CLIENTS,
@@ -130,6 +131,12 @@ pub async fn facts(snapshot: &KeycloakSnapshot, realm: &RealmId, kind: KeycloakE
     };
     let rows = snapshot.rows(sql, args![realm.as_str()]).await?;
     rows.iter()
-        .map(|row| Ok(KeycloakSetting { entity: row.text(sql, 0)?, field: row.text(sql, 1)?, value: row.text(sql, 2)? }))
+        .map(|row| {
+            Ok(KeycloakSetting {
+                entity: row.text(sql, 0)?,
+                field: row.text(sql, 1)?,
+                value: row.text(sql, 2)?,
+            })
+        })
         .collect()
 }

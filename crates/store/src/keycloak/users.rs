@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use keyraft_model::{ClientUuid, GroupId, OrganizationId, RealmId, RoleId, ScopeId};
 use serde::Serialize;
 
-use super::{KeycloakSnapshot, KeycloakRelease};
+use super::{KeycloakRelease, KeycloakSnapshot};
 use crate::{
     Error, Sql,
     source::{Row, args},
@@ -163,9 +163,6 @@ pub struct Consent {
 }
 
 /// Returns up to `limit` ids of a realm's users that follow `after`.
-///
-/// # Errors
-/// [`Error::Refused`].
 pub async fn ids(
     snapshot: &KeycloakSnapshot,
     realm: &RealmId,
@@ -183,10 +180,11 @@ pub async fn ids(
 }
 
 /// Loads those of these users that the realm has, in the order of `ids`.
-///
-/// # Errors
-/// [`Error::Refused`].
-pub async fn load(snapshot: &KeycloakSnapshot, realm: &RealmId, ids: &[String]) -> Result<Vec<KeycloakUser>, Error> {
+pub async fn load(
+    snapshot: &KeycloakSnapshot,
+    realm: &RealmId,
+    ids: &[String],
+) -> Result<Vec<KeycloakUser>, Error> {
     let mut users = HashMap::with_capacity(ids.len());
     for storage in UserTables::ALL {
         let ids: Vec<String> = ids.iter().filter(|id| UserTables::of(id) == storage).cloned().collect();
@@ -247,7 +245,8 @@ impl KeycloakUser {
     }
 
     fn add_attribute(&mut self, sql: Sql, row: &Row) -> Result<(), Error> {
-        let (name, value) = (row.text(sql, 1)?, row.text(sql, 2)?);
+        let name = row.text(sql, 1)?;
+        let value = row.text(sql, 2)?;
         if name == FEDERATED_NOT_BEFORE && UserTables::of(&self.id) == UserTables::Federated {
             self.not_before = value.parse().unwrap_or(self.not_before);
         }

@@ -2,7 +2,7 @@
 
 use keyraft_model::{ComponentId, RealmId, UnixMs};
 
-use super::{KeycloakSnapshot, KeycloakRelease};
+use super::{KeycloakRelease, KeycloakSnapshot};
 use crate::{Error, source::args, sql::statements};
 
 statements! {

@@ -9,7 +9,7 @@ use serde::Deserialize;
 
 use super::lists::among;
 use crate::{
-    Db, Error, DbFlavor, Isolation, ReadSource as _, Sql, Tx,
+    Db, DbFlavor, Error, Isolation, ReadSource as _, Sql, Tx,
     broker_sessions::BrokerSessionKey,
     bulk, doc, realms,
     sessions::{self, SessionRow},
@@ -74,9 +74,6 @@ pub struct BrokeredSessionRow {
 }
 
 /// Returns the not-before time, in seconds, of those of `users` who exist.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn not_before(db: &Db, realm: &RealmId, users: &[&UserId]) -> Result<HashMap<UserId, i64>, Error> {
     #[derive(Deserialize)]
     struct User {
@@ -89,20 +86,15 @@ pub async fn not_before(db: &Db, realm: &RealmId, users: &[&UserId]) -> Result<H
 }
 
 /// Returns the documents that a migration has stored under the ids of `sessions`, unless a flush has replaced them.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn docs(db: &Db, sessions: &[SessionRow]) -> Result<HashSet<String>, Error> {
     let sids: Vec<_> = sessions.iter().map(|row| [row.sid.as_str()]).collect();
     read(db, among(DOCS, &[], &sids)).await?.iter().map(|row| row.text(DOCS, 0)).collect()
 }
 
 /// Inserts or replaces sessions. No two may have the same `sid` and kind.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn put(tx: &Tx, rows: &[SessionRow]) -> Result<(), Error> {
-    let (mut sessions, mut clients) = (Vec::new(), Vec::new());
+    let mut sessions = Vec::new();
+    let mut clients = Vec::new();
     for row in rows {
         sessions.push(sessions::session_args(row));
         clients.extend(
@@ -114,9 +106,6 @@ pub async fn put(tx: &Tx, rows: &[SessionRow]) -> Result<(), Error> {
 }
 
 /// Returns the user and `sid` of a page of a realm's rows, including ended and expired ones.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn keys(
     db: &Db,
     realm: &RealmId,
@@ -129,9 +118,6 @@ pub async fn keys(
 }
 
 /// Deletes sessions, and Keycloak's ids of those that have no session of the other kind.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, offline: bool, sids: &[&str]) -> Result<(), Error> {
     let sids: Vec<_> = sids.iter().map(|sid| [*sid]).collect();
     write(tx, among(DELETE, &[offline.into()], &sids)).await?;
@@ -140,9 +126,6 @@ pub async fn delete(tx: &Tx, realm: &RealmId, offline: bool, sids: &[&str]) -> R
 }
 
 /// Deletes a realm's fences in batches, one transaction each.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete_fences(db: &Db, realm: &RealmId) -> Result<(), Error> {
     let mut next = Some(String::new());
     while let Some(from) = &next {
@@ -153,33 +136,41 @@ pub async fn delete_fences(db: &Db, realm: &RealmId) -> Result<(), Error> {
 }
 
 /// Deletes a logout notification.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete_delivery(tx: &Tx, id: &str) -> Result<(), Error> {
     tx.exec(DELETE_DELIVERY, args![id]).await.map(drop)
 }
 
 /// Returns the brokered sessions with the users and ids of these keys, of any provider.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn brokered(db: &Db, realm: &RealmId, keys: &[&BrokerSessionKey]) -> Result<Vec<BrokeredSessionRow>, Error> {
+pub async fn brokered(
+    db: &Db,
+    realm: &RealmId,
+    keys: &[&BrokerSessionKey],
+) -> Result<Vec<BrokeredSessionRow>, Error> {
     let keys: Vec<_> = keys.iter().map(|key| [key.user.as_str(), key.sid.as_str()]).collect();
     let rows = read(db, among(BROKERED, &[realm.as_str().into()], &keys)).await?;
     let brokered = |row: &Row| {
-        let (key, text) = (brokered_key(BROKERED, row)?, |column| row.text(BROKERED, column));
-        Ok(BrokeredSessionRow { key, subject: text(4)?, upstream_sid: text(5)?, id_token: text(6)?, tokens: text(7)? })
+        let key = brokered_key(BROKERED, row)?;
+        let text = |column| row.text(BROKERED, column);
+        Ok(BrokeredSessionRow {
+            key,
+            subject: text(4)?,
+            upstream_sid: text(5)?,
+            id_token: text(6)?,
+            tokens: text(7)?,
+        })
     };
     rows.iter().map(brokered).collect()
 }
 
 /// Inserts or replaces brokered sessions, each with the time of its first check. No two may have the same key.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn put_brokered(tx: &Tx, realm: &RealmId, rows: &[(BrokeredSessionRow, UnixMs)]) -> Result<(), Error> {
-    let (mut keys, mut sessions, mut tokens) = (Vec::new(), Vec::new(), Vec::new());
+pub async fn put_brokered(
+    tx: &Tx,
+    realm: &RealmId,
+    rows: &[(BrokeredSessionRow, UnixMs)],
+) -> Result<(), Error> {
+    let mut keys = Vec::new();
+    let mut sessions = Vec::new();
+    let mut tokens = Vec::new();
     for (row, check) in rows {
         let key = args![realm.as_str(), row.key.user.as_str(), &row.key.sid, &row.key.alias];
         if !row.tokens.is_empty() {
@@ -194,19 +185,17 @@ pub async fn put_brokered(tx: &Tx, realm: &RealmId, rows: &[(BrokeredSessionRow,
 }
 
 /// Returns a page of the keys of a realm's brokered sessions.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn brokered_keys(db: &Db, realm: &RealmId, after: Option<&BrokerSessionKey>) -> Result<Vec<BrokerSessionKey>, Error> {
+pub async fn brokered_keys(
+    db: &Db,
+    realm: &RealmId,
+    after: Option<&BrokerSessionKey>,
+) -> Result<Vec<BrokerSessionKey>, Error> {
     let [user, sid, alias] = after.map_or([""; 3], |key| [key.user.as_str(), &key.sid, &key.alias]);
     let rows = db.rows(BROKERED_KEYS.uncached(), args![realm.as_str(), user, sid, alias, KEYS_PAGE]).await?;
     rows.iter().map(|row| brokered_key(BROKERED_KEYS, row)).collect()
 }
 
 /// Deletes brokered sessions with their tokens.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete_brokered(tx: &Tx, realm: &RealmId, keys: &[&BrokerSessionKey]) -> Result<(), Error> {
     let mut by_alias: HashMap<&str, Vec<_>> = HashMap::new();
     for key in keys {
@@ -219,9 +208,6 @@ pub async fn delete_brokered(tx: &Tx, realm: &RealmId, keys: &[&BrokerSessionKey
 }
 
 /// Refreshes PostgreSQL's statistics, without which it scans a table that has just grown to find a list of keys.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn refresh_statistics(db: &Db) -> Result<(), Error> {
     if db.flavor() != DbFlavor::Postgres {
         return Ok(());

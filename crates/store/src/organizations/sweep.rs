@@ -35,7 +35,8 @@ pub(super) async fn begin(tx: &Tx, realm: &RealmId, id: &OrganizationId) -> Resu
 pub async fn sweep(db: &Db) -> Result<(), Error> {
     for row in db.rows(MARKED, args![]).await? {
         let (realm, id): (RealmId, OrganizationId) = doc::read(MARKED, &row, 0)?;
-        let (realm, id) = (&realm, &id);
+        let realm = &realm;
+        let id = &id;
         while !db.write(async |tx| step(&tx, realm, id).await).await? {}
     }
     Ok(())

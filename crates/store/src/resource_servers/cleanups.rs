@@ -6,7 +6,9 @@
 use keyraft_model::{ClientUuid, RealmId, ScopeId, UserId};
 use serde::{Deserialize, Serialize};
 
-use crate::{Error, ReadSource as _, Tx, doc, source::args, sql::statements, users::search::substring_pattern};
+use crate::{
+    Error, ReadSource as _, Tx, doc, source::args, sql::statements, users::search::substring_pattern,
+};
 
 statements! {
     /// Up to `$4` resource servers after `$3` with a resource or ticket of the subject `$2`.
@@ -65,11 +67,9 @@ pub(crate) async fn record(tx: &Tx, realm: &RealmId, deleted: &DeletedEntity) ->
 }
 
 /// Returns the pending cleanups of a resource server, oldest first.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Corrupt`].
 pub async fn pending(tx: &Tx, realm: &RealmId, client: &ClientUuid) -> Result<Vec<DeletedEntity>, Error> {
-    let (mut all, mut after) = (Vec::new(), 0_i64);
+    let mut all = Vec::new();
+    let mut after = 0_i64;
     loop {
         let rows = tx.rows(PENDING, args![realm.as_str(), client.as_str(), after, i64::from(PAGE)]).await?;
         for row in &rows {
@@ -83,9 +83,6 @@ pub async fn pending(tx: &Tx, realm: &RealmId, client: &ClientUuid) -> Result<Ve
 }
 
 /// Deletes the cleanups up to revision `rev`, in the transaction that stores their effect.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn finish(tx: &Tx, realm: &RealmId, client: &ClientUuid, rev: i64) -> Result<(), Error> {
     super::entities::purge_cleanups(tx, realm, client, rev).await
 }

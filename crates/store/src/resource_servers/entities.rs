@@ -79,9 +79,6 @@ const PAGE: u16 = 1_000;
 const BATCH: u32 = 20_000;
 
 /// Passes each entity that was written after revision `since` to `each`.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Corrupt`].
 pub async fn written_since(
     tx: &Tx,
     realm: &RealmId,
@@ -116,9 +113,6 @@ pub async fn written_since(
 /// Returns the entities that were removed after revision `since`, which the current one must [follow].
 ///
 /// [follow]: super::ResourceServerHead::follows
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Corrupt`].
 pub async fn removed_since(
     tx: &Tx,
     realm: &RealmId,

@@ -19,7 +19,8 @@ statements! {
 pub(super) async fn put(tx: &Tx, fence: &FenceRow) -> Result<(), Error> {
     let user = fence.user.as_ref().map_or("", UserId::as_str);
     let client = fence.client.as_ref().map_or("", keyraft_model::ClientUuid::as_str);
-    let (at, version) = (fence.at.0, fence.version);
+    let at = fence.at.0;
+    let version = fence.version;
     let realm = fence.realm.as_str();
     tx.exec(PUT, args![realm, user, client, fence.offline, at, version.epoch, version.index]).await?;
     Ok(())
@@ -28,10 +29,11 @@ pub(super) async fn put(tx: &Tx, fence: &FenceRow) -> Result<(), Error> {
 /// Returns the fences that may apply to a user's sessions: those of the realm, of its clients and of the user.
 ///
 /// Read them after the session rows, so that any fence that ended a session before it was read is found.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn fences_over(on: &impl ReadSource, realm: &RealmId, user: &UserId) -> Result<Vec<FenceRow>, Error> {
+pub async fn fences_over(
+    on: &impl ReadSource,
+    realm: &RealmId,
+    user: &UserId,
+) -> Result<Vec<FenceRow>, Error> {
     let rows = on.rows(FIND_OVER, args![realm.as_str(), user.as_str()]).await?;
     let some = |text: String| (!text.is_empty()).then_some(text);
     rows.iter()

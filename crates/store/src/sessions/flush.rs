@@ -4,7 +4,7 @@ use std::{borrow::Cow, sync::LazyLock};
 
 use keyraft_model::RealmId;
 
-use super::{BUCKETS, DeliveryRow, FenceRow, SessionRow, SignIn, RowVersion, bucket, fences, sign_ins};
+use super::{BUCKETS, DeliveryRow, FenceRow, RowVersion, SessionRow, SignIn, bucket, fences, sign_ins};
 use crate::{
     Db, Error, ReadSource, Sql, Tx, realm_migrations,
     source::{Arg, args},
@@ -102,7 +102,8 @@ async fn without_superseded<'a>(tx: &Tx, batch: &'a FlushBatch) -> Result<Cow<'a
     if floors.is_empty() {
         return Ok(Cow::Borrowed(batch));
     }
-    let is_later = |realm: &RealmId, version: RowVersion| floors.get(realm).is_none_or(|floor| version > *floor);
+    let is_later =
+        |realm: &RealmId, version: RowVersion| floors.get(realm).is_none_or(|floor| version > *floor);
     let mut kept = batch.clone();
     kept.sessions.retain(|row| is_later(&row.realm, row.version));
     kept.fences.retain(|row| is_later(&row.realm, row.version));
@@ -157,7 +158,8 @@ async fn put_or_delete(tx: &Tx, rows: &[SessionRow]) -> Result<(), Error> {
 
 pub(crate) fn session_args(row: &SessionRow) -> Vec<Arg> {
     let SessionRow { sid, offline, realm, user, started, expires, doc, version, .. } = row;
-    let (ended, bucket) = (doc.is_none(), bucket(sid));
+    let ended = doc.is_none();
+    let bucket = bucket(sid);
     debug_assert!((0..BUCKETS).contains(&bucket), "a remainder is below its divisor");
     let doc = doc.as_deref().unwrap_or_default();
     args![

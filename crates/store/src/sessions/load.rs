@@ -2,7 +2,7 @@
 
 use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
 
-use super::{DeliveryRow, SessionRow, RowVersion, flush, version};
+use super::{DeliveryRow, RowVersion, SessionRow, flush, version};
 use crate::{
     Error, ReadSource, Sql,
     source::{Row, args},
@@ -40,18 +40,12 @@ pub struct LoadPage {
 }
 
 /// Finds the row of a session, including an ended one.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn find(on: &impl ReadSource, sid: &str, offline: bool) -> Result<Option<SessionRow>, Error> {
     let row = on.row(FIND, args![sid, offline]).await?;
     row.map(|row| from_row(FIND, &row)).transpose()
 }
 
 /// Returns up to `limit` of a user's sessions that are live at `now`, ordered by `sid` and starting after `after`.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn list_of_user(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -61,15 +55,13 @@ pub async fn list_of_user(
     after: &str,
     limit: i64,
 ) -> Result<Vec<SessionRow>, Error> {
-    let (realm, user) = (realm.as_str(), user.as_str());
+    let realm = realm.as_str();
+    let user = user.as_str();
     let rows = on.rows(LIST_OF_USER, args![realm, offline, user, after, now.0, limit]).await?;
     from_rows(LIST_OF_USER, &rows)
 }
 
 /// Returns a page of a realm's sessions that are live at `now`, ordered by user and `sid`.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn list_of_realm(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -83,9 +75,6 @@ pub async fn list_of_realm(
 }
 
 /// Returns a page of the sessions that may include a client, ordered by `sid`. Their documents say whether they do.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn list_of_client(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -94,17 +83,19 @@ pub async fn list_of_client(
     now: UnixMs,
     page: &LoadPage,
 ) -> Result<Vec<SessionRow>, Error> {
-    let (realm, client) = (realm.as_str(), client.as_str());
+    let realm = realm.as_str();
+    let client = client.as_str();
     let rows =
         on.rows(LIST_OF_CLIENT, args![realm, client, offline, &page.after.1, now.0, page.limit]).await?;
     from_rows(LIST_OF_CLIENT, &rows)
 }
 
 /// Returns the pending logout notifications after `after`, ordered by id.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn list_deliveries(on: &impl ReadSource, after: &str, limit: i64) -> Result<Vec<DeliveryRow>, Error> {
+pub async fn list_deliveries(
+    on: &impl ReadSource,
+    after: &str,
+    limit: i64,
+) -> Result<Vec<DeliveryRow>, Error> {
     let rows = on.rows(LIST_DELIVERIES, args![after, limit]).await?;
     let delivery = |row: &Row| {
         Ok(DeliveryRow {
@@ -118,18 +109,12 @@ pub async fn list_deliveries(on: &impl ReadSource, after: &str, limit: i64) -> R
 }
 
 /// Returns the position up to which the log has been flushed; `None` before the first flush.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn position(on: &impl ReadSource) -> Result<Option<RowVersion>, Error> {
     flush::find_position(on).await
 }
 
 /// Returns the `sid`, kind and version of the sessions that are live at `now`, in order after `after`, for comparison
 /// with memory.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn versions(
     on: &impl ReadSource,
     after: &(String, bool),

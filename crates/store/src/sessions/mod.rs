@@ -18,7 +18,9 @@ pub(crate) use self::flush::session_args;
 pub use self::{
     fences::fences_over,
     flush::{FlushBatch, FlushOutcome, flush},
-    load::{LoadPage, find, list_deliveries, list_of_client, list_of_realm, list_of_user, position, versions},
+    load::{
+        LoadPage, find, list_deliveries, list_of_client, list_of_realm, list_of_user, position, versions,
+    },
     reap::{Reaped, latest_expiry, reap},
     sign_ins::{SignIn, last_sign_ins},
 };

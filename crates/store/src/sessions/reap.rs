@@ -52,21 +52,20 @@ pub struct Reaped {
 }
 
 /// Deletes rows that expired at least 60 s before `now`, at most `limit` of each kind and bucket.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn reap(db: &Db, now: UnixMs, limit: i64) -> Result<Reaped, Error> {
     let before = now.minus(GRACE);
     let mut reaped = Reaped::default();
     for bucket in 0..BUCKETS {
         for row in &db.rows(DUE, args![bucket, before.0, limit]).await? {
-            let (sid, offline) = (row.text(DUE, 0)?, row.bool(DUE, 1)?);
+            let sid = row.text(DUE, 0)?;
+            let offline = row.bool(DUE, 1)?;
             reaped.sessions += db.exec_autocommit(DELETE, args![&sid, offline, row.int(DUE, 2)?]).await?;
             db.exec_autocommit(DELETE_CLIENTS, args![&sid, offline]).await?;
         }
     }
     for row in &db.rows(DUE_DELIVERIES, args![before.0, limit]).await? {
-        let (id, expires) = (row.text(DUE_DELIVERIES, 0)?, row.int(DUE_DELIVERIES, 1)?);
+        let id = row.text(DUE_DELIVERIES, 0)?;
+        let expires = row.int(DUE_DELIVERIES, 1)?;
         reaped.deliveries += db.exec_autocommit(DELETE_DELIVERY, args![id, expires]).await?;
     }
     reaped.fences = reap_fences(db, now.minus(FENCE_RETENTION), limit).await?;
@@ -74,9 +73,6 @@ pub async fn reap(db: &Db, now: UnixMs, limit: i64) -> Result<Reaped, Error> {
 }
 
 /// Returns the time at which the last session row of any realm expires; 0 if there is none.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn latest_expiry(on: &impl ReadSource) -> Result<UnixMs, Error> {
     let mut latest = 0;
     for bucket in 0..BUCKETS {

@@ -44,9 +44,6 @@ pub struct SignIn {
 }
 
 /// Returns the last sign-in of those of `users` who have signed in.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn last_sign_ins(
     on: &impl ReadSource,
     realm: &RealmId,

@@ -30,9 +30,6 @@ pub struct StoredResult {
 }
 
 /// Inserts parts of the input, each with its number.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn insert_input(tx: &Tx, key: &UserJobKey, parts: &[(u32, String)]) -> Result<(), Error> {
     let mut rows = Vec::with_capacity(parts.len());
     for (number, part) in parts {
@@ -43,10 +40,11 @@ pub async fn insert_input(tx: &Tx, key: &UserJobKey, parts: &[(u32, String)]) ->
 }
 
 /// Finds a part of the input.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
-pub async fn find_input(on: &impl ReadSource, key: &UserJobKey, number: u32) -> Result<Option<String>, Error> {
+pub async fn find_input(
+    on: &impl ReadSource,
+    key: &UserJobKey,
+    number: u32,
+) -> Result<Option<String>, Error> {
     let Some(row) = on.row(FIND_INPUT, args![key.realm.as_str(), &key.id, i64::from(number)]).await? else {
         return Ok(None);
     };
@@ -71,9 +69,6 @@ pub(super) async fn put_results(tx: &Tx, key: &UserJobKey, results: &[StoredResu
 }
 
 /// Returns a page of the results of the first `processed` rows. Later results are those of a dry run.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn results(
     on: &impl ReadSource,
     key: &UserJobKey,

@@ -7,7 +7,7 @@ use super::{
     name_changes, row,
 };
 use crate::{
-    Error, DbFlavor, Sql, Tx, bulk,
+    DbFlavor, Error, Sql, Tx, bulk,
     changes::ChangeKind,
     consents, credentials, organizations, role_lists,
     source::{Arg, args},
@@ -40,9 +40,6 @@ const ANALYZE: Sql =
 /// empty table, in which any index looks equally good; the check may then read all users of the realm for each row.
 /// Analyzing now finds the users already inserted, and the lock keeps others from analyzing again until the transaction
 /// ends. Likewise, a lookup by `LDAP_ID` reads that attribute of every user until the statistics know it.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn refresh_statistics(tx: &Tx) -> Result<(), Error> {
     if tx.flavor() == DbFlavor::Postgres {
         tx.exec(ANALYZE, Vec::new()).await?;

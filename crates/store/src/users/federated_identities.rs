@@ -21,8 +21,8 @@ pub(super) async fn replace(tx: &Tx, realm: &RealmId, user: &User, is_new: bool)
     let mut gone = rows.iter().map(|row| row.text(DELETE, 0)).collect::<Result<Vec<_>, _>>()?;
     let had_links = !gone.is_empty();
     for identity in user.federated_identities() {
-        let (alias, subject) =
-            (identity.identity_provider.as_str(), identity.user_id.as_deref().unwrap_or_default());
+        let alias = identity.identity_provider.as_str();
+        let subject = identity.user_id.as_deref().unwrap_or_default();
         if !alias.is_empty() {
             tx.exec(INSERT, args![realm.as_str(), id, alias, subject]).await?;
             if let Some(kept) = gone.iter().position(|earlier| earlier == alias) {
@@ -44,9 +44,6 @@ pub(super) async fn replace(tx: &Tx, realm: &RealmId, user: &User, is_new: bool)
 
 /// Returns up to `max` users with a federated identity at the provider `alias` and with the id `subject` there. An
 /// empty value matches any.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn linked(
     on: &impl ReadSource,
     realm: &RealmId,

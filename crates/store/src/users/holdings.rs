@@ -65,9 +65,6 @@ pub struct Holdings {
 }
 
 /// Returns the holdings of each user, in the order of `users`.
-///
-/// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn all(on: &impl ReadSource, realm: &RealmId, users: &[User]) -> Result<Vec<Holdings>, Error> {
     let credential = |user: &User, row: &Row| Ok(credentials::from_row(on, realm, &user.id, row)?.value);
     let credentials = by_user(on, CREDENTIALS, 3, realm, users, credential).await?;
@@ -81,25 +78,20 @@ pub async fn all(on: &impl ReadSource, realm: &RealmId, users: &[User]) -> Resul
 }
 
 /// Returns the groups of each user, in the order of `users`.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn groups(on: &impl ReadSource, realm: &RealmId, users: &[User]) -> Result<Vec<Vec<GroupId>>, Error> {
+pub async fn groups(
+    on: &impl ReadSource,
+    realm: &RealmId,
+    users: &[User],
+) -> Result<Vec<Vec<GroupId>>, Error> {
     by_user(on, GROUPS, 1, realm, users, |_, row| row.id(GROUPS, 0)).await
 }
 
 /// Returns the direct roles of each user, in the order of `users`.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn roles(on: &impl ReadSource, realm: &RealmId, users: &[User]) -> Result<Vec<Vec<RoleId>>, Error> {
     by_user(on, ROLES, 1, realm, users, |_, row| row.id(ROLES, 0)).await
 }
 
 /// Returns the users whose attribute `LDAP_ID` has one of these values, in any order.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn with_ldap_ids(on: &impl ReadSource, realm: &RealmId, ids: &[&str]) -> Result<Vec<User>, Error> {
     let keys: Vec<_> = ids.iter().map(|id| super::search::value_key(id)).collect();
     let owners = with_keys(on, OF_LDAP_IDS, realm, &keys).await?;
@@ -108,9 +100,6 @@ pub async fn with_ldap_ids(on: &impl ReadSource, realm: &RealmId, ids: &[&str]) 
 }
 
 /// Returns the users with these ids, in any order, with their roles and groups only.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn records_by_id(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -123,11 +112,13 @@ pub async fn records_by_id(
 }
 
 /// Adds their roles and groups to users.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn records(on: &impl ReadSource, realm: &RealmId, users: Vec<User>) -> Result<Vec<UserRecord>, Error> {
-    let (roles, groups) = (roles(on, realm, &users).await?, groups(on, realm, &users).await?);
+pub async fn records(
+    on: &impl ReadSource,
+    realm: &RealmId,
+    users: Vec<User>,
+) -> Result<Vec<UserRecord>, Error> {
+    let roles = roles(on, realm, &users).await?;
+    let groups = groups(on, realm, &users).await?;
     let zipped = users.into_iter().zip(roles).zip(groups);
     Ok(zipped
         .map(|((user, roles), groups)| UserRecord { user, roles, groups, ..UserRecord::default() })

@@ -54,17 +54,20 @@ pub struct Stored {
 }
 
 /// Returns up to `limit` users whose ids follow `after`.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn page(on: &impl ReadSource, realm: &RealmId, after: &str, limit: i64) -> Result<Vec<Stored>, Error> {
+pub async fn page(
+    on: &impl ReadSource,
+    realm: &RealmId,
+    after: &str,
+    limit: i64,
+) -> Result<Vec<Stored>, Error> {
     let users = on.rows(PAGE.uncached(), args![realm.as_str(), after, limit]).await?;
     let Some(last) = users.last() else { return Ok(Vec::new()) };
     let range = args![realm.as_str(), after, last.text(PAGE, 0)?];
     let written = by_user(WRITTEN, on.rows(WRITTEN.uncached(), range.clone()).await?)?;
     let parts = by_user(PARTS, on.rows(PARTS.uncached(), range).await?)?;
     let stored = |user: &Row| {
-        let (id, ver) = (user.text(PAGE, 0)?, user.int(PAGE, 1)?);
+        let id = user.text(PAGE, 0)?;
+        let ver = user.int(PAGE, 1)?;
         let (count, newest) = match parts.get(&id) {
             Some(row) => (row.int(PARTS, 1)?, row.int(PARTS, 2)?),
             None => (0, 0),
@@ -82,10 +85,11 @@ pub async fn page(on: &impl ReadSource, realm: &RealmId, after: &str, limit: i64
 }
 
 /// Returns those of these users that a migration has written.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn present(on: &impl ReadSource, realm: &RealmId, ids: &[String]) -> Result<HashSet<String>, Error> {
+pub async fn present(
+    on: &impl ReadSource,
+    realm: &RealmId,
+    ids: &[String],
+) -> Result<HashSet<String>, Error> {
     among(on, PRESENT, realm, ids).await?.iter().map(|row| row.text(PRESENT, 0)).collect()
 }
 
@@ -112,11 +116,9 @@ pub async fn insert(
 }
 
 /// Deletes users with their rows. The `changed` ones will be inserted again, and keep the time of their last sign-in.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, changed: &[String], ended: &[String]) -> Result<(), Error> {
-    let (mut named, mut count) = (Vec::new(), 0);
+    let mut named = Vec::new();
+    let mut count = 0;
     for row in among(tx, DELETE.uncached(), realm, &[changed, ended].concat()).await? {
         if let Some(names) = Names::of_row(DELETE, &row)? {
             named.push(names);
@@ -132,9 +134,6 @@ pub async fn delete(tx: &Tx, realm: &RealmId, changed: &[String], ended: &[Strin
 }
 
 /// Refreshes the planner's statistics; see [`refresh_statistics`](super::refresh_statistics).
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn refresh_statistics(tx: &Tx) -> Result<(), Error> {
     if tx.flavor() == crate::DbFlavor::Postgres {
         tx.exec(ANALYZE, Vec::new()).await?;

@@ -86,7 +86,7 @@ pub(crate) mod post_filter;
 pub(crate) mod prefixes;
 
 pub use post_filter::matches;
-pub use restricted::{SearchBase, IdSets, SearchRestriction};
+pub use restricted::{IdSets, SearchBase, SearchRestriction};
 
 macro_rules! has_attribute {
     ($name:literal, $value:literal, $pattern:literal) => {
@@ -151,9 +151,6 @@ statements! {
 const NOTHING: &str = "\u{1}";
 
 /// Returns a page of the matching users, ordered by username.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn search(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -175,7 +172,8 @@ async fn page(
     first: i64,
     max: i64,
 ) -> Result<Vec<Versioned<User>>, Error> {
-    let (first, max) = (first.max(0), max.max(0));
+    let first = first.max(0);
+    let max = max.max(0);
     let (sql, mut args) = if let Some(plan) = query.restricted_plan(realm) {
         (plan.page.uncached(), plan.args)
     } else if query.is_empty() {

@@ -3,7 +3,7 @@
 //! The planner expects one row in such a realm, so every index that starts with the realm looks equally good. A read by key
 //! or the check of a foreign key may then read all its users. Autovacuum ends this only after a tenth of the table has changed.
 
-use crate::{Db, Error, DbFlavor, Isolation, ReadSource as _, Sql, source::args};
+use crate::{Db, DbFlavor, Error, Isolation, ReadSource as _, Sql, source::args};
 
 /// The number of rows from which reading a whole realm is noticeable.
 const MANY: i64 = 500;
@@ -44,9 +44,6 @@ const TABLES: &[Table] =
     tables!["usr", "usr_attr", "usr_role", "usr_grp", "usr_org", "usr_link", "credential", "consent"];
 
 /// Analyzes each table that has many rows of a realm which its statistics do not know, and returns their number.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn refresh_outdated(db: &Db) -> Result<usize, Error> {
     if db.flavor() != DbFlavor::Postgres {
         return Ok(0);
@@ -56,7 +53,8 @@ pub async fn refresh_outdated(db: &Db) -> Result<usize, Error> {
     let mut analyzed = 0;
     for table in TABLES {
         for row in &unknown {
-            let (name, realm) = (row.text(UNKNOWN_REALMS, 0)?, row.text(UNKNOWN_REALMS, 1)?);
+            let name = row.text(UNKNOWN_REALMS, 0)?;
+            let realm = row.text(UNKNOWN_REALMS, 1)?;
             if name == table.name && db.row(table.has_many.uncached(), args![realm, MANY]).await?.is_some() {
                 let analyze = table.analyze;
                 db.write_long(Isolation::ReadCommitted, async |tx| tx.exec(analyze, Vec::new()).await)

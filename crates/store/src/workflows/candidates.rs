@@ -30,9 +30,6 @@ pub struct WorkflowCandidate {
 }
 
 /// Returns a page of the candidates whose names follow `name`, in order.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn after(
     on: &impl ReadSource,
     realm: &RealmId,

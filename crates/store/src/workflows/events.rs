@@ -117,9 +117,6 @@ pub(crate) async fn is_watched(tx: &Tx, realm: &RealmId, kind: EventKind) -> Res
 }
 
 /// Records an event of a user or client, if a workflow may listen to it. See [`WorkflowEvent::subject`].
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn record(
     tx: &Tx,
     realm: &RealmId,
@@ -132,7 +129,8 @@ pub async fn record(
         && is_watched(tx, realm, kind).await?
     {
         let CausingStep { workflow, chain } = watch.cause.get().cloned().unwrap_or_default();
-        let (at, n) = (watcher.now().0, RECORDED.fetch_add(1, Ordering::Relaxed));
+        let at = watcher.now().0;
+        let n = RECORDED.fetch_add(1, Ordering::Relaxed);
         tx.exec(
             PUT,
             args![realm.as_str(), resource, kind.as_str(), subject, at, n, workflow.as_str(), chain],
@@ -144,9 +142,6 @@ pub async fn record(
 }
 
 /// Returns the users and clients with a realm's oldest events.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn waiting_resources(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<String>, Error> {
     let rows = on.rows(OLDEST, args![realm.as_str()]).await?;
     let mut resources = rows.iter().map(|row| row.text(OLDEST, 0)).collect::<Result<Vec<_>, _>>()?;
@@ -155,17 +150,11 @@ pub async fn waiting_resources(on: &impl ReadSource, realm: &RealmId) -> Result<
 }
 
 /// Whether a user or client has events.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn exist(on: &impl ReadSource, realm: &RealmId, resource: &str) -> Result<bool, Error> {
     Ok(on.row(ANY, args![realm.as_str(), resource]).await?.is_some())
 }
 
 /// Deletes and returns the events of a user or client, the oldest first.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn take(tx: &Tx, realm: &RealmId, resource: &str) -> Result<Vec<WorkflowEvent>, Error> {
     let mut events = Vec::new();
     for row in tx.rows(TAKE, args![realm.as_str(), resource]).await? {

@@ -124,17 +124,15 @@ async fn select(on: &impl ReadSource, sql: Sql, args: Vec<Arg>) -> Result<Vec<Wo
 }
 
 /// Returns the runs of a user or client.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn of_resource(on: &impl ReadSource, realm: &RealmId, resource: &str) -> Result<Vec<WorkflowRun>, Error> {
+pub async fn of_resource(
+    on: &impl ReadSource,
+    realm: &RealmId,
+    resource: &str,
+) -> Result<Vec<WorkflowRun>, Error> {
     select(on, OF_RESOURCE, args![realm.as_str(), resource]).await
 }
 
 /// Returns a page of a workflow's runs that are due by a time, the earliest first.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn due_by(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -147,9 +145,6 @@ pub async fn due_by(
 }
 
 /// Returns a page of the runs that wait for a step, in the order of the resources that follow `after`.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn at_step(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -161,17 +156,11 @@ pub async fn at_step(
 }
 
 /// Whether a workflow has runs.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn exist(on: &impl ReadSource, realm: &RealmId, workflow: &ComponentId) -> Result<bool, Error> {
     Ok(!due_by(on, realm, workflow, super::NEVER, 0, 1).await?.is_empty())
 }
 
 /// Counts the runs at each step that has any.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn count(
     on: &impl ReadSource,
     realm: &RealmId,
@@ -190,35 +179,23 @@ pub async fn count(
 }
 
 /// Inserts runs, except where the user or client is in that workflow already.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn insert(tx: &Tx, realm: &RealmId, runs: &[WorkflowRun]) -> Result<(), Error> {
     let rows = runs.iter().map(|run| run.columns(realm)).collect();
     bulk::insert(tx, INSERT, rows).await
 }
 
 /// Inserts or replaces a run.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn put(tx: &Tx, realm: &RealmId, run: &WorkflowRun) -> Result<(), Error> {
     delete(tx, realm, &run.workflow, &run.resource).await?;
     insert(tx, realm, std::slice::from_ref(run)).await
 }
 
 /// Deletes a run if it is unchanged since it was read, and returns whether it was. Only one transaction can do so.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn claim(tx: &Tx, realm: &RealmId, run: &WorkflowRun) -> Result<bool, Error> {
     Ok(tx.exec(CLAIM, args![realm.as_str(), run.workflow.as_str(), &run.resource, run.fence]).await? > 0)
 }
 
 /// Deletes a run, if it exists.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, workflow: &ComponentId, resource: &str) -> Result<(), Error> {
     tx.exec(DELETE, args![realm.as_str(), workflow.as_str(), resource]).await.map(drop)
 }
@@ -236,9 +213,6 @@ pub(super) async fn delete_batch(tx: &Tx, realm: &RealmId, workflow: &ComponentI
 }
 
 /// Makes up to 1,000 of a workflow's failed steps due.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn retry_failed(
     tx: &Tx,
     realm: &RealmId,

@@ -56,7 +56,8 @@ async fn drops_cached_users(db: &Db) -> bool {
 async fn dependent_rows_go_in_batches_that_invalidate_caches_and_can_start_over() {
     for fresh in support::each().await {
         let db = &fresh.db;
-        let (id, _) = (&realm(db, "r", USERS).await, realm(db, "other", 3).await);
+        let id = &realm(db, "r", USERS).await;
+        realm(db, "other", 3).await;
         let client = Client { id: "c".into(), client_id: "c".into(), ..Client::default() };
         let role = Role { id: "of-c".into(), client: Some("c".into()), ..Role::default() };
         let group = |id: &str, parent: &str| Group {
@@ -73,7 +74,9 @@ async fn dependent_rows_go_in_batches_that_invalidate_caches_and_can_start_over(
         })
         .await
         .expect("inserts");
-        let (role, group, organization) = ("x".into(), "g".into(), "o".into());
+        let role = "x".into();
+        let group = "g".into();
+        let organization = "o".into();
 
         for (owner, table, columns) in [
             (DependentsOwner::Role(&role), "usr_role", "u, 'x'"),
@@ -144,7 +147,8 @@ async fn managed_members_are_found_across_pages() {
         // In the order of their ids, a long run of unmanaged members comes between the managed ones.
         insert(db, "usr_org", USERS, "'r', 'o', u, n = 1 OR n BETWEEN 300 AND 799").await;
 
-        let (mut found, mut next) = (Vec::new(), Some(String::new()));
+        let mut found = Vec::new();
+        let mut next = Some(String::new());
         while let Some(after) = next {
             let (page, rest) =
                 organizations::managed_after(db, id, &"o".into(), &after).await.expect("reads");
@@ -194,8 +198,8 @@ async fn large_realm_is_deleted_completely_without_affecting_others() {
     for fresh in support::each().await {
         let db = &fresh.db;
         full_realm(db, "kept", 3).await;
-        let (swept, replaced) =
-            (&full_realm(db, "swept", 1_100).await, &full_realm(db, "replaced", 1_100).await);
+        let swept = &full_realm(db, "swept", 1_100).await;
+        let replaced = &full_realm(db, "replaced", 1_100).await;
 
         db.write(async |tx| {
             realms::delete(&tx, swept).await?;
@@ -218,7 +222,8 @@ async fn large_realm_is_deleted_completely_without_affecting_others() {
 async fn events_are_counted_by_hour_found_by_id_and_filtered_by_failure() {
     const HOUR: i64 = 3_600_000;
     for fresh in support::each().await {
-        let (db, realm) = (&fresh.db, &RealmId::from("r"));
+        let db = &fresh.db;
+        let realm = &RealmId::from("r");
         let kinds = [
             (6, "LOGIN"),
             (7, "LOGIN"),
@@ -253,7 +258,8 @@ async fn events_are_counted_by_hour_found_by_id_and_filtered_by_failure() {
         assert_eq!(events::find(db, realm, "7").await.expect("reads").as_ref(), Some(&stored[1]));
         assert_eq!(events::find(db, &"other".into(), "7").await.expect("reads"), None);
         let filter = events::EventFilter { only_failures: true, ..Default::default() };
-        let failed = events::list(db, realm, &filter, &events::EventCursor::start(false), 9).await.expect("lists");
+        let failed =
+            events::list(db, realm, &filter, &events::EventCursor::start(false), 9).await.expect("lists");
         assert_eq!(failed.0, stored[3..4]);
     }
 }

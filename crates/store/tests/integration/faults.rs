@@ -14,7 +14,7 @@ use std::{
 
 use keyraft_model::{Realm, RealmId, User};
 use keyraft_store::{
-    Db, Error, Isolation, DbSettings, Tx, UserQuery, data_keys, migrate, realms, server_state, users,
+    Db, DbSettings, Error, Isolation, Tx, UserQuery, data_keys, migrate, realms, server_state, users,
 };
 use sqlx::{Connection as _, PgConnection};
 use tokio::task::JoinSet;
@@ -234,7 +234,8 @@ async fn add_and_update(db: Db, realm: RealmId, writer: u32) -> Result<(), Error
         let name = format!("user-{writer}-{number}");
         let mut user = User { id: name.as_str().into(), username: name.clone(), ..User::default() };
         user.attributes.insert("externalId".into(), vec![name]);
-        let (realm, user) = (&realm, &user);
+        let realm = &realm;
+        let user = &user;
         let ver = db.write(async |tx| users::insert(&tx, realm, user, true).await).await?;
         db.write(async |tx| users::update(&tx, realm, user, ver, true).await).await?;
     }
@@ -253,7 +254,8 @@ async fn long_transaction_is_not_retried_because_of_concurrent_writes() {
     let Some(Fixture { direct, realm, runs, .. }) = Fixture::open().await else { return };
     for (isolation, expected) in [(Isolation::ReadCommitted, 1), (Isolation::Serializable, 2)] {
         runs.store(0, Ordering::SeqCst);
-        let (long, other) = (format!("long {isolation:?}"), format!("other {isolation:?}"));
+        let long = format!("long {isolation:?}");
+        let other = format!("other {isolation:?}");
         let added = direct.db.write_long(isolation, async |tx| {
             users::search(&tx, &realm, &UserQuery::default(), 0, 100).await?;
             if runs.fetch_add(1, Ordering::SeqCst) == 0 {

@@ -10,9 +10,12 @@ use keyraft_store::{
 use crate::support;
 
 fn invitation(id: &str, organization: &str, email: &str, expires: i64) -> Invitation {
-    let (first_name, last_name) = (Some("Zoë".into()), Some("O'Neil".into()));
-    let (organization, email) = (organization.into(), email.into());
-    let (sent, expires) = (UnixMs(1), UnixMs(expires));
+    let first_name = Some("Zoë".into());
+    let last_name = Some("O'Neil".into());
+    let organization = organization.into();
+    let email = email.into();
+    let sent = UnixMs(1);
+    let expires = UnixMs(expires);
     Invitation { id: id.into(), organization, email, first_name, last_name, sent, expires }
 }
 
@@ -23,7 +26,8 @@ async fn insert(db: &Db, realm: &RealmId, invitation: &Invitation) -> Result<(),
 #[tokio::test]
 async fn invitation_is_unique_per_email_and_organization_and_single_use() {
     for fresh in support::each().await {
-        let (db, realm) = (&fresh.db, &RealmId::from("r"));
+        let db = &fresh.db;
+        let realm = &RealmId::from("r");
         let first = invitation("1", "acme", "zoe@x.test", 10);
         insert(db, realm, &first).await.expect("inserts");
         let double = insert(db, realm, &invitation("2", "acme", "zoe@x.test", 10)).await;
@@ -46,7 +50,8 @@ async fn invitation_is_unique_per_email_and_organization_and_single_use() {
 #[tokio::test]
 async fn invitations_are_searchable_and_deleted_with_their_organization() {
     for fresh in support::each().await {
-        let (db, realm) = (&fresh.db, &RealmId::from("r"));
+        let db = &fresh.db;
+        let realm = &RealmId::from("r");
         let acme = Organization { id: "acme".into(), name: "acme".into(), ..Organization::default() };
         let settings = Realm { id: realm.clone(), name: "r".into(), ..Realm::default() };
         db.write(async |tx| realms::insert(&tx, &settings).await).await.expect("the realm is inserted");

@@ -3,7 +3,7 @@
 use keyraft_model::{RealmId, UnixMs};
 use keyraft_store::{
     migrated_sessions::{self, CHECK_INTERVAL, rows},
-    sessions::{SessionRow, RowVersion},
+    sessions::{RowVersion, SessionRow},
 };
 
 use crate::support;
@@ -11,7 +11,8 @@ use crate::support;
 #[tokio::test]
 async fn keycloaks_id_is_kept_for_one_interval_after_its_session() {
     for fresh in support::each().await {
-        let (db, realm) = (&fresh.db, &RealmId::from("r"));
+        let db = &fresh.db;
+        let realm = &RealmId::from("r");
         let live = &[SessionRow {
             sid: "live".into(),
             offline: true,

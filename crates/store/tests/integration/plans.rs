@@ -180,7 +180,8 @@ async fn read_everything(db: &Db, realm: &RealmId, number: i64) {
     timed("his roles", || role_lists::list(db, realm, RolesOf::User(&user))).await;
     timed("his groups", || users::groups(db, realm, &user)).await;
     timed("his credentials", || credentials::list(db, realm, &user)).await;
-    let (group, role) = ("grp-7".into(), "role-7".into());
+    let group = "grp-7".into();
+    let role = "role-7".into();
     assert_eq!(timed("members of a group", || groups::members(db, realm, &group, 0, 100)).await.len(), 50);
     assert_eq!(timed("how many members", || groups::count_members(db, realm, &group)).await, 50);
     assert_eq!(timed("who holds a role", || roles::users_with(db, realm, &role, 0, 100)).await.len(), 50);

@@ -41,8 +41,14 @@ async fn create(db: &Db, epoch: &str, contents: &[AuthorizationEntity]) -> Resou
     head
 }
 
-async fn update(db: &Db, head: &ResourceServerHead, put: &[AuthorizationEntity], removed: &[EntityId]) -> Result<ResourceServerHead, Error> {
-    let (realm, update) = (ids().0, ResourceServerUpdate { server: &head.server, put, removed });
+async fn update(
+    db: &Db,
+    head: &ResourceServerHead,
+    put: &[AuthorizationEntity],
+    removed: &[EntityId],
+) -> Result<ResourceServerHead, Error> {
+    let realm = ids().0;
+    let update = ResourceServerUpdate { server: &head.server, put, removed };
     db.write(async |tx| rows::update(&tx, &realm, head, update).await).await
 }
 
@@ -59,13 +65,15 @@ async fn since(db: &Db, rev: i64) -> (Vec<AuthorizationEntity>, Vec<EntityId>) {
 #[tokio::test]
 async fn revision_is_written_once_and_read_as_a_difference() {
     for fresh in support::each().await {
-        let (db, (realm, client)) = (&fresh.db, ids());
+        let db = &fresh.db;
+        let (realm, client) = ids();
         let many: Vec<_> = (0..1_001).map(|number| resource(&format!("{number:04}"), None)).collect();
         let first = create(db, "one", &many).await;
         let before = rows::find(db, &realm, &client).await.expect("reads").expect("exists");
         assert_eq!(since(db, 0).await.0, many);
 
-        let (put, removed) = (vec![resource("0001", Some("alice"))], vec![many[0].id()]);
+        let put = vec![resource("0001", Some("alice"))];
+        let removed = vec![many[0].id()];
         let second = update(db, &first, &put, &removed).await.expect("updates");
         let stale = update(db, &first, &[], &[]).await;
 
@@ -80,9 +88,11 @@ async fn revision_is_written_once_and_read_as_a_difference() {
 #[tokio::test]
 async fn deleted_user_and_client_become_cleanups_and_rows_go_with_the_realm() {
     for fresh in support::each().await {
-        let (db, (realm, client)) = (&fresh.db, ids());
+        let db = &fresh.db;
+        let (realm, client) = ids();
         let rule = Rule::Client { clients: vec!["named".into()] };
-        let policy = AuthorizationEntity::Policy(Box::new(Policy { id: "p".into(), rule, ..Policy::default() }));
+        let policy =
+            AuthorizationEntity::Policy(Box::new(Policy { id: "p".into(), rule, ..Policy::default() }));
         let head = create(db, "one", &[resource("album", Some("alice")), policy]).await;
         for name in ["alice", "bob"] {
             let user = User { id: name.into(), username: name.into(), ..User::default() };
@@ -107,7 +117,8 @@ async fn deleted_user_and_client_become_cleanups_and_rows_go_with_the_realm() {
 #[tokio::test]
 async fn rows_of_a_client_that_an_earlier_release_deleted_do_not_return() {
     let fresh = support::sqlite().await;
-    let (db, (realm, id)) = (&fresh.db, ids());
+    let db = &fresh.db;
+    let (realm, id) = ids();
     let old = create(db, "one", &[resource("old", None)]).await;
     let mut earlier_release = SqliteConnection::connect(&fresh.url).await.expect("connects");
     earlier_release.execute("DELETE FROM client").await.expect("deletes");

@@ -72,7 +72,8 @@ async fn realm_is_found_by_name_and_updated_only_at_its_version() {
 async fn duplicate_unique_keys_are_conflicts() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;
-        let (db, id) = (&fresh.db, &id);
+        let db = &fresh.db;
+        let id = &id;
         let alice = User { email: Some("A@x.org".into()), ..user("1", "Alice") };
         add(db, id, &alice).await;
 
@@ -92,7 +93,8 @@ async fn duplicate_unique_keys_are_conflicts() {
 async fn bulk_user_insert_is_complete_and_atomic() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;
-        let (db, id) = (&fresh.db, &id);
+        let db = &fresh.db;
+        let id = &id;
         let credential =
             Credential { kind: "otp".into(), secret_data: "s3cret".into(), ..Credential::default() };
         let people: Vec<(User, Credential)> = (0..300)
@@ -102,7 +104,8 @@ async fn bulk_user_insert_is_complete_and_atomic() {
                 (user, Credential { id: format!("c{number}").into(), ..credential.clone() })
             })
             .collect();
-        let (roles, groups) = (["buyer".into(), "seller".into()], ["people".into()]);
+        let roles = ["buyer".into(), "seller".into()];
+        let groups = ["people".into()];
         let crowd: Vec<_> = people
             .iter()
             .map(|(user, credential)| users::NewUser {
@@ -138,7 +141,8 @@ async fn bulk_user_insert_is_complete_and_atomic() {
 async fn deleting_a_user_removes_all_their_rows() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;
-        let (db, id) = (&fresh.db, &id);
+        let db = &fresh.db;
+        let id = &id;
         let alice: UserId = "1".into();
         let mut full = user("1", "alice");
         full.attributes.insert("a".into(), vec!["b".into()]);
@@ -172,7 +176,9 @@ async fn fill(tx: &Tx, realm: &RealmId, user: &UserId) -> Result<(), Error> {
 async fn credentials_keep_the_requested_order() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;
-        let (db, id, alice) = (&fresh.db, &id, &UserId::from("1"));
+        let db = &fresh.db;
+        let id = &id;
+        let alice = &UserId::from("1");
         add(db, id, &user("1", "alice")).await;
         for name in ["a", "b", "c"] {
             let credential = Credential { id: name.into(), kind: "otp".into(), ..Credential::default() };
@@ -202,7 +208,8 @@ async fn credentials_keep_the_requested_order() {
 async fn realm_parts_load_together_and_increase_its_version() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;
-        let (db, id) = (&fresh.db, &id);
+        let db = &fresh.db;
+        let id = &id;
         let before = realms::find(db, id).await.expect("reads").expect("is there").ver;
         let role =
             Role { id: "r1".into(), name: "one".into(), composites: vec!["r2".into()], ..Role::default() };
@@ -241,7 +248,8 @@ async fn realm_parts_load_together_and_increase_its_version() {
 async fn deleting_a_client_removes_its_roles_and_service_account() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;
-        let (db, id) = (&fresh.db, &id);
+        let db = &fresh.db;
+        let id = &id;
         let client = Client {
             id: "c".into(),
             client_id: "Shop".into(),
@@ -274,7 +282,8 @@ async fn deleting_a_client_removes_its_roles_and_service_account() {
 async fn deleting_a_group_removes_its_subtree_and_memberships() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;
-        let (db, id) = (&fresh.db, &id);
+        let db = &fresh.db;
+        let id = &id;
         let top = Group { id: "1".into(), name: "staff".into(), ..Group::default() };
         let child =
             Group { id: "2".into(), name: "night".into(), parent: Some("1".into()), ..Group::default() };
@@ -301,7 +310,8 @@ async fn deleting_a_group_removes_its_subtree_and_memberships() {
 async fn organization_stores_names_domains_and_members() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;
-        let (db, id) = (&fresh.db, &id);
+        let db = &fresh.db;
+        let id = &id;
         let domain = |name: &str| Domain { name: name.into(), verified: false };
         let of = |id: &str, name: &str, owned: &[&str]| Organization {
             id: id.into(),
@@ -360,7 +370,8 @@ async fn organization_stores_names_domains_and_members() {
 async fn deleted_realm_disappears_at_once_and_its_id_is_free_after_the_sweep() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;
-        let (db, id) = (&fresh.db, &id);
+        let db = &fresh.db;
+        let id = &id;
         add(db, id, &user("1", "alice")).await;
 
         assert!(db.write(async |tx| realms::delete(&tx, id).await).await.expect("deletes"));
@@ -376,7 +387,8 @@ async fn deleted_realm_disappears_at_once_and_its_id_is_free_after_the_sweep() {
 
 /// Returns all change rows, read two at a time.
 async fn change_rows(db: &Db) -> Vec<changes::EntityChange> {
-    let (mut found, mut cursor) = (Vec::new(), Some(changes::ChangeCursor::default()));
+    let mut found = Vec::new();
+    let mut cursor = Some(changes::ChangeCursor::default());
     while let Some(after) = cursor {
         let (page, end) = changes::list(db, &after, 2).await.expect("reads");
         found.extend(page.into_iter().map(|row| row.change));
@@ -389,7 +401,8 @@ async fn change_rows(db: &Db) -> Vec<changes::EntityChange> {
 async fn commit_records_its_changes_and_rollback_records_none() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;
-        let (db, id) = (&fresh.db, &id);
+        let db = &fresh.db;
+        let id = &id;
         let all = change_rows(db).await;
         changes::delete(db, &all).await.expect("deletes");
         add(db, id, &user("1", "alice")).await;
@@ -466,7 +479,8 @@ async fn thirty_concurrent_writers_all_succeed() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;
         let writers = (0..30).map(|number| {
-            let (db, id) = (fresh.db.clone(), id.clone());
+            let db = fresh.db.clone();
+            let id = id.clone();
             tokio::spawn(
                 async move { add(&db, &id, &user(&number.to_string(), &format!("u{number}"))).await },
             )
@@ -490,7 +504,8 @@ async fn nul_character_is_rejected_on_every_database() {
 
 #[tokio::test]
 async fn closing_the_database_frees_its_commit_hook() {
-    let (fresh, owned) = (crate::support::sqlite().await, std::sync::Arc::new(()));
+    let fresh = crate::support::sqlite().await;
+    let owned = std::sync::Arc::new(());
     let watched = std::sync::Arc::downgrade(&owned);
     fresh.db.on_commit(move |_, _| unreachable!("nothing is written: {owned:?}"));
     assert_eq!(watched.strong_count(), 1);

@@ -82,7 +82,8 @@ async fn secrets_are_sealed_in_rows_and_opened_on_read() {
     for fresh in support::each().await {
         let mut realm = Realm { id: "r".into(), name: "R".into(), ..Realm::default() };
         realm.smtp_server.insert("password".into(), "letmein".into());
-        let (db, id) = (&fresh.db, &realm.id);
+        let db = &fresh.db;
+        let id = &realm.id;
         let client = Client {
             id: "c".into(),
             client_id: "shop".into(),

@@ -4,10 +4,12 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use keyraft_model::UnixMs;
 use keyraft_store::{
-    Db, Error, DbSettings,
+    Db, DbSettings, Error,
     realm_migrations::{self, MigrationPhase, MigrationRun},
     realms,
-    sessions::{self, FlushBatch, DeliveryRow, FenceRow, FlushOutcome, LoadPage, Reaped, SessionRow, RowVersion},
+    sessions::{
+        self, DeliveryRow, FenceRow, FlushBatch, FlushOutcome, LoadPage, Reaped, RowVersion, SessionRow,
+    },
 };
 
 use crate::support;
@@ -120,8 +122,12 @@ async fn flush_detects_a_database_that_is_behind_before_writing() {
         let db = &fresh.db;
         put(db, &[alices("a", 5)]).await;
 
-        let batch =
-            FlushBatch { sessions: vec![alices("b", 10)], position: at(10), flushed: at(9), ..FlushBatch::default() };
+        let batch = FlushBatch {
+            sessions: vec![alices("b", 10)],
+            position: at(10),
+            flushed: at(9),
+            ..FlushBatch::default()
+        };
         let flushed = sessions::flush(db, &batch).await.expect("runs");
 
         assert_eq!(flushed, FlushOutcome::Behind(at(5)));
@@ -138,7 +144,8 @@ async fn session_lists_contain_live_sessions_and_resume_after_a_page() {
         let offline = SessionRow { offline: true, ..alices("a", 1) };
         let bobs = SessionRow { user: "bob".into(), clients: vec!["blog".into()], ..alices("c", 1) };
         put(db, &[alices("a", 1), alices("b", 1), over, offline, bobs, ended("d", 1)]).await;
-        let (lab, alice) = ("lab".into(), "alice".into());
+        let lab = "lab".into();
+        let alice = "alice".into();
 
         let of_alice = sessions::list_of_user(db, &lab, &alice, false, NOON, "", 10).await.expect("reads");
         let first = LoadPage { limit: 2, ..LoadPage::default() };
@@ -197,7 +204,8 @@ async fn fence_is_kept_while_it_applies_to_a_row() {
             ..FlushBatch::default()
         };
         sessions::flush(db, &batch).await.expect("flushes");
-        let (lab, alice) = ("lab".into(), "alice".into());
+        let lab = "lab".into();
+        let alice = "alice".into();
 
         let over_alice = sessions::fences_over(db, &lab, &alice).await.expect("reads");
         let soon = sessions::reap(db, UnixMs(NOON.0 + HOUR), 100).await.expect("reaps");
@@ -224,7 +232,11 @@ async fn logout_notification_is_listed_until_it_is_settled() {
             doc: doc.map(Into::into),
             version: at(index),
         };
-        let batch = |deliveries: Vec<DeliveryRow>| FlushBatch { deliveries, position: at(9), ..FlushBatch::default() };
+        let batch = |deliveries: Vec<DeliveryRow>| FlushBatch {
+            deliveries,
+            position: at(9),
+            ..FlushBatch::default()
+        };
         let both = batch(vec![notice("1", Some("x"), 1), notice("2", Some("y"), 2)]);
         sessions::flush(db, &both).await.expect("flushes");
         sessions::flush(db, &batch(vec![notice("1", None, 3)])).await.expect("flushes");
@@ -254,7 +266,8 @@ async fn last_sign_in_only_moves_forward_and_is_deleted_with_its_realm() {
             let found = sessions::last_sign_ins(db, &realm.into(), &users).await.expect("reads");
             found.into_values().collect::<Vec<_>>()
         };
-        let (earlier, later) = (UnixMs(NOON.0 - 1), UnixMs(NOON.0 + 1));
+        let earlier = UnixMs(NOON.0 - 1);
+        let later = UnixMs(NOON.0 + 1);
 
         for sign_ins in [
             all("lab", NOON),
@@ -299,7 +312,8 @@ fn run(id: &str) -> MigrationRun {
 #[tokio::test]
 async fn migration_drops_flushed_rows_up_to_the_reload_of_its_realm() {
     for fresh in support::each().await {
-        let (db, run) = (&fresh.db, &run("first"));
+        let db = &fresh.db;
+        let run = &run("first");
         let flush = async |index| {
             let fence = FenceRow {
                 realm: "lab".into(),
@@ -310,8 +324,12 @@ async fn migration_drops_flushed_rows_up_to_the_reload_of_its_realm() {
                 version: at(index),
             };
             let rows = vec![alices("a", index), SessionRow { realm: "other".into(), ..alices("b", index) }];
-            let batch =
-                FlushBatch { fences: vec![fence], sessions: rows, position: at(index), ..FlushBatch::default() };
+            let batch = FlushBatch {
+                fences: vec![fence],
+                sessions: rows,
+                position: at(index),
+                ..FlushBatch::default()
+            };
             assert_eq!(sessions::flush(db, &batch).await.expect("flushes"), FlushOutcome::Done);
             assert_eq!(doc_of(db, "b").await, Some(format!("b@{index}")));
             let fences = sessions::fences_over(db, &run.realm, &"alice".into()).await.expect("reads");
@@ -332,7 +350,8 @@ async fn migration_drops_flushed_rows_up_to_the_reload_of_its_realm() {
 async fn migration_drops_the_rows_of_a_flush_that_was_under_way() {
     use sqlx::Connection as _;
     let Some(fresh) = support::postgres().await else { return };
-    let (db, late) = (&fresh.db, [ended("a", 6)]);
+    let db = &fresh.db;
+    let late = [ended("a", 6)];
     put(db, &[alices("a", 5)]).await;
     let mut blocker = sqlx::PgConnection::connect(&fresh.url).await.expect("connects");
     sqlx::raw_sql("BEGIN; LOCK TABLE user_session").execute(&mut blocker).await.expect("locks");
@@ -352,13 +371,16 @@ async fn migration_drops_the_rows_of_a_flush_that_was_under_way() {
 #[tokio::test]
 async fn migration_state_follows_only_the_last_run_and_goes_with_its_realm() {
     for fresh in support::each().await {
-        let (db, old, new) = (&fresh.db, &run("old"), &MigrationRun { is_final: true, ..run("new") });
+        let db = &fresh.db;
+        let old = &run("old");
+        let new = &MigrationRun { is_final: true, ..run("new") };
         let state = async || {
             let found = realm_migrations::find(db, &new.realm).await.expect("reads");
             found.map(|found| (found.phase, found.is_complete()))
         };
-        let open =
-            async |run: &MigrationRun| realm_migrations::open(db, &run.realm, &run.id, at(7)).await.expect("answers");
+        let open = async |run: &MigrationRun| {
+            realm_migrations::open(db, &run.realm, &run.id, at(7)).await.expect("answers")
+        };
         realm_migrations::begin(db, old).await.expect("begins");
         realm_migrations::begin(db, new).await.expect("begins");
 

@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use keyraft_store::{Db, SealError, Sealer, DbSettings, migrate};
+use keyraft_store::{Db, DbSettings, SealError, Sealer, migrate};
 use sqlx::{Connection, PgConnection};
 
 /// A sealer that labels values with their location instead of encrypting them, so that tests can see both.

@@ -9,8 +9,8 @@ use keyraft_store::{
 use crate::support;
 
 async fn running(db: &Db, id: &str) -> UserJobKey {
-    let (key, (author, time, due, doc, progress)) =
-        (UserJobKey { realm: "r".into(), id: id.into() }, Default::default());
+    let key = UserJobKey { realm: "r".into(), id: id.into() };
+    let (author, time, due, doc, progress) = Default::default();
     let record = UserJobRecord { key, state: Some(JobState::Running), author, time, due, doc, progress };
     db.write(async |tx| user_jobs::put(&tx, &record).await).await.expect("inserts");
     record.key
@@ -38,7 +38,8 @@ async fn results(db: &Db, key: &UserJobKey) -> Vec<String> {
 #[tokio::test]
 async fn former_holder_of_a_user_job_can_write_nothing() {
     for fresh in support::each().await {
-        let (db, key) = (&fresh.db, &running(&fresh.db, "j").await);
+        let db = &fresh.db;
+        let key = &running(&fresh.db, "j").await;
         let old = claim(db, key, 0).await.expect("is free");
         user_jobs::renew(db, &old, UnixMs(20)).await.expect("renews");
         assert!(claim(db, key, 19).await.is_none());
@@ -60,7 +61,8 @@ async fn former_holder_of_a_user_job_can_write_nothing() {
 async fn cancelled_user_job_takes_its_last_results_and_is_pruned_when_it_expires() {
     for fresh in support::each().await {
         let db = &fresh.db;
-        let (key, other) = (&running(db, "j").await, &running(db, "other").await);
+        let key = &running(db, "j").await;
+        let other = &running(db, "other").await;
         let parts: Vec<_> = (0..120).map(|number| (number, String::new())).collect();
         db.write(async |tx| rows::insert_input(&tx, key, &parts).await).await.expect("inserts");
         let lease = claim(db, key, 0).await.expect("is free");

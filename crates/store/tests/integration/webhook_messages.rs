@@ -1,7 +1,7 @@
 //! Tests the outbox of webhooks, on every database.
 
 use keyraft_model::UnixMs;
-use keyraft_store::webhook_messages::{self, WebhookMessage, DeliveryProgress, WebhookQueue, MessageState};
+use keyraft_store::webhook_messages::{self, DeliveryProgress, MessageState, WebhookMessage, WebhookQueue};
 
 use crate::support;
 
@@ -25,8 +25,8 @@ async fn webhook_queue_is_trimmed_by_count_and_age_and_updated_only_if_unchanged
         let [large, small] = &["a", "b"].map(|id| WebhookQueue { realm: "r".into(), endpoint: id.into() });
         let messages: Vec<_> =
             (1..=700).map(|time| pending(large, time)).chain([pending(small, 1)]).collect();
-        let (messages, failed) =
-            (&messages, &WebhookMessage { state: MessageState::Failed, due: None, ..pending(large, 2) });
+        let messages = &messages;
+        let failed = &WebhookMessage { state: MessageState::Failed, due: None, ..pending(large, 2) };
         db.write(async |tx| webhook_messages::insert(&tx, messages).await).await.expect("inserts");
 
         for (was_due, is_updated) in [(3, false), (2, true), (2, false)] {
@@ -35,7 +35,9 @@ async fn webhook_queue_is_trimmed_by_count_and_age_and_updated_only_if_unchanged
             assert_eq!(updated.await.expect("updates"), is_updated);
         }
         let trim = async |keep, before| {
-            webhook_messages::trim(db, large, MessageState::Pending, keep, UnixMs(before)).await.expect("trims")
+            webhook_messages::trim(db, large, MessageState::Pending, keep, UnixMs(before))
+                .await
+                .expect("trims")
         };
         assert_eq!((trim(10, 0).await, trim(10, 699).await), (689, 8));
 

@@ -11,7 +11,8 @@ use crate::support;
 #[tokio::test]
 async fn workflow_run_is_claimed_by_one_of_several_transactions() {
     for fresh in support::each().await {
-        let (db, realm) = (&fresh.db, &RealmId::from("r"));
+        let db = &fresh.db;
+        let realm = &RealmId::from("r");
         let run = &WorkflowRun::waiting("w".into(), "ada".into(), "s".into(), UnixMs(2), UnixMs(1));
         let next = &[run.renewed()];
         db.write(async |tx| runs::put(&tx, realm, run).await).await.expect("inserts");

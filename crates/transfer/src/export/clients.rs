@@ -31,7 +31,8 @@ fn client(entry: &ClientData, labels: &Labels<'_>, secrets: Secrets) -> JsonObje
 
 /// Returns the non-empty `scopeMappings` and `clientScopeMappings` of client scopes and, optionally, of clients.
 pub(super) fn scope_mappings(data: &RealmData, labels: &Labels<'_>, of_clients_too: bool) -> JsonObject {
-    let (mut of_realm, mut of_clients) = (Vec::new(), JsonObject::new());
+    let mut of_realm = Vec::new();
+    let mut of_clients = JsonObject::new();
     let mut add = |holder: &str, name: &str, roles: &[RoleId]| {
         let RoleNames { realm, client } = labels.role_names(roles);
         if !realm.is_empty() {

@@ -100,7 +100,8 @@ impl<'a> Labels<'a> {
 fn aliases(data: &RealmData) -> HashMap<&str, String> {
     let mut taken = HashSet::from([""]);
     let named = data.parts.configs.iter().map(|config| {
-        let (id, alias) = (config.id.as_str(), config.alias.as_str());
+        let id = config.id.as_str();
+        let alias = config.alias.as_str();
         (id, if taken.insert(alias) { alias } else { id }.to_owned())
     });
     named.collect()
@@ -127,7 +128,8 @@ fn locations(data: &RealmData) -> HashMap<&str, GroupLocation<'_>> {
     let groups = &data.parts.groups;
     let by_id: HashMap<&str, _> = groups.iter().map(|group| (group.id.as_str(), group)).collect();
     let location = |id: &str| {
-        let (mut names, mut above) = (Vec::new(), None);
+        let mut names = Vec::new();
+        let mut above = None;
         let mut next = by_id.get(id);
         while let Some(group) = next {
             if names.len() > groups.len() {

@@ -22,7 +22,7 @@ use keyraft_realm::{
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::{Labels, ExportOptions, Secrets, object};
+use super::{ExportOptions, Labels, Secrets, object};
 use crate::realm_data::RealmData;
 
 /// The configuration keys that are derived from a generated key.

@@ -75,10 +75,11 @@ impl RollbackRelease {
 }
 
 /// Describes each protection of a realm that `release` would lose, as the predicate of a sentence about that release.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub async fn lost_protections(store: &Db, realm: &str, release: RollbackRelease) -> Result<Vec<String>, Error> {
+pub async fn lost_protections(
+    store: &Db,
+    realm: &str,
+    release: RollbackRelease,
+) -> Result<Vec<String>, Error> {
     let Some(data) = super::read_without_users(store, realm).await? else { return Ok(Vec::new()) };
     let realm = super::representation(&data, ExportOptions { users: false, ..ExportOptions::BACKUP })?;
     let mut lost = report(&realm, &|part| match part {

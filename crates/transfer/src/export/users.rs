@@ -5,7 +5,7 @@ use keyraft_model::{Consent, Credential, credential_type};
 use keyraft_realm::representation::user::{ExportedConsent, ExportedUserDetails, UserRepresentation};
 use serde_json::{Value, json};
 
-use super::{Labels, ExportOptions, object};
+use super::{ExportOptions, Labels, object};
 use crate::realm_data::{RealmData, UserData};
 
 pub(super) fn user(data: &UserData, labels: &Labels<'_>) -> Result<Value, Error> {

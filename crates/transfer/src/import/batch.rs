@@ -7,7 +7,8 @@ use keyraft_realm::admin_roles::MASTER;
 use keyraft_store::{Db, Isolation, realms};
 
 use super::{
-    IfRealmExists, Prepared, TransferProgress, ImportReport, files::ImportSource, prepare, purge_deleted_realm, users, write,
+    IfRealmExists, ImportReport, Prepared, TransferProgress, files::ImportSource, prepare,
+    purge_deleted_realm, users, write,
 };
 use crate::realm_data::RealmData;
 

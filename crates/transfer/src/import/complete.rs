@@ -22,7 +22,7 @@ mod version;
 
 pub(super) use legacy::action_name;
 pub(super) use migrations::is_old_admin_client;
-pub use version::{NotAVersion, KeycloakVersion};
+pub use version::{KeycloakVersion, NotAVersion};
 
 /// The findings of [`realm`].
 #[derive(Debug, Default)]

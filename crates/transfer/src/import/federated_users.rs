@@ -26,7 +26,8 @@ pub(super) fn build(
     if !listed.is_some_and(|listed| listed.iter().any(|user| identify(user, components).is_some())) {
         return Ok(Vec::new());
     }
-    let (mut built, mut others) = (Vec::new(), Vec::new());
+    let mut built = Vec::new();
+    let mut others = Vec::new();
     for (place, value) in take_list(representation, Realm::FEDERATED_USERS, "$")?.into_iter().enumerate() {
         let path = format!("$.{}[{place}]", Realm::FEDERATED_USERS);
         match user(&value, &path, components, names, now)? {

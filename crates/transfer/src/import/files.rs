@@ -126,7 +126,8 @@ fn realms(
     placeholders: Option<&Arc<Placeholders>>,
     progress: &TransferProgress,
 ) -> Result<Vec<ImportSource>, Error> {
-    let (mut sources, mut manifests) = (Vec::new(), Vec::new());
+    let mut sources = Vec::new();
+    let mut manifests = Vec::new();
     for path in paths {
         for document in documents(path, progress)?.into_iter().map(Arc::new) {
             let value = outline(&document)?;

@@ -74,8 +74,8 @@ fn execution(mut representation: JsonObject, path: &str, names: &mut Names) -> R
         Some(Value::String(text)) if !text.is_empty() => Some(text),
         _ => None,
     };
-    let (flow, config) =
-        (name(&mut representation, "flowAlias"), name(&mut representation, "authenticatorConfig"));
+    let flow = name(&mut representation, "flowAlias");
+    let config = name(&mut representation, "authenticatorConfig");
     representation.retain(|name, _| !DERIVED.contains(&name.as_str()));
     representation.insert("id".into(), Value::String(keyraft_crypto::random::uuid()));
     let mut execution: Execution = entity(representation, path)?;

@@ -43,9 +43,11 @@ fn in_value(value: &Value) -> Found<'_> {
                 text.split("${").skip(1).filter_map(|rest| rest.split_once('}')?.0.split(':').next());
             names.find(|name| is_variable(name)).map(|name| (Vec::new(), name)).into_iter().collect()
         }
-        Value::Array(items) => {
-            items.iter().enumerate().flat_map(|(index, item)| below(item, || PathStep::Index(index))).collect()
-        }
+        Value::Array(items) => items
+            .iter()
+            .enumerate()
+            .flat_map(|(index, item)| below(item, || PathStep::Index(index)))
+            .collect(),
         Value::Object(object) => in_fields(object),
         _ => Vec::new(),
     }

@@ -25,7 +25,8 @@ pub(super) fn build(
     let mut organizations: Vec<Organization> = Vec::with_capacity(values.len());
     let listed = representation.get(IdentityProvider::LIST).filter(|_| !values.is_empty());
     let mut providers = JsonList::<IdentityProvider>::from(listed.cloned().unwrap_or_default());
-    let (mut seen_names, mut seen_aliases) = (HashSet::new(), HashSet::new());
+    let mut seen_names = HashSet::new();
+    let mut seen_aliases = HashSet::new();
     for (place, value) in values.into_iter().enumerate() {
         let path = format!("$.organizations[{place}]");
         let mut one = members(value, &path)?;

@@ -174,7 +174,7 @@ impl Transfer<'_> {
         if_exists: IfExists,
     ) -> Result<Vec<ImportResult>, Error> {
         actor.require(view, Permission::ManageRealm, AdminResource::Realm)?;
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let all_clients = keyraft_store::clients::list(&self.store, &view.id, None, 0, None).await?;
         let client_id_of: Vec<(String, ClientUuid)> =
             all_clients.into_iter().map(|client| (client.value.client_id, client.value.id)).collect();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use keyraft_core::{
     Error,
-    auth::cut_off::{CutOff, Revocations, ArrivalRoute, keys::brings_key},
+    auth::cut_off::{ArrivalRoute, CutOff, Revocations, keys::brings_key},
     services::keystores::{Keystores, load_imported},
 };
 use keyraft_crypto::password::Hasher;
@@ -18,8 +18,8 @@ use keyraft_realm::{
 };
 
 use super::{
-    TransferProgress, ImportReport, build, complete,
-    files::{Section, ImportSource, is_export},
+    ImportReport, TransferProgress, build, complete,
+    files::{ImportSource, Section, is_export},
     hash_passwords, literals, masked,
     members::Members,
     report::{Findings, remedy},
@@ -70,7 +70,8 @@ pub(super) async fn prepare(
     now: UnixMs,
     progress: &TransferProgress,
 ) -> Result<Prepared, Error> {
-    let ImportSource { mut representation, users: sections, members: unread, masked_secrets, vault, .. } = source;
+    let ImportSource { mut representation, users: sections, members: unread, masked_secrets, vault, .. } =
+        source;
     let keystores = vault.clone().map(|vault| Keystores { folder: source.keystores_folder, vault });
     json::strip_nulls(&mut representation);
     let is_export = is_export(&representation);

@@ -18,7 +18,9 @@ use keyraft_realm::{
 };
 use serde_json::{Value, json};
 
-use super::{MaskedSecrets, Prepared, TransferProgress, ImportReport, files::ImportSource, prepare, report::remedy};
+use super::{
+    ImportReport, MaskedSecrets, Prepared, TransferProgress, files::ImportSource, prepare, report::remedy,
+};
 use crate::{realm_data::Representation, realm_defaults};
 
 /// The realm that an import would make of a representation, without its RSA keys and clear-text passwords.

@@ -71,9 +71,6 @@ pub async fn realm(store: &Db, name: &str, repair: RepairOptions, now: UnixMs) -
 }
 
 /// Whether `master` has the `admin-cli` of a Keycloak before version 26, whose tokens carry no admin permission.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn locks_administrators_out(store: &Db) -> Result<bool, Error> {
     let Some(master) = realms::find_by_name(store, MASTER).await? else { return Ok(false) };
     let found = clients::find_by_client_id(store, &master.value.id, ADMIN_CLI).await?;
@@ -119,7 +116,8 @@ where
     let fields = |entity| {
         serde_json::to_value(entity).and_then(serde_json::from_value::<Representation>).map_err(failed)
     };
-    let (mut patched, mut built) = (fields(stored)?, fields(built)?);
+    let mut patched = fields(stored)?;
+    let mut built = fields(built)?;
     for name in before.keys().chain(after.keys().filter(|name| !before.contains_key(*name))) {
         if before.get(name) != after.get(name) {
             match built.remove(name) {
@@ -133,7 +131,8 @@ where
 
 /// Renames the required actions of users, one transaction each, and returns the number of such users.
 async fn rename_user_actions(store: &Db, realm: &Realm, dry_run: bool) -> Result<usize, Error> {
-    let (mut after, mut count) = (String::new(), 0);
+    let mut after = String::new();
+    let mut count = 0;
     loop {
         let page = users::list_after(store, &realm.id, &after, PAGE).await?;
         let Some(last) = page.last() else { return Ok(count) };

@@ -10,7 +10,7 @@ use serde_json::Value;
 use tokio::{sync::mpsc, task::JoinHandle};
 
 use super::{
-    IfRealmExists, Prepared, TransferProgress, ImportReport, federated_users,
+    IfRealmExists, ImportReport, Prepared, TransferProgress, federated_users,
     files::ImportSource,
     names::Names,
     prepare,

@@ -94,7 +94,8 @@ impl UserStream {
     }
 
     pub(super) fn read(&self, sender: &mpsc::Sender<UserBatch>) -> Result<Findings, Error> {
-        let (mut names, mut matched) = (self.names.without_findings(), self.matched.clone());
+        let mut names = self.names.without_findings();
+        let mut matched = self.matched.clone();
         let send =
             |batch| sender.blocking_send(batch).map_err(|_| Error::Internal("the import has ended".into()));
         let mut batch = UserBatch::default();

@@ -34,7 +34,8 @@ pub(super) fn build(
 ) -> Result<Vec<UserData>, Error> {
     let values = take_list(representation, "users", "$")?;
     let mut users: Vec<UserData> = Vec::with_capacity(values.len());
-    let (mut taken, mut ids) = (HashSet::new(), HashSet::new());
+    let mut taken = HashSet::new();
+    let mut ids = HashSet::new();
     for (place, value) in values.into_iter().enumerate() {
         let in_file = value[PLACE].as_str().map(str::to_owned);
         let path = in_file.clone().unwrap_or_else(|| format!("$.users[{place}]"));
@@ -72,7 +73,8 @@ pub(super) fn check_emails(data: &mut RealmData, is_export: bool) -> Result<(), 
 ///
 /// In an export they pass with a warning: a realm that forbids shared addresses keeps those that it had before.
 pub(super) fn shared_email(data: &mut UserData, owner: &str, is_export: bool) -> Result<(), Error> {
-    let (username, email) = (&data.user.username, data.user.email.as_deref().unwrap_or_default());
+    let username = &data.user.username;
+    let email = data.user.email.as_deref().unwrap_or_default();
     let rule = format!("{owner:?} and {username:?} share {email:?}, and duplicateEmailsAllowed is off");
     let place = data.place.as_deref().unwrap_or("$.users");
     if !is_export {
@@ -109,7 +111,8 @@ pub(super) fn add_service_accounts(
             service_account_client: Some(id.clone()),
             ..User::default()
         };
-        let (mut roles, groups) = (vec![default_role.clone()], default_groups.to_vec());
+        let mut roles = vec![default_role.clone()];
+        let groups = default_groups.to_vec();
         // The role with which a resource server registers its resources.
         let of_client = (Some(entry.client.client_id.clone()), PROTECTION.to_owned());
         roles.extend(

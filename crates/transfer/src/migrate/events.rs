@@ -5,7 +5,7 @@
 use keyraft_core::Error;
 use keyraft_store::{admin_events, events, keycloak};
 
-use super::{MigrationContext, Counts};
+use super::{Counts, MigrationContext};
 
 /// Adds the user events that the realm lacks.
 pub(super) async fn sync_user(cx: &MigrationContext<'_>) -> Result<Counts, Error> {

@@ -14,7 +14,11 @@ use super::RealmReport;
 pub const EVENT_PATH: &str = "keycloak-migration";
 
 /// Finishes all runs or none. `reports` has the same order.
-pub(super) async fn all(db: &Db, runs: &[(MigrationRun, MigrationOrigin)], reports: &[RealmReport]) -> Result<(), Error> {
+pub(super) async fn all(
+    db: &Db,
+    runs: &[(MigrationRun, MigrationOrigin)],
+    reports: &[RealmReport],
+) -> Result<(), Error> {
     let finished = db.write_long(Isolation::Serializable, |tx| async move {
         for ((run, origin), report) in runs.iter().zip(reports) {
             realm_migrations::finish_in(&tx, run).await?;

@@ -52,7 +52,8 @@ pub(super) fn select(
 /// # Errors
 /// [`Error::Invalid`] with the reason.
 pub fn check_export(source: &ImportSource) -> Result<(), Error> {
-    let (name, realm) = (source.name().unwrap_or_default(), source.as_exported());
+    let name = source.name().unwrap_or_default();
+    let realm = source.as_exported();
     if !realm.contains_key("id") || !realm.contains_key("keycloakVersion") {
         return Err(refusal(
             name,

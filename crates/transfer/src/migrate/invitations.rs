@@ -6,14 +6,15 @@ use keyraft_core::Error;
 use keyraft_model::{Invitation, InvitationId, text};
 use keyraft_store::{invitations, keycloak};
 
-use super::{MigrationContext, Counts};
+use super::{Counts, MigrationContext};
 
 /// The number of invitations that one transaction inserts.
 const BATCH: usize = 200;
 
 /// Makes the realm's invitations equal to Keycloak's. Expired ones move too, because they can be sent again.
 pub(super) async fn sync(cx: &MigrationContext<'_>) -> Result<Counts, Error> {
-    let (realm, mut counts) = (&cx.realm.id, Counts::default());
+    let realm = &cx.realm.id;
+    let mut counts = Counts::default();
     let mut missing = read(cx, &mut counts).await?;
     // Deletions come first, because an email address has only one invitation to an organization.
     let mut page = invitations::page(cx.db, realm, &InvitationId::default()).await?;
@@ -53,8 +54,12 @@ pub(super) async fn sync(cx: &MigrationContext<'_>) -> Result<Counts, Error> {
 }
 
 /// Returns Keycloak's invitations that can move, and counts the others.
-async fn read(cx: &MigrationContext<'_>, counts: &mut Counts) -> Result<HashMap<InvitationId, Invitation>, Error> {
-    let (mut found, mut invited) = (HashMap::new(), HashSet::new());
+async fn read(
+    cx: &MigrationContext<'_>,
+    counts: &mut Counts,
+) -> Result<HashMap<InvitationId, Invitation>, Error> {
+    let mut found = HashMap::new();
+    let mut invited = HashSet::new();
     let Some(snapshot) = cx.snapshot else { return Ok(found) };
     let listed = keycloak::invitations::list(snapshot, &cx.realm.id).await?;
     if listed.is_none() && cx.realm.organizations_enabled() {

@@ -3,7 +3,7 @@
 use keyraft_core::Error;
 use keyraft_store::keycloak::left_behind;
 
-use super::{MigrationContext, Counts};
+use super::{Counts, MigrationContext};
 
 /// Counts as skipped the rows for which Keyraft has no place.
 pub(super) async fn count(cx: &MigrationContext<'_>) -> Result<Counts, Error> {

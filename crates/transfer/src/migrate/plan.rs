@@ -8,8 +8,9 @@ use keyraft_core::{Error, RealmView, authorization::resource_servers::settings::
 use keyraft_store::keycloak::KeycloakSnapshot;
 
 use super::{
-    MigrationContext, Counts, MigrationOptions, RealmReport, events, guards, invitations, left_behind, provider_tokens,
-    registration, resource_servers, revocations, sessions, settings, staleness, users, workflows,
+    Counts, MigrationContext, MigrationOptions, RealmReport, events, guards, invitations, left_behind,
+    provider_tokens, registration, resource_servers, revocations, sessions, settings, staleness, users,
+    workflows,
 };
 use crate::import::{files::ImportSource, staged::Staged};
 
@@ -80,7 +81,8 @@ impl<'a> Plan<'a> {
 
     /// Writes the realm, which must be closed.
     pub(super) async fn write(mut self, options: &MigrationOptions<'_>) -> Result<RealmReport, Error> {
-        let (cx, staged) = (&self.cx, &mut self.staged);
+        let cx = &self.cx;
+        let staged = &mut self.staged;
         cx.progress.begin(&cx.realm.name, "settings");
         settings::replace(cx, staged).await?;
         let mut steps =

@@ -13,14 +13,15 @@ use keyraft_store::{
 };
 use serde_json::json;
 
-use super::{MigrationContext, Counts};
+use super::{Counts, MigrationContext};
 
 /// Identifies a link together with its tokens.
 type Digest = [u8; 16];
 
 /// Makes the realm's stored tokens equal to Keycloak's. The users must have been written.
 pub(super) async fn sync(cx: &MigrationContext<'_>) -> Result<Counts, Error> {
-    let (mut unmatched, mut counts) = (HashSet::new(), Counts::default());
+    let mut unmatched = HashSet::new();
+    let mut counts = Counts::default();
     let mut page = stored_page(cx, None).await?;
     while let Some((last, _)) = page.last() {
         unmatched.extend(page.iter().map(|(_, digest)| *digest));
@@ -41,7 +42,10 @@ pub(super) async fn sync(cx: &MigrationContext<'_>) -> Result<Counts, Error> {
     Ok(counts)
 }
 
-async fn stored_page(cx: &MigrationContext<'_>, after: Option<&BrokerLink>) -> Result<Vec<(BrokerLink, Digest)>, Error> {
+async fn stored_page(
+    cx: &MigrationContext<'_>,
+    after: Option<&BrokerLink>,
+) -> Result<Vec<(BrokerLink, Digest)>, Error> {
     let digested = |(link, sealed): (BrokerLink, String)| {
         let digest = digest_of(&link, StoredTokensKey::Link(link.clone()).open(cx.keys, &sealed).as_ref());
         (link, digest)
@@ -56,7 +60,8 @@ async fn write(
     unmatched: &mut HashSet<Digest>,
 ) -> Result<Counts, Error> {
     cx.progress.advance(page.len());
-    let (mut changed, mut counts) = (Vec::new(), Counts::default());
+    let mut changed = Vec::new();
+    let mut counts = Counts::default();
     for (link, response) in page {
         let Some(provider) = cx.realm.identity_provider(&link.alias) else {
             counts.skip("unknown identity provider");
@@ -92,7 +97,8 @@ async fn write(
 
 /// Deletes the rows that still have one of these digests, and returns their number.
 async fn remove(cx: &MigrationContext<'_>, unmatched: &HashSet<Digest>) -> Result<usize, Error> {
-    let (mut page, mut removed) = (stored_page(cx, None).await?, 0);
+    let mut page = stored_page(cx, None).await?;
+    let mut removed = 0;
     while let Some((last, _)) = page.last() {
         let ended: &Vec<_> = &page.iter().filter(|(_, digest)| unmatched.contains(digest)).collect();
         let deleted = cx.db.write(async |tx| {

@@ -7,11 +7,12 @@ use keyraft_management::initial_access::MAX_TOKENS;
 use keyraft_model::{EntityKind, InitialAccess};
 use keyraft_store::{clients, keycloak::registration, realms};
 
-use super::{MigrationContext, Counts};
+use super::{Counts, MigrationContext};
 
 /// Gives each client the id of the registration access token that it has in Keycloak.
 pub(super) async fn sync_tokens(cx: &MigrationContext<'_>) -> Result<Counts, Error> {
-    let (realm, mut counts) = (&cx.realm.id, Counts::default());
+    let realm = &cx.realm.id;
+    let mut counts = Counts::default();
     let ids: Vec<_> = cx.clients.keys().map(ToString::to_string).collect();
     let mut tokens = match cx.snapshot {
         Some(snapshot) => registration::token_ids(snapshot, realm, &ids).await?,

@@ -93,7 +93,8 @@ mod tests {
     fn a_realm_is_shown_as_a_table_with_the_reasons_for_skipping() {
         let mut users = Counts { written: 2, unchanged: 30, removed: 1, ..Counts::default() };
         users.skip("invalid");
-        let (steps, notes) = ([("users", users)].into(), vec!["A note.".into()]);
+        let steps = [("users", users)].into();
+        let notes = vec!["A note.".into()];
 
         let text = RealmReport { realm: "shop".into(), steps, notes, ..RealmReport::default() }.to_string();
 

@@ -5,12 +5,13 @@
 
 use std::collections::BTreeMap;
 
-use keyraft_authz::{PolicySetEdit, PolicySet};
+use keyraft_authz::{PolicySet, PolicySetEdit};
 use keyraft_core::{
     Error, RealmView,
     authorization::{
         representation::{
-            self, ImportMode, SubjectNames, PolicyInput, AuthorizationImportProblem, RequirementInput, ResourceServerInput,
+            self, AuthorizationImportProblem, ImportMode, PolicyInput, RequirementInput, ResourceServerInput,
+            SubjectNames,
         },
         resource_servers::settings::is_enabled,
     },
@@ -20,11 +21,13 @@ use keyraft_realm::representation::input::{AttributesInput, List};
 use keyraft_store::{
     Isolation,
     keycloak::resource_servers::{self as source, KeycloakResourceServer},
-    resource_servers::{self as rows, FIRST_REV, ResourceServerHead, ResourceServerUpdate, cleanups, entities},
+    resource_servers::{
+        self as rows, FIRST_REV, ResourceServerHead, ResourceServerUpdate, cleanups, entities,
+    },
 };
 use serde_json::json;
 
-use super::{MigrationContext, Counts};
+use super::{Counts, MigrationContext};
 
 /// The number of entities that one transaction writes or removes.
 const BATCH: usize = 500;
@@ -60,7 +63,10 @@ pub(super) async fn sync(cx: &MigrationContext<'_>) -> Result<Counts, Error> {
 }
 
 /// Validates a resource server as an import does: a policy that cannot be resolved or evaluated denies.
-fn convert(cx: &MigrationContext<'_>, contents: KeycloakResourceServer) -> Result<(Entities, Vec<AuthorizationImportProblem>), Error> {
+fn convert(
+    cx: &MigrationContext<'_>,
+    contents: KeycloakResourceServer,
+) -> Result<(Entities, Vec<AuthorizationImportProblem>), Error> {
     let KeycloakResourceServer { server, scopes, resources, policies, tickets } = contents;
     let mut edit = PolicySetEdit::of(&PolicySet::new(server));
     scopes.into_iter().try_for_each(|scope| edit.put_scope(scope))?;
@@ -70,7 +76,8 @@ fn convert(cx: &MigrationContext<'_>, contents: KeycloakResourceServer) -> Resul
         ..ResourceServerInput::default()
     };
     // Users and clients are named by id, and one that was deleted matches no request.
-    let (mentioned, mut names) = (representation::mentioned(&cx.realm, &input), SubjectNames::default());
+    let mentioned = representation::mentioned(&cx.realm, &input);
+    let mut names = SubjectNames::default();
     for id in &mentioned.users {
         names.add_user(&id.as_str().into(), id);
     }
@@ -86,7 +93,10 @@ fn convert(cx: &MigrationContext<'_>, contents: KeycloakResourceServer) -> Resul
         }
     }
     if converted.len() > PolicySetEdit::MAX_ENTITIES {
-        let rule = format!("it has more than {} scopes, resources, policies and tickets", PolicySetEdit::MAX_ENTITIES);
+        let rule = format!(
+            "it has more than {} scopes, resources, policies and tickets",
+            PolicySetEdit::MAX_ENTITIES
+        );
         return Err(Error::Invalid { field: "resourceServer".into(), rule });
     }
     Ok((converted, problems))
@@ -124,9 +134,14 @@ fn without_deleted_roles(realm: &RealmView, json: &str) -> Option<String> {
 }
 
 /// Writes the entities that differ.
-async fn write(cx: &MigrationContext<'_>, server: &ResourceServer, mut wanted: Entities) -> Result<Counts, Error> {
+async fn write(
+    cx: &MigrationContext<'_>,
+    server: &ResourceServer,
+    mut wanted: Entities,
+) -> Result<Counts, Error> {
     let (mut head, stored) = open(cx, server).await?;
-    let (mut removed, mut unchanged) = (Vec::new(), 0);
+    let mut removed = Vec::new();
+    let mut unchanged = 0;
     for entity in stored {
         let id = entity.id();
         if wanted.get(&id) == Some(&entity) {
@@ -138,8 +153,9 @@ async fn write(cx: &MigrationContext<'_>, server: &ResourceServer, mut wanted: E
     }
     let put: Vec<_> = wanted.into_values().collect();
     let removals = removed.chunks(BATCH).map(|removed| ResourceServerUpdate { server, put: &[], removed });
-    let updates: Vec<_> =
-        removals.chain(put.chunks(BATCH).map(|put| ResourceServerUpdate { server, put, removed: &[] })).collect();
+    let updates: Vec<_> = removals
+        .chain(put.chunks(BATCH).map(|put| ResourceServerUpdate { server, put, removed: &[] }))
+        .collect();
     for update in &updates {
         let current = &head;
         head = cx.db.write(async |tx| rows::update(&tx, &cx.realm.id, current, *update).await).await?;
@@ -149,8 +165,12 @@ async fn write(cx: &MigrationContext<'_>, server: &ResourceServer, mut wanted: E
 
 /// Returns the stored resource server. It begins anew if its settings differ, or if a pending cleanup would remove the
 /// resources of a user who exists again.
-async fn open(cx: &MigrationContext<'_>, server: &ResourceServer) -> Result<(ResourceServerHead, Vec<AuthorizationEntity>), Error> {
-    let (realm, client) = (&cx.realm.id, &server.id);
+async fn open(
+    cx: &MigrationContext<'_>,
+    server: &ResourceServer,
+) -> Result<(ResourceServerHead, Vec<AuthorizationEntity>), Error> {
+    let realm = &cx.realm.id;
+    let client = &server.id;
     let opened = cx.db.write_long(Isolation::Serializable, async |tx| {
         let mut stored = Vec::new();
         if let Some(found) = rows::find(&tx, realm, client).await?

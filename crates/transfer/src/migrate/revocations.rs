@@ -2,15 +2,15 @@
 
 use keyraft_core::{
     Error,
-    auth::cut_off::{CutOff, Revocations, ArrivalRoute, revocation_id},
+    auth::cut_off::{ArrivalRoute, CutOff, Revocations, revocation_id},
 };
 use keyraft_model::EntityKind;
 use keyraft_store::{
-    keycloak::{KeycloakSnapshot, KeycloakRelease, revocations},
+    keycloak::{KeycloakRelease, KeycloakSnapshot, revocations},
     migrated_revocations, realms,
 };
 
-use super::context::{MigrationContext, Counts};
+use super::context::{Counts, MigrationContext};
 
 /// The number of revocations in one transaction.
 const PAGE: i64 = 1_024;
@@ -42,7 +42,8 @@ pub(super) async fn sync(cx: &MigrationContext<'_>) -> Result<Counts, Error> {
         }
     };
     let route = if cx.is_final { ArrivalRoute::FinalRun } else { ArrivalRoute::Rehearsal };
-    let (cut_off, id) = (CutOff { at: cx.now, route, revocations }, &cx.realm.id);
+    let cut_off = CutOff { at: cx.now, route, revocations };
+    let id = &cx.realm.id;
     cx.db
         .write(async |tx| {
             let mut found = realms::find(&tx, id).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
@@ -55,7 +56,8 @@ pub(super) async fn sync(cx: &MigrationContext<'_>) -> Result<Counts, Error> {
 
 async fn copy(cx: &MigrationContext<'_>, snapshot: &KeycloakSnapshot) -> Result<Counts, Error> {
     let stored = migrated_revocations::count(cx.db, cx.now).await?;
-    let (mut after, mut read) = (String::new(), 0);
+    let mut after = String::new();
+    let mut read = 0;
     loop {
         let page = revocations::page(snapshot, &after, cx.now, PAGE).await?;
         let Some((last, _)) = page.last() else { break };

@@ -22,7 +22,7 @@ use keyraft_core::Error;
 use keyraft_store::keycloak::{KeycloakSnapshot, sessions as keycloak};
 
 use self::{leftovers::KeySet, writer::Writer};
-use super::context::{MigrationContext, Counts};
+use super::context::{Counts, MigrationContext};
 
 pub use self::{
     issuer::{check, check_issuer},
@@ -114,7 +114,8 @@ async fn move_listed(
     mut pages: ListedPages<'_>,
     writer: &mut Writer<'_>,
 ) -> Result<bool, Error> {
-    let (mut seen, mut without_row) = (KeySet::default(), 0);
+    let mut seen = KeySet::default();
+    let mut without_row = 0;
     while let Some(mut page) = pages.try_next().await? {
         page.retain(|one| {
             (one.kind == SessionKind::Online || cx.snapshot.is_none()) && seen.insert((&one.id, one.kind))

@@ -24,7 +24,8 @@ pub(super) async fn replace(cx: &MigrationContext<'_>, staged: &mut Staged) -> R
     if cx.snapshot.is_some() {
         keep_registration_tokens(cx, staged.data_mut()).await?;
     }
-    let (staged, realm) = (&*staged, &cx.realm);
+    let staged = &*staged;
+    let realm = &cx.realm;
     let replaced = cx.db.write_long(Isolation::ReadCommitted, |tx| async move {
         let earlier = realms::find(&tx, &realm.id).await?.map_or(0, |found| found.ver);
         let servers = resource_servers::list(&tx, &realm.id).await?;
@@ -59,8 +60,12 @@ async fn keep_registration_tokens(cx: &MigrationContext<'_>, data: &mut RealmDat
 }
 
 /// Writes the export's resource servers. Their policies and resources name users, who must be there.
-pub(super) async fn install_resource_servers(cx: &MigrationContext<'_>, staged: &mut Staged) -> Result<(), Error> {
-    let (realm, clients) = (&cx.realm.id, staged.data().clients.as_slice());
+pub(super) async fn install_resource_servers(
+    cx: &MigrationContext<'_>,
+    staged: &mut Staged,
+) -> Result<(), Error> {
+    let realm = &cx.realm.id;
+    let clients = staged.data().clients.as_slice();
     let scripts = staged.data().scripts;
     let problems = cx
         .db

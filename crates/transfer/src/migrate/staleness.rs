@@ -10,7 +10,7 @@ use keyraft_model::{RealmId, component::KEY_PROVIDER};
 use keyraft_realm::federation::USER_STORAGE;
 use keyraft_store::keycloak::{
     KeycloakSnapshot,
-    settings::{self, KeycloakSetting, KeycloakEntityKind},
+    settings::{self, KeycloakEntityKind, KeycloakSetting},
 };
 use serde_json::Value;
 
@@ -51,7 +51,11 @@ const COMPARED: [(KeycloakEntityKind, &str, &[&str]); 9] = [
 ];
 
 /// Compares an exported realm with the database. The error names entities and fields, never values.
-pub(super) async fn check(snapshot: &KeycloakSnapshot, name: &str, export: &Representation) -> Result<(), Error> {
+pub(super) async fn check(
+    snapshot: &KeycloakSnapshot,
+    name: &str,
+    export: &Representation,
+) -> Result<(), Error> {
     let export = Value::Object(export.clone());
     let id = RealmId::from(text(&export["id"]));
     let mut differences = Vec::new();
@@ -65,7 +69,8 @@ pub(super) async fn check(snapshot: &KeycloakSnapshot, name: &str, export: &Repr
         let mut exported = Exported { fields, facts: Vec::new() };
         exported.read(kind, &export);
         let [stored, exported] = [stored, exported.facts].map(|facts| {
-            let is_compared = |fact: &KeycloakSetting| !fact.value.is_empty() && fields.contains(&fact.field.as_str());
+            let is_compared =
+                |fact: &KeycloakSetting| !fact.value.is_empty() && fields.contains(&fact.field.as_str());
             facts.into_iter().filter(is_compared).collect::<BTreeSet<_>>()
         });
         differences.extend(describe(label, &stored, &exported));
@@ -84,7 +89,11 @@ pub(super) async fn check(snapshot: &KeycloakSnapshot, name: &str, export: &Repr
     ))
 }
 
-fn describe(label: &str, stored: &BTreeSet<KeycloakSetting>, exported: &BTreeSet<KeycloakSetting>) -> Vec<String> {
+fn describe(
+    label: &str,
+    stored: &BTreeSet<KeycloakSetting>,
+    exported: &BTreeSet<KeycloakSetting>,
+) -> Vec<String> {
     let [in_database, in_export] =
         [stored, exported].map(|facts| facts.iter().map(|fact| &fact.entity).collect::<BTreeSet<_>>());
     let line = |KeycloakSetting { entity, field, .. }: &KeycloakSetting| match (
@@ -123,7 +132,9 @@ impl Exported {
             }
             KeycloakEntityKind::ClientScope => self.add_list(&realm["clientScopes"], "name", None),
             KeycloakEntityKind::Organization => self.add_list(&realm["organizations"], "name", None),
-            KeycloakEntityKind::IdentityProvider => self.add_list(&realm["identityProviders"], "alias", Some("config")),
+            KeycloakEntityKind::IdentityProvider => {
+                self.add_list(&realm["identityProviders"], "alias", Some("config"))
+            }
             KeycloakEntityKind::Component => {
                 for provider in [KEY_PROVIDER, USER_STORAGE] {
                     self.add_list(&realm["components"][provider], "name", Some("config"));
@@ -131,7 +142,8 @@ impl Exported {
             }
             KeycloakEntityKind::Role => {
                 for (prefix, role) in by_client(&realm["roles"]["realm"], &realm["roles"]["client"]) {
-                    let (name, composites) = (prefix + &text(&role["name"]), &role["composites"]);
+                    let name = prefix + &text(&role["name"]);
+                    let composites = &role["composites"];
                     self.add(&name, "id", text(&role["id"]));
                     self.add_roles(&name, "composites", &composites["realm"], &composites["client"]);
                 }

@@ -16,7 +16,7 @@ use keyraft_store::{Isolation, keycloak::KeycloakSnapshot, users::migrated};
 use serde::Serialize;
 
 use self::writer::Writer;
-use super::{MigrationContext, Counts};
+use super::{Counts, MigrationContext};
 use crate::{import::staged::Staged, realm_data::UserData};
 
 /// The number of users that are compared at a time.
@@ -69,7 +69,11 @@ impl<'a> Origin<'a> {
     }
 
     /// Returns the digests of those of these users that Keycloak has.
-    async fn digests(&self, cx: &MigrationContext<'_>, ids: &[String]) -> Result<HashMap<String, Digest>, Error> {
+    async fn digests(
+        &self,
+        cx: &MigrationContext<'_>,
+        ids: &[String],
+    ) -> Result<HashMap<String, Digest>, Error> {
         match self {
             Self::Database(snapshot) => database::digests(cx, snapshot, ids).await,
             Self::Export(index) => Ok(index.digests(ids)),
@@ -99,7 +103,8 @@ pub(super) async fn sync(
 }
 
 async fn delete_outdated(cx: &MigrationContext<'_>, origin: &Origin<'_>) -> Result<Counts, Error> {
-    let (realm, mut counts) = (&cx.realm.id, Counts::default());
+    let realm = &cx.realm.id;
+    let mut counts = Counts::default();
     let mut page = migrated::page(cx.db, realm, "", PAGE).await?;
     loop {
         let ids: Vec<String> = page.iter().map(|user| user.id.clone()).collect();
@@ -107,7 +112,8 @@ async fn delete_outdated(cx: &MigrationContext<'_>, origin: &Origin<'_>) -> Resu
         let (next, digests) =
             futures::join!(migrated::page(cx.db, realm, last, PAGE), origin.digests(cx, &ids));
         let digests = digests?;
-        let (mut changed, mut ended) = (Vec::new(), Vec::new());
+        let mut changed = Vec::new();
+        let mut ended = Vec::new();
         for user in std::mem::replace(&mut page, next?) {
             match digests.get(&user.id).map(|digest| encoding::base64url(digest)) {
                 None => ended.push(user.id),
@@ -116,7 +122,8 @@ async fn delete_outdated(cx: &MigrationContext<'_>, origin: &Origin<'_>) -> Resu
             }
         }
         if !changed.is_empty() || !ended.is_empty() {
-            let (changed, ended) = (changed.as_slice(), ended.as_slice());
+            let changed = changed.as_slice();
+            let ended = ended.as_slice();
             cx.db
                 .write_long(Isolation::ReadCommitted, |tx| async move {
                     migrated::delete(&tx, realm, changed, ended).await

@@ -7,14 +7,16 @@ use keyraft_store::{
     workflows::runs::{self, WorkflowRun},
 };
 
-use super::{MigrationContext, Counts};
+use super::{Counts, MigrationContext};
 
 /// The number of steps that one transaction inserts.
 const BATCH: usize = 500;
 
 /// Inserts Keycloak's scheduled steps. Those of an earlier run were deleted with the realm's settings.
 pub(super) async fn copy(cx: &MigrationContext<'_>) -> Result<Counts, Error> {
-    let (realm, mut counts, mut valid) = (&cx.realm.id, Counts::default(), Vec::new());
+    let realm = &cx.realm.id;
+    let mut counts = Counts::default();
+    let mut valid = Vec::new();
     // Until the final run, Keycloak performs the steps.
     if cx.is_final {
         cx.db.write(async |tx| approve_imported(&tx, realm, &cx.realm.components, cx.now).await).await?;

@@ -95,7 +95,8 @@ fn default_role(representation: &mut Representation, realm: &str) -> String {
     }
     // A role that merely has the usual name does not become the default role.
     let usual = format!("default-roles-{}", realm.to_lowercase());
-    let (mut name, mut suffix) = (usual.clone(), 0);
+    let mut name = usual.clone();
+    let mut suffix = 0;
     while exists(representation, (None, &name)) {
         suffix += 1;
         name = format!("{usual}-{suffix}");

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use keyraft_core::{
     Core,
-    auth::cut_off::{CutOff, Revocations, ArrivalRoute, SignedItem, CutOffReason, revocation_id},
+    auth::cut_off::{ArrivalRoute, CutOff, CutOffReason, Revocations, SignedItem, revocation_id},
 };
 use keyraft_model::UnixMs;
 use keyraft_store::{

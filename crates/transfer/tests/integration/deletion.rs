@@ -30,7 +30,8 @@ async fn add_users(core: &Core, realm: &RealmId) {
         ..User::default()
     };
     let all: Vec<_> = (0..USERS).map(user).collect();
-    let (role_ids, group_ids) = (["role".into()], ["group".into()]);
+    let role_ids = ["role".into()];
+    let group_ids = ["group".into()];
     let all: Vec<_> = all
         .iter()
         .map(|user| NewUser { user, credentials: &[], roles: &role_ids, groups: &group_ids, consents: &[] })
@@ -56,7 +57,8 @@ async fn large_role_group_and_organization_are_deleted_with_one_event() {
     let folder = Folder::new();
     for database in TestDatabase::each(&folder) {
         let core = node(&database, &folder.join(database.name()), None).await;
-        let (id, by) = (&RealmId::from("lab"), Actor::system());
+        let id = &RealmId::from("lab");
+        let by = Actor::system();
         add_users(&core, id).await;
         let audited = audited_administrator(&core).await;
         let realm = core.realm("lab").await.expect("reads").expect("is there");
@@ -94,7 +96,9 @@ async fn a_role_imported_with_its_old_id_is_not_held_by_cached_users() {
     let database = TestDatabase::File(folder.join("k.db"));
     fill(&store(&database).await).await;
     let core = node(&database, &folder.join("node"), None).await;
-    let (id, alice, by) = (&RealmId::from("lab"), &"alice".into(), Actor::system());
+    let id = &RealmId::from("lab");
+    let alice = &"alice".into();
+    let by = Actor::system();
     let role = Role { id: "role".into(), name: "role".into(), ..Role::default() };
     let granted = core.store.write(async |tx| {
         roles::insert(&tx, id, &role).await?;

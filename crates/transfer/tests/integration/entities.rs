@@ -18,8 +18,10 @@ async fn change_is_visible_on_other_nodes_when_the_write_returns() {
     for database in TestDatabase::each(&folder) {
         let TwoNodes { here, there, .. } = TwoNodes::nodes(&database, &folder).await;
         for round in 0..20 {
-            let (realm, known) = (here.realm("lab").await, there.realm("lab").await);
-            let (realm, known) = (realm.expect("reads").expect("is"), known.expect("reads").expect("is"));
+            let realm = here.realm("lab").await;
+            let known = there.realm("lab").await;
+            let realm = realm.expect("reads").expect("is");
+            let known = known.expect("reads").expect("is");
             let client = there.client(&known, "shop").await.expect("reads").expect("is");
             let user = there.user(&known, &"alice".into()).await.expect("reads").expect("is");
             assert_eq!(client.client.name.clone().unwrap_or_default(), name(round));
@@ -73,10 +75,13 @@ async fn reassigned_username_and_credential_apply_on_other_nodes_at_once() {
     for database in TestDatabase::each(&folder) {
         let TwoNodes { here, there, .. } = TwoNodes::nodes(&database, &folder).await;
         let realm = here.realm("lab").await.expect("reads").expect("is");
-        let (lab, alice, bob) = (&realm.id, UserId::from("alice"), UserId::from("bob"));
+        let lab = &realm.id;
+        let alice = UserId::from("alice");
+        let bob = UserId::from("bob");
         let second = User { id: bob.clone(), username: "bob".into(), enabled: true, ..User::default() };
         here.store.write(async |tx| users::insert(&tx, lab, &second, true).await).await.expect("inserts");
-        let (id, kind) = ("first".into(), "password".to_owned());
+        let id = "first".into();
+        let kind = "password".to_owned();
         let password = Credential { id, kind, priority: 10, ..Credential::default() };
         here.add_credential(&realm, &alice, &password).await.expect("adds");
         let who = async |name: &str| {
@@ -103,13 +108,15 @@ async fn decoy_hash_is_the_same_for_each_spelling_and_matches_the_users_hash() {
     let folder = Folder::new();
     for database in TestDatabase::each(&folder) {
         let TwoNodes { here, there, .. } = TwoNodes::nodes(&database, &folder).await;
-        let (realm, alice) = (here.realm("lab").await.expect("reads").expect("is"), UserId::from("alice"));
+        let realm = here.realm("lab").await.expect("reads").expect("is");
+        let alice = UserId::from("alice");
         let decoy = async |user, name| here.decoy(&realm, user, name).await.expect("draws");
         assert_eq!(decoy(None, "Carol").await.secret_data(), decoy(None, " carol").await.secret_data());
 
         let rare = HashParameters::from_policy(Some("pbkdf2"), Some(7)).expect("a kind");
         let hash = password::decoy(b"", "", &[rare]);
-        let (credential_data, secret_data) = (hash.credential_data(), hash.secret_data());
+        let credential_data = hash.credential_data();
+        let secret_data = hash.secret_data();
         let hers = Credential {
             id: "hers".into(),
             kind: "password".into(),

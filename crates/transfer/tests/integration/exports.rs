@@ -78,7 +78,8 @@ async fn organizations_round_trip_with_their_members_and_identity_providers() {
 
     server.import(representation.clone()).await;
 
-    let found = differences(&representation, &server.export("orgs", ExportOptions::BACKUP).await, &|_, _, _| false);
+    let found =
+        differences(&representation, &server.export("orgs", ExportOptions::BACKUP).await, &|_, _, _| false);
     assert!(found.is_empty(), "{}", found.join("\n"));
     let mut unknown = representation;
     unknown["realm"] = json!("others");
@@ -95,7 +96,8 @@ async fn imported_realm_is_exported_unchanged() {
 
     let report = server.import(representation.clone()).await;
 
-    let found = differences(&representation, &server.export("rich", ExportOptions::BACKUP).await, &|_, _, _| false);
+    let found =
+        differences(&representation, &server.export("rich", ExportOptions::BACKUP).await, &|_, _, _| false);
     assert!(found.is_empty(), "{}", found.join("\n"));
     assert!(report.unbuilt.iter().all(|line| !line.contains("samlsp")), "{report}");
     assert!(report.unbuilt.iter().all(|line| !line.contains("identity provider \"corp\"")), "{report}");
@@ -169,7 +171,8 @@ async fn admin_api_export_contains_no_secret() {
 
 #[tokio::test]
 async fn export_can_be_imported_on_another_server() {
-    let (server, other) = (Fixture::open().await, Fixture::open().await);
+    let server = Fixture::open().await;
+    let other = Fixture::open().await;
     server.import(fixture(RICH)).await;
     let moved = server.export("rich", ExportOptions::BACKUP).await;
 
@@ -311,8 +314,8 @@ async fn import_report_separates_refusing_from_ignored_settings() {
         "users": [{"username": "linked", "federationLink": "ldap", "credentials": password}]
     });
 
-    let (report, plain) =
-        (server.import(representation).await, server.import(json!({"realm": "plain"})).await);
+    let report = server.import(representation).await;
+    let plain = server.import(json!({"realm": "plain"})).await;
 
     let says = |lines: &[String], parts: &[&str]| {
         lines.len() == parts.len() && lines.iter().zip(parts).all(|(line, part)| line.contains(part))

@@ -32,7 +32,8 @@ async fn jobs_run_on_one_node_and_fail_over() {
         let hasher = Hasher::with_threads(1).expect("starts");
         Core::new(store, shared.clone(), hasher, keys, Outbound::new(true).expect("is made"))
     };
-    let (here, there) = (open().await, open().await);
+    let here = open().await;
+    let there = open().await;
     let interval = Duration::from_millis(20);
     let at_here = Job::every(interval, "here", |_| {
         HERE.fetch_add(1, Ordering::SeqCst);

@@ -58,7 +58,8 @@ impl Lab {
             import::create_realm(&core.store, &core.hasher, realm, UnixMs(0)).await.expect("imports");
         }
         let view = async |name| core.realm(name).await.expect("reads").expect("exists");
-        let (realm, other) = (view("lab").await, view("other").await);
+        let realm = view("lab").await;
+        let other = view("other").await;
         let owner: Principal = crate::support::principal(&core, &other, "owner").await;
         let outsiders = vec![
             ("a user without roles", administrator(&core, &realm, "bob").await),

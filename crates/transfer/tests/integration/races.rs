@@ -45,13 +45,15 @@ async fn alice(core: &Core) -> User {
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_flag_update_does_not_restore_an_old_email_address() {
     each_database(async |core| {
-        let (realm, by) = (core.realm("lab").await.expect("reads").expect("is there"), Actor::system());
+        let realm = core.realm("lab").await.expect("reads").expect("is there");
+        let by = Actor::system();
         let id = UserId::from("alice");
         for round in 0..ROUNDS {
             let seen = core.user(&realm, &id).await.expect("reads").expect("is there");
-            let (address, enabled) = (format!("alice{round}@lab.test"), round % 2 == 0);
-            let (renamed, switched) =
-                (user_input(&json!({"email": address})), user_input(&json!({"enabled": enabled})));
+            let address = format!("alice{round}@lab.test");
+            let enabled = round % 2 == 0;
+            let renamed = user_input(&json!({"email": address}));
+            let switched = user_input(&json!({"enabled": enabled}));
 
             let admin = core.admin();
             let (first, second) = tokio::join!(
@@ -71,11 +73,13 @@ async fn concurrent_flag_update_does_not_restore_an_old_email_address() {
 #[tokio::test(flavor = "multi_thread")]
 async fn own_profile_update_keeps_concurrently_changed_fields() {
     each_database(async |core| {
-        let (realm, by) = (core.realm("lab").await.expect("reads").expect("is there"), Actor::system());
+        let realm = core.realm("lab").await.expect("reads").expect("is there");
+        let by = Actor::system();
         let id = UserId::from("alice");
         for round in 0..ROUNDS {
             let seen = core.user(&realm, &id).await.expect("reads").expect("is there");
-            let (address, name) = (format!("alice{round}@lab.test"), format!("Alice {round}"));
+            let address = format!("alice{round}@lab.test");
+            let name = format!("Alice {round}");
             let renamed = user_input(&json!({"email": address, "lastName": "Liddell"}));
             let owner = Actor::user(&realm.id, &id);
             let typed = |stored: &keyraft_model::MultiAttributes| {
@@ -105,7 +109,8 @@ async fn own_profile_update_keeps_concurrently_changed_fields() {
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_mappers_with_the_same_name_add_only_one() {
     each_database(async |core| {
-        let (realm, by) = (core.realm("lab").await.expect("reads").expect("is there"), Actor::system());
+        let realm = core.realm("lab").await.expect("reads").expect("is there");
+        let by = Actor::system();
         let scope = scope_input(&json!({"name": "office", "protocol": "openid-connect"}));
         let scope = core.admin().create_client_scope(&by, &realm, &scope).await.expect("makes");
         let realm = core.realm("lab").await.expect("reads").expect("is there");
@@ -115,7 +120,8 @@ async fn concurrent_mappers_with_the_same_name_add_only_one() {
                     json!({"name": "m", "protocol": "openid-connect", "protocolMapper": "oidc-amr-mapper"});
                 [MapperInput::from_object(object(&submitted)).expect("reads")]
             };
-            let (one, other) = (mapper(), mapper());
+            let one = mapper();
+            let other = mapper();
 
             let admin = core.admin();
             let done = tokio::join!(
@@ -159,14 +165,16 @@ async fn concurrent_description_update_does_not_undo_a_rename() {
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_group_moves_never_create_a_cycle() {
     each_database(async |core| {
-        let (realm, by) = (core.realm("lab").await.expect("reads").expect("is there"), Actor::system());
+        let realm = core.realm("lab").await.expect("reads").expect("is there");
+        let by = Actor::system();
         for round in 0..ROUNDS {
             let made = async |name: &str| {
                 let input = GroupInput { name: Some(format!("{name}{round}")), ..GroupInput::default() };
                 core.admin().create_group(&by, &realm, None, &input).await.expect("makes")
             };
             let input = GroupInput::default();
-            let (a, b) = (made("a").await, made("b").await);
+            let a = made("a").await;
+            let b = made("b").await;
 
             let admin = core.admin();
             let done = tokio::join!(

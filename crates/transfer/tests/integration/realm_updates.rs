@@ -10,7 +10,7 @@ use keyraft_crypto::password::Hasher;
 use keyraft_management::{AdministrationExt as _, realms::CacheKind, role_lists::RoleList};
 use keyraft_model::{ClientScope, ClientUuid, Group, GroupId, ListKey, RealmId, Role, UnixMs};
 use keyraft_store::{
-    RolesOf, ReadSource as _, client_scopes, groups, realm_journal, realm_lists, realm_parts, realms, roles,
+    ReadSource as _, RolesOf, client_scopes, groups, realm_journal, realm_lists, realm_parts, realms, roles,
 };
 use keyraft_transfer::{
     bootstrap::{self, BootstrapAdmin},
@@ -84,7 +84,8 @@ async fn nodes(database: &TestDatabase, folder: &Folder, size: usize) -> [Core; 
     let folder = folder.join(database.name());
     let here = node(database, &folder.join("here"), None).await;
     let there = node(database, &folder.join("there"), Some(here.cluster.clone())).await;
-    let (id, scope) = (RealmId::from("lab"), ClientScope { id: "scope".into(), ..ClientScope::default() });
+    let scope = ClientScope { id: "scope".into(), ..ClientScope::default() };
+    let id = RealmId::from("lab");
     let all: Vec<_> = (0..size)
         .map(|n| Role { id: format!("r{n}").into(), name: format!("r{n}"), ..Role::default() })
         .collect();
@@ -101,14 +102,18 @@ async fn nodes(database: &TestDatabase, folder: &Folder, size: usize) -> [Core; 
 
 /// Runs an admin operation on random entities. Returns `None` if it has none to work on, or is refused.
 async fn operate(core: &Core, realm: &RealmView, kind: usize, random: &mut Random) -> Option<()> {
-    let (admin, by, shop) = (core.admin(), &Actor::system(), ClientUuid::from("shop"));
+    let admin = core.admin();
+    let by = &Actor::system();
+    let shop = ClientUuid::from("shop");
     let [group, parent] = [(); 2]
         .map(|()| random.pick(realm.groups.iter().chain(realm.organization_groups.iter()), |one| &one.name));
     let [role, composite] = [(); 2].map(|()| random.pick(realm.roles.iter(), |one| &one.name));
     let organization = random.pick(realm.organizations.iter(), |one| &one.name);
-    let (name, domain) = (format!("n{}", random.below(1 << 30)), format!("d{}.test", random.below(8)));
+    let name = format!("n{}", random.below(1 << 30));
+    let domain = format!("d{}.test", random.below(8));
     let body = &json!({"name": name, "attributes": {"a": [name]}, "domains": [{"name": domain}]});
-    let (parent, scope) = (parent.map(|parent| &parent.id), "scope".into());
+    let parent = parent.map(|parent| &parent.id);
+    let scope = "scope".into();
     let result = match kind {
         0 => admin.create_group(by, realm, None, &input(body)).await.map(drop),
         1 | 2 => admin.create_group(by, realm, parent, &input(body)).await.map(drop),
@@ -145,17 +150,21 @@ async fn operate(core: &Core, realm: &RealmView, kind: usize, random: &mut Rando
 async fn updated_realm_equals_a_loaded_one_after_each_random_operation() {
     let folder = Folder::new();
     for (database, seed) in TestDatabase::each(&folder).into_iter().zip(1..) {
-        let (both, mut random, mut done) = (nodes(&database, &folder, 3).await, Random(seed), [0; KINDS]);
+        let both = nodes(&database, &folder, 3).await;
+        let mut random = Random(seed);
+        let mut done = [0; KINDS];
         let lagging =
             node(&database, &folder.join(&format!("lagging-{seed}")), Some(both[0].cluster.clone())).await;
         for step in 0..400 {
-            let (kind, writer) = (random.below(KINDS), random.below(2));
+            let kind = random.below(KINDS);
+            let writer = random.below(2);
             let before = [lab(&both[0]).await, lab(&both[1]).await];
 
             let outcome = Box::pin(operate(&both[writer], &before[writer], kind, &mut random)).await;
 
             done[kind] += usize::from(outcome.is_some());
-            let (fresh, when) = (loaded(&lagging).await, format!("seed {seed}, step {step}, kind {kind}"));
+            let fresh = loaded(&lagging).await;
+            let when = format!("seed {seed}, step {step}, kind {kind}");
             for (core, before) in both.iter().zip(&before) {
                 let view = lab(core).await;
                 assert_same(&view, &fresh, &when);
@@ -179,7 +188,9 @@ const KINDS_OF_PROVIDERS: usize = 14;
 
 /// Like [`operate`], for identity providers and their mappers.
 async fn operate_on_provider(core: &Core, realm: &RealmView, kind: usize, random: &mut Random) -> Option<()> {
-    let (admin, by, name) = (core.admin(), &Actor::system(), format!("n{}", random.below(1 << 30)));
+    let admin = core.admin();
+    let by = &Actor::system();
+    let name = format!("n{}", random.below(1 << 30));
     let provider = random.pick(realm.identity_providers.iter(), |one| &one.alias);
     let mapper =
         random.pick(realm.identity_provider_mappers.iter(), |one| one.name.as_deref().unwrap_or_default());
@@ -238,15 +249,18 @@ async fn operate_on_provider(core: &Core, realm: &RealmView, kind: usize, random
 async fn updated_identity_providers_equal_loaded_ones_and_their_secrets_stay_sealed() {
     let folder = Folder::new();
     for (database, seed) in TestDatabase::each(&folder).into_iter().zip(1..) {
-        let ([here, lagging], mut random) = (nodes(&database, &folder, 1).await, Random(seed));
+        let [here, lagging] = nodes(&database, &folder, 1).await;
+        let mut random = Random(seed);
         let mut done = [0; KINDS_OF_PROVIDERS];
         for step in 0..200 {
-            let (kind, before) = (random.below(KINDS_OF_PROVIDERS), lab(&here).await);
+            let kind = random.below(KINDS_OF_PROVIDERS);
+            let before = lab(&here).await;
 
             let outcome = Box::pin(operate_on_provider(&here, &before, kind, &mut random)).await;
 
             done[kind] += usize::from(outcome.is_some());
-            let (view, fresh) = (lab(&here).await, loaded(&here).await);
+            let view = lab(&here).await;
+            let fresh = loaded(&here).await;
             let when = format!("seed {seed}, step {step}, kind {kind}");
             assert_same(&view, &fresh, &when);
             let is_shared =
@@ -322,7 +336,8 @@ async fn updated_realm_shares_its_entries_and_never_shows_half_a_transaction() {
     let folder = Folder::new();
     for database in TestDatabase::each(&folder) {
         let [here, there] = nodes(&database, &folder, 50).await;
-        let (first, idle) = (lab(&there).await, lab(&here).await);
+        let first = lab(&there).await;
+        let idle = lab(&here).await;
         let write = async |writer: u8| {
             for round in 0..15 {
                 add_groups(&here, &(0..10).map(|n| format!("{writer}-{round}-{n}")).collect::<Vec<_>>())
@@ -361,8 +376,10 @@ async fn disk_cache_serves_a_large_realm_from_its_changes_and_never_stale() {
     let folder = Folder::new();
     let Some(database) = TestDatabase::server(&folder) else { return };
     let TestDatabase::Server(server) = &database else { return };
-    let ([here, there], mut random) = (nodes(&database, &folder, 1_000).await, Random(3));
-    let (id, limit) = (lab(&here).await.id.clone(), Duration::from_mins(1));
+    let [here, there] = nodes(&database, &folder, 1_000).await;
+    let mut random = Random(3);
+    let id = lab(&here).await.id.clone();
+    let limit = Duration::from_mins(1);
     within(limit, "the realm is copied", async || realm_files(&folder).1 == 3).await;
     let filling = tokio::spawn(disk_cache::fill::run(here.clone(), TaskHeartbeat::new("fill")));
     within(limit, "the scan has copied the client", async || realm_files(&folder).1 == 5).await;
@@ -410,14 +427,17 @@ async fn checked_master(core: &Core, when: &str) -> Arc<RealmView> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn master_follows_new_replaced_and_deleted_realms_without_reading_the_others() {
-    let (folder, hasher, now) = (Folder::new(), Hasher::with_threads(1).expect("starts"), UnixMs(1));
+    let folder = Folder::new();
+    let hasher = Hasher::with_threads(1).expect("starts");
+    let now = UnixMs(1);
     for database in TestDatabase::each(&folder) {
         let folder = folder.join(database.name());
         let here = node(&database, &folder.join("here"), None).await;
         let lagging = node(&database, &folder.join("lagging"), Some(here.cluster.clone())).await;
         bootstrap::run(&here.store, &hasher, &BootstrapAdmin::default(), now).await.expect("creates");
         let put = async |name: &str| {
-            let (all, progress) = (vec![input(&json!({"realm": name}))], TransferProgress::default());
+            let all = vec![input(&json!({"realm": name}))];
+            let progress = TransferProgress::default();
             Box::pin(import::import(&here.store, &hasher, all, IfRealmExists::Replace, now, &progress))
                 .await
                 .expect("imports");

@@ -6,7 +6,7 @@ use keyraft_core::storage::seal;
 use keyraft_crypto::{Secret, password::Hasher, seal::MasterKeys};
 use keyraft_model::{Conflict, JsonObject, RealmId, UnixMs};
 use keyraft_store::{
-    Db, RealmParts, RolesOf, DbSettings, clients, credentials, realm_parts, realms, role_lists, roles, users,
+    Db, DbSettings, RealmParts, RolesOf, clients, credentials, realm_parts, realms, role_lists, roles, users,
 };
 use keyraft_transfer::{
     bootstrap::{self, BootstrapAdmin},
@@ -95,7 +95,8 @@ async fn new_realm_gets_a_management_client_whose_roles_admin_includes() {
 
     let id = fixture.create(json!({"realm": "Demo", "enabled": true})).await;
 
-    let (demo, master) = (fixture.parts("Demo").await, fixture.parts("master").await);
+    let demo = fixture.parts("Demo").await;
+    let master = fixture.parts("master").await;
     let client =
         clients::find_by_client_id(&fixture.store, &master.realm.id, "Demo-realm").await.expect("reads");
     let client = client.expect("is there").value;
@@ -127,18 +128,22 @@ async fn a_taken_name_is_a_conflict_and_changes_nothing() {
 #[tokio::test]
 async fn concurrent_first_starts_import_the_same_file_once() {
     let fixture = Fixture::open().await;
-    let (store, hasher, progress) = (&fixture.store, &fixture.hasher, TransferProgress::default());
+    let store = &fixture.store;
+    let hasher = &fixture.hasher;
+    let progress = TransferProgress::default();
     let prepare = async || {
         let representation = vec![object(json!({"realm": "shop"}))];
         let batch =
-            import::ImportBatch::prepare(store, hasher, representation, IfRealmExists::Skip, NOW, &progress).await;
+            import::ImportBatch::prepare(store, hasher, representation, IfRealmExists::Skip, NOW, &progress)
+                .await;
         let mut batch = batch.expect("fits");
         bootstrap::ensure_master(&mut batch, store, hasher, &BootstrapAdmin::default(), NOW)
             .await
             .expect("fits");
         batch
     };
-    let (one, other) = (prepare().await, prepare().await);
+    let one = prepare().await;
+    let other = prepare().await;
 
     let first = one.write(store, &progress).await.expect("writes");
     let later = other.write(store, &progress).await.expect("gives way");

@@ -53,7 +53,8 @@ async fn stored_json_is_migrated_once_and_kept_until_the_first_change() {
     assert!(Arc::ptr_eq(&load(&core, "photos").await, &load(&core, "photos").await), "it is cached");
     assert_eq!(stored_json(&core, "photos").await, Some(settings));
 
-    let (realm, alice) = (RealmId::from("lab"), UserId::from("alice"));
+    let realm = RealmId::from("lab");
+    let alice = UserId::from("alice");
     core.store.write(async |tx| users::delete(&tx, &realm, &alice).await).await.expect("deletes");
     assert_eq!(load(&core, "photos").await.size(), 1);
     let is_stored = async || stored_json(&core, "photos").await.is_none();

@@ -4,7 +4,7 @@ use keyraft_core::identity::actor::Actor;
 use keyraft_management::{
     AdministrationExt as _,
     groups::GroupInput,
-    revisions::{RevisionNumber, Revision},
+    revisions::{Revision, RevisionNumber},
 };
 use keyraft_model::UnixMs;
 
@@ -23,7 +23,8 @@ async fn change_and_revision_commit_together_and_a_number_is_taken_once() {
         let mut outcomes = Vec::new();
         for (name, value) in [("a", 1), ("a", 2), ("b", 1), ("b", 2)] {
             let number = Some(RevisionNumber { object: "groups".into(), value });
-            let (id, path) = (format!("{name}{value}"), "groups/new".into());
+            let id = format!("{name}{value}");
+            let path = "groups/new".into();
             actor.stage_revision(Revision { id, path, number, ..Revision::default() });
             let input = GroupInput { name: Some(name.into()), ..GroupInput::default() };
             outcomes.push(core.admin().create_group(&actor, &realm, None, &input).await.is_ok());
@@ -43,7 +44,8 @@ async fn revisions_are_listed_by_path_and_deleted_with_their_user() {
     for database in TestDatabase::each(&folder) {
         fill(&store(&database).await).await;
         let core = node(&database, &folder.join(database.name()), None).await;
-        let (actor, realm) = (Actor::system(), core.realm("lab").await.expect("reads").expect("exists"));
+        let actor = Actor::system();
+        let realm = core.realm("lab").await.expect("reads").expect("exists");
         let about = |path: &str, user: Option<&str>| Revision {
             id: path.into(),
             path: path.into(),

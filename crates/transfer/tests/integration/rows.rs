@@ -8,10 +8,11 @@ use keyraft_cluster::{
     Cluster,
     backing::{Backing, SessionOwner},
     command::{
-        AttachClient, Command, NewClientSession, NewCode, CommandOutcome, RedeemCode, RedemptionOutcome, StartSession,
+        AttachClient, Command, CommandOutcome, NewClientSession, NewCode, RedeemCode, RedemptionOutcome,
+        StartSession,
     },
     handle,
-    session::{SessionKind, SessionTimeouts, SessionNotes, UserSession},
+    session::{SessionKind, SessionNotes, SessionTimeouts, UserSession},
 };
 use keyraft_core::{Core, storage::database_backing::DatabaseBacking};
 use keyraft_model::{Client, DurationMs, RealmId, UnixMs};
@@ -120,8 +121,10 @@ async fn both(core: &Core) -> (Vec<UserSession>, Vec<UserSession>) {
         view.sessions_of_realm(&lab(), SessionKind::Online).into_iter().map(Arc::unwrap_or_clone).collect();
     memory.sort_by(|a, b| a.sid.cmp(&b.sid));
     let rows = DatabaseBacking::new(core.store.clone());
-    let found =
-        rows.list(SessionOwner::Realm(lab()), SessionKind::Online, view.now(), None, 10_000).await.expect("reads");
+    let found = rows
+        .list(SessionOwner::Realm(lab()), SessionKind::Online, view.now(), None, 10_000)
+        .await
+        .expect("reads");
     let mut stored: Vec<_> = found.rows.iter().map(|found| found.row.session().expect("decodes")).collect();
     stored.sort_by(|a, b| a.sid.cmp(&b.sid));
     (memory, stored)
@@ -202,7 +205,10 @@ async fn the_stored_end_of_a_session_never_moves_into_the_past() {
             core.sessions.touch(&realm, &stands, client, later).await.expect("touches");
             ends.push(stored_end(&core, &session.sid).await);
         }
-        core.sessions.end_client(&session.sid, SessionKind::Online, &"blog".into(), false).await.expect("ends");
+        core.sessions
+            .end_client(&session.sid, SessionKind::Online, &"blog".into(), false)
+            .await
+            .expect("ends");
         ends.push(stored_end(&core, &session.sid).await);
 
         let now = core.sessions.view().await.expect("views").now();
@@ -375,7 +381,8 @@ async fn sessions_beyond_capacity_are_evicted_to_rows_and_markers_are_kept() {
         }
 
         let view = core.sessions.view().await.expect("views");
-        let evicted: Vec<_> = sids.iter().filter(|sid| view.session(sid, SessionKind::Online).is_none()).collect();
+        let evicted: Vec<_> =
+            sids.iter().filter(|sid| view.session(sid, SessionKind::Online).is_none()).collect();
         assert!(evicted.contains(&&early.sid), "{}: {} of {}", database.name(), evicted.len(), sids.len());
         let find = async |sid: &String| core.sessions.find(&realm, sid, SessionKind::Online).await;
         if let TestDatabase::Server(server) = &database {

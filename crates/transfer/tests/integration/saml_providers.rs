@@ -27,7 +27,8 @@ async fn pasted_saml_response_is_explained_with_every_failed_check() {
     let database = TestDatabase::File(folder.join("k.db"));
     fill(&store(&database).await).await;
     let core = node(&database, &folder.join(database.name()), None).await;
-    let (actor, realm) = (Actor::system(), core.realm("lab").await.expect("reads").expect("exists"));
+    let actor = Actor::system();
+    let realm = core.realm("lab").await.expect("reads").expect("exists");
     let config = json!({ "singleSignOnServiceUrl": "https://idp.test/sso" });
     let provider = json!({ "alias": "up", "providerId": "saml", "config": config });
     let provider: IdentityProviderInput = serde_json::from_value(provider).expect("is a provider");
@@ -51,6 +52,9 @@ async fn pasted_saml_response_is_explained_with_every_failed_check() {
     assert_eq!((broken.xml, broken.refusals[0].check), (None, SamlCheck::Document));
 
     let findings = core.admin().test_identity_provider(&actor, &realm, "up", ENDPOINT).await.expect("tests");
-    assert_eq!([findings[0].outcome, findings[2].outcome], [UpstreamTestOutcome::Passed, UpstreamTestOutcome::Doubtful]);
+    assert_eq!(
+        [findings[0].outcome, findings[2].outcome],
+        [UpstreamTestOutcome::Passed, UpstreamTestOutcome::Doubtful]
+    );
     stop(core).await;
 }

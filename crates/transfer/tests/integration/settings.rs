@@ -100,7 +100,8 @@ fn settings_that_do_not_run_are_keycloaks_and_listed_once() {
     for (kind, registry) in SETTINGS {
         let mut declared: Vec<_> = registry.iter().flat_map(|group| group.names).copied().collect();
         declared.sort_unstable();
-        let listed = names(&keycloak[kind]).filter(|name| UnsupportedSettings::find(registry, name).is_some());
+        let listed =
+            names(&keycloak[kind]).filter(|name| UnsupportedSettings::find(registry, name).is_some());
         assert_eq!(declared, listed.collect::<Vec<_>>(), "{kind}");
     }
 }
@@ -108,7 +109,12 @@ fn settings_that_do_not_run_are_keycloaks_and_listed_once() {
 #[test]
 fn settings_registries_agree_with_the_code_that_refuses() {
     for provider in ACTIONS {
-        assert_eq!(provider.support == Support::Run, BuiltInAction::parse(provider.id).is_some(), "{}", provider.id);
+        assert_eq!(
+            provider.support == Support::Run,
+            BuiltInAction::parse(provider.id).is_some(),
+            "{}",
+            provider.id
+        );
     }
 }
 
@@ -209,7 +215,8 @@ fn settings_that_are_declared_to_run_occur_in_the_source() {
     ]);
     let keycloak: Value = serde_json::from_str(KEYCLOAK_SETTINGS).expect("JSON");
     for (kind, not_running) in SETTINGS {
-        let running = names(&keycloak[kind]).filter(|name| UnsupportedSettings::find(not_running, name).is_none());
+        let running =
+            names(&keycloak[kind]).filter(|name| UnsupportedSettings::find(not_running, name).is_none());
         missing.extend(running.filter(|name| !is_read(&code, name)));
     }
 

@@ -24,7 +24,7 @@ use keyraft_core::{
 use keyraft_crypto::{password::Hasher, seal::MasterKeys};
 use keyraft_model::{Client, Realm, Role, User};
 use keyraft_realm::admin_roles::Principal;
-use keyraft_store::{Db, RolesOf, DbSettings, clients, realms, role_lists, roles, users};
+use keyraft_store::{Db, DbSettings, RolesOf, clients, realms, role_lists, roles, users};
 
 /// A temporary folder that is deleted on drop.
 pub(crate) struct Folder(pub(crate) PathBuf);

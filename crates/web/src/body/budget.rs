@@ -134,10 +134,12 @@ impl Reservation {
 
     /// Returns `false` if the pool has no room.
     fn try_grow(&self, bytes: usize) -> Result<bool, BodyError> {
-        let (budget, mut held) = (&self.budget, self.held());
+        let budget = &self.budget;
+        let mut held = self.held();
         let total = held.total.saturating_add(bytes);
         if total > budget.exclusive_size {
-            let (needed_mib, allowed_mib) = (total >> 20, budget.exclusive_size >> 20);
+            let needed_mib = total >> 20;
+            let allowed_mib = budget.exclusive_size >> 20;
             tracing::warn!(needed_mib, allowed_mib, "request refused: it exceeds http.body_memory_mib");
             return Err(BodyError::OverBudget);
         }

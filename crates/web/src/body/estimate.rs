@@ -15,7 +15,8 @@ const ALLOWANCE: usize = 64 << 20;
 /// too many for its length.
 pub(super) fn parsed_size(text: &[u8]) -> Option<usize> {
     let limit = ALLOWANCE.saturating_add(text.len().saturating_mul(MAX_GROWTH));
-    let (mut as_tree, mut as_lines) = (0, 0);
+    let mut as_tree = 0;
+    let mut as_lines = 0;
     let mut rest = text;
     while let [byte, after @ ..] = rest {
         rest = after;

@@ -3,7 +3,7 @@
 use keyraft_model::{Client, Realm};
 use serde_json::{Value, json};
 
-use super::{PageContext, ContextSource};
+use super::{ContextSource, PageContext};
 use crate::{Frame, Html, Messages, extract::segment, messages::autonym};
 
 pub(super) fn describe(frame: &Frame<'_>, context: &mut PageContext) {

@@ -154,7 +154,8 @@ impl Form {
     /// # Errors
     /// The response to a body that is too large or unreadable.
     pub async fn read_up_to(request: Request, max_bytes: usize) -> Result<Self, Response> {
-        let (is_form, is_latin_1) = (is_form(request.headers()), is_latin_1(request.headers()));
+        let is_form = is_form(request.headers());
+        let is_latin_1 = is_latin_1(request.headers());
         let body = body::read(request, max_bytes).await.map_err(refusal)?;
         body::reserve(body.len().saturating_sub(MAX_BODY) * MEMORY_PER_BYTE).await.map_err(refusal)?;
         if !is_form {

@@ -105,7 +105,8 @@ impl OriginalRequest {
         let (path_at, _) = url.iter().enumerate().filter(|(_, byte)| **byte == b'/').nth(2)?;
         let (origin, target) = url.split_at(path_at);
         let (name, host) = str::from_utf8(origin).ok()?.split_once("://")?;
-        let (scheme, host) = (scheme(name)?, host.to_ascii_lowercase());
+        let scheme = scheme(name)?;
+        let host = host.to_ascii_lowercase();
         is_host(&host).then(|| Self::new(scheme, &host, target))
     }
 

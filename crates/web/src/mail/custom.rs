@@ -26,10 +26,11 @@ impl RenderedEmail {
         link: Option<MailedLink<'_>>,
     ) -> Self {
         let t = &head.t;
-        let (href, realm) = (link.map_or("", |link| link.href), t.appearance().realm_title.as_str());
+        let href = link.map_or("", |link| link.href);
+        let realm = t.appearance().realm_title.as_str();
         let minutes = link.map(|link| (link.lifespan.secs() / 60).to_string()).unwrap_or_default();
-        let (lifespan, actions) =
-            (link.map(|link| span(t, link.lifespan)).unwrap_or_default(), actions.join(", "));
+        let lifespan = link.map(|link| span(t, link.lifespan)).unwrap_or_default();
+        let actions = actions.join(", ");
         // The positions are those of Keycloak's templates.
         let (key, arguments): (_, &[&str]) = match subject_key {
             "passwordResetSubject" => ("passwordResetBody", &[href, &minutes, realm, &lifespan]),
@@ -77,7 +78,8 @@ impl RenderedEmail {
 
 /// Converts a text body to HTML, in which its link can be followed.
 pub(super) fn paragraphs(text: &str, href: &str) -> String {
-    let (mut html, href) = (Html::escaped(text.trim()).into_string(), Html::escaped(href).into_string());
+    let mut html = Html::escaped(text.trim()).into_string();
+    let href = Html::escaped(href).into_string();
     if !href.is_empty() {
         html = html.replace(&href, &format!(r#"<a href="{href}" rel="nofollow">{href}</a>"#));
     }

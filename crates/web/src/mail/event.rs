@@ -23,7 +23,8 @@ impl RenderedEmail {
         const REMOVED: &str = "activityCredentialRemoved";
         const LOCKED: &str = "mailEventLocked";
         let t = &head.t;
-        let (realm, date) = (t.appearance().realm_title.as_str(), head.time(at));
+        let realm = t.appearance().realm_title.as_str();
+        let date = head.time(at);
         // The keys and positions of custom texts are those of Keycloak's templates.
         let (key, sentence, arguments): (_, _, &[&str]) = match kind {
             EventType::LoginError => ("eventLoginError", "activitySignInFailed", &[&date, ip]),

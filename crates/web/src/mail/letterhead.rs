@@ -92,7 +92,8 @@ mod tests {
     const ADDRESS: &str = "ann@example.com";
 
     fn user(username: &str, name: &str, email_verified: bool) -> User {
-        let (first_name, email) = (Some(name.to_owned()), Some(ADDRESS.to_owned()));
+        let first_name = Some(name.to_owned());
+        let email = Some(ADDRESS.to_owned());
         User { username: username.to_owned(), first_name, email, email_verified, ..User::default() }
     }
 

@@ -25,7 +25,8 @@ impl RenderedEmail {
             Some(StepKind::DeleteUser) => ("accountDeleteNotification", "mailNoticeDelete", true),
             _ => ("accountNotification", "mailNoticeAttention", false),
         };
-        let (t, days_text) = (&head.t, days.to_string());
+        let t = &head.t;
+        let days_text = days.to_string();
         let arguments = [days_text.as_str(), reason.unwrap_or("inactivity")];
         let custom = |part: &str| t.fill_custom(&format!("{key}{part}"), &arguments, str::to_owned);
         let subject = subject

@@ -68,7 +68,8 @@ fn fill(text: &str, arguments: &[&str], plain: Escape, argument: Escape, out: &m
 
 /// Returns the positions of unclosed `{`, last first. Searching for the end of each would take quadratic time.
 fn unclosed(text: &str) -> Vec<usize> {
-    let (mut found, mut closing) = (Vec::new(), 0_usize);
+    let mut found = Vec::new();
+    let mut closing = 0_usize;
     for (at, byte) in text.bytes().enumerate().rev() {
         match byte {
             b'}' => closing += 1,

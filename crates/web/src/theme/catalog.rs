@@ -114,11 +114,13 @@ impl Theme {
             let kind = kind.name();
             tracing::warn!(theme = ?name, kind, ?parent, "parent or imported theme is not installed, circular or too deep");
         }
-        let (sources, raw_texts) = (chain.files(), Texts::read(chain));
+        let sources = chain.files();
+        let raw_texts = Texts::read(chain);
         let renderer = Renderer::new(kind, name, &sources)?;
         let unused = raw_texts.unused(kind, &sources);
         if !unused.is_empty() && !renderer.draws_pages() {
-            let (count, keys): (_, Vec<_>) = (unused.len(), unused.iter().take(MAX_LOGGED).collect());
+            let count = unused.len();
+            let keys: Vec<_> = unused.iter().take(MAX_LOGGED).collect();
             let kind = kind.name();
             tracing::warn!(theme = ?name, kind, count, ?keys, "some texts of a theme are shown only where a realm refers to them");
         }

@@ -30,7 +30,8 @@ impl<'a> Chain<'a> {
     /// Returns `None` if the theme does not have this kind.
     pub(super) fn of(library: &'a Library, kind: ThemeKind, name: &str) -> Option<Self> {
         let find = |kind: &str, name: &str| library.get(name)?.kinds.get(kind);
-        let (mut chain, mut names) = (Self::default(), vec![name.to_owned()]);
+        let mut chain = Self::default();
+        let mut names = vec![name.to_owned()];
         let mut next = Some(find(kind.name(), name)?);
         while let Some(layer) = next.take() {
             chain.push(layer);

@@ -132,7 +132,8 @@ fn of_kind(chain: &Chain<'_>, kind: ThemeKind, report: &mut Report) -> Files {
             || ["kc", "scripts", "styles"].iter().any(|start| key.starts_with(start))
     };
     let settings = chain.properties().into_iter().filter(|(key, _)| !is_for_keycloak(key));
-    let (mut draft, texts) = (Draft { files, properties: settings.collect() }, Texts::read(chain));
+    let mut draft = Draft { files, properties: settings.collect() };
+    let texts = Texts::read(chain);
     report.list("Convert again, with --with for each of these parents and imports", &chain.missing);
     if kind == ThemeKind::Login {
         let (page, sheets) = original::assemble(chain, &texts);

@@ -10,7 +10,8 @@ use serde::Deserialize;
 use crate::messages::properties;
 
 /// The limits on one folder or JAR. The total size also limits all themes together.
-const LIMITS: JarLimits = JarLimits { file_bytes: 16 << 20, total_bytes: 256 << 20, entries: 20_000, depth: 16 };
+const LIMITS: JarLimits =
+    JarLimits { file_bytes: 16 << 20, total_bytes: 256 << 20, entries: 20_000, depth: 16 };
 
 /// The file that lists the themes of a JAR. Each is in `theme/NAME`.
 const MANIFEST: &str = "META-INF/keycloak-themes.json";
@@ -198,12 +199,13 @@ fn add(library: &mut Library, found: Library, source: &str) {
 pub(super) fn read(source: &JarSource, may_be_theme: bool, earlier: &Library) -> Result<Library, String> {
     let files = earlier.values().flat_map(|package| package.kinds.values()).flat_map(Files::values);
     let total_bytes = LIMITS.total_bytes.saturating_sub(files.map(|file| file.len() as u64).sum());
-    let contents = source.read(JarLimits { total_bytes, ..LIMITS }, is_wanted).map_err(|error| match error {
-        keyraft_jar::Error::TooLarge(_) => {
-            format!("all themes together may have {} MiB", LIMITS.total_bytes >> 20)
-        }
-        error => error.to_string(),
-    })?;
+    let contents =
+        source.read(JarLimits { total_bytes, ..LIMITS }, is_wanted).map_err(|error| match error {
+            keyraft_jar::Error::TooLarge(_) => {
+                format!("all themes together may have {} MiB", LIMITS.total_bytes >> 20)
+            }
+            error => error.to_string(),
+        })?;
     let package = |prefix: &str, is_declared: &dyn Fn(&str) -> bool| {
         let refused = contents.refused.iter().map(|(path, reason)| format!("{path} ({reason})"));
         let skipped = refused.chain(contents.unwanted.iter().cloned());

@@ -29,7 +29,8 @@ impl Frame<'_> {
         let source = |url: String| {
             format!(r#"<source media="(prefers-color-scheme: dark)" srcset="{}">"#, Html::escaped(&url))
         };
-        let (dark, light) = (dark.map(source).unwrap_or_default(), Html::escaped(&light));
+        let dark = dark.map(source).unwrap_or_default();
+        let light = Html::escaped(&light);
         Html::trusted(format!(r#"<picture>{dark}<img class="logo" src="{light}" alt=""></picture>"#))
     }
 

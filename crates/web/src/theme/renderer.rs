@@ -12,7 +12,7 @@ use super::{
     keycloakify::{self, Document},
     templates::Templates,
 };
-use crate::{PageContext, LoginPage, Messages, mail::RenderedEmail};
+use crate::{LoginPage, Messages, PageContext, mail::RenderedEmail};
 
 /// The markup that a theme has of its own.
 #[derive(Debug, Default)]
@@ -48,7 +48,8 @@ impl Appearance {
 
     /// Returns the page as a Keycloakify theme draws it; `None` if the theme has no such page.
     pub(crate) fn keycloakify_page(&self, page: &impl LoginPage) -> Option<String> {
-        let (theme, root) = (self.theme.as_deref()?, page.frame().root);
+        let theme = self.theme.as_deref()?;
+        let root = page.frame().root;
         let document = theme.renderer.keycloakify.get(page.page_id())?;
         let mut context = with_theme(PageContext::of(page).into_markup_value(), theme, root);
         // These take precedence over the texts in the theme's scripts, so the theme's own must keep their markup.

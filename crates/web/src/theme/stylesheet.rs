@@ -8,7 +8,7 @@ use std::{fmt::Write as _, sync::LazyLock};
 use axum::{extract::Path, response::Response};
 use bytes::Bytes;
 use http::StatusCode;
-use keyraft_model::branding::{self, Branding, Color, ImageId, Palette, ColorScheme, Schemes};
+use keyraft_model::branding::{self, Branding, Color, ColorScheme, ImageId, Palette, Schemes};
 use quick_cache::sync::Cache;
 
 /// The rules for the parts that only themed pages have.
@@ -69,7 +69,9 @@ fn css(branding: &Branding) -> String {
         let _ = writeln!(css, ":root {{ --radius: {radius}px }}");
     }
     let Schemes { light, dark } = branding.background;
-    for (scheme, name, image) in [(ColorScheme::Light, "light", light), (ColorScheme::Dark, "dark", dark.or(light))] {
+    for (scheme, name, image) in
+        [(ColorScheme::Light, "light", light), (ColorScheme::Dark, "dark", dark.or(light))]
+    {
         let Palette { paper, accent, fill, soft } = Palette::of(branding, scheme);
         let _ = write!(css, "@media (prefers-color-scheme: {name}) {{\n  :root {{");
         for (token, color) in [("paper", paper), ("accent", accent), ("fill", fill), ("soft", soft)] {

@@ -52,7 +52,8 @@ impl Templates {
         if !sources.iter().any(|(name, _)| OVERRIDES.iter().any(|start| name.starts_with(start))) {
             return Ok(None);
         }
-        let (folder, mut engine) = (format!("{theme}/{}/templates", kind.name()), Engine::new());
+        let folder = format!("{theme}/{}/templates", kind.name());
+        let mut engine = Engine::new();
         let locate = |fault: Fault| format!("{folder}/{fault}");
         for (name, bytes) in &sources {
             engine.add(name, &properties::text(bytes)).map_err(locate)?;

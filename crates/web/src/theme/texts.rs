@@ -52,8 +52,8 @@ impl Texts {
             for (locale, bytes) in
                 layer.iter().filter_map(|(path, bytes)| Some((folder::locale(path)?, bytes)))
             {
-                let (mut own, merged) =
-                    (properties::decode(bytes), texts.0.entry(normalized(locale)).or_default());
+                let mut own = properties::decode(bytes);
+                let merged = texts.0.entry(normalized(locale)).or_default();
                 match own.get(TITLE) {
                     // Keycloak shows it only in the browser's tab. As a heading, it would be a bare client ID.
                     Some(title) if is_for_keycloak && matches!(title.trim(), "" | "{0}") => own.remove(TITLE),

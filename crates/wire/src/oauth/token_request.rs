@@ -95,10 +95,6 @@ pub fn grant_type(params: &Params) -> Result<GrantType, ParseError> {
 ///
 /// This prevents parameter pollution. Keycloak checks it after client authentication. Only a token exchange may repeat
 /// `resource` and `audience` (RFC 8693 section 2.1), and only the UMA grant `permission`.
-///
-/// # Errors
-///
-/// [`ParseError::Duplicated`].
 pub fn is_unambiguous(params: &Params, grant: GrantType) -> Result<(), ParseError> {
     let may_repeat = |name: &str| match grant {
         GrantType::TokenExchange => ["audience", "resource"].contains(&name),

@@ -55,7 +55,8 @@ fn essential(claims: &Value) -> impl Iterator<Item = (&String, &Value)> {
 
 /// A requested `sub` binds whether or not it is essential (section 5.5.1). A value of another type matches no user.
 fn subjects(claim: &Value) -> Option<Vec<String>> {
-    let (value, values) = (&claim["value"], &claim["values"]);
+    let value = &claim["value"];
+    let values = &claim["values"];
     if value.is_null() && values.is_null() {
         return None;
     }

@@ -26,9 +26,6 @@ impl Artifact {
     }
 
     /// Decodes `SAMLart`.
-    ///
-    /// # Errors
-    /// [`Error::Malformed`].
     pub fn parse(text: &str) -> Result<Self, Error> {
         let read = || {
             let bytes = encoding::from_base64(text)?;

@@ -105,9 +105,6 @@ pub struct Assertion {
 
 impl Assertion {
     /// Reads the message.
-    ///
-    /// # Errors
-    /// [`Error::Invalid`].
     pub fn read(trusted: &TrustedElement, keys: &[&KeyMaterial]) -> Result<Self, Error> {
         let element = trusted.element();
         values::expect(element, SAML, "Assertion")?;
@@ -160,7 +157,8 @@ pub(super) fn child(parent: &TrustedElement, name: &str) -> Result<Option<Truste
 }
 
 fn read_attributes(assertion: &TrustedElement, keys: &[&KeyMaterial]) -> Result<Vec<Attribute>, Error> {
-    let (mut attributes, mut encrypted) = (Vec::new(), 0);
+    let mut attributes = Vec::new();
+    let mut encrypted = 0;
     for statement in
         assertion.children().iter().filter(|child| child.element().is(SAML, "AttributeStatement"))
     {

@@ -8,8 +8,8 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_perc
 use serde::{Deserialize, Serialize};
 
 use super::{
-    SamlDocument, Error, TrustedElement,
-    signature::{PeerCertificate, SignatureMethod, SamlSigner},
+    Error, SamlDocument, TrustedElement,
+    signature::{PeerCertificate, SamlSigner, SignatureMethod},
     uri,
     xml::Element,
 };

@@ -23,9 +23,6 @@ pub struct SamlDocument {
 
 impl SamlDocument {
     /// Parses a protocol message within the limits on size, depth, nodes and attributes. A DTD is refused.
-    ///
-    /// # Errors
-    /// [`Error::TooLarge`]; [`Error::Malformed`].
     pub fn parse(bytes: &[u8]) -> Result<Self, Error> {
         Self::parse_within(bytes, limits::MESSAGE)
     }
@@ -82,13 +79,13 @@ impl SamlDocument {
     }
 
     /// Verifies the enveloped signature of the root element with one of the certificates, and parses the signed bytes.
-    ///
-    /// # Errors
-    /// [`Error::Unsigned`]; [`Error::Signature`]; [`Error::Unsupported`].
     pub fn verify(&self, certificates: &[PeerCertificate]) -> Result<TrustedElement, Error> {
         let signed = signature::signed_bytes(&self.root, &self.scope, self.limits, certificates)?;
         let root = Arc::new(parse::canonical(&signed, self.limits)?);
-        Ok(TrustedElement { document: Self { root, scope: Arc::default(), limits: self.limits }, is_signed: true })
+        Ok(TrustedElement {
+            document: Self { root, scope: Arc::default(), limits: self.limits },
+            is_signed: true,
+        })
     }
 
     /// Makes the document readable without a signature check. The caller's settings must allow that.

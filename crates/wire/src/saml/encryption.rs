@@ -30,9 +30,6 @@ impl Encryption {
     ///
     /// As in Keycloak, `digest` and `mask` count only if `key_transport` is set. Encryption uses one hash for both.
     /// If they differ, the mask's is used and declared, because `rsa-oaep-mgf1p` leaves no choice of mask.
-    ///
-    /// # Errors
-    /// [`Error::Unsupported`].
     pub fn from_settings(
         cipher: Option<&str>,
         key_transport: Option<&str>,
@@ -53,9 +50,6 @@ impl Encryption {
     }
 
     /// Encrypts an element into a SAML element named `wrapper`, such as `EncryptedAssertion`.
-    ///
-    /// # Errors
-    /// [`Error::Key`].
     pub fn encrypt(
         self,
         element: &Element,
@@ -94,9 +88,6 @@ fn cipher_data(bytes: &[u8]) -> Element {
 }
 
 /// Decrypts an `EncryptedID` or `EncryptedAttribute` with one of the keys. The result is trusted as far as its wrapper.
-///
-/// # Errors
-/// [`Error::Decryption`]; [`Error::UnsupportedEncryption`].
 pub fn decrypt(wrapper: &TrustedElement, keys: &[&KeyMaterial]) -> Result<TrustedElement, Error> {
     wrapper.parse_plaintext(&Encrypted::read(wrapper.element())?.decrypt(keys)?)
 }

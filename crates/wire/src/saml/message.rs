@@ -44,9 +44,6 @@ impl MessageHeader {
     }
 
     /// Reads the header of a protocol message of any kind.
-    ///
-    /// # Errors
-    /// [`Error::Invalid`].
     pub fn read(trusted: &TrustedElement) -> Result<Self, Error> {
         let element = trusted.element();
         Ok(Self {
@@ -177,9 +174,6 @@ pub struct AuthnRequest {
 
 impl AuthnRequest {
     /// Reads the message.
-    ///
-    /// # Errors
-    /// [`Error::Invalid`].
     pub fn read(trusted: &TrustedElement) -> Result<Self, Error> {
         let element = trusted.element();
         let header = MessageHeader::read_of(trusted, "AuthnRequest")?;
@@ -237,9 +231,6 @@ pub struct LogoutRequest {
 
 impl LogoutRequest {
     /// Reads the message.
-    ///
-    /// # Errors
-    /// [`Error::Invalid`].
     pub fn read(trusted: &TrustedElement, keys: &[&KeyMaterial]) -> Result<Self, Error> {
         let element = trusted.element();
         let header = MessageHeader::read_of(trusted, "LogoutRequest")?;
@@ -279,9 +270,6 @@ pub struct ArtifactResolve {
 
 impl ArtifactResolve {
     /// Reads the message.
-    ///
-    /// # Errors
-    /// [`Error::Invalid`].
     pub fn read(trusted: &TrustedElement) -> Result<Self, Error> {
         let header = MessageHeader::read_of(trusted, "ArtifactResolve")?;
         Ok(Self { header, artifact: values::text(trusted.element().required(SAMLP, "Artifact")?) })
@@ -317,9 +305,6 @@ pub struct StatusResponse {
 
 impl StatusResponse {
     /// Reads the message.
-    ///
-    /// # Errors
-    /// [`Error::Invalid`].
     pub fn read(trusted: &TrustedElement, kind: ResponseKind) -> Result<Self, Error> {
         Ok(Self {
             header: MessageHeader::read_of(trusted, kind.name())?,

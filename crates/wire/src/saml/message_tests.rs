@@ -7,10 +7,10 @@ use keyraft_crypto::encoding::base64;
 use keyraft_model::UnixMs;
 
 use super::{
-    SamlDocument, Error, TrustedElement,
+    Error, SamlDocument, TrustedElement,
     artifact::Artifact,
     assertion::Assertion,
-    binding::{OutgoingMessage, MessageParameter, ReceivedMessage},
+    binding::{MessageParameter, OutgoingMessage, ReceivedMessage},
     message::{AuthnRequest, MessageHeader},
     metadata, soap,
 };

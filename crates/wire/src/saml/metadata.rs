@@ -4,7 +4,7 @@ use keyraft_crypto::encoding::base64;
 use keyraft_model::UnixMs;
 
 use super::{
-    SamlDocument, Error,
+    Error, SamlDocument,
     assertion::Attribute,
     binding::Binding,
     values::{self, invalid, text_element},
@@ -159,7 +159,8 @@ fn collect(element: &Element, around: Validity, entities: &mut Vec<EntityDescrip
 
 fn read_entity(element: &Element, mut validity: Validity) -> Result<EntityDescriptor, Error> {
     let role = |name: &'static str| element.all(MD, name).find(|role| supports_saml2(role));
-    let (identity_provider, service_provider) = (role("IDPSSODescriptor"), role("SPSSODescriptor"));
+    let identity_provider = role("IDPSSODescriptor");
+    let service_provider = role("SPSSODescriptor");
     for role in identity_provider.into_iter().chain(service_provider) {
         validity = validity.within(role)?;
     }

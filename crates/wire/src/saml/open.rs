@@ -3,7 +3,7 @@
 use keyraft_crypto::keys::KeyMaterial;
 
 use super::{
-    SamlDocument, Error, TrustedElement,
+    Error, SamlDocument, TrustedElement,
     encryption::Encrypted,
     signature::PeerCertificate,
     xml::{Namespace, SAML, SAMLP},

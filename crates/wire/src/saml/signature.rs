@@ -24,17 +24,11 @@ pub struct PeerCertificate(pub(super) x509::Certificate);
 
 impl PeerCertificate {
     /// Reads an X.509 certificate from base64 or PEM.
-    ///
-    /// # Errors
-    /// [`Error::Key`].
     pub fn parse(text: &str) -> Result<Self, Error> {
         x509::Certificate::parse(text).map(Self).map_err(key_error)
     }
 
     /// Reads an X.509 certificate in DER.
-    ///
-    /// # Errors
-    /// [`Error::Key`].
     pub fn from_der(der: &[u8]) -> Result<Self, Error> {
         x509::Certificate::from_der(der).map(Self).map_err(key_error)
     }

@@ -1,7 +1,7 @@
 //! The SOAP 1.1 binding (SAML Bindings, section 3.2).
 
 use super::{
-    SamlDocument, Error,
+    Error, SamlDocument,
     values::{invalid, text_element},
     xml::{Element, NONE, Namespace},
 };

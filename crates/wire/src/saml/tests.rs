@@ -12,9 +12,9 @@ use std::sync::LazyLock;
 use keyraft_crypto::keys::{Algorithm, KeyMaterial, RsaBits};
 
 use super::{
-    SamlDocument, Error, TrustedElement,
+    Error, SamlDocument, TrustedElement,
     open::{self, OpenedResponse, RequiredProtection},
-    signature::{PeerCertificate, KeyName, SignatureMethod, SamlSigner},
+    signature::{KeyName, PeerCertificate, SamlSigner, SignatureMethod},
     xml::{Element, SAML, SAMLP},
 };
 

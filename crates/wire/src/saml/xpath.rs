@@ -11,7 +11,7 @@ use std::collections::HashMap;
 
 use roxmltree::Node;
 
-use super::{SamlDocument, Error};
+use super::{Error, SamlDocument};
 
 /// The maximum length of an expression, in bytes.
 const MAX_EXPRESSION: usize = 512;

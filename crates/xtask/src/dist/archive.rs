@@ -32,7 +32,8 @@ const COMPLETIONS: [(&str, &str); 3] = [
 pub(super) fn pack(server: &Path, host: &str) -> Result<PathBuf> {
     let name = format!("keyraft-{}-{host}", env!("CARGO_PKG_VERSION"));
     let dist = target().join("dist");
-    let (folder, archive) = (dist.join(&name), format!("{name}.tar.gz"));
+    let folder = dist.join(&name);
+    let archive = format!("{name}.tar.gz");
     let _ = fs::remove_dir_all(&folder);
     fill(&folder, server)?;
 

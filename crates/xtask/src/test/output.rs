@@ -192,8 +192,9 @@ mod tests {
 
     #[test]
     fn skip_may_precede_or_follow_the_verdict_and_hides_no_failure() {
-        let (a, b, c) =
-            (event("m::a", "ok", ""), event("m::b", "ok", ""), event("m::c", "failed", "Error: no"));
+        let a = event("m::a", "ok", "");
+        let b = event("m::b", "ok", "");
+        let c = event("m::c", "failed", "Error: no");
         let skip = |name| format!("SKIPPED: m::{name}: missing: slapd");
         let mut output = read(&[&skip("a"), &a, &b, &skip("b"), &skip("c"), &c]);
 

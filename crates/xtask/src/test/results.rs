@@ -192,7 +192,8 @@ mod tests {
     use super::*;
 
     fn sample() -> Results {
-        let (failed, skipped) = (Verdict::Failed(String::new()), Verdict::Skipped(String::new()));
+        let failed = Verdict::Failed(String::new());
+        let skipped = Verdict::Skipped(String::new());
         let mut results = Results::default();
         for (part, verdicts) in [
             ("e2e", [&Verdict::Passed, &Verdict::Passed, &skipped, &skipped]),

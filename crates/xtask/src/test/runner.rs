@@ -118,7 +118,8 @@ impl<'a> Runner<'a> {
             .assign(&listed.iter().flat_map(|(.., tests)| tests).map(String::as_str).collect::<Vec<_>>())?;
         for (program, prefix, tests) in &listed {
             let pending: Vec<_> = tests.iter().filter(|test| !results.has_passed(test)).collect();
-            let (mut together, mut alone) = (Vec::new(), Vec::new());
+            let mut together = Vec::new();
+            let mut alone = Vec::new();
             for test in pending {
                 if tiers[test.as_str()] > tier {
                     results.tests.insert(test.clone(), TestResult::skipped(tiers[test.as_str()].reason()));

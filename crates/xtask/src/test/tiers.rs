@@ -87,7 +87,8 @@ impl Table {
             let has_test = tests.iter().any(|test| test.starts_with(prefix));
             ensure!(has_test || self.is_unbuilt(prefix, tests), "{FILE}: {prefix} matches no test");
         }
-        let (mut tiers, mut modules) = (BTreeMap::new(), BTreeSet::new());
+        let mut tiers = BTreeMap::new();
+        let mut modules = BTreeSet::new();
         for &test in tests {
             let matching = self.prefixes().filter(|(prefix, _)| test.starts_with(*prefix));
             let module = test.rsplit_once("::").map(|(module, _)| module);

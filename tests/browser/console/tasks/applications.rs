@@ -58,7 +58,8 @@ async fn connect_a_saml_application_with_email_and_name() -> Result<()> {
     task.press("Add mappers").await?;
     task.see("BEGIN CERTIFICATE").await?;
 
-    let (endpoint, mut agent) = (task.read("Sign-on and logout URL").await?, Agent::new(&keyraft));
+    let endpoint = task.read("Sign-on and logout URL").await?;
+    let mut agent = Agent::new(&keyraft);
     let request = saml::message("AuthnRequest", "wiki", &endpoint, "", "");
     let login = agent.open(&saml::redirect_url(&endpoint, &request, None, None)?).await?;
     let response =
@@ -75,7 +76,8 @@ async fn connect_a_saml_application_with_email_and_name() -> Result<()> {
 async fn rotate_a_secret_without_downtime() -> Result<()> {
     let keyraft = Keyraft::start(KEYRAFT).await?;
     let realm = keyraft.realm("rotation", json!({})).await?;
-    let (alice, old) = (realm.person("alice").await?, "the-old-secret");
+    let alice = realm.person("alice").await?;
+    let old = "the-old-secret";
     realm.client("shop", json!({"secret": old, "redirectUris": [CALLBACK]})).await?;
     let Some(mut task) = Task::start(&keyraft, realm.name()).await? else { return Ok(()) };
 

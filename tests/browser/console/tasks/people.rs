@@ -15,7 +15,8 @@ async fn locked_out_user_is_found_and_unlocked() -> Result<()> {
     }
     let settings = json!({"bruteForceProtected": true, "failureFactor": 1, "waitIncrementSeconds": 900});
     let realm = keyraft.realm("task-unlock", settings).await?;
-    let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
+    let alice = realm.person("alice").await?;
+    let shop = App::start(&realm, "shop", json!({})).await?;
     let account = format!("{}/account", realm.issuer());
     let mistyped = Person { password: "wrong".to_owned(), ..alice.clone() };
     for (person, is_refused) in [(&alice, false), (&mistyped, true), (&alice, true)] {
@@ -73,7 +74,8 @@ async fn user_is_created_with_a_password_and_a_group() -> Result<()> {
 
 #[tokio::test]
 async fn user_confirms_the_address_and_opens_an_application() -> Result<()> {
-    let (keyraft, mailbox) = (Keyraft::reuse(KEYRAFT).await?, Mailbox::start().await?);
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
+    let mailbox = Mailbox::start().await?;
     if keyraft.skip_unless_own() {
         return Ok(());
     }

@@ -87,7 +87,8 @@ async fn member_of_a_new_help_desk_resets_a_password() -> Result<()> {
 async fn otp_is_required_in_the_rows_of_the_flow_editor() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("rows", json!({})).await?;
-    let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
+    let alice = realm.person("alice").await?;
+    let shop = App::start(&realm, "shop", json!({})).await?;
     let Some(mut task) = Task::start(&keyraft, realm.name()).await? else { return Ok(()) };
     task.press("Authentication").await?;
     task.press("browser").await?;
@@ -113,7 +114,8 @@ async fn second_factor_is_required_of_administrators_only() -> Result<()> {
     let admins = json!({"name": "admins", "clientRoles": {"realm-management": ["realm-admin"]}});
     let realm = keyraft.realm("admins", json!({"groups": [admins]})).await?;
     let helen = realm.person_with("helen", json!({"groups": ["/admins"]})).await?;
-    let (bob, shop) = (realm.person("bob").await?, App::start(&realm, "shop", json!({})).await?);
+    let bob = realm.person("bob").await?;
+    let shop = App::start(&realm, "shop", json!({})).await?;
     let Some(mut task) = Task::start(&keyraft, realm.name()).await? else { return Ok(()) };
     task.press("Authentication").await?;
     task.press("Second factor").await?;

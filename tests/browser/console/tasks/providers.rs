@@ -11,8 +11,8 @@ use crate::KEYRAFT;
 #[tokio::test]
 async fn broker_one_realm_to_another() -> Result<()> {
     let keyraft = Keyraft::start(KEYRAFT).await?;
-    let (realm, upstream) =
-        (keyraft.realm("shop", json!({})).await?, keyraft.realm("partner", json!({})).await?);
+    let realm = keyraft.realm("shop", json!({})).await?;
+    let upstream = keyraft.realm("partner", json!({})).await?;
     let Some(mut task) = Task::start(&keyraft, realm.name()).await? else { return Ok(()) };
     let home = task.browser.url().await?;
 
@@ -29,7 +29,8 @@ async fn broker_one_realm_to_another() -> Result<()> {
     task.fill("Client ID", "shop").await?;
     task.fill("Redirect URIs", &redirect_uri).await?;
     task.press("Add client").await?;
-    let (issuer, secret) = (task.read("Issuer").await?, task.read("Client secret").await?);
+    let issuer = task.read("Issuer").await?;
+    let secret = task.read("Client secret").await?;
 
     task.browser.tab(0).await?;
     task.fill("Discovery URL", &issuer).await?;
@@ -106,7 +107,8 @@ async fn route_an_organizations_domain_to_its_provider() -> Result<()> {
     task.see("with redirect").await?;
     task.took(3, 5)?;
 
-    let (app, console) = (App::start(&realm, "app", json!({})).await?, task.browser.url().await?);
+    let app = App::start(&realm, "app", json!({})).await?;
+    let console = task.browser.url().await?;
     task.browser.go(&app.sign_in()).await?;
     assert!(!task.browser.words().await?.contains("Partner Inc"));
     task.browser.fill("#username", "alice@example.com").await?;

@@ -13,7 +13,8 @@ const LOGO: &str = r##"<svg xmlns="http://www.w3.org/2000/svg" width="123" heigh
 async fn uploaded_logo_is_shown_at_sign_in() -> Result<()> {
     let keyraft = Keyraft::start_with(KEYRAFT, &["start-dev"], &[]).await?;
     let realm = keyraft.realm("acme", json!({})).await?;
-    let (shop, alice) = (App::start(&realm, "shop", json!({})).await?, realm.person("alice").await?);
+    let shop = App::start(&realm, "shop", json!({})).await?;
+    let alice = realm.person("alice").await?;
     let file = concat!(env!("CARGO_TARGET_TMPDIR"), "/acme-logo.svg");
     std::fs::write(file, LOGO)?;
     let Some(mut task) = Task::start(&keyraft, "acme").await? else { return Ok(()) };
@@ -38,7 +39,8 @@ async fn new_webhook_receives_a_sign_in() -> Result<()> {
     let Some(receiver) = WebhookReceiver::start().await? else { return Ok(()) };
     let keyraft = Keyraft::start_with(KEYRAFT, &["start-dev"], &[]).await?;
     let realm = keyraft.realm("acme", json!({})).await?;
-    let (shop, alice) = (App::start(&realm, "shop", json!({})).await?, realm.person("alice").await?);
+    let shop = App::start(&realm, "shop", json!({})).await?;
+    let alice = realm.person("alice").await?;
     let Some(mut task) = Task::start(&keyraft, "acme").await? else { return Ok(()) };
 
     task.press("Webhooks").await?;

@@ -14,7 +14,8 @@ async fn accept_invitation(
     mailbox: &Mailbox,
     name: &str,
 ) -> Result<()> {
-    let (address, password) = (format!("{name}@example.com"), "chosen by invitation");
+    let address = format!("{name}@example.com");
+    let password = "chosen by invitation";
     let mail = mailbox.all().into_iter().find(|mail| mail.to.contains(&address)).context("no invitation")?;
     browser.go(&mail.link()?).await?;
     browser.press("#kc-proceed").await?;
@@ -73,8 +74,8 @@ async fn two_hundred_users_are_loaded_and_one_signs_in_by_invitation() -> Result
 
 #[tokio::test]
 async fn more_users_than_a_page_shows_are_invited() -> Result<()> {
-    let (keyraft, mailbox) =
-        (Keyraft::start_with(KEYRAFT, &["start-dev"], &[]).await?, Mailbox::start().await?);
+    let keyraft = Keyraft::start_with(KEYRAFT, &["start-dev"], &[]).await?;
+    let mailbox = Mailbox::start().await?;
     let realm = keyraft.realm("guests", json!({"smtpServer": mailbox.settings()})).await?;
     for name in (0..26).map(|n| format!("guest{n:02}")) {
         let email = format!("{name}@example.com");

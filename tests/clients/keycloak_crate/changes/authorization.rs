@@ -14,13 +14,15 @@ fn field(answer: impl Serialize, pointer: &str) -> Result<Value> {
 }
 
 pub(super) async fn all(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
-    let (r, c) = (&*it.realm, &*it.client);
+    let r = &*it.realm;
+    let c = &*it.client;
     // The crate cannot create a policy: it sends the body as a JSON string.
     let imported = json!({ "policies": [
         { "name": "buyers", "type": "role", "config": { "roles": r#"[{"id":"buyer"}]"# } },
         { "name": "may pay", "type": "scope", "config": { "scopes": r#"["pay"]"#, "applyPolicies": r#"["buyers"]"# } },
     ] });
-    let (pay, tip) = (format!("pay-{}", &c[..8]), format!("tip-{}", &c[..8]));
+    let pay = format!("pay-{}", &c[..8]);
+    let tip = format!("tip-{}", &c[..8]);
     let till = format!("till-{}", &c[..8]);
     let resource = |uri: &str| {
         body(
@@ -47,7 +49,8 @@ pub(super) async fn all(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
 
 #[rustfmt::skip]
 async fn resource_reads(admin: &KeycloakAdmin, it: &Entities, till: &str, pay: &str) -> Result<()> {
-    let (r, c) = (&*it.realm, &*it.client);
+    let r = &*it.realm;
+    let c = &*it.client;
     let found = admin.realm_clients_with_client_uuid_authz_resource_server_resource_search_get(r, c, None, None, None, None, None, None, Some("till".into()), None, None, None, None).await?;
     assert_eq!(field(found, "/uris/0")?, "/till");
     admin.realm_clients_with_client_uuid_authz_resource_server_resource_with_resource_id_attributes_get(r, c, None, None, None, None, None, None, None, None, None, None, None, till).await?;
@@ -64,7 +67,8 @@ async fn resource_reads(admin: &KeycloakAdmin, it: &Entities, till: &str, pay: &
 
 #[rustfmt::skip]
 async fn policy_reads(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
-    let (r, c) = (&*it.realm, &*it.client);
+    let r = &*it.realm;
+    let c = &*it.client;
     let found = admin.realm_clients_with_client_uuid_authz_resource_server_policy_get(r, c, None, None, None, None, None, None, None, None, None, None, None).await?;
     assert_eq!(field(found, "/0/name")?, "buyers");
     let found = admin.realm_clients_with_client_uuid_authz_resource_server_permission_get(r, c, None, None, None, None, None, None, None, None, None, None, None).await?;

@@ -15,7 +15,9 @@ pub(super) async fn all(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
 }
 
 async fn keys(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
-    let (r, client, key) = (&*it.realm, &*it.client, "jwt.credential");
+    let r = &*it.realm;
+    let client = &*it.client;
+    let key = "jwt.credential";
     let store = json!({
         "format": "PKCS12", "keyAlias": "shop", "keyPassword": "between us", "storePassword": "between us",
     });
@@ -49,7 +51,8 @@ async fn keys(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
 }
 
 async fn nodes(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
-    let (r, client) = (&*it.realm, &*it.client);
+    let r = &*it.realm;
+    let client = &*it.client;
     // Nothing listens there, which the server reports.
     let listening = json!({ "clientId": "shop", "adminUrl": "http://127.0.0.1:1/" });
     let node = || body(json!({ "node": "127.0.0.1" }));
@@ -64,7 +67,9 @@ async fn nodes(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
 }
 
 async fn scopes(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
-    let (r, client, scope) = (&*it.realm, &*it.client, &*it.scope);
+    let r = &*it.realm;
+    let client = &*it.client;
+    let scope = &*it.scope;
     let buyer = || admin.realm_roles_with_role_name_get(r, "buyer");
     let narrow = json!({ "clientId": "shop", "fullScopeAllowed": false });
     changes! { admin;
@@ -84,7 +89,8 @@ async fn scopes(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
 }
 
 async fn roles(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
-    let (r, client) = (&*it.realm, &*it.client);
+    let r = &*it.realm;
+    let client = &*it.client;
     let buyer = admin.realm_roles_with_role_name_get(r, "buyer").await?;
     for name in ["clerk", "boss"] {
         admin.realm_roles_post(r, body(json!({ "name": name }))?).await?;

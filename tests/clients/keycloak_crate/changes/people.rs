@@ -17,7 +17,8 @@ pub(super) async fn all(admin: &KeycloakAdmin, it: &Entities, realm: &Realm<'_>,
 }
 
 async fn users(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
-    let (r, user) = (&*it.realm, &*it.user);
+    let r = &*it.realm;
+    let user = &*it.user;
     let buyer = || admin.realm_roles_with_role_name_get(r, "buyer");
     let refund = || admin.realm_clients_with_client_uuid_roles_with_role_name_get(r, &it.client, "refund");
     let north = id(&admin.realm_groups_post(r, body(json!({ "name": "north" }))?).await?)?;
@@ -83,7 +84,8 @@ async fn mail(admin: &KeycloakAdmin, it: &Entities, smtp: &Value) -> Result<()> 
 }
 
 async fn sessions(admin: &KeycloakAdmin, it: &Entities, realm: &Realm<'_>) -> Result<()> {
-    let (r, user) = (&*it.realm, &*it.user);
+    let r = &*it.realm;
+    let user = &*it.user;
     admin.realm_put(r, body(json!({ "bruteForceProtected": true, "eventsEnabled": true }))?).await?;
     for _ in 0..2 {
         let refused = sign_in(realm, "alice likes no walks").await;
@@ -122,7 +124,10 @@ async fn groups(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
 }
 
 async fn organizations(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
-    let (r, org, team, client) = (&*it.realm, &*it.organization, &*it.team, &*it.client);
+    let r = &*it.realm;
+    let org = &*it.organization;
+    let team = &*it.team;
+    let client = &*it.client;
     let buyer = || admin.realm_roles_with_role_name_get(r, "buyer");
     let refund = || admin.realm_clients_with_client_uuid_roles_with_role_name_get(r, client, "refund");
     let west = json!({ "name": "west" });

@@ -13,7 +13,8 @@ pub(super) async fn all(admin: &KeycloakAdmin, it: &Entities, realm: &Realm<'_>)
     actions(admin, it).await?;
     texts(admin, it).await?;
     providers(admin, it, realm).await?;
-    let (r, events) = (&*it.realm, json!({ "adminEventsEnabled": true, "eventsEnabled": true }));
+    let r = &*it.realm;
+    let events = json!({ "adminEventsEnabled": true, "eventsEnabled": true });
     admin.realm_events_config_put(r, body(events)?).await?;
     admin.realm_put(r, body(json!({ "displayName": "The shop" }))?).await?;
     changes! { admin;
@@ -47,7 +48,9 @@ async fn flows(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
 }
 
 async fn actions(admin: &KeycloakAdmin, it: &Entities) -> Result<()> {
-    let (r, totp, password) = (&*it.realm, "CONFIGURE_TOTP", "UPDATE_PASSWORD");
+    let r = &*it.realm;
+    let totp = "CONFIGURE_TOTP";
+    let password = "UPDATE_PASSWORD";
     let age = json!({ "config": { "max_auth_age": "60" } });
     changes! { admin;
         realm_authentication_required_actions_with_alias_config_put(r, password, body(age)?) in realm_authentication_required_actions_with_alias_config_get(r, password);

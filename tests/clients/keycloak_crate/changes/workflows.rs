@@ -11,7 +11,8 @@ use super::{
 };
 
 pub(super) async fn all(admin: &KeycloakAdmin, it: &Entities, realm: &Realm<'_>) -> Result<()> {
-    let (r, user) = (&*it.realm, &*it.user);
+    let r = &*it.realm;
+    let user = &*it.user;
     // The crate cannot parse this list, Keycloak's either, so the test reads it too.
     let steps_become = async |statuses: &[&str]| -> Result<Vec<Value>> {
         eventually(async || {

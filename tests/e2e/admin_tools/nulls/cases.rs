@@ -283,7 +283,8 @@ fn case(method: Method, template: &str, last: &str, schema: &Value) -> Option<Ca
     if let Some((_, below)) = template.split_once("/authz/resource-server") {
         return resource_server_case(method, below, last);
     }
-    let (path, is_list) = (path_of(template), schema["type"] == "array" || last == "role-mapping-delete");
+    let path = path_of(template);
+    let is_list = schema["type"] == "array" || last == "role-mapping-delete";
     let described =
         schema.get("items").unwrap_or(schema)["$ref"].as_str().and_then(|name| name.rsplit('/').next());
     let (class, body) = match described {

@@ -19,7 +19,8 @@ async fn auto_link_needs_a_match_that_both_sides_have_verified() -> Result<()> {
     let realm = realm_of_flows(&keyraft, &[("dockerAuthenticationFlow", flow)]).await?;
     let settings = using("dockerAuthenticationFlow");
     let broker = Broker::open(&realm, settings.clone()).await?;
-    let (alice, erin) = (realm.person("alice").await?, realm.person("erin").await?);
+    let alice = realm.person("alice").await?;
+    let erin = realm.person("erin").await?;
     let bob = realm.person_with("bob", json!({ "emailVerified": false })).await?;
     let provisioned = json!({ "username": "carol", "email": "carol@example.com", "enabled": true, "firstName": "C", "lastName": "E" });
     let carol = realm.create("/users", provisioned).await?;
@@ -62,7 +63,8 @@ async fn auto_link_respects_disabled_users_and_lockouts() -> Result<()> {
     realm.change(json!({ "bruteForceProtected": true, "failureFactor": 1 })).await?;
     let broker = Broker::open(&realm, json!({ "trustEmail": true })).await?;
     let alice = realm.person_with("alice", json!({ "enabled": false })).await?;
-    let (bob, carol) = (realm.person("bob").await?, realm.person("carol").await?);
+    let bob = realm.person("bob").await?;
+    let carol = realm.person("carol").await?;
 
     let (mut agent, page) = arrive(&broker, "bob", json!({ "email_verified": false })).await?;
     assert_page(

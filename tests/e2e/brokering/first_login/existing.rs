@@ -31,8 +31,9 @@ async fn first_login_links_the_user_who_gives_their_password_and_otp() -> Result
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("first-login-password", json!({ "eventsEnabled": true })).await?;
     let broker = Broker::open(&realm, json!({ "trustEmail": true })).await?;
-    let (alice, bob, carol) =
-        (realm.person_with_otp("alice").await?, realm.person("bob").await?, realm.person("carol").await?);
+    let alice = realm.person_with_otp("alice").await?;
+    let bob = realm.person("bob").await?;
+    let carol = realm.person("carol").await?;
 
     let (mut agent, page) = arrive(&broker, "alice", json!({})).await?;
     assert_page(&page, 200, "User with email alice@example.com already exists.");
@@ -75,12 +76,14 @@ async fn first_login_links_the_user_who_gives_their_password_and_otp() -> Result
 
 #[tokio::test]
 async fn first_login_links_by_an_emailed_link_once_in_either_browser() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let settings = json!({ "eventsEnabled": true, "smtpServer": mailbox.settings() });
     let realm = keyraft.realm("first-login-email", settings).await?;
     let broker = Broker::open(&realm, json!({})).await?;
     let alice = realm.person_with("alice", json!({ "emailVerified": false, "credentials": [] })).await?;
-    let (bob, carol) = (realm.person("bob").await?, realm.person("carol").await?);
+    let bob = realm.person("bob").await?;
+    let carol = realm.person("carol").await?;
 
     let (mut agent, page) = choose_to_link(&broker, "alice", json!({})).await?;
     assert_page(&page, 200, EMAIL_SENT);
@@ -97,7 +100,8 @@ async fn first_login_links_by_an_emailed_link_once_in_either_browser() -> Result
     // Bob confirms one of two logins for his address, in a third browser.
     let (mut own, page) = choose_to_link(&broker, "bob", json!({})).await?;
     let (mut foreign, foreign_page) = choose_to_link(&broker, "bob", json!({ "sub": "foreign" })).await?;
-    let (mut phone, next) = (broker.agent(), page.link("first-broker-login?client_id")?);
+    let mut phone = broker.agent();
+    let next = page.link("first-broker-login?client_id")?;
     let question = phone.open(&mailbox.get(2).await?.link()?).await?;
     assert_page(&question, 200, "The upstream account bob will be able to sign in as you.");
     assert_page(&own.open(&next).await?, 200, EMAIL_SENT);
@@ -126,7 +130,8 @@ async fn first_login_links_by_an_emailed_link_once_in_either_browser() -> Result
 
 #[tokio::test]
 async fn first_login_emails_no_link_to_the_unverified_address_of_an_account_in_use() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = keyraft.realm("first-login-unverified", json!({ "smtpServer": mailbox.settings() })).await?;
     let broker = Broker::open(&realm, json!({})).await?;
     let alice = realm.person_with("alice", json!({ "emailVerified": false })).await?;
@@ -146,7 +151,8 @@ async fn first_login_replaces_a_link_after_confirmation_and_proof() -> Result<()
     let flow = "R idp-detect-existing-broker-user, R idp-confirm-override-link, R idp-username-password-form";
     let realm = realm_of_flows(&keyraft, &[("firstBrokerLoginFlow", flow)]).await?;
     let broker = Broker::open(&realm, json!({})).await?;
-    let (alice, bob) = (broker.linked_person("alice").await?, broker.linked_person("bob").await?);
+    let alice = broker.linked_person("alice").await?;
+    let bob = broker.linked_person("bob").await?;
 
     let (mut agent, page) =
         arrive(&broker, "alice", json!({ "sub": "new", "preferred_username": "ally" })).await?;
@@ -165,12 +171,15 @@ async fn first_login_replaces_a_link_after_confirmation_and_proof() -> Result<()
 
 #[tokio::test]
 async fn first_login_needs_a_new_emailed_link_after_unlinking() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let realm = keyraft.realm("first-login-unlinked", json!({ "smtpServer": mailbox.settings() })).await?;
-    let (broker, bob) = (Broker::open(&realm, json!({})).await?, realm.person("bob").await?);
+    let broker = Broker::open(&realm, json!({})).await?;
+    let bob = realm.person("bob").await?;
     let (mut own, page) = choose_to_link(&broker, "bob", json!({})).await?;
     let (mut parallel, parallel_page) = choose_to_link(&broker, "bob", json!({})).await?;
-    let (mut phone, next) = (broker.agent(), page.link("first-broker-login?client_id")?);
+    let mut phone = broker.agent();
+    let next = page.link("first-broker-login?client_id")?;
     let question = phone.open(&mailbox.get(0).await?.link()?).await?;
     phone.open(&question.link("action-token")?).await?;
     let mut replay = own.clone();

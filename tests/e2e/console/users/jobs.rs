@@ -52,7 +52,8 @@ async fn user(realm: &Realm<'_>, name: &str) -> Result<Value> {
 
 #[tokio::test]
 async fn csv_file_is_mapped_checked_and_imported() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let settings = json!({
         "smtpServer": mailbox.settings(), "groups": [{"name": "sales"}, {"name": "staff"}],
         "roles": {"realm": [{"name": "clerk"}]},
@@ -126,8 +127,8 @@ async fn bulk_action_takes_exactly_the_users_that_match() -> Result<()> {
     let keyraft = keyraft().await?;
     let users: Vec<_> = (0..30).map(|n| json!({"username": format!("guest{n}"), "enabled": true})).collect();
     let realm = keyraft.realm("bulk-all", json!({"users": users})).await?;
-    let (alice, group) =
-        (realm.person("alice").await?, realm.create("/groups", json!({"name": "visitors"})).await?);
+    let alice = realm.person("alice").await?;
+    let group = realm.create("/groups", json!({"name": "visitors"})).await?;
     let mut console = Console::of(&realm).await?;
 
     let list = console.open("users?q=guest").await?;

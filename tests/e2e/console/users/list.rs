@@ -62,8 +62,10 @@ async fn selected_users_are_previewed_changed_and_reported() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings = json!({"bruteForceProtected": true, "failureFactor": 1, "waitIncrementSeconds": 600});
     let realm = keyraft.realm("console-bulk", settings).await?;
-    let (alice, bob) = (realm.person("alice").await?, realm.person("bob").await?);
-    let (shop, mut console) = (Shop::open(&realm, "shop").await?, Console::of(&realm).await?);
+    let alice = realm.person("alice").await?;
+    let bob = realm.person("bob").await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let mut console = Console::of(&realm).await?;
     let bulk = |action: &str| format!("users/bulk/{action}?id={}&id={}&id=gone", alice.id, bob.id);
     let read = async |path: String| keyraft.read(&realm.path(&path)).await;
 
@@ -114,8 +116,10 @@ async fn list_and_overview_show_lockouts_and_second_factors() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings = json!({"bruteForceProtected": true, "failureFactor": 1, "waitIncrementSeconds": 600});
     let realm = keyraft.realm("console-user-states", settings).await?;
-    let (alice, bob) = (realm.person("alice").await?, realm.person("bob").await?);
-    let (shop, mut console) = (Shop::open(&realm, "shop").await?, Console::of(&realm).await?);
+    let alice = realm.person("alice").await?;
+    let bob = realm.person("bob").await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let mut console = Console::of(&realm).await?;
     let held =
         |kind: &str| json!({"type": kind, "userLabel": MARKUP, "secretData": "{}", "credentialData": "{}"});
     let carol = json!({"username": "carol", "credentials": [held("password"), held("otp")]});
@@ -171,11 +175,13 @@ async fn state_filters_show_a_delegated_administrator_only_their_users() -> Resu
         "adminPermissionsEnabled": true, "bruteForceProtected": true, "failureFactor": 1, "waitIncrementSeconds": 600,
     });
     let realm = keyraft.realm("console-delegated-states", settings).await?;
-    let (alice, bob) = (realm.person("alice").await?, realm.person("bob").await?);
-    let (hidden, carol) =
-        (realm.person("hidden").await?, realm.create("/users", json!({"username": "carol"})).await?);
+    let alice = realm.person("alice").await?;
+    let bob = realm.person("bob").await?;
+    let hidden = realm.person("hidden").await?;
+    let carol = realm.create("/users", json!({"username": "carol"})).await?;
     let helen = super::administrator(&realm, "helen", &["query-users"]).await?;
-    let (shop, policies) = (Shop::open(&realm, "shop").await?, Policies::of(&realm).await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let policies = Policies::of(&realm).await?;
     policies.add("policy/user", json!({"name": "helen", "users": [helen.id]})).await?;
     policies.apply("helen", "Users", &[&alice.id, &bob.id, &carol], "view").await?;
     for name in ["alice", "hidden"] {

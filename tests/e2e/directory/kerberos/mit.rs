@@ -39,7 +39,8 @@ async fn mit_kerberos_signs_in_by_curl_and_by_password() -> Result<()> {
     for name in ["alice", "bob", "bob/admin"] {
         kdc.add_user(name, PASSWORD)?;
     }
-    let (keyraft, mut settings) = (keyraft_for(&kdc).await?, kdc.settings());
+    let keyraft = keyraft_for(&kdc).await?;
+    let mut settings = kdc.settings();
     let realm = keyraft.realm("kerberos", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
     let local = realm.person("local").await?;
@@ -76,7 +77,8 @@ async fn mit_kerberos_checks_tickets_and_passwords_of_ldap_users() -> Result<()>
     let Some(ldap) = OpenLdap::start().await? else { return Ok(()) };
     kdc.add_user("alice", PASSWORD)?;
     ldap.person("alice")?;
-    let (keyraft, mut settings) = (keyraft_for(&kdc).await?, kdc.settings());
+    let keyraft = keyraft_for(&kdc).await?;
+    let mut settings = kdc.settings();
     let realm = keyraft.realm("kerberos", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
     for name in ["allowKerberosAuthentication", "useKerberosForPasswordAuthentication"] {

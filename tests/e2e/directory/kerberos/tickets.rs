@@ -49,7 +49,8 @@ impl Tickets {
     /// Like [`Tickets::header`], with this many bytes of authorization data in the ticket, as Active Directory adds.
     pub(super) fn padded_header(&self, client: &str, padding: usize) -> Result<String> {
         let (client, realm) = client.split_once('@').unwrap_or((client, REALM));
-        let (session_key, flags) = (random::bytes::<32>(), element(3, &[&[0; 5]]));
+        let session_key = random::bytes::<32>();
+        let flags = element(3, &[&[0; 5]]);
         let part = [
             (0, flags.clone()),
             (1, typed(KIND.number(), &session_key)),

@@ -70,7 +70,8 @@ async fn shared_email_address_is_named_in_the_sync_result_but_not_in_the_event()
     let second = people(&ldap, 2)?.remove(1);
     ldap.replace(&second, "mail", &["u0@example.test"])?;
     let lab = Lab::new(&keyraft, &ldap, "sync-conflict", json!({"editMode": "READ_ONLY"})).await?;
-    let (realm, page) = (&lab.realm, format!("user-federation/{}/sync", lab.provider));
+    let realm = &lab.realm;
+    let page = format!("user-federation/{}/sync", lab.provider);
     realm.change(json!({"eventsEnabled": true})).await?;
     let reason =
         format!("the entry {second} has the email address u0@example.test, which belongs to the user u0");
@@ -81,7 +82,8 @@ async fn shared_email_address_is_named_in_the_sync_result_but_not_in_the_event()
     let viewer = administrator(realm, "viewer", &["view-realm"]).await?;
     assert!(!Console::as_user(realm, &viewer).await?.open(&page).await?.text().contains("u0@example.test"));
 
-    let (shop, mut agent) = (Shop::open(realm, "shop").await?, Agent::new(&keyraft));
+    let shop = Shop::open(realm, "shop").await?;
+    let mut agent = Agent::new(&keyraft);
     let ambiguous = "several entries have the same mail";
     let taken = "the entry has another user's username or email address, or cannot be stored";
     for (name, expected) in

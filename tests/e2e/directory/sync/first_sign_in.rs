@@ -13,7 +13,8 @@ use crate::{
 /// A flow with these steps, which then denies the holders of the role `barred`.
 fn flows(alias: &str, steps: &[&str]) -> [Value; 2] {
     let step = |name: &str, priority: usize| json!({"authenticator": name, "requirement": "REQUIRED", "priority": priority});
-    let (guard, mut condition) = (format!("{alias} guard"), step("conditional-user-role", 0));
+    let guard = format!("{alias} guard");
+    let mut condition = step("conditional-user-role", 0);
     condition["authenticatorConfig"] = json!(alias);
     let mut all: Vec<Value> = steps.iter().enumerate().map(|(at, name)| step(name, at)).collect();
     all.push(

@@ -30,8 +30,8 @@ async fn ldap_roles_follow_the_mode_of_their_mapper() -> Result<()> {
     lab.sync(FULL).await?;
 
     let user = lab.user("u0").await?;
-    let (realm_roles, shop_roles) =
-        (format!("/users/{user}/role-mappings/realm"), format!("/users/{user}/role-mappings/clients/{shop}"));
+    let realm_roles = format!("/users/{user}/role-mappings/realm");
+    let shop_roles = format!("/users/{user}/role-mappings/clients/{shop}");
     assert_eq!(lab.listed(&realm_roles, "name").await?, ["clerk"], "LDAP_ONLY hides the default role");
     assert_eq!(lab.listed(&shop_roles, "name").await?, ["clerk", "guest"]);
     for name in ["clerk", "guest"] {
@@ -87,7 +87,8 @@ async fn ldap_mappers_give_a_user_manager_no_further_permissions() -> Result<()>
         ("password", &mallory.password),
     ];
     let tokens = reply(keyraft.http().post(lab.realm.endpoint("token")).form(&form)).await?;
-    let (user, storage) = (lab.user("u0").await?, format!("/user-storage/{}", lab.provider));
+    let user = lab.user("u0").await?;
+    let storage = format!("/user-storage/{}", lab.provider);
 
     for (method, path, body, status) in [
         (Method::PUT, format!("/users/{user}/groups/{plain}"), Value::Null, 204),

@@ -33,7 +33,8 @@ async fn directory_read_only_refuses_changes_and_unsynced_keeps_them_here() -> R
     let realm = realm(&keyraft, "ldap-read-only", json!({})).await?;
     let link = provider(&realm, &ldap, json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
-    let (path, dn) = (format!("/users/{}", subject(&shop, "alice").await?), OpenLdap::person_dn("alice"));
+    let path = format!("/users/{}", subject(&shop, "alice").await?);
+    let dn = OpenLdap::person_dn("alice");
     let put =
         async |rest: &str, body: Value| admin(&realm, Method::PUT, &format!("{path}{rest}"), body).await;
     let password = json!({ "type": "password", "value": "only here" });
@@ -82,7 +83,8 @@ async fn directory_writable_takes_profiles_passwords_registrations_and_deletions
     let realm = realm(&keyraft, "ldap-writable", settings).await?;
     let link =
         provider(&realm, &ldap, json!({ "editMode": "WRITABLE", "syncRegistrations": "true" })).await?;
-    let (shop, dn) = (Shop::open(&realm, "shop").await?, OpenLdap::person_dn("alice"));
+    let shop = Shop::open(&realm, "shop").await?;
+    let dn = OpenLdap::person_dn("alice");
 
     let (mut agent, page) = log_in(&shop, "alice", &[("kc_action", "UPDATE_PROFILE")]).await?;
     assert_eq!(submit(&mut agent, &page, &[("lastName", "Married")]).await?.status, 0);
@@ -125,7 +127,8 @@ async fn directory_writable_takes_profiles_passwords_registrations_and_deletions
 #[tokio::test]
 async fn directory_forces_a_password_change_and_its_refusal_is_no_replay() -> Result<()> {
     let Some((keyraft, ldap)) = start(&["alice"]).await? else { return Ok(()) };
-    let (dn, policy) = (OpenLdap::person_dn("alice"), format!("cn=policy,{}", OpenLdap::SUFFIX));
+    let dn = OpenLdap::person_dn("alice");
+    let policy = format!("cn=policy,{}", OpenLdap::SUFFIX);
     ldap.apply(&format!(
         "dn: {policy}\nobjectClass: device\nobjectClass: pwdPolicy\npwdAttribute: userPassword\n\
          pwdMustChange: TRUE\npwdCheckQuality: 2\npwdMinLength: 12\n"
@@ -163,8 +166,8 @@ async fn directory_attributes_are_not_unmanaged_ones_that_their_user_may_edit() 
     let title = json!({ "user.model.attribute": "title", "ldap.attribute": "title" });
     realm.create("/components", mapper(&link, "title", "user-attribute-ldap-mapper", &title)).await?;
     let shop = Shop::open(&realm, "shop").await?;
-    let (tokens, url) =
-        (grant(&shop, "alice", OpenLdap::PASSWORD).await?, format!("{}/account", realm.issuer()));
+    let tokens = grant(&shop, "alice", OpenLdap::PASSWORD).await?;
+    let url = format!("{}/account", realm.issuer());
     let token = tokens.text("access_token")?;
 
     let request = keyraft.http().get(&url).bearer_auth(token).header("accept", "application/json");

@@ -15,7 +15,8 @@ async fn directory_outage_refuses_only_its_users_and_counts_no_failure() -> Resu
     let local = realm.person("local").await?;
     provider(&realm, &ldap, json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
-    let (id, tokens) = (subject(&shop, "alice").await?, grant(&shop, "alice", OpenLdap::PASSWORD).await?);
+    let id = subject(&shop, "alice").await?;
+    let tokens = grant(&shop, "alice", OpenLdap::PASSWORD).await?;
 
     // A frozen directory would hold a request that depended on it until its read timeout.
     ldap.freeze(true)?;

@@ -22,7 +22,8 @@ async fn directory_users_with_long_names_sign_in_with_passkeys() -> Result<()> {
     for name in names {
         let (mut agent, page) =
             log_in(&shop, name, &[("kc_action", "webauthn-register-passwordless")]).await?;
-        let (page, mut key) = (WebAuthnPage::of(&page)?, SecurityKey::new(KeyAlgorithm::Es256)?);
+        let page = WebAuthnPage::of(&page)?;
+        let mut key = SecurityKey::new(KeyAlgorithm::Es256)?;
         let handle = URL_SAFE_NO_PAD.decode(page.options["userid"].as_str().context("no userid")?)?;
         assert!(handle.len() <= 64, "{name}");
         assert!(has_code(&agent.send(&page.form(key.register(&page.ceremony()?, "key")?)).await?));

@@ -83,7 +83,8 @@ async fn directory_without_import_has_keycloaks_ids_and_second_factors() -> Resu
 #[test]
 fn directory_users_without_import_are_exported_as_federated_users() -> Result<()> {
     let folder = Folder::new()?;
-    let (file, id) = (folder.path().join("shop.json"), format!("f:corp:{}", "long".repeat(10)));
+    let file = folder.path().join("shop.json");
+    let id = format!("f:corp:{}", "long".repeat(10));
     let provider = json!({ "id": "corp", "providerId": "ldap", "config": { "importEnabled": ["false"] } });
     let realm = json!({
         "realm": "shop", "components": { "org.keycloak.storage.UserStorageProvider": [provider] },
@@ -99,7 +100,8 @@ fn directory_users_without_import_are_exported_as_federated_users() -> Result<()
     }
 
     let exported: Value = serde_json::from_slice(&std::fs::read(&file)?)?;
-    let (users, federated) = (&exported["users"], &exported["federatedUsers"]);
+    let users = &exported["users"];
+    let federated = &exported["federatedUsers"];
     assert_eq!(json!([users[0]["username"], users[1], federated[1]]), json!(["local", null, null]));
     assert_eq!(json!([federated[0]["id"], federated[0]["credentials"][0]["type"]]), json!([id, "otp"]));
     Ok(())

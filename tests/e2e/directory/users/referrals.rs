@@ -35,7 +35,8 @@ fn following(urls: &str) -> Value {
 #[tokio::test]
 async fn user_behind_a_referral_signs_in_is_synchronized_and_is_changed_there() -> Result<()> {
     let Some((keyraft, near)) = start(&["ada"]).await? else { return Ok(()) };
-    let (far, dn) = (far_server(&near, &["bob", "eve", "joe", "kim"]).await?, OpenLdap::person_dn("bob"));
+    let far = far_server(&near, &["bob", "eve", "joe", "kim"]).await?;
+    let dn = OpenLdap::person_dn("bob");
     let staff = far.group("staff", &[&dn])?;
     // An entry with the same DN that is no user, and a loop.
     near.apply(&format!(
@@ -76,7 +77,8 @@ async fn user_behind_a_referral_is_deleted_only_after_a_complete_search() -> Res
     let link = provider(&realm, &near, following(far.url())).await?;
     let shop = Shop::open(&realm, "shop").await?;
     let path = async |name: &str| anyhow::Ok(format!("/users/{}", subject(&shop, name).await?));
-    let (bob, eve) = (path("bob").await?, path("eve").await?);
+    let bob = path("bob").await?;
+    let eve = path("eve").await?;
 
     far.stop().await?;
     path("ada").await?;
@@ -99,11 +101,13 @@ async fn user_behind_a_referral_is_deleted_only_after_a_complete_search() -> Res
 #[tokio::test]
 async fn referral_result_is_followed_once_its_server_is_listed_with_the_bind_credential() -> Result<()> {
     let Some((keyraft, near)) = start(&["ada"]).await? else { return Ok(()) };
-    let (far, base) = (far_server(&near, &["eve"]).await?, format!("ou=branch,{}", OpenLdap::SUFFIX));
+    let far = far_server(&near, &["eve"]).await?;
+    let base = format!("ou=branch,{}", OpenLdap::SUFFIX);
     far.apply(&format!("dn: {base}\nobjectClass: organizationalUnit\n"))?;
     refer(&near, &base, &far, &base)?;
     let realm = realm(&keyraft, "referred-base", json!({})).await?;
-    let (shop, mut console) = (Shop::open(&realm, "shop").await?, Console::of(&realm).await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let mut console = Console::of(&realm).await?;
     let mut settings = following(near.url());
     (settings["usersDn"], settings["syncRegistrations"]) = (json!(base), json!("true"));
     let page = format!("user-federation/{}", provider(&realm, &near, settings).await?);

@@ -32,7 +32,8 @@ async fn directory_reads_keycloaks_filters_and_a_base_dn_in_the_url() -> Result<
 
     assert_eq!(read(&realm, &format!("/users/{id}/groups")).await?[0]["name"], "staff (EU)");
     assert_eq!(grant(&shop, "bob", OpenLdap::PASSWORD).await?.status, 400);
-    let (mut console, page) = (Console::of(&realm).await?, format!("user-federation/{link}"));
+    let mut console = Console::of(&realm).await?;
+    let page = format!("user-federation/{link}");
     let tested = console.submit(&format!("{page}/test"), &[]).await?.text();
     assert!(tested.contains("Every step succeeded") && !tested.contains("This provider cannot"), "{tested}");
     let saved = console.submit(&page, &[("config/usersDn", "people")]).await?.text();
@@ -44,7 +45,8 @@ async fn directory_reads_keycloaks_filters_and_a_base_dn_in_the_url() -> Result<
 async fn directory_referral_is_not_followed_and_deletes_nothing_that_it_may_hide() -> Result<()> {
     let Some((keyraft, ldap)) = start(&["ada", "bob", "eve"]).await? else { return Ok(()) };
     let dns = ["ada", "bob", "eve"].map(OpenLdap::person_dn);
-    let (left, moved) = (ldap.group("left", &[&dns[0]])?, ldap.group("moved", &[&dns[0]])?);
+    let left = ldap.group("left", &[&dns[0]])?;
+    let moved = ldap.group("moved", &[&dns[0]])?;
     let realm = realm(&keyraft, "ldap-referrals", json!({})).await?;
     let link = provider(&realm, &ldap, json!({ "referral": "follow", "cachePolicy": "NO_CACHE" })).await?;
     let settings = json!({
@@ -53,7 +55,9 @@ async fn directory_referral_is_not_followed_and_deletes_nothing_that_it_may_hide
     realm.create("/components", mapper(&link, "groups", "group-ldap-mapper", &settings)).await?;
     let shop = Shop::open(&realm, "shop").await?;
     let path = async |name: &str| anyhow::Ok(format!("/users/{}", subject(&shop, name).await?));
-    let (ada, bob, eve) = (path("ada").await?, path("bob").await?, path("eve").await?);
+    let ada = path("ada").await?;
+    let bob = path("bob").await?;
+    let eve = path("eve").await?;
     ldap.delete(&dns[2])?;
     assert_eq!(admin(&realm, Method::GET, &eve, Value::Null).await?.status, 404, "there is no referral yet");
 

@@ -67,7 +67,8 @@ async fn directory_user_follows_the_entry_and_not_its_name() -> Result<()> {
     let realm = realm(&keyraft, "ldap-entries", json!({})).await?;
     let link = provider(&realm, &ldap, json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
-    let (alice, bob) = (subject(&shop, "alice").await?, subject(&shop, "bob").await?);
+    let alice = subject(&shop, "alice").await?;
+    let bob = subject(&shop, "bob").await?;
 
     rename(&ldap, "alice", "alicia")?;
     assert_eq!(subject(&shop, "alicia").await?, alice);
@@ -78,7 +79,8 @@ async fn directory_user_follows_the_entry_and_not_its_name() -> Result<()> {
     assert_ne!(subject(&shop, "bob").await?, bob);
     assert_eq!(admin(&realm, Method::GET, &format!("/users/{bob}"), Value::Null).await?.status, 404);
 
-    let (tokens, dn) = (grant(&shop, "carol", OpenLdap::PASSWORD).await?, OpenLdap::person_dn("carol"));
+    let tokens = grant(&shop, "carol", OpenLdap::PASSWORD).await?;
+    let dn = OpenLdap::person_dn("carol");
     let refresh = async || shop.refresh(tokens.text("refresh_token")?).await;
     ldap.replace(&dn, "sn", &["Married"])?;
     assert_eq!(claims(refresh().await?.text("access_token")?)?["family_name"], "Last", "cached");

@@ -142,8 +142,8 @@ impl<'a> Scene<'a> {
         roles: &[&str],
         policy: Policy,
     ) -> Result<Self> {
-        let (broker, mallory) =
-            (Broker::open(realm, json!({})).await?, administrator(realm, "mallory", roles).await?);
+        let broker = Broker::open(realm, json!({})).await?;
+        let mallory = administrator(realm, "mallory", roles).await?;
         let own = format!("/users/{}", mallory.id);
         let mut user = site.keyraft.read(&realm.path(&own)).await?;
         user["attributes"] = json!({ "card": ["shop"] });
@@ -228,7 +228,8 @@ impl<'a> Scene<'a> {
 
     /// Tries each of Mallory's credentials, given what she has `done`. Returns the way and the token of each login.
     pub(super) async fn sign_in_everywhere(&self, done: &[String]) -> Result<Vec<(String, String)>> {
-        let (Self { site, broker, mallory, .. }, realm) = (self, self.broker.realm);
+        let Self { site, broker, mallory, .. } = self;
+        let realm = self.broker.realm;
         let is_made = |name: &&str| done.iter().any(|operation| operation.contains(&format!("\"{name}\"")));
         let by_password = async |name: &str, password: &str| {
             broker.shop.token(&[("grant_type", "password"), ("username", name), ("password", password)]).await

@@ -18,7 +18,8 @@ async fn example_hook_verifies_calls_and_decides_logins_and_registrations() -> R
     let keyraft = keyraft().await?;
     let settings = json!({"registrationAllowed": true, "groups": [{"name": "suspended"}]});
     let realm = realm_with(&keyraft, &[BROWSER, REGISTRATION], settings).await?;
-    let (source, port) = (folder().join("../docs/examples/hooks"), free_port()?);
+    let source = folder().join("../docs/examples/hooks");
+    let port = free_port()?;
     let hook = json!({"name": "risk", "kind": "login", "url": format!("http://127.0.0.1:{port}"), "timeoutMs": 10_000});
     let created = call(&realm, Method::POST, "/hooks", &hook).await?;
     let mut command = Command::new(python_with("example-hook", &source.join("requirements.txt"))?);
@@ -29,7 +30,8 @@ async fn example_hook_verifies_calls_and_decides_logins_and_registrations() -> R
     let mut process = Child::start("hook", Child::folder("hook")?, &mut command)?;
     let test = async || call(&realm, Method::POST, "/hooks/risk/test", &Value::Null).await;
     process.wait_until(async || test().await.is_ok_and(|reply| reply.body["success"] == true)).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
     let bob = realm.person_with("bob", json!({"groups": ["/suspended"]})).await?;
 
     assert!(has_code(&sign_in(&realm, &shop, &alice, &[]).await?));

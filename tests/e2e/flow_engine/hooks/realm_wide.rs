@@ -27,8 +27,10 @@ fn asking(hook: &str) -> Value {
 async fn realm_login_hook_is_one_setting_that_keeps_the_otp_and_covers_admin_cli() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, mock) = hooked(&keyraft, &[]).await?;
-    let (shop, mut console) = (Shop::open(&realm, "shop").await?, Console::of(&realm).await?);
-    let (alice, bob) = (realm.person_with_otp("alice").await?, realm.person("bob").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let mut console = Console::of(&realm).await?;
+    let alice = realm.person_with_otp("alice").await?;
+    let bob = realm.person("bob").await?;
     assert!(console.try_submit("settings/login", &[(FIELD, "risky")]).await?.has("input[aria-invalid]"));
     console.submit("settings/login", &[(FIELD, "risk")]).await?;
 
@@ -83,12 +85,14 @@ async fn missing_realm_login_hook_refuses_logins_and_can_be_saved_again() -> Res
 
 #[tokio::test]
 async fn realm_login_hook_refuses_a_reset_a_registration_and_a_first_broker_login() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let (realm, mock) = hooked(&keyraft, &[]).await?;
     realm.change(json!({ "resetPasswordAllowed": true, "smtpServer": mailbox.settings() })).await?;
     realm.change(asking("risk")).await?;
     realm.person("alice").await?;
-    let (broker, mut agent) = (Broker::open(&realm, json!({})).await?, Agent::new(&keyraft));
+    let broker = Broker::open(&realm, json!({})).await?;
+    let mut agent = Agent::new(&keyraft);
     broker.provider.sign_in_as(provider::person("carol"));
     mock.answer(200, json!({ "allow": false }));
 
@@ -105,7 +109,8 @@ async fn realm_login_hook_that_is_also_a_step_is_asked_once() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, mock) = hooked(&keyraft, &[BROWSER, DIRECT]).await?;
     realm.change(asking("risk")).await?;
-    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
 
     assert!(has_code(&sign_in(&realm, &shop, &alice, &[]).await?));
     assert_eq!(direct_grant(&shop, &alice).await?.status, 200);

@@ -43,8 +43,8 @@ async fn sms_number_is_not_added_replaced_removed_or_bypassed_with_only_a_passwo
     let tree = "R up, C { R scope, C { R configured, A otp, A keyraft-sms-code }, R allow }";
     let (realm, _gateway) = realm(&keyraft, tree, json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
-    let (alice, bob) =
-        (person_with_number(&realm, "alice", NUMBER).await?, realm.person_with_otp("bob").await?);
+    let alice = person_with_number(&realm, "alice", NUMBER).await?;
+    let bob = realm.person_with_otp("bob").await?;
     let removal =
         format!("delete_credential:{}", numbers(&realm, &alice).await?[0]["id"].as_str().context("no id")?);
 
@@ -88,8 +88,8 @@ async fn sms_is_not_sent_to_a_trusted_device() -> Result<()> {
     let (realm, gateway) =
         realm(&keyraft, "R up, C { R configured, R !trusted, R keyraft-sms-code }, R trust", json!({}))
             .await?;
-    let (shop, alice) =
-        (Shop::open(&realm, "shop").await?, person_with_number(&realm, "alice", NUMBER).await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = person_with_number(&realm, "alice", NUMBER).await?;
     let (mut agent, page) = begin(&shop, "alice").await?;
     let page = enter_code(&mut agent, &page, &gateway).await?;
     submit(&mut agent, &page, &[("trustDevice", "yes")]).await?;
@@ -132,12 +132,14 @@ async fn sms_holder_is_refused_the_password_grant_by_a_step_or_a_requirement() -
 
 #[tokio::test]
 async fn sms_code_guards_a_password_reset() -> Result<()> {
-    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
     let flow =
         ("resetCredentialsFlow", "R choose, R mail, C { R configured, R keyraft-sms-code }, R reset-pw");
     let settings = json!({ "resetPasswordAllowed": true, "smtpServer": mailbox.settings() });
     let realm = realm_with(&keyraft, &[("browserFlow", OPTIONAL), flow], settings).await?;
-    let (shop, gateway) = (Shop::open(&realm, "shop").await?, Gateway::start(&realm).await?);
+    let shop = Shop::open(&realm, "shop").await?;
+    let gateway = Gateway::start(&realm).await?;
     person_with_number(&realm, "alice", NUMBER).await?;
     let mut agent = Agent::new(&keyraft);
     let page = agent.open(&shop.authorize(&[])?).await?;
@@ -158,7 +160,8 @@ async fn sms_code_guards_the_link_of_a_first_broker_login() -> Result<()> {
                 A { R idp-username-password-form, C { R configured, R keyraft-sms-code } }";
     let keyraft = keyraft().await?;
     let realm = realm_with(&keyraft, &[("firstBrokerLoginFlow", tree)], json!({})).await?;
-    let (broker, gateway) = (Broker::open(&realm, json!({})).await?, Gateway::start(&realm).await?);
+    let broker = Broker::open(&realm, json!({})).await?;
+    let gateway = Gateway::start(&realm).await?;
     let alice = person_with_number(&realm, "alice", NUMBER).await?;
     let links = realm.path(&format!("/users/{}/federated-identity", alice.id));
     broker.provider.sign_in_as(provider::person("alice"));

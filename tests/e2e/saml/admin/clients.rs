@@ -206,7 +206,8 @@ async fn saml_installation_formats_hold_the_keys_that_the_caller_may_read() -> R
             "saml_assertion_consumer_url_post": "https://wiki.test/acs", "saml_name_id_format": "email",
         },
     });
-    let (id, token) = (realm.client("https://wiki.test", settings).await?, keyraft.token().await?);
+    let id = realm.client("https://wiki.test", settings).await?;
+    let token = keyraft.token().await?;
 
     let metadata = installation(&realm, &token, &id, "saml-sp-descriptor").await?;
     assert_eq!(values(&metadata, "EntityDescriptor", "entityID")?, ["https://wiki.test"]);

@@ -36,7 +36,8 @@ async fn listening(
 #[tokio::test]
 async fn every_admin_logout_sends_saml_clients_the_name_that_they_were_given() -> Result<()> {
     let keyraft = keyraft().await?;
-    let (realm, listener) = (keyraft.realm("saml-logout-admin", json!({})).await?, listener().await?);
+    let realm = keyraft.realm("saml-logout-admin", json!({})).await?;
+    let listener = listener().await?;
     let by_form = listening((&realm, &listener), "form", POST_URL, false).await?;
     let by_soap = listening((&realm, &listener), "soap", SOAP_URL, true).await?;
     let by_browser = listening((&realm, &listener), "browser", POST_URL, true).await?;
@@ -49,7 +50,8 @@ async fn every_admin_logout_sends_saml_clients_the_name_that_they_were_given() -
     ];
 
     for (round, (method, path, body)) in operations.into_iter().enumerate() {
-        let (person, mut agent) = (realm.person(&format!("user{round}")).await?, Agent::new(&keyraft));
+        let person = realm.person(&format!("user{round}")).await?;
+        let mut agent = Agent::new(&keyraft);
         let logins =
             [by_form.sign_in(&mut agent, &person).await?, by_soap.sign_in(&mut agent, &person).await?];
         by_browser.sign_in(&mut agent, &person).await?;
@@ -78,7 +80,8 @@ async fn every_admin_logout_sends_saml_clients_the_name_that_they_were_given() -
 #[tokio::test]
 async fn saml_logout_notifies_each_other_client_once_and_never_its_initiator() -> Result<()> {
     let keyraft = keyraft().await?;
-    let (realm, listener) = (keyraft.realm("saml-logout-soap", json!({})).await?, listener().await?);
+    let realm = keyraft.realm("saml-logout-soap", json!({})).await?;
+    let listener = listener().await?;
     let alice = realm.person("alice").await?;
     let first = listening((&realm, &listener), "first", SOAP_URL, false).await?;
     let both = listening((&realm, &listener), "both", SOAP_URL, true).await?;

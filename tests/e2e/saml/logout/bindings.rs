@@ -15,7 +15,8 @@ use crate::{keyraft, saml::artifacts::resolve, shop::parameter};
 async fn saml_logout_messages_are_sent_as_artifacts() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-logout-artifact", json!({})).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&keyraft);
     let mut parties = Vec::new();
     for name in ["first", "second"] {
         let attributes = json!({
@@ -29,7 +30,8 @@ async fn saml_logout_messages_are_sent_as_artifacts() -> Result<()> {
         let login = resolve(&keyraft, &sp, &parameter(&back.url, "SAMLart")?, true).await?;
         parties.push((sp, login));
     }
-    let ((first, first_login), (second, second_login)) = (&parties[0], &parties[1]);
+    let (first, first_login) = &parties[0];
+    let (second, second_login) = &parties[1];
 
     let request = first.logout_request(first_login);
     let visit = send(&mut agent, first, &request).await?;
@@ -51,8 +53,10 @@ async fn saml_logout_messages_are_sent_as_artifacts() -> Result<()> {
 async fn saml_logout_without_cookies_is_posted_again_from_the_server() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-logout-repost", json!({})).await?;
-    let (alice, mut agent) = (realm.person("alice").await?, Agent::new(&keyraft));
-    let (first, second) = (provider(&realm, "first").await?, provider(&realm, "second").await?);
+    let alice = realm.person("alice").await?;
+    let mut agent = Agent::new(&keyraft);
+    let first = provider(&realm, "first").await?;
+    let second = provider(&realm, "second").await?;
     let login = first.sign_in(&mut agent, &alice).await?;
     second.sign_in(&mut agent, &alice).await?;
     let origin = HeaderMap::from_iter([(header::ORIGIN, HeaderValue::from_static("https://first.example"))]);

@@ -41,7 +41,8 @@ async fn unsigned_saml_logout_ends_only_a_session_that_it_names() -> Result<()> 
         json!({ "saml.client.signature": "false", "saml_single_logout_service_url_redirect": "" });
     let sp = ServiceProvider::create(&realm, "wiki", attributes.clone(), json!({})).await?;
     let outsider = ServiceProvider::create(&realm, "outsider", attributes, json!({})).await?;
-    let (mut own, mut other) = (Agent::new(&keyraft), Agent::new(&keyraft));
+    let mut own = Agent::new(&keyraft);
+    let mut other = Agent::new(&keyraft);
     let index = index_of(&sp.sign_in(&mut own, &alice).await?);
 
     assert_eq!(unsigned(&mut other, &sp, "alice", None).await?, ["Success"]);
@@ -67,7 +68,8 @@ async fn unsigned_saml_logout_ends_only_a_session_that_it_names() -> Result<()> 
 async fn signed_saml_logout_is_accepted_once_in_time_and_may_name_only_the_user() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-logout-signed", json!({})).await?;
-    let (alice, bob) = (realm.person("alice").await?, realm.person("bob").await?);
+    let alice = realm.person("alice").await?;
+    let bob = realm.person("bob").await?;
     let sp = provider(&realm, "wiki").await?;
     let mut bobs = Agent::new(&keyraft);
     sp.sign_in(&mut bobs, &bob).await?;

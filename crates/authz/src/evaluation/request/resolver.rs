@@ -8,7 +8,7 @@ use keyraft_model::{
 };
 
 use super::{add_scope, has_scope, shared};
-use crate::evaluation::{ResourceAccess, Error, UmaRequest, RequestedAccess, policies::Evaluator};
+use crate::evaluation::{Error, RequestedAccess, ResourceAccess, UmaRequest, policies::Evaluator};
 
 /// The most resources of one name that are searched for tickets. With more, the requester's tickets are searched.
 const FEW: usize = 16;
@@ -39,13 +39,16 @@ impl<'a: 'r, 'r, 'e> Resolver<'a, 'r, 'e> {
         request: &'r UmaRequest,
         claims: &'r MultiAttributes,
     ) -> Self {
-        let (asked, unshared, lone_scopes) = (Vec::new(), Vec::new(), Vec::new());
+        let asked = Vec::new();
+        let unshared = Vec::new();
+        let lone_scopes = Vec::new();
         Self { evaluator, request, claims, asked, positions: HashMap::default(), unshared, lone_scopes }
     }
 
     /// Returns what to decide on, and the entries of the request.
     pub(super) fn resolve(mut self) -> Result<(Vec<ResourceAccess<'a>>, Vec<Entry<'r>>), Error> {
-        let (set, request) = (self.evaluator.context.set, self.request);
+        let set = self.evaluator.context.set;
+        let request = self.request;
         let mut entries = entries(request);
         for entry in &mut entries {
             if self.is_full() {
@@ -108,14 +111,19 @@ impl<'a: 'r, 'r, 'e> Resolver<'a, 'r, 'e> {
             }
         } else if !missing.is_empty() {
             // Prevents privilege escalation: Keycloak grants these scopes with the shared ones, without evaluating them.
-            self.unshared.push(ResourceAccess { resource: access.resource, scopes: missing, ..ResourceAccess::default() });
+            self.unshared.push(ResourceAccess {
+                resource: access.resource,
+                scopes: missing,
+                ..ResourceAccess::default()
+            });
         }
         Ok(())
     }
 
     /// Adds the resources that an id, a type or a name stands for. Returns the id that a name was resolved to.
     fn add_named(&mut self, text: &str, mut scopes: Vec<&'a Scope>) -> Result<Option<&'a str>, Error> {
-        let (set, requester) = (self.evaluator.context.set, self.evaluator.context.requester);
+        let set = self.evaluator.context.set;
+        let requester = self.evaluator.context.requester;
         // Keycloak takes a text without a hyphen for a name.
         if let Some(resource) = text.contains('-').then(|| set.resource(&text.into())).flatten() {
             self.add(resource, &scopes)?;
@@ -147,7 +155,8 @@ impl<'a: 'r, 'r, 'e> Resolver<'a, 'r, 'e> {
 
     /// Returns the resources that a text such as `resource-type:doc` stands for; `None` for any other text.
     fn of_type(&self, text: &str) -> Option<Vec<&'a Resource>> {
-        let (set, requester) = (self.evaluator.context.set, self.evaluator.context.requester);
+        let set = self.evaluator.context.set;
+        let requester = self.evaluator.context.requester;
         let (prefix, kind) = text.split_once(':')?;
         Some(match prefix {
             "resource-type" => set.resources_of_type(None, kind).collect(),
@@ -192,7 +201,10 @@ impl<'a: 'r, 'r, 'e> Resolver<'a, 'r, 'e> {
             for &scope in scopes {
                 if !self.is_full() && !has_scope(&self.lone_scopes, scope) {
                     self.lone_scopes.push(scope);
-                    self.push(ResourceAccess { scopes: vec![scope], ..ResourceAccess::default() }, self.claims)?;
+                    self.push(
+                        ResourceAccess { scopes: vec![scope], ..ResourceAccess::default() },
+                        self.claims,
+                    )?;
                 }
             }
         }
@@ -225,7 +237,10 @@ impl<'a: 'r, 'r, 'e> Resolver<'a, 'r, 'e> {
             }
             at
         } else {
-            self.push(ResourceAccess { resource: Some(resource), ..ResourceAccess::default() }, &previous.claims)?
+            self.push(
+                ResourceAccess { resource: Some(resource), ..ResourceAccess::default() },
+                &previous.claims,
+            )?
         };
         self.widen(at, previous.scopes.iter().filter_map(|name| set.scope_by_name(name)))
     }

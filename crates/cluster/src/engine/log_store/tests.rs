@@ -105,7 +105,8 @@ async fn entries_dropped_from_memory_are_read_from_disk() {
     let in_memory = ENTRIES - stored(&log);
     assert!((1..=100).contains(&in_memory), "{in_memory} of {ENTRIES} entries are in memory");
     assert_eq!(indexes(&log, ..).await, (0..ENTRIES).collect::<Vec<_>>());
-    let (edge, last) = (stored(&log), id(1, ENTRIES - 1));
+    let edge = stored(&log);
+    let last = id(1, ENTRIES - 1);
     assert_eq!(indexes(&log, edge - 2..=edge + 1).await, [edge - 2, edge - 1, edge, edge + 1]);
     assert_eq!(indexes(&log, 3..5).await, [3, 4]);
 
@@ -147,7 +148,8 @@ async fn written(folder: &Folder, size: usize, writes: &[std::ops::Range<u64>]) 
     }
     log.close().unwrap();
     let bytes = std::fs::read(file(folder)).unwrap();
-    let (mut ends, mut rest) = (Vec::new(), bytes.as_slice());
+    let mut ends = Vec::new();
+    let mut rest = bytes.as_slice();
     while let Ok(written) = WalRecord::read(&mut rest) {
         if matches!(written, WalRecord::Change(Record::Append(_))) {
             ends.push(bytes.len() - rest.len());

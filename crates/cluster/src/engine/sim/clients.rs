@@ -16,13 +16,13 @@ use tokio::time::Instant;
 
 use super::world::{Running, World};
 use crate::{
-    Error, ClusterView,
-    command::{Command, OnceKey, OnceKind, CommandOutcome, Reload, Reloading, StartSession},
+    ClusterView, Error,
+    command::{Command, CommandOutcome, OnceKey, OnceKind, Reload, Reloading, StartSession},
     engine::leader_contact::CONTACT_TIMEOUT,
     handle,
     machine::Body,
     row::LogVersion,
-    session::{SessionKind, SessionTimeouts, SessionNotes},
+    session::{SessionKind, SessionNotes, SessionTimeouts},
     versions,
 };
 
@@ -129,7 +129,8 @@ pub(super) async fn run(world: Arc<World>, history: Arc<History>) {
 }
 
 async fn ask(world: &World, history: &History, node: &Running, command: Command) -> Option<CommandOutcome> {
-    let (id, what) = (node.proposer.id, name(&command));
+    let id = node.proposer.id;
+    let what = name(&command);
     world.note(&format!("{id} is asked to {what}"));
     let answer = node.proposer.propose(Body::Command(Box::new(command))).await;
     world.note(&format!("{id} was asked to {what}: {}", answer.as_ref().map_or("not known", describe)));
@@ -192,7 +193,8 @@ async fn take(world: &World, history: &History, node: &Running) {
 }
 
 async fn start(world: &World, history: &History, node: &Running) {
-    let (realm, user): (RealmId, UserId) = ("lab".into(), format!("user-{}", world.rng.below(50)).into());
+    let realm: RealmId = "lab".into();
+    let user: UserId = format!("user-{}", world.rng.below(50)).into();
     let sid = handle::new_sid(&realm, &user);
     let start = StartSession {
         sid: sid.clone(),
@@ -206,7 +208,9 @@ async fn start(world: &World, history: &History, node: &Running) {
         code: None,
         login: None,
     };
-    if let Some(CommandOutcome::Started { .. }) = ask(world, history, node, Command::StartSession(start)).await {
+    if let Some(CommandOutcome::Started { .. }) =
+        ask(world, history, node, Command::StartSession(start)).await
+    {
         history.lock().live.insert(sid, Instant::now());
     }
 }

@@ -84,7 +84,8 @@ struct RunTotals {
 
 /// Runs seeds on simulated time until one fails or the time is up.
 fn run_all(seeds: Range<u64>, until: Option<Instant>, lies: bool) -> Result<RunTotals, String> {
-    let (next, answered) = (AtomicU64::new(seeds.start), AtomicU64::new(0));
+    let next = AtomicU64::new(seeds.start);
+    let answered = AtomicU64::new(0);
     let ran = AtomicU64::new(0);
     let work = || -> Result<(), String> {
         loop {

@@ -106,7 +106,8 @@ impl Transport for SimTransport {
         request: Vec<u8>,
         deadline: Duration,
     ) -> BoxFuture<'static, Result<Vec<u8>, CallError>> {
-        let (from, network) = (self.id, Arc::clone(&self.network));
+        let from = self.id;
+        let network = Arc::clone(&self.network);
         let Some(to) = to.id else {
             return futures::future::ready(Err(CallError::Lost)).boxed();
         };

@@ -285,7 +285,8 @@ impl World {
                 }
             }
             7 => {
-                let (drop, double) = (rng.below(20), rng.below(20));
+                let drop = rng.below(20);
+                let double = rng.below(20);
                 let faults = NetworkFaults { drop, double, delay: 1 + rng.below(60) };
                 self.note(&format!("{faults:?}"));
                 self.network.set_faults(faults);
@@ -414,7 +415,8 @@ fn match_each_other(one: &[Entry], other: &[Entry]) -> bool {
     let by_index = |log: &[Entry]| -> BTreeMap<u64, Entry> {
         log.iter().map(|entry| (entry.id.index, entry.clone())).collect()
     };
-    let (one, other) = (by_index(one), by_index(other));
+    let one = by_index(one);
+    let other = by_index(other);
     let common: BTreeSet<_> = one.keys().filter(|index| other.contains_key(index)).copied().collect();
     let last_same = common.iter().rev().find(|index| one[index].id == other[index].id).copied();
     let Some(last_same) = last_same else { return true };

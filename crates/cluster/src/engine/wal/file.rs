@@ -148,7 +148,8 @@ impl LogFile {
     /// acknowledged and are skipped.
     pub(super) fn read(&self, is_last: bool) -> io::Result<Vec<(RecordLocation, WalRecord)>> {
         let bytes = fs::read(&self.path)?;
-        let (mut records, mut at) = (Vec::new(), 0);
+        let mut records = Vec::new();
+        let mut at = 0;
         loop {
             let mut rest = &bytes[at..];
             match WalRecord::read(&mut rest) {

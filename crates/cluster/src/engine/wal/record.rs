@@ -44,13 +44,15 @@ impl WalRecord {
     /// # Errors
     /// [`io::ErrorKind::UnexpectedEof`] and [`io::ErrorKind::InvalidData`], as [`frame::read`].
     pub(crate) fn read(from: &mut &[u8]) -> io::Result<Self> {
-        let (whole, mut kind) = (*from, [0; 4]);
+        let whole = *from;
+        let mut kind = [0; 4];
         from.read_exact(&mut kind)?;
         match kind {
             CHANGE => frame::decode(&frame::read(from)?).map(Self::Change),
             CHECKPOINT => {
                 let checkpoint = frame::decode(&frame::read(&mut *from)?)?;
-                let (size, mut sum) = (whole.len() - from.len(), [0; 8]);
+                let size = whole.len() - from.len();
+                let mut sum = [0; 8];
                 from.read_exact(&mut sum)?;
                 if sum != checksum(&whole[..size]) {
                     return Err(damaged("checkpoint checksum mismatch"));

@@ -13,7 +13,7 @@ use super::{
 use crate::{
     handle::Sid,
     machine::names::Names,
-    session::{RefreshChain, ClientSession, SessionKind, SessionTimeouts, SessionNotes, UserSession},
+    session::{ClientSession, RefreshChain, SessionKind, SessionNotes, SessionTimeouts, UserSession},
 };
 
 struct Reader<'a> {
@@ -136,7 +136,8 @@ struct Numbers<'a>(&'a [u8]);
 
 impl Numbers<'_> {
     fn number(&mut self) -> u64 {
-        let (mut number, mut shift) = (0_u64, 0);
+        let mut number = 0_u64;
+        let mut shift = 0;
         while let Some((byte, rest)) = self.0.split_first() {
             self.0 = rest;
             number |= u64::from(byte & 0x7f) << shift;

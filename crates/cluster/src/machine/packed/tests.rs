@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::session::{RefreshChain, ClientSession, SessionTimeouts, SessionNotes};
+use crate::session::{ClientSession, RefreshChain, SessionNotes, SessionTimeouts};
 use keyraft_model::DurationMs;
 
 const SID: &str = "zYABAgMEBQYHCAkKCwwNDg8Q";
@@ -117,7 +117,8 @@ proptest! {
 
     #[test]
     fn packed_size_is_independent_of_interned_numbers(session in session(), others in prop::collection::vec(text(), 0..50)) {
-        let (mut names, mut crowded) = (Names::default(), Names::default());
+        let mut names = Names::default();
+        let mut crowded = Names::default();
         for other in &others {
             crowded.hold(other);
         }

@@ -87,7 +87,8 @@ fn number(text: &str) -> Option<u64> {
 /// Parses a UUID in lower-case hexadecimal groups, 8-4-4-4-12.
 fn uuid(text: &str) -> Option<[u8; 16]> {
     let bytes: &[u8; 36] = text.as_bytes().try_into().ok()?;
-    let (mut uuid, mut digits) = ([0_u8; 16], 0);
+    let mut uuid = [0_u8; 16];
+    let mut digits = 0;
     for (position, byte) in bytes.iter().enumerate() {
         if matches!(position, 8 | 13 | 18 | 23) {
             if *byte != b'-' {

@@ -8,7 +8,7 @@ use keyraft_model::UnixMs;
 use super::text::{Form, form, form_of_id};
 use crate::{
     machine::names::Names,
-    session::{ClientSession, SessionTimeouts, SessionNotes, UserSession},
+    session::{ClientSession, SessionNotes, SessionTimeouts, UserSession},
 };
 
 /// The tags of a string's form.

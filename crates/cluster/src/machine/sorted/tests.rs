@@ -79,7 +79,8 @@ proptest! {
         copies.iter().for_each(assert_equal);
         let (sorted, tree) = &pair;
         for (one, other) in bounds {
-            let (low, high) = (one.min(other), one.max(other));
+            let low = one.min(other);
+            let high = one.max(other);
             prop_assert!(sorted.range(low..high).eq(tree.range(low..high)));
             prop_assert!(sorted.range(low..=high).eq(tree.range(low..=high)));
             prop_assert!(sorted.range(low..).eq(tree.range(low..)));

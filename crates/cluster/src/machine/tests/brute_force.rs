@@ -5,7 +5,8 @@ use keyraft_model::{DurationMs, UnixMs};
 use super::kit::*;
 use crate::{
     command::{
-        AttemptReservation, AttemptOutcome, AttemptPolicy, Command, Lockout, LoginFailures, CommandOutcome, SessionStep, SignIn,
+        AttemptOutcome, AttemptPolicy, AttemptReservation, Command, CommandOutcome, Lockout, LoginFailures,
+        SessionStep, SignIn,
     },
     maps::login_failures,
     session::SessionKind,
@@ -58,7 +59,8 @@ fn until(after: i64) -> UnixMs {
 
 #[test]
 fn lockout_starts_at_the_limit_and_ignores_attempts_while_locked() {
-    let (mut machine, policy) = (TestMachine::default(), three_attempts());
+    let mut machine = TestMachine::default();
+    let policy = three_attempts();
 
     assert_eq!(fail(&mut machine, 1, policy), Lockout::None);
     assert_eq!(fail(&mut machine, 2, policy), Lockout::None);
@@ -73,7 +75,8 @@ fn lockout_starts_at_the_limit_and_ignores_attempts_while_locked() {
 
 #[test]
 fn a_success_resets_everything() {
-    let (mut machine, policy) = (TestMachine::default(), three_attempts());
+    let mut machine = TestMachine::default();
+    let policy = three_attempts();
     fail(&mut machine, 1, policy);
     reserve(&mut machine, 2, 2, policy);
 
@@ -108,7 +111,8 @@ fn waits_grow_with_multiples_or_with_every_failure_and_are_capped() {
     for (count, linear, minutes) in
         [(3, false, 1), (5, false, 1), (6, false, 2), (3, true, 1), (5, true, 3), (99, true, 15)]
     {
-        let (mut machine, policy) = (TestMachine::default(), AttemptPolicy { linear, ..three_attempts() });
+        let mut machine = TestMachine::default();
+        let policy = AttemptPolicy { linear, ..three_attempts() };
         let mut last = Lockout::None;
         for number in 0..count {
             last = fail(
@@ -124,7 +128,8 @@ fn waits_grow_with_multiples_or_with_every_failure_and_are_capped() {
 
 #[test]
 fn failures_older_than_the_delta_do_not_count() {
-    let (mut machine, policy) = (TestMachine::default(), three_attempts());
+    let mut machine = TestMachine::default();
+    let policy = three_attempts();
     fail(&mut machine, 1, policy);
     fail(&mut machine, 2, policy);
 
@@ -136,8 +141,8 @@ fn failures_older_than_the_delta_do_not_count() {
 
 #[test]
 fn a_permanent_lockout_comes_at_the_limit_without_temporary_ones() {
-    let (mut machine, policy) =
-        (TestMachine::default(), AttemptPolicy { permanent: true, ..three_attempts() });
+    let mut machine = TestMachine::default();
+    let policy = AttemptPolicy { permanent: true, ..three_attempts() };
     fail(&mut machine, 1, policy);
     fail(&mut machine, 2, policy);
 
@@ -163,8 +168,8 @@ fn permanent_lockout_follows_the_allowed_temporary_lockouts() {
 
 #[test]
 fn second_factor_limit_locks_permanently() {
-    let (mut machine, policy) =
-        (TestMachine::default(), AttemptPolicy { max_secondary_failures: 2, ..three_attempts() });
+    let mut machine = TestMachine::default();
+    let policy = AttemptPolicy { max_secondary_failures: 2, ..three_attempts() };
     let wrong_otp = AttemptOutcome::Failure { secondary: true };
     reserve(&mut machine, 1, 1, policy);
     assert_eq!(settle(&mut machine, 1, 1, wrong_otp, policy), Lockout::None);
@@ -176,8 +181,8 @@ fn second_factor_limit_locks_permanently() {
 
 #[test]
 fn no_more_attempts_are_in_flight_than_failures_are_left() {
-    let (mut machine, policy) =
-        (TestMachine::default(), AttemptPolicy { failure_factor: 5, ..three_attempts() });
+    let mut machine = TestMachine::default();
+    let policy = AttemptPolicy { failure_factor: 5, ..three_attempts() };
 
     let answers: Vec<_> = (0..200).map(|attempt| reserve(&mut machine, 0, attempt, policy)).collect();
 
@@ -191,7 +196,8 @@ fn no_more_attempts_are_in_flight_than_failures_are_left() {
 
 #[test]
 fn only_one_attempt_is_in_flight_after_a_lockout() {
-    let (mut machine, policy) = (TestMachine::default(), three_attempts());
+    let mut machine = TestMachine::default();
+    let policy = three_attempts();
     for at in 1..=3 {
         fail(&mut machine, at, policy);
     }
@@ -202,8 +208,8 @@ fn only_one_attempt_is_in_flight_after_a_lockout() {
 
 #[test]
 fn successful_attempts_free_reservations_for_waiting_ones() {
-    let (mut machine, policy) =
-        (TestMachine::default(), AttemptPolicy { failure_factor: 5, ..three_attempts() });
+    let mut machine = TestMachine::default();
+    let policy = AttemptPolicy { failure_factor: 5, ..three_attempts() };
     let mut waiting: Vec<u64> = (0..50).collect();
     let mut rounds = 0;
 
@@ -242,7 +248,8 @@ fn unsettled_attempt_counts_as_failed_after_ten_seconds() {
 
 #[test]
 fn released_attempt_is_not_counted() {
-    let (mut machine, policy) = (TestMachine::default(), three_attempts());
+    let mut machine = TestMachine::default();
+    let policy = three_attempts();
     reserve(&mut machine, 0, 1, policy);
 
     settle(&mut machine, 1, 1, AttemptOutcome::Released, policy);
@@ -252,7 +259,8 @@ fn released_attempt_is_not_counted() {
 
 #[test]
 fn clearing_a_realm_leaves_other_realms_alone() {
-    let (mut machine, policy) = (TestMachine::default(), three_attempts());
+    let mut machine = TestMachine::default();
+    let policy = three_attempts();
     fail(&mut machine, 1, policy);
     let elsewhere = Command::ReserveAttempt { realm: "other".into(), user: alice(), attempt: 9, policy };
     machine.at(1, elsewhere);
@@ -265,7 +273,8 @@ fn clearing_a_realm_leaves_other_realms_alone() {
 
 #[test]
 fn successful_sign_in_clears_failures_and_settles_only_its_own_attempt() {
-    let (mut machine, policy) = (TestMachine::default(), three_attempts());
+    let mut machine = TestMachine::default();
+    let policy = three_attempts();
     fail(&mut machine, 1, policy);
     reserve(&mut machine, 2, 7, policy);
     reserve(&mut machine, 3, 8, policy);

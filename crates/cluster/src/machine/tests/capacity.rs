@@ -4,7 +4,7 @@ use keyraft_model::{DurationMs, RealmId};
 
 use super::kit::*;
 use crate::{
-    command::{Command, OnceKey, OnceKind, CommandOutcome, PushRequest, StartSession},
+    command::{Command, CommandOutcome, OnceKey, OnceKind, PushRequest, StartSession},
     handle::{new_request_handle, new_sid},
     machine::Body,
     maps::capacity,
@@ -66,7 +66,10 @@ fn existing_objects_are_never_rejected_at_capacity() {
     assert!(capacity::is_under_memory_pressure(&machine.state));
 
     assert_eq!(machine.at(1, sign_in(&lab())), CommandOutcome::Full);
-    assert!(matches!(machine.at(1, Command::AttachClient(attach(&sid, blog()))), CommandOutcome::Started { .. }));
+    assert!(matches!(
+        machine.at(1, Command::AttachClient(attach(&sid, blog()))),
+        CommandOutcome::Started { .. }
+    ));
     assert!(matches!(machine.at(2 * MINUTE, touch(&sid)), CommandOutcome::Done { .. }));
     assert!(matches!(
         machine.at(2 * MINUTE, Command::RotateRefresh(rotate(&sid, "a", "b"))),
@@ -75,7 +78,9 @@ fn existing_objects_are_never_rejected_at_capacity() {
     let revoke = Command::Revoke { realm: lab(), jti: "jti".into(), lifespan: DurationMs(MINUTE) };
     assert!(matches!(machine.at(2 * MINUTE, revoke), CommandOutcome::Done { .. }));
     let end = Command::EndSession { sid, kind: SessionKind::Online };
-    assert!(matches!(machine.at(3 * MINUTE, end), CommandOutcome::Ended { sessions, .. } if sessions.len() == 1));
+    assert!(
+        matches!(machine.at(3 * MINUTE, end), CommandOutcome::Ended { sessions, .. } if sessions.len() == 1)
+    );
 }
 
 #[test]

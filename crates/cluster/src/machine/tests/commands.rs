@@ -5,8 +5,8 @@ use keyraft_model::{DurationMs, UnixMs};
 use super::kit::*;
 use crate::{
     command::{
-        Command, FenceScope, LoginTaken, OnceKey, OnceKind, CommandOutcome, RedeemCode, RedemptionOutcome, RotateRefresh,
-        RotationOutcome, SessionStep,
+        Command, CommandOutcome, FenceScope, LoginTaken, OnceKey, OnceKind, RedeemCode, RedemptionOutcome,
+        RotateRefresh, RotationOutcome, SessionStep,
     },
     machine::Body,
     session::{SessionKind, SessionTimeouts},
@@ -144,7 +144,8 @@ fn an_offline_session_outlives_the_online_one() {
 fn code_redemption_and_offline_session_are_atomic() {
     let mut machine = TestMachine::default();
     let sid = machine.sign_in(0);
-    let (command, room) = (Command::RedeemOffline(redeem(&sid), offline()), machine.state.bound);
+    let command = Command::RedeemOffline(redeem(&sid), offline());
+    let room = machine.state.bound;
 
     machine.apply(1, Body::Bound(1));
     assert_eq!(machine.at(2, command.clone()), CommandOutcome::Full);
@@ -208,14 +209,20 @@ fn removing_the_last_client_ends_the_session_only_if_requested() {
     for or_session in [true, false] {
         let mut machine = TestMachine::default();
         let sid = machine.sign_in(0);
-        let end =
-            Command::EndClientSession { sid: sid.clone(), kind: SessionKind::Online, client: shop(), or_session };
+        let end = Command::EndClientSession {
+            sid: sid.clone(),
+            kind: SessionKind::Online,
+            client: shop(),
+            or_session,
+        };
 
         let CommandOutcome::Ended { sessions, .. } = machine.at(SECOND, end.clone()) else { panic!() };
 
         assert_eq!(sessions.len(), 1);
         assert_eq!(machine.alive(SECOND, &sid, SessionKind::Online).is_none(), or_session);
-        assert!(matches!(machine.at(SECOND, end), CommandOutcome::Ended { sessions, .. } if sessions.is_empty()));
+        assert!(
+            matches!(machine.at(SECOND, end), CommandOutcome::Ended { sessions, .. } if sessions.is_empty())
+        );
     }
 }
 
@@ -247,7 +254,10 @@ fn refresh_with_one_reuse_allowed_ends_the_client_session_on_the_third_use() {
     let both = [machine.state.clone(), machine.state.clone()];
     for (state, answer) in both.into_iter().zip(["b", "c"]) {
         let mut branch = TestMachine::from(state, 100);
-        assert!(matches!(branch.rotate(3, once_more(answer, "d")), RotationOutcome::Rotated { .. }), "{answer}");
+        assert!(
+            matches!(branch.rotate(3, once_more(answer, "d")), RotationOutcome::Rotated { .. }),
+            "{answer}"
+        );
     }
     assert!(matches!(machine.rotate(4, once_more("a", "e")), RotationOutcome::Reused { .. }));
 }
@@ -258,7 +268,9 @@ fn a_token_without_a_chain_starts_one() {
     let sid = machine.sign_in(0);
     let first = RotateRefresh { reuse_id: None, ..rotate(&sid, "a", "b") };
 
-    assert!(matches!(machine.rotate(1, first), RotationOutcome::Rotated { reuse_id, .. } if reuse_id == "fresh"));
+    assert!(
+        matches!(machine.rotate(1, first), RotationOutcome::Rotated { reuse_id, .. } if reuse_id == "fresh")
+    );
 }
 
 #[test]
@@ -334,7 +346,11 @@ fn retried_command_returns_the_first_outcome_and_changes_nothing() {
     first.oldest = 4;
 
     assert_eq!(*machine.state.apply(9, &first).unwrap(), CommandOutcome::Taken(true));
-    assert_eq!(*machine.state.apply(9, &first).unwrap(), CommandOutcome::Taken(true), "the same command again");
+    assert_eq!(
+        *machine.state.apply(9, &first).unwrap(),
+        CommandOutcome::Taken(true),
+        "the same command again"
+    );
 
     let later = TestMachine::entry(1, 9, Body::Tick);
     machine.state.apply(9, &later).unwrap();
@@ -355,7 +371,8 @@ fn retried_command_returns_the_first_outcome_and_changes_nothing() {
 #[test]
 fn otp_step_and_session_start_are_atomic() {
     let mut machine = TestMachine::default();
-    let (first, second) = (start(&alice()), start(&alice()));
+    let first = start(&alice());
+    let second = start(&alice());
     let sid = second.sid.clone();
 
     let gone = machine.at(0, sign_in_with_otp(1, SessionStep::Attach(attach(&sid, blog()))));

@@ -10,13 +10,14 @@ use serde::{Serialize, de::DeserializeOwned};
 use super::kit::*;
 use crate::{
     command::{
-        AttemptOutcome, ChangedEntity, Command, DeviceDecision, Durability, EndAndNotify, EndUser,
-        FenceScope, Load, LoginTaken, MarkPersisted, MoveForward, NewNotification, NotificationTargets,
-        OnceKey, OnceKind, CommandOutcome, PendingKind, PushRequest, PutPending, Reload, RevokeGrant, RevokedToken,
-        RotateRefresh, SessionStep, NotificationOutcome, SignIn, StartDevice, StartSession, SessionUse,
+        AttemptOutcome, ChangedEntity, Command, CommandOutcome, DeviceDecision, Durability, EndAndNotify,
+        EndUser, FenceScope, Load, LoginTaken, MarkPersisted, MoveForward, NewNotification,
+        NotificationOutcome, NotificationTargets, OnceKey, OnceKind, PendingKind, PushRequest, PutPending,
+        Reload, RevokeGrant, RevokedToken, RotateRefresh, SessionStep, SessionUse, SignIn, StartDevice,
+        StartSession,
     },
     machine::image::{Globals, SlotImage},
-    row::{LoadRow, BackingRow, RowKey, LogVersion},
+    row::{BackingRow, LoadRow, LogVersion, RowKey},
     session::{SessionKind, SessionNotes},
 };
 
@@ -45,7 +46,8 @@ fn first_start() -> StartSession {
 
 #[test]
 fn commands_match_golden_bytes() {
-    let (realm, user) = (lab(), alice());
+    let realm = lab();
+    let user = alice();
     let policy = three_attempts();
     let key = OnceKey { kind: OnceKind::CredentialAction, realm: lab(), owner: "alice".into(), id: [1; 32] };
     let outcome = AttemptOutcome::Failure { secondary: true };
@@ -56,7 +58,12 @@ fn commands_match_golden_bytes() {
         Command::RedeemCode(redeem(SID)),
         Command::RotateRefresh(RotateRefresh { kind: SessionKind::Offline, ..rotate(SID, "a", "b") }),
         touch(SID),
-        Command::EndClientSession { sid: SID.into(), kind: SessionKind::Online, client: shop(), or_session: true },
+        Command::EndClientSession {
+            sid: SID.into(),
+            kind: SessionKind::Online,
+            client: shop(),
+            or_session: true,
+        },
         Command::EndSession { sid: SID.into(), kind: SessionKind::Offline },
         Command::EndBefore {
             scope: FenceScope::ClientAtUser(lab(), alice(), shop()),
@@ -146,8 +153,10 @@ fn rows() -> [Command; 8] {
 
 /// Returns the remaining commands, in enum order.
 fn others() -> [Command; 14] {
-    let (realm, user_code) = (lab(), [3; 32]);
-    let (job, holder) = ("reap".to_owned(), "node-1".to_owned());
+    let realm = lab();
+    let user_code = [3; 32];
+    let job = "reap".to_owned();
+    let holder = "node-1".to_owned();
     let issuer = "https://id.test/lab".to_owned();
     let notify = NotificationTargets { issuer: issuer.clone(), clients: Some(vec![shop()]) };
     let decision = DeviceDecision::Approve {

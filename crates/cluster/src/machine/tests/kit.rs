@@ -4,14 +4,14 @@ use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 
 use crate::{
     command::{
-        AfterStep, AttachClient, AttemptPolicy, PkceChallenge, Command, HandleHash, NewClientSession, NewCode,
-        OfflineGrant, OnceKey, OnceKind, CommandOutcome, RedeemCode, RedemptionOutcome, RotateRefresh, RotationOutcome,
-        SessionStep, SignIn, StartSession, TakeStep, Touch,
+        AfterStep, AttachClient, AttemptPolicy, Command, CommandOutcome, HandleHash, NewClientSession,
+        NewCode, OfflineGrant, OnceKey, OnceKind, PkceChallenge, RedeemCode, RedemptionOutcome,
+        RotateRefresh, RotationOutcome, SessionStep, SignIn, StartSession, TakeStep, Touch,
     },
     handle::Sid,
     machine::{Body, Entry, State},
     maps::user_sessions,
-    session::{SessionKind, SessionTimeouts, SessionNotes, UserSession},
+    session::{SessionKind, SessionNotes, SessionTimeouts, UserSession},
 };
 
 pub(super) const NOON: UnixMs = UnixMs(1_764_000_000_000);

@@ -10,10 +10,10 @@ use keyraft_model::{ClientUuid, DurationMs, RealmId, UserId};
 
 use super::kit::*;
 use crate::{
-    command::{AttachClient, Command, NewClientSession, CommandOutcome, StartSession},
+    command::{AttachClient, Command, CommandOutcome, NewClientSession, StartSession},
     handle::new_sid,
     machine::{Body, slot::Slot, usage::Map},
-    session::{SessionTimeouts, SessionNotes},
+    session::{SessionNotes, SessionTimeouts},
 };
 
 const SESSIONS: u64 = 100_000;
@@ -37,7 +37,8 @@ fn a_session_with_two_clients_takes_600_bytes_and_is_accounted_for() {
         let rest = said.split_once(name).unwrap_or_else(|| panic!("{said}")).1;
         rest.split_whitespace().next().unwrap().parse().unwrap()
     };
-    let (resident, accounted) = (number("resident="), number("accounted="));
+    let resident = number("resident=");
+    let accounted = number("accounted=");
     println!("a session with two clients: {resident} bytes resident, {accounted} accounted");
     assert!(resident <= PROMISED, "{resident} bytes a session");
     assert!(accounted.abs_diff(resident) * 4 <= resident, "{accounted} accounted, {resident} resident");
@@ -71,7 +72,8 @@ fn measured_alone() {
     for number in 0..1_000 {
         sample.sign_in(&mut machine, number);
     }
-    let (before, accounted) = (resident(), machine.state.bytes());
+    let before = resident();
+    let accounted = machine.state.bytes();
 
     for number in 1_000..1_000 + SESSIONS {
         sample.sign_in(&mut machine, number);

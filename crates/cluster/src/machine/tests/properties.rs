@@ -10,14 +10,14 @@ use super::kit::*;
 use crate::{
     command::{
         AttemptOutcome, ChangedEntity, Command, DeviceDecision, Durability, EndAndNotify, EndUser,
-        FenceScope, Load, MarkPersisted, MoveForward, NewNotification, NotificationTargets, OnceKey,
-        OnceKind, PendingKind, PushRequest, PutPending, Reload, RevokeGrant, RevokedToken, RotateRefresh,
-        SessionStep, NotificationOutcome, SignIn, StartDevice, SessionUse,
+        FenceScope, Load, MarkPersisted, MoveForward, NewNotification, NotificationOutcome,
+        NotificationTargets, OnceKey, OnceKind, PendingKind, PushRequest, PutPending, Reload, RevokeGrant,
+        RevokedToken, RotateRefresh, SessionStep, SessionUse, SignIn, StartDevice,
     },
     handle::SLOTS,
     machine::{Body, Entry, State, image::Image, usage::Map},
-    row::{LoadRow, RowKey, LogVersion},
-    session::{SessionKind, SessionTimeouts, SessionNotes},
+    row::{LoadRow, LogVersion, RowKey},
+    session::{SessionKind, SessionNotes, SessionTimeouts},
     versions,
 };
 
@@ -63,7 +63,8 @@ fn command() -> impl Strategy<Value = Command> {
 }
 
 fn of_session(which: u8, number: u8, kind: SessionKind, client: ClientUuid, small: u8) -> Command {
-    let (user, sid) = (user(number), fixed_sid(&user(number), number));
+    let sid = fixed_sid(&user(number), number);
+    let user = user(number);
     match which {
         0 => {
             let mut start = start(&user);
@@ -106,7 +107,10 @@ fn of_session(which: u8, number: u8, kind: SessionKind, client: ClientUuid, smal
         6 if small > 1 => {
             let notify =
                 NotificationTargets { issuer: "https://id.test/lab".into(), clients: Some(vec![client]) };
-            Command::EndSessions { sessions: vec![(sid.clone(), SessionKind::Online), (sid, SessionKind::Offline)], notify }
+            Command::EndSessions {
+                sessions: vec![(sid.clone(), SessionKind::Online), (sid, SessionKind::Offline)],
+                notify,
+            }
         }
         6 => Command::EndSession { sid, kind },
         7 => {
@@ -156,7 +160,8 @@ fn of_rows(which: u8, number: u8, kind: SessionKind, client: ClientUuid, small: 
             Command::Postpone { keys: vec![key, fence] }
         }
         4 if small > 1 => {
-            let (run, stored_until) = (number.to_string(), UnixMs(NOON.0 + HOUR));
+            let run = number.to_string();
+            let stored_until = UnixMs(NOON.0 + HOUR);
             let read_at = LogVersion { epoch: 1, index: u64::from(number) * 20 };
             Command::Reload(Reload { realm: lab(), run, stored_until, read_at })
         }
@@ -202,8 +207,10 @@ fn of_rows(which: u8, number: u8, kind: SessionKind, client: ClientUuid, small: 
 }
 
 fn of_others(which: u8, number: u8, client: ClientUuid, small: u8) -> Command {
-    let (user, id) = (user(number), format!("login-{number}"));
-    let (realm, user_code) = (lab(), [number; 32]);
+    let user = user(number);
+    let id = format!("login-{number}");
+    let realm = lab();
+    let user_code = [number; 32];
     match which {
         0 => Command::ReserveAttempt { realm, user, attempt: small.into(), policy: three_attempts() },
         1 => Command::SettleAttempt {
@@ -281,8 +288,14 @@ fn of_others(which: u8, number: u8, client: ClientUuid, small: u8) -> Command {
             2 => {
                 let issuer = "https://id.test/lab".to_owned();
                 let sid = fixed_sid(&user, number);
-                let notification =
-                    NewNotification { issuer, realm, user, sid, kind: SessionKind::Online, clients: vec![client] };
+                let notification = NewNotification {
+                    issuer,
+                    realm,
+                    user,
+                    sid,
+                    kind: SessionKind::Online,
+                    clients: vec![client],
+                };
                 Command::Notify { notifications: vec![notification] }
             }
             _ => Command::TakeLease {
@@ -302,7 +315,8 @@ fn of_others(which: u8, number: u8, client: ClientUuid, small: u8) -> Command {
 /// Generates a log of commands at mostly increasing times, some of them duplicated.
 fn log() -> impl Strategy<Value = Vec<Entry>> {
     prop::collection::vec((command(), -SECOND..20 * MINUTE, 0_u8..10), 1..120).prop_map(|steps| {
-        let (mut now, mut log) = (NOON.0, Vec::new());
+        let mut now = NOON.0;
+        let mut log = Vec::new();
         let mut version = versions::FIRST;
         for (sequence, (command, step, chance)) in (0_u64..).zip(steps) {
             now += if chance < 7 { step / 1_000 } else { step };

@@ -8,11 +8,12 @@ use keyraft_model::{DurationMs, UnixMs};
 use super::kit::*;
 use crate::{
     command::{
-        Command, Durability, FenceScope, Load, Loading, LoginTaken, MarkPersisted, MoveForward, OnceKey,
-        OnceKind, CommandOutcome, RedemptionOutcome, RotateRefresh, RotationOutcome, StartSession, Touch, SessionUse,
+        Command, CommandOutcome, Durability, FenceScope, Load, Loading, LoginTaken, MarkPersisted,
+        MoveForward, OnceKey, OnceKind, RedemptionOutcome, RotateRefresh, RotationOutcome, SessionUse,
+        StartSession, Touch,
     },
     machine::{packed::RowMark, usage::Map},
-    row::{LoadRow, BackingRow, RowError, RowKey, LogVersion},
+    row::{BackingRow, LoadRow, LogVersion, RowError, RowKey},
     session::{SessionKind, SessionTimeouts, UserSession},
 };
 
@@ -36,7 +37,8 @@ fn key(sid: &str) -> RowKey {
 
 /// Simulates the leader writing and marking all dirty rows, and returns them.
 fn flush(machine: &mut TestMachine, after: i64) -> Vec<BackingRow> {
-    let (rows, position) = (machine.state.dirty_rows(usize::MAX), machine.state.version());
+    let rows = machine.state.dirty_rows(usize::MAX);
+    let position = machine.state.version();
     let written = rows.iter().map(|row| (row.key.clone(), row.version)).collect();
     machine.at(after, Command::MarkPersisted(MarkPersisted { rows: written, position }));
     rows
@@ -96,7 +98,8 @@ fn use_by_a_second_client_never_moves_expiry_into_the_past() {
     let mut machine = durable();
     let sid = machine.sign_in(0);
     let mut brief = attach(&sid, blog());
-    brief.client.limits = SessionTimeouts { max: Some(DurationMs(20 * MINUTE)), idle: Some(DurationMs(10 * MINUTE)) };
+    brief.client.limits =
+        SessionTimeouts { max: Some(DurationMs(20 * MINUTE)), idle: Some(DurationMs(10 * MINUTE)) };
     machine.at(5 * MINUTE, Command::AttachClient(brief));
     let row = row_of(&flush(&mut machine, 5 * MINUTE), &sid);
 
@@ -108,7 +111,10 @@ fn use_by_a_second_client_never_moves_expiry_into_the_past() {
             kind: SessionKind::Online,
             client: Some(blog()),
             limits: limits(),
-            client_limits: SessionTimeouts { max: Some(DurationMs(20 * MINUTE)), idle: Some(DurationMs(10 * MINUTE)) },
+            client_limits: SessionTimeouts {
+                max: Some(DurationMs(20 * MINUTE)),
+                idle: Some(DurationMs(10 * MINUTE)),
+            },
         };
         machine.at(minute * MINUTE, Command::Touch(touch));
         let now = machine.alive(minute * MINUTE, &sid, SessionKind::Online).unwrap();
@@ -199,7 +205,8 @@ fn nothing_is_dirty_without_persistence() {
 #[test]
 fn enabling_persistence_writes_existing_objects_ends_first() {
     let mut machine = TestMachine::default();
-    let (stays, ends) = (machine.sign_in(0), machine.sign_in(0));
+    let stays = machine.sign_in(0);
+    let ends = machine.sign_in(0);
     machine.at(1, Command::EndSession { sid: ends.clone(), kind: SessionKind::Online });
 
     machine.at(2, Command::Durable(Durability { online: true, offline: true, outbox: true }));
@@ -223,7 +230,8 @@ fn enabling_persistence_writes_existing_objects_ends_first() {
 fn database_restore_triggers_a_resync_and_suspends_loads() {
     let mut machine = durable();
     let (away, row) = evicted(&mut machine);
-    let (stays, ends) = (machine.sign_in(HOUR / 2), machine.sign_in(HOUR / 2));
+    let stays = machine.sign_in(HOUR / 2);
+    let ends = machine.sign_in(HOUR / 2);
     machine.at(HOUR / 2, Command::EndSession { sid: ends.clone(), kind: SessionKind::Online });
     flush(&mut machine, HOUR / 2);
     assert_eq!(machine.state.dirty.len(), 0);
@@ -254,7 +262,8 @@ fn database_restore_triggers_a_resync_and_suspends_loads() {
 fn batch_from_before_a_restore_marks_nothing_clean() {
     let mut machine = durable();
     let sid = machine.sign_in(0);
-    let (rows, position) = (machine.state.dirty_rows(9), machine.state.version());
+    let rows = machine.state.dirty_rows(9);
+    let position = machine.state.version();
     flush(&mut machine, 1);
     machine.at(1, Command::Restored { position: LogVersion::default() });
     for _ in 0..3_000 {
@@ -299,7 +308,12 @@ fn evicted_session_is_never_reported_as_absent() {
         Command::AttachClient(attach(&sid, blog())),
         Command::RotateRefresh(rotate(&sid, "a", "b")),
         Command::EndSession { sid: sid.clone(), kind: SessionKind::Online },
-        Command::EndClientSession { sid: sid.clone(), kind: SessionKind::Online, client: shop(), or_session: true },
+        Command::EndClientSession {
+            sid: sid.clone(),
+            kind: SessionKind::Online,
+            client: shop(),
+            or_session: true,
+        },
         Command::SetNotes { sid: sid.clone(), kind: SessionKind::Online, notes: Vec::new() },
         touch(&sid),
         start_offline(&sid),
@@ -342,7 +356,10 @@ fn absence_confirmed_by_the_database_is_cached() {
     let load = Load { rows: Vec::new(), absent, read_at: machine.state.applied - 1, used: None };
     let outcome = machine.at(3 * MINUTE, Command::Load(load));
 
-    assert_eq!(outcome, CommandOutcome::Loaded { rows: Vec::new(), absent: vec![Loading::Loaded, Loading::Loaded] });
+    assert_eq!(
+        outcome,
+        CommandOutcome::Loaded { rows: Vec::new(), absent: vec![Loading::Loaded, Loading::Loaded] }
+    );
     assert_eq!(
         machine.at(4 * MINUTE - 1, end.clone()),
         CommandOutcome::Ended { sessions: Vec::new(), now: UnixMs(NOON.0 + 4 * MINUTE - 1) }
@@ -377,7 +394,8 @@ fn invalid_rows_are_rejected() {
     let mut machine = durable();
     let (_, row) = evicted(&mut machine);
     let year = DurationMs(366 * 24 * HOUR);
-    let (late, early) = (NOON.plus(DurationMs(year.0 * 10 + HOUR)), UnixMs(1_577_836_799_999));
+    let late = NOON.plus(DurationMs(year.0 * 10 + HOUR));
+    let early = UnixMs(1_577_836_799_999);
 
     assert_eq!(BackingRow { expires: late, ..row.clone() }.check(NOON), Err(RowError::Expiry));
     assert_eq!(BackingRow { expires: early, ..row.clone() }.check(NOON), Err(RowError::Expiry));

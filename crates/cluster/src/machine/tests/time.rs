@@ -4,7 +4,7 @@ use keyraft_model::{DurationMs, UnixMs, UserId};
 
 use super::kit::*;
 use crate::{
-    command::{Command, FenceScope, CommandOutcome, Touch},
+    command::{Command, CommandOutcome, FenceScope, Touch},
     machine::{State, usage::Map},
     session::{SessionKind, SessionTimeouts},
 };
@@ -152,7 +152,9 @@ fn fence_immediately_ends_earlier_sessions_and_no_later_ones() {
         let after = machine.sign_in(0);
 
         let stands = |sid: &str| {
-            machine.alive(1, sid, SessionKind::Online).is_some_and(|session| session.clients.contains_key(&shop()))
+            machine
+                .alive(1, sid, SessionKind::Online)
+                .is_some_and(|session| session.clients.contains_key(&shop()))
         };
 
         assert!(!stands(&before), "{scope:?}");
@@ -171,7 +173,8 @@ fn a_fence_of_one_kind_or_realm_or_user_leaves_the_others() {
         let mut machine = TestMachine::default();
         let sid = machine.sign_in(0);
         machine.at(1, Command::EndBefore { scope, kinds: vec![SessionKind::Online, SessionKind::Offline] });
-        machine.at(1, Command::EndBefore { scope: FenceScope::Realm(lab()), kinds: vec![SessionKind::Offline] });
+        machine
+            .at(1, Command::EndBefore { scope: FenceScope::Realm(lab()), kinds: vec![SessionKind::Offline] });
 
         assert!(machine.alive(2, &sid, SessionKind::Online).unwrap().clients.contains_key(&shop()));
     }
@@ -229,11 +232,16 @@ fn counters_follow_every_start_and_end() {
     let count = |machine: &TestMachine, client| machine.count_of_client(&client);
     assert_eq!([shop(), blog()].map(|client| count(&machine, client)), [1, 1]);
 
-    let end =
-        Command::EndClientSession { sid: sid.clone(), kind: SessionKind::Online, client: blog(), or_session: false };
+    let end = Command::EndClientSession {
+        sid: sid.clone(),
+        kind: SessionKind::Online,
+        client: blog(),
+        or_session: false,
+    };
     machine.at(1, end);
     assert_eq!([shop(), blog()].map(|client| count(&machine, client)), [1, 0]);
-    let CommandOutcome::Ended { .. } = machine.at(2, Command::EndSession { sid, kind: SessionKind::Online }) else {
+    let CommandOutcome::Ended { .. } = machine.at(2, Command::EndSession { sid, kind: SessionKind::Online })
+    else {
         panic!()
     };
 

@@ -5,9 +5,9 @@ use keyraft_model::{DurationMs, UnixMs};
 use super::kit::*;
 use crate::{
     command::{
-        ChangedEntity, Command, DeviceDecision, Durability, EndAndNotify, EndUser, HandleHash, LeaseState,
-        LoginTaken, LogoutNotification, NewNotification, NotificationTargets, CommandOutcome, PendingKind, PollOutcome,
-        PushRequest, PutPending, NotificationOutcome, StartDevice, StartSession,
+        ChangedEntity, Command, CommandOutcome, DeviceDecision, Durability, EndAndNotify, EndUser,
+        HandleHash, LeaseState, LoginTaken, LogoutNotification, NewNotification, NotificationOutcome,
+        NotificationTargets, PendingKind, PollOutcome, PushRequest, PutPending, StartDevice, StartSession,
     },
     handle::{new_device_code, new_request_handle, slot_of_device_code},
     machine::usage::Map,
@@ -15,7 +15,9 @@ use crate::{
 };
 
 fn put(id: &str, value: Vec<u8>) -> Command {
-    let (realm, id, kind) = (lab(), id.to_owned(), PendingKind::Passkey);
+    let realm = lab();
+    let id = id.to_owned();
+    let kind = PendingKind::Passkey;
     Command::PutPending(PutPending { realm, id, kind, value, lifespan: DurationMs(30 * MINUTE) })
 }
 
@@ -55,7 +57,11 @@ fn device(machine: &mut TestMachine, user_code: HandleHash) -> (u16, HandleHash)
         interval: DurationMs(5 * SECOND),
     };
     assert!(matches!(machine.at(0, Command::StartDevice(start.clone())), CommandOutcome::Done { .. }));
-    assert_eq!(machine.at(0, Command::StartDevice(start)), CommandOutcome::Taken(false), "the user code is in use");
+    assert_eq!(
+        machine.at(0, Command::StartDevice(start)),
+        CommandOutcome::Taken(false),
+        "the user code is in use"
+    );
     (slot_of_device_code(&code).unwrap(), device_code)
 }
 
@@ -90,7 +96,9 @@ fn approved_device_request_is_returned_once() {
     assert_eq!(machine.at(12 * SECOND, approve([1; 32])), CommandOutcome::Decided(true));
     assert_eq!(machine.at(12 * SECOND, approve([1; 32])), CommandOutcome::Decided(false), "decided once");
 
-    let PollOutcome::Approved { user, scope, notes, .. } = poll(&mut machine, 13 * SECOND, code) else { panic!() };
+    let PollOutcome::Approved { user, scope, notes, .. } = poll(&mut machine, 13 * SECOND, code) else {
+        panic!()
+    };
     assert_eq!((user, scope.as_str(), notes.len()), (alice(), "openid email", 2));
     assert_eq!(poll(&mut machine, 20 * SECOND, code), PollOutcome::Unknown);
 }
@@ -98,7 +106,8 @@ fn approved_device_request_is_returned_once() {
 #[test]
 fn denied_or_expired_device_request_grants_nothing() {
     let mut machine = TestMachine::default();
-    let (denied, late) = (device(&mut machine, [1; 32]), device(&mut machine, [2; 32]));
+    let denied = device(&mut machine, [1; 32]);
+    let late = device(&mut machine, [2; 32]);
 
     let deny = Command::DecideDevice { realm: lab(), user_code: [1; 32], decision: DeviceDecision::Deny };
     assert_eq!(machine.at(SECOND, deny), CommandOutcome::Decided(true));
@@ -165,7 +174,8 @@ fn ending_a_session_queues_its_logout_notification() {
     let sid = machine.sign_in(0);
     machine.at(0, Command::AttachClient(attach(&sid, blog())));
     let end = |client, clients| {
-        let (sid, kind) = (sid.clone(), SessionKind::Online);
+        let sid = sid.clone();
+        let kind = SessionKind::Online;
         Command::EndAndNotify(EndAndNotify { sid, kind, client, or_session: true, notify: notify(clients) })
     };
 
@@ -225,7 +235,10 @@ fn no_notification_is_queued_without_recipients() {
 }
 
 fn notification(machine: &mut TestMachine) {
-    let (issuer, realm, user, kind) = ("https://id.test/lab".into(), lab(), alice(), SessionKind::Online);
+    let issuer = "https://id.test/lab".into();
+    let realm = lab();
+    let user = alice();
+    let kind = SessionKind::Online;
     let notification =
         NewNotification { issuer, realm, user, sid: "sid".into(), kind, clients: vec![shop(), blog()] };
     machine.at(0, Command::Notify { notifications: vec![notification] });
@@ -262,7 +275,8 @@ fn delivered_notification_stays_until_its_row_is_written() {
     assert_eq!(taken(&mut machine, HOUR), []);
 
     let ended = machine.state.dirty_rows(9);
-    let (rows, position) = (vec![(ended[0].key.clone(), ended[0].version)], machine.state.version());
+    let rows = vec![(ended[0].key.clone(), ended[0].version)];
+    let position = machine.state.version();
     machine.at(HOUR, Command::MarkPersisted(crate::command::MarkPersisted { rows, position }));
 
     assert_eq!((live[0].ended, live[0].notification().unwrap().clients.len()), (false, 2));
@@ -274,13 +288,17 @@ fn delivered_notification_stays_until_its_row_is_written() {
 fn lease_has_one_holder_and_increasing_fencing_tokens() {
     let mut machine = TestMachine::default();
     let mut take = |after, holder: &str| {
-        let (job, holder) = ("reap".into(), holder.into());
+        let job = "reap".into();
+        let holder = holder.into();
         match machine.at(after, Command::TakeLease { job, holder, lifespan: DurationMs(MINUTE) }) {
-            CommandOutcome::Lease(LeaseState { holder, fencing, expires }) => (holder, fencing, expires.0 - NOON.0),
+            CommandOutcome::Lease(LeaseState { holder, fencing, expires }) => {
+                (holder, fencing, expires.0 - NOON.0)
+            }
             other => panic!("{other:?}"),
         }
     };
-    let (a, b) = (|| "a".to_owned(), || "b".to_owned());
+    let a = || "a".to_owned();
+    let b = || "b".to_owned();
 
     assert_eq!(take(0, "a"), (a(), 1, MINUTE));
     assert_eq!(take(SECOND, "b"), (a(), 1, MINUTE));

@@ -28,7 +28,8 @@ fn group(members: &[(char, u64)]) -> Vec<MemberView> {
 }
 
 fn decide(members: &[MemberView], replicas: Option<u64>) -> Option<Change> {
-    let (moved, unwanted) = (BTreeMap::new(), BTreeSet::new());
+    let moved = BTreeMap::new();
+    let unwanted = BTreeSet::new();
     next(&PlanInput {
         me: 1,
         is_joint: false,
@@ -135,7 +136,8 @@ fn without_a_replicas_file_members_are_removed_after_ten_minutes_if_three_respon
 
 #[test]
 fn leader_never_times_itself_out_and_completes_interrupted_changes() {
-    let (mut moved, unwanted) = (BTreeMap::new(), BTreeSet::new());
+    let mut moved = BTreeMap::new();
+    let unwanted = BTreeSet::new();
     let members = group(&[('v', 900), ('v', 0), ('v', 0)]);
     let input = |is_joint, moved: &BTreeMap<u64, Member>| {
         next(&PlanInput {
@@ -158,7 +160,8 @@ fn leader_never_times_itself_out_and_completes_interrupted_changes() {
 
 #[test]
 fn removal_by_an_operator_leaves_an_odd_number_of_voters() {
-    let (moved, unwanted) = (BTreeMap::new(), BTreeSet::from([5]));
+    let moved = BTreeMap::new();
+    let unwanted = BTreeSet::from([5]);
     let members = group(&[('v', 0), ('v', 0), ('v', 0), ('v', 0), ('v', 0)]);
     let change = next(&PlanInput {
         me: 1,

@@ -7,8 +7,9 @@ use std::{
 };
 
 use keyraft_cluster::{
-    CaSeed, Cluster, Error, Formation, RaftGroup, Member, NetworkSettings, ClusterSettings, RaftTiming, PeerTls, ClusterView,
-    command::{Command, HandleHash, CommandOutcome},
+    CaSeed, Cluster, ClusterSettings, ClusterView, Error, Formation, Member, NetworkSettings, PeerTls,
+    RaftGroup, RaftTiming,
+    command::{Command, CommandOutcome, HandleHash},
 };
 use keyraft_model::UserId;
 

@@ -14,8 +14,9 @@ use std::{
 
 use futures::{FutureExt, future::BoxFuture};
 use keyraft_cluster::{
-    CaSeed, Cluster, ClusterRow, PeerDiscovery, Error, Formation, FoundingSettings, RaftGroup, MemberTimeouts,
-    NetworkSettings, OperatorHandle, MemberRegistry, RegistryError, ClusterSettings, Status, PeerTls,
+    CaSeed, Cluster, ClusterRow, ClusterSettings, Error, Formation, FoundingSettings, MemberRegistry,
+    MemberTimeouts, NetworkSettings, OperatorHandle, PeerDiscovery, PeerTls, RaftGroup, RegistryError,
+    Status,
 };
 
 /// A timeout long enough for a machine busy with other tests. It is reached only on failure.

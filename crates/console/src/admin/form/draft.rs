@@ -44,12 +44,14 @@ impl Entry<'_> {
 
     /// The lines that the change removes and adds, in words.
     pub(super) fn change(&self) -> FieldChange {
-        let (before, after) = (self.field.describe(&self.stored), self.field.describe(&self.text));
+        let before = self.field.describe(&self.stored);
+        let after = self.field.describe(&self.text);
         let only_in = |lines: &[String], other: &[String]| -> Vec<String> {
             let other: HashSet<_> = other.iter().collect();
             lines.iter().filter(|line| !other.contains(line)).cloned().collect()
         };
-        let (removed, added) = (only_in(&before, &after), only_in(&after, &before));
+        let removed = only_in(&before, &after);
+        let added = only_in(&after, &before);
         let is_reordered = removed.is_empty() && added.is_empty();
         let (removed, added) = if is_reordered { (before, after) } else { (removed, added) };
         FieldChange {
@@ -167,14 +169,16 @@ impl<'a> Draft<'a> {
     }
 
     fn build(&self, text: impl for<'e> Fn(&'e Entry<'a>) -> &'e str) -> (Value, Vec<Problem>) {
-        let (form, mut problems) = (self.form, Vec::new());
+        let form = self.form;
+        let mut problems = Vec::new();
         let mut body = if form.partial.is_some() { Map::new().into() } else { form.current.clone() };
         for entry in self
             .entries
             .iter()
             .filter(|entry| !matches!(entry.field.control, Control::File | Control::Output))
         {
-            let (field, derived) = (entry.field, self.derived(entry));
+            let field = entry.field;
+            let derived = self.derived(entry);
             let text = derived.as_deref().unwrap_or_else(|| text(entry));
             let is_left_empty = text.is_empty() && !(field.is_required && self.applies(field));
             let is_unset = is_left_empty && entry.stored.is_empty();

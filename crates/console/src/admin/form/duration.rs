@@ -19,7 +19,8 @@ pub(in crate::admin) fn parse(text: &str) -> Option<i64> {
         return Some(seconds);
     }
     let text = text.to_ascii_lowercase();
-    let (mut rest, mut total) = (text.trim(), None);
+    let mut rest = text.trim();
+    let mut total = None;
     while !rest.is_empty() {
         let (digits, after) = rest.split_at(rest.find(|c: char| !c.is_ascii_digit())?);
         let after = after.trim_start();

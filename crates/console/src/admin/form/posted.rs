@@ -59,15 +59,17 @@ impl Posted {
         // The parser copies the body.
         body::reserve(bytes.len()).await.map_err(refused_body)?;
         let mut parts = multer::Multipart::new(Body::from(bytes).into_data_stream(), boundary);
-        let (mut fields, mut files, mut file_names) = (Vec::new(), Vec::new(), Vec::new());
+        let mut fields = Vec::new();
+        let mut files = Vec::new();
+        let mut file_names = Vec::new();
         let mut text_bytes = 0;
         while let Some(part) = parts.next_field().await.map_err(|_| unreadable())? {
             text_bytes += part.name().map_or(0, str::len) + part.file_name().map_or(0, str::len);
             if part.index() >= MAX_FIELDS || text_bytes > MAX_TEXT {
                 return Err(too_large(MAX_TEXT));
             }
-            let (name, file_name) =
-                (part.name().unwrap_or_default().to_owned(), part.file_name().map(str::to_owned));
+            let name = part.name().unwrap_or_default().to_owned();
+            let file_name = part.file_name().map(str::to_owned);
             let contents = part.bytes().await.map_err(|_| unreadable())?;
             if file_name.is_none() {
                 text_bytes += contents.len();

@@ -80,8 +80,10 @@ mod tests {
 
     #[test]
     fn property_becomes_a_field_with_its_default_and_secrecy() {
-        let size =
-            field("config", Setting::text("keySize", "").kind(SettingKind::List).options(&["1"]).initial("1"));
+        let size = field(
+            "config",
+            Setting::text("keySize", "").kind(SettingKind::List).options(&["1"]).initial("1"),
+        );
         assert_eq!((size.key.as_str(), size.label.as_str()), ("config/keySize", "Key size"));
         assert_eq!(size.read(&json!({})), "1");
         assert!(field("config", Setting::text("key", "").kind(SettingKind::File).secret()).is_secret);

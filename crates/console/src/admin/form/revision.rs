@@ -3,7 +3,7 @@
 use keyraft_core::{Error, identity::audit::stage::MAX_TEXT};
 use keyraft_management::{
     AdministrationExt as _,
-    revisions::{RevisionAuthor, FieldChange, RevisionNumber, Revision},
+    revisions::{FieldChange, Revision, RevisionAuthor, RevisionNumber},
 };
 use keyraft_model::{DurationMs, EntityKind, UserId};
 
@@ -73,7 +73,8 @@ impl LastEdit {
 
 /// The path of this form. An edit keeps its query, which may select what it edits.
 fn form_path(cx: &Context, kind: Kind) -> String {
-    let (path, here) = (paths::canonical(&cx.path), cx.here_with(&[(REVERT, "")]));
+    let path = paths::canonical(&cx.path);
+    let here = cx.here_with(&[(REVERT, "")]);
     match here.split_once('?') {
         Some((_, query)) if kind == Kind::Edit && here.len() <= MAX_FORM => format!("{path}?{query}"),
         _ => path,
@@ -168,7 +169,8 @@ pub(super) async fn record(
         && cx.core.user(&cx.realm, user).await?.is_none()
     {
         // The revisions about a deleted user are gone, so this one must not identify the user either.
-        let (path, sentence) = ("users".to_owned(), "deleted a user".to_owned());
+        let path = "users".to_owned();
+        let sentence = "deleted a user".to_owned();
         let form = cx.route.path.clone();
         revision = Revision { path, form, sentence, user: None, reason: String::new(), ..revision };
         cx.actor.stage_revision(revision.clone());

@@ -19,7 +19,8 @@ pub(super) struct SectionView {
 
 /// Distributes the views of all fields among their groups.
 pub(super) fn arrange(form: &Form<'_>, fields: Vec<FieldView>) -> Vec<SectionView> {
-    let (mut fields, is_stored) = (fields.into_iter(), form.kind == Kind::Edit);
+    let mut fields = fields.into_iter();
+    let is_stored = form.kind == Kind::Edit;
     let section = |(index, group): (usize, &Group)| {
         let own = fields.by_ref().take(group.fields.len());
         let (advanced, fields): (Vec<_>, Vec<_>) =

@@ -242,7 +242,8 @@ fn read_pairs(text: &str, is_multivalued: bool) -> Result<Value, String> {
         let start = if matches!(quoted.next(), Some(Ok(_))) { quoted.byte_offset() } else { 0 };
         let at = line[start..].find('=').map(|at| start + at).filter(|at| *at > 0);
         let at = at.ok_or_else(|| format!("Line {}: write name = value.", index + 1))?;
-        let (name, value) = (unquote(&line[..at]), Value::from(unquote(&line[at + 1..])));
+        let name = unquote(&line[..at]);
+        let value = Value::from(unquote(&line[at + 1..]));
         match pairs.get_mut(&name) {
             Some(Value::Array(values)) => values.push(value),
             Some(_) => return Err(format!("Line {}: {name} has a value already.", index + 1)),

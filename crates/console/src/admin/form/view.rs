@@ -282,7 +282,8 @@ fn conflict_notice(cx: &Context, last: &LastEdit) -> String {
     let cause = last.unseen(cx).map_or_else(
         || "Another change was saved while you were editing.".to_owned(),
         |edit| {
-            let (author, time) = (author_name(cx, &edit.author), time::readable(edit.time));
+            let author = author_name(cx, &edit.author);
+            let time = time::readable(edit.time);
             format!("{author} saved a change at {time}, while you were editing.")
         },
     );
@@ -290,7 +291,8 @@ fn conflict_notice(cx: &Context, last: &LastEdit) -> String {
 }
 
 fn revert_notice(cx: &Context, revision: &Revision, draft: &Draft<'_>) -> String {
-    let (author, time) = (author_name(cx, &revision.author), time::minute(revision.time));
+    let author = author_name(cx, &revision.author);
+    let time = time::minute(revision.time);
     let next =
         if draft.changes().next().is_some() { "Save to restore them." } else { "They are stored already." };
     let is_whole = revision.changes.iter().all(|change| change.texts.is_some());

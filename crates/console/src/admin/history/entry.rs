@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use keyraft_management::revisions::{RevisionAuthor, FieldChange, Revision};
+use keyraft_management::revisions::{FieldChange, Revision, RevisionAuthor};
 use keyraft_model::{AdminEvent, RealmId, UnixMs, UserId};
 use keyraft_web::time::rfc3339;
 
@@ -125,8 +125,12 @@ impl Authors {
             && cx.actor_in(&realm).await?.has(Permission::ViewUsers)
             && let Some(record) = cx.core.user(&realm, &by.user_id).await?
         {
-            let (username, realm) = (record.user.username.clone(), realm.name.clone());
-            name = Text::strong(qualified_name(cx, &RevisionAuthor { username, realm, ..RevisionAuthor::default() }));
+            let username = record.user.username.clone();
+            let realm = realm.name.clone();
+            name = Text::strong(qualified_name(
+                cx,
+                &RevisionAuthor { username, realm, ..RevisionAuthor::default() },
+            ));
         }
         self.0.insert(key, name.clone());
         Ok(name)

@@ -23,8 +23,8 @@ pub(in crate::admin) fn agent_of(event: &AdminEvent) -> Option<Text> {
 
 /// Returns what an admin event did, such as "set the password of the user bob".
 pub(in crate::admin) async fn of_event(cx: &Context, event: &AdminEvent) -> Result<Text, Error> {
-    let (path, operation) =
-        (event.resource_path.as_deref().unwrap_or_default(), OperationType::from_name(&event.operation_type));
+    let path = event.resource_path.as_deref().unwrap_or_default();
+    let operation = OperationType::from_name(&event.operation_type);
     let Some(phrase) =
         operation.and_then(|operation| Phrase::of_event(operation, &event.resource_type, path))
     else {
@@ -32,7 +32,8 @@ pub(in crate::admin) async fn of_event(cx: &Context, event: &AdminEvent) -> Resu
     };
     let recorded: Value =
         serde_json::from_str(event.representation.as_deref().unwrap_or_default()).unwrap_or_default();
-    let (mut text, mut rest) = (Text::default(), phrase.words.as_str());
+    let mut text = Text::default();
+    let mut rest = phrase.words.as_str();
     while let Some((before, after)) = rest.split_once('{')
         && let Some((kind, after)) = after.split_once('}')
     {

@@ -17,7 +17,7 @@ pub(super) mod webauthn_policy;
 use keyraft_core::RealmView;
 use keyraft_management::{
     AdministrationExt as _,
-    flows::{MoveDirection, FlowError},
+    flows::{FlowError, MoveDirection},
 };
 use keyraft_model::{EntityKind, Flow};
 

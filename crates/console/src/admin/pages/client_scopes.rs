@@ -228,7 +228,8 @@ async fn settings(cx: Context) -> Result<Reply, Error> {
     let stored =
         json!({"name": scope.name, "description": scope.description, "attributes": scope.attributes});
     let form = with_fields(&cx, Form::edit(stored)).partial(&[]);
-    let uses = used_by::sentence(&cx, Ok(EntityNames::of_client_scope(&scope.name).with_ids([&scope.id]))).await;
+    let uses =
+        used_by::sentence(&cx, Ok(EntityNames::of_client_scope(&scope.name).with_ids([&scope.id]))).await;
     form.serve(&cx, frame(&cx, scope).with_all(uses), async |submission| {
         cx.core.admin().update_client_scope(&cx.actor, &cx.realm, &scope.id, &submission.input()?).await?;
         Ok(cx.saved())

@@ -107,7 +107,8 @@ async fn count_sessions(cx: &Context, client: &Client, kind: SessionKind) -> Res
 /// The head and tabs of a client's pages.
 pub(super) async fn frame(cx: &Context, view: &ClientView) -> Result<Page, Error> {
     let client = &view.client;
-    let (name, is_oidc) = (title(client), client.is_openid_connect());
+    let name = title(client);
+    let is_oidc = client.is_openid_connect();
     let is_management = is_management(cx, client).await?;
     // Sessions that are only in the database would have to be read to be counted.
     let is_cheap = cx.has(Permission::ViewRealm)
@@ -126,7 +127,8 @@ pub(super) async fn frame(cx: &Context, view: &ClientView) -> Result<Page, Error
     let scopes = client.default_client_scopes.len() + client.optional_client_scopes.len();
     let notice = is_management.then_some("This client holds admin roles, so it is read-only.");
     let signs_in = is_oidc && client.standard_flow_enabled && !client.bearer_only;
-    let (credentials, keys) = (link("Credentials", "/credentials"), link("Keys", "/keys"));
+    let credentials = link("Credentials", "/credentials");
+    let keys = link("Keys", "/keys");
     let (usual, rare) = if is_oidc { (credentials, keys) } else { (keys, credentials) };
     Ok(Page::new(name, lede)
         .crumb(cx.link("Clients", "clients"))
@@ -184,7 +186,8 @@ async fn list(cx: Context) -> Result<Page, Error> {
     if !cx.actor.may_have(Permission::ViewClients) {
         return Ok(page.with(Paragraph::new("You need the role view-clients to see them.")));
     }
-    let (paging, search) = (Paging::of(&cx), cx.search().map_or(ClientSearch::All, ClientSearch::Containing));
+    let paging = Paging::of(&cx);
+    let search = cx.search().map_or(ClientSearch::All, ClientSearch::Containing);
     let clients = cx
         .core
         .admin()
@@ -221,7 +224,8 @@ async fn list(cx: Context) -> Result<Page, Error> {
 
 async fn delete(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let (client, name) = (&view.client, title(&view.client));
+    let client = &view.client;
+    let name = title(&view.client);
     if is_built_in(&client.client_id) || is_management(&cx, client).await? {
         return Err(Error::Denied("the realm needs this client"));
     }
@@ -264,7 +268,8 @@ async fn show_roles(cx: Context) -> Result<Page, Error> {
 
 async fn service_account(cx: Context) -> Result<Page, Error> {
     let view = cx.client().await?;
-    let (client, page) = (&view.client, frame(&cx, &view).await?);
+    let client = &view.client;
+    let page = frame(&cx, &view).await?;
     if !client.service_accounts_enabled {
         let credentials = cx.link("Credentials", &client_path(client, "/credentials"));
         let sentence =

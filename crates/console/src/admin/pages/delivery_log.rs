@@ -2,7 +2,7 @@
 
 use keyraft_management::{
     AdministrationExt as _,
-    webhooks::{DeliveryAttempt, WebhookMessage, MessageState, Outbox},
+    webhooks::{DeliveryAttempt, MessageState, Outbox, WebhookMessage},
 };
 use keyraft_web::time;
 
@@ -85,7 +85,8 @@ fn row(cx: &Context, log: &Log, message: &WebhookMessage) -> Row {
 }
 
 async fn list(cx: Context) -> Result<Page, Error> {
-    let (log, paging) = (Log::of(&cx).await?, Paging::of(&cx));
+    let log = Log::of(&cx).await?;
+    let paging = Paging::of(&cx);
     let state = cx.query.get("state").and_then(MessageState::from_name);
     let [first, max] =
         [paging.offset(), Paging::LIMIT].map(|rows| usize::try_from(rows).unwrap_or(usize::MAX));
@@ -161,7 +162,8 @@ async fn resend(cx: Context) -> Result<Reply, Error> {
 
 async fn resend_failed(cx: Context) -> Result<Reply, Error> {
     let log = Log::of(&cx).await?;
-    let (path, failed) = (log.list(), log.backlog(&cx).await?.1);
+    let path = log.list();
+    let failed = log.backlog(&cx).await?.1;
     let form = Form::action("Resend failed messages")
         .consequence(count(failed, "message gets", "messages get") + " a new series of attempts.")
         .cancel(cx.link("Cancel", &path));

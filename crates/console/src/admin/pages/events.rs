@@ -141,19 +141,23 @@ async fn user_lede(cx: &Context) -> Result<String, Error> {
     } else {
         format!("among the newest {} events", number(MAX_COUNTED))
     };
-    let (succeeded, failed) = (count(activity.succeeded(), "sign-in", "sign-ins"), number(activity.failed()));
+    let succeeded = count(activity.succeeded(), "sign-in", "sign-ins");
+    let failed = number(activity.failed());
     Ok(format!("{succeeded} succeeded and {failed} failed {period}."))
 }
 
 async fn user_events(cx: Context) -> Result<Page, Error> {
-    let (paging, (filter, kinds)) = (Paging::of(&cx), filter::of_user_events(&cx).await?);
+    let paging = Paging::of(&cx);
+    let (filter, kinds) = filter::of_user_events(&cx).await?;
     let notice = filter::scan_notice(&filter);
     let (first, max) = page_range(paging)?;
     let events = cx.core.admin().list_events(&cx.actor, &cx.realm, filter, &kinds, first, max).await?;
     let (events, pager) = paging.queried(&cx, events);
-    let (mut names, mut rows) = (Names::new(&cx), Vec::new());
+    let mut names = Names::new(&cx);
+    let mut rows = Vec::new();
     for StoredEvent { id, event } in &events {
-        let (sentence, ip) = (names.user_event(event).await?, event.ip_address.as_deref());
+        let sentence = names.user_event(event).await?;
+        let ip = event.ip_address.as_deref();
         let cause = event
             .error
             .as_ref()
@@ -165,11 +169,13 @@ async fn user_events(cx: Context) -> Result<Page, Error> {
 }
 
 async fn admin_events(cx: Context) -> Result<Page, Error> {
-    let (paging, filter) = (Paging::of(&cx), filter::of_admin_events(&cx).await?);
+    let paging = Paging::of(&cx);
+    let filter = filter::of_admin_events(&cx).await?;
     let (first, max) = page_range(paging)?;
     let events = cx.core.admin().list_admin_events(&cx.actor, &cx.realm, &filter, first, max).await?;
     let (events, pager) = paging.queried(&cx, events);
-    let (mut names, mut rows) = (Names::new(&cx), Vec::new());
+    let mut names = Names::new(&cx);
+    let mut rows = Vec::new();
     for event in &events {
         let sentence = names.admin_event_with_path(event).await?;
         rows.push(row(&cx, Log::Admin, &event.id, event.time, sentence, &event.auth_details.ip_address));
@@ -193,7 +199,8 @@ fn filtering(cx: &Context, log: Log, name: &str, value: Option<&str>) -> Option<
 async fn user_event(cx: Context) -> Result<Page, Error> {
     let found = cx.core.admin().find_event(&cx.actor, &cx.realm, cx.parameter("event-id")).await?;
     let stored = found.ok_or(Error::NotFound(EntityKind::Event))?;
-    let (event, sentence) = (&stored.event, Names::new(&cx).user_event(&stored.event).await?);
+    let event = &stored.event;
+    let sentence = Names::new(&cx).user_event(&stored.event).await?;
     let link = |name, value: &Option<String>| filtering(&cx, Log::User, name, value.as_deref());
     let session = event.session_id.as_ref().map(|sid| cx.link(sid, &path!("sessions?q={}", sid)));
     let facts = Facts::new()
@@ -220,7 +227,8 @@ async fn user_event(cx: Context) -> Result<Page, Error> {
 async fn admin_event(cx: Context) -> Result<Page, Error> {
     let found = cx.core.admin().find_admin_event(&cx.actor, &cx.realm, cx.parameter("event-id")).await?;
     let event = found.ok_or(Error::NotFound(EntityKind::Event))?;
-    let (by, sentence) = (&event.auth_details, Names::new(&cx).admin_event(&event).await?);
+    let by = &event.auth_details;
+    let sentence = Names::new(&cx).admin_event(&event).await?;
     let link = |name, value: &str| filtering(&cx, Log::Admin, name, Some(value));
     let facts = Facts::new()
         .with("Id", Text::code(&event.id))
@@ -247,7 +255,8 @@ fn user_csv(events: &[StoredEvent]) -> String {
     let header = ["id", "time", "type", "userId", "clientId", "sessionId", "ipAddress", "error", "details"];
     let line = |StoredEvent { id, event }: &StoredEvent| {
         let optional = [&event.user_id, &event.client_id, &event.session_id, &event.ip_address, &event.error];
-        let (time, details) = (time::rfc3339(event.time), json!(event.details).to_string());
+        let time = time::rfc3339(event.time);
+        let details = json!(event.details).to_string();
         let optional = optional.map(|text| text.as_deref().unwrap_or_default());
         csv::line([id.as_str(), &time, &event.kind].into_iter().chain(optional).chain([details.as_str()]))
     };

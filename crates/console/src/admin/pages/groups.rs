@@ -86,7 +86,8 @@ pub(super) fn routes_of(kind: &Kind) -> Vec<Route> {
             .api([format!("DELETE {membership}")]),
         Route::page(format!("{group}/history"), view, show_history),
     ];
-    let (path, api) = (format!("{group}/roles"), format!("{group}/role-mappings"));
+    let path = format!("{group}/roles");
+    let api = format!("{group}/role-mappings");
     routes.extend(role_mappings::routes(&Tab { path, api, view, manage: kind.map_roles }, roles));
     routes
 }
@@ -209,7 +210,8 @@ impl<'a> Tree<'a> {
 
     /// The head and tabs of a group's pages.
     fn frame(&self, group: &Group) -> Page {
-        let (cx, base) = (self.cx, self.page_of(group));
+        let cx = self.cx;
+        let base = self.page_of(group);
         let children = self
             .index
             .iter()

@@ -56,7 +56,8 @@ async fn latest_changes(cx: &Context) -> Result<Section, Error> {
     let section = section.action(cx.link("All changes", "events/admin"));
     let events =
         cx.core.admin().list_admin_events(&cx.actor, &cx.realm, &AdminFilter::default(), 0, FEW).await?;
-    let (mut names, mut rows) = (Names::new(cx), Vec::new());
+    let mut names = Names::new(cx);
+    let mut rows = Vec::new();
     for event in &events {
         rows.push(Row::new(names.admin_event(event).await?).cell(Text::time(event.time)));
     }

@@ -99,7 +99,8 @@ fn type_name(idp: &IdentityProvider) -> &str {
 
 /// The head and tabs of a provider's pages.
 fn frame(cx: &Context, idp: &IdentityProvider) -> Page {
-    let (base, mappers) = (idp_path(idp), mappers_of(&cx.realm.settings, &idp.alias).count());
+    let base = idp_path(idp);
+    let mappers = mappers_of(&cx.realm.settings, &idp.alias).count();
     let is_saml = idp.provider_id == SAML;
     Page::new(&idp.alias, format!("A provider of the type {}.", type_name(idp)))
         .named()
@@ -129,7 +130,8 @@ pub(super) fn described(setting: &Setting) -> Field {
 /// Returns a field for each key of a masked `config` that `known` lacks.
 pub(super) fn undescribed(config: &Value, known: &[Field]) -> Vec<Field> {
     let field = |(name, value): (&String, &Value)| {
-        let (key, label) = (Field::key_in("config", name), provider::words(name));
+        let key = Field::key_in("config", name);
+        let label = provider::words(name);
         let first = value.get(0).unwrap_or(value).as_str().unwrap_or_default();
         match value.as_array() {
             _ if first == MASKED => Field::text(key, label).secret(),
@@ -197,7 +199,8 @@ async fn settings(cx: Context) -> Result<Reply, Error> {
     let current = Value::from(providers::shown(&idp, false));
     let mut form = fields::edit(&cx, &idp, &current);
     if signs_in(&idp.provider_id) {
-        let (cx, alias) = (&cx, idp.alias.as_str());
+        let cx = &cx;
+        let alias = idp.alias.as_str();
         form = form.test(test::BUTTON, move |submission| async move {
             test::unsaved(cx, Some(alias), &submission.input()?).await
         });

@@ -98,7 +98,8 @@ fn refine(cx: &Context, stored: Option<&Component>, setting: &Setting) -> Option
     // Keyraft does not support these.
     let options =
         setting.options.iter().copied().filter(|option| !["1024", "Ed448", "BCFKS"].contains(option));
-    let (name, field) = (setting.key, provider::field("config", *setting).choices(options));
+    let name = setting.key;
+    let field = provider::field("config", *setting).choices(options);
     if name == key_config::EC_GENERATE_CERTIFICATE.key {
         return stored?.config(name).map(|_| field);
     }
@@ -141,7 +142,8 @@ fn on_delete(cx: &Context, component: &Component) -> Vec<String> {
 }
 
 fn row(cx: &Context, component: &Component) -> Row {
-    let (path, name) = (PROVIDERS.path(component), components::name(component));
+    let path = PROVIDERS.path(component);
+    let name = components::name(component);
     let row = Row::new(Text::from(cx.link(name, &path)) + Text::meta(&component.provider_id));
     let reload = cx.link("Reload…", &format!("{path}/rotate")).about(name);
     let reload = reload.only_if(component.provider_id == JAVA_KEYSTORE);

@@ -21,7 +21,8 @@ use crate::admin::{form::provider, history, prelude::*};
 pub(super) fn routes() -> Vec<Route> {
     use Permission::{ManageClients, ViewClients};
     let of = |owner: &str| {
-        let (base, api) = (format!("{owner}/mappers"), format!("{owner}/protocol-mappers/models"));
+        let base = format!("{owner}/mappers");
+        let api = format!("{owner}/protocol-mappers/models");
         // A mapper can put roles into tokens, so saving one counts as granting privileges.
         [
             Route::page(&base, ViewClients, list).api([format!("GET {api}")]),
@@ -257,7 +258,8 @@ async fn create(cx: Context) -> Result<Reply, Error> {
 
 /// The head and tabs of a mapper's pages.
 fn frame(cx: &Context, owner: &Owner, mapper: &ProtocolMapper) -> Page {
-    let (base, idle) = (owner.mapper_path(&mapper.id), catalog::idle_reason(&cx.realm, mapper));
+    let base = owner.mapper_path(&mapper.id);
+    let idle = catalog::idle_reason(&cx.realm, mapper);
     let running = type_of(cx, mapper).filter(|_| idle.is_none());
     owner
         .page(

@@ -90,7 +90,8 @@ fn question(cx: &Context, organization: &Organization, lede: impl Into<String>) 
 
 /// The head and tabs of an organization's pages.
 pub(super) fn frame(cx: &Context, organization: &Organization) -> Page {
-    let (name, base) = (&organization.name, page_of(organization));
+    let name = &organization.name;
+    let base = page_of(organization);
     let lede = if organization.enabled {
         format!("{name} is enabled, and has {}.", count(organization.domains.len(), "domain", "domains"))
     } else {

@@ -164,8 +164,8 @@ fn no_brute_force_detection(realm: &RealmView) -> Option<Finding> {
 }
 
 fn reset_skips_second_factor(realm: &RealmView) -> Option<Finding> {
-    let is_asked =
-        realm.setting(SECOND_FACTOR_ON_RESET) || SecondFactorRequirement::of(&realm.attributes) == SecondFactorRequirement::Everybody;
+    let is_asked = realm.setting(SECOND_FACTOR_ON_RESET)
+        || SecondFactorRequirement::of(&realm.attributes) == SecondFactorRequirement::Everybody;
     (realm.reset_password_allowed && !is_asked).then(|| {
         Finding::with_remedy(
             "\"Forgot password\" can skip a user's second factor.",

@@ -80,7 +80,8 @@ pub(super) async fn explain(cx: &Context, rows: Rows, refusal: &Event, facts: Te
 }
 
 async fn list(cx: &Context, refusals: &[Event]) -> Result<Rows, Error> {
-    let (mut names, mut rows) = (Names::new(cx), Rows::default());
+    let mut names = Names::new(cx);
+    let mut rows = Rows::default();
     for refusal in refusals {
         let is_about_uri = refusal.error.as_deref() == Some(EventError::InvalidRedirectUri.as_str());
         let details = DETAILS.iter().filter(|(name, _)| is_about_uri || *name != "redirect_uri");
@@ -117,7 +118,8 @@ fn gaps(refusals: &Refusals) -> impl Iterator<Item = Notice> + use<> {
 }
 
 async fn show(cx: Context) -> Result<Page, Error> {
-    let (text, client) = (events::filter_text(&cx, "q")?, events::filter_text(&cx, "client")?);
+    let text = events::filter_text(&cx, "q")?;
+    let client = events::filter_text(&cx, "client")?;
     let client_id = Some(client).filter(|client| !client.is_empty());
     let within = RefusalSearch { client_id, includes_stored: true, ..RefusalSearch::default() };
     let mut refusals = search(&cx, text, within).await?;
@@ -138,7 +140,8 @@ async fn show(cx: Context) -> Result<Page, Error> {
     } else {
         events::not_stored(&cx, "Store user events to keep them longer.")
     };
-    let (rows, other_realm) = (list(&cx, &shown).await?, elsewhere(&cx, &refusals, text).await?);
+    let rows = list(&cx, &shown).await?;
+    let other_realm = elsewhere(&cx, &refusals, text).await?;
     Ok(Page::new(TITLE, lede)
         .detail(Text::from(remembered) + stored)
         .tabs(events::tabs(&cx))

@@ -27,7 +27,8 @@ pub(super) fn routes() -> Vec<Route> {
         ("clients/{client-uuid}/roles", ViewClients, ConfigureClients, Permission::ViewClientRoleMembers),
     ];
     for (base, view, manage, view_members) in containers {
-        let (role, by_name) = (format!("{base}/{{role-id}}"), format!("{base}/{{role-name}}"));
+        let by_name = format!("{base}/{{role-name}}");
+        let role = format!("{base}/{{role-id}}");
         routes.extend([
             Route::action(format!("{base}/new"), manage, create).api([format!("POST {base}")]),
             Route::edit(&role, view, manage, settings)
@@ -97,7 +98,8 @@ pub(super) fn with_roles(cx: &Context, page: Page, client: Option<&ClientUuid>) 
         cx.search()
             .is_none_or(|search| text::holds(&role.name, search) || text::holds(description(role), search))
     };
-    let (roles, total) = (cx.realm.roles.of(client), cx.realm.roles.count_of(client));
+    let roles = cx.realm.roles.of(client);
+    let total = cx.realm.roles.count_of(client);
     if total == 0 && cx.search().is_none() {
         let base = container_path(client);
         let command = ApiCall::new("POST", &base).json(&json!({"name": "editor"})).command(cx);
@@ -209,7 +211,8 @@ async fn composites(cx: Context) -> Result<(Page, Holder), Error> {
 }
 
 async fn users(cx: Context) -> Result<Page, Error> {
-    let (role, paging) = (role(&cx)?, Paging::of(&cx));
+    let role = role(&cx)?;
+    let paging = Paging::of(&cx);
     let users = cx
         .core
         .admin()

@@ -15,7 +15,8 @@ async fn show(cx: Context) -> Result<Page, Error> {
         server_info::features(cx.core.features()).partition(|feature| feature.is_enabled);
     // As in the admin API, versions are for those who manage the realm that they signed in to.
     let page = if cx.actor.privileges().allows(&cx.principal().realm.id, Permission::ManageRealm) {
-        let (own, keycloak) = (env!("CARGO_PKG_VERSION"), export::VERSION);
+        let own = env!("CARGO_PKG_VERSION");
+        let keycloak = export::VERSION;
         Page::new("Server info", format!("Keyraft {own} serves the APIs of Keycloak {keycloak}."))
             .with(Section::new("This node").with(system(&cx)))
     } else {

@@ -72,7 +72,8 @@ async fn frame(cx: &Context) -> Result<Page, Error> {
 }
 
 async fn of_realm(cx: Context) -> Result<Page, Error> {
-    let (paging, kind) = (Paging::of(&cx), kind(&cx));
+    let paging = Paging::of(&cx);
+    let kind = kind(&cx);
     let filters = Filters::new(&cx)
         .search("Username, IP address or id")
         .input("client", "Client ID", "text")
@@ -138,10 +139,12 @@ async fn of_user(cx: Context) -> Result<Page, Error> {
 }
 
 async fn of_one_client(cx: Context) -> Result<Page, Error> {
-    let (view, paging) = (cx.client().await?, Paging::of(&cx));
+    let view = cx.client().await?;
+    let paging = Paging::of(&cx);
     let id = &view.client.id;
     let online = cx.core.admin().count_client_sessions(&cx.actor, &cx.realm, id, SessionKind::Online).await?;
-    let offline = cx.core.admin().count_client_sessions(&cx.actor, &cx.realm, id, SessionKind::Offline).await?;
+    let offline =
+        cx.core.admin().count_client_sessions(&cx.actor, &cx.realm, id, SessionKind::Offline).await?;
     let (first, max) = page_range(paging);
     let found = cx.core.admin().list_client_sessions(&cx.actor, &cx.realm, id, kind(&cx), first, max).await?;
     let (sessions, pager) = paging.queried(&cx, found);
@@ -153,7 +156,8 @@ async fn of_one_client(cx: Context) -> Result<Page, Error> {
 }
 
 async fn sign_out(cx: Context) -> Result<Reply, Error> {
-    let (sid, kind) = (cx.parameter("session"), kind(&cx));
+    let sid = cx.parameter("session");
+    let kind = kind(&cx);
     let found = cx.core.admin().find_session(&cx.actor, &cx.realm, sid, kind).await?;
     let session = found.ok_or(Error::NotFound(EntityKind::Session))?;
     let record = cx.core.user(&cx.realm, &session.user).await?;
@@ -196,9 +200,12 @@ fn after_sign_out(cx: &Context, is_own: bool, list: &str, message: String) -> Re
 
 async fn sign_out_user(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let (id, name) = (&record.user.id, &record.user.username);
-    let online = cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, id, &[SessionKind::Online]).await?.len();
-    let offline = cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, id, &[SessionKind::Offline]).await?.len();
+    let id = &record.user.id;
+    let name = &record.user.username;
+    let online =
+        cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, id, &[SessionKind::Online]).await?.len();
+    let offline =
+        cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, id, &[SessionKind::Offline]).await?.len();
     let list = path!("users/{}/sessions", id);
     let page = Page::new("Sign out", format!("Sign {name} out everywhere?")).crumb(cx.link(name, &list));
     let mut form = Form::destructive(format!("Sign out {name}"))

@@ -81,7 +81,8 @@ fn subpage(cx: &Context, title: &str, lede: impl Into<String>) -> Page {
 
 /// The head and tabs of a provider's pages.
 fn frame(cx: &Context, storage: &Component) -> Page {
-    let (base, mappers) = (storage_path(storage), mappers::of(cx, storage).len());
+    let base = storage_path(storage);
+    let mappers = mappers::of(cx, storage).len();
     let button = |text, page: &str| cx.link(text, &format!("{base}/{page}")).button().dialog();
     let lede = format!("A provider of the type {}.", type_name(&storage.provider_id));
     let is_ldap = federation::is_ldap(storage);

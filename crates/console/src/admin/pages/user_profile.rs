@@ -186,7 +186,9 @@ async fn overview(cx: Context) -> Result<Page, Error> {
     let table = Table::new("Attributes in the order of forms", columns).rows(rows).pager(pager);
     let policy = match profile.unmanaged_attribute_policy {
         None => "Attributes that are not listed here are ignored.",
-        Some(UnmanagedPolicy::Enabled) => "Users and administrators can edit attributes that are not listed here.",
+        Some(UnmanagedPolicy::Enabled) => {
+            "Users and administrators can edit attributes that are not listed here."
+        }
         Some(UnmanagedPolicy::AdminEdit) => "Administrators can edit attributes that are not listed here.",
         Some(UnmanagedPolicy::AdminView) => "Administrators can view attributes that are not listed here.",
     };

@@ -71,7 +71,8 @@ fn user_path(user: &User) -> String {
 
 /// The head and tabs of a user's pages.
 pub(super) async fn frame(cx: &Context, record: &UserRecord) -> Result<Page, Error> {
-    let (user, base) = (&record.user, user_path(&record.user));
+    let user = &record.user;
+    let base = user_path(&record.user);
     let lockout = Lockout::of(cx, &cx.core.admin().brute_force_status(&cx.actor, &cx.realm, &user.id).await?);
     let sign_ins =
         cx.core.admin().last_sign_ins(&cx.actor, &cx.realm, std::slice::from_ref(&user.id)).await?;
@@ -109,7 +110,8 @@ pub(super) async fn frame(cx: &Context, record: &UserRecord) -> Result<Page, Err
 
 /// One sentence on whether the user can sign in.
 fn lede(cx: &Context, record: &UserRecord, lockout: Option<Lockout>) -> String {
-    let (user, name) = (&record.user, &record.user.username);
+    let user = &record.user;
+    let name = &record.user.username;
     let lacks_password = record
         .credentials
         .as_ref()

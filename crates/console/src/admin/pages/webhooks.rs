@@ -176,7 +176,8 @@ async fn rotate(cx: Context) -> Result<Reply, Error> {
 
 async fn delete(cx: Context) -> Result<Reply, Error> {
     let webhook = find(&cx)?;
-    let (name, pending) = (&webhook.name, log(webhook).backlog(&cx).await?.0);
+    let name = &webhook.name;
+    let pending = log(webhook).backlog(&cx).await?.0;
     let form = Form::destructive(format!("Delete {name}"))
         .consequence(count(pending, "pending message is", "pending messages are") + " lost.")
         .consequence("Its delivery log and its secret are deleted.")

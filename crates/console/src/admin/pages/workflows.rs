@@ -324,7 +324,8 @@ async fn guard(cx: Context) -> Result<Reply, Error> {
 
 async fn delete(cx: Context) -> Result<Reply, Error> {
     let stored = Stored::in_path(&cx).await?;
-    let (name, (waiting, _)) = (&stored.name, scheduled::totals(&cx, &stored).await?);
+    let name = &stored.name;
+    let (waiting, _) = scheduled::totals(&cx, &stored).await?;
     let form = Form::destructive(format!("Delete {name}"))
         .consequence(count(waiting, "scheduled step is", "scheduled steps are") + " cancelled.")
         .consequence("The steps that have run are not undone.")

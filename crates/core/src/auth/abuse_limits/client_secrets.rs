@@ -25,9 +25,6 @@ impl Default for ClientAddresses {
 
 impl Core {
     /// Counts a wrong secret, and decides whether the result of the comparison may be disclosed.
-    ///
-    /// # Errors
-    /// [`Error::RateLimited`]; [`Error::Unavailable`].
     pub async fn count_client_secret(
         &self,
         realm: &RealmView,

@@ -53,7 +53,8 @@ impl Counter {
         let unit = if limit.is_per_address() { network::unit(request.ip).to_string() } else { String::new() };
         let user = request.user.filter(|_| limit.is_per_user()).map_or("", |user| user.as_str());
         // The window is part of the name, so that markers of a longer window stop counting when it is shortened.
-        let (prefix, secs) = (request.action.counter_prefix(), rate.window.secs());
+        let prefix = request.action.counter_prefix();
+        let secs = rate.window.secs();
         // A flood elsewhere must not lift the limits on guesses and SMS. If the realm's own share is full, they refuse.
         let charged_to = if limit == Limit::WrongEmailCodes || limit.is_for_sms() {
             realm.id.clone()
@@ -106,9 +107,6 @@ impl Default for Counters {
 
 impl Counters {
     /// Counts one request. Returns `false` if the counter is full.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub(super) async fn count(
         &self,
         sessions: &Sessions,
@@ -209,12 +207,14 @@ mod tests {
         let folder = std::env::temp_dir().join(format!("keyraft-abuse-limits-{}", random::uuid()));
         let settings = ClusterSettings { max_state_bytes: 4_000, ..ClusterSettings::new(&folder) };
         let sessions = Sessions::new(Cluster::open(settings).await.expect("opens"));
-        let (counters, view) = (Counters::default(), sessions.view().await.expect("reads"));
+        let counters = Counters::default();
+        let view = sessions.view().await.expect("reads");
         let rate = Rate { count: 1, window: DurationMs::from_secs(3_600) };
 
         let mut is_counted = true;
         for number in 0..10_000 {
-            let (name, charged_to) = (number.to_string(), MARKER_REALM.into());
+            let name = number.to_string();
+            let charged_to = MARKER_REALM.into();
             let counter = Counter { limit: Limit::FailedLogins, rate, name, charged_to };
             assert!(counters.count(&sessions, &view, &counter).await.expect("is admitted"));
             is_counted = counter.is_full(&view);
@@ -224,7 +224,8 @@ mod tests {
         }
 
         assert!(!is_counted, "the capacity was never reached");
-        let (name, charged_to) = ("a failure email".to_owned(), MARKER_REALM.into());
+        let name = "a failure email".to_owned();
+        let charged_to = MARKER_REALM.into();
         let mails = Counter { limit: Limit::UserFailureMails, rate, name, charged_to };
         assert!(!counters.count(&sessions, &view, &mails).await.expect("is answered"));
         let key =

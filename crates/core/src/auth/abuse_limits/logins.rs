@@ -46,9 +46,6 @@ impl Core {
     /// Lets a credential check begin. Returns `None` if the limit does not apply to `ip`.
     ///
     /// `password` has the username as it was typed: using the user's id would reveal which names are one account.
-    ///
-    /// # Errors
-    /// [`Error::RateLimited`]; [`Error::Unavailable`].
     pub(crate) async fn begin_limited_login(
         &self,
         realm: &RealmView,
@@ -70,9 +67,6 @@ impl Core {
     /// Counts a failure, and passes the result on unless the limit was reached in the meantime.
     ///
     /// Attempts at a locked-out user count too, or the counter would reveal that the account exists.
-    ///
-    /// # Errors
-    /// [`Error::RateLimited`]; [`Error::Unavailable`].
     pub(crate) async fn end_limited_login(
         &self,
         login: Option<Box<LimitedLogin>>,

@@ -32,9 +32,6 @@ impl SmsPurpose {
 
 impl Core {
     /// Counts an SMS, and returns whether it may be sent. A refusal emits an event.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn may_send_sms(
         &self,
         realm: &RealmView,

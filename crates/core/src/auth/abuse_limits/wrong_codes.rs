@@ -13,7 +13,7 @@ use crate::{
     Core, Error,
     auth::{
         attempts,
-        challenge::{LoginChallenge, ChallengeChannel},
+        challenge::{ChallengeChannel, LoginChallenge},
     },
 };
 

@@ -44,13 +44,18 @@ fn migrated_tokens_outlive_only_a_log_that_was_lost_before_the_realm_opened() {
 
 #[test]
 fn earlier_links_need_a_record_of_their_use() {
-    let (reset, actions) = (link(ActionTokenPurpose::ResetCredentials), link(ActionTokenPurpose::ExecuteActions));
+    let reset = link(ActionTokenPurpose::ResetCredentials);
+    let actions = link(ActionTokenPurpose::ExecuteActions);
     for (link, of_older, of_newer) in [
         (&reset, Ok(Records::LogAndPassword(&reset)), Ok(Records::LogAndMigrated)),
         (&actions, Ok(Records::LogAndPassword(&actions)), Ok(Records::LogAndMigrated)),
         (&link(ActionTokenPurpose::VerifyEmail), Ok(Records::Log), Ok(Records::Log)),
         (&link(ActionTokenPurpose::UpdateEmail), Ok(Records::Log), Ok(Records::Log)),
-        (&link(ActionTokenPurpose::LinkIdentityProvider), Err(CutOffReason::Imported), Err(CutOffReason::Imported)),
+        (
+            &link(ActionTokenPurpose::LinkIdentityProvider),
+            Err(CutOffReason::Imported),
+            Err(CutOffReason::Imported),
+        ),
     ] {
         let found =
             [Revocations::Missing, Revocations::Tokens, Revocations::TokensAndLinks].map(|revocations| {

@@ -81,8 +81,8 @@ mod tests {
 
     #[test]
     fn saml_back_channel_prefers_soap_and_posts_only_without_front_channel_logout() {
-        let (post, soap) =
-            ((saml_attribute::LOGOUT_URL_POST.key, "/slo"), (saml_attribute::LOGOUT_URL_SOAP.key, "/soap"));
+        let post = (saml_attribute::LOGOUT_URL_POST.key, "/slo");
+        let soap = (saml_attribute::LOGOUT_URL_SOAP.key, "/soap");
         let by_soap = Some(BackChannel::Soap("https://sp.example/soap".into()));
 
         assert_eq!(

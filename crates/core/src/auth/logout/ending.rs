@@ -12,9 +12,6 @@ use super::{BOTH_KINDS, InformedClients, Names, listens, notification};
 use crate::{Core, Error, RealmView, identity::actor::Actor};
 
 /// Ends a session, notifies those of its clients that have a back-channel logout URL, and returns the ended sessions.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn end(
     core: &Core,
     realm: &RealmView,
@@ -26,9 +23,6 @@ pub async fn end(
 }
 
 /// Like [`end`], without notifying the clients that are informed in another way.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn end_except(
     core: &Core,
     realm: &RealmView,
@@ -58,16 +52,14 @@ pub async fn end_except(
 }
 
 /// Like [`end`] for several sessions at once.
-///
-/// # Errors
-/// [`Error::Unavailable`].
 pub async fn end_several(
     core: &Core,
     realm: &RealmView,
     issuer: &str,
     which: &[(String, SessionKind)],
 ) -> Result<Vec<UserSession>, Error> {
-    let (mut clients, mut sessions) = (BTreeSet::new(), Vec::new());
+    let mut clients = BTreeSet::new();
+    let mut sessions = Vec::new();
     for (sid, kind) in which {
         if let Some(session) = core.sessions.view_of(sid, *kind).await?.session(sid, *kind) {
             clients.extend(session.clients.keys().cloned());
@@ -93,12 +85,14 @@ impl Core {
         realm: &RealmView,
         user: &UserId,
     ) -> Result<Vec<UserSession>, Error> {
-        let of = &realm.id;
+        let realm_id = &realm.id;
         let Some(issuer) = &actor.request().issuer else {
-            return self.sessions.end_online(of, user).await.map(|()| Vec::new());
+            return self.sessions.end_online(realm_id, user).await.map(|()| Vec::new());
         };
-        let (mut sessions, mut notifications, mut names) = (Vec::new(), Vec::new(), Names::default());
-        for session in self.sessions.of_user(of, user, &[SessionKind::Online]).await? {
+        let mut sessions = Vec::new();
+        let mut notifications = Vec::new();
+        let mut names = Names::default();
+        for session in self.sessions.of_user(realm_id, user, &[SessionKind::Online]).await? {
             let clients = listeners(self, realm, session.clients.keys()).await;
             if !clients.is_empty() {
                 names.add(&session, |id| clients.contains(id));
@@ -107,12 +101,12 @@ impl Core {
             sessions.push(Arc::unwrap_or_clone(session));
         }
         if notifications.is_empty() {
-            return self.sessions.end_online(of, user).await.map(|()| sessions);
+            return self.sessions.end_online(realm_id, user).await.map(|()| sessions);
         }
-        names.keep(self, of).await;
+        names.keep(self, realm_id).await;
         // A client may join a session before it ends, so all are named. Delivery skips those without a URL.
         let notify = NotificationTargets { issuer: issuer.clone(), clients: None };
-        let end = EndUser { realm: of.clone(), user: user.clone(), notify };
+        let end = EndUser { realm: realm_id.clone(), user: user.clone(), notify };
         let ended = self.sessions.end_user_and_notify(end, notifications).await;
         self.wake_job();
         ended.map(|()| sessions)
@@ -128,13 +122,14 @@ impl Core {
         user: &UserId,
         client: &Client,
     ) -> Result<(), Error> {
-        let (of, id) = (&realm.id, &client.id);
+        let realm_id = &realm.id;
+        let id = &client.id;
         if let Some(issuer) = &actor.request().issuer
             && listens(client)
         {
-            let mut sessions = self.sessions.of_user(of, user, &[SessionKind::Online]).await?;
+            let mut sessions = self.sessions.of_user(realm_id, user, &[SessionKind::Online]).await?;
             sessions.retain(|session| session.clients.contains_key(id));
-            Names::of(&sessions, |one| one == id).keep(self, of).await;
+            Names::of(&sessions, |one| one == id).keep(self, realm_id).await;
             for session in sessions {
                 let end = EndAndNotify {
                     sid: session.sid.clone(),
@@ -147,7 +142,7 @@ impl Core {
             }
             self.wake_job();
         }
-        let scope = FenceScope::ClientAtUser(of.clone(), user.clone(), id.clone());
+        let scope = FenceScope::ClientAtUser(realm_id.clone(), user.clone(), id.clone());
         self.sessions.end_before(scope, &BOTH_KINDS).await
     }
 

@@ -53,10 +53,12 @@ impl Names {
         if self.0.is_empty() {
             return;
         }
-        let (core, realm) = (core.clone(), realm.clone());
+        let core = core.clone();
+        let realm = realm.clone();
         let writes =
             futures::stream::iter(self.0).map(Ok).try_for_each_concurrent(MAX_WRITES, move |(key, notes)| {
-                let (core, realm) = (core.clone(), realm.clone());
+                let core = core.clone();
+                let realm = realm.clone();
                 async move { core.keep_logout_record(&realm, &key, &notes, LIFESPAN).await }
             });
         if let Err(error) = writes.await {
@@ -68,9 +70,6 @@ impl Names {
 impl Core {
     /// Returns the notes with the name that a SAML client had in an ended session, if they were kept. `sid` is the
     /// public id.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn kept_name(
         &self,
         realm: &RealmId,

@@ -34,9 +34,6 @@ impl Core {
     }
 
     /// Returns a record without consuming it. It writes nothing, so any caller may name a key.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn logout_record<T: DeserializeOwned>(
         &self,
         realm: &RealmId,
@@ -50,9 +47,6 @@ impl Core {
     }
 
     /// Removes a record. Returns `true` to the one caller that removed it.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn consume_logout_record(&self, realm: &RealmId, key: &str) -> Result<bool, Error> {
         let take = Command::TakePending { realm: realm.clone(), id: id_of(key), kind: PendingKind::Saml };
         match self.sessions.write(take).await? {

@@ -4,7 +4,7 @@
 //! expects a *placeholder*, and the current token is rotated under that name. That is one ordinary command, so parallel
 //! uses are counted like those of any token.
 
-use keyraft_cluster::session::{RefreshChain, ClientSession};
+use keyraft_cluster::session::{ClientSession, RefreshChain};
 use keyraft_model::UnixMs;
 
 const PREFIX: &str = "keycloak:";
@@ -30,7 +30,11 @@ pub(in crate::auth) fn awaits_keycloak_token(chain: &RefreshChain) -> bool {
 }
 
 /// Returns the chain's placeholder if it stands for this token.
-pub(in crate::auth) fn placeholder_for<'a>(chain: &'a RefreshChain, jti: &str, issued: UnixMs) -> Option<&'a str> {
+pub(in crate::auth) fn placeholder_for<'a>(
+    chain: &'a RefreshChain,
+    jti: &str,
+    issued: UnixMs,
+) -> Option<&'a str> {
     let placeholder = chain.issued.first().filter(|_| awaits_keycloak_token(chain)).unwrap_or(&chain.jti);
     let (last_refresh, used_jti) = placeholder.strip_prefix(PREFIX)?.split_once(':')?;
     // Prevents replay: the tokens that Keycloak has seen spent are older, or the one that it names.
@@ -46,7 +50,8 @@ mod tests {
     #[test]
     fn migrated_chain_admits_the_current_token_as_often_as_any_other() {
         let moved = chain("used", 1, UnixMs(5_000), UnixMs(i64::MAX));
-        let rotated = RefreshChain { jti: moved.issued[0].clone(), issued: vec!["next".into()], ..moved.clone() };
+        let rotated =
+            RefreshChain { jti: moved.issued[0].clone(), issued: vec!["next".into()], ..moved.clone() };
         let passed = RefreshChain { jti: "next".into(), issued: vec!["last".into()], ..moved.clone() };
         for (case, chain, jti, issued, max_reuse, is_spent) in [
             ("current", &moved, "current", 5_000, 0, false),

@@ -40,7 +40,8 @@ mod tests {
 
     #[test]
     fn internal_id_is_stable_and_lies_in_the_slot_of_its_user() {
-        let (realm, user) = (RealmId::from("shop"), UserId::from("alice"));
+        let realm = RealmId::from("shop");
+        let user = UserId::from("alice");
         for (keycloak_sid, expected) in [
             ("VWSJUbeUrWLQV301x1JXql12", "vNCUeVt7iQwYF2Om9-movedP"),
             ("4c35eca0-3a2b-4914-9d46-a75ae136ad52", "vP86_COy8dBsrl8RE-moved1"),

@@ -82,7 +82,8 @@ async fn search(
     kind: SessionKind,
     used: Option<&SessionUse>,
 ) -> Result<(ClusterView, Option<Arc<UserSession>>), Error> {
-    let (view, cluster) = (sessions.view().await?, &sessions.cluster);
+    let view = sessions.view().await?;
+    let cluster = &sessions.cluster;
     if let Some(session) = in_memory(&view, realm, named, kind) {
         return Ok((view, Some(session)));
     }
@@ -113,7 +114,8 @@ async fn search(
 impl Core {
     /// Like [`public_sid`] for the internal id of an online session in this node's memory. Any other id stays as it is.
     pub fn public_sid_in_memory(&self, sid: &str) -> String {
-        let session = ids::is_internal(sid).then(|| self.cluster.local_view().session(sid, SessionKind::Online));
+        let session =
+            ids::is_internal(sid).then(|| self.cluster.local_view().session(sid, SessionKind::Online));
         session.flatten().as_deref().map_or(sid, public_sid).to_owned()
     }
 

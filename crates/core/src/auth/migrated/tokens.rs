@@ -31,7 +31,8 @@ pub fn verify_internal(realm: &RealmView, token: &str) -> Result<InternalToken, 
         Err(keyraft_crypto::Error::AlgorithmNotAllowed(_)) => verify(Algorithm::HS256)?,
         result => result?,
     };
-    let (mut is_outdated, claims) = (verified.algorithm != Algorithm::HS512, &mut verified.claims);
+    let mut is_outdated = verified.algorithm != Algorithm::HS512;
+    let claims = &mut verified.claims;
     if let (None, Some(sid)) = (claims.get("sid"), claims.get("session_state")) {
         claims.insert("sid".to_owned(), sid.clone());
         is_outdated = true;

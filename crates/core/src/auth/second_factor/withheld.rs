@@ -12,9 +12,6 @@ use crate::{
 impl Core {
     /// Returns the `client_id` of each client whose roles and audience wait for the user's second factor. It looks among
     /// the owners of the granted roles, and among the `audiences` that mappers name.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn withheld_clients(
         &self,
         realm: &RealmView,

@@ -79,7 +79,8 @@ impl Sessions {
     ) -> Result<RotationOutcome, Error> {
         if let Some(expected) = token.overtaken() {
             // Prevents replay by a race: the expected token can be spent once, so only one request advances the chain.
-            let (presented, next) = (expected.clone(), token.jti.to_owned());
+            let presented = expected.clone();
+            let next = token.jti.to_owned();
             let lost = RotateRefresh { presented, next, max_reuse: 0, ..rotate.clone() };
             match self.rotate(lost).await? {
                 RotationOutcome::Rotated { .. } => {}
@@ -108,7 +109,7 @@ fn newest_position(issued: &[String]) -> Option<UnixMs> {
 
 #[cfg(test)]
 mod tests {
-    use keyraft_cluster::session::{RefreshChain, SessionTimeouts, SessionNotes};
+    use keyraft_cluster::session::{RefreshChain, SessionNotes, SessionTimeouts};
 
     use super::*;
 
@@ -148,7 +149,8 @@ mod tests {
             ("an earlier release rotated in this epoch", old(), 9_001, jti_at(8_000), 9_000, BEGAN, true),
         ];
         for (case, expected, last_use, jti, issued, epoch_began, is_spent) in table {
-            let (held, issued) = (&expecting(expected, last_use), UnixMs(issued));
+            let held = &expecting(expected, last_use);
+            let issued = UnixMs(issued);
             let token = ChainedToken { reuse_id: "chain", jti: &jti, issued, held, epoch_began };
             assert_eq!(token.is_spent(0), is_spent, "{case}");
         }

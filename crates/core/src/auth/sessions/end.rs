@@ -2,8 +2,8 @@
 
 use keyraft_cluster::{
     command::{
-        Command, EndAndNotify, EndUser, FenceScope, LogoutNotification, NewNotification, NotificationTargets,
-        CommandOutcome, NotificationOutcome,
+        Command, CommandOutcome, EndAndNotify, EndUser, FenceScope, LogoutNotification, NewNotification,
+        NotificationOutcome, NotificationTargets,
     },
     session::{SessionKind, UserSession},
 };
@@ -17,17 +17,11 @@ const NOTIFICATIONS_PER_ENTRY: usize = 100;
 
 impl Sessions {
     /// Ends a user session with all its client sessions, and returns what was ended for logout notifications.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn end(&self, sid: &str, kind: SessionKind) -> Result<Vec<UserSession>, Error> {
         ended(self.write(Command::EndSession { sid: sid.to_owned(), kind }).await?)
     }
 
     /// Ends one client session. With `or_session`, the user session ends too if that was its only client.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn end_client(
         &self,
         sid: &str,
@@ -42,17 +36,11 @@ impl Sessions {
 
     /// Ends a user session or client session. The same command queues the logout notifications, so that none is lost if
     /// this node fails.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn end_and_notify(&self, end: EndAndNotify) -> Result<Vec<UserSession>, Error> {
         ended(self.write(Command::EndAndNotify(end)).await?)
     }
 
     /// Ends sessions that are in memory, 100 per command, and queues their logout notifications.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn end_several(
         &self,
         which: &[(String, SessionKind)],
@@ -67,9 +55,6 @@ impl Sessions {
     }
 
     /// Queues logout notifications for sessions that were ended together.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn notify(&self, notifications: Vec<NewNotification>) -> Result<(), Error> {
         let mut notifications = notifications;
         while !notifications.is_empty() {
@@ -81,9 +66,6 @@ impl Sessions {
     }
 
     /// Claims due logout notifications, so that no other node delivers them for `lifespan`.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn claim_notifications(
         &self,
         max: u32,
@@ -107,26 +89,17 @@ impl Sessions {
     }
 
     /// Ends every session of a scope that started before now. It writes one fence, however many sessions there are.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn end_before(&self, scope: FenceScope, kinds: &[SessionKind]) -> Result<(), Error> {
         self.write(Command::EndBefore { scope, kinds: kinds.to_vec() }).await.map(|_| ())
     }
 
     /// Ends all online sessions of a user without notifying clients.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn end_online(&self, realm: &RealmId, user: &UserId) -> Result<(), Error> {
         self.end_before(FenceScope::User(realm.clone(), user.clone()), &[SessionKind::Online]).await
     }
 
     /// Ends all online sessions of a user and queues their logout notifications in the same command. If there are too
     /// many for one command, the notifications follow separately.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn end_user_and_notify(
         &self,
         end: EndUser,

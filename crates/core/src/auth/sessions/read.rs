@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use keyraft_cluster::{
-    PresentedCode, ClusterView,
+    ClusterView, PresentedCode,
     backing::SessionOwner,
     command::{Command, HandleHash, MoveForward, SessionUse},
     session::{SessionKind, UserSession},
@@ -39,7 +39,12 @@ impl Sessions {
     ///
     /// # Errors
     /// As [`Sessions::view_of`].
-    pub async fn view_of_user(&self, realm: &RealmId, user: &UserId, kind: SessionKind) -> Result<ClusterView, Error> {
+    pub async fn view_of_user(
+        &self,
+        realm: &RealmId,
+        user: &UserId,
+        kind: SessionKind,
+    ) -> Result<ClusterView, Error> {
         Ok(self.cluster.view_of_user(realm, user, kind).await?)
     }
 

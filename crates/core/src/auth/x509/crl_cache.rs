@@ -111,7 +111,9 @@ impl Core {
             None => None,
         };
         if entry.version != version || entry.is_due(self.cluster.local_view().now()) {
-            let (core, realm, location) = (self.clone(), realm.clone(), location.to_owned());
+            let core = self.clone();
+            let realm = realm.clone();
+            let location = location.to_owned();
             // A task outlives a caller that gives up. Otherwise each waiting caller would begin a slow request anew.
             let reload = tokio::spawn(async move {
                 let loaded = core.load_crl(&location, file.as_deref()).await;

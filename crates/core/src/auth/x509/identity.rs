@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use keyraft_authz::pattern::Extractor;
 use keyraft_crypto::{
-    client_certificate::{ClientCertificate, DistinguishedName, CertificateSource},
+    client_certificate::{CertificateSource, ClientCertificate, DistinguishedName},
     digest, encoding,
     pkix::{certificate::Certificate, name::X500Name},
 };
@@ -61,7 +61,9 @@ pub(super) fn extract(
 fn matched(config: ExecutionConfig<'_>, name: Option<String>) -> Result<Option<String>, X509Refusal> {
     let Some(pattern) = config.filled(x509_config::PATTERN.key) else { return Ok(name) };
     let extractor = Extractor::new(pattern).ok_or_else(|| {
-        X509Refusal::Invalid("The regular expression is not supported or does not have exactly one group.".into())
+        X509Refusal::Invalid(
+            "The regular expression is not supported or does not have exactly one group.".into(),
+        )
     })?;
     Ok(name.and_then(|name| extractor.find(&name).map(str::to_owned)))
 }
@@ -79,9 +81,12 @@ impl Core {
                 return Ok(self.find_user(realm, identity.trim()).await?.ok_or(X509Refusal::NoUser));
             }
             Some(BY_ATTRIBUTES) => {}
-            Some(other) => return Ok(Err(X509Refusal::Invalid(format!("User mapping '{other}' is unknown.")))),
+            Some(other) => {
+                return Ok(Err(X509Refusal::Invalid(format!("User mapping '{other}' is unknown."))));
+            }
         }
-        let (names, values) = (attribute_names(config), parts(identity));
+        let names = attribute_names(config);
+        let values = parts(identity);
         if names.len() != values.len() || names.iter().chain(&values).any(String::is_empty) {
             return Ok(Err(X509Refusal::NoUser));
         }

@@ -112,7 +112,8 @@ impl Revocation<'_> {
     ) -> Result<OcspStatus, String> {
         let configured = self.config.filled(x509_config::RESPONDER_URI.key);
         let urls = configured.map_or_else(|| certificate.ocsp_urls(), |url| vec![url.trim().to_owned()]);
-        let (nonce, now_secs) = (random::bytes(), self.now_secs);
+        let nonce = random::bytes();
+        let now_secs = self.now_secs;
         let query = OcspQuery { certificate, issuer, responder, nonce, now_secs };
         let mut failure = "the certificate names no responder".to_owned();
         for url in urls.iter().take(MAX_URLS) {

@@ -28,7 +28,10 @@ fn listed<'a>(config: ExecutionConfig<'a>, key: &str) -> Vec<&'a str> {
 /// Checks the required key usages, extended key usages and policies. The error is the reason for a refusal.
 ///
 /// Keycloak only logs a missing usage unless the extension is critical, which makes the requirement ineffective.
-pub(super) fn check_purposes(config: ExecutionConfig<'_>, certificate: &Certificate<'_>) -> Result<(), String> {
+pub(super) fn check_purposes(
+    config: ExecutionConfig<'_>,
+    certificate: &Certificate<'_>,
+) -> Result<(), String> {
     for name in listed(config, x509_config::KEY_USAGE.key) {
         let bit = KEY_USAGES.iter().position(|known| known.eq_ignore_ascii_case(name));
         match certificate.has_key_usage(bit.ok_or_else(|| format!("Key usage '{name}' is unknown."))?) {
@@ -43,7 +46,8 @@ pub(super) fn check_purposes(config: ExecutionConfig<'_>, certificate: &Certific
             return Err(format!("Extended Key Usage '{oid}' is missing."));
         }
     }
-    let (required, policies) = (listed(config, x509_config::POLICIES.key), certificate.policies());
+    let required = listed(config, x509_config::POLICIES.key);
+    let policies = certificate.policies();
     let held = required.iter().filter(|oid| policies.iter().any(|policy| policy == **oid)).count();
     let is_any =
         config.get(x509_config::POLICY_MODE.key).is_some_and(|mode| mode.eq_ignore_ascii_case("Any"));

@@ -9,8 +9,8 @@ use keyraft_realm::representation::input::{AttributesInput, List, MultiAttribute
 use serde::Serialize;
 
 use super::{
-    GroupInput, SubjectNames, OwnerInput, PolicyInput, RequirementInput, ResourceInput, ResourceServerInput,
-    ScopeInput,
+    GroupInput, OwnerInput, PolicyInput, RequirementInput, ResourceInput, ResourceServerInput, ScopeInput,
+    SubjectNames,
     rule::{TIME_KEYS, time_fields},
 };
 use crate::RealmView;
@@ -53,7 +53,12 @@ pub fn show_scope(scope: &Scope) -> ScopeInput {
 /// Returns the representation of a resource; with its scopes and attributes if `is_deep`.
 ///
 /// `names` has its owner, who may be the resource server's client.
-pub fn show_resource(set: &PolicySet, names: &SubjectNames, resource: &Resource, is_deep: bool) -> ResourceInput {
+pub fn show_resource(
+    set: &PolicySet,
+    names: &SubjectNames,
+    resource: &Resource,
+    is_deep: bool,
+) -> ResourceInput {
     let (id, name) = match &resource.owner {
         Some(user) => (user.to_string(), names.username(user)),
         None => (set.server.id.to_string(), names.client_id(&set.server.id)),
@@ -115,7 +120,12 @@ pub fn show_policy(
 }
 
 /// Adds the resources and scopes of a policy to its representation, as `fields=*` does.
-pub fn with_targets(shown: PolicyInput, set: &PolicySet, names: &SubjectNames, policy: &Policy) -> PolicyInput {
+pub fn with_targets(
+    shown: PolicyInput,
+    set: &PolicySet,
+    names: &SubjectNames,
+    policy: &Policy,
+) -> PolicyInput {
     let resources = policy.resources.iter().filter_map(|id| set.resource(id));
     let resources = List(resources.map(|resource| show_resource(set, names, resource, true)).collect());
     let scopes = List(policy.scopes.iter().filter_map(|id| set.scope(id)).map(show_scope).collect());

@@ -1,13 +1,13 @@
 //! Converts the input of a policy or permission to its entity.
 
-use keyraft_authz::{PolicySetEdit, PolicySet, evaluation};
+use keyraft_authz::{PolicySet, PolicySetEdit, evaluation};
 use keyraft_model::{
     AuthzScopeId, PolicyId, ResourceId,
     authorization::{Policy, Resource, Rule, Scope},
 };
 
 use super::{
-    SubjectNames, PolicyInput, filled, invalid,
+    PolicyInput, SubjectNames, filled, invalid,
     rule::{self, Resolver, resolve},
 };
 use crate::{Error, Field, RealmView};

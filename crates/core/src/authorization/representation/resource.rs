@@ -1,13 +1,13 @@
 //! Converts the inputs of resources and scopes to their entities.
 
-use keyraft_authz::{PolicySetEdit, PolicySet};
+use keyraft_authz::{PolicySet, PolicySetEdit};
 use keyraft_model::{
     AuthzScopeId, Conflict, ResourceId, UserId,
     authorization::{Resource, Scope},
 };
 use keyraft_realm::representation::input::MultiAttributesInput;
 
-use super::{SubjectNames, ResourceInput, ScopeInput, distinct, filled, invalid};
+use super::{ResourceInput, ScopeInput, SubjectNames, distinct, filled, invalid};
 use crate::{Error, Field};
 
 /// Adds a scope, or replaces the one with the input's id or, if it has none, with its name. Returns its id.
@@ -20,7 +20,8 @@ pub fn put_scope(edit: &mut PolicySetEdit, input: &ScopeInput) -> Result<AuthzSc
         .map(AuthzScopeId::from)
         .or_else(|| edit.scope_by_name(name).map(|scope| scope.id.clone()))
         .unwrap_or_else(AuthzScopeId::random);
-    let (display_name, icon_uri) = (input.display_name.clone(), input.icon_uri.clone());
+    let display_name = input.display_name.clone();
+    let icon_uri = input.icon_uri.clone();
     edit.put_scope(Scope { id: id.clone(), name: name.to_owned(), display_name, icon_uri })?;
     Ok(id)
 }
@@ -29,7 +30,11 @@ pub fn put_scope(edit: &mut PolicySetEdit, input: &ScopeInput) -> Result<AuthzSc
 ///
 /// # Errors
 /// [`Error::Conflict`] for a name (`resource`) or id (`resource id`) that is taken; [`Error::Invalid`].
-pub fn create_resource(edit: &mut PolicySetEdit, names: &SubjectNames, input: &ResourceInput) -> Result<ResourceId, Error> {
+pub fn create_resource(
+    edit: &mut PolicySetEdit,
+    names: &SubjectNames,
+    input: &ResourceInput,
+) -> Result<ResourceId, Error> {
     check_uris(input)?;
     if input.owner.as_ref().is_some_and(|owner| owner.id.is_none()) {
         return Err(invalid(Field::Owner, "You must specify the resource owner."));
@@ -50,7 +55,11 @@ pub fn create_resource(edit: &mut PolicySetEdit, names: &SubjectNames, input: &R
 ///
 /// # Errors
 /// [`Error::Invalid`]; [`Error::Conflict`] if the owner has another resource with the name.
-pub fn put_resource(edit: &mut PolicySetEdit, names: &SubjectNames, input: &ResourceInput) -> Result<ResourceId, Error> {
+pub fn put_resource(
+    edit: &mut PolicySetEdit,
+    names: &SubjectNames,
+    input: &ResourceInput,
+) -> Result<ResourceId, Error> {
     check_uris(input)?;
     let owner = match with_id(edit, input) {
         Some(stored) => stored.owner.clone(),
@@ -64,7 +73,11 @@ fn with_id<'a>(set: &'a PolicySet, input: &ResourceInput) -> Option<&'a Resource
 }
 
 /// Resolves the owner of an input; `None` is the resource server.
-pub(super) fn owner(set: &PolicySet, names: &SubjectNames, input: &ResourceInput) -> Result<Option<UserId>, Error> {
+pub(super) fn owner(
+    set: &PolicySet,
+    names: &SubjectNames,
+    input: &ResourceInput,
+) -> Result<Option<UserId>, Error> {
     let Some(owner) = &input.owner else { return Ok(None) };
     let references = [filled(owner.id.as_ref()), filled(owner.name.as_ref())];
     if references == [None, None] || references[0] == Some(set.server.id.as_str()) {

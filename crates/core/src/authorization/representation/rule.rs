@@ -10,7 +10,7 @@ use keyraft_model::{
 use keyraft_realm::representation::input::AttributesInput;
 use serde::de::DeserializeOwned;
 
-use super::{GroupInput, SubjectNames, PolicyInput, RequirementInput, distinct, filled, invalid};
+use super::{GroupInput, PolicyInput, RequirementInput, SubjectNames, distinct, filled, invalid};
 use crate::{Error, Field, RealmView};
 
 /// The keys of `config` that every type has.
@@ -214,7 +214,8 @@ impl<'a> Resolver<'a> {
     }
 
     fn role(&self, name: &str) -> Option<&'a Role> {
-        let (roles, names) = (&self.realm.roles, self.names);
+        let roles = &self.realm.roles;
+        let names = self.names;
         let of_client = |(client, role): (&str, &str)| roles.find_by_name(Some(names.client(client)?), role);
         roles
             .find(&RoleId::from(name))
@@ -223,9 +224,11 @@ impl<'a> Resolver<'a> {
     }
 
     fn roles(&mut self, input: &PolicyInput) -> Result<Vec<Requirement<RoleId>>, Error> {
-        let (mut roles, mut seen) = (Vec::new(), HashSet::new());
+        let mut roles = Vec::new();
+        let mut seen = HashSet::new();
         for RequirementInput { id, required } in input.roles.as_deref().unwrap_or_default() {
-            let (name, required) = (id.as_deref().unwrap_or_default(), required.unwrap_or_default());
+            let name = id.as_deref().unwrap_or_default();
+            let required = required.unwrap_or_default();
             let Some(role) = self.role(name) else {
                 self.leave_out(input, required, "roles", format!("Role [{name}] could not be found."))?;
                 continue;
@@ -246,7 +249,8 @@ impl<'a> Resolver<'a> {
             .groups
             .as_deref()
             .ok_or_else(|| invalid("groups", "You must provide at least one group"))?;
-        let (realm, mut groups) = (self.realm, Vec::new());
+        let realm = self.realm;
+        let mut groups = Vec::new();
         for GroupInput { id, path, extend_children } in listed {
             let found = match id.as_deref().map(GroupId::from) {
                 Some(id) if realm.organization_groups.find(&id).is_some() => {

@@ -98,15 +98,21 @@ fn page<T>(results: impl Iterator<Item = T>, first: usize, max: Option<usize>) -
 
 /// Returns a page of scopes.
 pub fn search_scopes<'a>(set: &'a PolicySet, query: &ScopeQuery) -> Vec<&'a Scope> {
-    let (id, name) = (filled(query.id.as_ref()), Like::new(query.name.as_ref()));
+    let id = filled(query.id.as_ref());
+    let name = Like::new(query.name.as_ref());
     let matches =
         |scope: &&Scope| id.is_none_or(|id| id == scope.id.as_str()) && name.matches(Some(&scope.name));
     page(set.scopes().filter(matches), query.first, query.max)
 }
 
 /// Returns a page of resources. `names` has what the query mentions.
-pub fn search_resources<'a>(set: &'a PolicySet, names: &SubjectNames, query: &ResourceQuery) -> Vec<&'a Resource> {
-    let (id, uri) = (filled(query.id.as_ref()), filled(query.uri.as_ref()));
+pub fn search_resources<'a>(
+    set: &'a PolicySet,
+    names: &SubjectNames,
+    query: &ResourceQuery,
+) -> Vec<&'a Resource> {
+    let id = filled(query.id.as_ref());
+    let uri = filled(query.uri.as_ref());
     let whole_name = filled(query.name.as_ref()).filter(|_| query.exact_name);
     let name = Like::new(query.name.as_ref().filter(|_| !query.exact_name));
     let kind = Like::new(query.kind.as_ref());
@@ -149,10 +155,12 @@ pub fn search_resources<'a>(set: &'a PolicySet, names: &SubjectNames, query: &Re
 
 /// Returns a page of policies and permissions; `None` if the query names a resource or scope that does not exist.
 pub fn search_policies<'a>(set: &'a PolicySet, query: &PolicyQuery) -> Option<Vec<&'a Policy>> {
-    let (id, owner) = (filled(query.id.as_ref()), filled(query.owner.as_ref()));
+    let id = filled(query.id.as_ref());
+    let owner = filled(query.owner.as_ref());
     let resource = match filled(query.resource.as_ref()) {
         Some(id) => Some(set.resource(&ResourceId::from(id)).or_else(|| {
-            let (name, owner) = (query.resource.clone(), query.owner.clone());
+            let name = query.resource.clone();
+            let owner = query.owner.clone();
             let query = ResourceQuery { name, owner, max: Some(1), ..ResourceQuery::default() };
             search_resources(set, &SubjectNames::default(), &query).pop()
         })?),

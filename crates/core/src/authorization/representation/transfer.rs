@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, VecDeque};
 
-use keyraft_authz::{PolicySetEdit, PolicySet, evaluation};
+use keyraft_authz::{PolicySet, PolicySetEdit, evaluation};
 use keyraft_model::{
     PolicyId, UserId,
     authorization::{DecisionStrategy, Logic, Policy, Resource, ResourceServer, Rule},
@@ -10,8 +10,8 @@ use keyraft_model::{
 use keyraft_realm::representation::input::{AttributesInput, List};
 
 use super::{
-    SubjectNames, OwnerInput, PolicyForm, PolicyInput, ResourceInput, ResourceServerInput, ScopeInput, distinct,
-    find_policy, find_resource, find_scope, invalid, policy, put_scope, resource,
+    OwnerInput, PolicyForm, PolicyInput, ResourceInput, ResourceServerInput, ScopeInput, SubjectNames,
+    distinct, find_policy, find_resource, find_scope, invalid, policy, put_scope, resource,
     rule::{self, Resolver},
     show_policy, show_resource, show_scope, show_settings,
 };
@@ -165,7 +165,11 @@ struct Import<'a> {
 
 impl Import<'_> {
     fn report(&mut self, what: &'static str, name: Option<&String>, message: String) {
-        self.problems.push(AuthorizationImportProblem { what, name: name.cloned().unwrap_or_default(), message });
+        self.problems.push(AuthorizationImportProblem {
+            what,
+            name: name.cloned().unwrap_or_default(),
+            message,
+        });
     }
 
     fn resource(&mut self, input: &ResourceInput) -> Result<(), Error> {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use keyraft_authz::{PolicySetEdit, PolicySet};
+use keyraft_authz::{PolicySet, PolicySetEdit};
 use keyraft_model::{ClientUuid, RealmId};
 use keyraft_store::{
     Error, Tx, Versioned,
@@ -45,7 +45,8 @@ impl Revision {
         let Some(Versioned { value: head, ver }) = rows::find(tx, realm, client).await? else {
             return Ok(None);
         };
-        let (mut stored, mut since) = (PolicySet::default(), 0);
+        let mut stored = PolicySet::default();
+        let mut since = 0;
         if let Some(known) = known.filter(|known| head.follows(&known.head)) {
             (stored, since) = (known.stored.clone(), known.head.rev);
             for id in entities::removed_since(tx, realm, client, since).await? {

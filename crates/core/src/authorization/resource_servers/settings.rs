@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 
 use futures::future::BoxFuture;
-use keyraft_authz::{PolicySetEdit, PolicySet};
+use keyraft_authz::{PolicySet, PolicySetEdit};
 use keyraft_model::{
     Client, ClientUuid, EntityKind, RealmId, UserId,
     authorization::{AuthorizationEntity, ResourceServer},
@@ -29,7 +29,9 @@ use serde_json::Value;
 use super::revision::Revision;
 use crate::{
     Error, RealmView,
-    authorization::representation::{self, ImportMode, MentionedSubjects, SubjectNames, ResourceServerInput, mentioned},
+    authorization::representation::{
+        self, ImportMode, MentionedSubjects, ResourceServerInput, SubjectNames, mentioned,
+    },
     storage::read::is_unstorable,
 };
 
@@ -126,7 +128,8 @@ impl Conversion {
     }
 
     async fn store(&self, tx: &Tx, realm: &RealmId) -> Result<(), StoreError> {
-        let (server, epoch) = (self.server.clone(), keyraft_crypto::random::uuid());
+        let server = self.server.clone();
+        let epoch = keyraft_crypto::random::uuid();
         let head = ResourceServerHead { server, epoch, rev: FIRST_REV, is_converted: self.is_converted };
         rows::replace(tx, realm, &head, &self.entities).await
     }
@@ -154,16 +157,16 @@ pub fn install<'a>(
 ///
 /// The stored field stays until the first change, so that nodes of that release still export it.
 pub(super) async fn migrate(store: &Db, realm: &RealmView, client: &ClientUuid) -> Result<(), Error> {
-    let of = &realm.id;
+    let realm_id = &realm.id;
     let written = store.write_long(Isolation::Serializable, async |tx| {
-        if rows::find(&tx, of, client).await?.is_some() {
+        if rows::find(&tx, realm_id, client).await?.is_some() {
             return Ok(Vec::new());
         }
-        let found = clients::find(&tx, of, client).await?.filter(|found| is_enabled(&found.value));
+        let found = clients::find(&tx, realm_id, client).await?.filter(|found| is_enabled(&found.value));
         let Some(found) = found else { return Ok(Vec::new()) };
         let converted =
-            Conversion::leniently(&tx, &view_in(&tx, of, realm.scripts).await?, &found.value).await?;
-        converted.store(&tx, of).await?;
+            Conversion::leniently(&tx, &view_in(&tx, realm_id, realm.scripts).await?, &found.value).await?;
+        converted.store(&tx, realm_id).await?;
         Ok::<_, Error>(converted.problems)
     });
     let problems = match written.await {
@@ -196,7 +199,11 @@ async fn view_in(tx: &Tx, realm: &RealmId, scripts: ScriptCatalog) -> Result<Rea
 }
 
 /// Looks up the mentioned users and clients, including those that the transaction has written.
-async fn names_in(tx: &Tx, realm: &RealmId, mut mentioned: MentionedSubjects) -> Result<SubjectNames, StoreError> {
+async fn names_in(
+    tx: &Tx,
+    realm: &RealmId,
+    mut mentioned: MentionedSubjects,
+) -> Result<SubjectNames, StoreError> {
     let mut names = SubjectNames::default();
     mentioned.users.retain(|user| !is_unstorable(user));
     mentioned.clients.retain(|client| !is_unstorable(client));
@@ -256,7 +263,8 @@ pub fn install_imported<'a>(
 
 /// Returns the lines of [`install_imported`] without a database. Every user that a policy names is taken to exist.
 pub fn preview_imported(realm: &RealmView, imported: &[ClientData]) -> Result<Vec<String>, Error> {
-    let (mut names, mut lines) = (SubjectNames::default(), Vec::new());
+    let mut names = SubjectNames::default();
+    let mut lines = Vec::new();
     for ClientData { client, .. } in imported {
         names.add_client(&client.id, &client.client_id);
     }

@@ -84,7 +84,8 @@ fn rule(kind: BrokerMapper, mapper: &IdentityProviderMapper, alias: &str) -> Res
     use BrokerMapper as M;
     let text = |setting: Setting| mapper.config(setting.key).unwrap_or_default().to_owned();
     let filled = |setting| Some(text(setting)).filter(|value| !value.trim().is_empty());
-    let (name, friendly_name) = (filled(config::ATTRIBUTE_NAME), filled(config::ATTRIBUTE_FRIENDLY_NAME));
+    let name = filled(config::ATTRIBUTE_NAME);
+    let friendly_name = filled(config::ATTRIBUTE_FRIENDLY_NAME);
     let claims = || expectations(mapper, config::CLAIMS.key, config::ARE_CLAIM_VALUES_REGEX);
     let clears = mapper.setting(config::ALLOW_NULLABLE_PROPERTY);
     let importer = |to, source| Box::new(Importer { name: text(to).trim().to_owned(), source, clears });
@@ -157,7 +158,8 @@ fn expectations(
     if pairs.len() > MAX_CONDITIONS {
         return Err(format!("it compares more than {MAX_CONDITIONS} {list}"));
     }
-    let (count, are_patterns) = (pairs.len(), mapper.setting(regex_flag));
+    let count = pairs.len();
+    let are_patterns = mapper.setting(regex_flag);
     let expect = |Pair { key, value }| {
         if !are_patterns {
             return Ok((key, Expected::Equal(value)));

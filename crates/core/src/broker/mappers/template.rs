@@ -16,7 +16,8 @@ pub(super) fn may_read(template: &str, name: &str) -> bool {
 /// optional `| lowercase`, `| uppercase` or `| localpart`. Returns `None` if a claim is missing. A claim's text is never
 /// expanded again.
 pub(super) fn expand(template: &str, alias: &str, claims: &Claims) -> Option<String> {
-    let (mut expanded, mut rest) = (String::new(), template);
+    let mut expanded = String::new();
+    let mut rest = template;
     while let Some((before, (inner, after))) =
         rest.split_once("${").and_then(|(before, open)| Some((before, open.split_once('}')?)))
     {

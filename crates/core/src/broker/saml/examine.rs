@@ -3,7 +3,9 @@
 use keyraft_crypto::encoding;
 use keyraft_federation::{
     identity::BrokeredIdentity,
-    saml::{SamlCheck, ResponseExpectations, FailedSamlCheck, ProviderResponse, SamlProviderSettings, is_saml},
+    saml::{
+        FailedSamlCheck, ProviderResponse, ResponseExpectations, SamlCheck, SamlProviderSettings, is_saml,
+    },
 };
 use keyraft_model::EntityKind;
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
@@ -58,7 +60,8 @@ impl Core {
             Ok(received) => received,
             Err(refusal) => return Ok(Examination { refusals: vec![refusal], ..Examination::default() }),
         };
-        let (settings, xml) = (SamlProviderSettings(&provider), Some(received.document.to_indented_xml()));
+        let settings = SamlProviderSettings(&provider);
+        let xml = Some(received.document.to_indented_xml());
         let (response, opened) = match Box::pin(self.open_saml_response(view, settings, &received)).await {
             Ok(opened) => opened,
             Err(refusal) => {
@@ -66,8 +69,10 @@ impl Core {
             }
         };
         let (endpoint, request_id) = presumed_arrival(&response, endpoint);
-        let (entity_id, now) = (&settings.entity_id(issuer), self.cluster.local_view().now());
-        let mut refusals = response.refusals(settings, ResponseExpectations { entity_id, endpoint, request_id, now });
+        let entity_id = &settings.entity_id(issuer);
+        let now = self.cluster.local_view().now();
+        let mut refusals =
+            response.refusals(settings, ResponseExpectations { entity_id, endpoint, request_id, now });
         let identity = response.assertion.as_ref().and_then(|assertion| {
             mapped_identity(view, &provider, assertion).map_err(|refusal| refusals.push(refusal)).ok()
         });

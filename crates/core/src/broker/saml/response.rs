@@ -3,11 +3,14 @@
 use keyraft_crypto::encoding;
 use keyraft_federation::{
     identity::BrokeredIdentity,
-    saml::{SamlCheck, ResponseExpectations, FailedSamlCheck, ProviderResponse, SamlProviderSettings, identity_of, tokens_of, validity},
+    saml::{
+        FailedSamlCheck, ProviderResponse, ResponseExpectations, SamlCheck, SamlProviderSettings,
+        identity_of, tokens_of, validity,
+    },
 };
 use keyraft_model::{IdentityProvider, text};
 use keyraft_wire::saml::{
-    SamlDocument, Error as SamlError, TrustedElement,
+    Error as SamlError, SamlDocument, TrustedElement,
     artifact::Artifact,
     assertion::Assertion,
     binding::{Binding, ReceivedMessage},
@@ -43,9 +46,6 @@ pub enum SamlVerdict {
 
 impl Core {
     /// Checks a provider's answer, and consumes its assertion in the whole cluster if every check passes.
-    ///
-    /// # Errors
-    /// [`Error::Busy`]; [`Error::Unavailable`].
     pub async fn accept_saml_answer(
         &self,
         realm: &RealmView,
@@ -60,7 +60,9 @@ impl Core {
         };
         let assertion = match (response.refusals(settings, expected).into_iter().next(), response.assertion) {
             (None, Some(assertion)) => assertion,
-            (Some(refusal), _) if refusal.check != SamlCheck::Status => return Ok(SamlVerdict::Refused(refusal)),
+            (Some(refusal), _) if refusal.check != SamlCheck::Status => {
+                return Ok(SamlVerdict::Refused(refusal));
+            }
             (refusal, _) => {
                 let refusal =
                     refusal.unwrap_or_else(|| SamlCheck::Status.failed("the response has no assertion"));
@@ -98,7 +100,9 @@ impl Core {
             SamlAnswer::Response(received, encoded) => {
                 Ok((self.open_saml_response(realm, settings, received).await?.0, encoded.to_owned()))
             }
-            SamlAnswer::Artifact(artifact) => self.resolve_artifact(realm, settings, artifact, expected).await,
+            SamlAnswer::Artifact(artifact) => {
+                self.resolve_artifact(realm, settings, artifact, expected).await
+            }
         }
     }
 
@@ -133,8 +137,8 @@ impl Core {
     ) -> Result<(ProviderResponse, String), FailedSamlCheck> {
         Artifact::parse(artifact)?;
         let url = settings.artifact_url();
-        let url =
-            url.ok_or_else(|| SamlCheck::Document.failed("the provider has no artifactResolutionServiceUrl"))?;
+        let url = url
+            .ok_or_else(|| SamlCheck::Document.failed("the provider has no artifactResolutionServiceUrl"))?;
         let header = MessageHeader::new(expected.entity_id, Some(url), expected.now);
         let request = ArtifactResolve { header, artifact: artifact.to_owned() };
         let message = signer(realm, settings).and_then(|signer| match signer {
@@ -143,8 +147,8 @@ impl Core {
         });
         let message = message.map_err(|error| SamlCheck::Settings.failed(error.to_string()))?;
         let body = Box::pin(self.saml_soap_call(url, soap::envelope(message))).await;
-        let body =
-            body.map_err(|error| SamlCheck::Connection.failed(format!("artifact resolution failed: {error}")))?;
+        let body = body
+            .map_err(|error| SamlCheck::Connection.failed(format!("artifact resolution failed: {error}")))?;
         let outer = soap::open(&body)?;
         let inner = only(outer.children(), |child| child.is(SAMLP, "Response"))?;
         let verify = |certificates: Option<&[PeerCertificate]>| {

@@ -40,9 +40,6 @@ pub enum UpstreamLogoutError {
 
 impl Core {
     /// Ends the sessions that a logout token names, notifies their clients, and returns them.
-    ///
-    /// # Errors
-    /// [`UpstreamLogoutError`].
     pub async fn accept_upstream_logout(
         &self,
         realm: &RealmView,
@@ -53,7 +50,8 @@ impl Core {
         let claimed = unverified.claims.get("iss").and_then(Value::as_str).unwrap_or_default();
         let providers: Vec<_> =
             realm.identity_providers.iter().filter(|one| has_issuer(one, claimed)).collect();
-        let (mut ended, mut refusal) = (None, UpstreamLogoutError::UnknownIssuer);
+        let mut ended = None;
+        let mut refusal = UpstreamLogoutError::UnknownIssuer;
         for provider in providers {
             match self.log_out_for(realm, issuer, provider, token).await {
                 Ok(sessions) => ended.get_or_insert_with(Vec::new).extend(sessions),
@@ -90,7 +88,7 @@ impl Core {
             owner: format!("upstream logout|{}", provider.alias),
             id: digest::sha256(token.id.as_bytes()),
         };
-        let left = token.expires.saturating_sub(self.sessions.view().await?.now().secs());
+        let left = token.expires.saturating_sub(self.now().await?.secs());
         let lifespan = DurationMs::from_secs(left.clamp(0, MAX_MARKER_SECS) + MARGIN_SECS);
         if !self.sessions.take_once(key, lifespan).await? {
             return Err(UpstreamLogoutError::Replayed);
@@ -120,7 +118,8 @@ impl Core {
         selector: BrokerSessionSelector<'_>,
         kinds: &[SessionKind],
     ) -> Result<Vec<(String, SessionKind)>, Error> {
-        let (mut named, mut after) = (Vec::new(), String::new());
+        let mut named = Vec::new();
+        let mut after = String::new();
         loop {
             let mut keys = broker_sessions::named(&self.store, &realm.id, alias, selector, &after).await?;
             named.extend(self.active_among(realm, &keys, kinds).await?);

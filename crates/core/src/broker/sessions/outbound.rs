@@ -86,10 +86,12 @@ impl Core {
     }
 
     async fn call_providers(&self, issuer: Option<&str>, calls: Vec<(IdentityProvider, UserSession)>) {
-        let (core, issuer) = (self.clone(), issuer.map(str::to_owned));
+        let core = self.clone();
+        let issuer = issuer.map(str::to_owned);
         let all =
             futures::stream::iter(calls).for_each_concurrent(MAX_REQUESTS, move |(provider, session)| {
-                let (core, issuer) = (core.clone(), issuer.clone());
+                let core = core.clone();
+                let issuer = issuer.clone();
                 async move {
                     if !is_saml(&provider) {
                         return core.call_provider(&provider, &session).await;

@@ -9,8 +9,8 @@ use keyraft_store::broker_sessions::BrokerSessionSelector;
 use keyraft_wire::saml::{
     Error as SamlError,
     assertion::NameId,
-    binding::{OutgoingMessage, MessageParameter},
-    message::{MessageHeader, LogoutRequest},
+    binding::{MessageParameter, OutgoingMessage},
+    message::{LogoutRequest, MessageHeader},
 };
 use serde::{Deserialize, Serialize};
 
@@ -56,9 +56,6 @@ impl SamlSession {
 impl Core {
     /// Returns the active sessions from a provider that its `LogoutRequest` names: by `SessionIndex`, or else all of
     /// the `NameID`. Only a signed request with a unique `SessionIndex` may have another `NameID`.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn sessions_named_by_saml_provider(
         &self,
         realm: &RealmView,
@@ -69,7 +66,9 @@ impl Core {
         let name = request.name_id.value.as_str();
         let mut named = Vec::new();
         if request.session_indexes.is_empty() {
-            named = self.sessions_selected(realm, alias, BrokerSessionSelector::Subject(name), &[SessionKind::Online]).await?;
+            named = self
+                .sessions_selected(realm, alias, BrokerSessionSelector::Subject(name), &[SessionKind::Online])
+                .await?;
         }
         for index in &request.session_indexes {
             // The rows of sessions without an index hold an empty string.
@@ -107,7 +106,7 @@ impl Core {
         let (Some(url), Some(upstream)) = (settings.logout_url(), SamlSession::of(session)) else {
             return Ok(());
         };
-        let header = MessageHeader::new(&settings.entity_id(issuer), Some(url), self.sessions.view().await?.now());
+        let header = MessageHeader::new(&settings.entity_id(issuer), Some(url), self.now().await?);
         let fields = form(realm, settings, &upstream.logout_request(header))
             .map_err(|error| Error::Internal(error.to_string()))?;
         let fields: Vec<_> = fields.iter().map(|(name, value)| (*name, value.as_str())).collect();

@@ -12,7 +12,8 @@ use keyraft_realm::{federation::link, representation::merge::invalid};
 use super::{
     hardcoded_groups,
     mapper::{
-        GROUP_MAPPER, GroupSettings, HARDCODED_GROUP, HARDCODED_ROLE, MembershipMapper, Mode, ROLE_MAPPER, Target,
+        GROUP_MAPPER, GroupSettings, HARDCODED_GROUP, HARDCODED_ROLE, MembershipMapper, Mode, ROLE_MAPPER,
+        Target,
     },
     origins::Origins,
     tree::{self, DirectoryGroup},
@@ -69,7 +70,12 @@ impl Linked<'_> {
     }
 
     /// Refuses to end a membership that one of these `READ_ONLY` mappers gives. `kind` is `group` or `role`.
-    async fn require_removable(&self, mappers: &[&MembershipMapper], kind: &str, name: &str) -> Result<(), Error> {
+    async fn require_removable(
+        &self,
+        mappers: &[&MembershipMapper],
+        kind: &str,
+        name: &str,
+    ) -> Result<(), Error> {
         for mapper in mappers.iter().filter(|mapper| mapper.mode == Mode::ReadOnly) {
             let found = mapper.memberships(self.provider.users.directory(), &[self.entry().await?]).await?;
             if found.groups.iter().any(|group| group.name == name) {
@@ -195,8 +201,11 @@ impl Core {
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
             let Some(provider) = link(user) else { return Ok(()) };
-            let (holder, roles) = (RolesOf::User(&user.id), std::slice::from_ref(&realm.default_role));
-            if let Err(error) = self.change_directory_roles(actor, realm, holder, roles, MembershipEdit::Add).await {
+            let holder = RolesOf::User(&user.id);
+            let roles = std::slice::from_ref(&realm.default_role);
+            if let Err(error) =
+                self.change_directory_roles(actor, realm, holder, roles, MembershipEdit::Add).await
+            {
                 log_failure(realm, provider, &error);
             }
             let record = UserRecord { user: user.clone(), ..UserRecord::default() };
@@ -222,7 +231,8 @@ impl Core {
     ) -> Result<(), Error> {
         let Some(group) = line.first() else { return Ok(()) };
         let Some((mapper, entry)) = linked.writer(mappers, &group.name).await? else { return Ok(()) };
-        let (directory, member) = (linked.provider.users.directory(), linked.member_value(mapper).await?);
+        let directory = linked.provider.users.directory();
+        let member = linked.member_value(mapper).await?;
         let mut names: Vec<String> = line.iter().map(|group| group.name.clone()).collect();
         if let (Some(entry), Target::Groups(GroupSettings { is_tree: true, .. })) = (&entry, &mapper.target) {
             names.extend(mapper.lineage(directory, entry).await?.into_iter().map(|above| above.name));
@@ -323,8 +333,9 @@ impl Core {
         writer: &MembershipMapper,
         name: &str,
     ) -> Result<(), Error> {
-        let overlaps =
-            |other: &MembershipMapper| other.base.is_within(&writer.base) || writer.base.is_within(&other.base);
+        let overlaps = |other: &MembershipMapper| {
+            other.base.is_within(&writer.base) || writer.base.is_within(&other.base)
+        };
         for other in &linked.mappers {
             let is_allowed = match &other.target {
                 _ if !overlaps(other) => true,

@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use keyraft_federation::ldap::{LdapChange, Directory, Dn, SearchFilter, LdapError};
+use keyraft_federation::ldap::{Directory, Dn, LdapChange, LdapError, SearchFilter};
 use keyraft_model::{Group, MultiAttributes, RealmId};
 
 use super::{
@@ -107,7 +107,8 @@ impl MembershipMapper {
         directory: &Directory,
         line: &[&Group],
     ) -> Result<Option<Dn>, LdapError> {
-        let (mut missing, mut parent) = (Vec::new(), None);
+        let mut missing = Vec::new();
+        let mut parent = None;
         for group in line {
             parent = self.named(directory, &group.name).await?.pop().map(|found| found.dn);
             if parent.is_some() {
@@ -143,7 +144,9 @@ impl MembershipMapper {
         let listed = self.list(directory, settings.is_tree).await?;
         let existing: HashMap<&str, &DirectoryGroup> =
             listed.iter().map(|group| (group.name.as_str(), group)).collect();
-        let (mut dns, mut subgroups, mut added) = (Vec::new(), HashMap::<_, HashSet<Dn>>::new(), 0);
+        let mut dns = Vec::new();
+        let mut subgroups = HashMap::<_, HashSet<Dn>>::new();
+        let mut added = 0;
         for group in &local {
             let dn = if let Some(entry) = existing.get(group.name.as_str()) {
                 self.update(directory, entry, group).await?;
@@ -172,7 +175,8 @@ impl MembershipMapper {
                 }
             }
         }
-        let (names, mut removed) = (local.iter().map(|group| group.name.as_str()).collect::<HashSet<_>>(), 0);
+        let names = local.iter().map(|group| group.name.as_str()).collect::<HashSet<_>>();
+        let mut removed = 0;
         for entry in listed.iter().filter(|entry| settings.drops && !names.contains(entry.name.as_str())) {
             directory.delete(&entry.dn).await?;
             removed += 1;
@@ -205,7 +209,8 @@ impl Core {
         directory: &Directory,
         mapper: &MembershipMapper,
     ) -> Result<SyncResult, Error> {
-        let (realm, writes) = (self.current_realm(realm).await?, mapper.mode == Mode::LdapOnly);
+        let realm = self.current_realm(realm).await?;
+        let writes = mapper.mode == Mode::LdapOnly;
         let client = match &mapper.target {
             Target::Roles(client) => client,
             Target::Groups(settings) => {
@@ -218,7 +223,8 @@ impl Core {
                 return Ok(SyncResult::of_mapper(counts, status));
             }
         };
-        let (mut added, mut updated) = (0, 0);
+        let mut added = 0;
+        let mut updated = 0;
         if writes && let Some(owner) = self.role_owner(&realm, client.as_deref()).await? {
             let listed = mapper.list(directory, false).await?;
             let existing: HashSet<String> = listed.into_iter().map(|group| group.name).collect();

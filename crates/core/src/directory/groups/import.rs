@@ -125,7 +125,8 @@ impl Core {
 
     /// Deletes groups, except those that a restricting rule depends on. Returns the numbers of deleted and kept ones.
     async fn drop_groups(&self, realm: &RealmView, missing: Vec<&Group>) -> Result<(usize, usize), Error> {
-        let (mut dropped, mut kept) = (Vec::new(), 0);
+        let mut dropped = Vec::new();
+        let mut kept = 0;
         for group in missing {
             let names = EntityNames::of_group(&self.store, realm, group).await?;
             match self.require_deletable(&Actor::system(), realm, &names, &[]).await {
@@ -143,10 +144,11 @@ impl Core {
                 Err(error) => return Err(error),
             }
         }
-        let (of, removed) = (&realm.id, dropped.len());
+        let realm_id = &realm.id;
+        let removed = dropped.len();
         for id in dropped {
-            self.delete_in_batches(&Audit::default(), of, DependentsOwner::Group(id), async |tx| {
-                groups::delete(&tx, of, id).await
+            self.delete_in_batches(&Audit::default(), realm_id, DependentsOwner::Group(id), async |tx| {
+                groups::delete(&tx, realm_id, id).await
             })
             .await?;
             self.remove_admin_permissions(realm, &DeletedEntities::of(EntityType::Groups, [id])).await?;
@@ -171,7 +173,8 @@ impl Core {
         }
         let realm = self.current_realm(&realm.id).await?;
         let named = tree::by_name(&realm.groups, settings.base(&realm)?, settings.is_tree);
-        let (mut ids, mut lines) = (Vec::with_capacity(wanted.len()), Vec::new());
+        let mut ids = Vec::with_capacity(wanted.len());
+        let mut lines = Vec::new();
         for (index, group) in wanted.iter().enumerate() {
             if let Some([only]) = named.get(group.name.as_str()).map(Vec::as_slice) {
                 ids.push(only.id.clone());
@@ -185,7 +188,8 @@ impl Core {
         if lines.is_empty() {
             return Ok(ids);
         }
-        let (mut nodes, mut leaves) = (Vec::<Node<'_>>::new(), Vec::new());
+        let mut nodes = Vec::<Node<'_>>::new();
+        let mut leaves = Vec::new();
         for (index, line) in &lines {
             let mut parent = None;
             for group in line {
@@ -276,7 +280,8 @@ impl Core {
             Some(client) => self.is_management(realm, client).await?,
             None => false,
         };
-        let (mut added, mut attempt) = (0, 1);
+        let mut added = 0;
+        let mut attempt = 1;
         loop {
             let view = self.current_realm(&realm.id).await?;
             let find =
@@ -293,9 +298,9 @@ impl Core {
             };
             let new: Vec<Role> = missing.into_iter().map(role).collect();
             for batch in new.chunks(BATCH) {
-                let of = &realm.id;
+                let realm_id = &realm.id;
                 match self
-                    .write(async |tx| roles::insert_all(&tx, of, batch).await)
+                    .write(async |tx| roles::insert_all(&tx, realm_id, batch).await)
                     .await
                     .map_err(Error::from)
                 {

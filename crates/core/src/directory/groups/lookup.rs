@@ -3,8 +3,8 @@
 use std::collections::{HashMap, HashSet};
 
 use keyraft_federation::ldap::{
-    Directory, Dn, LdapEntry, SearchFilter, LdapError,
-    users::{UserEntry, LdapUsers},
+    Directory, Dn, LdapEntry, LdapError, SearchFilter,
+    users::{LdapUsers, UserEntry},
 };
 
 use super::{
@@ -99,7 +99,9 @@ impl MembershipMapper {
     fn user_condition(&self, member: &str) -> Option<SearchFilter> {
         match &self.uid_attribute {
             Some(attribute) => Some(SearchFilter::equal(attribute, member)),
-            None => Dn::parse(member).ok()?.first_part().map(|(name, value)| SearchFilter::equal(name, value)),
+            None => {
+                Dn::parse(member).ok()?.first_part().map(|(name, value)| SearchFilter::equal(name, value))
+            }
         }
     }
 
@@ -158,8 +160,9 @@ impl MembershipMapper {
                     wanted.entry(member).or_default().push(*index);
                 }
             }
-            let condition =
-                SearchFilter::any(chunk.iter().map(|(_, value)| SearchFilter::equal(&self.member_attribute, value)));
+            let condition = SearchFilter::any(
+                chunk.iter().map(|(_, value)| SearchFilter::equal(&self.member_attribute, value)),
+            );
             let add = |group: DirectoryGroup, entry: &LdapEntry| {
                 let at = found.insert(group);
                 let members = entry.values(&self.member_attribute).into_iter();

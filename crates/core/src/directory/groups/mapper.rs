@@ -6,7 +6,8 @@ use std::sync::{
 };
 
 use keyraft_federation::ldap::{
-    Directory, Dn, LdapEntry, SearchFilter, LdapError, SearchScope, LdapSearch, configured_dn, users::LdapUsers,
+    Directory, Dn, LdapEntry, LdapError, LdapSearch, SearchFilter, SearchScope, configured_dn,
+    users::LdapUsers,
 };
 use keyraft_model::{
     Component, HasSettings as _,
@@ -191,7 +192,8 @@ impl MembershipMapper {
         let custom = own("s.ldap.filter").map(SearchFilter::parse).transpose();
         let conditions = classes.iter().map(|class| SearchFilter::equal("objectClass", class));
         let conditions = conditions.chain([SearchFilter::present(name_attribute)]);
-        let filter = SearchFilter::all(conditions.chain(custom.map_err(|error| refuse("s.ldap.filter", error))?));
+        let filter =
+            SearchFilter::all(conditions.chain(custom.map_err(|error| refuse("s.ldap.filter", error))?));
         let uid_attribute = match setting(mapper, ldap_mapper_config::MEMBERSHIP_ATTRIBUTE_TYPE.key) {
             None | Some("DN") => None,
             Some("UID") => setting(mapper, ldap_mapper_config::MEMBERSHIP_USER_LDAP_ATTRIBUTE.key)

@@ -87,7 +87,8 @@ impl<T: Clone + Ord> Decided<T> {
 
 /// Returns a user's groups and roles as they are without the directory, which is how Keycloak exports them.
 pub fn local_memberships(user: &User, groups: &[GroupId], roles: &[RoleId]) -> (Vec<GroupId>, Vec<RoleId>) {
-    let (mut groups, mut roles) = (groups.to_vec(), roles.to_vec());
+    let mut groups = groups.to_vec();
+    let mut roles = roles.to_vec();
     if link(user).is_some() {
         Memberships::default().apply(false, &mut user.clone(), &mut groups, &mut roles);
     }
@@ -124,7 +125,8 @@ mod tests {
 
     #[test]
     fn ended_membership_is_removed_and_a_local_one_stays() {
-        let (mut origin, mut stored) = (Origin::default(), vec![2, 1]);
+        let mut origin = Origin::default();
+        let mut stored = vec![2, 1];
         decided(&[2, 3], &[]).apply(false, &mut origin, &mut stored, |_| false);
         assert_eq!(stored, [2, 1, 3]);
         decided(&[], &[]).apply(false, &mut origin, &mut stored, |_| false);
@@ -134,7 +136,8 @@ mod tests {
 
     #[test]
     fn ldap_only_hides_local_memberships_until_the_mapper_is_gone() {
-        let (mut origin, mut stored) = (Origin::default(), vec![1, 2, 9]);
+        let mut origin = Origin::default();
+        let mut stored = vec![1, 2, 9];
         decided(&[2, 3], &[]).apply(false, &mut origin, &mut stored, |id| (1..=3).contains(id));
         assert_eq!(stored, [2, 9, 3]);
         decided(&[], &[]).apply(false, &mut origin, &mut stored, |id| (1..=3).contains(id));
@@ -145,7 +148,8 @@ mod tests {
 
     #[test]
     fn import_mode_applies_only_to_a_new_user() {
-        let (mut origin, mut stored) = (Origin::default(), Vec::new());
+        let mut origin = Origin::default();
+        let mut stored = Vec::new();
         decided(&[], &[1]).apply(true, &mut origin, &mut stored, |_| false);
         decided(&[], &[2]).apply(false, &mut origin, &mut stored, |_| false);
         assert_eq!(stored, [1]);

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use keyraft_federation::ldap::{Directory, SearchFilter, LdapError};
+use keyraft_federation::ldap::{Directory, LdapError, SearchFilter};
 use keyraft_model::{Component, Group, GroupId, Role};
 use keyraft_realm::{
     admin_roles::Permission,

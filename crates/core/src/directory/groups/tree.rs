@@ -111,7 +111,8 @@ pub(super) fn plan<'a>(
     let mut known: HashMap<(Option<GroupId>, &str), GroupId> =
         local.iter().map(|group| ((group.parent.clone(), group.name.as_str()), group.id.clone())).collect();
     let base_depth = base.map_or(0, |base| local.with_ancestors(base).len());
-    let (mut plan, mut depths) = (Plan::default(), Vec::<usize>::new());
+    let mut plan = Plan::default();
+    let mut depths = Vec::<usize>::new();
     for &(source, parent) in nodes {
         let depth = parent.map_or(base_depth, |at| depths[at]) + 1;
         if depth > MAX_DEPTH {
@@ -201,8 +202,11 @@ mod tests {
             parent: parent.map(Into::into),
             ..Group::default()
         };
-        let local =
-            GroupIndex::new(vec![group("1", "ldap", None), group("2", "a", Some("1")), group("3", "b", None)]);
+        let local = GroupIndex::new(vec![
+            group("1", "ldap", None),
+            group("2", "a", Some("1")),
+            group("3", "b", None),
+        ]);
         let mut listed = groups(&[("a", &["b"]), ("b", &[])]);
         listed[0].attributes = vec![("description".into(), vec!["new".into()])];
 

@@ -32,7 +32,7 @@ impl Core {
         if let Ok(service) = &service
             && provider.setting(passwords)
         {
-            let now = self.sessions.view().await?.now();
+            let now = self.now().await?;
             let probe = async { Kdc::find(service, self.directory_network()).await?.probe(now).await };
             steps.push(result(LdapTestStep::Kdc, "kerberosRealm", probe.await.as_ref().err()));
         }

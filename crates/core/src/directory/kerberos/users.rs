@@ -34,7 +34,7 @@ impl Core {
             return Ok(Some(user));
         }
         let mut user = new_user(realm, provider, principal, service.is_local(principal));
-        user.created_timestamp = self.sessions.view().await?.now().0;
+        user.created_timestamp = self.now().await?.0;
         let inserted = async {
             self.is_free(realm, &user_profile::values_of(&user), None).await?;
             let record = UserRecord { user, ..UserRecord::default() };
@@ -113,7 +113,8 @@ fn new_user(realm: &RealmView, provider: &Component, principal: &KerberosPrincip
     // The user of a read-only provider could never finish these actions.
     let asks_profile = provider.setting(directory_config::UPDATE_PROFILE_FIRST_LOGIN)
         && provider.config(directory_config::EDIT_MODE.key) != Some("READ_ONLY");
-    let email_action = BuiltInAction::UpdateEmail.enabled_in(&realm.required_actions).map(|_| BuiltInAction::UpdateEmail);
+    let email_action =
+        BuiltInAction::UpdateEmail.enabled_in(&realm.required_actions).map(|_| BuiltInAction::UpdateEmail);
     let actions = email_action.into_iter().chain([BuiltInAction::UpdateProfile]).filter(|_| asks_profile);
     let required_actions = actions.map(|action| action.alias().to_owned()).collect();
     User {

@@ -48,9 +48,10 @@ impl Core {
             provider: provider.clone(),
             holder: keyraft_crypto::random::uuid(),
         };
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let run = SyncRun::new(kind, now);
-        let (held, started) = (&lease, &run);
+        let held = &lease;
+        let started = &run;
         let state = self
             .write(async |tx| {
                 let Some(doc) = directory_syncs::acquire(&tx, held, now, now.plus(LEASE)).await? else {
@@ -78,7 +79,9 @@ impl LeasedSync {
                 Err(invalid("", "the sync lost its lease"))
             }
         };
-        let (realm, provider, action) = (&self.lease.realm, &self.lease.provider, self.run.kind.action());
+        let realm = &self.lease.realm;
+        let provider = &self.lease.provider;
+        let action = self.run.kind.action();
         let run = progress.borrow().clone();
         match &outcome {
             Ok(()) => {
@@ -86,8 +89,8 @@ impl LeasedSync {
             }
             Err(error) => tracing::warn!(%realm, %provider, action, error = chain(error), "LDAP sync failed"),
         }
-        let (updated, failure) =
-            (self.core.sessions.view().await?.now(), outcome.as_ref().err().map(SyncFailure::of));
+        let updated = self.core.now().await?;
+        let failure = outcome.as_ref().err().map(SyncFailure::of);
         let run = SyncRun { updated, failure, ..run };
         let mut state = self.state.clone();
         state.close(run.clone());
@@ -97,7 +100,8 @@ impl LeasedSync {
 
     /// Stores the state and a new end of the lease. Returns `false` if the lease is lost.
     async fn store(&self, state: &State, until: UnixMs) -> Result<bool, Error> {
-        let (lease, doc) = (&self.lease, &serde_json::json!(state).to_string());
+        let lease = &self.lease;
+        let doc = &serde_json::json!(state).to_string();
         Ok(self.core.write(async |tx| directory_syncs::update(&tx, lease, until, doc).await).await?)
     }
 
@@ -112,7 +116,8 @@ impl LeasedSync {
     }
 
     async fn renew(&self, run: SyncRun) -> Result<bool, Error> {
-        let (now, mut state) = (self.core.sessions.view().await?.now(), self.state.clone());
+        let now = self.core.now().await?;
+        let mut state = self.state.clone();
         state.status.running = Some(SyncRun { updated: now, ..run });
         self.store(&state, now.plus(LEASE)).await
     }
@@ -126,7 +131,8 @@ impl LeasedSync {
 
     async fn work(&self, progress: &watch::Sender<SyncRun>) -> Result<(), Error> {
         let (realm, provider) = self.current().await?;
-        let (directory, only) = (provider.users.directory(), self.run.kind.mapper());
+        let directory = provider.users.directory();
+        let only = self.run.kind.mapper();
         for component in &provider.mappers {
             if !MembershipMapper::runs(component) || only.is_some_and(|id| *id != component.id) {
                 continue;
@@ -184,7 +190,8 @@ impl LeasedSync {
 
 /// Returns the users among some entries, and the reason for each of the others.
 fn parse(provider: &LdapProvider, page: Vec<LdapEntry>) -> (Vec<UserEntry>, Vec<String>) {
-    let (mut entries, mut malformed) = (Vec::with_capacity(page.len()), Vec::new());
+    let mut entries = Vec::with_capacity(page.len());
+    let mut malformed = Vec::new();
     for entry in page {
         match provider.users.parse(entry) {
             Ok(entry) => entries.push(entry),

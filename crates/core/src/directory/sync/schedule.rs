@@ -58,7 +58,7 @@ async fn round(core: Core, permits: Arc<Semaphore>) -> Result<(), Error> {
             continue;
         }
         let (held_until, doc) = directory_syncs::find(&core.store, &realm, &id).await?.unwrap_or_default();
-        let now = core.sessions.view().await?.now();
+        let now = core.now().await?;
         // A row's first version is its creation time in milliseconds, and each change adds one.
         if let Some((since, kind)) =
             due(periods, &State::read(&doc), UnixMs(ver), now).filter(|_| held_until <= now)

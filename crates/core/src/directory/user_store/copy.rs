@@ -22,7 +22,9 @@ use super::{
     client::Client,
     memberships::{Memberships, Rules},
 };
-use crate::{Core, Error, RealmView, RolesOf, UserRecord, auth::new_user::UserOrigin, directory::misses::Lookup};
+use crate::{
+    Core, Error, RealmView, RolesOf, UserRecord, auth::new_user::UserOrigin, directory::misses::Lookup,
+};
 
 /// The record of an answer, by which changes in the store are told from those that were made here.
 #[derive(Clone, Serialize, Deserialize)]
@@ -36,7 +38,8 @@ struct Copied {
 
 impl Copied {
     fn of(account: &Account, given: &Memberships, has_otp: bool) -> Self {
-        let (roles, groups) = (given.roles.clone(), given.groups.clone());
+        let roles = given.roles.clone();
+        let groups = given.groups.clone();
         Self {
             profile: account.profile_digest(),
             roles,
@@ -86,8 +89,10 @@ impl Core {
         account: &Account,
     ) -> Result<(), Error> {
         account.check()?;
-        let (realm, now) = (&*self.newest(realm).await?, self.sessions.view().await?.now());
-        let (given, otps) = (Memberships::of(self, realm, store, account).await?, account.otps(now)?);
+        let realm = &*self.newest(realm).await?;
+        let now = self.now().await?;
+        let given = Memberships::of(self, realm, store, account).await?;
+        let otps = account.otps(now)?;
         let mut user = User {
             id: account.id().unwrap_or_else(UserId::random),
             username: account.username(),
@@ -160,8 +165,10 @@ impl Core {
         held: &[CredentialSummary],
     ) -> Result<(), Error> {
         account.check()?;
-        let (realm, now) = (&*self.newest(realm).await?, self.sessions.view().await?.now());
-        let (given, mut otps) = (Memberships::of(self, realm, store, account).await?, account.otps(now)?);
+        let realm = &*self.newest(realm).await?;
+        let now = self.now().await?;
+        let given = Memberships::of(self, realm, store, account).await?;
+        let mut otps = account.otps(now)?;
         let copied = Copied::of(account, &given, !otps.is_empty());
         // A user from an import has no record, and stays as imported.
         let before = record.user.extra.get(LAST_COPY).and_then(|last| Copied::deserialize(last).ok());
@@ -181,7 +188,8 @@ impl Core {
             otps.clear();
         }
 
-        let (for_roles, for_groups) = (Rules::for_roles(store), Rules::for_groups(store));
+        let for_roles = Rules::for_roles(store);
+        let for_groups = Rules::for_groups(store);
         let (roles, mut lost_roles) = for_roles.changes(&record.roles, &before.roles, &given.roles);
         let (groups, mut lost_groups) = for_groups.changes(&record.groups, &before.groups, &given.groups);
         lost_roles.retain(|id| realm.roles.find(id).is_some_and(|role| !for_roles.ignores(&role.name)));
@@ -198,24 +206,25 @@ impl Core {
         after.groups.extend(record.groups.iter().filter(|id| !lost_groups.contains(id)).cloned());
         self.require_no_promotion(realm, record, &after).await?;
         given.create_missing(self, realm).await?;
-        let (of, id) = (&realm.id, &user.id);
+        let realm_id = &realm.id;
+        let id = &user.id;
         self.write(async |tx| {
-            let Some(found) = users::find(&tx, of, id).await? else { return Ok(()) };
+            let Some(found) = users::find(&tx, realm_id, id).await? else { return Ok(()) };
             // A concurrent change, such as a lockout, must not be overwritten.
             if found.value != record.user {
                 return if found.value == user { Ok(()) } else { Err(Error::Busy) };
             }
-            users::update(&tx, of, &user, found.ver, !realm.duplicate_emails_allowed).await?;
-            role_lists::add(&tx, of, RolesOf::User(id), &gained.roles).await?;
-            role_lists::remove(&tx, of, RolesOf::User(id), &lost_roles).await?;
+            users::update(&tx, realm_id, &user, found.ver, !realm.duplicate_emails_allowed).await?;
+            role_lists::add(&tx, realm_id, RolesOf::User(id), &gained.roles).await?;
+            role_lists::remove(&tx, realm_id, RolesOf::User(id), &lost_roles).await?;
             for group in &gained.groups {
-                users::join_group(&tx, of, id, group).await?;
+                users::join_group(&tx, realm_id, id, group).await?;
             }
             for group in &lost_groups {
-                users::leave_group(&tx, of, id, group).await?;
+                users::leave_group(&tx, realm_id, id, group).await?;
             }
             for otp in &otps {
-                credentials::insert(&tx, of, id, otp).await?;
+                credentials::insert(&tx, realm_id, id, otp).await?;
             }
             Ok::<_, Error>(())
         })

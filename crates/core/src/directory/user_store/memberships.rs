@@ -247,8 +247,9 @@ mod tests {
 
     #[test]
     fn user_store_sync_mode_decides_whether_local_changes_last() {
-        let (held, before, wanted) =
-            (["local", "revoked"], ["revoked", "removed here"], ["removed here", "new"]);
+        let held = ["local", "revoked"];
+        let before = ["revoked", "removed here"];
+        let wanted = ["removed here", "new"];
         for (mode, added, removed) in [
             (Mode::Changes, vec!["new"], vec!["revoked"]),
             (Mode::Add, wanted.into(), vec![]),

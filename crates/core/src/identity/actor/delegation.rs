@@ -74,7 +74,8 @@ impl Actor {
 
     /// Whether a list of sessions may name a client to the actor.
     pub fn sees_sessions_at(&self, realm: &RealmView, client: &ClientUuid) -> bool {
-        !self.has_filtered_sessions() || self.may(realm, Permission::ViewClients, AdminResource::Client(client))
+        !self.has_filtered_sessions()
+            || self.may(realm, Permission::ViewClients, AdminResource::Client(client))
     }
 
     /// Whether an actor who may change the roles of `holder` may add or remove this role.
@@ -119,8 +120,8 @@ impl Actor {
     }
 
     fn is_granted(&self, realm: &RealmView, permission: Permission, resource: AdminResource<'_>) -> bool {
-        use Permission as P;
         use AdminResource as R;
+        use Permission as P;
         let Some(delegation) = &self.delegation else { return false };
         let may = |permission, resource| self.may(realm, permission, resource);
         let check = match (permission, resource) {
@@ -191,7 +192,9 @@ fn check<'a>(realm: &'a RealmView, permission: Permission, resource: AdminResour
         AdminResource::Role(id) => {
             Check::Client(client_action(permission)?, Some(realm.roles.find(id)?.client.as_ref()?))
         }
-        AdminResource::AllClients | AdminResource::ClientScope(_) => Check::Client(client_action(permission)?, None),
+        AdminResource::AllClients | AdminResource::ClientScope(_) => {
+            Check::Client(client_action(permission)?, None)
+        }
         AdminResource::Organization(id) => Check::Organization(organization_action(permission)?, Some(id)),
         AdminResource::AllOrganizations => Check::Organization(organization_action(permission)?, None),
     })

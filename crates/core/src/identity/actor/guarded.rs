@@ -230,7 +230,8 @@ impl Actor {
     /// Whether the actor would gain access to the members of `group` if they were members of `other` instead, or of no
     /// group.
     pub fn gains_members(&self, realm: &RealmView, group: &GroupId, other: Option<&GroupId>) -> bool {
-        let (before, after) = (member_of(Some(group)), member_of(other));
+        let before = member_of(Some(group));
+        let after = member_of(other);
         [UserAction::View, UserAction::Manage, UserAction::Impersonate].into_iter().any(|action| {
             self.passes(realm, Check::User(action, Some(&after)))
                 && !self.passes(realm, Check::User(action, Some(&before)))
@@ -240,7 +241,8 @@ impl Actor {
     /// Whether a permission that the actor lacks names a group above this one. Leaving that group could lift a denial.
     pub fn is_limited_by_ancestor(&self, realm: &RealmView, group: &GroupId) -> bool {
         let (Some(guarded), Some(own)) = (self.guarded(realm), &self.delegation) else { return false };
-        let (set, line) = (own.grants.policies(), realm.tree_of(group).with_ancestors(group));
+        let set = own.grants.policies();
+        let line = realm.tree_of(group).with_ancestors(group);
         let is_ancestor = |id: &str| id != group.as_str() && line.iter().any(|above| above.id.as_str() == id);
         guarded.lacking.iter().filter_map(|id| set.policy(id)).any(|permission| {
             let mut entities =

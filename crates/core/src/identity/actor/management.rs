@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use keyraft_model::{ClientUuid, RealmId};
 use keyraft_realm::admin_roles::{
-    MASTER, AdminRoleIndex, Principal, Privileges, REALM_MANAGEMENT, RolePrivileges, privileges::PrivilegeCache,
+    AdminRoleIndex, MASTER, Principal, Privileges, REALM_MANAGEMENT, RolePrivileges,
+    privileges::PrivilegeCache,
 };
 use keyraft_store::{clients, realms};
 
@@ -12,9 +13,6 @@ use crate::{Core, Error, RealmView};
 
 impl Core {
     /// The privileges of `principal` over all realms, without loading any of them.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn privileges(&self, principal: &Principal) -> Result<Privileges, Error> {
         let own = self.management(&principal.realm).await?;
         Ok(own.recent.get_or(principal, || {
@@ -23,9 +21,6 @@ impl Core {
     }
 
     /// Whether a client holds admin roles. Such a client and its roles are read-only.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn is_management(&self, realm: &RealmView, client: &ClientUuid) -> Result<bool, Error> {
         Ok(self.management_clients(realm).await?.iter().any(|(_, id)| id == client))
     }
@@ -39,9 +34,6 @@ impl Core {
     }
 
     /// The clients of a realm that hold admin roles, each with the realm that the roles are for.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn management_clients<'a>(
         &self,
         realm: &'a RealmView,

@@ -12,7 +12,7 @@ use keyraft_realm::{
     representation::merge::invalid,
 };
 
-use super::{Actor, Kind, AdminResource, guarded::Delegates};
+use super::{Actor, AdminResource, Kind, guarded::Delegates};
 use crate::{
     Core, Error, RealmView, UserRecord,
     identity::{memberships::may_join, names::SERVICE_ACCOUNT},
@@ -102,8 +102,8 @@ impl Actor {
         permission: Permission,
         resource: AdminResource<'_>,
     ) -> bool {
-        use Permission as P;
         use AdminResource as R;
+        use Permission as P;
         match (permission, resource) {
             (P::QueryUsers | P::CreateUsers | P::ViewProfile, R::AllUsers)
             | (P::QueryGroups, R::AllGroups) => true,
@@ -168,7 +168,8 @@ impl Provisioner {
             return Err(Error::Denied("a SCIM token cannot create or change an administrator"));
         }
         let nobody = User::default();
-        let (before, after) = (before.map_or(&nobody, |record| &record.user), &after.user);
+        let before = before.map_or(&nobody, |record| &record.user);
+        let after = &after.user;
         // Prevents posing as a client to applications that go by the username.
         if before.username != after.username && after.username.starts_with(SERVICE_ACCOUNT) {
             return Err(invalid(user_attribute::USERNAME, "The username is reserved for a service account"));

@@ -70,9 +70,9 @@ impl PermissionTarget {
             Self::Fixed(EntityCollection::Groups) => AdminResource::AllGroups,
             Self::Fixed(EntityCollection::Clients) => AdminResource::AllClients,
             Self::Fixed(EntityCollection::Organizations) => AdminResource::AllOrganizations,
-            Self::User(id) => {
-                known.filter(|record| record.user.id == *id).map_or(AdminResource::User(id), AdminResource::UserRecord)
-            }
+            Self::User(id) => known
+                .filter(|record| record.user.id == *id)
+                .map_or(AdminResource::User(id), AdminResource::UserRecord),
             Self::Group(id) => AdminResource::Group(id),
             Self::Client(id) => AdminResource::Client(id),
             Self::Role(id) => AdminResource::Role(id),

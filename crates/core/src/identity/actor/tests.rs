@@ -68,7 +68,8 @@ fn permissions_do_not_apply_in_another_realm() {
 
 #[test]
 fn self_service_reaches_only_the_own_account() {
-    let (realm, alice) = (shop(), UserId::from("alice"));
+    let realm = shop();
+    let alice = UserId::from("alice");
     let actor = Actor::user(&realm.id, &alice);
 
     assert!(actor.require_or_self(&realm, Permission::ManageUsers, &alice).is_ok());
@@ -83,7 +84,8 @@ fn self_service_reaches_only_the_own_account() {
 
 #[test]
 fn granting_a_role_requires_its_permissions() {
-    let (realm, actor) = (shop(), over_shop(&[AdminRole::ManageUsers]));
+    let realm = shop();
+    let actor = over_shop(&[AdminRole::ManageUsers]);
 
     assert!(actor.may_grant(&realm, &"users".into()));
     assert!(actor.may_grant(&realm, &"clerk".into()), "a role without permissions needs none");
@@ -98,7 +100,8 @@ fn granting_a_role_requires_its_permissions() {
 
 #[test]
 fn user_permissions_include_those_of_ancestor_groups() {
-    let (realm, actor) = (shop(), over_shop(&[AdminRole::ManageUsers]));
+    let realm = shop();
+    let actor = over_shop(&[AdminRole::ManageUsers]);
     let user = |roles: &[&str], groups: &[&str]| UserRecord {
         roles: roles.iter().map(|id| RoleId::from(*id)).collect(),
         groups: groups.iter().map(|id| keyraft_model::GroupId::from(*id)).collect(),
@@ -146,8 +149,10 @@ fn admin_role_names_are_unique() {
 
 #[test]
 fn actor_without_grants_is_decided_by_roles_on_every_resource() {
-    let (realm, record) = (shop(), UserRecord::default());
-    let (group, client) = ("g".into(), "app".into());
+    let realm = shop();
+    let record = UserRecord::default();
+    let group = "g".into();
+    let client = "app".into();
     let resources = [
         AdminResource::AllUsers,
         AdminResource::UserRecord(&record),

@@ -29,9 +29,6 @@ fn require_grantable(actor: &Actor, realm: &RealmView) -> Result<(), Error> {
 impl Core {
     /// Checks a read of the `admin-permissions` client's resource server, for which `view-realm` replaces
     /// `view-authorization`. Returns false for any other client: the usual check is then due.
-    ///
-    /// # Errors
-    /// [`Error::Denied`].
     pub fn require_admin_policy_viewer(
         actor: &Actor,
         realm: &RealmView,
@@ -47,9 +44,6 @@ impl Core {
     ///
     /// Returns true for `admin-permissions`, for which `manage-realm` replaces `manage-authorization`. For any other
     /// client, the usual check is due as well.
-    ///
-    /// # Errors
-    /// [`Error::Denied`]; [`Error::Unavailable`].
     pub async fn require_admin_policy_editor(
         &self,
         actor: &Actor,

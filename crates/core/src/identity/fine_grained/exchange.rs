@@ -20,9 +20,6 @@ use crate::{ClientView, Core, Error, RealmView, UserRecord, authorization::reque
 impl Core {
     /// Whether `client` has the `token-exchange` permission of `target`: Keycloak's `ClientPermissions.canExchangeTo`.
     /// Policies on client scopes test `token_scope`, the `scope` of the subject token.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn may_exchange_to_client(
         &self,
         realm: &RealmView,
@@ -41,9 +38,6 @@ impl Core {
     }
 
     /// Whether `client` has the `token-exchange` permission of an identity provider.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn may_exchange_with_provider(
         &self,
         realm: &RealmView,
@@ -59,9 +53,6 @@ impl Core {
     /// Whether `user` may be impersonated in a token exchange through `client`, by `impersonator` or else by the client
     /// itself: Keycloak's `canImpersonate(user, client)` and `canClientImpersonate`. A user with admin permissions that
     /// the impersonator lacks may not.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn may_impersonate_by_exchange(
         &self,
         realm: &Arc<RealmView>,
@@ -73,7 +64,7 @@ impl Core {
         let of_version_1: Option<&PolicySet> =
             policies.as_ref().filter(|(version, _)| *version == AdminPermissions::V1).map(|(_, set)| &**set);
         let through = impersonator.map(|_| &**client);
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         if of_version_1.is_some_and(|set| !v1::is_impersonatable(set, realm, user, through, now)) {
             return Ok(false);
         }
@@ -105,7 +96,7 @@ impl Core {
     ) -> Result<bool, Error> {
         let Some((AdminPermissions::V1, set)) = self.admin_policies(realm).await? else { return Ok(false) };
         let account = self.service_account(realm, &client.client.id).await?;
-        let now = self.sessions.view().await?.now();
+        let now = self.now().await?;
         let mut requester = requester::of_client(realm, client, account.as_deref(), now);
         if let Some(token_scope) = token_scope {
             let scopes = token_scope.split(' ').filter_map(|name| realm.scope_by_name(name));

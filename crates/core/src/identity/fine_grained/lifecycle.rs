@@ -77,7 +77,11 @@ impl DeletedEntities {
 impl Core {
     /// Removes the permissions of deleted entities in both versions, so that none applies to a later entity with the
     /// same id.
-    pub async fn remove_admin_permissions(&self, realm: &RealmView, deleted: &DeletedEntities) -> Result<(), Error> {
+    pub async fn remove_admin_permissions(
+        &self,
+        realm: &RealmView,
+        deleted: &DeletedEntities,
+    ) -> Result<(), Error> {
         let client = schema::client_of(realm);
         if let Some(set) = self.resource_server_of(realm, client.as_ref()).await?
             && !deleted.resources(&set).is_empty()

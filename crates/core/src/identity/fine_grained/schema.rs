@@ -3,7 +3,7 @@
 //! A resource is named after the id of a user, group, client, role or organization, and exists while a permission names
 //! it. One more resource for each type, named after the type, stands for all entities of that type.
 
-use keyraft_authz::{PolicySetEdit, PolicySet};
+use keyraft_authz::{PolicySet, PolicySetEdit};
 use keyraft_model::{
     AuthzScopeId, Client, ClientUuid, JsonObject, Realm, ResourceId,
     authorization::{DecisionStrategy, Policy, Resource, Rule},
@@ -169,7 +169,11 @@ pub fn ensure_resource(edit: &mut PolicySetEdit, kind: EntityType, name: &str) -
 ///
 /// # Errors
 /// [`Error::Invalid`] with Keycloak's message; [`Error::Conflict`].
-pub fn put_permission(edit: &mut PolicySetEdit, mut permission: Policy, targets: &ResolvedTargets) -> Result<(), Error> {
+pub fn put_permission(
+    edit: &mut PolicySetEdit,
+    mut permission: Policy,
+    targets: &ResolvedTargets,
+) -> Result<(), Error> {
     let kind = targets.kind;
     if permission.rule != Rule::Scope {
         return Err(invalid("type", "Policy type not supported by feature admin-fine-grained-authz:v2"));
@@ -253,9 +257,6 @@ impl Core {
     }
 
     /// Returns the name of the entity behind a resource, or else the name of its type: the resource's `displayName`.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
     pub async fn target_name(
         &self,
         realm: &RealmView,

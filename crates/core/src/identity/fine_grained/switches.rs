@@ -1,6 +1,6 @@
 //! Reads and switches the permissions of version 1: the `management/permissions` endpoints.
 
-use keyraft_authz::{PolicySetEdit, PolicySet};
+use keyraft_authz::{PolicySet, PolicySetEdit};
 use keyraft_model::{
     ClientUuid, EntityKind, GroupId, PolicyId, ResourceId, RoleId,
     authorization::{self, DecisionStrategy, Policy, Rule},
@@ -50,12 +50,19 @@ fn subject<'a>(protected: ProtectedEntity<'_>, id: &'a str) -> Subject<'a> {
 }
 
 /// Checks that the actor may read or change the entity itself.
-fn require(actor: &Actor, realm: &RealmView, protected: ProtectedEntity<'_>, is_write: bool) -> Result<(), Error> {
+fn require(
+    actor: &Actor,
+    realm: &RealmView,
+    protected: ProtectedEntity<'_>,
+    is_write: bool,
+) -> Result<(), Error> {
     let of_realm = (Permission::ViewRealm, Permission::ManageRealm, AdminResource::Realm);
     let of_client = |id| (Permission::ViewClients, Permission::ManageClients, AdminResource::Client(id));
     let (read, write, resource) = match protected {
         ProtectedEntity::Users => of_realm,
-        ProtectedEntity::Group(id) => (Permission::ViewGroups, Permission::ManageUsers, AdminResource::Group(id)),
+        ProtectedEntity::Group(id) => {
+            (Permission::ViewGroups, Permission::ManageUsers, AdminResource::Group(id))
+        }
         ProtectedEntity::Client(id) => of_client(id),
         ProtectedEntity::Role(id) => {
             realm.roles.find(id).and_then(|role| role.client.as_ref()).map_or(of_realm, of_client)

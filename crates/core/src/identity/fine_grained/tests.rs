@@ -74,7 +74,8 @@ fn add_of_version_2(edit: &mut PolicySetEdit, dice: &mut Dice) {
 }
 
 fn add_of_version_1(edit: &mut PolicySetEdit, dice: &mut Dice) {
-    let (group, client) = (Subject::Group(dice.pick(&GROUPS).0), Subject::Client(dice.pick(&IDS)));
+    let group = Subject::Group(dice.pick(&GROUPS).0);
+    let client = Subject::Client(dice.pick(&IDS));
     let subject = dice.pick(&[Subject::Users, group, group, client]);
     switches::create(edit, subject).expect("is valid");
     let name = subject.permission_name(dice.pick(subject.scopes()));
@@ -113,13 +114,15 @@ fn shows(visible: &Visible, id: &str, groups: &[GroupId]) -> bool {
 
 #[test]
 fn lists_show_exactly_the_entities_that_may_be_viewed() {
-    let (realm, roles) = (realm(), AdminRoles::default());
+    let realm = realm();
+    let roles = AdminRoles::default();
     let memberships: [&[&str]; 6] = [&[], &["a"], &["c"], &["d"], &["b", "d"], &["a", "c"]];
     for version in [AdminPermissions::V1, AdminPermissions::V2] {
         let add = if version == AdminPermissions::V1 { add_of_version_1 } else { add_of_version_2 };
         let mut outcomes = [0, 0];
         for seed in 0..500 {
-            let (mut edit, mut dice) = (with_policies(), Dice(seed));
+            let mut edit = with_policies();
+            let mut dice = Dice(seed);
             for _ in 0..=dice.roll(8) {
                 add(&mut edit, &mut dice);
             }
@@ -154,7 +157,9 @@ fn lists_show_exactly_the_entities_that_may_be_viewed() {
 
 #[test]
 fn permission_with_a_script_denies_whatever_its_logic() {
-    let (realm, ann, bob) = (realm(), user("ann", &[]), user("bob", &[]));
+    let realm = realm();
+    let ann = user("ann", &[]);
+    let bob = user("bob", &[]);
     let mut edit = with_policies();
     let all = schema::ensure_resource(&mut edit, EntityType::Users, "Users").expect("is valid");
     let own = schema::ensure_resource(&mut edit, EntityType::Users, "ann").expect("is valid");
@@ -192,7 +197,8 @@ fn slash_in_the_name_of_a_group_does_not_make_it_a_subgroup() {
         ..Group::default()
     };
     let groups = [("a", "a", None), ("b", "b", Some("a")), ("fake", "a/b", None)].map(group).into();
-    let (realm, set) = (RealmView::of(RealmParts { groups, ..RealmParts::default() }), PolicySet::default());
+    let realm = RealmView::of(RealmParts { groups, ..RealmParts::default() });
+    let set = PolicySet::default();
     for (named, extend_children, own, expected) in [
         ("a", true, "b", true),
         ("a", true, "fake", false),

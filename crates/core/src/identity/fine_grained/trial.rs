@@ -2,7 +2,7 @@
 
 use keyraft_authz::{
     PolicySet, Requester,
-    evaluation::{self, ResourceAccess, EvaluationContext, AccessExplanation},
+    evaluation::{self, AccessExplanation, EvaluationContext, ResourceAccess},
 };
 use keyraft_model::authorization::Scope;
 use keyraft_realm::representation::merge::invalid;
@@ -55,7 +55,8 @@ impl Core {
         let groups = user.as_ref().map_or(&[][..], |user| &user.groups[..]);
         let target = Target { kind, id: (!is_all).then_some(id.as_str()), groups };
         let scopes = scopes_of(set, kind, scopes)?;
-        let asked = ResourceAccess { resource: set.resource_by_name(None, &id), scopes, ..ResourceAccess::default() };
+        let asked =
+            ResourceAccess { resource: set.resource_by_name(None, &id), scopes, ..ResourceAccess::default() };
         let explanation = explain(EvaluationContext { set, realm, requester }, realm, target, asked)?;
         Ok(Trial { id, name, explanation })
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use keyraft_authz::{
     PolicySet,
-    evaluation::{self, ResourceAccess, EvaluationContext},
+    evaluation::{self, EvaluationContext, ResourceAccess},
 };
 use keyraft_model::{RoleId, UnixMs};
 use keyraft_realm::admin_roles::{AdminRoles, Permission};

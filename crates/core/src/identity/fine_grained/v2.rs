@@ -11,8 +11,8 @@ use keyraft_model::{GroupId, RoleId, authorization::Policy};
 use keyraft_realm::admin_roles::{AdminRoles, Permission};
 
 use super::{
-    Check, ClientAction, Grants, ListedKind, OrganizationAction, RoleAction, Visible, help_desk, is_admin_role,
-    permission_for_container, roles_suffice,
+    Check, ClientAction, Grants, ListedKind, OrganizationAction, RoleAction, Visible, help_desk,
+    is_admin_role, permission_for_container, roles_suffice,
     schema::{EntityType, MEMBER_SCOPES},
 };
 use crate::RealmView;
@@ -126,7 +126,8 @@ impl<'a> Votes<'a> {
 
     /// Whether the permissions grant a scope.
     pub(super) fn grant(&self, scope: &str) -> bool {
-        let (grants, denies) = (|reach| self.any(reach, true, scope), |reach| self.any(reach, false, scope));
+        let grants = |reach| self.any(reach, true, scope);
+        let denies = |reach| self.any(reach, false, scope);
         // Prevents account takeover among the members of a help desk.
         let resets_member = scope == "reset-password" && grants(Reach::HelpDesk);
         if denies(Reach::Entity) || denies(Reach::Group) || resets_member {
@@ -205,7 +206,8 @@ pub(super) fn visible(grants: &Grants, realm: &RealmView, listing: ListedKind) -
     };
     let (grants_all, denies_all) = tally(Reach::All, permissions(set, kind, kind.name()));
     let mut visible = Visible { allows_all: grants_all && !denies_all, ..Visible::default() };
-    let (mut granting, mut denying) = (BTreeSet::new(), BTreeSet::new());
+    let mut granting = BTreeSet::new();
+    let mut denying = BTreeSet::new();
     for name in set.resources().map(|resource| resource.name.as_str()) {
         let (is_granted, is_denied) = tally(Reach::Entity, permissions_of_entity(set, kind, name));
         visible.allowed.extend(is_granted.then(|| name.to_owned()));

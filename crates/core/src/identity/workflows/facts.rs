@@ -80,7 +80,8 @@ pub(super) fn split_property(line: &str) -> (String, String) {
 }
 
 fn unescape_until(rest: &mut &str, ends: &[char]) -> String {
-    let (mut letters, mut text) = (rest.chars(), String::new());
+    let mut letters = rest.chars();
+    let mut text = String::new();
     while let Some(letter) = letters.next().filter(|letter| !ends.contains(letter)) {
         text.extend(if letter == '\\' { letters.next() } else { Some(letter) });
         *rest = letters.as_str();

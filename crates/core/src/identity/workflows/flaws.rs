@@ -1,7 +1,8 @@
 //! Finds the parameters of a workflow that name nothing, or that are written in a syntax that it does not have.
 
 use keyraft_model::workflow::{
-    ExpressionCall, ConditionKind, EventKind, Expression, WorkflowFlaw, FlawImpact, NameKind, WorkflowStep, StepKind, names_action,
+    ConditionKind, EventKind, Expression, ExpressionCall, FlawImpact, NameKind, StepKind, WorkflowFlaw,
+    WorkflowStep, names_action,
 };
 
 use super::{ResolvedWorkflow, facts::split_property};

@@ -1,6 +1,6 @@
 //! Works out whether the workflows that react to the loss of a role or group only take more access away.
 
-use keyraft_model::workflow::{ExpressionCall, EventKind, Expression, NameKind, Reaction, Trigger};
+use keyraft_model::workflow::{EventKind, Expression, ExpressionCall, NameKind, Reaction, Trigger};
 
 use super::{Footprint, ResolvedWorkflow, facts::Fact, is_loss};
 use crate::{RealmView, UserRecord};

@@ -4,7 +4,7 @@ use std::{collections::HashMap, sync::OnceLock};
 
 use keyraft_model::{
     ClientUuid, Group, Role,
-    workflow::{ExpressionCall, ConditionKind, EventKind, Expression, FlawImpact, NameKind, Workflow},
+    workflow::{ConditionKind, EventKind, Expression, ExpressionCall, FlawImpact, NameKind, Workflow},
 };
 use keyraft_store::{ReadSource, Tx, clients::find_by_client_id, users, workflows::events::WorkflowEvent};
 

@@ -149,7 +149,8 @@ mod tests {
     fn offered(events: impl IntoIterator<Item = (usize, EventType, usize)>) -> Notices {
         let notices = Notices { types: DEFAULT_TYPES.to_vec().into(), ..Notices::default() };
         for (realm, kind, user) in events {
-            let (realm_id, user_id) = (realm.to_string().as_str().into(), Some(user.to_string()));
+            let realm_id = realm.to_string().as_str().into();
+            let user_id = Some(user.to_string());
             notices.offer(&Event { kind: kind.to_string(), realm_id, user_id, ..Event::default() });
         }
         notices
@@ -171,7 +172,8 @@ mod tests {
     fn event_mail_takes_one_connection_per_lane_and_few_in_all() {
         for (realms, connections) in [(1, 1), (3, 3), (100, MAX_SENDING)] {
             let flood = (0..200).map(|user| (user % realms, EventType::LoginError, user));
-            let (notices, mut busy) = (offered(flood.chain([(0, EventType::UpdateTotp, 0)])), Vec::new());
+            let notices = offered(flood.chain([(0, EventType::UpdateTotp, 0)]));
+            let mut busy = Vec::new();
 
             while let Some((lane, _)) = notices.take(&busy) {
                 busy.push(lane);

@@ -81,7 +81,9 @@ impl Query {
         let has = |term: &RefusalSearchTerm| match term {
             RefusalSearchTerm::ErrorId(id) => event.error_id.as_ref() == Some(id),
             RefusalSearchTerm::UserId(id) => event.user_id.as_ref() == Some(id),
-            RefusalSearchTerm::Name(name) => event.entered_names().any(|entered| text::lower(entered) == *name),
+            RefusalSearchTerm::Name(name) => {
+                event.entered_names().any(|entered| text::lower(entered) == *name)
+            }
         };
         (self.client_id.is_none() || self.client_id == event.client_id)
             && (self.terms.is_empty() || self.terms.iter().any(has))

@@ -114,7 +114,7 @@ async fn insert(core: &Core, batch: &[Rows], heartbeat: &TaskHeartbeat) -> Resul
 
 /// Selects the events that their realms store or send, and assigns their ids and times.
 async fn prepare_batch(core: &Core, next: Vec<(Instant, Event)>) -> Result<Vec<Rows>, Error> {
-    let now = core.sessions.view().await?.now();
+    let now = core.now().await?;
     let mut batch = Vec::with_capacity(next.len());
     for (came, mut event) in next {
         let view = core.realm_unless_closed(&event.realm_id).await?;

@@ -28,7 +28,8 @@ enum Cause {
 
 impl MapperFailure {
     fn new(request: &MapperRequest<'_>, mapper: &str, cause: Cause) -> Self {
-        let (client_id, user) = (request.client.client_id.clone(), request.user.user.id.clone());
+        let client_id = request.client.client_id.clone();
+        let user = request.user.user.id.clone();
         Self { mapper: mapper.to_owned(), client_id, user, cause }
     }
 
@@ -43,7 +44,9 @@ impl MapperFailure {
         reason: String,
     ) -> Self {
         let cause = match source {
-            MapperSource::Script(script) => Cause::Script(Failure::new(script, script::ScriptFailureCause::Exception, reason)),
+            MapperSource::Script(script) => {
+                Cause::Script(Failure::new(script, script::ScriptFailureCause::Exception, reason))
+            }
             MapperSource::Hook(name) => Cause::Hook { name: name.to_owned(), reason },
         };
         Self::new(request, mapper, cause)

@@ -54,7 +54,8 @@ async fn signing_key_is_rotated_once_by_two_nodes_and_deleted_after_another_peri
     let settings = DbSettings::new(format!("sqlite:{}", folder.join("k.db").display()));
     let masters = MasterKeys::parse(["a passphrase of more than 32 characters"]).expect("is long enough");
     let (store, data_keys) = seal::open_store(&settings, &masters, "here").await.expect("opens");
-    let cluster = Cluster::open(keyraft_cluster::ClusterSettings::new(folder.join("cluster"))).await.expect("opens");
+    let cluster =
+        Cluster::open(keyraft_cluster::ClusterSettings::new(folder.join("cluster"))).await.expect("opens");
     let hasher = Hasher::with_threads(1).expect("starts");
     let core = Core::new(store, cluster, hasher, data_keys, Outbound::new(true).expect("is made"));
     let realm = realm(&core).await;

@@ -16,7 +16,7 @@ use super::{
     transport::{Shared, Transport, timed_out},
 };
 use crate::services::outbound::{
-    Egress, OutboundGuard, MailProxy, UrlSource,
+    Egress, MailProxy, OutboundGuard, UrlSource,
     tls::{OutboundTls, TlsRefusal},
     tunnel::{self, Stream},
 };

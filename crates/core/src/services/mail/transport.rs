@@ -96,7 +96,8 @@ impl Timer {
             self.sleep = None;
             return polled;
         }
-        let (setting, limit) = (self.setting, self.limit);
+        let setting = self.setting;
+        let limit = self.limit;
         // It stays elapsed, so that the `QUIT` after a timeout does not wait again.
         ready!(self.sleep.get_or_insert_with(|| Box::pin(tokio::time::sleep(limit))).as_mut().poll(cx));
         Poll::Ready(Err(timed_out(setting, limit)))

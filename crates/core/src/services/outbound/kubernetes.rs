@@ -17,9 +17,6 @@ const MOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 impl Outbound {
     /// Requests the JWK Set from the API server. Returns `None` unless this pod has a token of that issuer.
-    ///
-    /// # Errors
-    /// [`OutboundError`].
     #[expect(clippy::disallowed_methods, reason = "the files are read in `spawn_blocking`")]
     pub(crate) async fn own_cluster_keys(
         &self,
@@ -27,7 +24,8 @@ impl Outbound {
     ) -> Result<Option<http::Response<Vec<u8>>>, OutboundError> {
         let Ok(host) = std::env::var("KUBERNETES_SERVICE_HOST") else { return Ok(None) };
         let port = std::env::var("KUBERNETES_SERVICE_PORT_HTTPS").unwrap_or_else(|_| "443".to_owned());
-        let (guard, issuer) = (self.guard.clone(), issuer.to_owned());
+        let guard = self.guard.clone();
+        let issuer = issuer.to_owned();
         // The files are read every time, because Kubernetes replaces them.
         let prepared = tokio::task::spawn_blocking(move || {
             let token = std::fs::read_to_string(Path::new(MOUNT).join("token")).ok()?;

@@ -55,7 +55,8 @@ impl Proxy {
 
     /// The value of `Proxy-Authorization`, if the URL has credentials.
     pub(super) fn authorization(&self) -> Option<String> {
-        let (user, password) = (self.0.username(), self.0.password().unwrap_or_default());
+        let user = self.0.username();
+        let password = self.0.password().unwrap_or_default();
         let pair: Vec<u8> = percent_decode_str(&format!("{user}:{password}")).collect();
         (!user.is_empty()).then(|| format!("Basic {}", keyraft_crypto::encoding::base64(&pair)))
     }
@@ -98,18 +99,12 @@ pub struct Proxies(Vec<(Hosts, Option<Proxy>)>);
 
 impl Proxies {
     /// One proxy for every host but the domains, IP addresses and CIDR ranges in `no_proxy`.
-    ///
-    /// # Errors
-    /// [`ProxyError::Url`].
     pub fn for_all(proxy: &str, no_proxy: &[String]) -> Result<Self, ProxyError> {
         let direct = no_proxy.iter().map(|entry| (Hosts::of_no_proxy(entry), None));
         Ok(Self(direct.chain([(Hosts::All, Some(Proxy::parse(proxy)?))]).collect()))
     }
 
     /// Reads Keycloak's comma-separated list of `pattern;proxy`, where the proxy may be `NO_PROXY`.
-    ///
-    /// # Errors
-    /// [`ProxyError`].
     pub fn from_mappings(text: &str) -> Result<Self, ProxyError> {
         let mappings = split_list(text);
         if mappings.len() > MAX_MAPPINGS {
@@ -138,7 +133,8 @@ impl Proxies {
 
 /// Splits at commas. As in Keycloak's lists, `\,` is a comma and `\\` a backslash.
 fn split_list(text: &str) -> Vec<String> {
-    let (mut parts, mut part) = (Vec::new(), String::new());
+    let mut parts = Vec::new();
+    let mut part = String::new();
     let mut letters = text.chars().peekable();
     while let Some(letter) = letters.next() {
         match letter {

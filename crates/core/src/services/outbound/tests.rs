@@ -16,7 +16,8 @@ type Bodies = Arc<Mutex<Vec<String>>>;
 /// request bodies that it received.
 async fn mock(status_and_headers: &str, body: &str) -> (u16, Bodies) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (port, bodies) = (listener.local_addr().unwrap().port(), Bodies::default());
+    let port = listener.local_addr().unwrap().port();
+    let bodies = Bodies::default();
     let response = format!("HTTP/1.1 {status_and_headers}\r\ncontent-length: {}\r\n\r\n{body}", body.len());
     let received = Arc::clone(&bodies);
     tokio::spawn(async move {
@@ -28,7 +29,8 @@ async fn mock(status_and_headers: &str, body: &str) -> (u16, Bodies) {
 }
 
 async fn respond(mut stream: BufReader<TcpStream>, response: String, bodies: Bodies) -> std::io::Result<()> {
-    let (mut line, mut length) = (String::new(), 0);
+    let mut line = String::new();
+    let mut length = 0;
     while stream.read_line(&mut line).await? > 0 {
         if let Some(value) = line.strip_prefix("content-length:") {
             length = value.trim().parse().unwrap();
@@ -45,7 +47,8 @@ async fn respond(mut stream: BufReader<TcpStream>, response: String, bodies: Bod
 
 #[tokio::test]
 async fn outbound_refusal_holds_for_names_and_pooled_connections() {
-    let (outbound, (port, bodies)) = (Outbound::new(false).unwrap(), mock("200 OK", "ok").await);
+    let outbound = Outbound::new(false).unwrap();
+    let (port, bodies) = mock("200 OK", "ok").await;
 
     for host in ["localhost", "127.0.0.1"] {
         let url = format!("http://{host}:{port}/");
@@ -60,8 +63,10 @@ async fn outbound_refusal_holds_for_names_and_pooled_connections() {
 
 #[tokio::test]
 async fn outbound_posts_forms_and_json_and_parses_the_response() {
-    let (outbound, (port, bodies)) = (Outbound::new(false).unwrap(), mock("200 OK", r#"{"ok":true}"#).await);
-    let (url, source) = (format!("http://127.0.0.1:{port}/"), UrlSource::Operator);
+    let outbound = Outbound::new(false).unwrap();
+    let (port, bodies) = mock("200 OK", r#"{"ok":true}"#).await;
+    let url = format!("http://127.0.0.1:{port}/");
+    let source = UrlSource::Operator;
 
     let by_form: Value = outbound.post_form_for_json(&url, source, &[("a", "b c")]).await.unwrap();
     let by_json: Value = outbound.post_json(&url, source, &json!({"a": 1})).await.unwrap();

@@ -35,7 +35,8 @@ impl OutboundTls {
     /// Reads the system's CAs, which blocks. `listed` are the certificates of the truststore.
     #[expect(clippy::missing_panics_doc, reason = "the provider and the versions are constants")]
     pub fn new(listed: &[CertificateDer<'static>]) -> Self {
-        let (provider, listed) = (Arc::new(default_provider()), TrustStore::new(listed.to_vec()));
+        let provider = Arc::new(default_provider());
+        let listed = TrustStore::new(listed.to_vec());
         // Only CAs become anchors. Otherwise a listed server could issue certificates for any host.
         let ordinary = rustls_platform_verifier::Verifier::new_with_extra_roots(
             listed.authorities(),

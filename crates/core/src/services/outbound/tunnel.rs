@@ -19,7 +19,12 @@ pub(crate) trait Stream: AsyncRead + AsyncWrite + Send + Sync + Unpin + fmt::Deb
 impl<T: AsyncRead + AsyncWrite + Send + Sync + Unpin + fmt::Debug> Stream for T {}
 
 /// Connects to `host` through the proxy. The caller checks the host with the guard and limits the time.
-pub(crate) async fn open(proxy: &Proxy, host: &str, port: u16, tls: &OutboundTls) -> io::Result<Box<dyn Stream>> {
+pub(crate) async fn open(
+    proxy: &Proxy,
+    host: &str,
+    port: u16,
+    tls: &OutboundTls,
+) -> io::Result<Box<dyn Stream>> {
     // Prevents request injection: a parsed host contains no line break or space.
     let host = parse_host(host).ok_or_else(|| io::Error::other("the host name is malformed"))?;
     let mut stream: Box<dyn Stream> = Box::new(TcpStream::connect((proxy.host(), proxy.port())).await?);

@@ -2,7 +2,7 @@
 
 use keyraft_model::{
     Group, UserId,
-    script::{ScriptLookup, ScriptFuture, ScriptQuery},
+    script::{ScriptFuture, ScriptLookup, ScriptQuery},
 };
 use keyraft_store::users;
 use serde_json::Value;
@@ -23,7 +23,8 @@ impl ScriptLookup for RealmLookup<'_> {
 
 impl RealmLookup<'_> {
     async fn read(&self, query: ScriptQuery) -> Result<Value, Error> {
-        let (core, realm) = (self.core, self.realm);
+        let core = self.core;
+        let realm = self.realm;
         let group = |group: &Group| entities::group(realm, group);
         Ok(match query {
             ScriptQuery::Roles(ids) => {
@@ -38,7 +39,9 @@ impl RealmLookup<'_> {
                 let held = realm.roles.effective(roles.iter().chain(groups.flat_map(|group| &group.roles)));
                 held.into_iter().map(|role| role.id.as_str()).collect()
             }
-            ScriptQuery::Groups(ids) => ids.iter().filter_map(|id| realm.groups.find(id)).map(group).collect(),
+            ScriptQuery::Groups(ids) => {
+                ids.iter().filter_map(|id| realm.groups.find(id)).map(group).collect()
+            }
             ScriptQuery::Subgroups(parent) => {
                 realm.groups.children(parent.as_ref()).into_iter().map(group).collect()
             }
@@ -50,7 +53,9 @@ impl RealmLookup<'_> {
                 core.client(realm, &id).await?.map(|view| entities::client(&view.client)).into()
             }
             ScriptQuery::User(id) => self.user(Some(id)).await?,
-            ScriptQuery::UserByUsername(name) | ScriptQuery::UserByEmail(name) if is_unstorable(&name) => Value::Null,
+            ScriptQuery::UserByUsername(name) | ScriptQuery::UserByEmail(name) if is_unstorable(&name) => {
+                Value::Null
+            }
             ScriptQuery::UserByUsername(name) => {
                 let found = users::find_by_username(&core.store, &realm.id, &name).await?;
                 self.user(found.map(|found| found.value.id)).await?

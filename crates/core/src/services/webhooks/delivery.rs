@@ -15,11 +15,12 @@ use std::{
 use futures::future::{BoxFuture, join_all};
 use keyraft_model::{ComponentId, DurationMs, UnixMs};
 use keyraft_realm::{
-    endpoints::SignedEndpoint as _, event_senders::LISTENER, provisioning::ProvisioningTarget, webhooks::Webhook,
+    endpoints::SignedEndpoint as _, event_senders::LISTENER, provisioning::ProvisioningTarget,
+    webhooks::Webhook,
 };
 use keyraft_store::{
     Error as StoreError, Tx, components, provisioning,
-    webhook_messages::{self, WebhookMessage, WebhookQueue, MessageState},
+    webhook_messages::{self, MessageState, WebhookMessage, WebhookQueue},
 };
 use tokio::{
     sync::Semaphore,
@@ -156,7 +157,8 @@ impl Round {
 
     /// Finds the queues of `ext-event-http` by their messages, because its receivers have no components.
     async fn find_listener_queues(&self) -> Result<Vec<WebhookQueue>, Error> {
-        let (mut found, mut last) = (Vec::new(), WebhookQueue::default());
+        let mut found = Vec::new();
+        let mut last = WebhookQueue::default();
         while let Some(queue) = webhook_messages::next_queue(&self.core.store, &last).await? {
             if queue.endpoint.split_once('.').is_some_and(|(prefix, _)| prefix == LISTENER) {
                 found.push(queue.clone());
@@ -283,7 +285,11 @@ async fn drain(round: Arc<Round>, queue: WebhookQueue, mut cursor: Cursor) -> Re
 }
 
 /// Returns a message with its new state, and the time at which it was due.
-fn settled(mut message: WebhookMessage, handled: Handled, receiver: Receiver<'_>) -> (WebhookMessage, Option<UnixMs>) {
+fn settled(
+    mut message: WebhookMessage,
+    handled: Handled,
+    receiver: Receiver<'_>,
+) -> (WebhookMessage, Option<UnixMs>) {
     let was_due = message.due;
     // A message that was renewed since its last attempt gets the whole schedule.
     if message.progress.attempts.last().is_some_and(|last| last.time < message.time) {
@@ -301,7 +307,8 @@ fn settled(mut message: WebhookMessage, handled: Handled, receiver: Receiver<'_>
 
 /// Disables an endpoint, unless an administrator has replaced the URL that is gone.
 async fn disable(round: &Round, queue: &WebhookQueue, url: &str) -> Result<(), Error> {
-    let (of, id) = (&queue.realm, &ComponentId::from(queue.endpoint.as_str()));
+    let of = &queue.realm;
+    let id = &ComponentId::from(queue.endpoint.as_str());
     let _connection = round.connections.acquire().await;
     let written = round.core.write(async |tx: Tx| {
         let Some(found) = components::find(&tx, of, id).await? else { return Ok(false) };
@@ -319,7 +326,8 @@ async fn disable(round: &Round, queue: &WebhookQueue, url: &str) -> Result<(), E
 async fn record(round: &Round, attempted: &[(WebhookMessage, Option<UnixMs>)]) -> Result<(), Error> {
     let failed = attempted.iter().filter(|(message, _)| message.state == MessageState::Failed).count();
     if let Some((message, _)) = attempted.first().filter(|_| failed > 0) {
-        let (realm, webhook) = (message.queue.realm.as_str(), message.queue.endpoint.as_str());
+        let realm = message.queue.realm.as_str();
+        let webhook = message.queue.endpoint.as_str();
         tracing::warn!(realm, webhook, failed, "webhook delivery failed; giving up on these messages");
     }
     let _connection = round.connections.acquire().await;

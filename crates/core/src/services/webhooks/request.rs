@@ -6,8 +6,8 @@ use http::{Request, header};
 use jiff::fmt::rfc2822::DateTimeParser;
 use keyraft_crypto::{digest, encoding, random};
 use keyraft_model::{DurationMs, UnixMs};
-use keyraft_realm::webhooks::{WebhookFormat, Webhook};
-use keyraft_store::webhook_messages::{DeliveryAttempt, WebhookMessage, MessageState};
+use keyraft_realm::webhooks::{Webhook, WebhookFormat};
+use keyraft_store::webhook_messages::{DeliveryAttempt, MessageState, WebhookMessage};
 
 use crate::{
     Core, RealmView,
@@ -43,7 +43,10 @@ pub struct Outcome {
 impl Outcome {
     /// A failure without a request.
     pub(crate) fn unsent(now: UnixMs, reason: String) -> Self {
-        Self { attempt: DeliveryAttempt { time: now, error: Some(reason), ..DeliveryAttempt::default() }, ..Self::default() }
+        Self {
+            attempt: DeliveryAttempt { time: now, error: Some(reason), ..DeliveryAttempt::default() },
+            ..Self::default()
+        }
     }
 
     /// Whether the endpoint declines all further messages, which the specification expresses with 410 Gone.

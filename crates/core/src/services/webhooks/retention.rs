@@ -6,7 +6,7 @@ use keyraft_model::{ComponentId, DurationMs, UnixMs};
 use keyraft_realm::provisioning::ProvisioningTarget;
 use keyraft_store::{
     Tx, components, provisioning,
-    webhook_messages::{self, WebhookQueue, MessageState},
+    webhook_messages::{self, MessageState, WebhookQueue},
 };
 
 use crate::{Core, Error, services::jobs::Job};
@@ -29,7 +29,8 @@ pub(crate) fn job() -> Job {
 
 async fn run(core: Core) -> Result<(), Error> {
     let before = core.cluster.view().await?.now().minus(MAX_AGE);
-    let (mut last, mut outcome) = (WebhookQueue::default(), Ok(()));
+    let mut last = WebhookQueue::default();
+    let mut outcome = Ok(());
     while let Some(queue) = webhook_messages::next_queue(&core.store, &last).await? {
         // A queue that fails in every round must not block the queues after it.
         let trimmed = trim(&core, &queue, before).await;
@@ -62,7 +63,8 @@ async fn trim(core: &Core, queue: &WebhookQueue, before: UnixMs) -> Result<(), E
             core.write(async |tx: Tx| provisioning::request_reconciliation(&tx, queue).await).await?;
         } else {
             metrics::counter!("keyraft_webhook_messages_dropped_total").increment(deleted);
-            let (realm, webhook) = (queue.realm.as_str(), queue.endpoint.as_str());
+            let realm = queue.realm.as_str();
+            let webhook = queue.endpoint.as_str();
             tracing::error!(
                 realm,
                 webhook,

@@ -173,7 +173,8 @@ pub(crate) mod tests {
     fn entry_older_than_the_evicted_changes_is_stale() {
         let fake = FakeInvalidations::default();
         fake.note(ChangeKind::User, "alice", 1);
-        let (old, new) = (Stamp::new(1, 0), Stamp::new(1, fake.seq()));
+        let old = Stamp::new(1, 0);
+        let new = Stamp::new(1, fake.seq());
         fake.note(ChangeKind::User, "bob", 1);
 
         fake.0.lock().expect("the lock is not poisoned").forgotten = 1;

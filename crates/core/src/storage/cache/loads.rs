@@ -76,7 +76,10 @@ impl<K: Clone + Eq + Hash + Send + Sync + 'static, T: Send + Sync + 'static> Loa
         {
             return (load.reading, load.result.clone());
         }
-        let (all, own, began, read) = (Arc::clone(&self.0), key.clone(), Instant::now(), read());
+        let all = Arc::clone(&self.0);
+        let own = key.clone();
+        let began = Instant::now();
+        let read = read();
         let task = crate::runtime::spans::spawn(async move {
             let loaded = read.await;
             let mut running = lock(&all);
@@ -117,8 +120,8 @@ mod tests {
     impl SlowDatabase {
         async fn get(&self, as_of: u64, cached: Option<u32>) -> u32 {
             let read = || {
-                let (number, ended) =
-                    (self.begun.fetch_add(1, Ordering::SeqCst) + 1, Arc::clone(&self.ended));
+                let number = self.begun.fetch_add(1, Ordering::SeqCst) + 1;
+                let ended = Arc::clone(&self.ended);
                 async move {
                     sleep(READ).await;
                     ended.fetch_add(1, Ordering::SeqCst);

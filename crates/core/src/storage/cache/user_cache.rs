@@ -38,7 +38,10 @@ impl UserCache {
         id: &UserId,
     ) -> Option<Arc<UserRecord>> {
         let cached = self.records.get(&(realm.clone(), id.clone()))?;
-        cached.1.is_current(invalidations, ChangeKind::User, realm, id.as_str()).then(|| Arc::clone(&cached.0))
+        cached
+            .1
+            .is_current(invalidations, ChangeKind::User, realm, id.as_str())
+            .then(|| Arc::clone(&cached.0))
     }
 
     pub(crate) fn cache_record(&self, realm: &RealmId, user: &Arc<UserRecord>, stamp: Stamp) {

@@ -56,7 +56,8 @@ keyraft_model::redacted_debug!(Entry: kind, realm, id);
 impl Entry {
     /// The entry of a realm whose read began at the change number `as_of`.
     pub(crate) fn realm(invalidations: &dyn Invalidations, as_of: u64, parts: &RealmParts) -> Self {
-        let (id, name) = (&parts.realm.id, parts.realm.name.as_str());
+        let id = &parts.realm.id;
+        let name = parts.realm.name.as_str();
         // Federated users have password hashes and OTP secrets, which stay off the disk. Only an export reads them.
         let mut stored = Cow::Borrowed(parts);
         if parts.realm.extra.contains_key(Realm::FEDERATED_USERS) {
@@ -70,7 +71,8 @@ impl Entry {
             && let Some(from) = parts.position.clone()
         {
             let delta = JournalDelta { to: from.clone(), ..JournalDelta::default() };
-            entry = entry.with(&DiskCacheKey::RealmDelta(name), RealmDelta { realm: id.clone(), from, delta });
+            entry =
+                entry.with(&DiskCacheKey::RealmDelta(name), RealmDelta { realm: id.clone(), from, delta });
         }
         entry.with(&DiskCacheKey::RealmId(id.as_str()), name)
     }
@@ -83,7 +85,8 @@ impl Entry {
         file: &RealmDelta,
     ) -> Self {
         let version = Stamped::new(invalidations, as_of, file.delta.to.ver, ());
-        Self::new(ChangeKind::Realm, &file.realm, file.realm.as_str(), version).with(&DiskCacheKey::RealmDelta(name), file)
+        Self::new(ChangeKind::Realm, &file.realm, file.realm.as_str(), version)
+            .with(&DiskCacheKey::RealmDelta(name), file)
     }
 
     /// The entry of a client.
@@ -94,9 +97,14 @@ impl Entry {
         found: &Versioned<ClientRecord>,
     ) -> Self {
         let client = &found.value.client;
-        Self::new(ChangeKind::Client, realm, client.id.as_str(), Stamped::new(invalidations, as_of, found.ver, ()))
-            .with(&DiskCacheKey::Client(realm.as_str(), &client.client_id), &found.value)
-            .with(&DiskCacheKey::ClientId(realm.as_str(), client.id.as_str()), &found.value)
+        Self::new(
+            ChangeKind::Client,
+            realm,
+            client.id.as_str(),
+            Stamped::new(invalidations, as_of, found.ver, ()),
+        )
+        .with(&DiskCacheKey::Client(realm.as_str(), &client.client_id), &found.value)
+        .with(&DiskCacheKey::ClientId(realm.as_str(), client.id.as_str()), &found.value)
     }
 
     /// The entry of a user or a service account.
@@ -107,8 +115,12 @@ impl Entry {
         found: &Versioned<UserRecord>,
     ) -> Self {
         let id: &UserId = &found.value.user.id;
-        let entry =
-            Self::new(ChangeKind::User, realm, id.as_str(), Stamped::new(invalidations, as_of, found.ver, ()));
+        let entry = Self::new(
+            ChangeKind::User,
+            realm,
+            id.as_str(),
+            Stamped::new(invalidations, as_of, found.ver, ()),
+        );
         let entry = match &found.value.user.service_account_client {
             Some(client) => entry.with(&DiskCacheKey::Service(realm.as_str(), client.as_str()), id),
             None => Self { area: Area::Users, ..entry },

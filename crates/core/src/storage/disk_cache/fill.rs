@@ -16,7 +16,7 @@ use std::{
 use futures::{StreamExt as _, stream};
 use keyraft_cluster::{AppliedEvent, session};
 use keyraft_model::{ClientUuid, RealmId, UserId};
-use keyraft_store::{Error, DbFlavor, changes::ChangeKind};
+use keyraft_store::{DbFlavor, Error, changes::ChangeKind};
 use tokio::{
     sync::{Notify, oneshot},
     time::{sleep, timeout},
@@ -117,13 +117,17 @@ impl Fill {
     /// Takes the applied events, passes the other workers' share on, and returns the changed entities.
     fn take_changes(&self) -> BTreeSet<(ChangeKind, RealmId, String)> {
         let applied = self.core.cluster.take_applied();
-        let (mut backlog, mut changes, mut realms) = (lock(&self.backlog), BTreeSet::new(), 0);
+        let mut backlog = lock(&self.backlog);
+        let mut changes = BTreeSet::new();
+        let mut realms = 0;
         backlog.needs_scan |= applied.is_none();
         for event in applied.into_iter().flatten() {
             let is_full = backlog.users.len() + backlog.realms.len() >= BACKLOG;
             backlog.needs_scan |= is_full;
             match event {
-                AppliedEvent::SignedIn(realm, user) => backlog.users.extend((!is_full).then_some((realm, user))),
+                AppliedEvent::SignedIn(realm, user) => {
+                    backlog.users.extend((!is_full).then_some((realm, user)))
+                }
                 AppliedEvent::Changed(change) => {
                     let Some(kind) = ChangeKind::parse(&change.kind) else { continue };
                     if kind == ChangeKind::Whole {
@@ -154,8 +158,9 @@ impl Fill {
             }
             ChangeKind::Client => self.copy_client(realm, &entity.into()).await,
             ChangeKind::User => {
-                let (id, key, view) =
-                    (entity.into(), DiskCacheKey::User(realm.as_str(), entity), core.cluster.local_view());
+                let id = entity.into();
+                let key = DiskCacheKey::User(realm.as_str(), entity);
+                let view = core.cluster.local_view();
                 let kinds = [session::SessionKind::Online, session::SessionKind::Offline];
                 let is_needed = kinds.into_iter().any(|kind| view.count_of_user(realm, &id, kind) > 0)
                     || core.disk_cache.has(Area::Users, &key).await

@@ -40,7 +40,8 @@ pub(super) fn receive(
         Some(value) => encoding::from_base64url(value.as_str()?),
         None => Some(Vec::new()),
     };
-    let (sender, receiver) = (party("apu")?, party("apv")?);
+    let sender = party("apu")?;
+    let receiver = party("apv")?;
     let private = PrivateKey::from_private_key_der(algorithm(curve), pkcs8).ok()?;
     derive(&private, peer, [purpose.as_bytes(), sender.as_slice(), receiver.as_slice()], length)
 }

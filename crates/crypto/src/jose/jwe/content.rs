@@ -99,8 +99,9 @@ impl ContentEncryption {
         associated: &[u8],
         sealed: &Sealed,
     ) -> Option<Vec<u8>> {
-        let (iv, ciphertext, tag) =
-            (sealed.iv.as_slice(), sealed.ciphertext.as_slice(), sealed.tag.as_slice());
+        let iv = sealed.iv.as_slice();
+        let ciphertext = sealed.ciphertext.as_slice();
+        let tag = sealed.tag.as_slice();
         let Some(mac) = self.mac() else {
             if iv.len() != GCM_IV_BYTES || tag.len() != GCM_TAG_BYTES {
                 return None;

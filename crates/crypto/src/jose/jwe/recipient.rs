@@ -81,14 +81,16 @@ impl JweRecipient {
     /// # Errors
     /// `KeyUnusable` when the library rejects the key.
     pub fn encrypt(&self, content_type: Option<&str>, plaintext: &[u8]) -> Result<String, Error> {
-        let (alg, enc) = (self.algorithm.as_str(), self.encryption.as_str());
+        let alg = self.algorithm.as_str();
+        let enc = self.encryption.as_str();
         let mut header = Map::new();
         for (name, value) in
             [("alg", Some(alg)), ("enc", Some(enc)), ("cty", content_type), ("kid", self.key.kid.as_deref())]
         {
             header.extend(value.map(|value| (name.to_owned(), Value::from(value))));
         }
-        let (public, length) = (&self.key.public, self.encryption.key_bytes());
+        let public = &self.key.public;
+        let length = self.encryption.key_bytes();
         let (key, encrypted_key) = match self.algorithm.mode() {
             Mode::Oaep(hash) => {
                 let key = cipher::generate_key(length);

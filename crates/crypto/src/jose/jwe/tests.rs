@@ -2,7 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::{ContentEncryption, EncryptedToken, KeyManagement, JweRecipient, agreement, parse_encryption_keys};
+use super::{
+    ContentEncryption, EncryptedToken, JweRecipient, KeyManagement, agreement, parse_encryption_keys,
+};
 use crate::{
     Error, cipher, encoding,
     keys::{KeyMaterial, PublicKey},
@@ -23,7 +25,11 @@ fn decrypt(token: &str, keys: &[KeyMaterial]) -> Option<Vec<u8>> {
     EncryptedToken::parse(token).ok()?.decrypt(keys)
 }
 
-fn select(entries: &[Value], algorithm: KeyManagement, encryption: ContentEncryption) -> Option<JweRecipient> {
+fn select(
+    entries: &[Value],
+    algorithm: KeyManagement,
+    encryption: ContentEncryption,
+) -> Option<JweRecipient> {
     let keys = parse_encryption_keys(&json!({ "keys": entries }).to_string()).unwrap();
     JweRecipient::select(&keys, algorithm, encryption)
 }
@@ -128,7 +134,8 @@ fn direct_encryption_needs_its_keys_and_takes_a_mac_key_of_any_length() {
                d2H6_3erdXJ8MknZm6pzLdYn9KtIEw.vpsa1fGaRKHKm5-dunazvA";
     let cbc = "eyJhbGciOiJkaXIiLCJlbmMiOiJBMTI4Q0JDLUhTMjU2In0..T6q2fjLSmpsY9IoEtuUJow.\
                JLmd6_OQ4AL_mcRPM9xrd9B_za2g7bK2au8ODmgKWtc.fsd33Qk8G8l1uxLtV_OAtQ";
-    let (aes, mac) = ([1; 16], [2; 128]);
+    let aes = [1; 16];
+    let mac = [2; 128];
     for token in [gcm, cbc] {
         assert_eq!(super::decrypt_direct(token, &aes, &mac).as_deref(), Some(PLAINTEXT));
         assert_eq!(super::decrypt_direct(token, &[3; 16], &[3; 128]), None);

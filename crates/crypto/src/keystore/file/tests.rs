@@ -56,8 +56,11 @@ fn every_tool_yields_the_same_key_and_ordered_chain() {
 
 #[test]
 fn a_key_may_have_its_own_password_and_written_files_are_read_back() {
-    let (key, leaf, root) = (fixture("leaf.pk8"), fixture("leaf.der"), fixture("root.der"));
-    let (password, another) = (Secret::new("password"), Secret::new("another"));
+    let key = fixture("leaf.pk8");
+    let leaf = fixture("leaf.der");
+    let root = fixture("root.der");
+    let password = Secret::new("password");
+    let another = Secret::new("another");
     let own = OwnKey {
         alias: "Server",
         pkcs1: der::inside_pkcs8(&key).unwrap(),
@@ -109,7 +112,8 @@ fn secret_bags_yield_stored_passwords_and_generated_keys() {
 
 #[test]
 fn other_formats_and_excessive_files_are_refused_with_their_reason() {
-    let (root, password) = (fixture("root.der"), Secret::default());
+    let root = fixture("root.der");
+    let password = Secret::default();
     let crowded = Keystore {
         own: None,
         trusted: vec![("a", &[][..]); MAX_ENTRIES + 1],

@@ -24,7 +24,8 @@ pub(in crate::keystore) fn decode(bytes: &[u8], password: Option<&str>) -> Resul
     }
     let mut certificates = Vec::new();
     let entries = (0..count).map(|_| entry(&mut input, &mut certificates)).collect::<Result<_>>()?;
-    let (content, digest) = (&bytes[..bytes.len() - input.0.len()], input.array::<20>()?);
+    let content = &bytes[..bytes.len() - input.0.len()];
+    let digest = input.array::<20>()?;
     if password
         .is_some_and(|password| !constant_time_eq(&sha1(&[&utf16(password), WHITENER, content]), &digest))
     {
@@ -34,7 +35,9 @@ pub(in crate::keystore) fn decode(bytes: &[u8], password: Option<&str>) -> Resul
 }
 
 fn entry(input: &mut Input<'_>, certificates: &mut Vec<Vec<u8>>) -> Result<Entry> {
-    let (kind, alias, _created) = (input.number()?, input.text()?, input.array::<8>()?);
+    let kind = input.number()?;
+    let alias = input.text()?;
+    let _created = input.array::<8>()?;
     let (content, length) = match kind {
         PRIVATE_KEY => {
             (Content::PrivateKey(Key::Encrypted(input.block()?.to_vec())), input.number()? as usize)
@@ -47,7 +50,8 @@ fn entry(input: &mut Input<'_>, certificates: &mut Vec<Vec<u8>>) -> Result<Entry
     }
     let mut chain = Vec::new();
     for _ in 0..length {
-        let (_type, certificate) = (input.text()?, input.block()?);
+        let _type = input.text()?;
+        let certificate = input.block()?;
         der::certificate(certificate).map_err(|_| KeystoreError::Malformed)?;
         chain.push(certificates.len());
         certificates.push(certificate.to_vec());

@@ -32,13 +32,15 @@ pub(in crate::keystore) fn decode(bytes: &[u8], password: Option<&str>) -> Resul
     if password.is_some() && pfx.peek().is_some() {
         pbe.verify(pfx.take(SEQUENCE)?, &content)?;
     }
-    let (mut safes, mut bags) = (Ber(&content).take(SEQUENCE)?, Bags::default());
+    let mut safes = Ber(&content).take(SEQUENCE)?;
+    let mut bags = Bags::default();
     while safes.peek().is_some() {
         let safe = match safes.identified()? {
             (DATA, mut content) => content.take(OUTER)?.octets()?,
             (ENCRYPTED_DATA, mut content) => {
                 let mut fields = content.take(OUTER)?.take(SEQUENCE)?;
-                let (_version, (_, mut info)) = (fields.number()?, fields.identified()?);
+                let _version = fields.number()?;
+                let (_, mut info) = fields.identified()?;
                 pbe.decrypt(info.identified()?, &info.string(ENCRYPTED_CONTENT)?)?
             }
             _ => return Err(KeystoreError::UnsupportedAlgorithm),
@@ -119,7 +121,8 @@ impl Bags {
     fn into_file(self) -> Result<KeystoreFile> {
         let (labels, certificates): (Vec<_>, Vec<_>) = self.certificates.into_iter().unzip();
         let links = certificates.iter().map(|der| Link::of(der)).collect::<Result<Vec<_>>>()?;
-        let (mut entries, mut unnamed) = (Vec::new(), 0_usize);
+        let mut entries = Vec::new();
+        let mut unnamed = 0_usize;
         let mut add = |name: Option<String>, content, chain| {
             unnamed += usize::from(name.is_none());
             entries.push(Entry { alias: name.unwrap_or_else(|| unnamed.to_string()), content, chain });
@@ -183,7 +186,8 @@ impl Link {
     fn of(der: &[u8]) -> Result<Self> {
         let (_, certificate) =
             x509_parser::parse_x509_certificate(der).map_err(|_| KeystoreError::Malformed)?;
-        let (mut key_id, mut issuer_key_id) = (None, None);
+        let mut key_id = None;
+        let mut issuer_key_id = None;
         for extension in certificate.extensions() {
             match extension.parsed_extension() {
                 ParsedExtension::SubjectKeyIdentifier(id) => key_id = Some(id.0.to_vec()),
@@ -193,8 +197,8 @@ impl Link {
                 _ => {}
             }
         }
-        let (subject, issuer) =
-            (certificate.subject().as_raw().to_vec(), certificate.issuer().as_raw().to_vec());
+        let subject = certificate.subject().as_raw().to_vec();
+        let issuer = certificate.issuer().as_raw().to_vec();
         Ok(Self { subject, issuer, key_id, issuer_key_id })
     }
 

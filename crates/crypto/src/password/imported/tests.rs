@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::password::{PasswordHash, HashParameters, Hasher, Argon2Memory, decoy};
+use crate::password::{Argon2Memory, HashParameters, Hasher, PasswordHash, decoy};
 use crate::{Error, encoding};
 
 const PASSWORD: &str = "pässwörd-漢字-😀";
@@ -28,7 +28,8 @@ fn matches(hash: &PasswordHash, password: &str) -> bool {
 
 #[test]
 fn imported_hashes_verify_in_every_format() {
-    let (salt, value) = (SALT.trim_end_matches('='), SCRYPT.trim_end_matches('='));
+    let salt = SALT.trim_end_matches('=');
+    let value = SCRYPT.trim_end_matches('=');
     let hashes = [
         read("bcrypt", BCRYPT),
         read("bcrypt", "$2a$04$mGh9kHiZHkvsk/9KRvPrE.tN6QnX5G9p8SLVTf13Hvx5WZSN2Qbku"),

@@ -22,7 +22,8 @@ const CONSTRAINED: Change = |it| {
 };
 
 fn issue(name: &str, changes: &[Change], issuer: Option<&Issued>) -> Issued {
-    let (mut params, key) = (CertificateParams::default(), KeyPair::generate().unwrap());
+    let mut params = CertificateParams::default();
+    let key = KeyPair::generate().unwrap();
     params.distinguished_name.push(DnType::CommonName, name);
     params.is_ca = IsCa::ExplicitNoCa;
     for change in changes {
@@ -58,7 +59,8 @@ fn listed_certificate_is_trusted_for_its_name_dates_and_purpose() {
             assert_eq!(check(&[&leaf], &leaf), expected);
         }
     }
-    let (listed, twin) = (issue(HOST, &[NAMED], None), issue(HOST, &[NAMED], None));
+    let listed = issue(HOST, &[NAMED], None);
+    let twin = issue(HOST, &[NAMED], None);
     assert_eq!(check(&[&twin, &listed], &listed), Ok(ServerCertificateVerdict::Undecided));
 }
 
@@ -78,7 +80,10 @@ fn common_name_counts_only_without_alternative_names_below_a_listed_ca_without_c
         let middle = issue("middle", &of_middle, Some(&root));
         let leaf = issue(HOST, &of_leaf, Some(&middle));
         assert_eq!(check(&[&leaf, &middle], &root), expected);
-        assert_eq!(check(&[&leaf, &middle, &root], &issue("root", &[CA], None)), Ok(ServerCertificateVerdict::Undecided));
+        assert_eq!(
+            check(&[&leaf, &middle, &root], &issue("root", &[CA], None)),
+            Ok(ServerCertificateVerdict::Undecided)
+        );
     }
 }
 

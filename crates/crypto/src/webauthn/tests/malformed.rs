@@ -15,8 +15,8 @@ fn cbor_beyond_the_limits_is_refused() {
     let nested = |head: &[u8]| [b"\xa1\x00", &head.repeat(5_000)[..], b"\x00"].concat();
     let huge = |head: u8| [&[0xa1, 0, head, 0x7f][..], &[0xff; 7]].concat();
     let wide = [0xb8, 33].into_iter().chain((0..33).flat_map(|key| [0x18, key, 0])).collect();
-    let (too_deep, invalid) =
-        (Error::Malformed("CBOR is nested too deeply"), Error::Malformed("invalid CBOR"));
+    let too_deep = Error::Malformed("CBOR is nested too deeply");
+    let invalid = Error::Malformed("invalid CBOR");
     let client = bytes(&vector("registrations", "plain")["clientDataJSON"]);
     for (object, error) in [
         (nested(b"\x81"), too_deep),
@@ -104,7 +104,8 @@ proptest! {
         name in select(&["packed", "packed, RSA", "packed, intermediate"]),
         edits in edits(),
     ) {
-        let (vector, expected) = (vector("registrations", name), expecting(direct()));
+        let vector = vector("registrations", name);
+        let expected = expecting(direct());
         let object = mutated(bytes(&vector["attestationObject"]), &edits);
         // An edit can leave the meaning unchanged, for example by writing a length in more bytes.
         if let Ok(accepted) = verify_registration(&expected, &bytes(&vector["clientDataJSON"]), &object) {
@@ -114,7 +115,8 @@ proptest! {
 
     #[test]
     fn mutated_unattested_registration_is_refused_or_can_be_stored(edits in edits()) {
-        let (vector, expected) = (vector("registrations", "extensions"), expecting(AttestationPolicy::default()));
+        let vector = vector("registrations", "extensions");
+        let expected = expecting(AttestationPolicy::default());
         let object = mutated(bytes(&vector["attestationObject"]), &edits);
         if let Ok(accepted) = verify_registration(&expected, &bytes(&vector["clientDataJSON"]), &object) {
             prop_assert!(StoredCredential::parse(&accepted.credential.to_json()).unwrap().key().is_ok());

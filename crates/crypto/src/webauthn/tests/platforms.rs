@@ -45,7 +45,8 @@ const RECORDED: i64 = 1_736_294_400;
 fn windows_hello_and_android_attest_under_their_makers_roots_until_they_expire() {
     assert_eq!(devices().len(), 5);
     for device in devices() {
-        let (name, format) = (text(&device["name"]), text(&device["format"]));
+        let name = text(&device["name"]);
+        let format = text(&device["format"]);
         let registered = register_device(device, format, RECORDED).expect(name);
         assert_eq!(registered.attestation, Attestation::Trusted, "{name}");
         let stored: Value = serde_json::from_str(&registered.credential.to_json()).unwrap();
@@ -96,7 +97,8 @@ proptest! {
     #[test]
     fn mutated_device_statement_never_yields_another_credential(index in 0..5_usize, edits in edits()) {
         let original = &devices()[index];
-        let (mut device, format) = (original.clone(), text(&original["format"]));
+        let mut device = original.clone();
+        let format = text(&original["format"]);
         let object = mutated(bytes(&original["attestationObject"]), &edits);
         device["attestationObject"] = encoding::base64url(&object).into();
         if let Ok(accepted) = register_device(&device, format, RECORDED) {
@@ -107,11 +109,13 @@ proptest! {
 
     #[test]
     fn mutated_tpm_and_android_structures_parse_only_at_their_exact_length(index in 0..4_usize, edits in edits()) {
-        let (windows, android) = (statement(&devices()[index]), statement(&devices()[4]));
+        let windows = statement(&devices()[index]);
+        let android = statement(&devices()[4]);
         let chain = certificate::Chain::from_x5c(android.get("x5c").unwrap()).unwrap();
         let check = |original: Option<&[u8]>, parses: fn(&[u8]) -> bool| {
             let changed = mutated(original.unwrap().to_vec(), &edits);
-            let (shorter, longer) = (&changed[..changed.len() - 1], [&changed[..], &[0]].concat());
+            let shorter = &changed[..changed.len() - 1];
+            let longer = [&changed[..], &[0]].concat();
             assert!(parses(original.unwrap()));
             assert!(!(parses(&changed) && (parses(shorter) || parses(&longer))));
         };

@@ -76,7 +76,8 @@ fn authenticator_is_accepted_for_five_minutes_around_its_time() {
 #[test]
 fn every_wrapping_of_an_authenticator_has_the_same_id() {
     let bare = request(&TestTicket::default(), "alice", &key(1), 0);
-    let (standard, id) = (framed(KERBEROS, &bare), accept(&bare).unwrap().id);
+    let standard = framed(KERBEROS, &bare);
+    let id = accept(&bare).unwrap().id;
 
     for token in [
         framed(MICROSOFT_KERBEROS, &bare),
@@ -158,7 +159,8 @@ fn authenticator_must_belong_to_its_ticket() {
 
 #[test]
 fn client_of_a_trusted_realm_keeps_its_realm() {
-    let (client, flags) = ("alice@FAR.TEST", ticket::TRANSITED_POLICY_CHECKED);
+    let client = "alice@FAR.TEST";
+    let flags = ticket::TRANSITED_POLICY_CHECKED;
     let ticket = TestTicket { client, flags, transited: "NEAR.TEST", ..TestTicket::default() };
 
     let accepted = accept(&request(&ticket, client, &key(1), 0)).unwrap();
@@ -188,7 +190,8 @@ fn unchecked_transited_realms_are_accepted_for_active_directory_or_by_the_settin
 
 #[test]
 fn key_version_selects_the_key_and_a_missing_one_is_named() {
-    let (recorded, mut service) = (recorded(), service());
+    let recorded = recorded();
+    let mut service = service();
     let token = SpnegoToken::parse(&recorded[1]).unwrap();
     service.keytab.entries.push(keytab::Entry { principal: principal(SERVICE), version: 9, key: key(9) });
     assert!(service.accept(&token, NOW).is_ok());

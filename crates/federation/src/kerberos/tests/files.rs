@@ -14,7 +14,8 @@ fn keytab_skips_deleted_entries_and_other_encryption_types() {
     let file = recorded().remove(0);
     assert_eq!(versions(&file), [(17, 2), (18, 3), (19, 4), (20, 5)]);
     let size = i32::from_be_bytes(file[2..6].try_into().unwrap());
-    let (mut deleted, mut rc4) = (file.clone(), file.clone());
+    let mut deleted = file.clone();
+    let mut rc4 = file.clone();
 
     deleted[2..6].copy_from_slice(&(-size).to_be_bytes());
     rc4[file.windows(4).position(|window| window == [0, 17, 0, 16]).unwrap() + 1] = 23;

@@ -31,7 +31,8 @@ impl Network for Hosts {
                 "127.0.0.1" => return Ok(Box::new(tokio::net::TcpStream::connect((host, port)).await?) as _),
                 _ => return Err(io::ErrorKind::ConnectionRefused.into()),
             }
-            let ((client, mut server), answer) = (tokio::io::duplex(4096), Arc::clone(&self.0));
+            let (client, mut server) = tokio::io::duplex(4096);
+            let answer = Arc::clone(&self.0);
             tokio::spawn(async move {
                 let mut request = vec![0; server.read_u32().await? as usize];
                 server.read_exact(&mut request).await?;
@@ -66,7 +67,8 @@ async fn check(answer: impl Fn(u32) -> Vec<u8> + Send + Sync + 'static) -> Resul
 
 /// An `AS-REP` for the password `right`.
 fn reply(ticket: &TestTicket, session_key: u8, nonce: u32) -> Vec<u8> {
-    let key = KerberosKey::from_password(EncryptionType::Aes128Sha1, &"right".into(), b"EXAMPLE.TESTalice", 4096);
+    let key =
+        KerberosKey::from_password(EncryptionType::Aes128Sha1, &"right".into(), b"EXAMPLE.TESTalice", 4096);
     let part = der::message(tag::AS_REP_PART, &[(0, encoded_key(session_key)), (2, der::integer(nonce))]);
     let part = messages::encrypt(&key.unwrap(), Usage::AsReply, &part).unwrap();
     der::message(tag::AS_REP, &[(5, ticket.encode()), (6, part)])
@@ -136,7 +138,8 @@ async fn mit_kdc_checks_passwords_with_each_encryption_type() {
     let addresses = krb5_conf::kdcs_in(&tokio::fs::read_to_string(mit.config()).await.unwrap(), REALM);
     let mut kdc = Kdc::at(&service, addresses, Arc::new(Hosts(Arc::new(genuine)))).unwrap();
     let now = UnixMs(jiff::Timestamp::now().as_millisecond());
-    let (right, wrong) = ("pässword".into(), "password".into());
+    let right = "pässword".into();
+    let wrong = "password".into();
 
     assert_eq!(kdc.probe(now).await, Ok(()));
     for kind in ENCRYPTION_TYPES {

@@ -73,7 +73,8 @@ fn unescaped() -> impl FnMut(char) -> bool {
 
 /// The position of the parenthesis that closes a condition. Its value may contain balanced ones.
 fn item_length(text: &str) -> Option<usize> {
-    let (mut is_plain, mut open) = (unescaped(), 1);
+    let mut is_plain = unescaped();
+    let mut open = 1;
     text.find(|c: char| {
         if is_plain(c) {
             open += i32::from(c == '(') - i32::from(c == ')');
@@ -110,7 +111,8 @@ fn extensible(left: &str, value: Vec<u8>) -> Option<Node> {
         && attribute.or(rule).is_some()
         && attribute.is_none_or(is_attribute)
         && rule.is_none_or(is_attribute_type);
-    let (attribute, rule) = (attribute.map(str::to_owned), rule.map(str::to_owned));
+    let attribute = attribute.map(str::to_owned);
+    let rule = rule.map(str::to_owned);
     is_valid.then_some(Node::Extensible { attribute, rule, in_dn, value })
 }
 

@@ -7,7 +7,7 @@ use keyraft_model::UnixMs;
 use serde_json::json;
 
 use super::{Loopback, named, users, users_on};
-use crate::ldap::{LdapChange, SearchFilter, LdapError, Pages, users::BindOutcome};
+use crate::ldap::{LdapChange, LdapError, Pages, SearchFilter, users::BindOutcome};
 
 async fn page_sizes(mut pages: Pages) -> Result<Vec<usize>, LdapError> {
     let mut sizes = Vec::new();
@@ -169,7 +169,8 @@ async fn lookups_honor_base_scope_and_filter_and_take_input_as_text() -> Result<
 #[tokio::test]
 async fn referred_server_gets_no_password_without_a_trusted_certificate() -> Result<()> {
     let (Some(near), Some(far)) = (OpenLdap::start().await?, OpenLdap::start().await?) else { return Ok(()) };
-    let (base, url) = (OpenLdap::PEOPLE, far.url());
+    let base = OpenLdap::PEOPLE;
+    let url = far.url();
     near.apply(&format!(
         "dn: ou=far,{base}\nobjectClass: referral\nobjectClass: extensibleObject\nref: {url}/{base}\n"
     ))?;

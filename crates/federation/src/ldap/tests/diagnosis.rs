@@ -28,7 +28,8 @@ async fn diagnosis_stops_at_the_failing_step_with_keycloaks_error_name() -> Resu
         (json!({"userObjectClasses": "account"}), LdapTestStep::FirstUser, "NameNotFound"),
         (json!({"uuidLDAPAttribute": "objectGUID"}), LdapTestStep::FirstUser, "NamingError"),
     ] {
-        let steps = diagnose(&component(ldap.provider(&settings)), network.clone(), LdapTestDepth::Users).await;
+        let steps =
+            diagnose(&component(ldap.provider(&settings)), network.clone(), LdapTestDepth::Users).await;
         let (last, earlier) = steps.split_last().unwrap();
         assert_eq!(
             (last.step, last.failure.as_ref().map(|failure| failure.name)),

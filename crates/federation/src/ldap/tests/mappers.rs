@@ -81,7 +81,8 @@ async fn create_writes_defaults_hardcoded_and_binary_values_below_the_relative_d
     user.attributes.insert("certificate".into(), vec![tokio::fs::read_to_string(ldap.authority()).await?]);
 
     let created = users.create(&user).await?;
-    let (dn, read) = (created.entry.dn.to_string(), imported(&users, &created));
+    let dn = created.entry.dn.to_string();
+    let read = imported(&users, &created);
     assert_eq!(created.entry.dn.parent().unwrap().to_string(), format!("ou=new,{}", OpenLdap::PEOPLE));
     assert_eq!(ldap.values(&dn, "uid")?, [user.username.as_str()]);
     assert_eq!([ldap.values(&dn, "sn")?, ldap.values(&dn, "title")?], [[" "], ["Staff"]]);

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::{Loopback, attribute, imported, named, person, typed, users_on};
 use crate::ldap::{
-    SearchFilter, LdapError,
+    LdapError, SearchFilter,
     users::{BindOutcome, LdapUsers},
 };
 

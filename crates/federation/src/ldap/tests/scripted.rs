@@ -32,7 +32,8 @@ struct Scripted(fn(&LdapMsg) -> Vec<u8>);
 
 impl Network for Scripted {
     fn connect<'a>(&'a self, _: &'a str, _: u16) -> BoxFuture<'a, io::Result<Box<dyn Stream>>> {
-        let ((client, server), script) = (tokio::io::duplex(4096), self.0);
+        let (client, server) = tokio::io::duplex(4096);
+        let script = self.0;
         tokio::spawn(async move {
             let mut requests = FramedRead::new(server, LdapCodec::default());
             while let Some(Ok(request)) = requests.next().await {

@@ -250,7 +250,8 @@ mod tests {
 
     #[test]
     fn account_control_withdraws_only_its_own_required_action() {
-        let (forced, changed) = (entry(&[(PASSWORD_SET, "0")]), entry(&[(PASSWORD_SET, "1")]));
+        let forced = entry(&[(PASSWORD_SET, "0")]);
+        let changed = entry(&[(PASSWORD_SET, "1")]);
         let mut user = User { required_actions: vec![UPDATE_PASSWORD.to_owned()], ..User::default() };
         for (entry, expected) in [(&changed, true), (&forced, true), (&changed, false)] {
             mapper(Kind::Domain).read(entry, ReadExtent::Always, &mut user);

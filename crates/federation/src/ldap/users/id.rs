@@ -4,7 +4,7 @@ use keyraft_crypto::encoding::{from_hex, uuid};
 use keyraft_model::{Component, setting::directory_config};
 
 use crate::ldap::{
-    LdapEntry, SearchFilter, LdapError,
+    LdapEntry, LdapError, SearchFilter,
     entry::text,
     settings::{attribute, setting},
 };

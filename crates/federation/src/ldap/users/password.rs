@@ -7,11 +7,11 @@ use ldap3_proto::{
 };
 
 use super::{
-    BindOutcome, UserEntry, LdapUsers,
+    BindOutcome, LdapUsers, UserEntry,
     account::{AccountControl, is_expiry},
     schema::PasswordChange,
 };
-use crate::ldap::{LdapChange, Dn, LdapError, code, directory::modification, message::Request};
+use crate::ldap::{Dn, LdapChange, LdapError, code, directory::modification, message::Request};
 
 /// `LDAP_SERVER_POLICY_HINTS_DEPRECATED_OID`, which every version since Windows Server 2008 R2 accepts.
 const POLICY_HINTS: &str = "1.2.840.113556.1.4.2066";
@@ -22,9 +22,6 @@ const PASSWORD_RESTRICTION: &str = "0000052D";
 
 impl LdapUsers {
     /// Checks a password by a bind. An empty one is never sent.
-    ///
-    /// # Errors
-    /// [`LdapError`].
     pub async fn authenticate(&self, entry: &UserEntry, password: &Secret) -> Result<BindOutcome, LdapError> {
         let Some(bind) = Request::bind(&entry.entry.dn.to_string(), password) else {
             return Ok(BindOutcome::Invalid);
@@ -36,7 +33,8 @@ impl LdapUsers {
         if !matches!(response.message.op, LdapOp::BindResponse(_)) {
             return Err(LdapError::Invalid("the response does not fit the bind".to_owned()));
         }
-        let must_change = if self.schema.is_writable { BindOutcome::MustChange } else { BindOutcome::Invalid };
+        let must_change =
+            if self.schema.is_writable { BindOutcome::MustChange } else { BindOutcome::Invalid };
         match response.check() {
             Ok(()) if response.must_change_password => Ok(must_change),
             Ok(()) => Ok(BindOutcome::Valid),
@@ -103,7 +101,8 @@ impl LdapUsers {
         control: Option<LdapControl>,
     ) -> Result<(), LdapError> {
         self.schema.require_writable()?;
-        let (dn, password) = (&entry.entry.dn, password.expose());
+        let dn = &entry.entry.dn;
+        let password = password.expose();
         if password.is_empty() || password.contains('\0') {
             return Err(LdapError::PasswordRefused("it is empty or contains NUL".to_owned()));
         }
@@ -113,7 +112,8 @@ impl LdapUsers {
         let request = match self.schema.password_change {
             PasswordChange::UnicodePwd => modification(dn, vec![unicode_pwd(password)]),
             PasswordChange::Extended => {
-                let (user_identity, new_password) = (Some(dn.to_string()), Some(password.to_owned()));
+                let user_identity = Some(dn.to_string());
+                let new_password = Some(password.to_owned());
                 let change = LdapPasswordModifyRequest { user_identity, old_password: None, new_password };
                 Request::new(LdapOp::ExtendedRequest(change.into()))
             }

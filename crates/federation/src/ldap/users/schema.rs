@@ -4,7 +4,7 @@ use keyraft_model::{Component, HasSettings as _, setting::directory_config};
 
 use super::id::Id;
 use crate::ldap::{
-    Dn, SearchFilter, LdapError, SearchScope,
+    Dn, LdapError, SearchFilter, SearchScope,
     settings::{attribute, configured_dn, misconfigured, required, setting},
 };
 
@@ -49,8 +49,9 @@ impl Schema {
         let classes = setting(provider, directory_config::USER_OBJECT_CLASSES.key)
             .unwrap_or("inetOrgPerson,organizationalPerson");
         let classes = classes.split(',').map(str::trim).filter(|class| !class.is_empty());
-        let custom =
-            setting(provider, directory_config::CUSTOM_USER_SEARCH_FILTER.key).map(SearchFilter::parse).transpose();
+        let custom = setting(provider, directory_config::CUSTOM_USER_SEARCH_FILTER.key)
+            .map(SearchFilter::parse)
+            .transpose();
         let username = attribute(
             provider,
             directory_config::USERNAME_LDAP_ATTRIBUTE.key,

@@ -4,10 +4,10 @@ use keyraft_crypto::Secret;
 use keyraft_model::User;
 
 use super::{
-    UserEntry, LdapUsers,
+    LdapUsers, UserEntry,
     mappers::{Values, get, put},
 };
-use crate::ldap::{LdapChange, Dn, LdapError, LdapSearch, code, entry::text};
+use crate::ldap::{Dn, LdapChange, LdapError, LdapSearch, code, entry::text};
 
 /// The digits that are appended in turn to an RDN that another entry has, as in Keycloak.
 const RDN_SUFFIXES: [&str; 4] = ["0", "1", "2", "3"];

@@ -52,7 +52,8 @@ async fn key_of_one_tenant_signs_for_no_other() {
     let version_1 = json!({"iss": format!("https://sts.windows.net/{OURS}/")});
     for token in [token_of(OURS, &json!({})), token_of(OURS, &version_1)] {
         for (owner, is_accepted) in [(ANY, true), (OURS, true), (THEIRS, false)] {
-            let (mock, mut keys) = (entra("common", None, &token), key_set(&[&KEY]));
+            let mock = entra("common", None, &token);
+            let mut keys = key_set(&[&KEY]);
             keys["keys"][0]["issuer"] = json!(issuer_of(owner));
             let results = [
                 mock.json(JWKS, &keys).redeem().await.is_ok(),
@@ -85,7 +86,8 @@ async fn email_address_from_any_tenant_needs_a_verified_domain() {
 
 #[tokio::test]
 async fn exchange_admits_only_the_tenants_that_can_sign_in() {
-    let (ours, theirs) = (token_of(OURS, &json!({})), token_of(THEIRS, &json!({})));
+    let ours = token_of(OURS, &json!({}));
+    let theirs = token_of(THEIRS, &json!({}));
     for (in_url, in_issuer) in
         [(OURS, None), (OURS, Some(ANY)), ("common", Some(OURS)), ("c.test", Some(OURS))]
     {
@@ -101,7 +103,8 @@ async fn exchange_admits_only_the_tenants_that_can_sign_in() {
 
 #[tokio::test]
 async fn exchange_of_a_token_without_typ_names_the_setting() {
-    let (mock, token) = (Mock::oidc(&json!({})), sign(&KEY, &id_claims(&json!({}))));
+    let mock = Mock::oidc(&json!({}));
+    let token = sign(&KEY, &id_claims(&json!({})));
 
     let refused = mock.client().identify(ExternalToken::Jwt(&token), None).await;
 

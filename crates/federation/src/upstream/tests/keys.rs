@@ -32,7 +32,8 @@ async fn stored_key_is_a_public_key_a_certificate_or_a_key_set() {
 
 #[tokio::test]
 async fn key_set_may_have_its_numbers_in_padded_standard_base64() {
-    let (mock, mut set) = (Mock::oidc(&json!({})), key_set(&[&KEY]));
+    let mock = Mock::oidc(&json!({}));
+    let mut set = key_set(&[&KEY]);
     let modulus = from_base64url(set["keys"][0]["n"].as_str().unwrap()).unwrap();
     set["keys"][0]["n"] = json!(base64(&modulus));
 
@@ -41,7 +42,9 @@ async fn key_set_may_have_its_numbers_in_padded_standard_base64() {
 
 #[tokio::test]
 async fn token_without_kid_is_tried_with_each_key() {
-    let (mock, first, second) = (Mock::oidc(&json!({})), other_key(), other_key());
+    let mock = Mock::oidc(&json!({}));
+    let first = other_key();
+    let second = other_key();
     let header = HeaderFields { kid: Some(""), ..HeaderFields::default() };
     let token = jose::sign(&second, header, &id_claims(&json!({}))).unwrap();
 
@@ -106,7 +109,8 @@ async fn cached_keys_outlast_a_short_outage_but_not_a_new_url() {
 
 #[tokio::test(start_paused = true)]
 async fn slow_provider_gets_a_bounded_number_of_requests_and_delays_no_other() {
-    let (slow, other) = (Mock::oidc(&json!({"tokenUrl": "https://op.test/slow"})), Mock::oidc(&json!({})));
+    let slow = Mock::oidc(&json!({"tokenUrl": "https://op.test/slow"}));
+    let other = Mock::oidc(&json!({}));
     let start = tokio::time::Instant::now();
 
     let flood = join_all((0..3 * MAX_REQUESTS).map(|_| slow.redeem()));

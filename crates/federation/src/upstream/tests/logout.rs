@@ -90,7 +90,8 @@ async fn logout_token_with_a_bad_claim_is_refused() {
 
 #[tokio::test]
 async fn logout_token_needs_a_signature_and_an_issuer_whatever_the_settings() {
-    let (none, lax) = (json!({}), json!({"validateSignature": "false"}));
+    let none = json!({});
+    let lax = json!({"validateSignature": "false"});
 
     assert!(verify(&lax, &KEY, &none).await.is_ok());
     assert_refused(verify(&lax, &other_key(), &none).await, "Invalid", "no key fits");

@@ -1,7 +1,7 @@
 //! ID tokens, access tokens and userinfo responses.
 
 use keyraft_crypto::encoding::base64url;
-use keyraft_crypto::jose::jwe::{ContentEncryption, KeyManagement, JweRecipient, parse_encryption_keys};
+use keyraft_crypto::jose::jwe::{ContentEncryption, JweRecipient, KeyManagement, parse_encryption_keys};
 
 use super::*;
 

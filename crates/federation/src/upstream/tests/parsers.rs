@@ -52,7 +52,8 @@ proptest! {
     #[test]
     fn changed_id_token_is_refused(at in any::<prop::sample::Index>(), letter in "[A-Za-z0-9_.-]") {
         let good = sign(&KEY, &id_claims(&json!({})));
-        let (mut changed, at) = (good.clone(), at.index(good.len()));
+        let mut changed = good.clone();
+        let at = at.index(good.len());
         changed.replace_range(at..=at, &letter);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
         let result = runtime.block_on(Mock::oidc(&json!({})).issues(&changed).redeem());

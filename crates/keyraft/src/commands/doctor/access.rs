@@ -1,7 +1,7 @@
 //! Reports a missing `master` realm, closed realms, and the settings that protect less than they seem to.
 
 use keyraft_core::storage::{
-    migration::{self, RealmMigration, MigrationPhase},
+    migration::{self, MigrationPhase, RealmMigration},
     seal,
 };
 use keyraft_management::{

@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use keyraft_cluster::{RaftGroup, OperatorHandle, PeerInfo, ProbeResult, probe_peers};
+use keyraft_cluster::{OperatorHandle, PeerInfo, ProbeResult, RaftGroup, probe_peers};
 use keyraft_core::storage::seal;
 
 use super::Finding;

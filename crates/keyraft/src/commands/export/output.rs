@@ -68,7 +68,8 @@ impl Output {
 
     /// Writes a whole value. `name` is its field name inside an object.
     pub(super) fn value(&mut self, name: Option<&str>, value: &Value) -> anyhow::Result<()> {
-        let (pretty, new_line) = (serde_json::to_string_pretty(value)?, self.new_line());
+        let pretty = serde_json::to_string_pretty(value)?;
+        let new_line = self.new_line();
         let mut text = self.lead(name);
         for (index, line) in pretty.split('\n').enumerate() {
             text.push_str(if index == 0 { "" } else { &new_line });

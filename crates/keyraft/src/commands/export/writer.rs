@@ -87,7 +87,8 @@ impl Writer<'_> {
         let series =
             |kind, field| UsersFiles { folder, realm: name, kind, field, per_file, open: None, done: vec![] };
         if is_apart {
-            let (mut files, mut pages) = (series("users", "users"), ExportPages::of(&image));
+            let mut files = series("users", "users");
+            let mut pages = ExportPages::of(&image);
             while let page @ [_, ..] = pages.next(self.tx).await?.as_slice() {
                 page.iter().try_for_each(|user| files.add(user))?;
                 self.progress.written(page.len());
@@ -155,7 +156,12 @@ impl Writer<'_> {
     }
 
     /// Writes a field with all pages of a list, unless the list is empty.
-    async fn list(&self, output: &mut Output, field: &str, pages: &mut ExportPages<'_>) -> anyhow::Result<()> {
+    async fn list(
+        &self,
+        output: &mut Output,
+        field: &str,
+        pages: &mut ExportPages<'_>,
+    ) -> anyhow::Result<()> {
         let mut page = pages.next(self.tx).await?;
         if page.is_empty() {
             return Ok(());

@@ -1,7 +1,7 @@
 //! Decides the meaning of each column, by `--map` and by its heading.
 
 use anyhow::{Context as _, ensure};
-use keyraft_console::spreadsheet::{Sheet, ColumnTarget};
+use keyraft_console::spreadsheet::{ColumnTarget, Sheet};
 use keyraft_realm::user_profile::UserProfile;
 
 use crate::cli::import_users::ImportUsers;
@@ -12,7 +12,8 @@ pub(super) fn targets(
     profile: &UserProfile,
     options: &ImportUsers,
 ) -> anyhow::Result<Vec<ColumnTarget>> {
-    let fields = || ColumnTarget::offered("", profile).iter().map(ColumnTarget::key).collect::<Vec<_>>().join(", ");
+    let fields =
+        || ColumnTarget::offered("", profile).iter().map(ColumnTarget::key).collect::<Vec<_>>().join(", ");
     let mut targets: Vec<_> =
         sheet.columns.iter().map(|column| ColumnTarget::of_heading(&column.heading, profile)).collect();
     for (name, key) in &options.map {

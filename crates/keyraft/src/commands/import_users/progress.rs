@@ -25,7 +25,8 @@ pub(super) fn path(job: &UserJob) -> String {
 pub(super) async fn follow(server: &mut AdminClient, mut job: UserJob) -> anyhow::Result<UserJob> {
     let verb = if job.dry_run { "Checking" } else { "Importing" };
     print_error(&format!("{verb} in job {}", job.id));
-    let (mut answered, mut printed) = (Instant::now(), Instant::now());
+    let mut answered = Instant::now();
+    let mut printed = Instant::now();
     while job.state == JobState::Running {
         if printed.elapsed() >= PRINT_INTERVAL {
             print_error(&format!("{verb}: {} of {}", job.counts.processed(), job.total));

@@ -49,7 +49,8 @@ pub(super) fn run(options: MigrateCheck) -> anyhow::Result<()> {
         return Err(sources::invalid("--export, --keycloak-url", "neither is set", "Specify one or both."));
     }
     let exported = options.export.as_deref().map(migrate::open_export).transpose()?;
-    let (progress, runtime) = (MigrationProgress::default(), runtime(&config)?);
+    let progress = MigrationProgress::default();
+    let runtime = runtime(&config)?;
     let mut check = Check { config: &config, hasher: Hasher::start()?, server, progress: &progress };
     let report =
         terminal::with_line(|| progress.line(), || runtime.block_on(Box::pin(check.all(exported, &realms))));
@@ -62,7 +63,11 @@ pub(super) fn run(options: MigrateCheck) -> anyhow::Result<()> {
 }
 
 impl Check<'_> {
-    async fn all(&mut self, exported: Option<Vec<ImportSource>>, selected: &[String]) -> anyhow::Result<Report> {
+    async fn all(
+        &mut self,
+        exported: Option<Vec<ImportSource>>,
+        selected: &[String],
+    ) -> anyhow::Result<Report> {
         let mut report = Report::new(match &mut self.server {
             Some(server) => {
                 Some(server.get::<ServerInfo>("/admin/serverinfo").await?.findings(self.config.features))
@@ -114,7 +119,8 @@ impl Check<'_> {
         mut source: Option<ImportSource>,
         with_files: impl Fn(ImportSource) -> ImportSource,
     ) -> anyhow::Result<Findings> {
-        let (mut findings, is_export) = (Findings::default(), source.is_some());
+        let mut findings = Findings::default();
+        let is_export = source.is_some();
         if let Some(server) = &mut self.server {
             server.select(name);
             if !is_export {
@@ -172,7 +178,8 @@ async fn partial_export(server: &mut AdminClient) -> anyhow::Result<ImportSource
 
 /// Adds the lines of an import's report.
 fn sort(preview: &ImportPreview, is_export: bool, findings: &mut Findings) {
-    let (report, realm) = (&preview.report, preview.realm());
+    let report = &preview.report;
+    let realm = preview.realm();
     for (problem, remedy) in report.unbuilt_with_remedies() {
         findings.block(problem, remedy);
     }

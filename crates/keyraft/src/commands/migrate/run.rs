@@ -27,7 +27,9 @@ pub(super) fn run(options: MigrateRun) -> anyhow::Result<()> {
     }
     let exported = migrate::open_export(&options.export)?;
     let exported = exported.into_iter().map(sources::with_server_files(&config)).collect();
-    let (progress, hasher, runtime) = (MigrationProgress::default(), Hasher::start()?, runtime(&config)?);
+    let progress = MigrationProgress::default();
+    let hasher = Hasher::start()?;
+    let runtime = runtime(&config)?;
     let (db, keys) = runtime.block_on(Box::pin(offline::open_with_keys(&config)))?;
     let migration = MigrationOptions {
         db: &db,

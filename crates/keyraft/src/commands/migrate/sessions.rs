@@ -115,7 +115,10 @@ impl AdminApi for Keycloak {
         Box::pin(async move { self.verify(cx).await.map_err(|error| refusal(cx, &error)) })
     }
 
-    fn sessions<'a>(&'a self, cx: &'a MigrationContext<'_>) -> BoxStream<'a, Result<Vec<ListedSession>, Error>> {
+    fn sessions<'a>(
+        &'a self,
+        cx: &'a MigrationContext<'_>,
+    ) -> BoxStream<'a, Result<Vec<ListedSession>, Error>> {
         stream::once(self.pages(cx))
             .map_ok(move |pages| stream::iter(pages).then(move |page| self.read(cx, page)))
             .try_flatten()
@@ -145,7 +148,8 @@ impl Session {
 
 /// Plans the requests from the counts. A short page is not the last: Keycloak drops expired sessions after paging.
 fn pages(clients: &[ClientCounts], with_offline: bool) -> anyhow::Result<Vec<Page>> {
-    let (mut pages, mut total) = (Vec::new(), 0_usize);
+    let mut pages = Vec::new();
+    let mut total = 0_usize;
     for client in clients {
         let offline = with_offline.then_some((SessionKind::Offline, "offline-sessions", &client.offline));
         for (kind, list, count) in
@@ -175,7 +179,8 @@ mod tests {
     #[test]
     fn paging_misses_no_session_while_others_expire_and_a_few_begin() {
         for (expiring, beginning) in [(0, 0), (3_000, 0), (0, 500)] {
-            let (mut live, mut seen): (Vec<usize>, _) = ((0..35_000).collect(), HashSet::new());
+            let mut live: Vec<usize> = (0..35_000).collect();
+            let mut seen = HashSet::new();
             for first in offsets(live.len()) {
                 live.splice(..expiring, vec![0; beginning]);
                 seen.extend(live.iter().skip(first).take(STEP + OVERLAP).copied());

@@ -2,10 +2,10 @@
 
 use std::{io::IsTerminal as _, sync::Arc};
 
-use keyraft_apply::admin_client::{ServerAddress, AdminLogin, AdminClient};
+use keyraft_apply::admin_client::{AdminClient, AdminLogin, ServerAddress};
 use keyraft_crypto::Secret;
 use keyraft_realm::{admin_roles::MASTER, vault::Vault};
-use keyraft_store::{PostgresUrl, DbSettings};
+use keyraft_store::{DbSettings, PostgresUrl};
 use keyraft_transfer::import::files::ImportSource;
 use url::Url;
 
@@ -74,7 +74,8 @@ pub(super) fn admin_api(mut options: ApiOptions, config: &Config) -> anyhow::Res
         let remedy = "Specify one like https://sso.example.com/auth, without credentials or a query.";
         invalid(URL_OPTION, "is not a base URL", remedy)
     })?;
-    let address = ServerAddress { url: url.as_str(), option: URL_OPTION, connect_to: None, roots: &config.roots };
+    let address =
+        ServerAddress { url: url.as_str(), option: URL_OPTION, connect_to: None, roots: &config.roots };
     AdminClient::new(&address, login(options)?).map(Some)
 }
 

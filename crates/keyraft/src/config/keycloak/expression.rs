@@ -22,7 +22,8 @@ fn expand_within<'a>(
     find: &impl Fn(&str) -> Option<Found<'a>>,
     budget: &mut usize,
 ) -> Option<String> {
-    let (mut expanded, mut rest) = (String::new(), text);
+    let mut expanded = String::new();
+    let mut rest = text;
     while let Some(letter) = rest.chars().next() {
         if let Some(after) = rest.strip_prefix("$$").or_else(|| rest.strip_prefix("\\$")) {
             expanded.push('$');

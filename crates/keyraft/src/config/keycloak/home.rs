@@ -40,10 +40,12 @@ pub(crate) fn use_default_keystore(config: &mut Config) -> Option<Ignored> {
 /// Warns if a volume at Keycloak's data folder is meant to keep an embedded database that is stored elsewhere.
 pub(crate) fn volume_warning(config: &Config) -> Option<String> {
     let home = config.general.keycloak_home.as_ref()?;
-    let (volume, device) = (home.join("data"), |path: &Path| path.metadata().ok().map(|found| found.dev()));
+    let volume = home.join("data");
+    let device = |path: &Path| path.metadata().ok().map(|found| found.dev());
     let Ok(Target::Sqlite(database)) = config.database_target() else { return None };
     (device(&volume)? != device(home)? && !database.starts_with(&volume)).then(|| {
-        let (database, volume) = (database.display(), volume.display());
+        let database = database.display();
+        let volume = volume.display();
         format!("the database {database} is outside the volume {volume}; to keep it there, set KEYRAFT_DATA_DIR={volume}/keyraft")
     })
 }

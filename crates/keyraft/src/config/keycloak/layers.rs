@@ -120,7 +120,8 @@ impl<'a> Options<'a> {
             }
             let variable = upper_snake_case(&alias);
             let origin = Origin::Keystore(alias);
-            let (label, text) = (origin.to_string(), text.expose().to_owned());
+            let label = origin.to_string();
+            let text = text.expose().to_owned();
             self.raw.push(RawOption { variable, label, text, origin, layer: Layer::Keystore, is_raw: false });
         }
         self.raw.sort_by_key(|raw| raw.layer);
@@ -171,7 +172,8 @@ impl<'a> Options<'a> {
             let option = label.trim_start_matches('-');
             (variable_of(option), Origin::Flag(option.to_owned()), Layer::Flags)
         };
-        let (label, text) = (label.to_owned(), text.to_owned());
+        let label = label.to_owned();
+        let text = text.to_owned();
         self.raw.push(RawOption { variable, label, text, origin, layer, is_raw: false });
     }
 
@@ -222,9 +224,11 @@ impl<'a> Options<'a> {
 
     /// Sets a setting from its own flag, which has expressions if it is also Keycloak's.
     pub(crate) fn apply_flag(&self, field: &Field, text: &str, values: &mut Values) {
-        let (variable, origin) = (variable_of(&field.flag()), Origin::Flag(field.flag()));
+        let variable = variable_of(&field.flag());
+        let origin = Origin::Flag(field.flag());
         let is_raw = !field.keycloak.contains(&variable.as_str());
-        let (label, text) = (origin.to_string(), text.to_owned());
+        let label = origin.to_string();
+        let text = text.to_owned();
         self.set(field, &RawOption { variable, label, text, origin, layer: Layer::Flags, is_raw }, values);
     }
 

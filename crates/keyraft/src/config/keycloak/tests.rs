@@ -210,7 +210,8 @@ fn preview_features_are_not_reported_as_ignored() {
 
 #[test]
 fn feature_options_switch_authorization_and_token_exchange() {
-    let (v1, legacy) = ("--feature-admin-fine-grained-authz=v1", "--feature-token-exchange=enabled");
+    let v1 = "--feature-admin-fine-grained-authz=v1";
+    let legacy = "--feature-token-exchange=enabled";
     let cases: [(&[&str], &[&str]); 11] = [
         (&["--feature-token-exchange=false"], &[]),
         (&["--features=token-exchange:v2"], &[]),

@@ -10,7 +10,7 @@ use anyhow::{Context as _, bail};
 use keyraft_cluster::{Cluster, ClusterSettings, offline, row::LogVersion};
 use keyraft_core::{
     Error,
-    storage::owner::{OwnerAnswer, HAND_OVER_TIMEOUT, OwnerRow, POLL_INTERVAL, PROBE_TIMEOUT, Server},
+    storage::owner::{HAND_OVER_TIMEOUT, OwnerAnswer, OwnerRow, POLL_INTERVAL, PROBE_TIMEOUT, Server},
 };
 use keyraft_store::Db;
 use tokio::time::sleep;
@@ -121,7 +121,10 @@ impl<'a> Candidate<'a> {
 }
 
 /// Opens the log, or a new one if the database's `position` is ahead of it: it would then revive ended sessions.
-pub(super) async fn open_current_log(settings: ClusterSettings, position: LogVersion) -> anyhow::Result<Cluster> {
+pub(super) async fn open_current_log(
+    settings: ClusterSettings,
+    position: LogVersion,
+) -> anyhow::Result<Cluster> {
     let cluster = open_log(settings.clone()).await?;
     if cluster.local_view().position() >= position {
         return Ok(cluster);

@@ -30,7 +30,8 @@ pub(super) async fn send(
     new: &str,
     ends_sessions: bool,
 ) -> Result<ActionOutcome, Error> {
-    let (realm, id) = (Arc::clone(&cx.browser.realm), &user.user.id);
+    let realm = Arc::clone(&cx.browser.realm);
+    let id = &user.user.id;
     // The user chooses the recipient, so the cooldown holds for all their browsers.
     let cooldown = resend_cooldown(&realm.required_actions, BuiltInAction::UpdateEmail);
     let key = OnceKey {
@@ -69,8 +70,10 @@ pub(super) async fn send(
 
 /// Handles the link. In another browser than the one that requested it, it asks for confirmation first.
 pub(crate) async fn follow(mut cx: AuthContext, link: VerifiedLink) -> Result<Response, Error> {
-    let (token, user) = (&link.token, &*link.user);
-    let (old, new) = (token.old_email.as_deref(), token.new_email.as_deref().unwrap_or_default());
+    let token = &link.token;
+    let user = &*link.user;
+    let old = token.old_email.as_deref();
+    let new = token.new_email.as_deref().unwrap_or_default();
     if !own_email::is_pending(&user.user, old, new) {
         return Ok(refuse(&cx, user, PageError::StaleEmailVerificationLink));
     }

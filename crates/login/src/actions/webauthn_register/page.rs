@@ -47,7 +47,8 @@ pub(in crate::actions) fn page(
         return Page::new(&page, t).into_response();
     }
     let kind = kind_of(action);
-    let (ceremony, label) = (ceremony(cx, kind, user), &default_label(cx, kind));
+    let ceremony = ceremony(cx, kind, user);
+    let label = &default_label(cx, kind);
     Page::new(&WebAuthnRegisterPage { t, frame, action: url, ceremony, label, is_offer, cancel }, t)
         .into_response()
 }
@@ -77,7 +78,8 @@ fn ceremony(cx: &AuthContext, kind: &'static str, user: &UserRecord) -> Ceremony
 
 /// Returns the name of this browser and system, numbered if the user has a key with that label.
 pub(super) fn default_label(cx: &AuthContext, kind: &str) -> String {
-    let (t, device) = (view::texts(cx), device::name(cx.browser.origin.user_agent.as_ref()));
+    let t = view::texts(cx);
+    let device = device::name(cx.browser.origin.user_agent.as_ref());
     let name = match device.split_once('/') {
         Some((browser, system)) => t.with("deviceName", &[browser, system]).into_owned(),
         None => t.get("webauthn-passwordless-display-name").into_owned(),

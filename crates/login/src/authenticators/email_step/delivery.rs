@@ -6,7 +6,8 @@
 use std::{net::IpAddr, sync::Arc};
 
 use keyraft_core::{
-    Core, Error, RealmView, UserRecord, auth::challenge::ChallengeRecipient, runtime::spans, services::mail::Smtp,
+    Core, Error, RealmView, UserRecord, auth::challenge::ChallengeRecipient, runtime::spans,
+    services::mail::Smtp,
 };
 use keyraft_model::{DurationMs, Event, EventError, EventType, UserId};
 use keyraft_web::mail::{Letterhead, MailedLink, RenderedEmail};
@@ -19,7 +20,8 @@ type Problem = &'static str;
 
 /// Sends the code or link for the current time.
 pub(super) async fn send(cx: &AuthContext, step: &EmailStep<'_>) -> Result<Result<(), Problem>, Error> {
-    let (realm, provider) = (&cx.browser.realm, provider_detail(step.prompt));
+    let realm = &cx.browser.realm;
+    let provider = provider_detail(step.prompt);
     if let Err(error) = Smtp::of(&realm.smtp_server) {
         tracing::warn!(%error, realm = realm.name, "cannot sign in by email: smtpServer is missing or invalid");
         cx.event(EventType::SendVerifyEmailError, Some(EventError::EmailSendFailed), &[provider]);
@@ -80,7 +82,8 @@ impl Delivery {
         recipient: ChallengeRecipient<'_>,
         content: Content,
     ) -> Self {
-        let (realm, origin) = (&cx.browser.realm, &cx.browser.origin);
+        let realm = &cx.browser.realm;
+        let origin = &cx.browser.origin;
         let details = [provider_detail(step.prompt), ("email", recipient.address)];
         Self {
             core: cx.core().clone(),

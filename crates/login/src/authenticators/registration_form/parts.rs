@@ -3,7 +3,7 @@
 use keyraft_core::RealmView;
 use keyraft_model::{FlowId, HasSettings as _, setting::flow_config};
 use keyraft_realm::{
-    flows::providers::{self, FormAction, FlowProviderKind},
+    flows::providers::{self, FlowProviderKind, FormAction},
     required_actions::BuiltInAction,
 };
 
@@ -41,7 +41,9 @@ impl<'a> Parts<'a> {
         let mut parts = Self::default();
         for part in flows.form_parts(execution) {
             let provider = part.authenticator.as_deref().and_then(providers::find);
-            let Some(FlowProviderKind::FormAction(action)) = provider.map(|provider| provider.kind) else { continue };
+            let Some(FlowProviderKind::FormAction(action)) = provider.map(|provider| provider.kind) else {
+                continue;
+            };
             let config = flows.config(part);
             match action {
                 FormAction::UserCreation => parts.creates_user = true,
@@ -64,6 +66,7 @@ impl<'a> Parts<'a> {
 
 /// Whether a new user must verify their email address.
 pub(super) fn verifies_email(realm: &RealmView) -> bool {
-    let action = realm.required_actions.iter().find(|action| action.alias == BuiltInAction::VerifyEmail.alias());
+    let action =
+        realm.required_actions.iter().find(|action| action.alias == BuiltInAction::VerifyEmail.alias());
     action.is_some_and(|action| action.enabled && (action.default_action || realm.verify_email))
 }

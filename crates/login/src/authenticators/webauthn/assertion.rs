@@ -71,7 +71,8 @@ pub(super) async fn verify(
     kind: &'static str,
     form: &Fields,
 ) -> Result<Option<Response>, Error> {
-    let (party, was_identified) = (RelyingParty::authenticating(cx, kind), is_user_identified(cx));
+    let party = RelyingParty::authenticating(cx, kind);
+    let was_identified = is_user_identified(cx);
     let checked = match Assertion::read(form) {
         Ok(assertion) => {
             check(cx, &party, &assertion).await?.map(|checked| (checked, assertion.credential_id))
@@ -119,7 +120,8 @@ async fn check(
         Ok(challenge) => challenge,
         Err(reason) => return Ok(Err(Refusal::Invalid(reason))),
     };
-    let (realm, is_identified) = (&cx.browser.realm, is_user_identified(cx));
+    let realm = &cx.browser.realm;
+    let is_identified = is_user_identified(cx);
     let user = match &assertion.user_handle {
         Some(handle) if !is_identified => {
             let id = cx.core().id_of_user_handle(realm, handle).await?;

@@ -6,7 +6,7 @@ use keyraft_core::{
     Error, UserRecord,
     auth::eligibility,
     broker::{
-        existing::{ProviderAnswer, ExistingAccount},
+        existing::{ExistingAccount, ProviderAnswer},
         mappers::propose_user,
         organizations,
     },
@@ -74,7 +74,8 @@ impl AuthContext {
                 && login.first.overridden.as_ref() != self.user.as_ref().map(|user| &user.user.id),
             has_organization: organizations::of_provider(&realm, &provider).is_some(),
         };
-        let (roles, groups) = (vec![realm.default_role.clone()], realm.default_groups.clone());
+        let roles = vec![realm.default_role.clone()];
+        let groups = realm.default_groups.clone();
         let new = UserRecord { user, roles, groups, ..UserRecord::default() };
         *self.candidates = Candidates { new, existing, facts: Some(facts) };
         Ok(Ok(()))

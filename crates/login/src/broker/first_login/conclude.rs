@@ -26,7 +26,8 @@ impl AuthContext {
         let (Some(provider), Some(login)) = (self.broker_provider(), self.brokered.clone()) else {
             return Ok(self.refuse(&FlowFailure::NoAlternativeSucceeded).await);
         };
-        let (realm, result) = (Arc::clone(&self.browser.realm), self.completion.first_login);
+        let realm = Arc::clone(&self.browser.realm);
+        let result = self.completion.first_login;
         let stored = if result.creates_user {
             self.create_user(&provider, &login.identity).await?
         } else {

@@ -19,7 +19,8 @@ impl AuthContext {
         proposed: &MultiAttributes,
         submitted: &MultiAttributes,
     ) -> Result<MultiAttributes, Vec<ProfileFault>> {
-        let (realm, scopes) = (&self.browser.realm, self.scope_names());
+        let realm = &self.browser.realm;
+        let scopes = self.scope_names();
         let profile = realm.profile();
         let mut managed = submitted.clone();
         managed.retain(|name, _| ROOT.contains(&name.as_str()) || profile.attribute(name).is_some());

@@ -3,11 +3,13 @@
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use keyraft_core::broker::saml::{key_hint, signer};
-use keyraft_federation::saml::{LoginParameters, FailedSamlCheck, SamlProviderSettings, authn_request, check_settings};
+use keyraft_federation::saml::{
+    FailedSamlCheck, LoginParameters, SamlProviderSettings, authn_request, check_settings,
+};
 use keyraft_model::IdentityProvider;
 use keyraft_web::{Frame, Page, page::redirect, pages::FormPostPage};
 use keyraft_wire::saml::{
-    binding::{Binding, OutgoingMessage, MessageParameter},
+    binding::{Binding, MessageParameter, OutgoingMessage},
     message::MessageHeader,
 };
 
@@ -21,9 +23,11 @@ pub(in crate::broker) fn to_provider(
     pending: &Pending,
     state: &str,
 ) -> Result<Response, FailedSamlCheck> {
-    let (realm, settings) = (&cx.browser.realm, SamlProviderSettings(provider));
+    let realm = &cx.browser.realm;
+    let settings = SamlProviderSettings(provider);
     check_settings(settings)?;
-    let (url, binding) = (settings.sign_on_url().unwrap_or_default(), settings.request_binding());
+    let url = settings.sign_on_url().unwrap_or_default();
+    let binding = settings.request_binding();
     let signer = signer(realm, settings)?;
     let header = MessageHeader {
         id: pending.saml_request_id(),

@@ -9,7 +9,7 @@ use keyraft_core::{
         saml::{SamlAnswer, SamlVerdict},
     },
 };
-use keyraft_federation::saml::{ResponseExpectations, FailedSamlCheck, SamlProviderSettings};
+use keyraft_federation::saml::{FailedSamlCheck, ResponseExpectations, SamlProviderSettings};
 use keyraft_model::{EventError, EventType, IdentityProvider, PageError};
 
 use crate::{
@@ -64,10 +64,13 @@ async fn accept(
     if let Some(response) = Box::pin(callback::refuse_closed(cx, provider, pending)).await? {
         return Ok(response);
     }
-    let (endpoint, request_id) = (cx.broker_endpoint(&provider.alias), pending.saml_request_id());
+    let endpoint = cx.broker_endpoint(&provider.alias);
+    let request_id = pending.saml_request_id();
     let outcome = match judge(cx, provider, answer, &endpoint, Some(&request_id)).await? {
         SamlVerdict::Accepted(identity) => Ok(*identity),
-        SamlVerdict::Declined(status, _) if status.message.as_deref() == Some(TIMED_OUT) && !pending.is_retry => {
+        SamlVerdict::Declined(status, _)
+            if status.message.as_deref() == Some(TIMED_OUT) && !pending.is_retry =>
+        {
             return Ok(callback::retry(cx, provider, pending).await);
         }
         SamlVerdict::Declined(_, refusal) => Err(declined(refusal)),
@@ -121,7 +124,9 @@ async fn accept_unsolicited(
     }
     match judge(cx, provider, answer, endpoint, None).await? {
         SamlVerdict::Accepted(identity) => Box::pin(cx.sign_in_brokered(provider, *identity)).await,
-        SamlVerdict::Declined(_, refusal) => Box::pin(failure::declined(cx, provider, &declined(refusal))).await,
+        SamlVerdict::Declined(_, refusal) => {
+            Box::pin(failure::declined(cx, provider, &declined(refusal))).await
+        }
         SamlVerdict::Refused(refusal) => Ok(refuse(cx, provider, &refusal).await),
     }
 }

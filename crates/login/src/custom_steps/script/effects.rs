@@ -39,7 +39,9 @@ pub(super) async fn apply(
     if changed != record.user {
         core.change_user(realm, &record.user.id, |user| change_user(user, effects)).await?;
     }
-    for effect in effects.iter().filter(|effect| matches!(effect, ScriptEffect::Role(..) | ScriptEffect::Group(..))) {
+    for effect in
+        effects.iter().filter(|effect| matches!(effect, ScriptEffect::Role(..) | ScriptEffect::Group(..)))
+    {
         let current =
             core.user(realm, &record.user.id).await?.ok_or_else(|| invalid("the user was deleted"))?;
         core.login_effects()?.change_membership(core, realm, &current, effect).await?;
@@ -49,7 +51,9 @@ pub(super) async fn apply(
 
 fn broken_rule(realm: &RealmView, effect: &ScriptEffect, has_stored_user: bool) -> Option<&'static str> {
     match effect {
-        ScriptEffect::Claim(..) | ScriptEffect::PermissionClaim(..) => Some("an authenticator cannot set claims"),
+        ScriptEffect::Claim(..) | ScriptEffect::PermissionClaim(..) => {
+            Some("an authenticator cannot set claims")
+        }
         ScriptEffect::AuthNote(..) => None,
         // Prevents a forged second factor, level or time of authentication.
         ScriptEffect::SessionNote(name, _) if is_server_note(name) => {
@@ -73,7 +77,9 @@ fn broken_rule(realm: &RealmView, effect: &ScriptEffect, has_stored_user: bool) 
             (*is_added && !is_known).then_some("the realm has no such required action")
         }
         ScriptEffect::Role(id, _) => realm.roles.find(id).is_none().then_some("the realm has no such role"),
-        ScriptEffect::Group(id, _) => realm.groups.find(id).is_none().then_some("the realm has no such group"),
+        ScriptEffect::Group(id, _) => {
+            realm.groups.find(id).is_none().then_some("the realm has no such group")
+        }
     }
 }
 

@@ -6,7 +6,7 @@ use http::HeaderMap;
 use keyraft_core::{RealmView, services::scripts};
 use keyraft_model::{
     Attributes, MultiAttributes, Requirement,
-    script::{ScriptKind, ScriptHttpRequest},
+    script::{ScriptHttpRequest, ScriptKind},
 };
 use keyraft_web::RequestOrigin;
 
@@ -118,7 +118,8 @@ pub fn carried_notes<'a>(
     if !has_script_step(realm) {
         return Vec::new();
     }
-    let (mut notes, mut others) = (Vec::new(), 0);
+    let mut notes = Vec::new();
+    let mut others = 0;
     for (name, value) in params.filter(|(name, value)| !OMITTED.contains(name) && !value.is_empty()) {
         let note = if NOTED.contains(&name) {
             name.to_owned()

@@ -13,7 +13,8 @@ const AUTO_LINK: &str = "A idp-create-user-if-unique, A idp-auto-link";
 
 /// Runs a flow for a user with a password and an OTP, who answers the executions in `passed`.
 fn run(tree: &str, first: FirstLoginFacts, passed: &[&str]) -> Result<NextStep, FlowFailure> {
-    let (realm, user) = (realm(tree), UserRecord::default());
+    let realm = realm(tree);
+    let user = UserRecord::default();
     let is_stored = first.existing.is_some() || first.names_other_user;
     let facts = FlowFacts {
         user: Some(&user),
@@ -69,7 +70,8 @@ fn first_login_default_flow_creates_a_user_or_asks_for_proof() {
         assert_eq!((result.creates_user, result.joins_organization), (true, has_organization));
     }
     let confirmed = |email| with(Existing { is_confirmed: true, email, ..Existing::default() });
-    let (by_password, by_email) = (confirmed(EmailProof::Unavailable), confirmed(EmailProof::Pending));
+    let by_password = confirmed(EmailProof::Unavailable);
+    let by_email = confirmed(EmailProof::Pending);
 
     assert_eq!(asked(run(DEFAULT, with(Existing::default()), &[])), Some(Authenticator::IdpConfirmLink));
     assert_eq!(asked(run(DEFAULT, by_email, &[])), Some(Authenticator::IdpEmailVerification));

@@ -133,8 +133,8 @@ fn flow_level_never_exceeds_the_verified_level() {
 fn flow_step_that_is_not_built_is_neither_skipped_nor_replaced_by_enrolment() {
     let mut count = 0;
     for recorded in read("browser") {
-        let (real, third_party) =
-            (realm(&recorded.tree), realm(&recorded.tree.replace("webauthn", "acme-key")));
+        let real = realm(&recorded.tree);
+        let third_party = realm(&recorded.tree.replace("webauthn", "acme-key"));
         for run in recorded.runs.iter().filter(|run| run.user.starts_with("passkey")) {
             let numbers = run.steps.iter().map(|step| step.split(' ').next().unwrap());
             let mut pages = numbers

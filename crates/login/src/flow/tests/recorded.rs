@@ -222,7 +222,8 @@ fn stricter(failure: &FlowFailure) -> Option<Verdict> {
 fn compare_success(login: &Login<'_>, completion: &FlowCompletion, run: &Run) -> Result<Verdict, String> {
     let due: Vec<_> = completion.enrolments.iter().chain(&completion.resets).copied().collect();
     let has_link = run.steps.iter().any(|step| step.ends_with("link"));
-    let is_completed = |action: &BuiltInAction| *action == BuiltInAction::UpdatePassword && run.end != "action";
+    let is_completed =
+        |action: &BuiltInAction| *action == BuiltInAction::UpdatePassword && run.end != "action";
     let is_short = run.essential && completion.is_below(login.level);
     let end = if !due.iter().all(is_completed) || (!login.is_interactive && !due.is_empty()) {
         if login.is_interactive { "action" } else { "refused" }
@@ -258,7 +259,9 @@ fn compare_success(login: &Login<'_>, completion: &FlowCompletion, run: &Run) ->
 
 #[test]
 fn flow_decisions_match_keycloak_or_are_stricter_for_a_listed_reason() {
-    let (mut trees, mut verdicts, mut differences) = (0, BTreeMap::new(), Vec::new());
+    let mut trees = 0;
+    let mut verdicts = BTreeMap::new();
+    let mut differences = Vec::new();
     for binding in BINDINGS {
         for recorded in read(binding) {
             trees += 1;

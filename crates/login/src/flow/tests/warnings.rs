@@ -3,8 +3,9 @@
 use super::{
     FlowFailure as F, realm,
     review::{
+        FlowPurpose, FlowWarning, FlowWarning as W,
         PasswordOnly::{Enrols, IsRefused, Passes},
-        FlowPurpose, FlowWarning, FlowWarning as W, password_only, review,
+        password_only, review,
     },
 };
 

@@ -35,9 +35,10 @@ pub(super) fn mappers(provider: &Component) -> Vec<Component> {
             ];
             mapper(name, "user-attribute-ldap-mapper", &config)
         };
-    let (read_only, always) =
-        (!is_writable(provider), setting(provider, directory_config::EDIT_MODE.key) != Some("UNSYNCED"));
-    let (username, is_ad) = (username_attribute(provider), is_active_directory(provider));
+    let read_only = !is_writable(provider);
+    let always = setting(provider, directory_config::EDIT_MODE.key) != Some("UNSYNCED");
+    let username = username_attribute(provider);
+    let is_ad = is_active_directory(provider);
     let default_rdn = if username.eq_ignore_ascii_case("sAMAccountName") { "cn" } else { username };
     let first_name = |from: &str| attribute("first name", ("firstName", from), [read_only, always, true]);
 
@@ -81,8 +82,8 @@ pub(super) fn mappers(provider: &Component) -> Vec<Component> {
 
 /// Returns the types of mapper with the defaults and options that they have below a provider.
 pub fn mapper_types(provider: &Component) -> Vec<AdaptedProvider> {
-    let (imports, is_ad) =
-        (provider.setting(directory_config::IMPORT_ENABLED), is_active_directory(provider));
+    let imports = provider.setting(directory_config::IMPORT_ENABLED);
+    let is_ad = is_active_directory(provider);
     let mut kinds: Vec<_> = LDAP_MAPPERS.iter().map(AdaptedProvider::from).collect();
     for kind in &mut kinds {
         // Keycloak describes this one without regard to the provider.

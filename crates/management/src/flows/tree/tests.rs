@@ -37,7 +37,8 @@ fn flow_copy_has_new_ids_and_prefixed_aliases() {
     let copy = flows.copy("door", "gate", FlowId::random()).expect("is free");
 
     assert_eq!(names(&flows), ["door", "room", "gate", "gate room"]);
-    let (old, copy) = (flows.flow(&top).expect("is there"), flows.flow(&copy).expect("is there"));
+    let old = flows.flow(&top).expect("is there");
+    let copy = flows.flow(&copy).expect("is there");
     assert!(old.executions.iter().zip(&copy.executions).all(|(old, new)| old.id != new.id));
     assert_ne!(old.executions[1].flow, copy.executions[1].flow);
     assert_eq!(

@@ -100,7 +100,8 @@ pub(super) async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantE
 
 /// Checks each requested audience and returns the first. Without one, the client itself is the target.
 async fn target(cx: &GrantContext<'_>, token: Option<&Token>) -> Result<Arc<ClientView>, GrantError> {
-    let (mut targets, mut seen) = (Vec::new(), HashSet::new());
+    let mut targets = Vec::new();
+    let mut seen = HashSet::new();
     for (_, named) in cx.params.iter().filter(|(name, _)| *name == "audience") {
         if !seen.insert(named) {
             continue;

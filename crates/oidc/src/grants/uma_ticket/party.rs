@@ -26,7 +26,7 @@ use crate::{
     tokens::{
         AccessTokenType, GrantedScopes, RequestValues, Subject, TokenBuilder,
         restrictions::is_narrowed_id_token,
-        verify::{Invalid, TokenKind, Token},
+        verify::{Invalid, Token, TokenKind},
     },
     uma::permissions,
 };
@@ -200,7 +200,8 @@ impl Party {
 
     /// Identifies the client's service account, under the rules of the client credentials grant.
     async fn of_service_account(cx: &GrantContext<'_>) -> Result<Self, Refusal> {
-        let (grant, client) = (GrantType::ClientCredentials, &cx.client.client);
+        let grant = GrantType::ClientCredentials;
+        let client = &cx.client.client;
         let scope = cx.params.standard("scope");
         let mut check = PolicyCheck::new(cx.req, client, cx.params);
         policies::before_grant(&mut check, grant, cx, scope)?;
@@ -233,7 +234,7 @@ async fn access_claims<'a>(
     protection::check_mappers(&req.realm, client, Some(&scopes.all())).map_err(TokenError::from)?;
     let scopes = scopes.permitted(&req.realm, &live.user);
     let subject = Subject::gather(oidc.sources(), &req.realm, client, &live.user, scopes).await?;
-    let now = oidc.core.sessions.view().await?.now();
+    let now = oidc.core.now().await?;
     let held = live.session.as_ref().and_then(|session| session.clients.get(&client.client.id));
     let context = subject.context(RequestValues {
         issuer: &req.issuer,
@@ -248,7 +249,8 @@ async fn access_claims<'a>(
     let kind = AccessTokenType { session: "tr", grant: GrantType::UmaTicket.short_code() };
     let visible = subject.scopes().visible();
     let mapped = TokenBuilder::new(context).access_token(kind, "", &visible, now);
-    let (session, form) = (live.session.as_deref(), Some(cx.params));
+    let session = live.session.as_deref();
+    let form = Some(cx.params);
     let occasion = Occasion { purpose: ClaimsPurpose::Token, session, req: Some(req), form };
     Ok(to_object(&External::new(&oidc.core, &context, occasion).complete(mapped).await?))
 }

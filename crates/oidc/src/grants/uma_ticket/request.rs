@@ -2,7 +2,7 @@
 
 use keyraft_authz::{
     PolicySet,
-    evaluation::{self, UmaRequest, RequestedAccess},
+    evaluation::{self, RequestedAccess, UmaRequest},
 };
 use keyraft_core::authorization::requests::AccessRequest;
 use keyraft_crypto::encoding;

@@ -21,7 +21,9 @@ pub(super) async fn run(
     calls: Vec<ScriptCall>,
     requester: &mut Requester,
 ) {
-    let (core, req, live) = (&cx.oidc.core, cx.req, &party.live);
+    let core = &cx.oidc.core;
+    let req = cx.req;
+    let live = &party.live;
     let http = ScriptHttpRequest {
         ip_address: Some(req.ip()),
         headers: Some(scripts::headers(&req.headers)),

@@ -2,7 +2,7 @@
 
 use keyraft_model::{
     JsonObject, ProtocolMapper,
-    script::{ScriptEffect, Output},
+    script::{Output, ScriptEffect},
     setting::mapper_config,
 };
 use keyraft_realm::mappers::bounds::MAX_DEPTH;

@@ -22,8 +22,11 @@ pub(super) async fn list(
     Query(query): Query,
 ) -> Result<Response, UmaError> {
     let text = |name| query.get(name).map(str::to_owned);
-    let (caller, (first, max)) = (api.caller(), common::page(&query)?);
-    let (name, resource, scope) = (text("name"), text("resource"), text("scope"));
+    let caller = api.caller();
+    let (first, max) = common::page(&query)?;
+    let name = text("name");
+    let resource = text("resource");
+    let scope = text("scope");
     let search = PolicyQuery { name, resource, scope, first, max, ..PolicyQuery::default() };
     let Some(found) = caller.find_policies(&api.set, search) else {
         return Ok(no_cache(StatusCode::NO_CONTENT.into_response()));

@@ -21,7 +21,8 @@ pub(super) async fn list(
     WithRole(api): WithRole,
     Query(query): Query,
 ) -> Result<Response, UmaError> {
-    let (caller, with_names) = (api.caller(), flag(&query, "returnNames") == Some(true));
+    let caller = api.caller();
+    let with_names = flag(&query, "returnNames") == Some(true);
     let (first, max) = common::page(&query)?;
     let found = oidc.core.find_tickets(&caller, &api.set, filter(&query)).await?;
     let mut body = Vec::new();

@@ -2,7 +2,7 @@
 
 use keyraft_model::{Setting, settings};
 
-use super::{ParsedCondition, NEGATIVE_LOGIC, Row, Vote};
+use super::{NEGATIVE_LOGIC, ParsedCondition, Row, Vote};
 use crate::client_policies::{PolicyContext, PolicyEvent};
 
 const ACR_PROPERTY: Setting = Setting::text("acr-property", "ACR value");

@@ -2,7 +2,7 @@
 
 use keyraft_model::settings;
 
-use super::{ParsedCondition, NEGATIVE_LOGIC, Row, Vote};
+use super::{NEGATIVE_LOGIC, ParsedCondition, Row, Vote};
 use crate::client_policies::PolicyContext;
 
 pub(super) const PROVIDER: Row = Row::with("any-client", |_| Ok(Box::new(AnyClient)))

@@ -3,11 +3,14 @@
 
 use keyraft_model::{Setting, setting::SettingKind, settings};
 
-use super::{ParsedCondition, NEGATIVE_LOGIC, Row, Vote};
+use super::{NEGATIVE_LOGIC, ParsedCondition, Row, Vote};
 use crate::client_policies::{PolicyContext, PolicyEvent};
 
-const TYPE: Setting =
-    Setting::text("type", "").kind(SettingKind::MultivaluedList).options(&["confidential", "public", "bearer-only"]);
+const TYPE: Setting = Setting::text("type", "").kind(SettingKind::MultivaluedList).options(&[
+    "confidential",
+    "public",
+    "bearer-only",
+]);
 
 pub(super) const PROVIDER: Row =
     Row::with("client-access-type", |config| Ok(Box::new(AccessTypes(config.list(TYPE.key)?))))

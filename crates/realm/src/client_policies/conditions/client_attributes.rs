@@ -4,7 +4,7 @@ use keyraft_model::{Setting, setting::SettingKind, settings};
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{ParsedCondition, NEGATIVE_LOGIC, Row, Vote};
+use super::{NEGATIVE_LOGIC, ParsedCondition, Row, Vote};
 use crate::client_policies::{PolicyContext, PolicyEvent, provider::InvalidValue};
 
 const KEY: Setting = Setting::text("attributes", "")

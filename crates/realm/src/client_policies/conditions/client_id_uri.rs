@@ -2,11 +2,12 @@
 
 use keyraft_model::{Setting, setting::SettingKind, settings};
 
-use super::{ParsedCondition, NEGATIVE_LOGIC, Row, Vote};
+use super::{NEGATIVE_LOGIC, ParsedCondition, Row, Vote};
 use crate::client_policies::{PolicyContext, PolicyEvent, domains::TrustedDomains};
 
-const SCHEMES: Setting =
-    Setting::text("client-id-uri-scheme", "URI schemes").help("Such as https.").kind(SettingKind::MultivaluedString);
+const SCHEMES: Setting = Setting::text("client-id-uri-scheme", "URI schemes")
+    .help("Such as https.")
+    .kind(SettingKind::MultivaluedString);
 const DOMAINS: Setting = Setting::text("client-id-uri-allow-permitted-domains", "Trusted domains")
     .help(
         "A host name, or *.example.org for a domain and its subdomains. An empty list trusts \

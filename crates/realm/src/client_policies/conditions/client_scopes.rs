@@ -2,17 +2,18 @@
 
 use keyraft_model::{
     ClientScope, Setting,
-    setting::{ReferenceEffect, SettingKind, ReferenceTarget},
+    setting::{ReferenceEffect, ReferenceTarget, SettingKind},
     settings,
 };
 
-use super::{ParsedCondition, NEGATIVE_LOGIC, Row, Vote};
+use super::{NEGATIVE_LOGIC, ParsedCondition, Row, Vote};
 use crate::client_policies::{PolicyContext, PolicyEvent, provider::InvalidValue};
 
 const SCOPES: Setting = Setting::text("scopes", "")
     .kind(SettingKind::MultivaluedString)
     .refers_to(ReferenceTarget::ClientScope, ReferenceEffect::Restricts);
-const TYPE: Setting = Setting::text("type", "").kind(SettingKind::List).options(&["Default", "Optional", "Any"]);
+const TYPE: Setting =
+    Setting::text("type", "").kind(SettingKind::List).options(&["Default", "Optional", "Any"]);
 
 pub(super) const PROVIDER: Row = Row::with("client-scopes", |config| {
     let (default, optional) = match config.text(TYPE.key)?.as_deref() {

@@ -2,12 +2,13 @@
 
 use keyraft_model::{Setting, setting::SettingKind, settings};
 
-use super::{ParsedCondition, NEGATIVE_LOGIC, Row, Vote};
+use super::{NEGATIVE_LOGIC, ParsedCondition, Row, Vote};
 use crate::client_policies::{PolicyContext, PolicyEvent};
 
 const DEFAULT_PROTOCOL: &str = "openid-connect";
 
-const PROTOCOL: Setting = Setting::text("protocol", "").kind(SettingKind::List).options(&["saml", "openid-connect"]);
+const PROTOCOL: Setting =
+    Setting::text("protocol", "").kind(SettingKind::List).options(&["saml", "openid-connect"]);
 
 pub(super) const PROVIDER: Row =
     Row::with("client-type", |config| Ok(Box::new(Protocol(config.text(PROTOCOL.key)?))))

@@ -3,7 +3,7 @@
 
 use keyraft_model::{Setting, setting::SettingKind, settings};
 
-use super::{ParsedCondition, NEGATIVE_LOGIC, Row, Vote};
+use super::{NEGATIVE_LOGIC, ParsedCondition, Row, Vote};
 use crate::client_policies::{PolicyContext, PolicyEvent};
 
 const GRANT_TYPES: Setting = Setting::text("grant_types", "").kind(SettingKind::MultivaluedList).options(&[

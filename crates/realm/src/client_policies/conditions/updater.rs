@@ -2,20 +2,22 @@
 
 use keyraft_model::{
     Setting,
-    setting::{ReferenceEffect, SettingKind, ReferenceTarget},
+    setting::{ReferenceEffect, ReferenceTarget, SettingKind},
     settings,
 };
 
-use super::{ParsedCondition, NEGATIVE_LOGIC, Row, Vote};
+use super::{NEGATIVE_LOGIC, ParsedCondition, Row, Vote};
 use crate::client_policies::PolicyContext;
 
 const UPDATE_CLIENT_SOURCE: Setting = Setting::text("update-client-source", "")
     .kind(SettingKind::MultivaluedList)
     .options(&["ByAuthenticatedUser", "ByAnonymous", "ByInitialAccessToken", "ByRegistrationAccessToken"]);
-const GROUP_NAMES: Setting =
-    Setting::text("groups", "").kind(SettingKind::MultivaluedString).refers_to(ReferenceTarget::GroupName, ReferenceEffect::Restricts);
-const ROLE_NAMES: Setting =
-    Setting::text("roles", "").kind(SettingKind::MultivaluedString).refers_to(ReferenceTarget::Role, ReferenceEffect::Restricts);
+const GROUP_NAMES: Setting = Setting::text("groups", "")
+    .kind(SettingKind::MultivaluedString)
+    .refers_to(ReferenceTarget::GroupName, ReferenceEffect::Restricts);
+const ROLE_NAMES: Setting = Setting::text("roles", "")
+    .kind(SettingKind::MultivaluedString)
+    .refers_to(ReferenceTarget::Role, ReferenceEffect::Restricts);
 
 pub(super) const CONTEXT: Row = Row::with("client-updater-context", |config| {
     Ok(Box::new(Caller::Sources(config.list(UPDATE_CLIENT_SOURCE.key)?)))

@@ -10,8 +10,8 @@ use super::{Executor, Row};
 use crate::{
     RealmView,
     client_policies::{
-        CheckedAuthorization, PolicyContext, PolicyEffects, PolicyEvent, PolicyParameters, ResponseType, PolicyViolation, stored,
-        violation::Verdict,
+        CheckedAuthorization, PolicyContext, PolicyEffects, PolicyEvent, PolicyParameters, PolicyViolation,
+        ResponseType, stored, violation::Verdict,
     },
 };
 
@@ -51,10 +51,13 @@ pub fn enforced_flow(
         acr_values: minimum.as_slice(),
         now: 0,
     };
-    let mut events =
-        [PolicyEvent::Authorization(&request)].into_iter().chain((!client.is_saml()).then_some(PolicyEvent::DeviceGrant));
+    let mut events = [PolicyEvent::Authorization(&request)]
+        .into_iter()
+        .chain((!client.is_saml()).then_some(PolicyEvent::DeviceGrant));
     let (alias, level) = events.find_map(|event| {
-        realm.client_policies().browser_flow(&PolicyContext { scope, ..PolicyContext::new(realm, event, Some(client)) })
+        realm
+            .client_policies()
+            .browser_flow(&PolicyContext { scope, ..PolicyContext::new(realm, event, Some(client)) })
     })?;
     Some((alias.to_owned(), level))
 }

@@ -9,8 +9,11 @@ use crate::client_policies::{
     violation::{Verdict, require},
 };
 
-const PERIOD: Setting<i64> =
-    Setting::number("available-period", "").help("In seconds.").kind(SettingKind::String).initial("3600").or(3600);
+const PERIOD: Setting<i64> = Setting::number("available-period", "")
+    .help("In seconds.")
+    .kind(SettingKind::String)
+    .initial("3600")
+    .or(3600);
 
 pub(super) const SESSION: Row = Row::with("secure-ciba-session", |_| Ok(Box::new(BindingMessage)))
     .help("Requires a binding message in CIBA requests.");
@@ -42,9 +45,11 @@ impl Executor for SignedRequest {
         let claims = request
             .signed
             .ok_or_else(|| PolicyViolation::request("Missing parameter: 'request' or 'request_uri'"))?;
-        let missing =
-            |place: &str, name: &str| PolicyViolation::request(format!("Missing parameter in the {place}: {name}"));
-        let (signed, object) = ("signed authentication request", "'request' object");
+        let missing = |place: &str, name: &str| {
+            PolicyViolation::request(format!("Missing parameter in the {place}: {name}"))
+        };
+        let signed = "signed authentication request";
+        let object = "'request' object";
         // The endpoint has checked `nbf`, `aud` and `iss` where they are present.
         let expiry = claims.exp.ok_or_else(|| missing(signed, "exp"))?;
         require(request.now <= expiry, EventError::InvalidRequest, "Request Expired")?;

@@ -38,8 +38,8 @@ impl Executor for Audience {
         );
         let assertion = cx.parameters.get("client_assertion").filter(|_| applies && uses_assertions(cx));
         let Some(assertion) = assertion else { return Ok(()) };
-        let token =
-            jose::decode_unverified(assertion).map_err(|_| PolicyViolation::request("invalid client assertion"))?;
+        let token = jose::decode_unverified(assertion)
+            .map_err(|_| PolicyViolation::request("invalid client assertion"))?;
         let audience = match token.claims.get("aud") {
             Some(Value::Array(list)) if list.len() == 1 => list.first(),
             other => other,
@@ -68,7 +68,8 @@ impl Executor for Algorithm {
             .map_err(|_| PolicyViolation::request("not allowed input format."))?;
         let is_allowed = FAPI_ALGORITHMS.contains(&token.header.alg());
         // Keycloak does not check CIBA requests, and FAPI-CIBA expects a failure of client authentication.
-        let is_ciba = matches!(cx.event, PolicyEvent::BackchannelAuthentication(_) | PolicyEvent::BackchannelGrant);
+        let is_ciba =
+            matches!(cx.event, PolicyEvent::BackchannelAuthentication(_) | PolicyEvent::BackchannelGrant);
         let error = if is_ciba { EventError::InvalidClient } else { EventError::InvalidRequest };
         require(is_allowed, error, "not allowed signature algorithm.")
     }

@@ -16,8 +16,10 @@ struct Confidential;
 
 impl Executor for Confidential {
     fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
-        let applies =
-            matches!(cx.event, PolicyEvent::Authorization(_) | PolicyEvent::CodeGrant | PolicyEvent::ClientCredentialsGrant);
+        let applies = matches!(
+            cx.event,
+            PolicyEvent::Authorization(_) | PolicyEvent::CodeGrant | PolicyEvent::ClientCredentialsGrant
+        );
         let Some(client) = cx.client.filter(|_| applies) else { return Ok(()) };
         require(!client.public_client, EventError::InvalidClient, "invalid client access type: public")?;
         require(!client.bearer_only, EventError::InvalidClient, "invalid client access type: bearer only")

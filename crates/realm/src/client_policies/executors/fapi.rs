@@ -50,11 +50,13 @@ impl Executor for Requirement {
     fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
         let is_pushed = cx.parameters.get("request_uri").is_some_and(|uri| uri.starts_with(PUSHED));
         match (*self, cx.event) {
-            (Self::AssertionAlgorithm, PolicyEvent::PushedAuthorization(_) | PolicyEvent::PreCodeGrant) => require(
-                cx.parameters.get("client_assertion").is_none_or(has_allowed_algorithm),
-                EventError::InvalidClient,
-                "not allowed signature algorithm.",
-            ),
+            (Self::AssertionAlgorithm, PolicyEvent::PushedAuthorization(_) | PolicyEvent::PreCodeGrant) => {
+                require(
+                    cx.parameters.get("client_assertion").is_none_or(has_allowed_algorithm),
+                    EventError::InvalidClient,
+                    "not allowed signature algorithm.",
+                )
+            }
             (Self::SignedRequest, PolicyEvent::PushedAuthorization(_)) => require_signature(cx),
             (Self::SignedRequest, PolicyEvent::Authorization(_)) if !is_pushed => require_signature(cx),
             (Self::Pushed, PolicyEvent::Authorization(_)) => {

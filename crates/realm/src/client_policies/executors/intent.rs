@@ -44,10 +44,11 @@ impl Executor for Intent {
 impl Intent {
     /// Returns the value that the `claims` parameter demands for the intent's claim in the ID token.
     fn read(&self, claims: Option<&str>) -> Result<String, PolicyViolation> {
-        let claims = claims
-            .filter(|claims| !claims.is_empty())
-            .ok_or_else(|| PolicyViolation::request("no claim for an intent value in an authorization request"))?;
-        let name = self.name.as_deref().ok_or_else(|| PolicyViolation::request("invalid intent name setting"))?;
+        let claims = claims.filter(|claims| !claims.is_empty()).ok_or_else(|| {
+            PolicyViolation::request("no claim for an intent value in an authorization request")
+        })?;
+        let name =
+            self.name.as_deref().ok_or_else(|| PolicyViolation::request("invalid intent name setting"))?;
         let claims: Value = serde_json::from_str(claims)
             .map_err(|_| PolicyViolation::request("invalid claim for an intent value"))?;
         let claim = &claims["id_token"][name];
@@ -57,7 +58,10 @@ impl Intent {
             EventError::InvalidRequest,
             "not specifying a claim for an intent as essential claim",
         )?;
-        claim["value"].as_str().map(str::to_owned).ok_or_else(|| PolicyViolation::request("invalid intent value"))
+        claim["value"]
+            .as_str()
+            .map(str::to_owned)
+            .ok_or_else(|| PolicyViolation::request("invalid intent value"))
     }
 }
 

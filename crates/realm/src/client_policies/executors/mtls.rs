@@ -55,11 +55,13 @@ impl Executor for HolderOfKey {
         // This also binds the tokens of a client from before the policy, which could not use unbound ones.
         effects.bind_to_certificate = true;
         match cx.event {
-            PolicyEvent::CodeGrant | PolicyEvent::ClientCredentialsGrant | PolicyEvent::BackchannelGrant => require(
-                cx.certificate.is_some(),
-                EventError::InvalidRequest,
-                "Client Certification missing for MTLS HoK Token Binding",
-            ),
+            PolicyEvent::CodeGrant | PolicyEvent::ClientCredentialsGrant | PolicyEvent::BackchannelGrant => {
+                require(
+                    cx.certificate.is_some(),
+                    EventError::InvalidRequest,
+                    "Client Certification missing for MTLS HoK Token Binding",
+                )
+            }
             PolicyEvent::Refresh => require(is_holder, EventError::InvalidGrant, NOT_HOLDER),
             PolicyEvent::Revocation | PolicyEvent::Userinfo | PolicyEvent::Logout => {
                 require(is_holder, EventError::NotAllowed, NOT_HOLDER)
@@ -78,7 +80,8 @@ struct CaSubject {
 
 impl Executor for CaSubject {
     fn on_proposal(&self, proposal: &mut Proposal<'_>) -> Verdict {
-        let (stored, attribute) = (proposal.stored, client_attribute::X509_CASUBJECTDN.key);
+        let stored = proposal.stored;
+        let attribute = client_attribute::X509_CASUBJECTDN.key;
         let authenticator = stored.map(|client| client.client_authenticator_type.as_str());
         let uses_certificate =
             proposal.text("clientAuthenticatorType").or(authenticator) == Some(AUTHENTICATOR);

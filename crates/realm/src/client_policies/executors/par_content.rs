@@ -22,7 +22,9 @@ impl Executor for ParContent {
                 EventError::InvalidRequest,
                 "PAR is required to have a 'redirect_uri' parameter",
             ),
-            PolicyEvent::PreAuthorization(None) => Err(PolicyViolation::request("PAR request_uri not included.")),
+            PolicyEvent::PreAuthorization(None) => {
+                Err(PolicyViolation::request("PAR request_uri not included."))
+            }
             PolicyEvent::PreAuthorization(Some(pushed)) => require(
                 cx.parameters.names().all(|name| name == "request_uri" || pushed.get(name).is_some()),
                 EventError::InvalidRequestObject,

@@ -53,7 +53,9 @@ impl Executor for RejectImplicit {
 
     fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
         let is_allowed = match cx.event {
-            PolicyEvent::Authorization(request) => !request.response_type.id_token && !request.response_type.token,
+            PolicyEvent::Authorization(request) => {
+                !request.response_type.id_token && !request.response_type.token
+            }
             PolicyEvent::PushedAuthorization(request) => {
                 let response_type = request.get("response_type").unwrap_or_default();
                 require(!response_type.is_empty(), EventError::InvalidRequest, "No response type.")?;

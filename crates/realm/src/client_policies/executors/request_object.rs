@@ -2,7 +2,7 @@
 
 use keyraft_model::{
     EventError, Setting,
-    setting::{SettingKind, Literal},
+    setting::{Literal, SettingKind},
     settings,
 };
 use serde_json::Value;
@@ -15,11 +15,17 @@ use crate::client_policies::{
 
 const VERIFY_NBF: Setting<bool> =
     Setting::flag("verify-nbf", "Verify nbf").trimmed().on_by_default().initial_json(Literal::Bool(true));
-const AVAILABLE_PERIOD: Setting<i64> =
-    Setting::number("available-period", "").help("In seconds.").kind(SettingKind::String).initial("3600").or(3600);
+const AVAILABLE_PERIOD: Setting<i64> = Setting::number("available-period", "")
+    .help("In seconds.")
+    .kind(SettingKind::String)
+    .initial("3600")
+    .or(3600);
 const ENCRYPTION_REQUIRED: Setting<bool> = Setting::flag("encryption-required", "").trimmed();
-const ALLOWED_CLOCK_SKEW: Setting<i64> =
-    Setting::number("allowed-clock-skew", "").help("In seconds.").kind(SettingKind::String).initial("15").or(15);
+const ALLOWED_CLOCK_SKEW: Setting<i64> = Setting::number("allowed-clock-skew", "")
+    .help("In seconds.")
+    .kind(SettingKind::String)
+    .initial("15")
+    .or(15);
 
 pub(super) const PROVIDER: Row = Row::with("secure-request-object", |config| {
     Ok(Box::new(RequestObject {
@@ -74,8 +80,8 @@ impl Executor for RequestObject {
         let is_sent = is_by_reference || outside.get("request").is_some();
         require(is_sent, EventError::InvalidRequest, "Missing parameter: 'request' or 'request_uri'")?;
         let object = request.request_object.filter(|object| !object.0.is_empty());
-        let object =
-            object.ok_or_else(|| PolicyViolation::request("Invalid parameter: : 'request' or 'request_uri'"))?;
+        let object = object
+            .ok_or_else(|| PolicyViolation::request("Invalid parameter: : 'request' or 'request_uri'"))?;
         require(
             outside.get("scope").or(object.get("scope")).is_some(),
             EventError::InvalidRequest,

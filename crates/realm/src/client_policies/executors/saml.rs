@@ -5,7 +5,7 @@ use keyraft_wire::saml::uri;
 
 use super::{Executor, Row};
 use crate::client_policies::{
-    PolicyContext, PolicyEffects, PolicyEvent, ClientUpdater, PolicyViolation,
+    ClientUpdater, PolicyContext, PolicyEffects, PolicyEvent, PolicyViolation,
     violation::{Verdict, require},
 };
 
@@ -80,7 +80,9 @@ impl Executor for SecureUris {
     fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
         let Some(client) = saml_client(cx) else { return Ok(()) };
         match cx.event {
-            PolicyEvent::Registered(updater) | PolicyEvent::Updated(updater) => self.check_client(client, updater),
+            PolicyEvent::Registered(updater) | PolicyEvent::Updated(updater) => {
+                self.check_client(client, updater)
+            }
             PolicyEvent::SamlAuthnRequest(request) if request.consumer_url.is_some() => {
                 require_https(request.consumer_url, "AssertionConsumerServiceURL", EventError::InvalidRequest)
             }
@@ -136,7 +138,9 @@ impl Executor for Signatures {
         let Some(client) = saml_client(cx) else { return Ok(()) };
         let error = match cx.event {
             PolicyEvent::Registered(_) | PolicyEvent::Updated(_) => EventError::InvalidClientMetadata,
-            PolicyEvent::SamlAuthnRequest(_) | PolicyEvent::SamlLogoutRequest { .. } => EventError::InvalidRequest,
+            PolicyEvent::SamlAuthnRequest(_) | PolicyEvent::SamlLogoutRequest { .. } => {
+                EventError::InvalidRequest
+            }
             _ => return Ok(()),
         };
         let is_on = |name| client.setting(name);

@@ -2,13 +2,15 @@
 
 use keyraft_model::{
     Client, Setting,
-    setting::{SettingKind, Literal},
+    setting::{Literal, SettingKind},
     settings,
 };
 
 use super::{Executor, Row};
 use crate::{
-    client_policies::{PolicyContext, PolicyEffects, PolicyEvent, provider::InvalidValue, violation::Verdict},
+    client_policies::{
+        PolicyContext, PolicyEffects, PolicyEvent, provider::InvalidValue, violation::Verdict,
+    },
     client_secrets::RotationPeriods,
 };
 

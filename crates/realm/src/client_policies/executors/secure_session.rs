@@ -1,7 +1,9 @@
 //! `secure-session`: against CSRF, an OpenID Connect request needs `nonce` and a plain OAuth request needs `state`.
 
 use super::{Executor, Row};
-use crate::client_policies::{PolicyContext, PolicyEffects, PolicyEvent, PolicyViolation, violation::Verdict};
+use crate::client_policies::{
+    PolicyContext, PolicyEffects, PolicyEvent, PolicyViolation, violation::Verdict,
+};
 
 pub(super) const PROVIDER: Row = Row::with("secure-session", |_| Ok(Box::new(SecureSession)))
     .help("Requires the nonce or state parameter.");

@@ -7,8 +7,8 @@ use keyraft_model::{
 };
 
 use super::{
-    Authenticator as A, Behavior, FlowCondition as C, ConfiguredFor, EMAIL_FACTOR, ON_OR_OFF, FlowProvider, condition,
-    step,
+    Authenticator as A, Behavior, ConfiguredFor, EMAIL_FACTOR, FlowCondition as C, FlowProvider, ON_OR_OFF,
+    condition, step,
 };
 use crate::flows::extensions;
 

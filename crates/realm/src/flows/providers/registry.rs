@@ -7,8 +7,9 @@ use keyraft_model::{
 };
 
 use super::{
-    Authenticator as A, CERTIFICATE, FlowCondition as C, ConfiguredFor, DirectStep, EMAIL, EMAIL_FACTOR, FormAction,
-    KERBEROS, NEW_ACCOUNT, ON_OR_OFF, FlowProvider, REDIRECTOR, client, condition, form_action, not_built, step,
+    Authenticator as A, CERTIFICATE, ConfiguredFor, DirectStep, EMAIL, EMAIL_FACTOR, FlowCondition as C,
+    FlowProvider, FormAction, KERBEROS, NEW_ACCOUNT, ON_OR_OFF, REDIRECTOR, client, condition, form_action,
+    not_built, step,
 };
 
 /// The authenticators and conditions, in the order of Keycloak's admin API.

@@ -2,7 +2,11 @@ use futures::FutureExt as _;
 
 use super::*;
 
-fn check(policy: &PasswordPolicy, password: &str, subject: PasswordSubject<'_>) -> Result<(), PasswordViolation> {
+fn check(
+    policy: &PasswordPolicy,
+    password: &str,
+    subject: PasswordSubject<'_>,
+) -> Result<(), PasswordViolation> {
     policy.check(password, subject).now_or_never().expect("no file is read")
 }
 

@@ -13,7 +13,9 @@ pub(super) fn coerce(value: Value, shape: &Shape) -> Result<Value, JsonFault> {
         | (Shape::Bool, value @ Value::Bool(_))
         | (Shape::Number, value @ Value::Number(_)) => Ok(value),
         (Shape::Text, Value::Bool(flag)) => Ok(Value::String(flag.to_string())),
-        (Shape::Bool, Value::Number(number)) => Ok(Value::Bool(number.as_i64().ok_or(JsonFault::Mismatch)? != 0)),
+        (Shape::Bool, Value::Number(number)) => {
+            Ok(Value::Bool(number.as_i64().ok_or(JsonFault::Mismatch)? != 0))
+        }
         (Shape::Bool, Value::String(text)) => match text.trim() {
             "true" | "True" | "TRUE" => Ok(Value::Bool(true)),
             "false" | "False" | "FALSE" => Ok(Value::Bool(false)),
@@ -59,7 +61,8 @@ fn whole(number: &Number) -> Result<i64, JsonFault> {
     if let Some(whole) = number.as_i64() {
         return Ok(whole);
     }
-    let fraction = number.as_f64().filter(|n| n.is_finite() && n.abs() < 9.0e15).ok_or(JsonFault::TooLarge)?;
+    let fraction =
+        number.as_f64().filter(|n| n.is_finite() && n.abs() < 9.0e15).ok_or(JsonFault::TooLarge)?;
     #[expect(
         clippy::cast_possible_truncation,
         reason = "the range was checked, the fraction is dropped on purpose"

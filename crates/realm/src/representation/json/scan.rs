@@ -65,7 +65,9 @@ impl<'a> Scanner<'a> {
             return Ok(value);
         }
         if let Shape::OrNothing(wanted) = shape {
-            let (at, depth, steps) = (self.at, self.depth, self.path.len());
+            let at = self.at;
+            let depth = self.depth;
+            let steps = self.path.len();
             return match self.value(wanted) {
                 Err(JsonFault::Mismatch | JsonFault::TooLarge) => {
                     (self.at, self.depth) = (at, depth);
@@ -113,7 +115,11 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    fn fields<'s>(&mut self, of: impl Fn(&str) -> Option<&'s Shape>, class: &str) -> Result<Value, JsonFault> {
+    fn fields<'s>(
+        &mut self,
+        of: impl Fn(&str) -> Option<&'s Shape>,
+        class: &str,
+    ) -> Result<Value, JsonFault> {
         self.enter()?;
         let mut fields = Map::new();
         if self.closes(b'}')? {
@@ -250,8 +256,10 @@ impl<'a> Scanner<'a> {
 
     /// Reads a string. `serde_json` decodes one that has escapes.
     pub(super) fn string(&mut self) -> Result<String, JsonFault> {
-        let (bytes, start) = (self.bytes, self.at);
-        let (mut end, mut is_plain) = (start + 1, true);
+        let bytes = self.bytes;
+        let start = self.at;
+        let mut end = start + 1;
+        let mut is_plain = true;
         while end < bytes.len() && bytes[end] != b'"' {
             is_plain &= bytes[end] != b'\\' && bytes[end] >= b' ';
             end += if bytes[end] == b'\\' { 2 } else { 1 };

@@ -34,7 +34,8 @@ statements! {
 pub(crate) fn among() -> Sql {
     static TEXT: LazyLock<String> = LazyLock::new(|| {
         let names: Vec<_> = (17..).take(LENGTH.into()).map(|number| format!("${number}")).collect();
-        let (conditions, names) = (conditions!(), names.join(", "));
+        let conditions = conditions!();
+        let names = names.join(", ");
         format!(
             "SELECT doc, ver FROM usr WHERE {conditions} AND username IN ({names}) ORDER BY username LIMIT $15 OFFSET $16"
         )

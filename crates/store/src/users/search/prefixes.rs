@@ -133,7 +133,12 @@ pub(super) fn is_full(page: &[Versioned<User>], max: i64) -> bool {
 /// If `n` of `total` users have the prefix, the indexes cost `n` entries, and a scan costs `total / n · end` users.
 /// Both are equal when `n` is the square root of `total · end`. An index entry costs slightly more than a user, and
 /// matches are not evenly distributed.
-async fn scan_limit(on: &impl ReadSource, realm: &RealmId, prefix: &str, end: i64) -> Result<Option<i64>, Error> {
+async fn scan_limit(
+    on: &impl ReadSource,
+    realm: &RealmId,
+    prefix: &str,
+    end: i64,
+) -> Result<Option<i64>, Error> {
     let total = super::count_all(on, realm).await?;
     let even = total.saturating_mul(end).isqrt();
     if even.saturating_mul(3) >= total {

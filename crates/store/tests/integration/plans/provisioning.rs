@@ -19,7 +19,8 @@ const JOIN_ALL: &str = "INSERT INTO usr_grp SELECT realm_id, id, 'all' FROM usr;
                         INSERT INTO usr_org SELECT realm_id, 'org', id, true FROM usr; ANALYZE";
 
 async fn provision(db: &Db, realm: &RealmId, name: &str) {
-    let (email, group) = (format!("{name}@example.org"), &GroupId::from("all"));
+    let email = format!("{name}@example.org");
+    let group = &GroupId::from("all");
     let user = &User {
         id: name.into(),
         username: name.into(),
@@ -45,9 +46,11 @@ async fn provision(db: &Db, realm: &RealmId, name: &str) {
         Filter::All(is_member.map(Filter::Is).into()),
     ];
     let allowed = Some(IdSets { users: Vec::new(), groups: vec!["all".into()] });
-    for scope in
-        [FilterScope::Realm, FilterScope::ManagedBy("org".into()), FilterScope::Granted { allowed, denied: IdSets::default() }]
-    {
+    for scope in [
+        FilterScope::Realm,
+        FilterScope::ManagedBy("org".into()),
+        FilterScope::Granted { allowed, denied: IdSets::default() },
+    ] {
         for filter in &filters {
             // A full page is also counted.
             let page = find_users(db, realm, &scope, filter, 0, 1).await.expect("reads").expect("is decided");
@@ -92,11 +95,13 @@ async fn filled(number: i64) -> Option<String> {
 async fn provisioning_reads_as_many_pages_in_a_large_realm_as_in_a_small_one() {
     let (Some(small), Some(large)) = (filled(1_000).await, filled(user_count()).await) else { return };
 
-    let (few, many) = (cost(&small, "r").await, cost(&large, "r").await);
+    let few = cost(&small, "r").await;
+    let many = cost(&large, "r").await;
 
     // The indexes are one or two levels deeper.
     assert!(many < few * 2, "{few} pages in the small realm, and {many} in the large one");
-    let (db, test) = (open(&large).await, TextTest::StartsWith("last".into()));
+    let db = open(&large).await;
+    let test = TextTest::StartsWith("last".into());
     let broad = Filter::Is(UserCondition::LastName(test));
     assert_eq!(find_users(&db, &"r".into(), &FilterScope::Realm, &broad, 0, 1).await.expect("reads"), None);
 }

@@ -2,7 +2,7 @@
 
 use keyraft_model::{
     Group, GroupId, Membership, RealmId, UnixMs, User,
-    filter::{Comparison, Filter, FilterPage, TextTest, TimeTest, EntityTimes, UserCondition},
+    filter::{Comparison, EntityTimes, Filter, FilterPage, TextTest, TimeTest, UserCondition},
 };
 use keyraft_store::{
     Db, change_times,
@@ -143,7 +143,8 @@ async fn populate(db: &Db, realm: &RealmId, runner: &mut TestRunner) -> Vec<Pers
         let new =
             [users::NewUser { user: &user, credentials: &[], roles: &[], groups: &groups, consents: &[] }];
         db.write(async |tx| users::insert_all(&tx, realm, &new, false).await).await.expect("inserts");
-        let (created, modified) = (Some(user.created_timestamp), draw(runner, option::of(0..6_i64)));
+        let created = Some(user.created_timestamp);
+        let modified = draw(runner, option::of(0..6_i64));
         if let Some(time) = modified {
             change_times::mark_user(db, realm, &user, UnixMs(time)).await.expect("marks");
         }
@@ -153,7 +154,11 @@ async fn populate(db: &Db, realm: &RealmId, runner: &mut TestRunner) -> Vec<Pers
     people
 }
 
-fn is_found(Person { user, groups, times }: &Person, scope: &FilterScope, filter: &Filter<UserCondition>) -> bool {
+fn is_found(
+    Person { user, groups, times }: &Person,
+    scope: &FilterScope,
+    filter: &Filter<UserCondition>,
+) -> bool {
     let is_in = |ids: &IdSets| {
         ids.users.contains(&user.id.to_string())
             || groups.iter().any(|id| ids.groups.contains(&id.to_string()))
@@ -171,7 +176,9 @@ fn is_found(Person { user, groups, times }: &Person, scope: &FilterScope, filter
 #[tokio::test]
 async fn filter_pages_equal_an_evaluation_in_memory() {
     for fresh in support::each().await {
-        let (db, realm, runner) = (&fresh.db, &RealmId::from("r"), &mut TestRunner::deterministic());
+        let db = &fresh.db;
+        let realm = &RealmId::from("r");
+        let runner = &mut TestRunner::deterministic();
         // The users of the other realm have the same ids.
         populate(db, &"other".into(), runner).await;
         let people = populate(db, realm, runner).await;
@@ -194,8 +201,10 @@ async fn filter_pages_equal_an_evaluation_in_memory() {
 #[tokio::test]
 async fn group_is_found_by_its_members_and_has_times_until_it_is_deleted() {
     for fresh in support::each().await {
-        let (db, realm) = (&fresh.db, &super::with_realm(&fresh).await);
-        let (ann, group) = (&super::user("ann", "ann"), &Group { id: "g".into(), ..Group::default() });
+        let db = &fresh.db;
+        let realm = &super::with_realm(&fresh).await;
+        let ann = &super::user("ann", "ann");
+        let group = &Group { id: "g".into(), ..Group::default() };
         super::add(db, realm, ann).await;
         db.write(async |tx| groups::insert(&tx, realm, group).await).await.expect("inserts");
         db.write(async |tx| users::join_group(&tx, realm, &ann.id, &group.id).await).await.expect("joins");

@@ -9,13 +9,15 @@ use crate::support;
 #[tokio::test]
 async fn pages_of_clients_have_each_client_once_with_its_mappings_and_service_account() {
     for fresh in support::each().await {
-        let (db, realm) = (&fresh.db, &with_realm(&fresh).await);
+        let db = &fresh.db;
+        let realm = &with_realm(&fresh).await;
         let client = |number| Client {
             id: format!("c{number:03}").into(),
             client_id: format!("app-{number}"),
             ..Client::default()
         };
-        let (all, roles): (Vec<_>, [RoleId; 2]) = ((0..150).map(client).collect(), ["b".into(), "a".into()]);
+        let all: Vec<_> = (0..150).map(client).collect();
+        let roles: [RoleId; 2] = ["b".into(), "a".into()];
         let new: Vec<_> = all.iter().map(|client| (client, roles.as_slice())).collect();
         db.write(async |tx| clients::insert_all(&tx, realm, &new).await).await.expect("inserts");
         add(db, realm, &User { service_account_client: Some("c120".into()), ..user("s", "service") }).await;
@@ -46,10 +48,13 @@ async fn pages_of_clients_have_each_client_once_with_its_mappings_and_service_ac
 #[tokio::test]
 async fn user_record_lists_credentials_in_order_and_without_secrets() {
     for fresh in support::each().await {
-        let (db, realm, alice) = (&fresh.db, &with_realm(&fresh).await, user("alice", "alice"));
+        let db = &fresh.db;
+        let realm = &with_realm(&fresh).await;
+        let alice = user("alice", "alice");
         add(db, realm, &alice).await;
         for (id, kind) in [("z", "otp"), ("a", "password")] {
-            let (secret_data, credential_data) = ("hidden".to_owned(), "hidden".to_owned());
+            let secret_data = "hidden".to_owned();
+            let credential_data = "hidden".to_owned();
             let new = Credential {
                 id: id.into(),
                 kind: kind.into(),

@@ -12,7 +12,8 @@ use crate::support;
 async fn user_search_matches_keycloak() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;
-        let (db, id) = (&fresh.db, &id);
+        let db = &fresh.db;
+        let id = &id;
         let person = |id: &str, name: &str, first: &str, last: &str| User {
             email: Some(format!("{name}@example.com")),
             first_name: Some(first.into()),
@@ -88,7 +89,9 @@ async fn prefix_search_finds_every_name_in_username_order() {
         let id = with_realm(&fresh).await;
         for (username, email, first, last) in people {
             let text = |text: &str| (!text.is_empty()).then(|| text.to_owned());
-            let (email, first_name, last_name) = (text(email), text(first), text(last));
+            let email = text(email);
+            let first_name = text(first);
+            let last_name = text(last);
             add(&fresh.db, &id, &User { email, first_name, last_name, ..user(username, username) }).await;
         }
         let names_of = |(username, email, first, last)| [username, email, first, last].map(text::search_key);

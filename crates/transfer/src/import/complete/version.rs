@@ -41,7 +41,8 @@ impl FromStr for KeycloakVersion {
         let parts: Vec<_> = text.trim().split(['.', '-']).take(4).collect();
         let mut numbers = parts.iter().map_while(|part| part.parse().ok());
         let major = numbers.next().ok_or(NotAVersion)?;
-        let (minor, micro) = (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0));
+        let minor = numbers.next().unwrap_or(0);
+        let micro = numbers.next().unwrap_or(0);
         let qualifier = text.split('-').next().and_then(|release| release.split('.').nth(3));
         let red_hat = usize::try_from(minor).ok().and_then(|minor| RED_HAT_SSO.get(minor));
         Ok(match red_hat {

@@ -87,7 +87,10 @@ impl Author {
 }
 
 /// Follows a path that starts with `list[n]`, and returns the list's name, that object and the rest of the path.
-fn element<'a>(object: &'a JsonObject, path: &'a [PathStep]) -> Option<(&'a str, &'a JsonObject, &'a [PathStep])> {
+fn element<'a>(
+    object: &'a JsonObject,
+    path: &'a [PathStep],
+) -> Option<(&'a str, &'a JsonObject, &'a [PathStep])> {
     let [PathStep::Field(list), PathStep::Index(index), rest @ ..] = path else { return None };
     Some((list, object.get(list)?.get(*index)?.as_object()?, rest))
 }

@@ -6,7 +6,7 @@ use keyraft_core::Error;
 use keyraft_model::{JsonObject, Realm, script::ScriptCatalog};
 use keyraft_realm::representation::json::{
     self,
-    file::{self, JsonDialect, FileFault, PathStep},
+    file::{self, FileFault, JsonDialect, PathStep},
     shape::Shape,
 };
 use serde_json::{Value, json};
@@ -67,7 +67,8 @@ impl ImportSource {
         placeholders: Option<&Arc<Placeholders>>,
         of_export: bool,
     ) -> Result<Self, Error> {
-        let (input, root) = (&document.input, format!("{}{inner}", document.root));
+        let input = &document.input;
+        let root = format!("{}{inner}", document.root);
         let at = if inner.is_empty() { 0 } else { file::locate(&document.text, 0, &inner) };
         let text = Text { input, bytes: &document.text, at, path: &root, placeholders };
         let author = |realm: &JsonObject, path: &[PathStep]| {
@@ -262,7 +263,8 @@ impl Section {
 
     /// Reads an element; `None` if it is `null`.
     fn item(&self, element: &Element) -> Result<Option<Item>, Error> {
-        let (input, bytes) = (&*self.input, element.text.as_slice());
+        let input = &*self.input;
+        let bytes = element.text.as_slice();
         let path = format!("{}[{}]", self.list.path, element.index);
         let text = Text { input, bytes, at: 0, path: &path, placeholders: self.placeholders.as_ref() };
         let author = |user: &JsonObject, path: &[PathStep]| {

@@ -166,7 +166,8 @@ impl Splitter {
 
     /// Reads one value, and returns whether it ended before the file did.
     fn document(&mut self, root: String, progress: &TransferProgress) -> Result<(Document, bool), Error> {
-        let (input, lines) = (Arc::clone(&self.input), vec![(0, self.line)]);
+        let input = Arc::clone(&self.input);
+        let lines = vec![(0, self.line)];
         let mut document = Document { input, root, text: Vec::new(), lists: Vec::new(), lines };
         let mut frames: Vec<Frame> = Vec::new();
         loop {
@@ -174,7 +175,8 @@ impl Splitter {
             let start = document.text.len();
             let Some(token) = self.token(&mut document.text)? else { return Ok((document, false)) };
             let streamed = if token == b'[' { streamed_path(&frames, &document) } else { None };
-            let (is_top, is_too_deep) = (frames.len() == 1, frames.len() > 1000);
+            let is_top = frames.len() == 1;
+            let is_too_deep = frames.len() > 1000;
             match (token, streamed, frames.last_mut()) {
                 (_, Some(path), _) => {
                     let marker = format!("],\"{LIST}\":{}", document.lists.len());
@@ -278,7 +280,8 @@ impl Splitter {
         mut takes: impl FnMut(u8) -> bool,
     ) -> Result<Option<u8>, Error> {
         while self.peek()?.is_some() {
-            let (rest, mut count) = (&self.buffer[self.at..self.end], 0);
+            let rest = &self.buffer[self.at..self.end];
+            let mut count = 0;
             while count < rest.len() && takes(rest[count]) {
                 if rest[count] == b'\n' {
                     self.line += 1;
@@ -319,7 +322,8 @@ impl Splitter {
                 self.copy_while(out, |byte| byte != b'\n' && byte != b'\r').map(|_| true)?
             }
             (_, Some(b'*')) => {
-                let (mut count, mut last) = (0, [0; 2]);
+                let mut count = 0;
+                let mut last = [0; 2];
                 let mut is_closed = false;
                 self.copy_while(out, |byte| {
                     let takes = !is_closed;
@@ -355,7 +359,8 @@ impl Splitter {
                 self.at += 1;
             }
         } else if first == b'$' && self.peek()? == Some(b'{') {
-            let (mut depth, mut last) = (0_usize, b'$');
+            let mut depth = 0_usize;
+            let mut last = b'$';
             self.copy_while(out, |byte| {
                 let takes = byte != b'\n' && (depth > 0 || last == b'$');
                 match (std::mem::replace(&mut last, byte), byte) {

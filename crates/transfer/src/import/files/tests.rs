@@ -190,7 +190,8 @@ fn authored(typed: &str, edited: &str) -> Value {
 #[test]
 fn only_an_export_keeps_what_users_and_registered_clients_wrote() {
     let typed = "${LIFE} ${X:y}";
-    let (mut given, mut wanted) = (authored(typed, "${LIFE}"), authored(typed, "90"));
+    let mut given = authored(typed, "${LIFE}");
+    let mut wanted = authored(typed, "90");
     assert_eq!(read_all(&[("r.json", given.to_string().as_bytes())]), Ok(json!([authored("90 y", "90")])));
 
     for realm in [&mut given, &mut wanted] {

@@ -7,7 +7,7 @@ use keyraft_realm::representation::merge::{invalid, objects, text};
 use keyraft_store::users as user_rows;
 use serde_json::Value;
 
-use super::{ImportAction, IfExists, ImportResult, Plan, Planned, conflict};
+use super::{IfExists, ImportAction, ImportResult, Plan, Planned, conflict};
 use crate::Transfer;
 
 impl Transfer<'_> {
@@ -69,7 +69,8 @@ impl Transfer<'_> {
             plan.identity_providers.extend(planned);
         }
         for input in objects(input, "identityProviderMappers") {
-            let (name, alias) = (needed(input, "name")?, needed(input, "identityProviderAlias")?);
+            let name = needed(input, "name")?;
+            let alias = needed(input, "identityProviderAlias")?;
             let found = mappers_of(&view.settings, alias).find(|other| other.name.as_deref() == Some(name));
             let message = || format!("Identity Provider Mapper'{name}' already exists.");
             let is_there = found.as_ref().map(|_| &());
@@ -78,7 +79,8 @@ impl Transfer<'_> {
             plan.idp_mappers.extend(planned);
         }
         for input in objects(input, "groups") {
-            let (name, path) = (needed(input, "name")?, needed(input, "path")?);
+            let name = needed(input, "name")?;
+            let path = needed(input, "path")?;
             if path.trim_start_matches('/') != name {
                 return Err(invalid("groups", format!("the group {path:?} is not at the top of the realm")));
             }
@@ -102,13 +104,13 @@ impl Transfer<'_> {
         input: &JsonObject,
         name: &str,
     ) -> Result<Option<UserId>, Error> {
-        let of = &view.id;
-        if let Some(found) = user_rows::find_by_username(&self.store, of, name).await? {
+        let realm_id = &view.id;
+        if let Some(found) = user_rows::find_by_username(&self.store, realm_id, name).await? {
             return Ok(Some(found.value.id));
         }
         match text(input, "email").filter(|email| !email.is_empty()) {
             Some(email) if !view.duplicate_emails_allowed => {
-                let mut holders = user_rows::list_by_email(&self.store, of, email, 2).await?;
+                let mut holders = user_rows::list_by_email(&self.store, realm_id, email, 2).await?;
                 if holders.len() > 1 {
                     return Err(invalid("email", format!("Several users have the email address {email}.")));
                 }
@@ -143,7 +145,9 @@ impl Planner {
         match (found, self.if_exists) {
             (Some(_), IfExists::Fail) => Err(conflict(message())),
             (Some(found), IfExists::Skip) => {
-                let (name, id, input) = (name.to_owned(), found.as_id(), input.clone());
+                let name = name.to_owned();
+                let id = found.as_id();
+                let input = input.clone();
                 self.skipped.push(ImportResult { action: ImportAction::Skipped, kind, name, id, input });
                 Ok(None)
             }

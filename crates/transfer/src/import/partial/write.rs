@@ -120,47 +120,47 @@ pub(super) fn build(
 
 /// Writes the entities, and returns what was not imported of their resource servers.
 pub(super) async fn all(tx: &Tx, view: &RealmView, plan: &Plan, built: &Built) -> Result<Vec<String>, Error> {
-    let of = &view.id;
+    let realm_id = &view.id;
     for id in plan.users.iter().filter_map(|planned| planned.replaces.as_ref()) {
-        user_rows::delete(tx, of, id).await?;
+        user_rows::delete(tx, realm_id, id).await?;
     }
     for id in plan.groups.iter().filter_map(|planned| planned.replaces.as_ref()) {
-        group_rows::delete_for_replacement(tx, of, id, &plan.kept.groups).await?;
+        group_rows::delete_for_replacement(tx, realm_id, id, &plan.kept.groups).await?;
     }
     let replaced = plan.realm_roles.iter().chain(plan.client_roles.iter().map(|(_, planned)| planned));
     for id in replaced.filter_map(|planned| planned.replaces.as_ref()) {
         if plan.kept.roles.contains(id) {
-            role_rows::delete_for_replacement(tx, of, id).await?;
+            role_rows::delete_for_replacement(tx, realm_id, id).await?;
         } else {
-            role_rows::delete(tx, of, id).await?;
+            role_rows::delete(tx, realm_id, id).await?;
         }
     }
     for id in plan.clients.iter().filter_map(|planned| planned.replaces.as_ref()) {
         if plan.kept.clients.contains(id) {
-            client_rows::delete_for_replacement(tx, of, id).await?;
+            client_rows::delete_for_replacement(tx, realm_id, id).await?;
         } else {
-            client_rows::delete(tx, of, id).await?;
+            client_rows::delete(tx, realm_id, id).await?;
         }
     }
     for role in &built.roles {
-        role_rows::insert(tx, of, role).await?;
+        role_rows::insert(tx, realm_id, role).await?;
     }
     for group in &built.groups {
-        group_rows::insert(tx, of, group).await?;
+        group_rows::insert(tx, realm_id, group).await?;
     }
     if !built.roles.is_empty() || !built.groups.is_empty() {
         // Cached users still name deleted roles and groups, and would hold one that comes back with its old id.
-        realms::invalidate(tx, of);
+        realms::invalidate(tx, realm_id);
     }
     for entry in &built.clients {
-        client_rows::insert(tx, of, &settings::without_json(&entry.client)).await?;
+        client_rows::insert(tx, realm_id, &settings::without_json(&entry.client)).await?;
     }
     let users: Vec<_> = built.users.iter().map(UserData::as_new).collect();
-    user_rows::insert_all(tx, of, &users, !view.duplicate_emails_allowed).await?;
+    user_rows::insert_all(tx, realm_id, &users, !view.duplicate_emails_allowed).await?;
     if !built.identity_providers.is_empty() || !built.idp_mappers.is_empty() {
-        let mut found = realms::find(tx, of).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
+        let mut found = realms::find(tx, realm_id).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
         identity_providers::put(&mut found.value, &built.identity_providers, &built.idp_mappers);
         realms::update(tx, &found.value, found.ver).await?;
     }
-    install_imported(tx, of, &built.clients, view.scripts).await
+    install_imported(tx, realm_id, &built.clients, view.scripts).await
 }

@@ -109,7 +109,8 @@ async fn write_flows(tx: &Tx, realm: &RealmId, migrated: &RealmParts) -> Result<
 }
 
 async fn write_actions(tx: &Tx, realm: &RealmId, migrated: &RealmParts) -> Result<(), Error> {
-    let (own, actions) = (required_actions::list(tx, realm).await?, &migrated.required_actions);
+    let own = required_actions::list(tx, realm).await?;
+    let actions = &migrated.required_actions;
     for old in own.iter().filter(|own| actions.iter().all(|action| action.alias != own.value.alias)) {
         required_actions::delete(tx, realm, &old.value.alias).await?;
     }

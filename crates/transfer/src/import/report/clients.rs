@@ -20,10 +20,11 @@ use crate::realm_data::RealmData;
 
 pub(super) fn clients(data: &RealmData, unbuilt: &mut Vec<String>) {
     for entry in &data.clients {
-        let (client, name) = (&entry.client, &entry.client.client_id);
+        let client = &entry.client;
+        let name = &entry.client.client_id;
         let way = client.client_authenticator_type.as_str();
-        let is_built =
-            providers::find(way).is_some_and(|provider| provider.kind == FlowProviderKind::ClientAuthenticator);
+        let is_built = providers::find(way)
+            .is_some_and(|provider| provider.kind == FlowProviderKind::ClientAuthenticator);
         if client.is_confidential() && !is_built {
             unbuilt.push(format!("client {name:?}: the client authenticator {way:?} is not supported"));
         }

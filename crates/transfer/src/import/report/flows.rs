@@ -20,7 +20,8 @@ use super::replacement;
 use crate::realm_data::RealmData;
 
 pub(super) fn flows(data: &RealmData, unbuilt: &mut Vec<String>, ignored: &mut Vec<String>) {
-    let (parts, realm) = (&data.parts, &data.parts.realm);
+    let parts = &data.parts;
+    let realm = &data.parts.realm;
     if let Some(name) = login_hook(realm).filter(|name| !has_login_hook(data, name)) {
         let key = realm_attribute::LOGIN_HOOK.key;
         unbuilt.push(format!("{key}: there is no login hook {name:?}; every login is refused"));
@@ -121,7 +122,8 @@ impl FlowReport<'_> {
             _ => self.unbuilt.push(format!("{subject} is not supported{advice}")),
         }
         let configs = &self.data.parts.configs;
-        let config = ExecutionConfig(configs.iter().find(|config| Some(&config.id) == execution.config.as_ref()));
+        let config =
+            ExecutionConfig(configs.iter().find(|config| Some(&config.id) == execution.config.as_ref()));
         let roles = self.data.parts.roles.iter();
         if let Some(reason) =
             extensions::refusal(name, config).or_else(|| extensions::unknown_role(name, config, roles))

@@ -95,7 +95,9 @@ pub(super) fn linked_users(
     unbuilt: &mut Vec<String>,
     ignored: &mut Vec<String>,
 ) {
-    let (mut local, mut checked, mut refused) = (Sample::default(), Sample::default(), Sample::default());
+    let mut local = Sample::default();
+    let mut checked = Sample::default();
+    let mut refused = Sample::default();
     for (link, users) in linked {
         let provider = federation::provider_in(&data.parts.realm, &data.parts.components, link);
         if !provider.is_some_and(|provider| provider.enabled) {
@@ -138,7 +140,8 @@ pub(super) fn keys_and_listeners(data: &RealmData, ignored: &mut Vec<String>) {
             }
             Err(error) => error.to_string(),
         };
-        let (name, kind) = (key.name.as_deref().unwrap_or_default(), &key.provider_id);
+        let name = key.name.as_deref().unwrap_or_default();
+        let kind = &key.provider_id;
         ignored.push(format!(
             "key provider {name:?} ({kind}): its key cannot be read ({cause}); other keys sign, so applications that \
              pin this key must be updated"
@@ -161,7 +164,8 @@ pub(super) fn keys_and_listeners(data: &RealmData, ignored: &mut Vec<String>) {
 }
 
 pub(super) fn workflows(data: &RealmData, ignored: &mut Vec<String>) {
-    let (all, mut valid) = (&data.parts.components, 0);
+    let all = &data.parts.components;
+    let mut valid = 0;
     for workflow in workflows::among(all) {
         let cause = match Workflow::parse(workflow, all) {
             Ok(parsed) if valid < MAX_WORKFLOWS => {

@@ -8,7 +8,8 @@ use keyraft_realm::{
 use crate::realm_data::RealmData;
 
 pub(super) fn patterns(data: &RealmData, unbuilt: &mut Vec<String>) {
-    let (parts, profile) = (&data.parts, UserProfile::of(&data.parts.components));
+    let parts = &data.parts;
+    let profile = UserProfile::of(&data.parts.components);
     let mut found =
         UnsupportedPattern::of_realm(&parts.realm, &parts.configs, &profile, parts.client_scopes.iter());
     // These are reported with the other faults of their policy or profile.

@@ -61,7 +61,8 @@ pub(super) fn realm(
     ignored: &mut Vec<String>,
 ) {
     let settings = &data.parts.realm;
-    let (fields, defaults) = (serde_json::to_value(settings).unwrap_or_default(), default_settings());
+    let fields = serde_json::to_value(settings).unwrap_or_default();
+    let defaults = default_settings();
     let field = |name: &str| match fields.get(name).filter(|value| defaults.get(name) != Some(value))? {
         Value::Null => None,
         Value::String(text) => Some(text.clone()),

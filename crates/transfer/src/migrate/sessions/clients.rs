@@ -4,7 +4,7 @@
 
 use keyraft_cluster::{
     SmallMap,
-    session::{RefreshChain, ClientSession, SessionKind, SessionNotes, UserSession},
+    session::{ClientSession, RefreshChain, SessionKind, SessionNotes, UserSession},
 };
 use keyraft_core::{
     RealmView,
@@ -78,7 +78,8 @@ fn convert(
         Some(secs) => UnixMs::from_secs(secs.parse().ok()?),
         None => session.started,
     };
-    let (limits, last_use) = (limits::of_client_session(realm, client, session.kind), last_use.max(started));
+    let limits = limits::of_client_session(realm, client, session.kind);
+    let last_use = last_use.max(started);
     Some(ClientSession {
         started,
         last_use,

@@ -12,7 +12,9 @@ use keyraft_model::{
     credential_type::{PASSWORD, WEBAUTHN_PASSWORDLESS},
     setting::flow_config::REFERENCE_VALUE,
 };
-use keyraft_realm::flows::providers::{self, Authenticator, COMPLETED_NOTE, ExecutionConfig, KERBEROS, FlowProviderKind};
+use keyraft_realm::flows::providers::{
+    self, Authenticator, COMPLETED_NOTE, ExecutionConfig, FlowProviderKind, KERBEROS,
+};
 use keyraft_store::keycloak::sessions::KeycloakExecution;
 
 use super::notes::KeycloakNotes;
@@ -55,7 +57,8 @@ impl Executions {
     pub(super) fn notes(&self, realm: &Realm, source: &KeycloakNotes) -> Vec<(String, String)> {
         let completed: BTreeMap<&str, i64> =
             source.get(COMPLETED).and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
-        let (mut noted, mut verified) = (Vec::new(), Vec::new());
+        let mut noted = Vec::new();
+        let mut verified = Vec::new();
         for (step, time) in completed.into_iter().filter_map(|(id, time)| Some((self.0.get(id)?, time))) {
             noted.extend(
                 step.referenced.as_ref().map(|id| (format!("{COMPLETED_NOTE}{id}"), time.to_string())),

@@ -57,7 +57,8 @@ impl Moved {
     }
 
     async fn remove_sessions(&self, cx: &MigrationContext<'_>, offline: bool) -> Result<usize, Error> {
-        let (mut after, mut removed) = ((String::new(), String::new()), 0);
+        let mut after = (String::new(), String::new());
+        let mut removed = 0;
         loop {
             let mut page = rows::keys(cx.db, &cx.realm.id, offline, &after).await?;
             let others: &Vec<_> = &page

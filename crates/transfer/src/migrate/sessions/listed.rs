@@ -2,7 +2,7 @@
 
 use keyraft_cluster::session::SessionKind;
 use keyraft_model::{ClientUuid, UnixMs, UserId};
-use keyraft_store::keycloak::sessions::{ClientSession, KeycloakSessionData, KeycloakSession};
+use keyraft_store::keycloak::sessions::{ClientSession, KeycloakSession, KeycloakSessionData};
 use serde_json::json;
 
 use super::{MigrationContext, clients::LEVEL};
@@ -45,7 +45,9 @@ impl ListedSession {
             user: self.user.clone(),
             started: self.started,
             last_use: self.last_use,
-            data: KeycloakSessionData(json!({"rememberMe": self.remember_me, "ipAddress": self.ip_address}).to_string()),
+            data: KeycloakSessionData(
+                json!({"rememberMe": self.remember_me, "ipAddress": self.ip_address}).to_string(),
+            ),
             clients: self.clients.iter().map(client).collect(),
         }
     }

@@ -12,8 +12,8 @@ use keyraft_crypto::{
 };
 use keyraft_model::{Client, UnixMs, User};
 use keyraft_store::{
-    Db, RealmParts, DbSettings,
-    keycloak::sessions::{ClientSession, KeycloakSessionData, KeycloakSession},
+    Db, DbSettings, RealmParts,
+    keycloak::sessions::{ClientSession, KeycloakSession, KeycloakSessionData},
     realms, users,
 };
 use serde::de::DeserializeOwned;

@@ -75,7 +75,8 @@ impl Upstream {
     pub(super) fn seal(self, keys: &DataKeys, now: UnixMs) -> (BrokeredSessionRow, UnixMs) {
         let Self { key, subject, sid, id_token, tokens, expires } = self;
         let id_token = id_token.map(|token| seal_id_token(keys, &key, &token)).unwrap_or_default();
-        let tokens = tokens.map(|tokens| StoredTokensKey::Session(key.clone()).seal(keys, tokens)).unwrap_or_default();
+        let tokens =
+            tokens.map(|tokens| StoredTokensKey::Session(key.clone()).seal(keys, tokens)).unwrap_or_default();
         (BrokeredSessionRow { key, subject, upstream_sid: sid, id_token, tokens }, next_check(now, expires))
     }
 }

@@ -16,7 +16,9 @@ use keyraft_store::{
     sessions::{FlushBatch, SessionRow},
 };
 
-use super::{MigrationContext, Counts, convert::convert, factors::Executions, leftovers::Moved, upstream::Upstream};
+use super::{
+    Counts, MigrationContext, convert::convert, factors::Executions, leftovers::Moved, upstream::Upstream,
+};
 
 /// The number of sessions from which the planner's statistics matter.
 const MANY: usize = 2_000;
@@ -66,7 +68,8 @@ impl<'a> Writer<'a> {
         let cx = self.cx;
         let users: Vec<_> = page.iter().map(|session| &session.user).collect();
         let users = rows::not_before(cx.db, &cx.realm.id, &users).await?;
-        let (mut batch, mut origins) = (FlushBatch::default(), Vec::new());
+        let mut batch = FlushBatch::default();
+        let mut origins = Vec::new();
         for source in page {
             self.has_read_online |= !source.offline;
             match convert(cx, &self.executions, source, users.get(&source.user).copied()) {

@@ -11,7 +11,7 @@ use keyraft_store::keycloak::{
 };
 use serde_json::{Value, json};
 
-use super::{MigrationContext, Counts, Digest, Digester, Entry, Staged, UserData, Writer};
+use super::{Counts, Digest, Digester, Entry, MigrationContext, Staged, UserData, Writer};
 use crate::realm_data::USER_BATCH;
 
 /// The number of ids that are listed at a time: 16 batches.
@@ -35,7 +35,9 @@ pub(super) async fn insert_missing(
     staged: &mut Staged,
     writer: &mut Writer<'_>,
 ) -> Result<Counts, Error> {
-    let (realm, mut skipped, mut batch) = (&cx.realm.id, Counts::default(), Vec::new());
+    let realm = &cx.realm.id;
+    let mut skipped = Counts::default();
+    let mut batch = Vec::new();
     for storage in UserTables::ALL {
         let mut ids = rows::ids(snapshot, realm, storage, "", ID_PAGE).await?;
         while let Some(last) = ids.last() {
@@ -63,15 +65,21 @@ fn build_all(
     users: Vec<rows::KeycloakUser>,
     skipped: &mut Counts,
 ) -> Result<Vec<Entry>, Error> {
-    let (digester, mut batch) = (Digester::new(cx), Vec::with_capacity(users.len()));
+    let digester = Digester::new(cx);
+    let mut batch = Vec::with_capacity(users.len());
     for user in users {
         let client = user.service_account_client.as_str();
         if !client.is_empty() && !cx.clients.contains_key(client) {
             skipped.skip("service account without a client");
             continue;
         }
-        let (digest, path) = (digester.digest(&user)?, format!("users[{:?}]", user.id));
-        match staged.build_user(representation(&user), &path, UserTables::of(&user.id) == UserTables::Federated) {
+        let digest = digester.digest(&user)?;
+        let path = format!("users[{:?}]", user.id);
+        match staged.build_user(
+            representation(&user),
+            &path,
+            UserTables::of(&user.id) == UserTables::Federated,
+        ) {
             Ok(Some(data)) => batch.push(Entry::new(with_references(cx, data, user), digest)),
             Ok(None) => skipped.skip("storage provider is not LDAP"),
             Err(error @ Error::Invalid { .. }) => {

@@ -6,7 +6,7 @@ use keyraft_core::Error;
 use keyraft_crypto::{Secret, digest::sha256, password::Hasher};
 use keyraft_model::UnixMs;
 
-use super::{MigrationContext, Digest, Digester, Entry, Staged, UserData, Writer};
+use super::{Digest, Digester, Entry, MigrationContext, Staged, UserData, Writer};
 use crate::{
     import::{self, hash_passwords},
     realm_data::USER_BATCH,
@@ -93,8 +93,9 @@ fn key(id: &str) -> Digest {
 
 /// Returns a user's digest. It ignores the order of sets, and the time `now`, which stands in for a missing one.
 fn digest(digester: &Digester, data: &UserData, now: UnixMs) -> Result<Digest, Error> {
-    let (mut user, mut credentials, mut consents) =
-        (data.user.clone(), data.credentials.clone(), data.consents.clone());
+    let mut user = data.user.clone();
+    let mut credentials = data.credentials.clone();
+    let mut consents = data.consents.clone();
     let times = credentials.iter_mut().map(|credential| &mut credential.created_date);
     let times = times.chain(consents.iter_mut().flat_map(|one| [&mut one.created.0, &mut one.updated.0]));
     for time in times.chain([&mut user.created_timestamp]).filter(|time| **time == now.0) {
@@ -103,7 +104,7 @@ fn digest(digester: &Digester, data: &UserData, now: UnixMs) -> Result<Digest, E
     for consent in &mut consents {
         consent.scopes.sort_unstable();
     }
-    let (roles, groups): (BTreeSet<_>, BTreeSet<_>) =
-        (data.roles.iter().collect(), data.groups.iter().collect());
+    let roles: BTreeSet<_> = data.roles.iter().collect();
+    let groups: BTreeSet<_> = data.groups.iter().collect();
     digester.digest(&(user, credentials, consents, roles, groups, data.password.as_ref().map(Secret::expose)))
 }

@@ -8,7 +8,7 @@ use keyraft_store::{
     users::{self, migrated},
 };
 
-use super::{MigrationContext, Counts, Entry};
+use super::{Counts, Entry, MigrationContext};
 use crate::realm_data::USER_BATCH;
 
 /// The planner's statistics are refreshed whenever the number of written users has grown by this factor.
@@ -60,13 +60,16 @@ impl<'a> Writer<'a> {
     }
 
     async fn insert(&self, batch: &[Entry]) -> Result<(), StoreError> {
-        let (mut unique, mut shared) = (Vec::new(), Vec::new());
+        let mut unique = Vec::new();
+        let mut shared = Vec::new();
         for Entry { data, digest } in batch {
             let is_shared = data.shares_email || self.cx.realm.duplicate_emails_allowed;
             let list = if is_shared { &mut shared } else { &mut unique };
             list.push((data.as_new(), digest.as_str()));
         }
-        let (realm, unique, shared) = (&self.cx.realm.id, unique.as_slice(), shared.as_slice());
+        let realm = &self.cx.realm.id;
+        let unique = unique.as_slice();
+        let shared = shared.as_slice();
         let inserted = self.cx.db.write_long(Isolation::ReadCommitted, |tx| async move {
             migrated::insert(&tx, realm, unique, true).await?;
             migrated::insert(&tx, realm, shared, false).await
@@ -77,8 +80,11 @@ impl<'a> Writer<'a> {
     /// Handles what Keycloak's schema allows and Keyraft's does not: an email address that was shared before the realm
     /// forbade it stays, while usernames that differ only in case and a client's second service account are skipped.
     async fn resolve_conflicts(&mut self, batch: Vec<Entry>) -> Result<Vec<Entry>, Error> {
-        let (db, realm) = (self.cx.db, &self.cx.realm.id);
-        let (mut usernames, mut clients, mut emails) = (HashSet::new(), HashSet::new(), HashSet::new());
+        let db = self.cx.db;
+        let realm = &self.cx.realm.id;
+        let mut usernames = HashSet::new();
+        let mut clients = HashSet::new();
+        let mut emails = HashSet::new();
         let mut resolved = Vec::with_capacity(batch.len());
         for mut entry in batch {
             let user = &entry.data.user;

@@ -17,10 +17,15 @@ async fn resource_server_operations_are_denied_without_permission() {
     let api =
         json!({"clientId": "api", "serviceAccountsEnabled": true, "authorizationServicesEnabled": true});
     let lab = Lab::with(json!({"clients": [api]})).await;
-    let (realm, api) = (&*lab.realm, &*client(&lab, "api").await);
+    let realm = &*lab.realm;
+    let api = &*client(&lab, "api").await;
     let alice = lab.core.user(realm, &"alice".into()).await.expect("reads").expect("exists");
-    let (scope, resource, policy) = (AuthzScopeId::from("s"), ResourceId::from("r"), PolicyId::from("p"));
-    let (view, trial, origin) = (PolicyView::default(), EvaluationInput::default(), RequesterOrigin::default());
+    let scope = AuthzScopeId::from("s");
+    let resource = ResourceId::from("r");
+    let policy = PolicyId::from("p");
+    let view = PolicyView::default();
+    let trial = EvaluationInput::default();
+    let origin = RequesterOrigin::default();
 
     denied! { lab;
         read view_resource_server(realm, api);

@@ -50,7 +50,8 @@ pub(super) async fn client(lab: &Lab, client_id: &str) -> Arc<ClientView> {
 async fn grant(lab: &Lab, holder: RolesOf<'_>, admin_role: &str) {
     let management = client(lab, "realm-management").await;
     let role = lab.realm.roles.find_by_name(Some(&management.client.id), admin_role).expect("exists");
-    let (realm, roles) = (&lab.realm.id, std::slice::from_ref(&role.id));
+    let realm = &lab.realm.id;
+    let roles = std::slice::from_ref(&role.id);
     lab.core.store.write(async |tx| role_lists::add(&tx, realm, holder, roles).await).await.expect("grants");
 }
 
@@ -70,9 +71,12 @@ async fn holder_of(lab: &Lab, token: &str) -> Actor {
 async fn client_operations_deny_unprivileged_actors() {
     let mut lab = Lab::with(json!({"clients": [{"clientId": "shop"}]})).await;
     lab.outsiders.push(("a registrant", Actor::registrant(&lab.realm.id)));
-    let (realm, view) = (&*lab.realm, &*client(&lab, "shop").await);
-    let (shop, scope) = (&view.client, &realm.scope_by_name("email").expect("exists").id);
-    let (owner, list) = (MapperOwner::Client(shop.id.clone()), ScopeList::Default);
+    let realm = &*lab.realm;
+    let view = &*client(&lab, "shop").await;
+    let shop = &view.client;
+    let scope = &realm.scope_by_name("email").expect("exists").id;
+    let owner = MapperOwner::Client(shop.id.clone());
+    let list = ScopeList::Default;
 
     denied! { lab;
         read search_clients(realm, ClientSearch::All, 0, None);
@@ -114,9 +118,12 @@ async fn client_operations_deny_unprivileged_actors() {
 #[tokio::test(flavor = "multi_thread")]
 async fn management_client_is_read_only_even_for_the_system() {
     let lab = Lab::with(json!({})).await;
-    let (core, realm, actor) = (&lab.core, &*lab.realm, &with_request(Actor::system()));
+    let core = &lab.core;
+    let realm = &*lab.realm;
+    let actor = &with_request(Actor::system());
     let view = &*client(&lab, "realm-management").await;
-    let (id, scope) = (&view.client.id, &realm.scope_by_name("email").expect("exists").id);
+    let id = &view.client.id;
+    let scope = &realm.scope_by_name("email").expect("exists").id;
 
     for error in [
         core.admin().update_client(actor, realm, view, &ClientInput::default()).await.err(),
@@ -136,7 +143,9 @@ async fn client_policies_run_in_core_operations() {
     let policy = json!({"name": "q", "enabled": true, "conditions": [{"condition": "any-client"}], "profiles": ["gone"]});
     let lab =
         Lab::with(json!({"clients": [{"clientId": "shop"}], "clientPolicies": {"policies": [policy]}})).await;
-    let (core, realm, actor) = (&lab.core, &*lab.realm, &alice_with(&lab, "manage-clients").await);
+    let core = &lab.core;
+    let realm = &*lab.realm;
+    let actor = &alice_with(&lab, "manage-clients").await;
     let view = &*client(&lab, "shop").await;
 
     for error in [
@@ -154,7 +163,9 @@ async fn client_policies_run_in_core_operations() {
 #[tokio::test(flavor = "multi_thread")]
 async fn client_credentials_are_masked_for_a_less_privileged_caller() {
     let lab = Lab::with(json!({})).await;
-    let (core, realm, system) = (&lab.core, &*lab.realm, &Actor::system());
+    let core = &lab.core;
+    let realm = &*lab.realm;
+    let system = &Actor::system();
     let attributes = json!({"k.private.key": "AAAA", "k.certificate": "AAAA"});
     let robot =
         json!({"clientId": "robot", "secret": "s", "serviceAccountsEnabled": true, "attributes": attributes});
@@ -206,7 +217,8 @@ async fn client_scope_cannot_map_a_role_that_the_caller_lacks() {
 #[tokio::test(flavor = "multi_thread")]
 async fn registrant_acts_only_on_its_own_client() {
     let lab = Lab::with(json!({"clients": [{"clientId": "shop", "enabled": true, "secret": "s"}]})).await;
-    let (core, realm) = (&lab.core, &*lab.realm);
+    let core = &lab.core;
+    let realm = &*lab.realm;
     let creator = alice_with(&lab, "create-client").await;
     let created =
         core.admin().register_client(&creator, realm, registration(&json!({"clientId": "app"}))).await;
@@ -244,7 +256,9 @@ fn is_refusal(error: &Option<RegistrationError>) -> bool {
 #[tokio::test(flavor = "multi_thread")]
 async fn initial_access_token_is_used_up_only_by_a_registered_client() {
     let lab = Lab::with(json!({})).await;
-    let (core, realm, system) = (&lab.core, &*lab.realm, with_request(Actor::system()));
+    let core = &lab.core;
+    let realm = &*lab.realm;
+    let system = with_request(Actor::system());
     let (_, token) = core
         .admin()
         .create_initial_access(&system, realm, &InitialAccessInput::default())

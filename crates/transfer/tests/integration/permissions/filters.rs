@@ -88,7 +88,8 @@ async fn filters_reveal_only_what_fine_grained_permissions_grant() {
     for (user, group) in [("bob", "desk"), ("alice", "staff"), ("alice", "secret")] {
         lab.join(user, group).await;
     }
-    let (bob, viewer) = (&administrator(&lab.core, &lab.realm, "bob").await, &lab.viewer);
+    let bob = &administrator(&lab.core, &lab.realm, "bob").await;
+    let viewer = &lab.viewer;
 
     assert_eq!(lab.usernames(viewer, in_group("secret")).await, "alice");
     assert_eq!(lab.group_names(viewer, Filter::everything()).await, "Staff desk secret");
@@ -118,7 +119,8 @@ async fn filters_of_a_confined_token_stay_in_its_organization() {
     }))
     .await;
     lab.join("alice", "staff").await;
-    let (admin, realm) = (lab.core.admin(), &*lab.realm);
+    let admin = lab.core.admin();
+    let realm = &*lab.realm;
     let input = ScimTokenInput {
         name: Some("acme".into()),
         organization_id: Some("acme".into()),

@@ -17,8 +17,10 @@ async fn admin_permission_operations_deny_unprivileged_actors() {
     let realm = &*lab.core.admin().with_admin_permissions_client(lab.realm.clone()).await;
     let client =
         async |name| lab.core.client(realm, name).await.expect("reads").expect("exists").client.id.clone();
-    let (management, permissions) = (client("realm-management").await, client("admin-permissions").await);
-    let (group, role) = ("staff".into(), realm.default_role.clone());
+    let management = client("realm-management").await;
+    let permissions = client("admin-permissions").await;
+    let group = "staff".into();
+    let role = realm.default_role.clone();
     let all = [
         ProtectedEntity::Users,
         ProtectedEntity::Group(&group),
@@ -37,7 +39,8 @@ async fn admin_permission_operations_deny_unprivileged_actors() {
         write require_admin_policy_editor(realm, &management);
         write require_admin_policy_editor(realm, &permissions);
     }
-    let without_feature = lab.core.management_permissions(&Actor::system(), realm, ProtectedEntity::Users).await;
+    let without_feature =
+        lab.core.management_permissions(&Actor::system(), realm, ProtectedEntity::Users).await;
     assert!(matches!(without_feature, Err(Error::NotFound(_))), "{without_feature:?}");
 }
 

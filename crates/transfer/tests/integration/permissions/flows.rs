@@ -4,8 +4,8 @@ use keyraft_core::{auth::second_factor::SecondFactorRequirement, identity::actor
 use keyraft_management::{
     AdministrationExt as _,
     flows::{
-        ActionInput, ActionRegistration, ConfigInput, CopyInput, MoveDirection, ExecutionInput, ExecutionUpdate,
-        FlowInput, ProviderExecutionInput, SubFlowInput,
+        ActionInput, ActionRegistration, ConfigInput, CopyInput, ExecutionInput, ExecutionUpdate, FlowInput,
+        MoveDirection, ProviderExecutionInput, SubFlowInput,
     },
     references::EntityNames,
 };
@@ -18,7 +18,9 @@ async fn flow_operations_deny_unprivileged_actors() {
     let lab = Lab::with(json!({})).await;
     let realm = &*lab.realm;
     let flow = realm.flow_by_alias("browser").expect("exists");
-    let (execution, config, action) = (&flow.executions[0].id, &realm.configs[0].id, "UPDATE_PASSWORD");
+    let execution = &flow.executions[0].id;
+    let config = &realm.configs[0].id;
+    let action = "UPDATE_PASSWORD";
 
     denied! { lab;
         write create_flow(realm, &FlowInput::default());
@@ -49,8 +51,12 @@ async fn references_and_requirements_are_listed_only_to_those_who_may_view_them(
         json!({ "clientId": "vault", "attributes": { "keyraft.second-factor.required": "everybody" } });
     let lab = Lab::with(json!({ "clients": [client] })).await;
     for (actor, expected) in [(Actor::system(), 1), (Actor::user(&lab.realm.id, &"alice".into()), 0)] {
-        let owners =
-            lab.core.admin().used_by(&actor, &lab.realm, &EntityNames::of_flow("browser")).await.expect("reads");
+        let owners = lab
+            .core
+            .admin()
+            .used_by(&actor, &lab.realm, &EntityNames::of_flow("browser"))
+            .await
+            .expect("reads");
         let clients =
             lab.core.admin().list_clients_with_second_factor(&actor, &lab.realm).await.expect("reads");
         assert_eq!((owners.len(), clients.len()), (expected, expected));

@@ -33,9 +33,12 @@ fn organization<'a>(lab: &'a Lab, name: &str) -> &'a Organization {
 #[tokio::test(flavor = "multi_thread")]
 async fn organization_operations_deny_unprivileged_actors() {
     let lab = lab().await;
-    let (realm, acme, alice) = (&*lab.realm, organization(&lab, "acme"), &*lab.record("alice").await);
+    let realm = &*lab.realm;
+    let acme = organization(&lab, "acme");
+    let alice = &*lab.record("alice").await;
     let group = realm.organization_groups.iter().next().expect("exists");
-    let (input, invitation) = (&OrganizationInput::default(), &Invitation::default());
+    let input = &OrganizationInput::default();
+    let invitation = &Invitation::default();
 
     denied! { lab;
         write create_organization(realm, input);
@@ -65,7 +68,9 @@ async fn organization_operations_deny_unprivileged_actors() {
 #[tokio::test(flavor = "multi_thread")]
 async fn organization_groups_take_each_member_once() {
     let lab = lab().await;
-    let (core, realm, actor) = (&lab.core, &*lab.realm, &operator());
+    let core = &lab.core;
+    let realm = &*lab.realm;
+    let actor = &operator();
     let group = realm.organization_groups.iter().next().expect("exists");
     let join = async || core.admin().join_group(actor, realm, &*lab.record("alice").await, group).await;
 
@@ -81,8 +86,11 @@ async fn organization_groups_take_each_member_once() {
 #[tokio::test(flavor = "multi_thread")]
 async fn invitations_need_an_enabled_organization_and_reveal_no_user_ids() {
     let lab = lab().await;
-    let (core, realm, actor) = (&lab.core, &*lab.realm, &operator());
-    let (acme, unknown) = (organization(&lab, "acme"), &"unknown".into());
+    let core = &lab.core;
+    let realm = &*lab.realm;
+    let actor = &operator();
+    let acme = organization(&lab, "acme");
+    let unknown = &"unknown".into();
     let manager = lab.user_in_group("managers").await;
 
     let closed = core
@@ -105,8 +113,10 @@ async fn invitations_need_an_enabled_organization_and_reveal_no_user_ids() {
 #[tokio::test(flavor = "multi_thread")]
 async fn identity_providers_belong_to_one_organization() {
     let lab = lab().await;
-    let (core, actor) = (&lab.core, &operator());
-    let (acme, closed) = (&organization(&lab, "acme").id, &organization(&lab, "closed").id);
+    let core = &lab.core;
+    let actor = &operator();
+    let acme = &organization(&lab, "acme").id;
+    let closed = &organization(&lab, "closed").id;
     core.admin().link_organization_identity_provider(actor, &lab.realm, acme, "idp").await.expect("links");
     let realm = core.realm("lab").await.expect("reads").expect("exists");
 

@@ -35,7 +35,9 @@ async fn current(lab: &Lab) -> Arc<RealmView> {
 /// Grants an admin role to `alice`, and returns her actor.
 async fn alice_with(lab: &Lab, role: &str) -> Actor {
     let role = lab.realm.roles.iter().find(|other| other.name == role).expect("exists");
-    let (realm, alice, roles) = (&lab.realm.id, &"alice".into(), std::slice::from_ref(&role.id));
+    let realm = &lab.realm.id;
+    let alice = &"alice".into();
+    let roles = std::slice::from_ref(&role.id);
     let granted =
         lab.core.store.write(async |tx| role_lists::add(&tx, realm, RolesOf::User(alice), roles).await);
     granted.await.expect("grants");
@@ -81,7 +83,8 @@ async fn realm_operations_deny_unprivileged_actors() {
 async fn event_and_identity_provider_operations_deny_unprivileged_actors() {
     let lab = Lab::with(json!({})).await;
     let realm = &*lab.realm;
-    let (provider, mapper) = (IdentityProviderInput::default(), IdentityProviderMapperInput::default());
+    let provider = IdentityProviderInput::default();
+    let mapper = IdentityProviderMapperInput::default();
 
     denied! { lab;
         read list_events(realm, EventFilter::default(), &[], 0, 1);

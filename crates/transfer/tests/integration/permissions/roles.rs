@@ -17,9 +17,11 @@ async fn role_operations_deny_unprivileged_actors() {
     let lab =
         Lab::with(json!({"clients": [{"clientId": "shop"}], "groups": [{"name": "staff"}], "roles": roles}))
             .await;
-    let (realm, shop) = (&*lab.realm, &client(&lab, "shop").await.client.id.clone());
+    let realm = &*lab.realm;
+    let shop = &client(&lab, "shop").await.client.id.clone();
     let group = realm.groups.find_by_path("/staff").expect("exists");
-    let (user, scope) = ("alice".into(), realm.scope_by_name("email").expect("exists"));
+    let user = "alice".into();
+    let scope = realm.scope_by_name("email").expect("exists");
     let mut holders = vec![
         RolesOf::User(&user),
         RolesOf::Group(&group.id),
@@ -52,7 +54,9 @@ async fn role_operations_deny_unprivileged_actors() {
 #[tokio::test(flavor = "multi_thread")]
 async fn admin_roles_are_read_only_even_for_the_system() {
     let lab = Lab::with(json!({})).await;
-    let (core, realm, actor) = (&lab.core, &*lab.realm, &Actor::system());
+    let core = &lab.core;
+    let realm = &*lab.realm;
+    let actor = &Actor::system();
     let management = &client(&lab, "realm-management").await.client.id.clone();
     let role = realm.roles.find_by_name(Some(management), "view-users").expect("exists");
     let list = |holder| RoleList { holder, client: None };
@@ -72,8 +76,11 @@ async fn admin_roles_are_read_only_even_for_the_system() {
 async fn role_mappings_need_the_permission_of_the_holder_and_of_the_role() {
     let organization = json!({"name": "acme", "alias": "acme", "groups": [{"name": "team"}]});
     let lab = Lab::with(json!({"organizationsEnabled": true, "organizations": [organization]})).await;
-    let (core, realm, alice) = (&lab.core, &*lab.realm, &alice_with(&lab, "manage-users").await);
-    let (bob, management) = ("bob".into(), client(&lab, "realm-management").await);
+    let core = &lab.core;
+    let realm = &*lab.realm;
+    let alice = &alice_with(&lab, "manage-users").await;
+    let bob = "bob".into();
+    let management = client(&lab, "realm-management").await;
     let list = RoleList { holder: RolesOf::User(&bob), client: Some(&management.client.id) };
     let give = async |list, name: &str| {
         core.admin().grant_roles(alice, realm, list, &[input(&json!({"name": name}))]).await

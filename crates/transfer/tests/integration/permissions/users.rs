@@ -88,10 +88,14 @@ fn password(text: &str) -> NewPassword {
 #[tokio::test(flavor = "multi_thread")]
 async fn user_operations_deny_unprivileged_actors() {
     let lab = Lab::with(json!({"groups": [{"name": "staff"}]})).await;
-    let (realm, alice) = (&*lab.realm, &*lab.record("alice").await);
-    let (id, credential) = (&alice.user.id, &CredentialId::from("credential"));
+    let realm = &*lab.realm;
+    let alice = &*lab.record("alice").await;
+    let id = &alice.user.id;
+    let credential = &CredentialId::from("credential");
     let group = realm.groups.find_by_path("/staff").expect("exists");
-    let (input, query, options) = (&UserInput::default(), &UserQuery::default(), &LinkOptions::default());
+    let input = &UserInput::default();
+    let query = &UserQuery::default();
+    let options = &LinkOptions::default();
     let principal = principal(&lab.core, &lab.realm, "bob").await;
 
     denied! { lab;
@@ -145,9 +149,11 @@ async fn user_operations_deny_unprivileged_actors() {
 #[tokio::test(flavor = "multi_thread")]
 async fn session_operations_deny_unprivileged_actors() {
     let lab = Lab::with(json!({})).await;
-    let (realm, id) = (&*lab.realm, &"alice".into());
+    let realm = &*lab.realm;
+    let id = &"alice".into();
     let account = lab.core.client(realm, "account").await.expect("reads").expect("exists");
-    let (client, pushed) = (&account.client, || ready(Ok::<_, Error>(())));
+    let client = &account.client;
+    let pushed = || ready(Ok::<_, Error>(()));
 
     denied! { lab;
         read list_consents(realm, id);
@@ -181,8 +187,10 @@ async fn limited_administrators_cannot_read_or_take_over_users() {
         |name: &str, roles: &[&str]| json!({"name": name, "clientRoles": {"realm-management": roles}});
     let groups = [group("helpdesk", &["manage-users", "impersonation"]), group("query", &["query-users"])];
     let lab = Lab::with(json!({"enabled": true, "groups": groups})).await;
-    let (core, realm) = (&lab.core, &*lab.realm);
-    let (helpdesk, query) = (lab.user_in_group("helpdesk").await, lab.user_in_group("query").await);
+    let core = &lab.core;
+    let realm = &*lab.realm;
+    let helpdesk = lab.user_in_group("helpdesk").await;
+    let query = lab.user_in_group("query").await;
     let viewer = lab.record("viewer").await;
     let caller = core.find_user(realm, "helpdesk").await.expect("reads").expect("exists");
     let other = principal(core, &lab.realm, "bob").await;
@@ -206,7 +214,9 @@ async fn limited_administrators_cannot_read_or_take_over_users() {
 #[tokio::test(flavor = "multi_thread")]
 async fn self_service_sees_no_secrets_and_deletes_no_password() {
     let lab = Lab::with(json!({})).await;
-    let (core, realm, id) = (&lab.core, &*lab.realm, &"alice".into());
+    let core = &lab.core;
+    let realm = &*lab.realm;
+    let id = &"alice".into();
     let owner = Actor::user(&realm.id, id);
     for kind in [credential_type::PASSWORD, credential_type::PASSWORD_HISTORY, credential_type::OTP] {
         let held = Credential {
@@ -249,7 +259,8 @@ async fn self_service_sees_no_secrets_and_deletes_no_password() {
 #[tokio::test(flavor = "multi_thread")]
 async fn self_service_lists_only_its_own_events() {
     let lab = Lab::with(json!({})).await;
-    let (core, realm) = (&lab.core, &*lab.realm);
+    let core = &lab.core;
+    let realm = &*lab.realm;
     let of = |user: &str| EventFilter { user_id: user.to_owned(), ..EventFilter::default() };
     let owner = Actor::user(&realm.id, &"alice".into());
     let other = core.realm("other").await.expect("reads").expect("exists");
@@ -269,7 +280,9 @@ async fn self_service_lists_only_its_own_events() {
 #[tokio::test(flavor = "multi_thread")]
 async fn service_accounts_get_no_credentials_and_no_impersonation() {
     let lab = Lab::with(json!({"enabled": true})).await;
-    let (core, realm, actor) = (&lab.core, &*lab.realm, &operator());
+    let core = &lab.core;
+    let realm = &*lab.realm;
+    let actor = &operator();
     let alice = lab.record("alice").await;
     assert_eq!(
         rule(core.admin().reset_password(actor, realm, &alice, password(" ")).await),
@@ -278,7 +291,8 @@ async fn service_accounts_get_no_credentials_and_no_impersonation() {
     let account = core.client(realm, "account").await.expect("reads").expect("exists");
     let link = |user: &mut User| user.service_account_client = Some(account.client.id.clone());
     core.change_user(realm, &alice.user.id, link).await.expect("changes");
-    let (service, principal) = (lab.record("alice").await, principal(core, &lab.realm, "bob").await);
+    let service = lab.record("alice").await;
+    let principal = principal(core, &lab.realm, "bob").await;
     let fields = json!({"credentials": [{"value": "new"}]});
     let patch = UserPatch(fields.as_object().expect("an object").clone());
 
@@ -296,7 +310,9 @@ async fn service_accounts_get_no_credentials_and_no_impersonation() {
 #[tokio::test(flavor = "multi_thread")]
 async fn action_emails_are_validated_before_they_are_sent() {
     let lab = Lab::with(json!({})).await;
-    let (core, realm, actor) = (&lab.core, &*lab.realm, &operator());
+    let core = &lab.core;
+    let realm = &*lab.realm;
+    let actor = &operator();
     let address = |user: &mut User| user.email = Some("alice@lab.test".into());
     core.change_user(realm, &"alice".into(), address).await.expect("changes");
     let uri = Some("https://elsewhere.test");
@@ -308,9 +324,11 @@ async fn action_emails_are_validated_before_they_are_sent() {
         ("alice", Some("account"), uri, "Invalid redirect uri."),
         ("alice", None, None, "Provided invalid required actions"),
     ] {
-        let (client_id, redirect_uri) = (client_id.map(str::to_owned), redirect_uri.map(str::to_owned));
+        let client_id = client_id.map(str::to_owned);
+        let redirect_uri = redirect_uri.map(str::to_owned);
         let options = LinkOptions { client_id, redirect_uri, lifespan: None };
-        let (record, action) = (lab.record(user).await, LinkAction::Execute(vec!["unknown".into()]));
+        let record = lab.record(user).await;
+        let action = LinkAction::Execute(vec!["unknown".into()]);
         let sent = core.admin().send_action_email(actor, realm, &record, action, &options, &Emails).await;
         assert_eq!(rule(sent), expected);
     }

@@ -26,7 +26,8 @@ async fn even_reading_a_workflow_is_denied_to_viewers() {
 #[tokio::test]
 async fn runs_are_denied_to_viewers_and_stop_when_a_step_is_changed_behind_its_author() {
     let lab = Lab::with(json!({})).await;
-    let (core, admin) = (&lab.core, lab.core.admin());
+    let core = &lab.core;
+    let admin = lab.core.admin();
     let view = async || core.realm("other").await.expect("reads").expect("exists");
     let other = view().await;
     let principal = &crate::support::principal(core, &other, "owner").await;
@@ -38,7 +39,8 @@ async fn runs_are_denied_to_viewers_and_stop_when_a_step_is_changed_behind_its_a
         &Box::pin(admin.create_workflow(owner, &other, Submitter { principal, base_url: "" }, &definition))
             .await
             .expect("saves");
-    let (realm, saved) = (&lab.realm, view().await);
+    let realm = &lab.realm;
+    let saved = view().await;
     let workflow = &saved.workflows[0];
 
     denied! { lab;

@@ -9,7 +9,7 @@ use keyraft_core::{
     housekeeping,
     runtime::supervised_tasks::TaskHeartbeat,
     services::events,
-    storage::migration::{self, OPENING_TIMEOUT, MigrationRun},
+    storage::migration::{self, MigrationRun, OPENING_TIMEOUT},
 };
 use keyraft_model::{Event, Realm};
 use keyraft_store::{Db, broker_sessions, realms};
@@ -36,7 +36,10 @@ async fn begin_with_session(db: &Db) -> (MigrationRun, String) {
         notes: SessionNotes::new(),
         clients: SmallMap::new(),
     };
-    let batch = RowBatch { rows: vec![BackingRow::of_session(&session, LogVersion::default(), now)], ..RowBatch::default() };
+    let batch = RowBatch {
+        rows: vec![BackingRow::of_session(&session, LogVersion::default(), now)],
+        ..RowBatch::default()
+    };
     DatabaseBacking::new(db.clone()).flush(batch).await.expect("writes");
     (begin(db).await, session.sid)
 }
@@ -51,7 +54,14 @@ async fn until_open(core: &Core) {
 
 /// Whether the offline session is live; `None` if that cannot be determined.
 async fn is_live(core: &Core, sid: &str) -> Option<bool> {
-    Some(core.sessions.view_of(sid, SessionKind::Offline).await.ok()?.session(sid, SessionKind::Offline).is_some())
+    Some(
+        core.sessions
+            .view_of(sid, SessionKind::Offline)
+            .await
+            .ok()?
+            .session(sid, SessionKind::Offline)
+            .is_some(),
+    )
 }
 
 async fn until_end_is_stored(core: &Core, sid: &str) {
@@ -96,13 +106,15 @@ async fn running_node_closes_a_migrated_realm_and_drops_its_rehearsal() {
 #[tokio::test(flavor = "multi_thread")]
 async fn migrated_session_survives_a_stopped_rehearsal_and_lost_disks() {
     let folder = Folder::new();
-    let (database, home) = (TestDatabase::File(folder.join("k.db")), folder.join("node"));
+    let database = TestDatabase::File(folder.join("k.db"));
+    let home = folder.join("node");
     let db = &store(&database).await;
     assert!(!migration::wait_until_open(db, OPENING_TIMEOUT).await.expect("reads"), "no node has run");
     let (run, sid) = begin_with_session(db).await;
     stop(node(&database, &home, None).await).await;
     // Without a database, the fence stays unwritten.
-    let unbacked = Cluster::open(keyraft_cluster::ClusterSettings::new(home.join("cluster"))).await.expect("opens");
+    let unbacked =
+        Cluster::open(keyraft_cluster::ClusterSettings::new(home.join("cluster"))).await.expect("opens");
     let scope = keyraft_cluster::command::FenceScope::Realm(lab());
     unbacked.write(Command::EndBefore { scope, kinds: vec![SessionKind::Offline] }).await.expect("ends");
     assert_eq!(unbacked.local_view().dirty_count(), 1);
@@ -123,7 +135,8 @@ async fn migrated_session_survives_a_stopped_rehearsal_and_lost_disks() {
 #[tokio::test(flavor = "multi_thread")]
 async fn backup_from_before_a_migrated_realm_opened_revives_no_session() {
     let folder = Folder::new();
-    let (database, home) = (TestDatabase::File(folder.join("k.db")), folder.join("node"));
+    let database = TestDatabase::File(folder.join("k.db"));
+    let home = folder.join("node");
     let db = store(&database).await;
     let (run, sid) = begin_with_session(&db).await;
     migration::finish(&db, &run).await.expect("finishes");
@@ -149,7 +162,12 @@ async fn jobs_skip_a_realm_that_is_being_migrated_and_serve_the_others() {
     let database = TestDatabase::File(folder.join("k.db"));
     let db = &store(&database).await;
     let (_, sid) = begin_with_session(db).await;
-    let key = broker_sessions::BrokerSessionKey { realm: lab(), user: "alice".into(), sid, alias: "upstream".into() };
+    let key = broker_sessions::BrokerSessionKey {
+        realm: lab(),
+        user: "alice".into(),
+        sid,
+        alias: "upstream".into(),
+    };
     let other = Realm { id: "other".into(), name: "other".into(), events_enabled: true, ..Realm::default() };
     let written = db.write(async |tx| {
         // The rotation of keys fails on this value, unless it skips the realm.

@@ -162,7 +162,8 @@ fn logos(styles: &Cascade<'_>, background: &Paint) -> Vec<(String, Paint)> {
         own.or_else(|| page.lineage(element).skip(1).find_map(|element| Paint::of(styles, element)))
             .unwrap_or_default()
     };
-    let (mut likely, mut possible) = (Vec::new(), Vec::new());
+    let mut likely = Vec::new();
+    let mut possible = Vec::new();
     for element in &page.elements {
         let Some(url) = image(styles, element).filter(|url| Some(url.as_str()) != background.url()) else {
             continue;

@@ -37,7 +37,9 @@ impl Rgba {
         let channels = match name {
             "rgb" | "rgba" => [next(255.0)?, next(255.0)?, next(255.0)?],
             "hsl" | "hsla" => {
-                let (hue, saturation, lightness) = (next(30.0)?, next(100.0)?, next(100.0)?);
+                let hue = next(30.0)?;
+                let saturation = next(100.0)?;
+                let lightness = next(100.0)?;
                 let reach = saturation * lightness.min(1.0 - lightness);
                 [0.0_f32, 8.0, 4.0].map(|offset| {
                     let sector = (offset + hue).rem_euclid(12.0);

@@ -56,7 +56,8 @@ pub(super) fn outline(
         Some(at) => [&layout[..at], page, &layout[at..]].concat(),
         None => page.to_owned(),
     };
-    let (mut html, mut rest) = (String::new(), whole.as_str());
+    let mut html = String::new();
+    let mut rest = whole.as_str();
     while let Some(letter) = rest.chars().next().filter(|_| html.len() < MAX_BYTES) {
         if rest.starts_with("<!--") {
             rest = rest.split_once("-->").unwrap_or_default().1;
@@ -76,7 +77,8 @@ pub(super) fn outline(
 
 /// Splits at the first `end` outside strings and parentheses.
 fn split_expression(text: &str, end: char) -> (&str, &str) {
-    let (mut quote, mut depth) = (None, 0_usize);
+    let mut quote = None;
+    let mut depth = 0_usize;
     let parts = text.split_once(|letter: char| {
         match (quote, letter) {
             (Some(open), _) if open == letter => quote = None,

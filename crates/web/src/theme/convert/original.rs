@@ -14,7 +14,8 @@ use super::{
 use crate::theme::{chain::Chain, folder, texts::Texts};
 
 pub(super) fn assemble(chain: &Chain<'_>, texts: &Texts) -> (Page, Sheets) {
-    let (stock, mut files) = (Stock::named(chain.base.as_deref()), chain.files());
+    let stock = Stock::named(chain.base.as_deref());
+    let mut files = chain.files();
     let defaults = stock.properties.iter().copied().chain(stock.stylesheet.map(|(path, _)| ("styles", path)));
     let settings: HashMap<_, _> =
         defaults.map(|(key, value)| (key.to_owned(), value.to_owned())).chain(chain.properties()).collect();

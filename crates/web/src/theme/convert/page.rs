@@ -43,7 +43,8 @@ impl Element {
 
 impl Page {
     pub(super) fn parse(mut html: &str) -> Self {
-        let (mut page, mut open) = (Self::default(), Vec::<usize>::new());
+        let mut page = Self::default();
+        let mut open = Vec::<usize>::new();
         while let Some((_, rest)) = html.split_once('<').filter(|_| page.elements.len() < MAX_ELEMENTS) {
             let is_end = rest.starts_with('/');
             let (tag, rest) =
@@ -73,7 +74,8 @@ impl Page {
     }
 
     fn push(&mut self, parent: Option<usize>, tag: &str) -> usize {
-        let (index, tag) = (self.elements.len(), tag.to_owned());
+        let index = self.elements.len();
+        let tag = tag.to_owned();
         self.elements.push(Element { index, parent, tag, attributes: BTreeMap::new(), text: String::new() });
         index
     }

@@ -4,7 +4,7 @@
 //! adjusted like a realm's accent, and the label of the main button is white or black.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD_NO_PAD};
-use keyraft_model::branding::{Branding, Color, MAX_RADIUS, Palette, ColorScheme, Schemes};
+use keyraft_model::branding::{Branding, Color, ColorScheme, MAX_RADIUS, Palette, Schemes};
 use percent_encoding::percent_decode_str;
 
 use super::{
@@ -178,7 +178,8 @@ impl Restyle<'_> {
     fn background(&mut self, page: &Paint) {
         // On a phone the card is the page.
         const WIDE: &str = "min-width: 30.01rem";
-        let (color, layers) = (self.color(page.color.as_ref()), self.layers(page));
+        let color = self.color(page.color.as_ref());
+        let layers = self.layers(page);
         if let Some(color) = color {
             self.report.kept.push(format!("background colour: {color}"));
             let paper = rule(":root", &[format!("--paper: {color}")]);
@@ -202,7 +203,9 @@ impl Restyle<'_> {
         let mut visible = |value: &Option<Value>| {
             self.color(value.as_ref()).filter(|color| contrast_with_white(*color) > FAINT)
         };
-        let (card, button, link) = (visible(&brand.card), visible(&brand.button), visible(&brand.link));
+        let card = visible(&brand.card);
+        let button = visible(&brand.button);
+        let link = visible(&brand.link);
         if let Some(card) = card {
             self.report.todo(format!("The form was on {card}; the card is white or dark, as the user prefers. See --surface and --ink."));
         }
@@ -218,7 +221,8 @@ impl Restyle<'_> {
                 .todo("No colour of the main button was found, so it has that of links. See --fill."),
         }
         let palette = |color, scheme| {
-            let (accent, paper) = (Schemes { light: Some(color), dark: None }, Schemes::default());
+            let accent = Schemes { light: Some(color), dark: None };
+            let paper = Schemes::default();
             Palette::of(&Branding { accent, paper, ..Branding::default() }, scheme)
         };
         for (scheme, name) in [(ColorScheme::Light, "light"), (ColorScheme::Dark, "dark")] {

@@ -36,7 +36,8 @@ impl Selector {
     /// Returns `None` for a selector of a state, of siblings or of a position, and beyond [`MAX_NESTING`].
     pub(super) fn parse(mut values: &[Value]) -> Option<Self> {
         let is_combinator = |value: &&Value| matches!(value, Value::Space | Value::Delimiter('>'));
-        let (mut steps, mut step) = (Vec::new(), Step::default());
+        let mut steps = Vec::new();
+        let mut step = Step::default();
         values.first()?;
         while let [first, rest @ ..] = values {
             let mut length = 1;

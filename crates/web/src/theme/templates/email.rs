@@ -78,7 +78,8 @@ impl Templates {
                 None => Ok(output),
             }
         });
-        let (name, content) = (format!("layout.{extension}"), own.as_deref().unwrap_or(built_in));
+        let name = format!("layout.{extension}");
+        let content = own.as_deref().unwrap_or(built_in);
         self.apply(&name, || layout(&self.engine, &name, scope, content))
             .unwrap_or_else(|| [before, content, after].concat())
     }

@@ -35,7 +35,8 @@ impl Fault {
     fn of(name: &str, error: &Error) -> Self {
         let causes = iter::successors(Some(error), |&error| error.source()?.downcast_ref::<Error>());
         let error = causes.filter(|cause| cause.line().is_some()).last().unwrap_or(error);
-        let (kind, file) = (error.kind(), error.name().unwrap_or(name));
+        let kind = error.kind();
+        let file = error.name().unwrap_or(name);
         Self {
             place: error.line().map_or_else(|| file.to_owned(), |line| format!("{file}:{line}")),
             reason: error.detail().map_or_else(|| kind.to_string(), |detail| format!("{kind}: {detail}")),

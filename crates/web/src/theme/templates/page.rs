@@ -65,13 +65,15 @@ impl<'a> Parts<'a> {
     /// Renders the override of one page, which replaces the content.
     fn page(&self, engine: &Engine, name: &str, scope: &Scope) -> Result<String, Fault> {
         // The notice is required because it carries errors, and the warning against device code phishing.
-        let (form, notice) = (("form", self.form), ("notice", self.notice));
+        let form = ("form", self.form);
+        let notice = ("notice", self.notice);
         let macros = [("content", self.content), ("heading", self.heading), notice, form];
         require(name, engine.render(name, scope, &macros)?, &[form, notice])
     }
 
     fn layout(&self, engine: &Engine, scope: &Scope, content: &str) -> Result<String, Fault> {
-        let (head, content) = (("head", self.head), ("content", content));
+        let head = ("head", self.head);
+        let content = ("content", content);
         let macros = [head, ("header", self.header), ("logo", self.logo), content, ("footer", self.footer)];
         require(LAYOUT, engine.render(LAYOUT, scope, &macros)?, &[head, content])
     }
@@ -105,11 +107,13 @@ impl Templates {
         built_in: &str,
         context: &dyn Fn() -> Value,
     ) -> Option<String> {
-        let (engine, name) = (&self.engine, format!("pages/{}.html", page_id.trim_end_matches(".ftl")));
+        let engine = &self.engine;
+        let name = format!("pages/{}.html", page_id.trim_end_matches(".ftl"));
         if !engine.has(&name) && !engine.has(LAYOUT) {
             return None;
         }
-        let (logo, scope) = (frame.logo().into_string(), Scope::new(&context(), frame.t));
+        let logo = frame.logo().into_string();
+        let scope = Scope::new(&context(), frame.t);
         let Some(parts) = Parts::of(built_in, &logo) else {
             self.log(&Fault::new(
                 &name,

@@ -28,7 +28,8 @@ fn read(kind: ThemeKind, files: &[(&str, &str)]) -> Result<Templates, String> {
 
 fn login_page(files: &[(&str, &str)]) -> Option<String> {
     let t = Messages::of_tag("en");
-    let (frame, notice) = (Frame::new(&t, "Acme", ""), Some(Notice::new(Tone::Error, "</div></main>")));
+    let frame = Frame::new(&t, "Acme", "");
+    let notice = Some(Notice::new(Tone::Error, "</div></main>"));
     let built_in = Step { t: &t, frame: &frame, notice }.render().unwrap();
     let context = || json!({"typed": "</b>\"{{ 1 }}", "list": ["<"], "many": 1000});
     read(ThemeKind::Login, files).unwrap().page("login.ftl", &frame, &built_in, &context)

@@ -67,9 +67,6 @@ impl SignatureMethod {
     }
 
     /// The method that a URI names.
-    ///
-    /// # Errors
-    /// [`Error::Unsupported`].
     pub fn from_uri(uri: &str) -> Result<Self, Error> {
         Self::ALL
             .into_iter()
@@ -104,7 +101,9 @@ impl SignatureMethod {
 
     fn scheme(self) -> X509SignatureScheme {
         match self {
-            Self::RsaSha1 | Self::RsaSha256 | Self::RsaSha384 | Self::RsaSha512 => X509SignatureScheme::RsaPkcs1,
+            Self::RsaSha1 | Self::RsaSha256 | Self::RsaSha384 | Self::RsaSha512 => {
+                X509SignatureScheme::RsaPkcs1
+            }
             Self::RsaPssSha256 | Self::RsaPssSha384 | Self::RsaPssSha512 => X509SignatureScheme::RsaPss,
             Self::EcdsaSha256 | Self::EcdsaSha384 | Self::EcdsaSha512 => X509SignatureScheme::Ecdsa,
         }

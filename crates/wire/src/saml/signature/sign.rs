@@ -46,9 +46,6 @@ pub struct SamlSigner {
 
 impl SamlSigner {
     /// Uses an RSA key, whichever JOSE algorithm it is bound to.
-    ///
-    /// # Errors
-    /// [`Error::Key`]; [`Error::Unsupported`].
     pub fn new(key: &SigningKey, method: SignatureMethod, key_name: KeyName) -> Result<Self, Error> {
         method.signing_algorithm()?;
         if !key.is_rsa() {
@@ -68,9 +65,6 @@ impl SamlSigner {
     ///
     /// An inclusive setting selects its exclusive counterpart. The inclusive form contains the namespaces of all
     /// ancestors, so the signature would break when the element is put into a response or an envelope.
-    ///
-    /// # Errors
-    /// [`Error::Unsupported`].
     pub fn with_canonicalization(self, setting: Option<&str>) -> Result<Self, Error> {
         let canonicalization = match configured(setting) {
             None | Some(EXCLUSIVE | INCLUSIVE) => EXCLUSIVE,

@@ -90,7 +90,8 @@ impl Generator<'_> {
         let first = self.below(NAMES.len());
         for index in 0..self.below(5) {
             let name = self.qualified(&prefixes, NAMES[(first + 3 * index) % NAMES.len()]);
-            let (space, quote) = (self.pick(&["", " ", "\n"]), self.pick(&["'", "\""]));
+            let space = self.pick(&["", " ", "\n"]);
+            let quote = self.pick(&["'", "\""]);
             let attribute = format!("{name}{space}={space}{quote}{}{quote}", self.characters());
             attributes.insert(self.below(attributes.len() + 1), attribute);
         }

@@ -42,7 +42,8 @@ fn every_cipher_round_trips() {
 
 #[test]
 fn key_transport_declares_the_hash_that_it_uses() {
-    let (oaep, mgf1p) = (format!("{V11}rsa-oaep"), format!("{V10}rsa-oaep-mgf1p"));
+    let oaep = format!("{V11}rsa-oaep");
+    let mgf1p = format!("{V10}rsa-oaep-mgf1p");
     let sha512 = format!("{V10}sha512");
     for (transport, mask, declared) in [
         ("", "mgf1sha1", Some("sha256")),
@@ -68,7 +69,8 @@ fn key_transport_declares_the_hash_that_it_uses() {
 
 #[test]
 fn weak_algorithms_and_keys_are_refused_by_name() {
-    let (des, rsa) = (format!("{V10}tripledes-cbc"), format!("{V10}rsa-1_5"));
+    let des = format!("{V10}tripledes-cbc");
+    let rsa = format!("{V10}rsa-1_5");
     let xml = response("r", [encrypt(GCM, &assertion("a", "alice"))]).to_xml();
 
     assert_refused(Encryption::from_settings(Some(&des), None, None, None), "tripledes-cbc");
@@ -76,8 +78,8 @@ fn weak_algorithms_and_keys_are_refused_by_name() {
     assert_refused(login(&edit(&xml, GCM, &des)), "cannot be decrypted");
     assert_refused(login(&edit(&xml, &format!("{V11}rsa-oaep"), &rsa)), "rsa-1_5");
     for pem in [include_str!("fixtures/rsa1024.crt"), include_str!("fixtures/p256.crt")] {
-        let (encryption, recipient) =
-            (Encryption::from_settings(None, None, None, None), PeerCertificate::parse(pem));
+        let encryption = Encryption::from_settings(None, None, None, None);
+        let recipient = PeerCertificate::parse(pem);
         let encrypted =
             encryption.unwrap().encrypt(&assertion("a", "alice"), "EncryptedID", &recipient.unwrap());
         assert_refused(encrypted, "RSA key of 2048");

@@ -91,7 +91,8 @@ fn prefix_lists_and_comments_in_signed_info_are_signed() {
 fn signatures_have_the_shape_of_keycloaks() {
     let key = KEY.signing_key(Algorithm::RS256).unwrap();
     let signer =
-        SamlSigner::new(&key, SignatureMethod::default(), KeyName::from_setting(Some("CERT_SUBJECT"))).unwrap();
+        SamlSigner::new(&key, SignatureMethod::default(), KeyName::from_setting(Some("CERT_SUBJECT")))
+            .unwrap();
     let theirs = include_str!("fixtures/keycloak-rsa-sha256.xml");
     let unsigned = parse(theirs).accept_unsigned().element().without_signature();
 

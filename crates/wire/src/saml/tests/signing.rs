@@ -57,7 +57,8 @@ fn a_response_needs_the_configured_protection() {
     let unsigned = response("r", [plain()]).to_xml();
     let outer = sign(response("r", [plain()])).to_xml();
     let inner = response("r", [sign(plain())]).to_xml();
-    let is_signed = |opened: OpenedResponse| (opened.response.is_signed(), opened.assertion.map(|it| it.is_signed()));
+    let is_signed =
+        |opened: OpenedResponse| (opened.response.is_signed(), opened.assertion.map(|it| it.is_signed()));
 
     assert_eq!(login(&unsigned), Err(Error::Unsigned("assertion")));
     assert_eq!(open_with(&outer, |_| ()).map(is_signed), Ok((true, Some(true))));

@@ -105,11 +105,13 @@ fn content_that_is_not_signed_is_never_read() {
 
 #[test]
 fn a_digest_in_a_comment_or_a_second_signed_info_is_not_used() {
-    let (xml, other) = (genuine(), sign(assertion("a", "admin")).to_xml());
+    let xml = genuine();
+    let other = sign(assertion("a", "admin")).to_xml();
     let altered = edit(&xml, "alice", "admin");
     let digest =
         cut(&other, "dsig:DigestValue").replace("<dsig:DigestValue>", "").replace("</dsig:DigestValue>", "");
-    let (signed_info, second) = (cut(&xml, "dsig:SignedInfo"), cut(&other, "dsig:SignedInfo"));
+    let signed_info = cut(&xml, "dsig:SignedInfo");
+    let second = cut(&other, "dsig:SignedInfo");
 
     assert_refused(
         login(&edit(&altered, "<dsig:DigestValue>", &format!("<dsig:DigestValue><!--{digest}-->"))),

@@ -106,7 +106,8 @@ impl<'a> Writer<'a> {
 
     /// Writes the used and the kept namespaces that are not yet in effect, sorted by prefix.
     fn namespaces(&mut self, element: &'a Element) {
-        let (outer, form) = (self.declared.len(), &self.method.form);
+        let outer = self.declared.len();
+        let form = &self.method.form;
         let kept =
             element.declarations.iter().map(|binding| &**binding).filter(|binding| form.keeps(binding));
         for binding in element.used_namespaces().chain(kept) {

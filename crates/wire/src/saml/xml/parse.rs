@@ -116,7 +116,8 @@ impl Converter<'_> {
         let outer = self.declared.len();
         for &(prefix, _) in tag.declarations.iter().filter(|(prefix, _)| *prefix != XML.prefix) {
             let uri = node.lookup_namespace_uri(Some(prefix).filter(|prefix| !prefix.is_empty()));
-            let (prefix, uri) = (prefix.to_owned().into(), uri.unwrap_or_default().to_owned().into());
+            let prefix = prefix.to_owned().into();
+            let uri = uri.unwrap_or_default().to_owned().into();
             self.declared.push(Arc::new(Binding { prefix, uri }));
         }
         let element = Element {

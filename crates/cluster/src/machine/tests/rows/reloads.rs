@@ -46,7 +46,8 @@ fn may_be_stored(machine: &TestMachine, sid: &str, after: i64) -> bool {
 
 #[test]
 fn reload_makes_rows_loadable_until_they_expire_without_a_new_epoch() {
-    let (mut machine, (session, row)) = (upgraded(), migrated());
+    let mut machine = upgraded();
+    let (session, row) = migrated();
     assert!(!may_be_stored(&machine, &session.sid, 0));
 
     assert_eq!(reload(&mut machine, "first"), Reloading::Done(machine.state.version()));
@@ -59,17 +60,23 @@ fn reload_makes_rows_loadable_until_they_expire_without_a_new_epoch() {
 
 #[test]
 fn reload_undoes_a_rehearsal_and_spares_other_realms() {
-    let (mut machine, (_, ended), (unknown, added)) = (upgraded(), migrated(), migrated());
+    let mut machine = upgraded();
+    let (_, ended) = migrated();
+    let (unknown, added) = migrated();
     reload(&mut machine, "rehearsal");
     load(&mut machine, 0, &ended);
     let notify = NotificationTargets { issuer: "https://id.test/lab".into(), clients: None };
     machine.at(0, Command::EndUser(EndUser { realm: lab(), user: alice(), notify }));
-    let (absent, read_at) = (vec![(unknown.sid, SessionKind::Online)], machine.state.applied);
+    let absent = vec![(unknown.sid, SessionKind::Online)];
+    let read_at = machine.state.applied;
     machine.at(0, Command::Load(Load { rows: Vec::new(), absent, read_at, used: None }));
     machine
         .at(0, Command::ReserveAttempt { realm: lab(), user: alice(), attempt: 1, policy: three_attempts() });
     let tester = machine.sign_in(0);
-    machine.at(0, Command::EndBefore { scope: FenceScope::Realm("other".into()), kinds: vec![SessionKind::Online] });
+    machine.at(
+        0,
+        Command::EndBefore { scope: FenceScope::Realm("other".into()), kinds: vec![SessionKind::Online] },
+    );
     let [live, over] = [(); 2].map(|()| handle::new_sid(&"other".into(), &alice()));
     for sid in [live.clone(), over.clone()] {
         machine.at(
@@ -90,16 +97,23 @@ fn reload_undoes_a_rehearsal_and_spares_other_realms() {
     reload(&mut machine, "final");
 
     assert_eq!(counts(&machine), ([1, 1, 1, 0], 0));
-    assert_eq!([tester, live].map(|sid| machine.alive(0, &sid, SessionKind::Online).is_some()), [false, true]);
+    assert_eq!(
+        [tester, live].map(|sid| machine.alive(0, &sid, SessionKind::Online).is_some()),
+        [false, true]
+    );
     check_derived(&machine.state);
     let unwritten: Vec<_> = flush(&mut machine, 0).into_iter().filter(|row| row.realm == lab()).collect();
-    assert!(matches!(unwritten[..], [BackingRow { key: RowKey::Outbox { .. }, ended: true, .. }]), "{unwritten:?}");
+    assert!(
+        matches!(unwritten[..], [BackingRow { key: RowKey::Outbox { .. }, ended: true, .. }]),
+        "{unwritten:?}"
+    );
     assert_eq!([ended, added].map(|row| load(&mut machine, 0, &row)), [Loading::Loaded; 2]);
 }
 
 #[test]
 fn reload_refuses_a_load_that_was_read_before_it() {
-    let (mut machine, (_, row)) = (upgraded(), migrated());
+    let mut machine = upgraded();
+    let (_, row) = migrated();
     let read_at = machine.state.applied;
 
     reload(&mut machine, "final");
@@ -109,7 +123,8 @@ fn reload_refuses_a_load_that_was_read_before_it() {
 
 #[test]
 fn repeated_or_late_reload_undoes_no_logout() {
-    let (mut machine, (session, row)) = (upgraded(), migrated());
+    let mut machine = upgraded();
+    let (session, row) = migrated();
     let before = machine.state.version();
     let done = reload(&mut machine, "final");
     load(&mut machine, 0, &row);

@@ -171,12 +171,13 @@ async fn candidates(cx: Context) -> Result<Page, Error> {
 }
 
 async fn bind(cx: Context) -> Result<Reply, Error> {
-    let (binding, flow) = (binding(&cx)?, flow(&cx)?);
+    let binding = binding(&cx)?;
+    let flow = flow(&cx)?;
     if !binding.accepts(flow) {
         return Err(invalid("", "The type of this flow does not fit this binding."));
     }
-    let (name, findings) =
-        (binding.label.to_lowercase(), review::findings(&cx.realm, &flow.alias, binding.purpose));
+    let name = binding.label.to_lowercase();
+    let findings = review::findings(&cx.realm, &flow.alias, binding.purpose);
     let mut form = if findings.iter().any(|finding| finding.is_severe) {
         Form::destructive("Bind it anyway")
     } else {

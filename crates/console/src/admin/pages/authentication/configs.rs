@@ -89,7 +89,8 @@ async fn configure(cx: Context) -> Result<Reply, Error> {
         .action(remove.button().dialog().only_if(stored.is_some()))
         .with_all(execution.authenticator.as_deref().and_then(|id| limitation(&cx, id)).map(Notice::warning));
     form.serve(&cx, page, async |submission| {
-        let (core, input) = (&cx.core, submission.input()?);
+        let core = &cx.core;
+        let input = submission.input()?;
         let saved = match &stored {
             Some(stored) => {
                 core.admin().update_authenticator_config(&cx.actor, &cx.realm, &stored.id, &input).await

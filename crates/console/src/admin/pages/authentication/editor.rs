@@ -79,7 +79,9 @@ async fn show(cx: Context) -> Result<Page, Error> {
 }
 
 fn row(cx: &Context, placed: &PlacedStep<'_>) -> Row {
-    let (step, name, path) = (&placed.step, placed.name(), placed.path());
+    let step = &placed.step;
+    let name = placed.name();
+    let path = placed.path();
     let requirement = step.execution.requirement;
     let provider = step.execution.authenticator.as_deref().unwrap_or_default();
     let note = match step.flow {
@@ -115,7 +117,8 @@ fn parent<'a>(cx: &'a Context, flow: &'a Flow) -> Result<&'a Flow, Error> {
 
 async fn add_step(cx: Context) -> Result<Reply, Error> {
     let flow = flow(&cx)?;
-    let (parent, wants_condition) = (parent(&cx, flow)?, cx.query.get("kind") == Some("condition"));
+    let parent = parent(&cx, flow)?;
+    let wants_condition = cx.query.get("kind") == Some("condition");
     let (title, label) = if wants_condition { ("Add condition", "Condition") } else { ("Add step", "Step") };
     let mut offered: Vec<_> = catalog::for_flow(cx.realm.scripts, parent)
         .into_iter()

@@ -59,7 +59,8 @@ impl Uses {
 
 /// The head and tabs of a flow's pages.
 pub(super) async fn frame(cx: &Context, flow: &Flow) -> Result<Page, Error> {
-    let (base, uses) = (flow_path(flow), Uses::load(cx).await?.of(cx, flow));
+    let base = flow_path(flow);
+    let uses = Uses::load(cx).await?.of(cx, flow);
     let lede = match uses.as_slice() {
         [] if flow.top_level => format!("{} is not in use.", flow.alias),
         [] => format!("{} is a subflow.", flow.alias),

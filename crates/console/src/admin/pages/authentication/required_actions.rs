@@ -154,7 +154,8 @@ async fn settings(cx: Context) -> Result<Reply, Error> {
 }
 
 async fn shift(cx: Context, direction: MoveDirection) -> Result<Reply, Error> {
-    let (action, actions) = (action(&cx)?, &cx.realm.required_actions);
+    let action = action(&cx)?;
+    let actions = &cx.realm.required_actions;
     let word = if direction == MoveDirection::Raise { "up" } else { "down" };
     let form = Form::action(format!("Move {word}")).cancel(cx.link("Cancel", PATH));
     form.serve(&cx, subpage(&cx, name(action), format!("Move {} {word}?", name(action))), async |_| {

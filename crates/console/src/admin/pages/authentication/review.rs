@@ -8,7 +8,7 @@ use keyraft_core::{
 };
 use keyraft_login::flow::{
     FlowFailure,
-    review::{PasswordOnly, FlowPurpose, FlowWarning, password_only, review},
+    review::{FlowPurpose, FlowWarning, PasswordOnly, password_only, review},
 };
 use keyraft_model::{Flow, Requirement};
 use keyraft_realm::flows::{
@@ -96,7 +96,8 @@ pub(super) fn second_factor_note(cx: &Context, flow: &Flow) -> Option<Paragraph>
         ""
     };
     let link = |text| Text::from(cx.link(text, super::second_factor::PATH));
-    let of_realm = if second_factor::SecondFactorRequirement::of(&realm.attributes) == second_factor::SecondFactorRequirement::Nobody
+    let of_realm = if second_factor::SecondFactorRequirement::of(&realm.attributes)
+        == second_factor::SecondFactorRequirement::Nobody
     {
         link("Require a second factor") + " to enforce one whatever the flow."
     } else {

@@ -174,7 +174,11 @@ async fn clients(cx: &Context) -> Result<Section, Error> {
     let found =
         cx.core.admin().search_clients(&cx.actor, &cx.realm, search, 0, Some(MAX_NAMED.into())).await?;
     let others = found.into_iter().filter(|one| !one.is_management).map(|one| one.client);
-    clients.extend(others.filter(|client| SecondFactorRequirement::of(&client.attributes) == SecondFactorRequirement::Nobody));
+    clients.extend(
+        others.filter(|client| {
+            SecondFactorRequirement::of(&client.attributes) == SecondFactorRequirement::Nobody
+        }),
+    );
     let row = |client: &Client| {
         Row::new(cx.link(&client.client_id, &path!("clients/{}/second-factor", client.id)))
             .cell(subjects(&client.attributes))

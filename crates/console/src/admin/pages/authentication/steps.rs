@@ -4,7 +4,7 @@ use keyraft_management::{AdministrationExt as _, flows::MoveDirection};
 use keyraft_model::{AuthenticatorConfig, EntityKind, Flow, Requirement};
 use keyraft_realm::flows::{
     catalog,
-    providers::{self, FlowProviderKind, FlowProvider},
+    providers::{self, FlowProvider, FlowProviderKind},
     walk::{FlowStep, walk},
 };
 
@@ -91,7 +91,8 @@ impl PlacedStep<'_> {
 
     /// The requirement in a table cell, where it is edited if the caller may and there is a choice.
     pub(super) fn requirement_cell(&self, cx: &Context) -> Text {
-        let (execution, choices) = (self.step.execution, self.requirements());
+        let execution = self.step.execution;
+        let choices = self.requirements();
         if cx.has(Permission::ManageRealm)
             && choices.len() > 1
             && let Some((_, stored, _)) = REQUIREMENTS.iter().find(|(one, ..)| *one == execution.requirement)

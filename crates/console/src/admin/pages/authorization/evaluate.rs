@@ -66,7 +66,8 @@ fn fields(server: &Server) -> Vec<Field> {
 
 /// Builds the input of the API operation. An unknown name is an error at its field.
 async fn request(server: &Server, question: &Question) -> Result<EvaluationInput, Error> {
-    let (cx, mut input) = (&server.cx, EvaluationInput::default());
+    let cx = &server.cx;
+    let mut input = EvaluationInput::default();
     if !question.user_id.is_empty() {
         input.user_id = Some(Kind::User.id(cx, "userId", &question.user_id).await?);
     }
@@ -106,7 +107,8 @@ async fn request(server: &Server, question: &Question) -> Result<EvaluationInput
 
 /// The page with the decisions for the values of the form.
 async fn answer(server: &Server, values: &Value) -> Result<Page, Error> {
-    let (cx, question) = (&server.cx, parse_body::<Question>(values)?);
+    let cx = &server.cx;
+    let question = parse_body::<Question>(values)?;
     let input = request(server, &question).await?;
     let admin = cx.core.admin();
     let subject = admin.trial_subject(&cx.actor, &cx.realm, &server.client, &input).await?;

@@ -1,6 +1,6 @@
 //! Shows a decision: scope by scope, then permission by permission and policy by policy.
 
-use keyraft_management::authorization::{PolicyVerdict, AccessVerdict};
+use keyraft_management::authorization::{AccessVerdict, PolicyVerdict};
 
 use super::{policies::type_label, server::Server};
 use crate::admin::prelude::*;
@@ -14,8 +14,8 @@ fn verdict(is_granted: bool) -> Text {
 
 /// Returns a row for each result, followed by those of the policies that it applies, up to one more than [`MAX_ROWS`].
 fn rows(server: &Server, permissions: &[PolicyVerdict]) -> Vec<Row> {
-    let (mut rows, mut pending) =
-        (Vec::new(), permissions.iter().rev().map(|top| (top, 0)).collect::<Vec<_>>());
+    let mut rows = Vec::new();
+    let mut pending = permissions.iter().rev().map(|top| (top, 0)).collect::<Vec<_>>();
     while let Some((result, depth)) = pending.pop().filter(|_| rows.len() <= MAX_ROWS) {
         let name = Text::from(server.policy_link(&result.policy)) + Text::meta(type_label(&result.policy));
         rows.push(Row::new(name).depth(depth).cell(verdict(result.is_granted) + Text::meta(&result.reason)));

@@ -29,7 +29,8 @@ pub(in crate::admin::pages) async fn finding(cx: &Context) -> Result<Option<Find
     let desk = HelpDesk::read(cx, &cx.realm).await?;
     let Some(group) = desk.established_group(&cx.realm) else { return Ok(None) };
     Ok(parts::is_default(&cx.realm, group).then(|| {
-        let (problem, hint) = ("Every new user joins the help desk.", "Remove it from the default groups.");
+        let problem = "Every new user joins the help desk.";
+        let hint = "Remove it from the default groups.";
         Finding::new(problem, hint, "Open default groups", "groups/defaults")
     }))
 }

@@ -44,7 +44,9 @@ fn meaning(protected: ProtectedEntity<'_>, scope: &str) -> &'static str {
         ("view", _) => "View it.",
         ("manage", _) => "Change and delete it.",
         ("configure", _) => "Change it, except for its scope mappings and mappers.",
-        ("token-exchange", ProtectedEntity::Client(_)) => "Exchange a token for one that is issued to this client.",
+        ("token-exchange", ProtectedEntity::Client(_)) => {
+            "Exchange a token for one that is issued to this client."
+        }
         ("token-exchange", _) => "Exchange tokens of this provider, and get them by exchange.",
         ("map-roles", ProtectedEntity::Users) => "Assign roles to users.",
         ("map-roles", _) => "Assign its roles to users and groups.",

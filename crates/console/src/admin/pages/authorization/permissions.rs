@@ -128,7 +128,8 @@ async fn save(
 pub(super) async fn create(cx: Context) -> Result<Reply, Error> {
     const UNKNOWN: Error = Error::NotFound(EntityKind::PermissionType);
     let server = Server::of(&cx).await?;
-    let (form, given) = (Form::action("Create permission"), cx.parameter("type"));
+    let form = Form::action("Create permission");
+    let given = cx.parameter("type");
     let (form, kind, entities, lede) = if server.is_admin {
         let entities = EntityType::from_name(given).ok_or(UNKNOWN)?;
         let form = form.initial(json!({"resourceType": entities.name()}));
@@ -146,7 +147,8 @@ pub(super) async fn create(cx: Context) -> Result<Reply, Error> {
 }
 
 pub(super) async fn edit(server: &Server, permission: &Policy) -> Result<Reply, Error> {
-    let (kind, entities) = (permission.rule.type_name(), targets::type_of(server, permission));
+    let kind = permission.rule.type_name();
+    let entities = targets::type_of(server, permission);
     let mut current = policies::common_values(server, permission);
     current["scopes"] = server.scope_names(&permission.scopes).into();
     current["resourceType"] = json!(permission.resource_type);

@@ -110,7 +110,8 @@ impl Kind {
 
     /// Returns the id of the entity with that id or name.
     async fn find(self, cx: &Context, name: &str) -> Result<Option<String>, Error> {
-        let (core, realm) = (&cx.core, &cx.realm);
+        let core = &cx.core;
+        let realm = &cx.realm;
         Ok(match self {
             Self::User => find_user(cx, name).await?,
             Self::Client => match core.client_by_id(realm, &name.into()).await? {

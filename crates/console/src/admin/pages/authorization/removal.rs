@@ -19,7 +19,8 @@ fn effects(server: &Server, id: &EntityId) -> Vec<Text> {
         EntityId::Ticket(id) => edit.remove_ticket(id),
     }
     let (_, changes) = edit.finish();
-    let (mut deleted, mut tickets) = (Vec::new(), 0_usize);
+    let mut deleted = Vec::new();
+    let mut tickets = 0_usize;
     for removed in changes.removed.iter().filter(|removed| *removed != id) {
         match removed {
             EntityId::Policy(id) => deleted.extend(server.set.policy(id)),

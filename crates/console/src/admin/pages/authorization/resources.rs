@@ -100,7 +100,8 @@ pub(super) async fn create(cx: Context) -> Result<Reply, Error> {
 
 pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     let server = Server::of(&cx).await?;
-    let (resource, set) = (server.resource()?, &server.set);
+    let resource = server.resource()?;
+    let set = &server.set;
     let of_type = resource.kind.iter().flat_map(|kind| set.permissions_on_type(kind));
     let permissions = set.permissions_on_resource(&resource.id).chain(of_type);
     let facts = Facts::new()

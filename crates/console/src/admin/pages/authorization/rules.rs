@@ -177,7 +177,8 @@ pub(super) async fn resolve(cx: &Context, kind: &str, mut body: Value) -> Result
         return Err(invalid(list.key, format!("Name at least one {}.", list.kind.noun())));
     }
     references::check_length(list.key, entries.len())?;
-    let (mut ids, mut resolved) = (Vec::new(), Vec::new());
+    let mut ids = Vec::new();
+    let mut resolved = Vec::new();
     for entry in entries {
         let name = entry.as_str().or(entry["id"].as_str()).or(entry["path"].as_str()).unwrap_or_default();
         let set = list.flag.filter(|flag| entry[flag.name] == true);

@@ -78,7 +78,8 @@ impl Server {
 
     /// The head of a page without tabs.
     fn page(&self, title: &str, lede: impl Into<String>) -> Page {
-        let (cx, client) = (&self.cx, &self.client.client);
+        let cx = &self.cx;
+        let client = &self.client.client;
         let page = Page::new(title, lede);
         if self.is_admin {
             return page;

@@ -15,7 +15,8 @@ const MAX_NAME: usize = 255;
 
 pub(super) fn routes(list: &'static List) -> [Route; 4] {
     use Permission::{ManageRealm, ViewRealm};
-    let (entry, put) = (format!("{}/{{name}}", list.base()), list.operation("PUT"));
+    let entry = format!("{}/{{name}}", list.base());
+    let put = list.operation("PUT");
     [
         Route::action(list.new_path(), ManageRealm, move |cx| create(cx, list)).fresh().api([&put]),
         Route::edit(&entry, ViewRealm, ManageRealm, move |cx| edit(cx, list)).fresh().api([&put]),
@@ -25,7 +26,8 @@ pub(super) fn routes(list: &'static List) -> [Route; 4] {
 }
 
 fn lede(cx: &Context, list: &List, entry: &Entry) -> String {
-    let (name, parts) = (&entry.name, entry.parts.len());
+    let name = &entry.name;
+    let parts = entry.parts.len();
     if !list.is_policies() {
         let policies = count(policies_with(cx, name).len(), "policy applies", "policies apply");
         format!("{name} has {}, and {policies} it.", count(parts, "executor", "executors"))
@@ -41,9 +43,10 @@ fn lede(cx: &Context, list: &List, entry: &Entry) -> String {
 
 /// The head and tabs of an entry's pages.
 pub(super) fn frame(cx: &Context, list: &List, entry: &Entry) -> Page {
-    let (name, path) = (&entry.name, list.path(&entry.name));
-    let (is_own, parts) =
-        (!list.is_global(name), if list.is_policies() { "Conditions" } else { "Executors" });
+    let name = &entry.name;
+    let path = list.path(&entry.name);
+    let is_own = !list.is_global(name);
+    let parts = if list.is_policies() { "Conditions" } else { "Executors" };
     list.page(cx, name, lede(cx, list, entry))
         .detail(if is_own {
             ""
@@ -83,7 +86,8 @@ fn fields(cx: &Context, list: &List) -> Vec<Field> {
 }
 
 async fn create(cx: Context, list: &'static List) -> Result<Reply, Error> {
-    let (existing, title) = (list.entries(&cx)?, format!("Create {}", list.noun));
+    let existing = list.entries(&cx)?;
+    let title = format!("Create {}", list.noun);
     let form = Form::action(&title)
         .field(Field::text(NAME_FIELD, "Name").required())
         .fields(fields(&cx, list))
@@ -122,7 +126,8 @@ async fn edit(cx: Context, list: &'static List) -> Result<Reply, Error> {
 
 async fn delete(cx: Context, list: &'static List) -> Result<Reply, Error> {
     let entry = list.find_own(&cx)?;
-    let (name, noun) = (&entry.name, list.noun);
+    let name = &entry.name;
+    let noun = list.noun;
     let effect = match policies_with(&cx, name).len() {
         _ if list.is_policies() => "Its profiles stay, but it no longer applies them.".to_owned(),
         0 => "No policy applies it.".to_owned(),

@@ -53,16 +53,19 @@ pub(super) struct Part {
 
 impl From<ClientPolicy> for Entry {
     fn from(policy: ClientPolicy) -> Self {
-        let (json, parts) = (json!(policy), policy.conditions.into_iter().flatten());
+        let json = json!(policy);
+        let parts = policy.conditions.into_iter().flatten();
         let parts = parts.map(|part| Part { id: part.id, configuration: part.configuration }).collect();
-        let (is_enabled, profiles) = (policy.enabled == Some(true), policy.profiles.unwrap_or_default());
+        let is_enabled = policy.enabled == Some(true);
+        let profiles = policy.profiles.unwrap_or_default();
         Self { name: policy.name, description: policy.description, parts, is_enabled, profiles, json }
     }
 }
 
 impl From<ClientProfile> for Entry {
     fn from(profile: ClientProfile) -> Self {
-        let (json, parts) = (json!(profile), profile.executors.into_iter().flatten());
+        let json = json!(profile);
+        let parts = profile.executors.into_iter().flatten();
         let parts = parts.map(|part| Part { id: part.id, configuration: part.configuration }).collect();
         Self { name: profile.name, description: profile.description, parts, json, ..Self::default() }
     }

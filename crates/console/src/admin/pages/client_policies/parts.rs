@@ -16,7 +16,8 @@ pub(super) const WARNING: &str = "Partly unsupported: refuses requests";
 
 pub(super) fn routes(list: &'static List) -> [Route; 5] {
     use Permission::{ManageRealm, ViewRealm};
-    let (base, put) = (format!("{}/{{name}}/{}", list.base(), list.parts), list.operation("PUT"));
+    let base = format!("{}/{{name}}/{}", list.base(), list.parts);
+    let put = list.operation("PUT");
     let part = format!("{base}/{{index}}/{{provider}}");
     [
         Route::page(&base, ViewRealm, move |cx| std::future::ready(show(&cx, list))),
@@ -97,10 +98,12 @@ fn find<'a>(cx: &Context, list: &List, entry: &'a Entry) -> Result<(usize, &'a P
 }
 
 fn show(cx: &Context, list: &List) -> Result<Page, Error> {
-    let (entry, base) = (list.find(cx)?, base(cx, list));
+    let entry = list.find(cx)?;
+    let base = base(cx, list);
     let is_own = !list.is_global(&entry.name);
     let row = |(index, part): (usize, &Part)| {
-        let (id, description) = (&part.id, describe(list, &part.id));
+        let id = &part.id;
+        let description = describe(list, &part.id);
         let path = format!("{base}/{}", path!("{}/{}", index, id));
         let link = cx.link(id, &path).only_if(description.is_some());
         let settings = part.configuration.iter().flatten().filter(|(_, value)| **value != false);
@@ -165,7 +168,8 @@ async fn edit(cx: Context, list: &'static List) -> Result<Reply, Error> {
 async fn remove(cx: Context, list: &'static List) -> Result<Reply, Error> {
     let entry = list.find_own(&cx)?;
     let (index, part) = find(&cx, list, &entry)?;
-    let (id, name) = (&part.id, &entry.name);
+    let id = &part.id;
+    let name = &entry.name;
     let form = Form::destructive(format!("Remove {id}"))
         .consequence(format!(
             "{name} keeps {}.",

@@ -47,7 +47,8 @@ async fn advanced(cx: Context) -> Result<Reply, Error> {
                 but not shown.";
     groups.push(("Other attributes", vec![Field::pairs(OTHERS, "Attributes").hint(hint)]));
     let extra = JsonObject::from_iter([(OTHERS.to_owned(), others.clone().into())]);
-    let (form, first) = (settings::form(&cx, client, Groups::new(), extra).await?, groups[0].0);
+    let form = settings::form(&cx, client, Groups::new(), extra).await?;
+    let first = groups[0].0;
     let form = settings::with_groups(form, groups, |heading| heading == first);
     let form = form.map_body(move |body| with_others(body, &others, &is_other));
 
@@ -99,7 +100,8 @@ fn with_others(
 fn unsupported(client: &Client) -> Vec<Notice> {
     let known = if client.is_saml() { saml_client::ATTRIBUTES } else { ATTRIBUTES };
     let notice = |(name, value): (&String, &String)| {
-        let settings = UnsupportedSettings::find(known, name).filter(|settings| settings.is_reported(value))?;
+        let settings =
+            UnsupportedSettings::find(known, name).filter(|settings| settings.is_reported(value))?;
         let sentence = match settings.support {
             Support::Run => return None,
             Support::Harmless(reason) => format!(" has no effect: {reason}."),
@@ -173,11 +175,10 @@ fn encryption() -> Vec<Field> {
         let choices = std::iter::once(Choice::new("", unset)).chain(algorithms.map(Choice::from));
         Field::attribute(setting).choices(choices)
     };
-    let (keys, contents) = (
-        KeyManagement::ALL.map(KeyManagement::as_str),
-        ContentEncryption::ALL.map(ContentEncryption::as_str),
-    );
-    let (off, default) = ("Not encrypted", "Default (A128CBC-HS256)");
+    let keys = KeyManagement::ALL.map(KeyManagement::as_str);
+    let contents = ContentEncryption::ALL.map(ContentEncryption::as_str);
+    let off = "Not encrypted";
+    let default = "Default (A128CBC-HS256)";
     vec![
         select(names::ID_TOKEN_ENCRYPTED_RESPONSE_ALG, off, keys),
         select(names::ID_TOKEN_ENCRYPTED_RESPONSE_ENC, default, contents),
@@ -278,8 +279,9 @@ mod tests {
                 .iter()
                 .filter_map(Value::as_str)
                 .chain(declared.iter().map(|setting| setting.key));
-            let missing: Vec<_> =
-                all.filter(|name| is_other(name) && UnsupportedSettings::find(not_running, name).is_none()).collect();
+            let missing: Vec<_> = all
+                .filter(|name| is_other(name) && UnsupportedSettings::find(not_running, name).is_none())
+                .collect();
             assert!(missing.is_empty(), "{missing:?}");
         }
     }

@@ -46,7 +46,8 @@ async fn client(cx: &Context) -> Result<(std::sync::Arc<ClientView>, bool), Erro
 
 async fn overview(cx: Context) -> Result<Page, Error> {
     let (view, is_management) = client(&cx).await?;
-    let (client, page) = (&view.client, frame(&cx, &view).await?);
+    let client = &view.client;
+    let page = frame(&cx, &view).await?;
     let button = |text: &str, rest: &str| cx.link(text, &client_path(client, rest)).button();
     if cx.core.resource_server(&cx.realm, &view).await?.is_some() {
         let disable = button("Turn off…", "/authorization/disable").dialog().only_if(!is_management);
@@ -75,7 +76,8 @@ async fn overview(cx: Context) -> Result<Page, Error> {
 
 /// Serves a confirmation that patches the client.
 async fn switch(cx: &Context, view: &ClientView, state: &str, form: Form<'_>) -> Result<Reply, Error> {
-    let (client, tab) = (&view.client, client_path(&view.client, "/authorization"));
+    let client = &view.client;
+    let tab = client_path(&view.client, "/authorization");
     let path = client_path(client, "");
     let form =
         form.api_calls(move |body| vec![settings::patch_call(&path, body)]).cancel(cx.link("Cancel", &tab));

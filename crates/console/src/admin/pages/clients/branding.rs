@@ -33,7 +33,8 @@ pub(super) fn groups(images: &[ImageInfo]) -> Groups {
 
 async fn edit(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let (client, images) = (&view.client, cx.core.admin().list_branding_images(&cx.actor, &cx.realm).await?);
+    let client = &view.client;
+    let images = cx.core.admin().list_branding_images(&cx.actor, &cx.realm).await?;
     let form = settings::form(&cx, client, groups(&images), JsonObject::new()).await?;
     let form = form.map_body(|patch| branding::check(&client.attributes, &patch).map(|()| patch));
     let typed =

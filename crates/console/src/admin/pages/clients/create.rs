@@ -52,7 +52,8 @@ fn choose(cx: &Context) -> Page {
         let link = cx.link("Choose", &path!("clients/new?kind={}", value)).button().current(false);
         rows.with(Text::strong(kind.name()) + " " + Text::meta(description), [link.about(kind.name())])
     });
-    let (name, description) = ("SAML application", "A service provider that signs users in with SAML 2.0.");
+    let name = "SAML application";
+    let description = "A service provider that signs users in with SAML 2.0.";
     let link = cx.link("Choose", saml::create::FROM_METADATA).button().about(name);
     let rows = rows.with(Text::strong(name) + " " + Text::meta(description), [link]);
     Page::new("Add a client", "What kind of application is it?")

@@ -56,8 +56,9 @@ pub(super) fn fields() -> Vec<Field> {
     let comparisons = ["Default (regular expression)", "Regular expression", "Distinguished name"];
     let only_for =
         |authenticators: &[&str], field: Field| field.only_if("clientAuthenticatorType", authenticators);
-    let (signed, federated, x509) =
-        (&["client-jwt", "client-secret-jwt"], &["federated-jwt"], &["client-x509"]);
+    let signed = &["client-jwt", "client-secret-jwt"];
+    let federated = &["federated-jwt"];
+    let x509 = &["client-x509"];
     vec![
         Field::toggle("publicClient", "Public client")
             .hint("It does not authenticate, because it runs in a browser or on the user's device."),
@@ -241,7 +242,8 @@ async fn regenerate(cx: Context) -> Result<Reply, Error> {
 
 async fn delete_rotated(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let (client, back) = (&view.client, client_path(&view.client, "/credentials"));
+    let client = &view.client;
+    let back = client_path(&view.client, "/credentials");
     let page =
         subpage(&cx, client, "Rotated secret", format!("Delete the rotated secret of {}?", title(client)));
     let form = Form::destructive("Delete rotated secret")
@@ -257,7 +259,8 @@ async fn delete_rotated(cx: Context) -> Result<Reply, Error> {
 
 async fn registration_token(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let (client, back) = (&view.client, client_path(&view.client, "/credentials"));
+    let client = &view.client;
+    let back = client_path(&view.client, "/credentials");
     let page = |lede: String| subpage(&cx, client, "Registration access token", lede);
     let form = Form::action("Issue token")
         .consequence("The holder of the token can read, change and delete the client.")

@@ -4,7 +4,7 @@ use keyraft_crypto::{Secret, digest, encoding, keystore::KeystoreError};
 use keyraft_management::{
     AdministrationExt as _,
     clients::ClientKeys,
-    key_files::{self, KeystoreEntry, KEYSTORE_FORMATS, KeyFileError},
+    key_files::{self, KEYSTORE_FORMATS, KeyFileError, KeystoreEntry},
 };
 use keyraft_model::{Client, EntityKind, HasSettings as _, JsonObject, client_attribute as names};
 
@@ -137,7 +137,8 @@ fn back(cx: &Context, client: &Client) -> Link {
 
 async fn generate(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let (client, prefix) = (&view.client, prefix(&cx, &view.client)?);
+    let client = &view.client;
+    let prefix = prefix(&cx, &view.client)?;
     let stored = client_path(client, &format!("/keys/{prefix}/generate-stored"));
     let page = subpage(&cx, client, "Generate key", format!("Generate an RSA key for {}.", title(client)))
         .action(cx.link("Store the private key instead…", &stored).button().dialog());
@@ -159,7 +160,8 @@ async fn generate(cx: Context) -> Result<Reply, Error> {
 
 async fn generate_stored(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let (client, prefix) = (&view.client, prefix(&cx, &view.client)?);
+    let client = &view.client;
+    let prefix = prefix(&cx, &view.client)?;
     let page =
         subpage(&cx, client, "Generate key", format!("Generate and store a key for {}?", title(client)));
     let form = Form::action("Generate and store")
@@ -175,7 +177,8 @@ async fn generate_stored(cx: Context) -> Result<Reply, Error> {
 
 async fn upload(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let (client, prefix) = (&view.client, prefix(&cx, &view.client)?);
+    let client = &view.client;
+    let prefix = prefix(&cx, &view.client)?;
     let page = subpage(&cx, client, "Upload key", format!("Upload the key of {}.", title(client)));
     let api = client_path(client, &format!("/certificates/{prefix}/upload-certificate"));
     let form = Form::action("Upload key")
@@ -229,7 +232,8 @@ async fn upload(cx: Context) -> Result<Reply, Error> {
 
 async fn download(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let (client, prefix) = (&view.client, prefix(&cx, &view.client)?);
+    let client = &view.client;
+    let prefix = prefix(&cx, &view.client)?;
     let has_private_key =
         cx.core.admin().client_keys(&cx.actor, &cx.realm, client, prefix).await?.private_key.is_some();
     let contents = if has_private_key { "private key" } else { "certificate" };
@@ -247,7 +251,8 @@ async fn download(cx: Context) -> Result<Reply, Error> {
 
 async fn delete(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let (client, prefix) = (&view.client, prefix(&cx, &view.client)?);
+    let client = &view.client;
+    let prefix = prefix(&cx, &view.client)?;
     let removed: JsonObject =
         PARTS.into_iter().map(|part| (format!("{prefix}.{part}"), Value::Null)).collect();
     let patch = json!({"attributes": removed});

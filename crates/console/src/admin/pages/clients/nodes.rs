@@ -23,7 +23,8 @@ pub(super) fn routes() -> Vec<Route> {
 
 async fn revoke(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let (client, back) = (&view.client, client_path(&view.client, "/advanced"));
+    let client = &view.client;
+    let back = client_path(&view.client, "/advanced");
     let patch = json!({"notBefore": cx.now().secs()});
     let page = subpage(&cx, client, "Revoke tokens", format!("Revoke all tokens of {}?", title(client)));
     let form = Form::destructive("Revoke tokens")
@@ -81,7 +82,8 @@ async fn list(cx: Context) -> Result<Page, Error> {
 
 async fn register(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let (client, back) = (&view.client, client_path(&view.client, "/nodes"));
+    let client = &view.client;
+    let back = client_path(&view.client, "/nodes");
     let page = subpage(&cx, client, "Register node", format!("Register a node of {}.", title(client)));
     let field = Field::text("node", "Host")
         .hint("A host name or IPv4 address. It replaces the host in the admin URL.");
@@ -95,7 +97,8 @@ async fn register(cx: Context) -> Result<Reply, Error> {
 
 async fn remove(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let (client, back) = (&view.client, client_path(&view.client, "/nodes"));
+    let client = &view.client;
+    let back = client_path(&view.client, "/nodes");
     let host = client.registered_nodes().find(|host| cx.query.get("node") == Some(*host));
     let host = host.ok_or(Error::NotFound(EntityKind::Node))?;
     let form = Form::action("Remove node")

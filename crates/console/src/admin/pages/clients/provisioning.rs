@@ -78,7 +78,8 @@ pub(in crate::admin::pages) async fn findings(cx: &Context) -> Result<Vec<Findin
 
 /// The client's tab, with the state of its target if it has one.
 async fn overview(cx: &Context, view: &ClientView) -> Result<Page, Error> {
-    let (page, client) = (frame(cx, view).await?, &view.client);
+    let page = frame(cx, view).await?;
+    let client = &view.client;
     if cx.realm.provisioning_of(&client.id).is_none() {
         let purpose = "Create, update and deactivate the admitted users in this application through its SCIM API. Save \
                        without enabling it to get a preview first.";
@@ -138,7 +139,8 @@ async fn test(cx: &Context, client: &Client, submission: Submission) -> Result<V
 
 async fn edit(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let (client, page) = (&view.client, overview(&cx, &view).await?);
+    let client = &view.client;
+    let page = overview(&cx, &view).await?;
     let is_read_only = is_management(&cx, client).await?;
     let settings =
         cx.realm.provisioning_of(&client.id).map(|target| target.settings.masked()).unwrap_or_default();
@@ -190,7 +192,8 @@ async fn preview(cx: Context) -> Result<Page, Error> {
 
 async fn reconcile(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let (client, back) = (&view.client, page_of(&view.client));
+    let client = &view.client;
+    let back = page_of(&view.client);
     let held = cx.core.admin().provisioning_status(&cx.actor, &cx.realm, &client.id).await?.held_removals;
     let form = Form::action("Reconcile")
         .initial(json!({"confirmedRemovals": held}))
@@ -214,7 +217,8 @@ async fn reconcile(cx: Context) -> Result<Reply, Error> {
 
 async fn delete(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let (client, back) = (&view.client, page_of(&view.client));
+    let client = &view.client;
+    let back = page_of(&view.client);
     let (pending, _) = log(client).backlog(&cx).await?;
     let form = Form::destructive("Remove provisioning")
         .consequence("The application keeps its users and groups, and learns of no further change.")

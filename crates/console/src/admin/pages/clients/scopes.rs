@@ -71,7 +71,8 @@ fn matching(cx: &Context, is_wanted: impl Fn(&ClientScope) -> bool) -> Vec<&Clie
 
 async fn list(cx: Context) -> Result<Page, Error> {
     let view = cx.client().await?;
-    let (client, page) = (&view.client, frame(&cx, &view).await?);
+    let client = &view.client;
+    let page = frame(&cx, &view).await?;
     let is_changeable = !is_management(&cx, client).await?;
     let base = client_path(client, "/client-scopes");
     let scopes = matching(&cx, |scope| list_of(client, &scope.id).is_some());
@@ -104,7 +105,8 @@ async fn list(cx: Context) -> Result<Page, Error> {
 
 async fn add(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let (client, back) = (&view.client, client_path(&view.client, "/client-scopes"));
+    let client = &view.client;
+    let back = client_path(&view.client, "/client-scopes");
     let free =
         matching(&cx, |scope| scope.protocol == client.protocol && list_of(client, &scope.id).is_none());
     let hint = (free.len() > MAX_OFFERED)
@@ -149,7 +151,8 @@ async fn add(cx: Context) -> Result<Reply, Error> {
 
 async fn change_list(cx: Context, list: ScopeList) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let (client, back) = (&view.client, client_path(&view.client, "/client-scopes"));
+    let client = &view.client;
+    let back = client_path(&view.client, "/client-scopes");
     let (scope, old) = assigned(&cx, client)?;
     // It could be removed, but not added again.
     if scope.protocol != client.protocol {
@@ -173,7 +176,8 @@ async fn change_list(cx: Context, list: ScopeList) -> Result<Reply, Error> {
 
 async fn remove(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let (client, back) = (&view.client, client_path(&view.client, "/client-scopes"));
+    let client = &view.client;
+    let back = client_path(&view.client, "/client-scopes");
     let (scope, list) = assigned(&cx, client)?;
     let page = subpage(&cx, client, &scope.name, format!("Remove {} from {}?", scope.name, title(client)));
     let mappers = count(scope.protocol_mappers.len(), "mapper no longer applies", "mappers no longer apply");

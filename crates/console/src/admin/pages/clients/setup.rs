@@ -196,7 +196,9 @@ async fn download(cx: Context) -> Result<Reply, Error> {
     }
     let format = FORMATS.iter().find(|format| format.id == cx.parameter("providerId"));
     let format = format.ok_or(Error::NotFound(EntityKind::Format))?;
-    let (name, media_type, write) = (format.filename, format.media_type, format.write);
+    let name = format.filename;
+    let media_type = format.media_type;
+    let write = format.write;
     Ok(Reply::download(
         name,
         media_type,

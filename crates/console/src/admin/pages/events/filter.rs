@@ -117,7 +117,8 @@ async fn of_user(cx: &Context, text: &str) -> Result<EventFilter, Error> {
 
 /// The notice that a filter by an unknown name reads only some events.
 pub(super) fn scan_notice(filter: &EventFilter) -> Option<Notice> {
-    let (end, limit) = (if filter.ascending { "oldest" } else { "newest" }, number(MAX_SCANNED));
+    let end = if filter.ascending { "oldest" } else { "newest" };
+    let limit = number(MAX_SCANNED);
     let text = format!(
         "An unknown name is found only in the {end} {limit} failures. Choose dates to search others."
     );
@@ -125,7 +126,8 @@ pub(super) fn scan_notice(filter: &EventFilter) -> Option<Notice> {
 }
 
 pub(super) async fn of_user_events(cx: &Context) -> Result<(EventFilter, Vec<EventType>), Error> {
-    let ((from, to), user) = (period(cx)?, text(cx, "user")?);
+    let (from, to) = period(cx)?;
+    let user = text(cx, "user")?;
     let of_user = of_user(cx, user).await?;
     let filter = EventFilter {
         client_id: text(cx, "client")?.to_owned(),
@@ -141,10 +143,14 @@ pub(super) async fn of_user_events(cx: &Context) -> Result<(EventFilter, Vec<Eve
 
 /// Names are looked up in the realm of the filter `realm`; without it, in this realm and then in the caller's own.
 pub(super) async fn of_admin_events(cx: &Context) -> Result<AdminFilter, Error> {
-    let (user, client, realm) = (text(cx, "user")?, text(cx, "client")?, text(cx, "realm")?);
+    let user = text(cx, "user")?;
+    let client = text(cx, "client")?;
+    let realm = text(cx, "realm")?;
     let mut realms = vec![Arc::clone(&cx.realm), Arc::clone(&cx.principal().realm)];
     realms.retain(|view| realm.is_empty() || view.name == realm || view.id.as_str() == realm);
-    let (mut named_user, mut named_client, mut is_id) = (None, None, false);
+    let mut named_user = None;
+    let mut named_client = None;
+    let mut is_id = false;
     for view in &realms {
         is_id |= is_user_id(cx, view, user).await?;
         named_user = named_user.or(user_id(cx, view, user).await?);

@@ -64,7 +64,8 @@ impl Names {
 
     /// A link to a user of any realm, if the user exists and the caller may view them.
     async fn user(&mut self, realm: &RealmId, id: &str) -> Result<Option<Link>, Error> {
-        let (cx, key) = (&self.cx, (realm.clone(), id.to_owned()));
+        let cx = &self.cx;
+        let key = (realm.clone(), id.to_owned());
         if let Some(known) = self.users.get(&key) {
             return Ok(known.clone());
         }
@@ -99,7 +100,8 @@ impl Names {
     }
 
     pub(in crate::admin::pages) async fn admin_event(&mut self, event: &AdminEvent) -> Result<Text, Error> {
-        let (by, path) = (&event.auth_details, event.resource_path.as_deref().unwrap_or_default());
+        let by = &event.auth_details;
+        let path = event.resource_path.as_deref().unwrap_or_default();
         if path == migrate::EVENT_PATH {
             let kind = event.details.get("run").map(|kind| Text::meta(shortened(kind)));
             return Ok(Text::code("keyraft migrate run") + " copied the realm from Keycloak." + kind);

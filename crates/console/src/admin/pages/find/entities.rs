@@ -41,7 +41,8 @@ pub(super) async fn users(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, E
     users.sort_by(|a, b| a.username.cmp(&b.username));
     users.dedup_by(|a, b| a.id == b.id);
     let found = best(users, |user| {
-        let (email, name) = (members::email(cx, user), members::full_name(cx, user));
+        let email = members::email(cx, user);
+        let name = members::full_name(cx, user);
         query.rank(user.id.as_str(), &[&user.username, email, &name])
     });
     Ok(found.iter().map(|user| Hit::new(cx, "User", &user.username, &path!("users/{}", user.id))).collect())
@@ -85,11 +86,14 @@ pub(super) async fn roles(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, E
 
 /// Finds the other entities that are in memory with the realm.
 pub(super) fn of_realm(cx: &Context, query: &Query<'_>) -> Vec<Hit> {
-    let (realm, mut hits) = (&cx.realm, Vec::new());
+    let realm = &cx.realm;
+    let mut hits = Vec::new();
     let mut add = |kind, name: &str, path: String| hits.push(Hit::new(cx, kind, name, &path));
     if cx.actor.may_have(Permission::ViewGroups) {
-        let groups =
-            realm.groups.iter().filter(|group| cx.may(Permission::ViewGroups, AdminResource::Group(&group.id)));
+        let groups = realm
+            .groups
+            .iter()
+            .filter(|group| cx.may(Permission::ViewGroups, AdminResource::Group(&group.id)));
         for group in best(groups, |group| query.rank(group.id.as_str(), &[&group.name])) {
             add("Group", &realm.groups.path(&group.id), path!("groups/{}", group.id));
         }
@@ -159,7 +163,10 @@ pub(super) async fn realms(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, 
 
 /// Finds sessions, events and the mappers of clients, which only their ids identify.
 pub(super) async fn by_id(cx: &Context, id: &str) -> Result<Vec<Hit>, Error> {
-    let (core, actor, realm, mut hits) = (&cx.core, &cx.actor, &cx.realm, Vec::new());
+    let core = &cx.core;
+    let actor = &cx.actor;
+    let realm = &cx.realm;
+    let mut hits = Vec::new();
     if cx.has(Permission::ViewRealm) || cx.has(Permission::ViewUsers) {
         for (kind, label, name) in
             [(SessionKind::Online, "Session", ""), (SessionKind::Offline, "Offline session", "offline")]

@@ -22,7 +22,8 @@ pub(super) async fn matching(cx: &Context, text: &str) -> Result<Vec<Hit>, Error
     let found =
         refusals::search(cx, text, RefusalSearch { includes_stored, ..RefusalSearch::default() }).await?;
     let elsewhere = refusals::elsewhere(cx, &found, text).await?.map(|link| Hit { link, kind: KIND });
-    let (latest, path) = (refusals::latest_causes(&found), refusals::search_path(text));
+    let latest = refusals::latest_causes(&found);
+    let path = refusals::search_path(text);
     let hits = latest.iter().map(|refusal| Hit::new(cx, KIND, causes::of(refusal).summary, &path));
     Ok(hits.chain(elsewhere).collect())
 }

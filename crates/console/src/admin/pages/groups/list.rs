@@ -32,8 +32,10 @@ fn flatten<'a>(
     for &group in groups {
         by_parent.entry(group.parent.as_ref()).or_default().push(group);
     }
-    let (mut nodes, mut pending) = (Vec::new(), Vec::new());
-    let (mut children, mut depth) = (by_parent.remove(&root).unwrap_or_default(), 0);
+    let mut nodes = Vec::new();
+    let mut pending = Vec::new();
+    let mut children = by_parent.remove(&root).unwrap_or_default();
+    let mut depth = 0;
     loop {
         children.retain(|group| is_shown(group));
         children.sort_by(|a, b| (&b.name, &b.id).cmp(&(&a.name, &a.id)));
@@ -106,7 +108,8 @@ pub(super) async fn children(cx: Context) -> Result<Page, Error> {
 
 /// Appends the tree below a group, or the whole tree.
 fn with_tree(tree: &Tree<'_>, page: Page, groups: Option<&[&Group]>, parent: Option<&Group>) -> Page {
-    let (cx, list) = (tree.cx, tree.list_of(parent));
+    let cx = tree.cx;
+    let list = tree.list_of(parent);
     let root = parent.map(|parent| &parent.id).or(tree.root.as_ref());
     let create =
         cx.link(if parent.is_some() { "Create subgroup" } else { "Create group" }, &format!("{list}/new"));

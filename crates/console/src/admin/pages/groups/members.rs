@@ -85,7 +85,8 @@ fn api_call(tree: &Tree<'_>, method: &str, group: &Group, user: &str) -> ApiCall
 }
 
 pub(super) async fn list(cx: Context) -> Result<Page, Error> {
-    let (tree, paging) = (Tree::of(&cx)?, Paging::of(&cx));
+    let tree = Tree::of(&cx)?;
+    let paging = Paging::of(&cx);
     let group = tree.group()?;
     if !cx.actor.may_have(Permission::ViewUsers) {
         return Ok(tree.frame(group).with(Notice::warning(HIDDEN)));

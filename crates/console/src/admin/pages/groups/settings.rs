@@ -71,7 +71,8 @@ pub(super) async fn relocate(cx: Context) -> Result<Reply, Error> {
         group.parent.as_ref() != Some(&other.id)
             && !tree.is_within(&other.id, group)
             && may_join(&cx.realm, &other.id, &cx.actor)
-            && (tree.organization.is_some() || cx.may(Permission::ManageUsers, AdminResource::Group(&other.id)))
+            && (tree.organization.is_some()
+                || cx.may(Permission::ManageUsers, AdminResource::Group(&other.id)))
     });
     let top = tree.parent_of(group).map(|_| Choice::new(TOP, "The top level"));
     let chosen = |body: &Value| -> Result<Option<&Group>, Error> {
@@ -97,7 +98,8 @@ pub(super) async fn relocate(cx: Context) -> Result<Reply, Error> {
         .with(Filters::new(&cx).search("Name, or whole path"));
     form.serve(&cx, page, async |submission| {
         let parent = chosen(&submission.body)?.map(|parent| &parent.id).or(tree.root.as_ref());
-        let (id, name) = (Some(group.id.to_string()), Some(group.name.clone()));
+        let id = Some(group.id.to_string());
+        let name = Some(group.name.clone());
         cx.core
             .admin()
             .move_group(

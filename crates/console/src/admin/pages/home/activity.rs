@@ -3,7 +3,7 @@
 use askama::Template;
 use keyraft_management::{
     AdministrationExt as _,
-    events::activity::{SignInActivity, HourlySignIns, MAX_COUNTED},
+    events::activity::{HourlySignIns, MAX_COUNTED, SignInActivity},
     session_lists::SessionCount,
 };
 use keyraft_model::EventType;
@@ -46,7 +46,8 @@ impl Chart {
         // Rounds up, so that a single sign-in is visible.
         let height = |count: i64| (count * HEIGHT + total(busiest) - 1) / total(busiest);
         let describe = |hour: &HourlySignIns| {
-            let (succeeded, failed) = (number(hour.succeeded), number(hour.failed));
+            let succeeded = number(hour.succeeded);
+            let failed = number(hour.failed);
             format!("{succeeded} succeeded and {failed} failed in the hour from {}", time::minute(hour.start))
         };
         let bar =

@@ -86,7 +86,10 @@ struct Loaded {
 }
 
 pub(super) async fn findings(cx: &Context) -> Result<Vec<Finding>, Error> {
-    let (core, actor, realm, mut loaded) = (&cx.core, &cx.actor, &cx.realm, Loaded::default());
+    let core = &cx.core;
+    let actor = &cx.actor;
+    let realm = &cx.realm;
+    let mut loaded = Loaded::default();
     if realm.name == MASTER && cx.has(Permission::ViewUsers) {
         let attributes = vec![(user_attribute::TEMPORARY_ADMIN.to_owned(), "true".to_owned())];
         let query = UserQuery { attributes, enabled: Some(true), ..UserQuery::default() };
@@ -184,7 +187,8 @@ fn expiring_certificate(cx: &Context, _: &Loaded) -> Option<Finding> {
     let signing = cx.realm.keys.iter().filter(|key| key.enabled && key.active && key.signing.is_some());
     let (end, algorithm) =
         signing.filter_map(|key| Some((key.material.certificate_end()?, &key.algorithm))).min()?;
-    let (now, at) = (cx.now().secs(), time::minute(UnixMs(end.saturating_mul(1_000))));
+    let now = cx.now().secs();
+    let at = time::minute(UnixMs(end.saturating_mul(1_000)));
     let verb = if end < now { "expired" } else { "expires" };
     (end < now + CERTIFICATE_NOTICE).then(|| {
         Finding::new(

@@ -12,8 +12,12 @@ pub(super) async fn findings(cx: &Context) -> Result<Vec<Finding>, Error> {
 
 fn finding(cx: &Context, setting: &UnknownSetting) -> Option<Finding> {
     let (permission, label, path) = match setting.holder {
-        SettingHolder::Realm | SettingHolder::Component => (Permission::ViewRealm, "Open realm settings", "settings"),
-        SettingHolder::Client | SettingHolder::ClientMapper => (Permission::ViewClients, "Open clients", "clients"),
+        SettingHolder::Realm | SettingHolder::Component => {
+            (Permission::ViewRealm, "Open realm settings", "settings")
+        }
+        SettingHolder::Client | SettingHolder::ClientMapper => {
+            (Permission::ViewClients, "Open clients", "clients")
+        }
         SettingHolder::ClientScope | SettingHolder::ScopeMapper => {
             (Permission::ViewClients, "Open client scopes", "client-scopes")
         }

@@ -3,7 +3,8 @@
 use keyraft_management::{
     AdministrationExt as _,
     identity_providers::{
-        self as providers, IdentityProviderInput, IdentityProviderType, connection::signs_in, discovery::propose,
+        self as providers, IdentityProviderInput, IdentityProviderType, connection::signs_in,
+        discovery::propose,
     },
 };
 use keyraft_model::{EntityKind, JsonObject, setting::broker_config};
@@ -153,7 +154,7 @@ async fn import(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page, async |submission| {
         let kind = submission.text("providerId");
         let (field, config) = match (submission.text("fromUrl"), submission.file("file")) {
-            ("", Some(file)) => ("file", propose(kind, file, cx.core.sessions.view().await?.now())),
+            ("", Some(file)) => ("file", propose(kind, file, cx.core.now().await?)),
             (url, None) if !url.is_empty() => {
                 let proposal = cx.core.admin().propose_provider_config(&cx.actor, &cx.realm, kind, url).await;
                 ("fromUrl", proposal.map(|proposal| proposal.config))

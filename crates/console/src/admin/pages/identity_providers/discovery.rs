@@ -48,7 +48,8 @@ pub(in crate::admin::pages) async fn complete(
     mut provider: Value,
     url: &str,
 ) -> Result<NewProvider, Error> {
-    let (kind, url) = (provider["providerId"].as_str().unwrap_or_default(), document_url(url));
+    let kind = provider["providerId"].as_str().unwrap_or_default();
+    let url = document_url(url);
     let ProviderProposal { config, internal_url } =
         cx.core.admin().propose_provider_config(&cx.actor, &cx.realm, kind, &url).await.map_err(at(URL))?;
     let Some(issuer) = config.get("issuer").and_then(Value::as_str) else {

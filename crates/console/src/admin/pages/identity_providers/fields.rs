@@ -74,7 +74,8 @@ const SECTIONS: [(&str, &[Setting]); 4] = [
 
 /// The settings that a type requires, and those that it also asks for at once.
 fn essentials(kind: &IdentityProviderType) -> (Vec<Setting>, Vec<Setting>) {
-    let (id, secret) = (config::CLIENT_ID, config::CLIENT_SECRET);
+    let id = config::CLIENT_ID;
+    let secret = config::CLIENT_SECRET;
     match kind.id {
         "oidc" | "keycloak-oidc" => (vec![id], vec![secret]),
         "oauth2" => {
@@ -114,7 +115,8 @@ fn section(setting: &Setting) -> &'static str {
 
 /// The field of a setting.
 fn field(setting: &Setting, is_new: bool) -> Field {
-    let (field, method) = (described(setting), key(&config::CLIENT_AUTH_METHOD));
+    let field = described(setting);
+    let method = key(&config::CLIENT_AUTH_METHOD);
     let field = if section(setting) == CONNECTION { field.essential() } else { field };
     let is = |settings: &[Setting]| has(settings, setting.key);
     if is(&[config::CLIENT_ASSERTION_SIGNING_ALG, config::CLIENT_ASSERTION_AUDIENCE]) {
@@ -169,7 +171,12 @@ pub(in crate::admin::pages) fn redirect_uri(cx: &Context) -> Field {
 }
 
 /// The form that creates a provider, starting with `config`. `source` is the field of its discovery URL.
-pub(super) fn new<'a>(cx: &'a Context, kind: &IdentityProviderType, config: &Value, source: Option<Field>) -> Form<'a> {
+pub(super) fn new<'a>(
+    cx: &'a Context,
+    kind: &IdentityProviderType,
+    config: &Value,
+    source: Option<Field>,
+) -> Form<'a> {
     let form = Form::action("Add identity provider")
         .initial(json!({"alias": kind.id, "providerId": kind.id, "enabled": true, "config": config}))
         .field(alias())

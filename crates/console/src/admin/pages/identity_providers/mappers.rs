@@ -19,7 +19,8 @@ const SYNC_MODES: [(&str, &str); 4] = [
 
 pub(super) fn routes() -> Vec<Route> {
     use Permission::{ManageIdentityProviders as Manage, ViewIdentityProviders as View};
-    let (base, api) = (format!("{PATH}/{{alias}}/mappers"), format!("{API}/{{alias}}/mappers"));
+    let base = format!("{PATH}/{{alias}}/mappers");
+    let api = format!("{API}/{{alias}}/mappers");
     vec![
         Route::page(&base, View, list).api([format!("GET {api}")]),
         Route::page(format!("{base}/new"), Manage, choose).api([format!("GET {API}/{{alias}}/mapper-types")]),
@@ -90,7 +91,9 @@ fn fields(kind: Option<&MapperType>) -> Vec<Field> {
         Field::select("config/syncMode", "Sync mode override", SYNC_MODES),
     ];
     fields.extend(kind.into_iter().flat_map(|kind| kind.settings).map(|property| match property.kind {
-        SettingKind::Role => described(property).required().hint("A realm role's name, or client-id.role-name."),
+        SettingKind::Role => {
+            described(property).required().hint("A realm role's name, or client-id.role-name.")
+        }
         SettingKind::Group => described(property).required().hint("The group's path, such as /staff/sales."),
         SettingKind::Map => described(property).hint(r#"JSON such as [{"key": "team", "value": "sales"}]."#),
         _ => described(property),
@@ -169,7 +172,8 @@ async fn create(cx: Context) -> Result<Reply, Error> {
 
 async fn settings(cx: Context) -> Result<Reply, Error> {
     let (idp, mapper) = mapper(&cx)?;
-    let (current, known) = (json!(mapper), fields(type_of(&mapper)));
+    let current = json!(mapper);
+    let known = fields(type_of(&mapper));
     let other = undescribed(&json!(mapper.config), &known);
     let form = Form::edit(current).fields(known).heading("Other configuration").fields(other);
     form.serve(&cx, mapper_frame(&cx, &idp, &mapper), async |submission| {

@@ -36,7 +36,8 @@ fn provider(cx: &Context) -> Result<IdentityProvider, Error> {
 
 /// Adds the values that the provider needs of this realm, and a warning if its responses are not verified.
 pub(super) fn with_usage(cx: &Context, page: Page, idp: &IdentityProvider) -> Page {
-    let (settings, endpoint) = (SamlProviderSettings(idp), redirect_uri(cx, &idp.alias));
+    let settings = SamlProviderSettings(idp);
+    let endpoint = redirect_uri(cx, &idp.alias);
     let facts = Facts::new()
         .with(
             "Redirect URI",

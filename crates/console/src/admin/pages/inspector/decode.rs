@@ -39,7 +39,8 @@ fn kind_name(found: &TokenInspection) -> &'static str {
 }
 
 fn result(cx: &Context, found: &TokenInspection, issuer: &str) -> Page {
-    let (kind, sees_users) = (kind_name(found), cx.has(Permission::ViewUsers));
+    let kind = kind_name(found);
+    let sees_users = cx.has(Permission::ViewUsers);
     let lede = match found.refusals.first() {
         Some(refusal) => format!("This {kind} would be refused: {refusal}."),
         None if !sees_users => format!("This {kind} has a valid signature and has not expired."),

@@ -9,7 +9,7 @@ use keyraft_model::setting::mapper_config;
 use keyraft_oidc::{
     example::{
         ExampleKind, ExampleRequest,
-        explain::{MapperEffect, ExplainedClaim, ExplainedExample, explain},
+        explain::{ExplainedClaim, ExplainedExample, MapperEffect, explain},
     },
     tokens::GrantedScopes,
 };
@@ -152,12 +152,14 @@ async fn with_claims(
 ) -> Result<(Page, Columns), Error> {
     let chosen = KINDS.into_iter().find(|(_, value, ..)| cx.query.get("token") == Some(*value));
     let (kind, _, label, operation) = chosen.unwrap_or(KINDS[0]);
-    let (issuer, scope) = (cx.origin.issuer(&cx.realm.settings), requested_scope(cx));
+    let issuer = cx.origin.issuer(&cx.realm.settings);
+    let scope = requested_scope(cx);
     let base_url = cx.origin.realm_base(&cx.realm.settings);
     let case =
         ExampleRequest { realm: &cx.realm, issuer: &issuer, base_url, client, user, scope: Some(scope) };
     let explained = explain(&cx.oidc, case, kind).await?;
-    let (username, client_id) = (&user.user.username, &client.client.client_id);
+    let username = &user.user.username;
+    let client_id = &client.client.client_id;
     let lede = match &explained.refusal {
         Some(_) => format!("{username} would get no tokens for {client_id}."),
         None => format!(

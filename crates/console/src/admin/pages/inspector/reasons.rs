@@ -3,7 +3,7 @@
 use keyraft_core::{ClientView, UserRecord};
 use keyraft_model::{ClientScope, Role, ScopeId};
 use keyraft_oidc::{
-    example::explain::{MapperEffect, ExplainedMapper},
+    example::explain::{ExplainedMapper, MapperEffect},
     tokens::GrantedScopes,
 };
 use keyraft_realm::authz;
@@ -61,13 +61,15 @@ pub(super) fn mappers(cx: &Context, client: &ClientView, mappers: &[&ExplainedMa
 
 /// The client's scopes that apply, and those that do not.
 pub(super) fn scopes(cx: &Context, client: &ClientView, applied: &GrantedScopes<'_>) -> Section {
-    let (realm, requested) = (&cx.realm, requested_scope(cx));
+    let realm = &cx.realm;
+    let requested = requested_scope(cx);
     let for_any_user = GrantedScopes::of(realm, client, Some(requested)).ids();
     let link = |scope: &ClientScope| Text::from(cx.link(&scope.name, &scope_path(scope)));
     let assigned = realm
         .scopes_of(&client.client.default_client_scopes)
         .chain(realm.scopes_of(&client.client.optional_client_scopes));
-    let (applied_ids, mut rows) = (applied.ids(), Rows::default());
+    let applied_ids = applied.ids();
+    let mut rows = Rows::default();
     for scope in assigned.filter(|scope| !applied_ids.contains(&scope.id)) {
         let is_of_organizations = realm.organization_scopes.contains(&scope.id);
         let mut ask = None;

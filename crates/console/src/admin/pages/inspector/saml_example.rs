@@ -23,7 +23,8 @@ pub(super) async fn show(
         let page = frame(cx, format!("{client_id} is a SAML client."));
         return Ok(page.with(columns.first(advice).first(mappers(cx, client))));
     };
-    let (issuer, scope) = (cx.origin.issuer(&cx.realm.settings), Some(requested_scope(cx)));
+    let issuer = cx.origin.issuer(&cx.realm.settings);
+    let scope = Some(requested_scope(cx));
     let base_url = cx.origin.realm_base(&cx.realm.settings);
     let request = ExampleRequest { realm: &cx.realm, issuer: &issuer, base_url, client, user, scope };
     let response = match example::response(&cx.core, request).await {

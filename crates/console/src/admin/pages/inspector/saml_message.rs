@@ -87,7 +87,9 @@ async fn judge(cx: &Context, text: &str, received: &ReceivedMessage) -> Result<R
     let issuer = received.document.claimed_issuer().unwrap_or_default();
     let may_decrypt = cx.has(Permission::ManageIdentityProviders);
     let mut senders = providers::all(&cx.realm.settings);
-    senders.retain(|idp| may_decrypt && is_saml(idp) && SamlProviderSettings(idp).idp_entity_id() == Some(&issuer));
+    senders.retain(|idp| {
+        may_decrypt && is_saml(idp) && SamlProviderSettings(idp).idp_entity_id() == Some(&issuer)
+    });
     if received.document.name() == "Response" {
         return match senders.as_slice() {
             [idp] => of_provider(cx, idp, text).await,
@@ -111,7 +113,8 @@ async fn judge(cx: &Context, text: &str, received: &ReceivedMessage) -> Result<R
 }
 
 async fn of_client(cx: &Context, received: &ReceivedMessage) -> Result<Report, Error> {
-    let (issuer, kind) = (cx.origin.issuer(&cx.realm.settings), received.document.name());
+    let issuer = cx.origin.issuer(&cx.realm.settings);
+    let kind = received.document.name();
     let (verdict, caveat) = match incoming::examine(&cx.core, &cx.realm, &issuer, received).await {
         Ok(client_id) if kind == "AuthnRequest" => {
             (format!("This {kind} from {client_id} would be accepted."), "")
@@ -120,7 +123,9 @@ async fn of_client(cx: &Context, received: &ReceivedMessage) -> Result<Report, E
             format!("This {kind} from {client_id} would be accepted."),
             "The session, logout or artifact that it refers to was not looked up.",
         ),
-        Err(SamlFailure::Refused(refusal)) => (format!("This {kind} would be refused: {}.", refusal.reason), ""),
+        Err(SamlFailure::Refused(refusal)) => {
+            (format!("This {kind} would be refused: {}.", refusal.reason), "")
+        }
         Err(SamlFailure::Server(error)) => return Err(error),
     };
     Ok(Report { verdict, caveat, ..Report::default() })
@@ -132,7 +137,8 @@ pub(in crate::admin::pages) async fn of_provider(
     idp: &IdentityProvider,
     text: &str,
 ) -> Result<Report, Error> {
-    let (issuer, endpoint) = (cx.origin.issuer(&cx.realm.settings), redirect_uri(cx, &idp.alias));
+    let issuer = cx.origin.issuer(&cx.realm.settings);
+    let endpoint = redirect_uri(cx, &idp.alias);
     let found =
         cx.core.examine_saml_response(&cx.actor, &cx.realm, &idp.alias, &issuer, &endpoint, text).await?;
     let disabled = (!idp.is_enabled()).then(|| "the provider is disabled".to_owned());

@@ -85,7 +85,8 @@ impl Kind {
     }
 
     fn frame(&self, cx: &Context, component: &Component) -> Page {
-        let (path, id) = (self.path(component), &component.provider_id);
+        let path = self.path(component);
+        let id = &component.provider_id;
         let lede =
             self.help(id).map_or_else(|| format!("Keyraft does not run {id}."), |help| format!("{help}."));
         self.page(cx, name(component), lede)
@@ -153,7 +154,8 @@ async fn edit(cx: Context, kind: &'static Kind) -> Result<Reply, Error> {
 
 async fn delete(cx: Context, kind: &'static Kind) -> Result<Reply, Error> {
     let component = kind.find(&cx)?;
-    let (noun, name) = (kind.noun, name(component));
+    let noun = kind.noun;
+    let name = name(component);
     let form = Form::destructive(format!("Delete {name}")).cancel(cx.link("Keep it", &kind.path(component)));
     let form = (kind.on_delete)(&cx, component).into_iter().fold(form, Form::consequence);
     form.serve(&cx, kind.page(&cx, name, format!("Delete the {noun} {name}?")), async |_| {

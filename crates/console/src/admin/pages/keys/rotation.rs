@@ -19,7 +19,8 @@ fn successor(cx: &Context, key: &RealmKey, form: &Rotation) -> Value {
     config.retain(|_, values| !values.iter().any(|value| value == keyraft_model::secrets::MASKED));
     config.insert("priority".to_owned(), vec![priority.to_string()]);
     config.insert("active".to_owned(), vec![form.is_immediate().to_string()]);
-    let (id, kind) = (&key.component.provider_id, &key.component.provider_type);
+    let id = &key.component.provider_id;
+    let kind = &key.component.provider_type;
     json!({"name": form.name, "providerId": id, "providerType": kind, "config": config})
 }
 

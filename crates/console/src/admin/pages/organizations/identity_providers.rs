@@ -53,7 +53,8 @@ async fn list(cx: Context) -> Result<Page, Error> {
     let providers: Vec<_> = identity_providers_of(&cx.realm, &organization.id).collect();
     let counted = count(providers.len(), "identity provider is", "identity providers are");
     let lede = format!("{counted} linked to {}.", organization.name);
-    let (page, base) = (Page { lede, ..frame(&cx, organization) }, list_of(organization));
+    let page = Page { lede, ..frame(&cx, organization) };
+    let base = list_of(organization);
     let link = cx.link("Link identity provider", &format!("{base}/link"));
     if providers.is_empty() {
         let purpose = "An identity provider of the realm can belong to one organization.";
@@ -119,7 +120,8 @@ async fn link(cx: Context) -> Result<Reply, Error> {
 }
 
 async fn unlink(cx: Context) -> Result<Reply, Error> {
-    let (organization, alias) = (find(&cx)?, cx.parameter("alias"));
+    let organization = find(&cx)?;
+    let alias = cx.parameter("alias");
     if identity_providers_of(&cx.realm, &organization.id).all(|provider| provider.alias != alias) {
         return Err(Error::NotFound(EntityKind::IdentityProvider));
     }

@@ -94,7 +94,9 @@ fn sent(
 }
 
 async fn list(cx: Context) -> Result<Page, Error> {
-    let (organization, paging, now) = (find(&cx)?, Paging::of(&cx), cx.now());
+    let organization = find(&cx)?;
+    let paging = Paging::of(&cx);
+    let now = cx.now();
     let query = Invitations {
         search: cx.search().unwrap_or_default().to_owned(),
         expired: cx.query.filled("status").map(|status| (status == "expired", now)),
@@ -112,7 +114,8 @@ async fn list(cx: Context) -> Result<Page, Error> {
             Some(Paging::LIMIT),
         )
         .await?;
-    let (name, base) = (&organization.name, list_of(organization));
+    let name = &organization.name;
+    let base = list_of(organization);
     let lede = if organization.enabled {
         format!("Invited users join {name} when they follow the link in their email.")
     } else {

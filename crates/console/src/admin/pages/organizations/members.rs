@@ -55,11 +55,13 @@ pub(super) fn add_call(organization: &str, user: &str) -> ApiCall {
 }
 
 async fn list(cx: Context) -> Result<Page, Error> {
-    let (organization, paging) = (find(&cx)?, Paging::of(&cx));
+    let organization = find(&cx)?;
+    let paging = Paging::of(&cx);
     if !cx.actor.may_have(Permission::ViewMembers) {
         return Ok(frame(&cx, organization).with(Notice::warning(HIDDEN)));
     }
-    let (id, base) = (&organization.id, list_of(organization));
+    let id = &organization.id;
+    let base = list_of(organization);
     let total = cx.core.admin().count_organization_members(&cx.actor, &cx.realm, id).await?;
     let lede = format!("{} has {}.", organization.name, count(total, "member", "members"));
     let page = Page { lede, ..frame(&cx, organization) };
@@ -106,7 +108,8 @@ async fn show(cx: Context) -> Result<Page, Error> {
     let record = record.filter(|record| cx.may_view(record));
     let record = record.filter(|record| record.user.membership(&organization.id).is_some());
     let record = record.ok_or(Error::NotFound(EntityKind::Member))?;
-    let (user, name) = (&record.user, &organization.name);
+    let user = &record.user;
+    let name = &organization.name;
     let lede = if is_managed(organization, user) {
         format!("{} is a managed member: the account is deleted when it leaves {name}.", user.username)
     } else {

@@ -29,7 +29,8 @@ pub(super) fn routes() -> [Route; 2] {
 
 async fn list(cx: Context) -> Result<Page, Error> {
     let record = cx.user().await?;
-    let (page, user) = (users::frame(&cx, &record).await?, &record.user);
+    let page = users::frame(&cx, &record).await?;
+    let user = &record.user;
     if !cx.actor.may_have(Permission::ViewOrganizations) {
         return Ok(page.with(Notice::warning("Your roles do not allow viewing organizations.")));
     }
@@ -61,7 +62,8 @@ async fn list(cx: Context) -> Result<Page, Error> {
 
 async fn add(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let (user, list) = (&record.user, path!("users/{}/organizations", record.user.id));
+    let user = &record.user;
+    let list = path!("users/{}/organizations", record.user.id);
     let mut offered = search(&cx);
     offered.retain(|organization| user.membership(&organization.id).is_none());
     let hint = more_hint(offered.len(), MAX_OFFERED);

@@ -69,7 +69,8 @@ fn organization(body: &Value) -> Value {
 
 /// Builds the provider to create, which has the organization's name and alias; `None` if an existing one is chosen.
 async fn new_provider(cx: &Context, submission: &Submission) -> Result<Option<NewProvider>, Error> {
-    let (body, source) = (&submission.body, submission.text(SOURCE));
+    let body = &submission.body;
+    let source = submission.text(SOURCE);
     let provider = json!({"alias": body["alias"], "displayName": body["name"], "providerId": source, "config": body["config"]});
     let mut new = match source {
         OIDC => discovery::complete(cx, provider, submission.text(discovery::URL)).await?,
@@ -125,7 +126,8 @@ async fn set_up(cx: Context) -> Result<Reply, Error> {
     let lede = "Users with an email address in its domains sign in at its provider, and become its members.";
     let page = Page::new("Set up an organization", lede).crumb(cx.link("Organizations", "organizations"));
     form.serve(&cx, page, async |submission| {
-        let (input, routing) = (parse_body(&organization(&submission.body))?, routing::of(&submission.body));
+        let input = parse_body(&organization(&submission.body))?;
+        let routing = routing::of(&submission.body);
         let new = new_provider(&cx, &submission).await?;
         let provider = match &new {
             Some(new) => HomeProvider::New(&new.input),

@@ -100,7 +100,8 @@ pub(super) async fn create(cx: Context) -> Result<Reply, Error> {
 
 pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     let organization = find(&cx)?;
-    let (mut current, domains) = (representation(organization, false), &organization.domains);
+    let mut current = representation(organization, false);
+    let domains = &organization.domains;
     current[DOMAINS] = domains.iter().map(|domain| domain.name.as_str()).collect();
     current[VERIFIED] =
         domains.iter().filter(|domain| domain.verified).map(|domain| domain.name.as_str()).collect();
@@ -119,7 +120,8 @@ async fn fate_of_members(cx: &Context, organization: &Organization) -> Result<[S
             ["The accounts of its managed members are deleted.", "Other members keep their accounts."];
         return Ok(sentences.map(str::to_owned));
     }
-    let (id, query) = (&organization.id, Members { managed: Some(true), ..Members::default() });
+    let id = &organization.id;
+    let query = Members { managed: Some(true), ..Members::default() };
     let total = cx.core.admin().count_organization_members(&cx.actor, &cx.realm, id).await?;
     let managed = cx
         .core
@@ -141,7 +143,8 @@ async fn fate_of_members(cx: &Context, organization: &Organization) -> Result<[S
 
 pub(super) async fn delete(cx: Context) -> Result<Reply, Error> {
     let organization = find(&cx)?;
-    let (name, id) = (&organization.name, &organization.id);
+    let name = &organization.name;
+    let id = &organization.id;
     let [managed, others] = fate_of_members(&cx, organization).await?;
     let providers = if cx.has(Permission::ViewOrganizationIdentityProviders) {
         count(identity_providers_of(&cx.realm, id).count(), "identity provider is", "identity providers are")

@@ -61,7 +61,8 @@ pub(super) async fn rename(cx: Context) -> Result<Reply, Error> {
 
 /// The realm's contents in numbers, as far as the administrator may see them.
 async fn contents(cx: &Context) -> Result<Vec<String>, Error> {
-    let (realm, mut parts) = (&cx.realm, Vec::new());
+    let realm = &cx.realm;
+    let mut parts = Vec::new();
     parts.push(if cx.has(Permission::ViewUsers) {
         count(cx.core.admin().count_users(&cx.actor, realm, &UserQuery::default()).await?, "user", "users")
     } else {

@@ -12,7 +12,8 @@ const MAX_RESULTS: usize = 1_000;
 
 /// The report of an imported realm. Protections that do not run come first.
 pub(super) fn of_realm(cx: &Context, report: &ImportReport) -> Page {
-    let (clients, users) = (count(report.clients, "client", "clients"), count(report.users, "user", "users"));
+    let clients = count(report.clients, "client", "clients");
+    let users = count(report.users, "user", "users");
     let lede = format!("{} is imported with {clients} and {users}.", report.realm);
     let summary = if report.unbuilt.is_empty() {
         Notice::success("Keyraft runs every protection that this realm has configured.")
@@ -61,8 +62,9 @@ pub(super) fn of_parts(cx: &Context, results: &[ImportResult]) -> Page {
     let distinct = results.iter().enumerate().filter(|(index, result)| !is_repeated(*index, result));
     let mut results: Vec<_> = distinct.map(|(_, result)| result).collect();
     results.sort_by_key(|result| result.action == ImportAction::Added);
-    let [added, overwritten, skipped] = [ImportAction::Added, ImportAction::Overwritten, ImportAction::Skipped]
-        .map(|action| number(results.iter().filter(|result| result.action == action).count()));
+    let [added, overwritten, skipped] =
+        [ImportAction::Added, ImportAction::Overwritten, ImportAction::Skipped]
+            .map(|action| number(results.iter().filter(|result| result.action == action).count()));
     let table = Table::new("Results", [Column::new("Name"), Column::new("Kind"), Column::new("Result")])
         .rows(results.iter().take(MAX_RESULTS).map(|result| row(cx, result)))
         .empty("The file has no users, clients, roles, groups or identity providers.");

@@ -42,7 +42,8 @@ impl Fix {
 
 /// Looks up the value of a path's parameter, so that no text of an unauthenticated caller becomes part of a link.
 async fn entity(cx: &Context, parameter: &str, refusal: &Event) -> Result<Option<String>, Error> {
-    let (realm, details) = (&cx.realm, &refusal.details);
+    let realm = &cx.realm;
+    let details = &refusal.details;
     let client_id = details.get("restricted_client_id").or(refusal.client_id.as_ref());
     Ok(match (parameter, client_id, refusal.user_id.as_deref()) {
         ("{client}", Some(id), _) => cx.core.client(realm, id).await?.map(|view| view.client.id.to_string()),

@@ -38,7 +38,8 @@ async fn show(cx: Context) -> Result<Page, Error> {
 }
 
 async fn set_not_before(cx: Context, is_now: bool) -> Result<Reply, Error> {
-    let (name, is_own) = (cx.realm.title(), is_now && super::is_own_realm(&cx));
+    let name = cx.realm.title();
+    let is_own = is_now && super::is_own_realm(&cx);
     let (lede, mut form) = if is_now {
         let form = Form::destructive("Revoke the tokens")
             .consequence(
@@ -80,7 +81,8 @@ async fn push(cx: Context) -> Result<Reply, Error> {
         )
         .cancel(cx.link("Cancel", PAGE));
     form.serve(&cx, page, async |_| {
-        let (cx, action) = (&cx, AdminAction::NotBefore(cx.realm.not_before));
+        let action = AdminAction::NotBefore(cx.realm.not_before);
+        let cx = &cx;
         let push = |clients: Vec<Client>| async move {
             notify_clients(&cx.core, &cx.realm, &clients, |_| action).await
         };
@@ -93,7 +95,8 @@ async fn push(cx: Context) -> Result<Reply, Error> {
 /// Describes a `GlobalRequestResult`.
 pub(super) fn describe(result: &Value) -> String {
     let urls = |name: &str| -> Vec<&str> { strings(&result[name]).collect() };
-    let (reached, failed) = (urls("successRequests"), urls("failedRequests"));
+    let reached = urls("successRequests");
+    let failed = urls("failedRequests");
     let notified = count(reached.len(), "admin URL was", "admin URLs were") + " notified.";
     match (reached.len(), failed.len()) {
         (0, 0) => "There is no admin URL to notify.".to_owned(),

@@ -65,7 +65,8 @@ fn lede(cx: &Context) -> String {
 }
 
 pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
-    let (mut current, mut groups) = (json!(cx.realm.event_settings()), fields());
+    let mut current = json!(cx.realm.event_settings());
+    let mut groups = fields();
     let retention = attribute(ADMIN_EVENTS_EXPIRATION.key);
     if cx.has(Permission::ViewRealm) {
         current["attributes"][ADMIN_EVENTS_EXPIRATION.key] =

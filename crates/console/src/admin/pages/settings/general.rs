@@ -60,7 +60,8 @@ pub(super) fn fields() -> Groups {
 
 /// The fields, without the switches of features that the server does not run.
 fn offered_fields(cx: &Context) -> Groups {
-    let (features, mut groups) = (cx.core.features(), fields());
+    let features = cx.core.features();
+    let mut groups = fields();
     for (_, fields) in &mut groups {
         fields.retain(|field| match field.key.as_str() {
             USER_MANAGED_ACCESS => features.authorization,
@@ -124,7 +125,8 @@ fn check(cx: &Context, patch: &RealmInput) -> Result<(), Error> {
 
 fn endpoints(cx: &Context) -> Section {
     let realm = &cx.realm.settings;
-    let (front, back) = (cx.origin.issuer(realm), cx.origin.backchannel_issuer(realm));
+    let front = cx.origin.issuer(realm);
+    let back = cx.origin.backchannel_issuer(realm);
     let endpoint = |base: &str, name: &str| Text::code(format!("{base}/protocol/openid-connect/{name}"));
     let default_role = cx.realm.roles.find(&realm.default_role);
     let facts = Facts::new()
@@ -190,7 +192,8 @@ fn acts(cx: &Context) -> Option<Section> {
 }
 
 pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
-    let (realm, others) = (&cx.realm, other_attributes(&cx.realm));
+    let realm = &cx.realm;
+    let others = other_attributes(&cx.realm);
     let lede = if realm.enabled {
         format!("{} is enabled.", realm.title())
     } else {

@@ -78,7 +78,8 @@ pub(super) async fn guard_password_grant(cx: Context) -> Result<Reply, Error> {
 }
 
 pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
-    let (realm, current) = (&cx.realm, stored(&cx));
+    let realm = &cx.realm;
+    let current = stored(&cx);
     let name = if realm.login_with_email_allowed { "username or email address" } else { "username" };
     let registration =
         if realm.registration_allowed { "Anyone can register." } else { "Registration is off." };

@@ -130,7 +130,8 @@ async fn create(cx: Context) -> Result<Reply, Error> {
         })
         .cancel(cx.link("Cancel", LIST));
     form.serve(&cx, page(&cx, "Add text", "Replace a built-in text, or translate one."), async |submission| {
-        let (locale, key) = (submission.text(LOCALE_FIELD), submission.text(KEY_FIELD));
+        let locale = submission.text(LOCALE_FIELD);
+        let key = submission.text(KEY_FIELD);
         check_tag(LOCALE_FIELD, locale)?;
         if cx.realm.localization_texts(locale).is_some_and(|texts| texts.contains_key(key)) {
             return Err(Error::Conflict { what: Conflict::Key, name: key.to_owned() });
@@ -167,7 +168,8 @@ async fn import(cx: Context) -> Result<Reply, Error> {
 
 /// The locale and key in the path, and their text.
 fn find(cx: &Context) -> Result<(&str, &str, String), Error> {
-    let (locale, key) = (cx.parameter("locale"), cx.parameter("key"));
+    let locale = cx.parameter("locale");
+    let key = cx.parameter("key");
     let text = cx.realm.localization_texts(locale).and_then(|mut texts| texts.swap_remove(key));
     Ok((locale, key, text.ok_or(Error::NotFound(EntityKind::Text))?))
 }

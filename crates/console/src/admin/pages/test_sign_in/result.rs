@@ -67,7 +67,8 @@ fn failed(cx: &Context, again: &str, cause: &str) -> Page {
 }
 
 async fn succeeded(cx: &Context, view: &ClientView, tokens: &TokenSet, again: &str) -> Result<Page, Error> {
-    let (sid, client_id) = (tokens.sid().unwrap_or_default(), &view.client.client_id);
+    let sid = tokens.sid().unwrap_or_default();
+    let client_id = &view.client.client_id;
     let user =
         if cx.has(Permission::ViewUsers) { user_of(cx, &sessions(cx, sid).await?).await? } else { None };
     let username = user.as_ref().map(|record| record.user.username.as_str());

@@ -83,7 +83,8 @@ async fn list(cx: Context) -> Result<Page, Error> {
     let storage = storage(&cx, "parentId")?;
     let add =
         cx.link("Add mapper", &format!("{}/new", list_path(storage))).only_if(!types(storage).is_empty());
-    let (page, mut mappers) = (frame(&cx, storage), of(&cx, storage));
+    let page = frame(&cx, storage);
+    let mut mappers = of(&cx, storage);
     if mappers.is_empty() {
         let body = json!({
             "name": "email",

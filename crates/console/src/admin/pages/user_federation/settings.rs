@@ -169,8 +169,8 @@ pub(super) fn ldap(is_new: bool) -> Groups {
 }
 
 fn connection(is_new: bool) -> Vec<Field> {
-    let (mut start_tls, mut pooling) =
-        (field(directory_config::START_TLS), field(directory_config::CONNECTION_POOLING));
+    let mut start_tls = field(directory_config::START_TLS);
+    let mut pooling = field(directory_config::CONNECTION_POOLING);
     let mut credential = needed(directory_config::BIND_CREDENTIAL, is_new);
     if is_new {
         pooling = pooling.only_if(&start_tls.key, &["false"]);

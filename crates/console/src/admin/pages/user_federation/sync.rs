@@ -12,7 +12,8 @@ const REFRESH: u32 = 2;
 
 pub(super) fn routes() -> Vec<Route> {
     use Permission::{ManageRealm, ViewRealm};
-    let (users, mapper) = ("POST user-storage/{id}/sync", "POST user-storage/{parentId}/mappers/{id}/sync");
+    let users = "POST user-storage/{id}/sync";
+    let mapper = "POST user-storage/{parentId}/mappers/{id}/sync";
     vec![
         Route::page(format!("{PATH}/{{id}}/sync"), ViewRealm, status),
         Route::action(format!("{PATH}/{{id}}/sync/{{action}}"), ManageRealm, sync_users).fresh().api([users]),

@@ -45,7 +45,8 @@ pub(super) fn find(cx: &Context) -> Result<&Attribute, Error> {
 
 /// The head and tabs of an attribute's pages.
 pub(super) fn frame(cx: &Context, attribute: &Attribute) -> Page {
-    let (name, base) = (&attribute.name, page_of(&attribute.name));
+    let name = &attribute.name;
+    let base = page_of(&attribute.name);
     let is_deletable = !matches!(name.as_str(), USERNAME | EMAIL);
     subpage(cx, name, format!("{} can edit {name}.", editors(|editor| attribute.may_edit(editor))))
         .action(cx.link("Delete…", &format!("{base}/delete")).button().dialog().only_if(is_deletable))
@@ -202,7 +203,8 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
 async fn reorder(cx: Context) -> Result<Reply, Error> {
     let name = find(&cx)?.name.as_str();
     let direction = if cx.path.ends_with("/up") { "up" } else { "down" };
-    let (profile, list) = (cx.realm.profile(), format!("{BASE}?first={}", Paging::of(&cx).offset()));
+    let profile = cx.realm.profile();
+    let list = format!("{BASE}?first={}", Paging::of(&cx).offset());
     let place = profile.attributes().position(|attribute| attribute.name == name).unwrap_or_default();
     let target = if direction == "up" { place.checked_sub(1) } else { Some(place + 1) };
     let Some(target) = target.filter(|target| *target < profile.attributes().count()) else {

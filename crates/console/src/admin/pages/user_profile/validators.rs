@@ -119,7 +119,8 @@ async fn list(cx: Context) -> Result<Page, Error> {
 async fn add(cx: Context) -> Result<Reply, Error> {
     let attribute = find(&cx)?;
     let description = describe(cx.parameter("validator")).ok_or(Error::NotFound(EntityKind::Validator))?;
-    let (id, list) = (description.id, list_of(attribute));
+    let id = description.id;
+    let list = list_of(attribute);
     if attribute.validations.contains_key(id) {
         return Ok(cx.done(&list, format!("{} has the validator {id} already.", attribute.name)));
     }
@@ -158,7 +159,8 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
 
 async fn remove(cx: Context) -> Result<Reply, Error> {
     let attribute = find(&cx)?;
-    let ((id, _), list) = (configured(&cx, attribute)?, list_of(attribute));
+    let (id, _) = configured(&cx, attribute)?;
+    let list = list_of(attribute);
     let mut changed = attribute.clone();
     changed.validations.shift_remove(id);
     let form = Form::destructive(format!("Remove {id}"))

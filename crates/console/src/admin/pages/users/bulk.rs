@@ -215,7 +215,8 @@ async fn confirm(cx: Context, action: Action) -> Result<Reply, Error> {
     if selection.total == 0 {
         return Ok(cx.done("users", "No existing user was selected."));
     }
-    let (phrase, by_filter) = (action.phrase(selection.total), is_by_filter(&cx));
+    let phrase = action.phrase(selection.total);
+    let by_filter = is_by_filter(&cx);
     let list = if by_filter { with_filters(&cx, "users") } else { "users".to_owned() };
     let missing =
         count(selection.missing, "selected user no longer exists.", "selected users no longer exist.");
@@ -254,7 +255,8 @@ async fn confirm(cx: Context, action: Action) -> Result<Reply, Error> {
                 count(selection.total, "user matches now.", "users match now."),
             ));
         }
-        let (action, subjects) = (action.job_action(&cx, &submission.body)?, selection.subjects());
+        let action = action.job_action(&cx, &submission.body)?;
+        let subjects = selection.subjects();
         let input = JobInput { action, subjects, dry_run: false, label: String::new() };
         Ok(cx.done(&jobs::start(&cx, input).await?, ""))
     })

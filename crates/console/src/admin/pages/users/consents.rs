@@ -81,7 +81,8 @@ async fn revoke(cx: Context) -> Result<Reply, Error> {
     let grant = grants(&cx, &record.user).await?.remove(cx.parameter("client-uuid"));
     let offline = grant.ok_or(Error::NotFound(EntityKind::Consent))?.offline_sessions;
     let view = cx.client().await?;
-    let (user, client_id) = (&record.user, &view.client.client_id);
+    let user = &record.user;
+    let client_id = &view.client.client_id;
     let page =
         question(&cx, user, "Revoke", format!("Revoke the access of {client_id} to {}?", user.username));
     let form = Form::destructive("Revoke access")

@@ -18,7 +18,8 @@ const LABEL_FIELD: &str = "userLabel";
 
 pub(super) fn routes() -> Vec<Route> {
     use Permission::{ManageUsers, ResetPassword, ViewUsers};
-    let (base, one) = ("users/{user-id}/credentials", "users/{user-id}/credentials/{credentialId}");
+    let base = "users/{user-id}/credentials";
+    let one = "users/{user-id}/credentials/{credentialId}";
     vec![
         Route::page(base, ViewUsers, list)
             .api(["GET users/{user-id}/credentials", "GET attack-detection/brute-force/users/{userId}"]),
@@ -177,7 +178,8 @@ async fn find(cx: &Context, record: &UserRecord) -> Result<(Vec<Credential>, usi
 async fn label(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let (held, index) = find(&cx, &record).await?;
-    let (user, credential) = (&record.user, &held[index]);
+    let user = &record.user;
+    let credential = &held[index];
     let page = question(&cx, user, "Label", format!("Label this credential: {}.", name(credential)));
     let form = Form::action("Save label")
         .initial(json!({LABEL_FIELD: credential.user_label}))
@@ -200,7 +202,8 @@ async fn label(cx: Context) -> Result<Reply, Error> {
 async fn move_up(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let (held, index) = find(&cx, &record).await?;
-    let (user, credential) = (&record.user, &held[index]);
+    let user = &record.user;
+    let credential = &held[index];
     let behind = index
         .checked_sub(2)
         .map(|index| &held[index])
@@ -224,7 +227,8 @@ async fn move_up(cx: Context) -> Result<Reply, Error> {
 async fn delete(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let (held, index) = find(&cx, &record).await?;
-    let (user, credential) = (&record.user, &held[index]);
+    let user = &record.user;
+    let credential = &held[index];
     let lede = format!("Delete this credential of {}: {}?", user.username, name(credential));
     let form = Form::destructive("Delete credential")
         .consequence("The user can no longer sign in with it. Their sessions stay active.")

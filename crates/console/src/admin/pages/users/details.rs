@@ -68,7 +68,8 @@ fn move_password(mut body: Value) -> Value {
 
 async fn edit(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let (user, user_profile) = (&record.user, &*cx.realm.profile_of(&record.user));
+    let user = &record.user;
+    let user_profile = &*cx.realm.profile_of(&record.user);
     let notices = [
         federation::link(user).map(|_| match federation::edit_mode(&cx.realm, user) {
             Some(federation::EditMode::ReadOnly) => "This user's profile and password belong to a read-only directory.",
@@ -98,7 +99,8 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
 
 async fn delete(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let (user, name) = (&record.user, &record.user.username);
+    let user = &record.user;
+    let name = &record.user.username;
     let kinds = [SessionKind::Online, SessionKind::Offline];
     let sessions = cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, &user.id, &kinds).await?.len();
     let held = cx.core.list_credentials(&cx.actor, &cx.realm, &user.id).await?.len();

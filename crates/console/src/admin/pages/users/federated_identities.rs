@@ -53,7 +53,8 @@ async fn list(cx: Context) -> Result<Page, Error> {
 
 /// The field for the alias. Only an administrator who may view identity providers gets their list.
 fn provider_field(cx: &Context) -> Field {
-    let (key, label) = (PROVIDER_FIELD, "Identity provider");
+    let key = PROVIDER_FIELD;
+    let label = "Identity provider";
     if cx.has(Permission::ViewIdentityProviders) {
         Field::select(
             key,
@@ -104,7 +105,8 @@ async fn link(cx: Context) -> Result<Reply, Error> {
 
 async fn unlink(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let (user, alias) = (&record.user, cx.parameter("provider"));
+    let user = &record.user;
+    let alias = cx.parameter("provider");
     if user.federated_identities().all(|link| link.identity_provider != alias) {
         return Err(Error::NotFound(EntityKind::Link));
     }

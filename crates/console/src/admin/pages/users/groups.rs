@@ -138,7 +138,8 @@ async fn join(cx: Context) -> Result<Reply, Error> {
 async fn leave(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let group = of_user(&cx, &record).find(|group| group.id.as_str() == cx.parameter("groupId"));
-    let (user, group) = (&record.user, group.ok_or(Error::NotFound(EntityKind::GroupMembership))?);
+    let user = &record.user;
+    let group = group.ok_or(Error::NotFound(EntityKind::GroupMembership))?;
     let name = cx.realm.groups.path(&group.id);
     let page = question(&cx, user, "Leave group", format!("Remove {} from {name}?", user.username));
     let roles: usize = cx.realm.groups.with_ancestors(&group.id).iter().map(|group| group.roles.len()).sum();

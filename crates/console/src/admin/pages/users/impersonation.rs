@@ -52,7 +52,8 @@ async fn impersonate(cx: Context) -> Result<Reply, Error> {
             Page::new("Impersonate", lede)
         }
     };
-    let (console, base) = (cx.origin.admin(), cx.origin.realm_base(&cx.realm.settings));
+    let console = cx.origin.admin();
+    let base = cx.origin.realm_base(&cx.realm.settings);
     let site = Site::of(console, base);
     if site == Site::OtherHost {
         let reason = format!(

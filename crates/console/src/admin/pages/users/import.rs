@@ -10,7 +10,9 @@ use keyraft_web::body::{BodyLimit, reserve};
 use super::{invitation, jobs};
 use crate::{
     admin::{error::refused_body, prelude::*, ui::number},
-    spreadsheet::{self, SheetFormat, MAX_BYTES, MAX_ROWS, SheetMapping, Sheet, ColumnTarget, Unreadable, excerpt},
+    spreadsheet::{
+        self, ColumnTarget, MAX_BYTES, MAX_ROWS, Sheet, SheetFormat, SheetMapping, Unreadable, excerpt,
+    },
 };
 
 const TITLE: &str = "Import users";
@@ -126,11 +128,13 @@ async fn map(cx: Context) -> Result<Reply, Error> {
                 .ok_or_else(|| invalid(&key, "Choose a field."))
         };
         let targets = sheet.columns.iter().map(target).collect::<Result<_, _>>()?;
-        let (mapping, realm) = (SheetMapping { targets, grants: submission.input()? }, cx.realm.clone());
+        let mapping = SheetMapping { targets, grants: submission.input()? };
+        let realm = cx.realm.clone();
         let measure = move || Ok((mapping.memory(&sheet, realm.profile())?, mapping, sheet, realm));
         let (memory, mapping, sheet, realm) = blocking(&slot, measure).await?;
         reserve(memory).await.map_err(refused_body)?;
-        let subjects = JobSubjects::Rows(blocking(&slot, move || mapping.rows(&sheet, realm.profile())).await?);
+        let subjects =
+            JobSubjects::Rows(blocking(&slot, move || mapping.rows(&sheet, realm.profile())).await?);
         let input = JobInput { action: action(&submission.body), subjects, dry_run: true, label: name };
         let job_page = jobs::start(&cx, input).await?;
         Ok(cx.done(&(job_page + &path!("?{}={}", jobs::UPLOAD, id)), ""))
@@ -158,7 +162,8 @@ fn unrecognized(cx: &Context, sheet: &Sheet) -> Option<Notice> {
 
 /// One field for each column, with its first values as a preview.
 fn column_fields(cx: &Context, sheet: &Sheet) -> Vec<Field> {
-    let (profile, rows) = (cx.realm.profile(), sheet.rows().take(PREVIEW_ROWS).collect::<Vec<_>>());
+    let profile = cx.realm.profile();
+    let rows = sheet.rows().take(PREVIEW_ROWS).collect::<Vec<_>>();
     let field = |(index, column): (usize, &spreadsheet::Column)| {
         let heading = column.heading.as_str();
         let target = ColumnTarget::of_heading(heading, profile).unwrap_or(ColumnTarget::Skip);

@@ -142,7 +142,9 @@ async fn list(cx: Context) -> Result<Page, Error> {
 
 async fn show(cx: Context) -> Result<Page, Error> {
     let job = job(&cx).await?;
-    let (base, done, total) = (job_path(&job), job.counts.processed(), job.total);
+    let base = job_path(&job);
+    let done = job.counts.processed();
+    let total = job.total;
     let position = format!("{} of {}", number(done), count(total, "user", "users"));
     let lede = match job.state {
         JobState::Running => format!("Running: {position}."),
@@ -198,8 +200,10 @@ fn offer_run(cx: &Context, job: &UserJob, page: Page) -> Page {
 
 /// Appends the rows. If they fill several pages, it starts with the failed ones.
 async fn with_results(cx: &Context, job: &UserJob, page: Page) -> Result<Page, Error> {
-    let initial = (job.counts.failed > 0 && i64::from(job.total) >= Paging::LIMIT).then_some(RowOutcome::Failed);
-    let (shown, paging) = (cx.query.filled(OUTCOME).map_or(initial, RowOutcome::from_name), Paging::of(cx));
+    let initial =
+        (job.counts.failed > 0 && i64::from(job.total) >= Paging::LIMIT).then_some(RowOutcome::Failed);
+    let shown = cx.query.filled(OUTCOME).map_or(initial, RowOutcome::from_name);
+    let paging = Paging::of(cx);
     let (rows, pager) = paging.queried(
         cx,
         cx.core
@@ -227,7 +231,9 @@ fn result(cx: &Context, job: &UserJob, row: &RowResult) -> Row {
         _ => Text::from(&row.username),
     };
     let (state, reason) = match row.outcome {
-        RowOutcome::Created | RowOutcome::Done => (State::On, report::missing_password(row).map(str::to_owned)),
+        RowOutcome::Created | RowOutcome::Done => {
+            (State::On, report::missing_password(row).map(str::to_owned))
+        }
         RowOutcome::Skipped => (State::Off, Some("The user exists already.".to_owned())),
         RowOutcome::Failed => (State::Failed, Some(report::problems(row))),
     };
@@ -236,7 +242,8 @@ fn result(cx: &Context, job: &UserJob, row: &RowResult) -> Row {
 }
 
 async fn errors(cx: Context) -> Result<Reply, Error> {
-    let (job, mut rows) = (job(&cx).await?, Vec::new());
+    let job = job(&cx).await?;
+    let mut rows = Vec::new();
     for first in (0..job.counts.failed).step_by(report::BATCH.into()) {
         rows.extend(
             cx.core

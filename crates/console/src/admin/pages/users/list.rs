@@ -123,7 +123,8 @@ async fn list(cx: Context) -> Result<Page, Error> {
         let page = Page::new("Users", "Your roles do not let you view any user.");
         return Ok(page.detail("Ask for the role view-users."));
     }
-    let (view, paging) = (View::of(&cx).await?, Paging::of(&cx));
+    let view = View::of(&cx).await?;
+    let paging = Paging::of(&cx);
     let total = cx.core.admin().count_users(&cx.actor, &cx.realm, &UserQuery::default()).await?;
     let whose = if cx.has(Permission::ViewUsers) { "This realm has" } else { "You may view" };
     let page = Page::new("Users", format!("{whose} {}.", count(total, "user", "users")));

@@ -25,7 +25,8 @@ pub(super) fn values(profile: &UserProfile, user: &User) -> Value {
         UNMANAGED: profile.unmanaged(user, ProfileEditor::Admin),
     });
     for (name, list) in user_profile::values_of(user) {
-        if name == USERNAME || ROOT.contains(&name.as_str()) && profile.may_view(&name, ProfileEditor::Admin) {
+        if name == USERNAME || ROOT.contains(&name.as_str()) && profile.may_view(&name, ProfileEditor::Admin)
+        {
             values[name] = json!(list.first());
         }
     }
@@ -35,7 +36,8 @@ pub(super) fn values(profile: &UserProfile, user: &User) -> Value {
 /// Appends the profile's fields under the headings of their attribute groups. `user` is `None` for a new user.
 pub(super) fn with_fields<'a>(form: Form<'a>, realm: &RealmView, user: Option<&User>) -> Form<'a> {
     let fields = ProfileFields::new(realm, user);
-    let (profile, attributes) = (&*fields.profile, fields.attributes());
+    let profile = &*fields.profile;
+    let attributes = fields.attributes();
     let in_group = |group: &str| -> Vec<Field> {
         let members =
             attributes.iter().filter(|attribute| attribute.group.as_deref().unwrap_or_default() == group);
@@ -111,11 +113,12 @@ impl<'a> ProfileFields<'a> {
 
     /// The field of an attribute; `None` if a new user cannot get a value for it.
     fn field(&self, attribute: &Attribute) -> Option<Field> {
-        let (name, managed) = (attribute.name.as_str(), self.profile.attribute(&attribute.name));
+        let name = attribute.name.as_str();
+        let managed = self.profile.attribute(&attribute.name);
         let is_username_fixed =
             self.is_email_username || self.stored.is_some() && !self.realm.edit_username_allowed;
-        let is_read_only =
-            managed.is_some_and(|own| !own.may_edit(ProfileEditor::Admin)) || name == USERNAME && is_username_fixed;
+        let is_read_only = managed.is_some_and(|own| !own.may_edit(ProfileEditor::Admin))
+            || name == USERNAME && is_username_fixed;
         if is_read_only && self.stored.is_none() {
             return None;
         }
@@ -190,7 +193,10 @@ impl<'a> ProfileFields<'a> {
 /// The field for the attributes that the profile does not define; `None` if there is nothing to view or edit.
 fn unmanaged_field(profile: &UserProfile, user: Option<&User>) -> Option<Field> {
     let field = Field::attributes(UNMANAGED, "Unmanaged attributes");
-    if matches!(profile.unmanaged_attribute_policy, Some(UnmanagedPolicy::Enabled | UnmanagedPolicy::AdminEdit)) {
+    if matches!(
+        profile.unmanaged_attribute_policy,
+        Some(UnmanagedPolicy::Enabled | UnmanagedPolicy::AdminEdit)
+    ) {
         return Some(field);
     }
     let has_any = user.is_some_and(|user| !profile.unmanaged(user, ProfileEditor::Admin).is_empty());

@@ -3,7 +3,7 @@
 use keyraft_management::{AdministrationExt as _, workflow_runs::WorkflowRun};
 use keyraft_model::{
     ComponentId, EntityKind, User,
-    workflow::{ResourceKind, WorkflowStep, Workflow, key},
+    workflow::{ResourceKind, Workflow, WorkflowStep, key},
 };
 
 use super::{Stored, occasions};
@@ -69,7 +69,8 @@ pub(super) async fn of_workflow(cx: Context) -> Result<Page, Error> {
         .with("Condition", stored.definition.condition.as_ref().map(Text::code));
     let page = stored.frame(&cx).with(facts);
     let Some(workflow) = cx.realm.workflow(&stored.id) else { return Ok(page) };
-    let (admin, paging) = (cx.core.admin(), Paging::of(&cx));
+    let admin = cx.core.admin();
+    let paging = Paging::of(&cx);
     let counts = admin.count_workflow_runs(&cx.actor, &cx.realm, workflow).await?;
     let runs =
         admin.list_workflow_runs(&cx.actor, &cx.realm, workflow, paging.offset(), Paging::LIMIT).await?;
@@ -157,7 +158,8 @@ pub(super) async fn start(cx: Context) -> Result<Reply, Error> {
 
 pub(super) async fn cancel(cx: Context) -> Result<Reply, Error> {
     let stored = Stored::in_path(&cx).await?;
-    let (workflow, id) = (stored.valid(&cx)?, cx.parameter("resourceId"));
+    let workflow = stored.valid(&cx)?;
+    let id = cx.parameter("resourceId");
     let name = match workflow.supports {
         ResourceKind::Users => {
             cx.core.user(&cx.realm, &id.into()).await?.map(|found| found.user.username.clone())
@@ -181,7 +183,8 @@ pub(super) async fn cancel(cx: Context) -> Result<Reply, Error> {
 
 pub(super) async fn migrate(cx: Context) -> Result<Reply, Error> {
     let stored = Stored::in_path(&cx).await?;
-    let (workflow, from) = (stored.valid(&cx)?, ComponentId::from(cx.parameter("from")));
+    let workflow = stored.valid(&cx)?;
+    let from = ComponentId::from(cx.parameter("from"));
     let name = step_name(workflow, &from).ok_or(Error::NotFound(EntityKind::Page))?;
     let mut choices = vec![Choice::new("", "Choose a step")];
     for other in cx.realm.workflows.iter().filter(|other| other.supports == workflow.supports) {

@@ -52,7 +52,8 @@ fn refused_tokens_and_unknown_pages_evict_no_sign_in() {
 
 #[test]
 fn old_refusals_are_hidden_and_then_deleted() {
-    let (memory, later) = (Memory::default(), NOW.plus(MAX_AGE));
+    let memory = Memory::default();
+    let later = NOW.plus(MAX_AGE);
     memory.record(&refusal("shop", "LOGIN_ERROR", "old"), NOW);
     memory.record(&refusal("wiki", "LOGIN_ERROR", "new"), NOW.plus(DurationMs(1)));
 

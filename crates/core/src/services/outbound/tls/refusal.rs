@@ -95,11 +95,19 @@ impl TlsRefusal {
 fn fault(error: &CertificateError) -> ServerCertificateFault {
     match error {
         CertificateError::UnknownIssuer => ServerCertificateFault::UnknownIssuer,
-        CertificateError::Expired | CertificateError::ExpiredContext { .. } => ServerCertificateFault::Expired,
-        CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. } => ServerCertificateFault::NotValidYet,
-        CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => ServerCertificateFault::Name,
+        CertificateError::Expired | CertificateError::ExpiredContext { .. } => {
+            ServerCertificateFault::Expired
+        }
+        CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. } => {
+            ServerCertificateFault::NotValidYet
+        }
+        CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
+            ServerCertificateFault::Name
+        }
         CertificateError::UnsupportedSignatureAlgorithmContext { .. }
-        | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => ServerCertificateFault::Algorithm,
+        | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
+            ServerCertificateFault::Algorithm
+        }
         CertificateError::BadSignature => ServerCertificateFault::Signature,
         CertificateError::Other(other) => ServerCertificateFault::of(&*other.0),
         _ => ServerCertificateFault::Unusable,

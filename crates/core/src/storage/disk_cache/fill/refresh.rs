@@ -1,13 +1,15 @@
 //! Copies single entities from the database to the disk cache. `copy_*` always reads; `refresh_*` skips current files.
 
 use keyraft_model::{ClientUuid, RealmId, UserId};
-use keyraft_store::{Error, Versioned, changes::ChangeKind, clients::records, realm_journal, realm_parts, users};
+use keyraft_store::{
+    Error, Versioned, changes::ChangeKind, clients::records, realm_journal, realm_parts, users,
+};
 use serde::de::{DeserializeOwned, IgnoredAny};
 
 use super::{Fill, skip_unreadable};
 use crate::{
     UserRecord,
-    storage::disk_cache::{Entry, Job, DiskCacheKey, RealmDelta, Stamped, entry::Area},
+    storage::disk_cache::{DiskCacheKey, Entry, Job, RealmDelta, Stamped, entry::Area},
 };
 
 impl Fill {
@@ -40,14 +42,18 @@ impl Fill {
 
     /// Whether a realm's files are current. Only the small one is read, which is written after the large one.
     pub(super) async fn has_realm(&self, id: &RealmId, ver: Option<i64>) -> bool {
-        match self.current::<String>(&DiskCacheKey::RealmId(id.as_str()), ChangeKind::Realm, id, id.as_str(), ver).await {
+        match self
+            .current::<String>(&DiskCacheKey::RealmId(id.as_str()), ChangeKind::Realm, id, id.as_str(), ver)
+            .await
+        {
             Some(name) => self.core.disk_cache.has(Area::Realms, &DiskCacheKey::Realm(&name)).await,
             None => false,
         }
     }
 
     pub(super) async fn copy_realm(&self, id: &RealmId) -> Result<(), Error> {
-        let (core, invalidations) = (&self.core, self.core.caches.invalidations());
+        let core = &self.core;
+        let invalidations = self.core.caches.invalidations();
         let as_of = invalidations.seq();
         let entry =
             realm_parts::load(&core.store, id).await?.map(|parts| Entry::realm(invalidations, as_of, &parts));
@@ -59,7 +65,8 @@ impl Fill {
 
     /// Writes the changes of a realm, or else all of it. Only for the worker that follows changes.
     pub(super) async fn update_realm(&self, id: &RealmId) -> Result<(), Error> {
-        let (core, invalidations) = (&self.core, self.core.caches.invalidations());
+        let core = &self.core;
+        let invalidations = self.core.caches.invalidations();
         let as_of = invalidations.seq();
         let entry = if let Some((name, mut file)) = self.realm_delta(id).await
             && let Some(next) = realm_journal::since(&core.store, id, &file.delta.to).await?
@@ -92,7 +99,8 @@ impl Fill {
 
     /// Copies a client and its service account.
     pub(super) async fn copy_client(&self, realm: &RealmId, id: &ClientUuid) -> Result<(), Error> {
-        let (core, invalidations) = (&self.core, self.core.caches.invalidations());
+        let core = &self.core;
+        let invalidations = self.core.caches.invalidations();
         let as_of = invalidations.seq();
         let Some(found) = records::find(&core.store, realm, id).await? else { return Ok(()) };
         core.disk_cache.insert(invalidations, Entry::client(invalidations, as_of, realm, &found)).await;
@@ -114,7 +122,8 @@ impl Fill {
         after: &ClientUuid,
         exists: &mut (dyn FnMut(&DiskCacheKey<'_>) + Send),
     ) -> Result<Option<ClientUuid>, Error> {
-        let (core, invalidations) = (&self.core, self.core.caches.invalidations());
+        let core = &self.core;
+        let invalidations = self.core.caches.invalidations();
         let as_of = invalidations.seq();
         let page = records::page(&core.store, realm, after).await?;
         for found in page.clients {
@@ -125,8 +134,10 @@ impl Fill {
                     continue;
                 }
             };
-            let (id, name) = (found.value.client.id.as_str(), &found.value.client.client_id);
-            let (by_id, by_name) = (DiskCacheKey::ClientId(realm.as_str(), id), DiskCacheKey::Client(realm.as_str(), name));
+            let id = found.value.client.id.as_str();
+            let name = &found.value.client.client_id;
+            let by_id = DiskCacheKey::ClientId(realm.as_str(), id);
+            let by_name = DiskCacheKey::Client(realm.as_str(), name);
             exists(&by_id);
             exists(&by_name);
             let is_current = core.disk_cache.has(Area::Realms, &by_name).await
@@ -154,9 +165,12 @@ impl Fill {
         client: &ClientUuid,
         account: &Versioned<UserId>,
     ) -> Result<(), Error> {
-        let is_current =
-            self.core.disk_cache.has(Area::Realms, &DiskCacheKey::Service(realm.as_str(), client.as_str())).await
-                && self.has_user(realm, &account.value, Some(account.ver)).await;
+        let is_current = self
+            .core
+            .disk_cache
+            .has(Area::Realms, &DiskCacheKey::Service(realm.as_str(), client.as_str()))
+            .await
+            && self.has_user(realm, &account.value, Some(account.ver)).await;
         if is_current { Ok(()) } else { self.copy_user(realm, &account.value).await }
     }
 
@@ -171,7 +185,8 @@ impl Fill {
     }
 
     pub(super) async fn copy_user(&self, realm: &RealmId, id: &UserId) -> Result<(), Error> {
-        let (core, invalidations) = (&self.core, self.core.caches.invalidations());
+        let core = &self.core;
+        let invalidations = self.core.caches.invalidations();
         let as_of = invalidations.seq();
         if let Some(found) = users::load(&core.store, realm, id).await? {
             core.disk_cache.insert(invalidations, Entry::user(invalidations, as_of, realm, &found)).await;

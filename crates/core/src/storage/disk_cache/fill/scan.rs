@@ -7,7 +7,7 @@ use keyraft_store::{Error, realm_lists};
 use tokio::time::sleep;
 
 use super::{Fill, TICK, lock, skip_unreadable};
-use crate::storage::disk_cache::{Job, DiskCacheKey, folder::CAPACITY};
+use crate::storage::disk_cache::{DiskCacheKey, Job, folder::CAPACITY};
 
 /// The interval between scans when nothing calls for one.
 const EVERY: Duration = Duration::from_hours(1);
@@ -45,7 +45,9 @@ impl Fill {
     pub(super) async fn scan_when_due(&self) {
         let invalidations = self.core.caches.invalidations();
         let complete = metrics::gauge!("keyraft_disk_cache_complete");
-        let (mut scanned, mut epoch, mut horizon) = (Instant::now(), invalidations.epoch(), 0);
+        let mut scanned = Instant::now();
+        let mut epoch = invalidations.epoch();
+        let mut horizon = 0;
         loop {
             // Every file is at least as new as `horizon`. They are renewed before the log forgets that change.
             let is_aging = invalidations.forgotten().midpoint(self.horizon()) > horizon;
@@ -78,7 +80,8 @@ impl Fill {
     }
 
     async fn scan(&self) -> Result<(), Error> {
-        let (disk_cache, store) = (&self.core.disk_cache, &self.core.store);
+        let disk_cache = &self.core.disk_cache;
+        let store = &self.core.store;
         // During an outage this fails before thousands of files are listed in vain.
         realm_lists::versions(store, &RealmId::default()).await?;
         // Files are listed before the database is read, so that none of an entity that is created meanwhile is pruned.

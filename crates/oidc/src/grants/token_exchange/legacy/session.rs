@@ -92,7 +92,9 @@ pub(super) async fn add_service_provider(
     };
     match cx.oidc.core.sessions.attach(user, command).await? {
         SessionStart::Started { .. } => Ok(()),
-        SessionStart::NoSession | SessionStart::OtherUser | SessionStart::LoginTaken => Err(ExchangeError::Subject.into()),
+        SessionStart::NoSession | SessionStart::OtherUser | SessionStart::LoginTaken => {
+            Err(ExchangeError::Subject.into())
+        }
     }
 }
 
@@ -104,7 +106,7 @@ async fn resume(
     target: &Client,
     scope: &str,
 ) -> Result<(Option<UserSession>, UnixMs), GrantError> {
-    let mut now = cx.oidc.core.sessions.view().await?.now();
+    let mut now = cx.oidc.core.now().await?;
     let Some(mut session) = presented.live.session.as_deref().cloned() else { return Ok((None, now)) };
     let subject = SubjectToken { client: &presented.live.client.client, token: &presented.token };
     if presented.token.is_guest() {
@@ -141,7 +143,9 @@ async fn start(
     scope: &str,
     kind: SessionKind,
 ) -> Result<(UserSession, UnixMs), GrantError> {
-    let (core, realm, user) = (&cx.oidc.core, &cx.req.realm, &subject.user.user.id);
+    let core = &cx.oidc.core;
+    let realm = &cx.req.realm;
+    let user = &subject.user.user.id;
     let command = StartSession {
         sid: handle::new_sid(&realm.id, user),
         realm: realm.id.clone(),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use keyraft_cluster::session::SessionKind;
 use keyraft_core::{
     Error,
-    auth::admission::{Admitted, AdmissionEvidence, AdmissionPath},
+    auth::admission::{AdmissionEvidence, AdmissionPath, Admitted},
     broker::{
         exchange,
         exchange::{BrokeredIdentity, ExternalToken},
@@ -138,7 +138,8 @@ async fn impersonated(
     name: &str,
     presented: Option<&Presented>,
 ) -> Result<Admitted, GrantError> {
-    let (core, realm) = (&cx.oidc.core, &cx.req.realm);
+    let core = &cx.oidc.core;
+    let realm = &cx.req.realm;
     if presented.is_none() && cx.client.client.public_client {
         return Err(Refusal::NotAllowed("public clients not allowed").into());
     }
@@ -147,7 +148,8 @@ async fn impersonated(
     let user = core.current_user(realm, &id, ReadPurpose::SignIn).await?;
     let user = user.filter(|user| user.user.service_account_client.is_none() && cx.is_eligible(user));
     let user = user.ok_or(Refusal::NotAllowed("requested_subject not found"))?;
-    let (mut impersonator, mut is_accepted) = (None, true);
+    let mut impersonator = None;
+    let mut is_accepted = true;
     if let Some(Presented { token, live }) = presented {
         let bearer = Bearer::new(cx.oidc, Arc::clone(realm), Arc::clone(token), live.clone());
         // Impersonation is an administrative operation, so the token must be one that the admin API accepts.
@@ -171,7 +173,8 @@ async fn impersonated(
 }
 
 async fn external(cx: &GrantContext<'_>, issuer: &str, token: &str) -> Result<Subject, GrantError> {
-    let (core, realm) = (&cx.oidc.core, &cx.req.realm);
+    let core = &cx.oidc.core;
+    let realm = &cx.req.realm;
     let provider = exchange::provider_of_issuer(realm, issuer).ok_or(Refusal::UnknownSubjectIssuer)?;
     if !core.may_exchange_with_provider(realm, cx.client, &provider.alias).await? {
         return Err(Refusal::NotAllowed("client not allowed to exchange subject_issuer").into());
@@ -202,6 +205,8 @@ async fn external(cx: &GrantContext<'_>, issuer: &str, token: &str) -> Result<Su
         event.user_id = Some(user.id.to_string());
         core.events.emit(&event);
     }
-    let user = cx.admit(AdmissionPath::ExternalExchange, &user.id, AdmissionEvidence::of_provider(realm, &provider)).await?;
+    let user = cx
+        .admit(AdmissionPath::ExternalExchange, &user.id, AdmissionEvidence::of_provider(realm, &provider))
+        .await?;
     Ok(Subject { user, origin: Origin::External(Box::new((provider, found.identity))) })
 }

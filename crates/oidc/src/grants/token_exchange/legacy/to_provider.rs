@@ -75,7 +75,7 @@ async fn retrieve(cx: GrantContext<'_>, link_url: &mut Option<String>) -> Result
     }
     *link_url = session.map(|session| link_url_of(&cx, &provider, session));
     let tokens = found.map_err(refusal)?;
-    let now = cx.oidc.core.sessions.view().await?.now().secs();
+    let now = cx.oidc.core.now().await?.secs();
     let lifetime = exchange::expiry(&tokens).map(|end| end - now);
     let token = tokens.get(member).filter(|_| lifetime.is_none_or(|secs| secs > 0));
     Ok(json!({
@@ -118,7 +118,8 @@ fn refusal(error: BrokerTokenError) -> GrantError {
 
 /// Returns the URL of client-initiated account linking, to which the client adds its `redirect_uri`.
 fn link_url_of(cx: &GrantContext<'_>, provider: &IdentityProvider, session: &UserSession) -> String {
-    let (nonce, client) = (random::uuid(), &cx.client.client);
+    let nonce = random::uuid();
+    let client = &cx.client.client;
     let hash = encoding::base64url(&hash_of(&nonce, session, client, &provider.alias));
     let mut query = url::form_urlencoded::Serializer::new(String::new());
     query.extend_pairs([("nonce", &nonce), ("hash", &hash), ("client_id", &client.client_id)]);

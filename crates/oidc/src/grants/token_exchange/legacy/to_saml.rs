@@ -49,7 +49,8 @@ async fn issue(cx: GrantContext<'_>) -> Result<(Value, Option<String>), GrantErr
     let subject = Subject::find(&cx).await?;
     let reloaded = cx.request_for(&subject.user).await?;
     let cx = GrantContext { req: reloaded.as_deref().unwrap_or(cx.req), ..cx };
-    let (realm, requester) = (&cx.req.realm, &cx.client.client);
+    let realm = &cx.req.realm;
+    let requester = &cx.client.client;
     let target = target(&cx, subject.token()).await?;
     if !target.client.is_saml() {
         return Err(Refusal::NoAssertion("the audience is not a SAML client".to_owned()).into());

@@ -31,7 +31,8 @@ pub(super) fn verify_email_first(realm: &mut Representation) -> bool {
     } else {
         (after.saturating_add(1)..i64::MAX).filter(|priority| !taken.contains(priority)).take(2).collect()
     };
-    let (mut free, mut changed) = (free.into_iter(), false);
+    let mut free = free.into_iter();
+    let mut changed = false;
     for alias in [action_id::CONFIGURE_TOTP, action_id::UPDATE_PASSWORD] {
         if let Some(action) = edit::named(realm, ACTIONS, "alias", alias)
             && let Some(priority) = free.next()

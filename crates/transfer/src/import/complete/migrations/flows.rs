@@ -32,7 +32,8 @@ pub(super) fn alternatives(realm: &mut Representation) -> bool {
             continue;
         }
         executions.sort_by_key(|execution| execution["priority"].as_i64());
-        let (mut kept, mut count) = (Vec::new(), 0);
+        let mut kept = Vec::new();
+        let mut count = 0;
         for run in executions.split_inclusive(is_required) {
             let (mut moved, others): (Vec<_>, Vec<_>) =
                 run.iter().cloned().partition(|execution| execution["requirement"] == "ALTERNATIVE");
@@ -120,7 +121,8 @@ pub(super) fn organization(realm: &mut Representation) -> bool {
 
 /// Copies of the flow with that alias and of all flows below it.
 fn with_sub_flows(realm: &Representation, alias: &str) -> Vec<Value> {
-    let (mut found, mut open) = (Vec::new(), vec![alias]);
+    let mut found = Vec::new();
+    let mut open = vec![alias];
     while let Some(alias) = open.pop() {
         let flow = realm.get(ALL).and_then(|flows| edit::find(flows, "alias", alias));
         if let Some(flow) = flow.filter(|flow| !found.contains(*flow)) {

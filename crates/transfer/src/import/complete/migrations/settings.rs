@@ -14,7 +14,8 @@ const SCOPE_PATTERN: &str = "parameterized.scope.regexp";
 const SCOPE_TYPE: &str = "parameterized.scope.type";
 
 pub(super) fn frame_ancestors(realm: &mut Representation) -> bool {
-    let (headers, name) = (object(realm, HEADERS), "contentSecurityPolicy");
+    let headers = object(realm, HEADERS);
+    let name = "contentSecurityPolicy";
     edit::text(headers, name) == Some("frame-src 'self'")
         && edit::set(headers, name, default_settings()[HEADERS][name].clone())
 }

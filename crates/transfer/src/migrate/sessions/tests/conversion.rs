@@ -4,13 +4,17 @@ use keyraft_cluster::session::{ClientSession, UserSession};
 use keyraft_core::auth::migrated::{self, SID_NOTE};
 use keyraft_crypto::encoding;
 use keyraft_model::UnixMs;
-use keyraft_store::keycloak::sessions::{KeycloakSessionData, KeycloakExecution, KeycloakSession};
+use keyraft_store::keycloak::sessions::{KeycloakExecution, KeycloakSession, KeycloakSessionData};
 use serde_json::{Value, json};
 
-use super::{MigrationContext, Fixture, ISSUER, NOW, ago, client, report, session};
+use super::{Fixture, ISSUER, MigrationContext, NOW, ago, client, report, session};
 use crate::migrate::sessions::{convert::convert, factors::Executions, issuer, upstream};
 
-fn outcome(cx: &MigrationContext<'_>, source: &KeycloakSession, not_before: Option<i64>) -> Result<UserSession, &'static str> {
+fn outcome(
+    cx: &MigrationContext<'_>,
+    source: &KeycloakSession,
+    not_before: Option<i64>,
+) -> Result<UserSession, &'static str> {
     let executions = [
         ("password", "auth-username-password-form"),
         ("otp", "auth-otp-form"),
@@ -90,7 +94,11 @@ async fn ended_and_malformed_sessions_are_skipped_with_their_reason() {
         (session("s", &json!({"state": "LOGGING_OUT"})), Some(0), "logging out"),
         (session("s", &json!({"state": "LOGGED_OUT_UNCONFIRMED"})), Some(0), "logging out"),
         (session("a b", &json!({})), Some(0), "malformed id"),
-        (KeycloakSession { data: KeycloakSessionData::default(), ..live() }, Some(0), "unreadable or too large"),
+        (
+            KeycloakSession { data: KeycloakSessionData::default(), ..live() },
+            Some(0),
+            "unreadable or too large",
+        ),
         (session("s", &json!({"notes": {"n": "x".repeat(256 << 10)}})), Some(0), "unreadable or too large"),
     ];
     for (source, not_before, reason) in table {
@@ -186,8 +194,10 @@ async fn chains_claims_the_chosen_organization_and_exchanges_are_translated() {
         "refreshTokenPrefix": "j2", "scope": "openid organization", "kc.org": "o-1",
         "claims": r#"{"userinfo":{"email":{"essential":true}}}"#, "token_exchange_subject_clientthe-app": "jti",
     });
-    let source =
-        KeycloakSession { clients: vec![client("bank", &json!({"notes": notes}))], ..session("s", &json!({})) };
+    let source = KeycloakSession {
+        clients: vec![client("bank", &json!({"notes": notes}))],
+        ..session("s", &json!({}))
+    };
 
     let moved = outcome(&fixture.cx(), &source, Some(0)).unwrap();
 
@@ -214,7 +224,8 @@ fn a_name_id_is_read_from_keycloaks_form() {
 #[tokio::test]
 async fn another_issuer_is_refused_unless_it_is_rare() {
     let fixture = Fixture::new().await;
-    let (cx, other) = (fixture.cx(), "https://sso.example.test/auth/realms/shop");
+    let cx = fixture.cx();
+    let other = "https://sso.example.test/auth/realms/shop";
 
     issuer::compare(&cx, &[]).unwrap();
     issuer::check_issuer(&cx, ISSUER).unwrap();

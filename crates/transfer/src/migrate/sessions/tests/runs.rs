@@ -11,11 +11,11 @@ use keyraft_core::{
 use keyraft_store::{
     keycloak::sessions::KeycloakSession,
     migrated_sessions::{self, rows},
-    sessions::{self, FlushBatch, FenceRow, SessionRow, RowVersion},
+    sessions::{self, FenceRow, FlushBatch, RowVersion, SessionRow},
 };
 use serde_json::json;
 
-use super::{MigrationContext, Fixture, NOW, ago, report, session};
+use super::{Fixture, MigrationContext, NOW, ago, report, session};
 use crate::migrate::sessions::{ListedSession, complete_volatile, sync, writer::Writer};
 
 /// Returns the numbers of written, unchanged and removed sessions.
@@ -66,7 +66,8 @@ async fn a_repeat_in_another_order_writes_only_changes_and_removes_what_ended() 
 #[tokio::test]
 async fn a_repeat_undoes_a_rehearsal_and_spares_other_realms() {
     let fixture = Fixture::new().await;
-    let (cx, all) = (fixture.cx(), [session("s", &json!({}))]);
+    let cx = fixture.cx();
+    let all = [session("s", &json!({}))];
     run(&cx, &all).await;
     let moved = sessions::find(cx.db, &sid("s"), false).await.unwrap().unwrap();
     let version = RowVersion { epoch: 0, index: 9 };
@@ -111,7 +112,8 @@ async fn a_run_removes_the_realms_pending_logout_notifications() {
         doc: Some(keyraft_crypto::encoding::base64(&[&[1, id, 0, 4][..], realm, &[0; 8]].concat())),
         version: RowVersion::default(),
     };
-    let batch = FlushBatch { deliveries: vec![pending(1, b"shop"), pending(2, b"blog")], ..FlushBatch::default() };
+    let batch =
+        FlushBatch { deliveries: vec![pending(1, b"shop"), pending(2, b"blog")], ..FlushBatch::default() };
     sessions::flush(&fixture.db, &batch).await.unwrap();
 
     run(&fixture.cx(), &[]).await;
@@ -169,7 +171,8 @@ async fn listed_sessions_move_once_with_the_weakest_values() {
 
     assert_eq!((counts.written, counts.unchanged), (1, 0));
     assert_eq!(json!(counts.skipped), json!({"revoked by not-before": 1, "unknown user": 1}));
-    let found = DatabaseBacking::new(cx.db.clone()).find(vec![(sid("s"), SessionKind::Online)]).await.unwrap();
+    let found =
+        DatabaseBacking::new(cx.db.clone()).find(vec![(sid("s"), SessionKind::Online)]).await.unwrap();
     let moved = found.rows[0].row.loadable(cx.now).unwrap();
     let held = moved.clients.values().next().unwrap();
     assert_eq!((moved.notes.len(), held.started, held.notes["acr"].as_str()), (1, ago(500), "0"));

@@ -33,9 +33,10 @@ pub(super) struct Request {
 
 /// Checks a request, and then carries it out.
 pub(super) async fn run(cx: &Context, desk: &HelpDesk, request: &Request) -> Result<(), Error> {
-    let (admin, role) = (cx.core.admin(), query_role(cx).await?);
-    let (established, is_on) =
-        (desk.established_group(&cx.realm), cx.core.admin_permissions_enabled(&cx.realm));
+    let admin = cx.core.admin();
+    let role = query_role(cx).await?;
+    let established = desk.established_group(&cx.realm);
+    let is_on = cx.core.admin_permissions_enabled(&cx.realm);
     if let Some(conflict) = desk.conflict(cx).filter(|_| established.is_none() || !is_on) {
         return Err(invalid("", conflict));
     }
@@ -83,7 +84,8 @@ async fn query_role(cx: &Context) -> Result<&Role, Error> {
 
 /// Returns the existing group that the request names, or refuses it.
 fn adopted<'a>(cx: &'a Context, request: &Request, query_role: &Role) -> Result<Option<&'a Group>, Error> {
-    let (realm, name) = (&cx.realm, &request.group);
+    let realm = &cx.realm;
+    let name = &request.group;
     let Some(group) = realm.groups.find_by_path(name) else { return Ok(None) };
     // Prevents privilege escalation: anyone who registers would become an administrator.
     if parts::is_default(realm, group) {
@@ -166,7 +168,8 @@ async fn store_policies(
     group: &Group,
     members: &BTreeSet<String>,
 ) -> Result<(), Error> {
-    let (admin, desk) = (cx.core.admin(), HelpDesk::read(cx, realm).await?);
+    let admin = cx.core.admin();
+    let desk = HelpDesk::read(cx, realm).await?;
     let client = desk.client.as_ref().ok_or(Error::NotFound(EntityKind::Client))?;
     let nobody = json!({"description": "Never grants.", "type": "time", "notOnOrAfter": LONG_AGO});
     let protection = json!({

@@ -49,7 +49,8 @@ pub(super) fn section(cx: &Context, client: &Client) -> Section {
 
 async fn add(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let (client, back) = (&view.client, client_path(&view.client, "/setup"));
+    let client = &view.client;
+    let back = client_path(&view.client, "/setup");
     if !client.is_saml() {
         return Err(Error::NotFound(EntityKind::Client));
     }

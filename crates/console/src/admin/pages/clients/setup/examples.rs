@@ -53,7 +53,8 @@ fn path_of(url: &str) -> &str {
 
 pub(super) fn keycloak_js(values: &Values<'_>) -> Vec<String> {
     let [_, id, _, redirect] = values.quoted(string);
-    let (server, realm) = (string(values.server), string(values.realm));
+    let server = string(values.server);
+    let realm = string(values.realm);
     vec![format!(
         r#"// npm install keycloak-js
 import Keycloak from "keycloak-js";
@@ -93,7 +94,8 @@ if (!user) await users.signinRedirect();
 }
 
 pub(super) fn spring_login(values: &Values<'_>) -> Vec<String> {
-    let ([issuer, id, secret, redirect], method) = (values.quoted(spring), values.method());
+    let [issuer, id, secret, redirect] = values.quoted(spring);
+    let method = values.method();
     let properties = format!(
         "# application.yaml, with spring-boot-starter-oauth2-client
 spring.security.oauth2.client:
@@ -152,7 +154,8 @@ fn aspnet_https(values: &Values<'_>) -> (&'static str, String) {
 }
 
 pub(super) fn auth_js(values: &Values<'_>) -> Vec<String> {
-    let ([issuer, id, secret, _], method) = (values.quoted(string), values.method());
+    let [issuer, id, secret, _] = values.quoted(string);
+    let method = values.method();
     let configuration = format!(
         r#"// auth.js, with next-auth 5. Also set AUTH_SECRET and AUTH_URL in the environment.
 import NextAuth from "next-auth";
@@ -177,7 +180,8 @@ export const { GET, POST } = handlers;"#;
 }
 
 pub(super) fn allauth(values: &Values<'_>) -> Vec<String> {
-    let ([issuer, id, secret, _], method) = (values.quoted(string), values.method());
+    let [issuer, id, secret, _] = values.quoted(string);
+    let method = values.method();
     vec![format!(
         r#"# settings.py, with django-allauth[socialaccount] and its URLs under accounts/
 INSTALLED_APPS += ["allauth.socialaccount.providers.openid_connect"]
@@ -241,7 +245,8 @@ c.GenericOAuthenticator.allow_all = True"#
 }
 
 pub(super) fn authlib(values: &Values<'_>) -> Vec<String> {
-    let ([_, id, secret, redirect], method) = (values.quoted(string), values.method());
+    let [_, id, secret, redirect] = values.quoted(string);
+    let method = values.method();
     let discovery = string(&values.discovery());
     let path = string(path_of(values.redirect_uri));
     vec![format!(
@@ -381,7 +386,8 @@ pub(super) fn device(values: &Values<'_>) -> Vec<String> {
         start.extend(["code_challenge_method=S256", "\"code_challenge=$CODE_CHALLENGE\""]);
         poll.push("\"code_verifier=$CODE_VERIFIER\"");
     }
-    let (start, poll) = (curl(values, "auth/device", &start), curl(values, "token", &poll));
+    let start = curl(values, "auth/device", &start);
+    let poll = curl(values, "token", &poll);
     vec![
         format!("# Show user_code and verification_uri from the answer to the user.\n{start}"),
         format!("# Repeat at the answer's interval until the user has signed in.\n{poll}"),

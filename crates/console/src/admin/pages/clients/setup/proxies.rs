@@ -40,7 +40,8 @@ pub(super) fn section(cx: &Context, client: &Client) -> Section {
             + "."
     });
     let origin = origin.unwrap_or_else(|| format!("https://{EXAMPLE_HOST}"));
-    let (realm, client_id) = (query_value(&cx.realm.name), query_value(&client.client_id));
+    let realm = query_value(&cx.realm.name);
+    let client_id = query_value(&client.client_id);
     let path = format!("{}/realms/{realm}/forward-auth/{client_id}", cx.origin.root);
     let chosen = PROXIES.into_iter().find(|(id, ..)| cx.query.get("proxy") == Some(*id));
     let (id, name, example) = chosen.unwrap_or(PROXIES[0]);

@@ -3,7 +3,7 @@
 use keyraft_crypto::encoding;
 use keyraft_web::Fields;
 use keyraft_wire::saml::{
-    SamlDocument, Error,
+    Error, SamlDocument,
     binding::{Binding, ReceivedMessage},
     soap,
     xml::{Element, SAML, SAMLP},
@@ -38,7 +38,9 @@ pub(super) fn decode(text: &str) -> Result<ReceivedMessage, Error> {
     let text: String = text.split_whitespace().collect();
     let received = match text.find("SAMLRequest=").or_else(|| text.find("SAMLResponse=")) {
         Some(start) => match text[..start].find('?') {
-            Some(mark) => ReceivedMessage::from_query(text[mark + 1..].split('#').next().unwrap_or_default())?,
+            Some(mark) => {
+                ReceivedMessage::from_query(text[mark + 1..].split('#').next().unwrap_or_default())?
+            }
             None => from_body(&text)?,
         },
         None => from_value(&text)?,
@@ -58,7 +60,8 @@ fn from_xml(xml: &[u8]) -> Result<ReceivedMessage, Error> {
 /// A form body and a query differ only in whether the message is compressed.
 fn from_body(text: &str) -> Result<Option<ReceivedMessage>, Error> {
     let fields = Fields::read_up_to(text.as_bytes(), MAX_FIELDS).ok_or(Error::TooLarge("100 parameters"))?;
-    ReceivedMessage::from_form(fields.iter()).or_else(|error| ReceivedMessage::from_query(text).map_err(|_| error))
+    ReceivedMessage::from_form(fields.iter())
+        .or_else(|error| ReceivedMessage::from_query(text).map_err(|_| error))
 }
 
 fn from_value(text: &str) -> Result<Option<ReceivedMessage>, Error> {
@@ -77,7 +80,8 @@ pub(super) fn has_encrypted_name(document: &SamlDocument) -> bool {
 
 /// Lists the main values of a message. They are only shown, so they need no signature.
 pub(super) fn facts(received: &ReceivedMessage) -> Facts {
-    let (document, unverified) = (&received.document, received.document.accept_unsigned());
+    let document = &received.document;
+    let unverified = received.document.accept_unsigned();
     let root = unverified.element();
     let binding = match received.binding {
         Binding::Redirect => "Redirect",
