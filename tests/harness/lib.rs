@@ -79,8 +79,10 @@ pub use saml_program::SamlProgram;
 pub use scim::{ScimReceiver, scim_python};
 pub use security_key::{Ceremony, KeyAlgorithm, SecurityKey};
 pub use silent_mail::SilentMailServer;
-pub use skip::{skip, skip_without_proc};
-pub use tools::{conda_program, find_program, folder, node_modules, python_with, skip_without};
+pub use skip::skip;
+pub use tools::{
+    conda_program, find_program, folder, node_modules, python_with, skip_without, skip_without_proc,
+};
 pub use visitor::ClusterClient;
 pub use wait::{Wait, eventually, not_yet};
 pub use webauthn_page::WebAuthnPage;

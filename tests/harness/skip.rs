@@ -10,15 +10,6 @@ pub fn skip(why: &str) {
     say(&format!("SKIPPED: {name}: {why}"));
 }
 
-/// Reports the calling test as skipped, and returns `true`, on a system without Linux's `/proc`.
-pub fn skip_without_proc() -> bool {
-    let is_missing = !std::path::Path::new("/proc/self/status").exists();
-    if is_missing {
-        skip("it needs Linux's /proc");
-    }
-    is_missing
-}
-
 /// Writes a line past the test runner's capture.
 pub(crate) fn say(line: &str) {
     // One write, so that no child process splits the line. A closed standard error cannot be reported.

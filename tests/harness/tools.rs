@@ -123,3 +123,12 @@ fn run(command: &mut Command) -> Result<()> {
     }
     Ok(())
 }
+
+/// Reports the calling test as skipped, and returns `true`, on a system without Linux's `/proc`.
+pub fn skip_without_proc() -> bool {
+    let is_missing = !Path::new("/proc/self/status").exists();
+    if is_missing {
+        crate::skip("it needs Linux's /proc");
+    }
+    is_missing
+}

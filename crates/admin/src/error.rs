@@ -156,7 +156,7 @@ fn map_core_error(error: &keyraft_core::Error) -> (StatusCode, Value) {
             json!({"error": violation.error.as_str(), "error_description": violation.description}),
         ),
         E::Profile(faults) => (StatusCode::BAD_REQUEST, profile(faults)),
-        E::Unavailable(cause) if MapperFailure::of(&error).is_some() => (
+        E::Unavailable(cause) if MapperFailure::of(error).is_some() => (
             StatusCode::SERVICE_UNAVAILABLE,
             json!({"error": "mapper_failed", "error_description": cause.to_string()}),
         ),

@@ -12,8 +12,6 @@ pub(crate) mod theme;
 pub(crate) mod tools;
 mod transfer;
 
-use std::io::Write as _;
-
 use clap::{Args, Parser, Subcommand};
 pub(crate) use keyraft_apply::output::{print_error, print_line};
 

@@ -109,9 +109,9 @@ pub struct BrowserContext {
 impl BrowserContext {
     /// Emits an error event if the client got no response because a script mapper or a hook mapper failed.
     pub fn emit_mapper_failure(&self, core: &Core, error: &Error) {
-        if MapperFailure::of(&error).is_some() {
+        if MapperFailure::of(error).is_some() {
             core.events.emit(&MapperFailure::annotate(
-                &error,
+                error,
                 Event {
                     kind: EventType::LoginError.to_string(),
                     realm_id: self.realm.id.clone(),

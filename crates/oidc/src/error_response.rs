@@ -52,7 +52,7 @@ impl ErrorResponse {
                 ErrorCode::TemporarilyUnavailable,
                 "Too many failed logins from this IP address, try again later",
             ),
-            _ if MapperFailure::of(&error).is_some() => Self::new(
+            _ if MapperFailure::of(error).is_some() => Self::new(
                 StatusCode::SERVICE_UNAVAILABLE,
                 ErrorCode::TemporarilyUnavailable,
                 "A script or hook that adds claims failed, try again later",

@@ -155,9 +155,9 @@ fn emit_event(
     let event =
         || Event { error, ..event(req, kind, client_auth::claimed_client_id(req, params).as_deref()) };
     if let Err(IntrospectionError::Failure(cause)) = answer
-        && MapperFailure::of(&cause).is_some()
+        && MapperFailure::of(cause).is_some()
     {
-        return oidc.core.events.emit(&MapperFailure::annotate(&cause, event()));
+        return oidc.core.events.emit(&MapperFailure::annotate(cause, event()));
     }
     oidc.core.events.passed(&req.realm.settings, kind, event);
 }

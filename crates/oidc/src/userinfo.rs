@@ -200,9 +200,9 @@ async fn respond(oidc: &Oidc, req: &RealmRequest, method: &Method, in_form: InFo
                 }
             };
             if let UserinfoError::Failure(cause) = &error
-                && MapperFailure::of(&cause).is_some()
+                && MapperFailure::of(cause).is_some()
             {
-                oidc.core.events.emit(&MapperFailure::annotate(&cause, event()));
+                oidc.core.events.emit(&MapperFailure::annotate(cause, event()));
             } else {
                 oidc.core.events.passed(&req.realm.settings, EventType::UserInfoRequestError, event);
             }

@@ -66,7 +66,7 @@ pub struct RealmClosed(pub String);
 /// The cause of an [`Error::Unavailable`] for a legacy user store without a usable answer.
 #[derive(Debug, thiserror::Error)]
 #[error("{reason}: {0}", reason = RefusalReason::UserStoreFailed)]
-pub struct UserStoreFailure(pub String);
+pub struct UserStoreFailure(pub Box<dyn std::error::Error + Send + Sync>);
 
 impl Error {
     /// Whether a realm is unavailable because a migration has closed it.

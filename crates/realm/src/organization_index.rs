@@ -47,6 +47,7 @@ impl OrganizationIndex {
     }
 
     /// Returns a copy with a delta applied.
+    #[must_use]
     pub fn updated(&self, delta: &JournalDelta) -> Self {
         let mut next = self.clone();
         for id in &delta.ids {

@@ -39,6 +39,7 @@ impl RoleIndex {
     }
 
     /// Returns a copy with a delta applied.
+    #[must_use]
     pub fn updated(&self, delta: &JournalDelta) -> Self {
         let mut all = self.clone();
         for id in &delta.ids {

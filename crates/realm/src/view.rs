@@ -149,6 +149,7 @@ impl RealmView {
     }
 
     /// Returns what [`Self::of`] would build after the changes of a delta. Unchanged entities are shared.
+    #[must_use]
     pub fn updated(&self, delta: &JournalDelta) -> Self {
         let (groups, organization_groups) =
             GroupIndex::updated(&self.groups, &self.organization_groups, delta);

@@ -54,7 +54,7 @@ pub(super) fn describe(error: &Error, id: RequestId) -> (StatusCode, Vec<Problem
         Error::RateLimited => {
             (StatusCode::TOO_MANY_REQUESTS, "", "Too many requests. Try again in a minute.".to_owned())
         }
-        Error::Unavailable(_) if MapperFailure::of(&error).is_some() => {
+        Error::Unavailable(_) if MapperFailure::of(error).is_some() => {
             (StatusCode::SERVICE_UNAVAILABLE, "", "A script or hook that adds claims failed.".to_owned())
         }
         Error::Busy | Error::Unavailable(_) => {

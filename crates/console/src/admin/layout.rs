@@ -68,7 +68,7 @@ pub(super) fn sign_out_url(origin: &RequestOrigin, home: &Realm) -> String {
 
 /// The page for an error of a handler.
 pub(super) fn error_page(cx: &Context, error: &Error) -> Page {
-    let cause = MapperFailure::of(&error).map(|cause| Paragraph::new(format!("Cause: {cause}")));
+    let cause = MapperFailure::of(error).map(|cause| Paragraph::new(format!("Cause: {cause}")));
     describe(error, cx.id).with_all(cause).action(cx.link("Go to the home page", "home").button())
 }
 

@@ -81,7 +81,7 @@ pub(crate) async fn first_start(
     now: keyraft_model::UnixMs,
 ) -> anyhow::Result<bool> {
     if config.mode == Mode::Dev {
-        Transfer::new(&core).keep_masked_secrets();
+        Transfer::new(core).keep_masked_secrets();
     }
     let sources = if import { sources_to_import(config, &core.vault)? } else { Vec::new() };
     let store = &core.store;

@@ -173,7 +173,7 @@ impl<'a> Tree<'a> {
             let id = self.nodes.len();
             match provider.map(|provider| provider.kind) {
                 Some(FlowProviderKind::Condition(condition)) => {
-                    self.nodes[parent].conditions.push((id, condition))
+                    self.nodes[parent].conditions.push((id, condition));
                 }
                 _ => self.nodes[parent].steps.push(id),
             }

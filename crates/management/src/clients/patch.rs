@@ -87,6 +87,6 @@ fn as_update(
     // Otherwise an update of the redirect URIs would derive web origins from them.
     update.entry("webOrigins").or_insert_with(|| json!(base.web_origins));
     let update = ClientInput::from_object(update)?;
-    let rotation = updater::check_result(&updater, realm, Some(&base), &update)?;
+    let rotation = updater::check_result(updater, realm, Some(&base), &update)?;
     Ok((base, update, UpdateKind::Admin(rotation)))
 }

@@ -253,7 +253,7 @@ fn require_manager<'a>(
     let tree = Tree::of(realm, Some(group));
     match tree.for_permissions(actor) {
         Tree::Realm => {
-            actor.require(realm, Permission::ManageGroupMembership, AdminResource::Group(group))?
+            actor.require(realm, Permission::ManageGroupMembership, AdminResource::Group(group))?;
         }
         Tree::Organization(id) => {
             actor.require(realm, Permission::ManageMembers, AdminResource::Organization(&id.into()))?;

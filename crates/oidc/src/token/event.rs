@@ -110,7 +110,7 @@ impl GrantEvents<'_> {
         let event = self.event(self.kind().error(), client);
         let mut event = Event { session_id, error: name, details, ..event };
         if let TokenError::Failure(cause) | TokenError::Grant(GrantError::Failure(cause)) = error {
-            event = MapperFailure::annotate(&cause, event);
+            event = MapperFailure::annotate(cause, event);
         }
         let event = self.oidc.core.with_directory_reason(&self.req.realm, event);
         self.oidc.core.events.emit(&event);

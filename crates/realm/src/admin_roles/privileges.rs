@@ -62,6 +62,7 @@ impl Privileges {
 
     /// The permissions for a request to `realm`. `<realm>-realm` in `master` has no `realm-admin`, so holding all its
     /// roles stands for it.
+    #[must_use]
     pub fn in_realm(self, realm: &RealmId) -> Self {
         Self { complete: self.roles(realm).is_complete().then(|| realm.clone()), ..self }
     }

@@ -379,7 +379,7 @@ async fn migration_state_follows_only_the_last_run_and_goes_with_its_realm() {
             found.map(|found| (found.phase, found.is_complete()))
         };
         let open = async |run: &MigrationRun| {
-            realm_migrations::open(db, &run.realm, &run.id, at(7)).await.expect("answers")
+            realm_migrations::open(db, &run.realm, &run.id, at(7)).await.expect("answers");
         };
         realm_migrations::begin(db, old).await.expect("begins");
         realm_migrations::begin(db, new).await.expect("begins");

@@ -133,7 +133,7 @@ impl Exported {
             KeycloakEntityKind::ClientScope => self.add_list(&realm["clientScopes"], "name", None),
             KeycloakEntityKind::Organization => self.add_list(&realm["organizations"], "name", None),
             KeycloakEntityKind::IdentityProvider => {
-                self.add_list(&realm["identityProviders"], "alias", Some("config"))
+                self.add_list(&realm["identityProviders"], "alias", Some("config"));
             }
             KeycloakEntityKind::Component => {
                 for provider in [KEY_PROVIDER, USER_STORAGE] {

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use keyraft_core::{Core, Error, RealmView, identity::actor::Actor};
 use keyraft_model::UnixMs;
 use keyraft_realm::admin_roles::{AdminRole, Principal};
-use keyraft_transfer::{Transfer, import};
+use keyraft_transfer::import;
 use serde_json::{Value, json};
 
 use crate::support::{Folder, TestDatabase, administrator, node};
@@ -115,7 +115,7 @@ impl CoreError for keyraft_management::flows::FlowError {
 macro_rules! denied {
     ($lab:ident; $($access:ident $operation:ident($($argument:expr),*);)*) => {
         $(denied!(@$access $lab, stringify!($operation), async |actor| {
-            Box::pin($Transfer::new(&lab.core).$operation(actor, $($argument),*)).await.map_err(super::CoreError::into_core)
+            Box::pin(keyraft_transfer::Transfer::new(&$lab.core).$operation(actor, $($argument),*)).await.map_err(super::CoreError::into_core)
         });)*
     };
     (@read $lab:ident, $name:expr, $call:expr) => { $lab.denies_read($name, $call).await };

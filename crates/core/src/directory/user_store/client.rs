@@ -79,7 +79,7 @@ impl<'a> Client<'a> {
     }
 
     fn failed(self, username: &str, error: HookError) -> Error {
-        let failure = UserStoreFailure(error.to_string());
+        let failure = UserStoreFailure(Box::new(error));
         let reason = failure.to_string();
         let details = [
             ("username", username),

@@ -24,6 +24,7 @@ impl DeletedEntities {
     }
 
     /// Adds entities.
+    #[must_use]
     pub fn and(mut self, kind: EntityType, ids: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
         self.entities.extend(ids.into_iter().map(|id| (kind, id.as_ref().to_owned())));
         self

@@ -126,7 +126,7 @@ impl Fill {
             backlog.needs_scan |= is_full;
             match event {
                 AppliedEvent::SignedIn(realm, user) => {
-                    backlog.users.extend((!is_full).then_some((realm, user)))
+                    backlog.users.extend((!is_full).then_some((realm, user)));
                 }
                 AppliedEvent::Changed(change) => {
                     let Some(kind) = ChangeKind::parse(&change.kind) else { continue };

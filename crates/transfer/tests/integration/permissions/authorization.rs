@@ -1,10 +1,7 @@
 //! Operations on the resource server of a client.
 
-use keyraft_core::authorization::{
-    representation::{
-        PolicyInput, PolicyQuery, ResourceInput, ResourceQuery, ResourceServerInput, ScopeInput, ScopeQuery,
-    },
-    requester::RequesterOrigin,
+use keyraft_core::authorization::representation::{
+    PolicyInput, PolicyQuery, ResourceInput, ResourceQuery, ResourceServerInput, ScopeInput, ScopeQuery,
 };
 use keyraft_management::authorization::{EvaluationInput, PolicyView, TrialToken};
 use keyraft_model::{AuthzScopeId, JsonObject, PolicyId, ResourceId};
@@ -25,7 +22,6 @@ async fn resource_server_operations_are_denied_without_permission() {
     let policy = PolicyId::from("p");
     let view = PolicyView::default();
     let trial = EvaluationInput::default();
-    let origin = RequesterOrigin::default();
 
     denied! { lab;
         read view_resource_server(realm, api);
