@@ -25,7 +25,7 @@ use std::{fmt, ops::Deref, sync::Arc};
 
 use keyraft_cluster::Cluster;
 use keyraft_crypto::{password::Hasher, seal::DataKeys};
-use keyraft_model::{ErasedArc, UnixMs};
+use keyraft_model::ErasedArc;
 use keyraft_store::Db;
 
 use crate::{
@@ -186,11 +186,6 @@ impl Core {
             client_addresses: auth::abuse_limits::ClientAddresses::default(),
             keeps_masked_secrets: false.into(),
         }))
-    }
-
-    /// Returns the cluster's time.
-    pub async fn now(&self) -> Result<UnixMs, Error> {
-        Ok(self.cluster.view().await?.now())
     }
 }
 

@@ -43,9 +43,9 @@ impl Invited {
     ) -> Result<Result<Self, PageError>, Error> {
         let found = Self::find(core, realm, &InvitationId::from(token.jti.as_str()), now).await?;
         Ok(found.and_then(|found| {
-            let of = &found.invitation;
-            let is_same =
-                token.org_id.as_ref() == Some(&of.organization) && token.eml.as_ref() == Some(&of.email);
+            let invitation = &found.invitation;
+            let is_same = token.org_id.as_ref() == Some(&invitation.organization)
+                && token.eml.as_ref() == Some(&invitation.email);
             if is_same { Ok(found) } else { Err(PageError::StaleInviteOrgLink) }
         }))
     }

@@ -136,17 +136,31 @@ pub fn group_names<'a>(
 }
 
 /// Returns the paths of the organization's groups that the user is a direct member of.
-pub fn organization_group_paths(realm: &RealmView, user: &UserRecord, of: &Organization) -> Vec<String> {
-    let groups = organization_groups(realm, user, of).into_iter();
+pub fn organization_group_paths(
+    realm: &RealmView,
+    user: &UserRecord,
+    organization: &Organization,
+) -> Vec<String> {
+    let groups = organization_groups(realm, user, organization).into_iter();
     groups.map(|group| realm.organization_groups.path(&group.id)).collect()
 }
 
 /// Returns the effective roles of the organization's groups that the user is a direct member of.
-pub fn organization_roles<'a>(realm: &'a RealmView, user: &UserRecord, of: &Organization) -> Vec<&'a Role> {
-    realm.roles.effective(organization_groups(realm, user, of).into_iter().flat_map(|group| &group.roles))
+pub fn organization_roles<'a>(
+    realm: &'a RealmView,
+    user: &UserRecord,
+    organization: &Organization,
+) -> Vec<&'a Role> {
+    realm
+        .roles
+        .effective(organization_groups(realm, user, organization).into_iter().flat_map(|group| &group.roles))
 }
 
-fn organization_groups<'a>(realm: &'a RealmView, user: &UserRecord, of: &Organization) -> Vec<&'a Group> {
-    let is_there = |group: &&Group| of_group(realm, &group.id) == Some(of.id.as_str());
+fn organization_groups<'a>(
+    realm: &'a RealmView,
+    user: &UserRecord,
+    organization: &Organization,
+) -> Vec<&'a Group> {
+    let is_there = |group: &&Group| of_group(realm, &group.id) == Some(organization.id.as_str());
     user.groups.iter().filter_map(|id| realm.organization_groups.find(id)).filter(is_there).collect()
 }

@@ -113,10 +113,10 @@ impl Transfer<'_> {
             missing.retain(|id| held.iter().all(|role| role.id != *id));
         }
         if !client.is_empty() && !missing.is_empty() {
-            let of = &master.id;
+            let realm_id = &master.id;
             let id = &user.user.id;
             let missing = &missing;
-            self.write(async |tx| role_lists::add(&tx, of, RolesOf::User(id), missing).await).await?;
+            self.write(async |tx| role_lists::add(&tx, realm_id, RolesOf::User(id), missing).await).await?;
         }
         Ok(())
     }

@@ -19,9 +19,9 @@ async fn delete_row(data: &Path, realm: &Realm<'_>, id: &str) -> Result<()> {
     let settings = DbSettings::new(format!("sqlite:{}", data.join("keyraft.db").display()));
     let key = tokio::fs::read_to_string(data.join("master.key")).await?;
     let (db, _) = seal::open_store(&settings, &MasterKeys::parse([key.trim()])?, "run").await?;
-    let of = &RealmId::from(read(realm, "").await?["id"].as_str().context("no id")?);
+    let realm_id = &RealmId::from(read(realm, "").await?["id"].as_str().context("no id")?);
     let id = &UserId::from(id);
-    db.write(async |tx| users::delete(&tx, of, id).await).await?;
+    db.write(async |tx| users::delete(&tx, realm_id, id).await).await?;
     db.close().await;
     Wait::timeouts(2)
         .until(async || {

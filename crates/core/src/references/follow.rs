@@ -83,12 +83,18 @@ impl Rename<'_> {
 
     /// Whether a reference also fits another entity. Names may contain dots and slashes, so a rename could otherwise point a
     /// mapper at a stronger role or group.
-    async fn names_another(&self, tx: &Tx, of: &RealmId, kind: Kind, name: &str) -> Result<bool, Error> {
+    async fn names_another(
+        &self,
+        tx: &Tx,
+        realm_id: &RealmId,
+        kind: Kind,
+        name: &str,
+    ) -> Result<bool, Error> {
         let is_own = |id: &str| self.from.ids.iter().any(|own| own == id);
         match kind {
             Kind::Group | Kind::GroupName | Kind::OrganizationGroup => {
                 let all = GroupIndex::new(
-                    groups::list(tx, of).await?.into_iter().map(|found| found.value).collect(),
+                    groups::list(tx, realm_id).await?.into_iter().map(|found| found.value).collect(),
                 );
                 let organization =
                     |group: &Group| all.with_ancestors(&group.id).last().and_then(|top| top.parent.clone());
@@ -102,8 +108,8 @@ impl Rename<'_> {
                     .any(|group| !is_own(group.id.as_str()) && organization(group) == own))
             }
             Kind::Role | Kind::WorkflowRole | Kind::Listed(AccessList::ClientRoles) => {
-                let readings = role_readings(tx, of, kind, name).await?;
-                let mut all = roles::list(tx, of).await?.into_iter().map(|found| found.value);
+                let readings = role_readings(tx, realm_id, kind, name).await?;
+                let mut all = roles::list(tx, realm_id).await?.into_iter().map(|found| found.value);
                 Ok(all.any(|role| {
                     !is_own(role.id.as_str())
                         && readings.iter().any(|(client, name)| role.client == *client && role.name == *name)

@@ -4,7 +4,9 @@
 use std::sync::Arc;
 
 use futures::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
-use keyraft_model::{ClientUuid, Consent, Credential, CredentialSummary, Realm, RealmId, UserId, text};
+use keyraft_model::{
+    ClientUuid, Consent, Credential, CredentialSummary, Realm, RealmId, UnixMs, UserId, text,
+};
 use keyraft_realm::error::RealmClosed;
 use keyraft_store::{
     credentials,
@@ -130,13 +132,13 @@ impl Core {
     /// Reads a client that is not cached, by its id.
     fn load_client_by_id<'a>(
         &'a self,
-        of: &'a RealmId,
+        realm_id: &'a RealmId,
         id: &'a ClientUuid,
     ) -> BoxFuture<'a, Result<Option<Arc<ClientView>>, Error>> {
         let copied = self
-            .client_from_disk_cache(of, DiskCacheKey::ClientId(of.as_str(), id.as_str()))
+            .client_from_disk_cache(realm_id, DiskCacheKey::ClientId(realm_id.as_str(), id.as_str()))
             .map(|found| found.map(Some));
-        or_cached(self.shared_client(of, ClientKey::Id(id.clone())).boxed(), copied.boxed()).boxed()
+        or_cached(self.shared_client(realm_id, ClientKey::Id(id.clone())).boxed(), copied.boxed()).boxed()
     }
 
     /// Returns a user by id, with roles and groups.
@@ -144,24 +146,24 @@ impl Core {
         self.record(&realm.id, id).await
     }
 
-    async fn record(&self, of: &RealmId, id: &UserId) -> Result<Option<Arc<UserRecord>>, Error> {
-        if let Some(user) = self.caches.user(of, id) {
+    async fn record(&self, realm_id: &RealmId, id: &UserId) -> Result<Option<Arc<UserRecord>>, Error> {
+        if let Some(user) = self.caches.user(realm_id, id) {
             return Ok(Some(user));
         }
         if is_unstorable(id.as_str()) {
             return Ok(None);
         }
-        self.load_user(of, id).await
+        self.load_user(realm_id, id).await
     }
 
     /// Reads a user who is not cached.
     fn load_user<'a>(
         &'a self,
-        of: &'a RealmId,
+        realm_id: &'a RealmId,
         id: &'a UserId,
     ) -> BoxFuture<'a, Result<Option<Arc<UserRecord>>, Error>> {
-        let copied = self.user_from_disk_cache(of, id).map(|found| found.map(Some));
-        or_cached(self.shared_user(of, id).boxed(), copied.boxed()).boxed()
+        let copied = self.user_from_disk_cache(realm_id, id).map(|found| found.map(Some));
+        or_cached(self.shared_user(realm_id, id).boxed(), copied.boxed()).boxed()
     }
 
     /// As [`Core::find_user`], without asking any provider.
@@ -290,5 +292,10 @@ impl Core {
     /// The summaries of all realms, by name.
     pub async fn list_realm_summaries(&self) -> Result<Vec<RealmSummary>, Error> {
         Ok(realm_lists::summaries(&self.store).await?)
+    }
+
+    /// Returns the cluster's time.
+    pub async fn now(&self) -> Result<UnixMs, Error> {
+        Ok(self.cluster.view().await?.now())
     }
 }

@@ -80,7 +80,7 @@ fn redirect_url(representation: &OrganizationInput) -> Result<Option<String>, Er
 fn domains(
     view: &RealmView,
     representation: &OrganizationInput,
-    of: &Organization,
+    organization: &Organization,
 ) -> Result<Vec<Domain>, Error> {
     let mut domains: Vec<Domain> = Vec::new();
     for representation in representation.domains.as_deref().unwrap_or_default() {
@@ -92,7 +92,9 @@ fn domains(
         if !is_domain(&name) {
             return Err(invalid("domains", format!("Invalid domain format: {name}")));
         }
-        if let Some(other) = view.organizations.find_by_domain(&name).filter(|other| other.id != of.id) {
+        if let Some(other) =
+            view.organizations.find_by_domain(&name).filter(|other| other.id != organization.id)
+        {
             let other = &other.name;
             let realm = &view.name;
             let taken = format!("Domain {name} is already linked to organization {other} in realm {realm}");

@@ -61,13 +61,13 @@ pub(super) async fn proceed(
     state: &WorkflowState,
     now: UnixMs,
 ) -> Result<(), Error> {
-    let of = &resolved.realm.id;
+    let realm_id = &resolved.realm.id;
     let workflow = resolved.workflow;
     let from = &state.search;
     let mut to = ScheduledSearch { at: NEVER, after: String::new(), found: 0 };
     let mut new = Vec::new();
     if let Some(schedule) = workflow.schedule {
-        let mut page = candidates::after(&core.store, of, workflow, &from.after).await?;
+        let mut page = candidates::after(&core.store, realm_id, workflow, &from.after).await?;
         let mut last = page.last().map(|candidate| candidate.name.clone());
         let mut found = from.found;
         page.retain(|candidate| !candidate.is_in_progress);
@@ -91,8 +91,8 @@ pub(super) async fn proceed(
     let to = &to;
     let new = &new;
     core.write(async |tx| {
-        if workflows::advance_search(&tx, of, state, to).await? {
-            runs::insert(&tx, of, new).await?;
+        if workflows::advance_search(&tx, realm_id, state, to).await? {
+            runs::insert(&tx, realm_id, new).await?;
         }
         Ok(())
     })

@@ -125,11 +125,11 @@ async fn bulk_user_insert_is_complete_and_atomic() {
         assert!(is_taken(&refused) && nobody == 0);
         assert_eq!(users::count(db, id, &UserQuery::default()).await.expect("counts"), 300);
         for number in [0, 127, 128, 299] {
-            let of = UserId::from(format!("id{number}"));
-            let found = users::load(db, id, &of).await.expect("reads").expect("is there").value;
+            let user_id = UserId::from(format!("id{number}"));
+            let found = users::load(db, id, &user_id).await.expect("reads").expect("is there").value;
             assert_eq!(found.user.username, format!("person{number}"));
             assert_eq!((found.roles.as_slice(), found.groups.as_slice()), (&roles[..], &groups[..]));
-            let held = credentials::list(db, id, &of).await.expect("reads");
+            let held = credentials::list(db, id, &user_id).await.expect("reads");
             assert_eq!((&*held[0].value.secret_data, held[0].value.priority), ("s3cret", 10));
         }
         let query = UserQuery { attributes: vec![("shoe".into(), "128".into())], ..UserQuery::default() };

@@ -24,11 +24,11 @@ pub(super) fn build(representation: &mut Representation, names: &mut Names) -> R
 pub(super) fn tree(
     top: Vec<Value>,
     path: &str,
-    of: Option<&OrganizationId>,
+    organization_id: Option<&OrganizationId>,
     names: &mut Names,
 ) -> Result<Vec<Group>, Error> {
     let mut groups = Vec::new();
-    let root = of.map(|id| (GroupId::from(id.as_str()), String::new()));
+    let root = organization_id.map(|id| (GroupId::from(id.as_str()), String::new()));
     let mut open = numbered(top, path, root.as_ref(), 0);
     open.reverse();
     while let Some((value, path, parent, depth)) = open.pop() {
@@ -56,7 +56,7 @@ pub(super) fn tree(
         let known_as = declared_path
             .filter(|declared_path| declared_path.replace("~/", "/") == place)
             .unwrap_or_else(|| place.clone());
-        if of.is_none() && names.groups.insert(known_as, group.id.clone()).is_some() {
+        if organization_id.is_none() && names.groups.insert(known_as, group.id.clone()).is_some() {
             return Err(invalid_at(&path, &format!("the group {place:?} is duplicated")));
         }
         let below = (group.id.clone(), place);

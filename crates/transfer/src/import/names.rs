@@ -56,11 +56,11 @@ impl Names {
         if let Ok(found) = self.role(client, name, path) {
             return Ok(found);
         }
-        let of = client.map(|client| self.client(client, path)).transpose()?;
+        let client_uuid = client.map(|client| self.client(client, path)).transpose()?;
         let role = Role {
             id: keyraft_crypto::random::uuid().into(),
             name: name.to_owned(),
-            client: of,
+            client: client_uuid,
             ..Role::default()
         };
         self.roles.insert((client.map(str::to_owned), name.to_owned()), role.id.clone());

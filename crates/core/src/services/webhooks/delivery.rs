@@ -307,18 +307,23 @@ fn settled(
 
 /// Disables an endpoint, unless an administrator has replaced the URL that is gone.
 async fn disable(round: &Round, queue: &WebhookQueue, url: &str) -> Result<(), Error> {
-    let of = &queue.realm;
+    let realm_id = &queue.realm;
     let id = &ComponentId::from(queue.endpoint.as_str());
     let _connection = round.connections.acquire().await;
     let written = round.core.write(async |tx: Tx| {
-        let Some(found) = components::find(&tx, of, id).await? else { return Ok(false) };
+        let Some(found) = components::find(&tx, realm_id, id).await? else { return Ok(false) };
         let stored = Webhook::from_component(&found.value).filter(|it| it.enabled && it.url == url);
         let Some(webhook) = stored else { return Ok(false) };
-        components::update(&tx, of, &Webhook { enabled: false, ..webhook }.to_component(), found.ver).await?;
+        components::update(&tx, realm_id, &Webhook { enabled: false, ..webhook }.to_component(), found.ver)
+            .await?;
         Ok::<_, StoreError>(true)
     });
     if written.await? {
-        tracing::warn!(realm = of.as_str(), webhook = id.as_str(), "webhook answered 410 Gone; disabled it");
+        tracing::warn!(
+            realm = realm_id.as_str(),
+            webhook = id.as_str(),
+            "webhook answered 410 Gone; disabled it"
+        );
     }
     Ok(())
 }
