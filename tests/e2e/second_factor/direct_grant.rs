@@ -34,6 +34,9 @@ async fn password_grant_refuses_a_user_whom_a_flow_in_use_asks_for_an_email_as_s
             continue;
         }
         assert_eq!(reply.text("error_description")?, REFUSED, "{flow}");
+        let carol = realm.person_with("carol", json!({ "emailVerified": false })).await?;
+        let unverified = password_grant(&shop, &carol, "openid").await?;
+        assert_eq!(unverified.text("error_description")?, REFUSED, "{flow}");
         let bob = realm.person_with_otp("bob").await?;
         let code = code_now(&bob.otp_secret);
         let form =

@@ -46,7 +46,7 @@ pub(super) async fn asked_by(
 }
 
 /// Whether a user has this factor. A verified email address is one without a stored credential.
-pub(super) fn has_factor(realm: &RealmView, user: &UserRecord, held: &[&str], kind: &str) -> bool {
+fn has_factor(realm: &RealmView, user: &UserRecord, held: &[&str], kind: &str) -> bool {
     held.contains(&kind) || (kind == EMAIL_FACTOR && ChallengeRecipient::of(realm, Some(user)).is_ok())
 }
 

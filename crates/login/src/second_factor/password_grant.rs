@@ -9,7 +9,7 @@ use keyraft_model::{
 };
 use keyraft_realm::flows::providers::EMAIL_FACTOR;
 
-use super::asked::{demands_of, flows_in_use, has_factor};
+use super::asked::{demands_of, flows_in_use};
 use crate::flow::dry_run::Demands;
 
 /// Whether a flow in use asks a user with credentials of these types for a factor that the password grant cannot verify.
@@ -40,7 +40,10 @@ fn unverifiable_factors(realm: &RealmView, user: &UserRecord, held: &[&str]) -> 
     // Keycloak admits the users of security keys, and their scripts may rely on that.
     let key = realm.setting(SECOND_FACTOR_KEY_IN_PASSWORD_GRANT).then_some(WEBAUTHN);
     let kinds = [SMS, EMAIL_FACTOR].into_iter().chain(key);
-    kinds.filter(|kind| has_factor(realm, user, held, kind) && has_step_for(realm, kind)).collect()
+    // An unverified address counts too. Otherwise changing the address would turn the factor off.
+    let has_address = user.user.email.as_deref().is_some_and(|email| !email.is_empty());
+    let has = |kind: &str| if kind == EMAIL_FACTOR { has_address } else { held.contains(&kind) };
+    kinds.filter(|kind| has(kind) && has_step_for(realm, kind)).collect()
 }
 
 fn asks_for_any(flows: &[Demands], factors: &[&str]) -> bool {
