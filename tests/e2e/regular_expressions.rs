@@ -139,6 +139,15 @@ async fn authorization_policy_keeps_its_unsupported_pattern_when_saved_again() -
         assert_eq!(keyraft.read(&realm.path(generic)).await?["config"]["pattern"], POSSESSIVE, "{path}");
     }
 
+    let stored = keyraft.read(&realm.path(generic)).await?;
+    for (path, update) in [
+        (typed, json!({"name": "outsiders"})),
+        (generic, json!({"name": "outsiders", "type": "regex", "config": {}})),
+    ] {
+        keyraft.admin(Method::PUT, &realm.path(path), Some(update)).await?;
+        assert_eq!(keyraft.read(&realm.path(generic)).await?["config"], stored["config"], "{path}");
+    }
+
     for (pattern, expected) in [("(?<=a)b", 400), ("[a-z]+a", 201), (POSSESSIVE, 400)] {
         let policy = json!({"name": "outsiders", "targetClaim": "team", "pattern": pattern});
         assert_eq!(status(&realm, Method::PUT, typed, &policy).await?, expected, "{pattern}");

@@ -144,6 +144,25 @@ fn lacks_settings(kind: &str, input: &PolicyInput) -> bool {
     }
 }
 
+/// Keeps the stored claim and pattern where an update has none. Without either, a negative policy would admit everybody.
+fn regex(input: &PolicyInput, stored: Option<&Rule>) -> Rule {
+    let mut claim = input.target_claim.clone().filter(|text| !text.is_empty());
+    let mut pattern = input.pattern.clone().filter(|text| !text.is_empty());
+    let mut in_context = input.target_context_attributes;
+    if let Some(Rule::Regex { target_claim, pattern: stored_pattern, target_context_attributes }) = stored {
+        if claim.is_none() {
+            claim = Some(target_claim.clone());
+            in_context = Some(*target_context_attributes);
+        }
+        pattern.get_or_insert_with(|| stored_pattern.clone());
+    }
+    Rule::Regex {
+        target_claim: claim.unwrap_or_default(),
+        pattern: pattern.unwrap_or_default(),
+        target_context_attributes: in_context.unwrap_or_default(),
+    }
+}
+
 /// Resolves the names in the settings of one policy.
 pub(super) struct Resolver<'a> {
     pub(super) realm: &'a RealmView,
@@ -163,7 +182,7 @@ impl<'a> Resolver<'a> {
         // The typed form keeps these settings if it lacks them.
         let kept = stored.filter(|_| input.config.is_none());
         // It does not show the settings that an import has refused. With empty ones, the policy could start to grant.
-        if let Some(refused @ Rule::Other { provider }) = kept
+        if let Some(refused @ Rule::Other { provider }) = stored
             && provider == kind
             && lacks_settings(kind, input)
         {
@@ -196,11 +215,7 @@ impl<'a> Resolver<'a> {
             }
             "client-scope" => Rule::ClientScope { client_scopes: self.client_scopes(input)? },
             "time" => Rule::Time(Box::new(input.time.clone().unwrap_or_default())),
-            "regex" => Rule::Regex {
-                target_claim: input.target_claim.clone().unwrap_or_default(),
-                pattern: input.pattern.clone().unwrap_or_default(),
-                target_context_attributes: input.target_context_attributes.unwrap_or_default(),
-            },
+            "regex" => regex(input, stored),
             "aggregate" => Rule::Aggregate,
             "resource" => Rule::Resource,
             "scope" => Rule::Scope,
