@@ -100,6 +100,7 @@ pub(crate) async fn by_container(cx: &Context, ids: &[RoleId]) -> Result<Reply, 
         of_clients.insert(client_id, mapped);
     }
     if !of_clients.is_empty() {
+        of_clients.sort_keys();
         shown.insert("clientMappings".to_owned(), of_clients.into());
     }
     Ok(Reply::Json(shown.into()))
