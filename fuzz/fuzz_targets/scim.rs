@@ -13,7 +13,7 @@ use libfuzzer_sys::fuzz_target;
 use serde_json::Value;
 
 use self::{
-    mapping::{Field, Kind, Mapping},
+    mapping::{Field, Kind, ScimMapping},
     source::{
         filter::{self, Path, conditions},
         json,
@@ -26,7 +26,7 @@ const MAX_LENGTH: usize = 2048;
 fuzz_target!(|text: &str| {
     if let Ok(parsed) = filter::parse(text) {
         for kind in [Kind::Text, Kind::Created, Kind::Active, Kind::Emails] {
-            let _ = conditions::of_users(&Mapping(Field { kind, attribute: String::new() }), &parsed);
+            let _ = conditions::of_users(&ScimMapping(Field { kind, attribute: String::new() }), &parsed);
         }
     }
     if let Ok(Path { selector: Some(selector), .. }) = Path::parse(text) {
@@ -77,9 +77,9 @@ mod mapping {
         pub attribute: String,
     }
 
-    pub struct Mapping(pub Field);
+    pub struct ScimMapping(pub Field);
 
-    impl Mapping {
+    impl ScimMapping {
         pub fn find(&self, _: &str) -> Option<(&Field, Option<&'static str>)> {
             Some((&self.0, None))
         }
