@@ -72,9 +72,9 @@ async fn trusted_device_skips_the_second_factor_of_its_users_only() -> Result<()
     assert!(Device::answering(&shop, &alice, "no").await?.0.is_empty());
     assert!(held(&realm, &alice, KIND).await?.is_empty());
     let hers = Device::answering(&shop, &alice, "yes").await?;
-    let his = Device::answering(&shop, &bob, "yes").await?;
-    let shared = Device([hers.0.clone(), his.0.clone()].concat());
-    let swapped = Device(vec![(his.0[0].0.clone(), hers.0[0].1.clone())]);
+    let bobs = Device::answering(&shop, &bob, "yes").await?;
+    let shared = Device([hers.0.clone(), bobs.0.clone()].concat());
+    let swapped = Device(vec![(bobs.0[0].0.clone(), hers.0[0].1.clone())]);
 
     assert!(shared.skips_otp(&shop, &alice).await? && shared.skips_otp(&shop, &bob).await?);
     assert!(!hers.skips_otp(&shop, &bob).await? && !swapped.skips_otp(&shop, &bob).await?);
