@@ -267,6 +267,10 @@ impl Members {
         if applied < target {
             return Some(format!("catching up: {applied} of {target} entries are applied"));
         }
+        // Until then, a recovery would refuse this disk, and a restart would not notice that its log is missing.
+        if !self.was_formed() {
+            return Some("starting".to_owned());
+        }
         let off = (*lock(&self.clock_off))?;
         Some(format!("the clock is {off} ms off the other nodes' clocks"))
     }
