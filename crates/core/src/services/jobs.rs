@@ -15,6 +15,7 @@ use keyraft_cluster::{
     command::{Command, CommandOutcome},
 };
 use keyraft_model::DurationMs;
+use keyraft_store::leases::LeaseRenewal;
 use tokio::{sync::Notify, task::JoinSet};
 
 use crate::{
@@ -28,6 +29,7 @@ const LEASE: &str = "jobs";
 const LEASE_DURATION: Duration = Duration::from_secs(6);
 /// The interval at which the holder renews the lease and other nodes try to acquire it.
 const LEASE_INTERVAL: Duration = Duration::from_secs(2);
+const RENEWAL: LeaseRenewal = LeaseRenewal { name: LEASE, interval: LEASE_INTERVAL, span: LEASE_DURATION };
 
 /// This node's state of the job lease.
 #[derive(Clone, Debug, Default)]
@@ -100,29 +102,32 @@ pub async fn run(core: Core, jobs: Vec<Job>, heartbeat: TaskHeartbeat) {
     let holder = keyraft_crypto::random::uuid();
     // Dropping this value aborts the jobs, also if this loop panics.
     let _work: JoinSet<()> = jobs.into_iter().map(|job| repeat(core.clone(), job)).collect();
-    while !core.store.is_closed() && request_lease(&core, &holder).await {
+    let request = || {
         heartbeat.tick();
+        request_lease(&core, &holder)
+    };
+    while !core.store.is_closed() && !*core.job_lease.is_released.lock().await {
+        match request().await {
+            Ok(true) => drop(RENEWAL.until_lost(|_| request()).await),
+            Ok(false) => {}
+            Err(error) => tracing::debug!(%error, "failed to acquire the job lease"),
+        }
         tokio::time::sleep(LEASE_INTERVAL).await;
     }
     core.job_lease.set(None);
 }
 
-/// Tries to acquire or renew the lease. Returns `false` if this node has released it for good.
-async fn request_lease(core: &Core, holder: &str) -> bool {
+/// Tries to acquire or renew the lease, and returns whether it is held. After an error, it is held until it expires.
+async fn request_lease(core: &Core, holder: &str) -> Result<bool, Error> {
     let is_released = core.job_lease.is_released.lock().await;
-    if *is_released {
-        return false;
-    }
     let requested_at = Instant::now();
-    // A response that arrives after the lease's duration is meaningless.
-    match tokio::time::timeout(LEASE_DURATION, acquire_lease(&core.cluster, holder)).await {
-        Ok(Ok(true)) => core.job_lease.set(Some(requested_at + LEASE_DURATION)),
-        Ok(Ok(false)) => core.job_lease.set(None),
-        // A node that cannot reach the Raft log keeps its lease until it expires.
-        Ok(Err(error)) => tracing::debug!(%error, "failed to renew the job lease"),
-        Err(_) => tracing::debug!("timed out renewing the job lease"),
-    }
-    true
+    let is_held = !*is_released && !core.store.is_closed() && {
+        // A response that arrives after the lease's duration is meaningless.
+        let acquired = tokio::time::timeout(LEASE_DURATION, acquire_lease(&core.cluster, holder)).await;
+        acquired.map_err(|_| Error::Internal("the Raft log did not answer in time".to_owned()))??
+    };
+    core.job_lease.set(is_held.then(|| requested_at + LEASE_DURATION));
+    Ok(is_held)
 }
 
 /// Runs the jobs of a standalone node until the store is closed. No other node could run them, so no lease is written.
