@@ -291,7 +291,7 @@ fn explain(config: &Config, error: OpenError) -> anyhow::Error {
     let mut problem = Problem::new("db.tls_mode", format!("TLS with the database failed: {reason}"), remedy);
     if config.database_verified_by_default().is_some() {
         problem = problem.with_line(ALLOW_PLAIN);
-        if reason.contains("certificate") {
+        if store.is_certificate_failure() {
             problem = problem.with_line(
                 "KC_DB_TLS_TRUST_STORE_FILE: /path/to/ca.crt  # instead, to verify its certificate",
             );

@@ -134,6 +134,7 @@ async fn begin(
             let client = match &error {
                 AuthorizeError::RedirectUri
                 | AuthorizeError::NoRedirectUri
+                | AuthorizeError::Duplicated(_)
                 | AuthorizeError::Redirect(..)
                 | AuthorizeError::Unprotected(..)
                 | AuthorizeError::Policy(Some(_), _) => find_client(oidc, &req, &params).await,

@@ -107,6 +107,7 @@ impl PushError {
             Self::Request(
                 AuthorizeError::Redirect(_, _, Some(text)) | AuthorizeError::Unprotected(_, Some(text)),
             ) => invalid(text.to_string()),
+            Self::Request(error @ AuthorizeError::Duplicated(_)) => invalid(error.to_string()),
             Self::Request(AuthorizeError::RequestObject(RequestObjectError::Failure(error))) => {
                 ErrorResponse::failure(error)
             }

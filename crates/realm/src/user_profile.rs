@@ -15,6 +15,7 @@ mod read;
 pub mod reserved;
 mod validators;
 
+pub use self::config::{RuleFault, RuleFaultKind, rule_faults};
 pub use changes::changes;
 pub use email::is_email;
 use indexmap::IndexMap;

@@ -208,6 +208,11 @@ impl Error {
         }
     }
 
+    /// Whether TLS with the database failed because of its certificate. The driver has only a text for that.
+    pub fn is_certificate_failure(&self) -> bool {
+        self.tls_failure().is_some_and(|reason| reason.contains("certificate"))
+    }
+
     pub(crate) fn stale(sql: Sql) -> Self {
         Self::Conflict { statement: sql.name, stale: true }
     }

@@ -35,6 +35,8 @@ const HEARTBEAT_MAX_AGE: Duration = Duration::from_secs(5);
 /// The timeout of a membership change, so that losing the quorum meanwhile does not block the loop.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The start of the refusal that a joining node gets while another change is in progress.
+///
+/// It is part of the wire format, because a node of release 0.2 could not decode another variant of the response.
 pub(super) const CHANGING: &str = "the membership is changing";
 
 /// Maintains the membership while this node is the leader.

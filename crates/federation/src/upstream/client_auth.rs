@@ -43,6 +43,30 @@ pub(super) enum Method<'a> {
     },
 }
 
+/// The reason why a provider's settings give no [`Method`].
+pub(super) enum MethodError {
+    /// The secret is a vault expression that the caller has not replaced.
+    UnresolvedSecret,
+    Other(UpstreamError),
+}
+
+impl From<UpstreamError> for MethodError {
+    fn from(error: UpstreamError) -> Self {
+        Self::Other(error)
+    }
+}
+
+impl From<MethodError> for UpstreamError {
+    fn from(error: MethodError) -> Self {
+        match error {
+            MethodError::UnresolvedSecret => {
+                misconfigured("clientSecret cannot be resolved in the vault; the server log says why")
+            }
+            MethodError::Other(error) => error,
+        }
+    }
+}
+
 /// The parts of one token request that authenticate the client.
 pub(super) struct Credentials {
     pub(super) auth_type: AuthType,
@@ -53,8 +77,9 @@ pub(super) struct Credentials {
 }
 
 impl<'a> Method<'a> {
-    pub(super) fn of(kind: &Kind, settings: Settings<'a>) -> Result<Self, UpstreamError> {
-        let secret = || settings.secret()?.ok_or_else(|| misconfigured("clientSecret is not set"));
+    pub(super) fn of(kind: &Kind, settings: Settings<'a>) -> Result<Self, MethodError> {
+        let secret =
+            || settings.secret()?.ok_or_else(|| MethodError::from(misconfigured("clientSecret is not set")));
         let algorithm = |default: Algorithm| {
             let named = settings
                 .text(broker_config::CLIENT_ASSERTION_SIGNING_ALG.key)
@@ -79,7 +104,9 @@ impl<'a> Method<'a> {
                     .map_err(|error| misconfigured(error.to_string()))?,
             ),
             Some("private_key_jwt") => Self::PrivateKeyJwt(algorithm(Algorithm::RS256)?),
-            Some(other) => return Err(misconfigured(format!("clientAuthMethod {other:?} is not supported"))),
+            Some(other) => {
+                return Err(misconfigured(format!("clientAuthMethod {other:?} is not supported")).into());
+            }
         })
     }
 }

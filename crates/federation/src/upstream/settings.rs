@@ -4,7 +4,12 @@ use keyraft_model::{HasSettings as _, IdentityProvider, Setting, setting::broker
 use url::Url;
 
 use super::{
-    UpstreamError, client_auth::Method, endpoints::Source, keys::KeySource, kinds::Kind, misconfigured,
+    UpstreamError,
+    client_auth::{Method, MethodError},
+    endpoints::Source,
+    keys::KeySource,
+    kinds::Kind,
+    misconfigured,
 };
 
 /// The maximum of `allowedClockSkew`, in seconds.
@@ -47,9 +52,9 @@ impl<'a> Settings<'a> {
         self.required(broker_config::CLIENT_ID.key)
     }
 
-    pub(super) fn secret(self) -> Result<Option<&'a str>, UpstreamError> {
+    pub(super) fn secret(self) -> Result<Option<&'a str>, MethodError> {
         match self.0.config(IdentityProvider::CLIENT_SECRET).filter(|secret| !secret.is_empty()) {
-            Some(secret) if keyraft_model::secrets::names_vault(secret) => Err(misconfigured(UNRESOLVED)),
+            Some(secret) if keyraft_model::secrets::names_vault(secret) => Err(MethodError::UnresolvedSecret),
             secret => Ok(secret),
         }
     }
@@ -80,9 +85,6 @@ impl<'a> Settings<'a> {
     }
 }
 
-/// The fault of a vault expression that the caller has not replaced with its secret.
-const UNRESOLVED: &str = "clientSecret cannot be resolved in the vault; the server log says why";
-
 /// Parses an HTTP or HTTPS URL. `name` is what an error calls it.
 pub(super) fn http_url(text: &str, name: &str) -> Result<Url, UpstreamError> {
     let url = Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
@@ -100,9 +102,7 @@ pub fn check_settings(provider: &IdentityProvider) -> Result<(), UpstreamError> 
     settings.pkce()?;
     settings.essential_claim()?;
     // Stored settings have the expression. Whether it resolves is for the vault to say.
-    if let Err(error) = Method::of(kind, settings)
-        && !matches!(&error, UpstreamError::Misconfigured(why) if why == UNRESOLVED)
-    {
+    if let Err(MethodError::Other(error)) = Method::of(kind, settings) {
         return Err(error);
     }
     if matches!(kind.endpoints, Source::OpenShift) {

@@ -32,9 +32,18 @@ pub(super) const NOT_APPROVED: &str =
 
 const TAKE_OVER: &str = "Save it to take it over from";
 
-/// Whether one of a workflow's errors ends when an administrator saves it.
+/// Whether an error in a workflow's representation ends when an administrator saves it.
+///
+/// This is for clients of the admin API, which has only the texts: Keycloak's Java client would reject another field.
 pub(crate) fn asks_for_author(error: &str) -> bool {
     error == NOT_APPROVED || error.contains(TAKE_OVER)
+}
+
+/// The reason why an approved workflow performs no steps.
+pub(super) struct Stoppage {
+    pub(super) reason: String,
+    /// Whether it ends when an administrator saves the workflow.
+    pub(super) needs_author: bool,
 }
 
 /// The permissions with which a workflow's steps run.
@@ -83,10 +92,10 @@ impl<'a> Approved<'a> {
         Ok(is_same.then_some(Self { resolved, author: saved.author }))
     }
 
-    /// Returns the author with their current permissions. The inner error says why the workflow is stopped.
-    pub(super) async fn mandate(&self, core: &Core) -> Result<Result<Mandate, String>, Error> {
+    /// Returns the author with their current permissions.
+    pub(super) async fn mandate(&self, core: &Core) -> Result<Result<Mandate, Stoppage>, Error> {
         if let Some(defect) = self.resolved.defect() {
-            return Ok(Err(defect.to_owned()));
+            return Ok(Err(Stoppage { reason: defect.to_owned(), needs_author: false }));
         }
         let realm = self.resolved.realm;
         let full = |actor| Ok(Ok(Mandate { actor, lapse: None }));
@@ -103,7 +112,7 @@ impl<'a> Approved<'a> {
         }
         let reason = format!("{reason} {TAKE_OVER} {}.", author.username);
         if !self.resolved.workflow.steps.iter().any(|step| step.kind.removes_access()) {
-            return Ok(Err(reason));
+            return Ok(Err(Stoppage { reason, needs_author: true }));
         }
         let lapse = Some(format!("{reason} Until then it only removes access."));
         Ok(Ok(Mandate { actor: core.importer(realm).await?, lapse }))

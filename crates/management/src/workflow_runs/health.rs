@@ -25,6 +25,8 @@ use crate::Administration;
 pub struct WorkflowHealth {
     /// Whether it performs no steps even if it is enabled.
     pub is_stopped: bool,
+    /// Whether saving it would let more of it run.
+    pub needs_author: bool,
     /// The reasons why some or all of it does not run.
     pub errors: IndexSet<String>,
     /// Its ignored fields, and its waiver.
@@ -34,11 +36,6 @@ pub struct WorkflowHealth {
 }
 
 impl WorkflowHealth {
-    /// Whether saving it would let more of it run.
-    pub fn needs_author(&self) -> bool {
-        self.errors.iter().any(|error| super::asks_for_author(error))
-    }
-
     fn stop(&mut self, reason: String) {
         self.is_stopped = true;
         self.errors.insert(reason);
@@ -60,10 +57,17 @@ impl WorkflowHealth {
             && let Some(approved) = Approved::of(core, realm, state).await?
         {
             match Box::pin(approved.mandate(core)).await? {
-                Ok(mandate) => health.errors.extend(mandate.lapse),
-                Err(reason) => health.stop(reason),
+                Ok(mandate) => {
+                    health.needs_author = mandate.lapse.is_some();
+                    health.errors.extend(mandate.lapse);
+                }
+                Err(stoppage) => {
+                    health.needs_author = stoppage.needs_author;
+                    health.stop(stoppage.reason);
+                }
             }
         } else {
+            health.needs_author = true;
             health.stop(NOT_APPROVED.to_owned());
         }
         for flaw in ResolvedWorkflow::of(core, realm, workflow).await?.flaws() {

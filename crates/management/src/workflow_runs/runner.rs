@@ -249,7 +249,7 @@ impl Turn {
             }
             let Mandate { actor, lapse } = match Box::pin(approved.mandate(core)).await? {
                 Ok(mandate) => mandate,
-                Err(reason) => return self.stop(state, &reason).await,
+                Err(stoppage) => return self.stop(state, &stoppage.reason).await,
             };
             // A waiting event may restart or cancel the run.
             if !(workflow.is_interruptible() && events::exist(&core.store, &realm.id, &run.resource).await?) {

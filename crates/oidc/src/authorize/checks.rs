@@ -25,7 +25,7 @@ use keyraft_wire::oauth::{
 use super::request_object::RequestObjectError;
 use crate::{client_policies, pages::ErrorMessage, realm_request::RealmRequest, tokens::GrantedScopes};
 
-pub(super) const DUPLICATED: &str = "duplicated parameter";
+const DUPLICATED: &str = "duplicated parameter";
 const BOUND_TOKENS_ONLY: &str =
     "DPoP is not supported for implicit nor hybrid flows. Client requires DPoP bound access tokens.";
 
@@ -102,6 +102,9 @@ pub enum AuthorizeError {
     /// A client policy refuses the request. The client is notified if its redirect URI was verified by then.
     #[error("{1}")]
     Policy(Option<Box<RedirectTarget>>, PolicyViolation),
+    /// A parameter occurs twice. The client is notified, but as in Keycloak, the event has no reason.
+    #[error("{DUPLICATED}")]
+    Duplicated(RedirectTarget),
     /// An error that is redirected to the client.
     #[error("{1:?} {2:?}")]
     Redirect(RedirectTarget, ErrorCode, Option<Cow<'static, str>>),
@@ -178,6 +181,9 @@ impl AuthorizeError {
             Self::Unprotected(target, missing) => {
                 return Presentation::Redirect(target, ErrorCode::InvalidRequest, missing.as_deref());
             }
+            Self::Duplicated(target) => {
+                return Presentation::Redirect(target, ErrorCode::InvalidRequest, Some(DUPLICATED));
+            }
             Self::Redirect(target, code, description) => {
                 return Presentation::Redirect(target, *code, description.as_deref());
             }
@@ -235,8 +241,20 @@ fn invalid(description: &'static str) -> CheckError {
     (ErrorCode::InvalidRequest, Some(Cow::Borrowed(description)))
 }
 
+/// The outcome of a failed check of the table.
+enum CheckFailure {
+    Duplicated,
+    Other(CheckError),
+}
+
+impl From<CheckError> for CheckFailure {
+    fn from(error: CheckError) -> Self {
+        Self::Other(error)
+    }
+}
+
 /// One check.
-type Check = fn(&CheckInput<'_>) -> Result<(), CheckError>;
+type Check = fn(&CheckInput<'_>) -> Result<(), CheckFailure>;
 
 /// The checks that follow the redirect URI, in order.
 const CHECKS: [Check; 6] = [pushed_only, contradictions, duplicates, granted_scopes, nonce, resource];
@@ -261,13 +279,15 @@ pub fn validate(
         Err((code, description)) => return Err(AuthorizeError::Redirect(target, code, description)),
     };
     let input = CheckInput { req, client, request, kind };
-    let validated = CHECKS
-        .iter()
-        .try_for_each(|check| check(&input))
-        .and_then(|()| if is_implicit(kind) { Ok(PkceMethod::Plain) } else { check_pkce(client, request) });
+    let validated = CHECKS.iter().try_for_each(|check| check(&input)).and_then(|()| {
+        if is_implicit(kind) { Ok(PkceMethod::Plain) } else { Ok(check_pkce(client, request)?) }
+    });
     match validated {
         Ok(method) => Ok(ValidatedRequest { target, kind, method }),
-        Err((code, description)) => Err(AuthorizeError::Redirect(target, code, description)),
+        Err(CheckFailure::Duplicated) => Err(AuthorizeError::Duplicated(target)),
+        Err(CheckFailure::Other((code, description))) => {
+            Err(AuthorizeError::Redirect(target, code, description))
+        }
     }
 }
 
@@ -346,46 +366,50 @@ pub(super) fn disabled_flow_error(client: &Client, kind: ResponseType) -> Option
     }
 }
 
-fn pushed_only(input: &CheckInput<'_>) -> Result<(), CheckError> {
+fn pushed_only(input: &CheckInput<'_>) -> Result<(), CheckFailure> {
     if !input.request.pushed
         && input.client.client.setting(client_attribute::REQUIRE_PUSHED_AUTHORIZATION_REQUESTS)
     {
-        return Err(invalid(RefusalReason::PushedRequestRequired.as_str()));
+        return Err(invalid(RefusalReason::PushedRequestRequired.as_str()).into());
     }
     Ok(())
 }
 
 /// Rejects a `response_type` that differs from the request object's: an intermediary may have read the outer one
 /// (OpenID Connect Core section 6.1).
-fn contradictions(input: &CheckInput<'_>) -> Result<(), CheckError> {
-    if input.request.contradicts { Err(invalid("Parameter response_type does not match")) } else { Ok(()) }
+fn contradictions(input: &CheckInput<'_>) -> Result<(), CheckFailure> {
+    if input.request.contradicts {
+        Err(invalid("Parameter response_type does not match").into())
+    } else {
+        Ok(())
+    }
 }
 
 /// Prevents parameter pollution: another component may have read the other value.
-fn duplicates(input: &CheckInput<'_>) -> Result<(), CheckError> {
-    if input.request.duplicated { Err(invalid(DUPLICATED)) } else { Ok(()) }
+fn duplicates(input: &CheckInput<'_>) -> Result<(), CheckFailure> {
+    if input.request.duplicated { Err(CheckFailure::Duplicated) } else { Ok(()) }
 }
 
-fn granted_scopes(input: &CheckInput<'_>) -> Result<(), CheckError> {
+fn granted_scopes(input: &CheckInput<'_>) -> Result<(), CheckFailure> {
     match GrantedScopes::request(&input.req.realm, input.client, input.request.scope.as_deref()) {
         Ok(_) => Ok(()),
-        Err(error) => Err((ErrorCode::InvalidScope, Some(Cow::Owned(error.to_string())))),
+        Err(error) => Err((ErrorCode::InvalidScope, Some(Cow::Owned(error.to_string()))).into()),
     }
 }
 
 /// An ID token from the front channel must be bound to its request (OpenID Connect Core 3.2.2.1).
-fn nonce(input: &CheckInput<'_>) -> Result<(), CheckError> {
+fn nonce(input: &CheckInput<'_>) -> Result<(), CheckFailure> {
     if input.kind.id_token && input.request.nonce.is_none() {
-        return Err(invalid("Missing parameter: nonce"));
+        return Err(invalid("Missing parameter: nonce").into());
     }
     Ok(())
 }
 
 /// Rejects a malformed `resource` (RFC 8707 section 2). Its audience is checked when a token is issued.
-fn resource(input: &CheckInput<'_>) -> Result<(), CheckError> {
+fn resource(input: &CheckInput<'_>) -> Result<(), CheckFailure> {
     match input.request.resource.as_deref() {
         Some(uri) if !is_resource(uri) => {
-            Err((ErrorCode::InvalidTarget, Some(Cow::Borrowed(crate::resource::INVALID))))
+            Err((ErrorCode::InvalidTarget, Some(Cow::Borrowed(crate::resource::INVALID))).into())
         }
         Some(_) | None => Ok(()),
     }

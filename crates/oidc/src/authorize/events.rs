@@ -4,7 +4,7 @@ use keyraft_login::FlowBinding;
 use keyraft_model::{EventError, EventType};
 use keyraft_wire::oauth::{ErrorCode, Params, ResponseMode, ResponseType, authorization_request::ParseError};
 
-use super::checks::{AuthorizeError, DUPLICATED};
+use super::checks::AuthorizeError;
 use crate::{
     Oidc,
     events::{details, event},
@@ -53,6 +53,7 @@ const fn event_error(error: &AuthorizeError) -> Option<EventError> {
         | AuthorizeError::RequestObject(_)
         | AuthorizeError::PushedGone
         | AuthorizeError::Claims
+        | AuthorizeError::Duplicated(_)
         | AuthorizeError::Redirect(..) => EventError::InvalidRequest,
         AuthorizeError::RegistrationOff | AuthorizeError::ResetOff | AuthorizeError::Failure(_) => {
             return None;
@@ -72,7 +73,7 @@ fn reason(error: &AuthorizeError) -> Option<String> {
             Some("Unsupported response_type".to_owned())
         }
         AuthorizeError::Redirect(_, _, text) | AuthorizeError::Unprotected(_, text) => {
-            text.as_deref().filter(|text| *text != DUPLICATED).map(str::to_owned)
+            text.as_deref().map(str::to_owned)
         }
         AuthorizeError::ParseError(ParseError::MaxAge)
         | AuthorizeError::RequestObject(_)
@@ -89,7 +90,9 @@ fn request_details<'a>(params: &'a Params, error: &AuthorizeError) -> Vec<(&'sta
             return params.standard("redirect_uri").map(|uri| ("redirect_uri", uri)).into_iter().collect();
         }
         AuthorizeError::Redirect(_, code, _) => *code,
-        AuthorizeError::Unprotected(..) | AuthorizeError::Policy(Some(_), _) => ErrorCode::InvalidRequest,
+        AuthorizeError::Duplicated(_)
+        | AuthorizeError::Unprotected(..)
+        | AuthorizeError::Policy(Some(_), _) => ErrorCode::InvalidRequest,
         _ => return Vec::new(),
     };
     let sent = params.standard("response_type");

@@ -97,22 +97,62 @@ pub(super) fn validator_fault(attribute: &str, validator: &str, rules: &JsonObje
     }
     let mut sentence =
         format!("Validator '{validator}' defined for attribute '{attribute}' has incorrect configuration: ");
-    for (hint, message, parameter) in wrong {
+    for RuleFault { key, kind, parameter } in wrong {
+        let message = kind.as_str();
         let parameter = parameter.unwrap_or_default();
         // Writing to a String cannot fail.
         let _ = write!(
             sentence,
-            "ValidationError{{validatorId='{validator}', inputHint='{hint}', \
+            "ValidationError{{validatorId='{validator}', inputHint='{key}', \
              message='error-validator-config-{message}', messageParameters=[{parameter}]}}, "
         );
     }
     Some(sentence)
 }
 
-type RuleFault = (&'static str, &'static str, Option<String>);
+/// A fault in one key of a validator's configuration.
+#[derive(Debug)]
+pub struct RuleFault {
+    /// The key.
+    pub key: &'static str,
+    /// The rule that its value breaks.
+    pub kind: RuleFaultKind,
+    /// The parameter of Keycloak's message.
+    parameter: Option<String>,
+}
 
-fn rule_faults(validator: &str, rules: &JsonObject) -> Vec<RuleFault> {
-    let missing = |hint| (hint, "missing-value", None);
+/// The ways in which a validator's configuration can be wrong.
+#[derive(Clone, Copy, Debug)]
+pub enum RuleFaultKind {
+    /// A required value is absent.
+    Missing,
+    /// A value is unusable, or contradicts another.
+    Invalid,
+    /// A value is not a number.
+    NotANumber,
+}
+
+impl RuleFaultKind {
+    /// Returns the end of Keycloak's message key.
+    const fn as_str(self) -> &'static str {
+        match self {
+            Self::Missing => "missing-value",
+            Self::Invalid => "invalid-value",
+            Self::NotANumber => "invalid-number-value",
+        }
+    }
+}
+
+const fn missing(key: &'static str) -> RuleFault {
+    RuleFault { key, kind: RuleFaultKind::Missing, parameter: None }
+}
+
+const fn invalid_rule(key: &'static str, parameter: Option<String>) -> RuleFault {
+    RuleFault { key, kind: RuleFaultKind::Invalid, parameter }
+}
+
+/// Returns the faults in the configuration of a built-in validator.
+pub fn rule_faults(validator: &str, rules: &JsonObject) -> Vec<RuleFault> {
     match validator {
         "length" => bounds(rules, true, true),
         "integer" | "double" => bounds(rules, false, true),
@@ -126,14 +166,14 @@ fn rule_faults(validator: &str, rules: &JsonObject) -> Vec<RuleFault> {
         "pattern" => match rules.get("pattern").and_then(Value::as_str).filter(|text| !text.is_empty()) {
             None => vec![missing("pattern")],
             Some(pattern) if Pattern::new(pattern).is_none() => {
-                vec![("pattern", "invalid-value", Some(format!("{pattern}, unsupported regular expression")))]
+                vec![invalid_rule("pattern", Some(format!("{pattern}, unsupported regular expression")))]
             }
             Some(_) => vec![],
         },
         "options" => match rules.get("options") {
             None => vec![missing("options")],
             Some(Value::Array(_)) => vec![],
-            Some(_) => vec![("options", "invalid-value", Some("must be list of values".to_owned()))],
+            Some(_) => vec![invalid_rule("options", Some("must be list of values".to_owned()))],
         },
         _ => vec![],
     }
@@ -145,16 +185,20 @@ fn bounds(rules: &JsonObject, one_needed: bool, named: bool) -> Vec<RuleFault> {
         let hint = bound.key;
         if let Some(value) = rules.get(hint).filter(|_| validators::number(rules, bound).is_none()) {
             let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-            faults.push((hint, "invalid-number-value", named.then_some(text)));
+            faults.push(RuleFault {
+                key: hint,
+                kind: RuleFaultKind::NotANumber,
+                parameter: named.then_some(text),
+            });
         } else if one_needed && rules.get("min").is_none() && rules.get("max").is_none() {
-            faults.push((hint, "missing-value", None));
+            faults.push(missing(hint));
         }
     }
     if let (Some(least), Some(most)) =
         (validators::number(rules, validator_config::MIN), validators::number(rules, validator_config::MAX))
         && least > most
     {
-        faults.push(("max", "invalid-value", None));
+        faults.push(invalid_rule("max", None));
     }
     faults
 }

@@ -38,16 +38,25 @@ impl Transfer<'_> {
     }
 }
 
+/// A report's line about a masked secret.
+#[derive(Debug)]
+pub(super) struct MaskedLine {
+    /// The top-level list and the name of the entity that has the secret.
+    pub(super) owner: Option<(&'static str, String)>,
+    pub(super) text: String,
+}
+
 /// Handles the masked secrets of a realm or a partial import, and returns a line about each.
-pub(super) fn in_realm(realm: &mut JsonObject, treatment: MaskedSecrets) -> Vec<String> {
-    let mut found = Found { treatment, lines: Vec::new() };
+pub(super) fn in_realm(realm: &mut JsonObject, treatment: MaskedSecrets) -> Vec<MaskedLine> {
+    let mut found = Found { treatment, owner: None, lines: Vec::new() };
     found.in_map(realm, "smtpServer", "$", |name| Realm::SMTP_SECRETS.contains(&name));
     if realm.get("privateKey").and_then(Value::as_str).is_some_and(is_placeholder) {
         realm.shift_remove("privateKey");
-        found.lines.push(format!("$.privateKey: {NO_KEY}"));
+        found.report(format!("$.privateKey: {NO_KEY}"));
     }
     for (list, key) in [("clients", "clientId"), ("applications", "name"), ("oauthClients", "name")] {
         for (path, client) in named(realm.get_mut(list), &format!("$.{list}"), key) {
+            found.enter(list, client, key);
             found.in_fields(client, &path, |name| matches!(name, "secret" | "registrationAccessToken"));
             found.in_map(client, "attributes", &path, Client::is_secret_attribute);
         }
@@ -59,9 +68,11 @@ pub(super) fn in_realm(realm: &mut JsonObject, treatment: MaskedSecrets) -> Vec<
         ("userFederationProviders", "displayName"),
     ] {
         for (path, provider) in named(realm.get_mut(list), &format!("$.{list}"), key) {
+            found.enter(list, provider, key);
             found.in_map(provider, "config", &path, |_| true);
         }
     }
+    found.owner = None;
     found.in_components(realm.get_mut("components"), "$.components");
     for (name, value) in realm.get("attributes").and_then(Value::as_object).into_iter().flatten() {
         // A mask cannot sign, so an endpoint's import generates a secret even in development.
@@ -73,12 +84,15 @@ pub(super) fn in_realm(realm: &mut JsonObject, treatment: MaskedSecrets) -> Vec<
             } else {
                 "replaced by a random secret"
             };
-            found.lines.push(format!("$.attributes[{name:?}]: {effect}; set the real one"));
+            found.report(format!("$.attributes[{name:?}]: {effect}; set the real one"));
         }
     }
     for list in ["users", Realm::FEDERATED_USERS] {
         for (path, user) in named(realm.get_mut(list), &format!("$.{list}"), "username") {
-            found.lines.extend(in_user(user, &path, treatment));
+            found.enter(list, user, "username");
+            if let Some(line) = in_user(user, &path, treatment) {
+                found.report(line);
+            }
         }
     }
     found.lines
@@ -126,10 +140,21 @@ const NO_KEY: &str = "left out, because a mask is not a key";
 
 struct Found {
     treatment: MaskedSecrets,
-    lines: Vec<String>,
+    /// The [`MaskedLine::owner`] of the next lines.
+    owner: Option<(&'static str, String)>,
+    lines: Vec<MaskedLine>,
 }
 
 impl Found {
+    /// Attributes the next lines to an entity of a top-level list, which its field `key` names.
+    fn enter(&mut self, list: &'static str, entity: &JsonObject, key: &str) {
+        self.owner = entity.get(key).and_then(Value::as_str).map(|name| (list, name.to_owned()));
+    }
+
+    fn report(&mut self, text: String) {
+        self.lines.push(MaskedLine { owner: self.owner.clone(), text });
+    }
+
     fn in_map(&mut self, object: &mut JsonObject, field: &str, path: &str, is_secret: impl Fn(&str) -> bool) {
         if let Some(Value::Object(map)) = object.get_mut(field) {
             self.in_fields(map, &format!("{path}.{field}"), is_secret);
@@ -149,7 +174,7 @@ impl Found {
                     *value = random::alphanumeric(SECRET_LENGTH).into();
                     "replaced by a random secret; set the real one"
                 };
-                self.lines.push(format!("{path}.{}: {effect}", name.escape_debug()));
+                self.report(format!("{path}.{}: {effect}", name.escape_debug()));
             }
         }
     }
@@ -163,9 +188,9 @@ impl Found {
                     // A provider that generates its key then makes a new one.
                     config.retain(|name, value| {
                         let is_masked = holds_placeholder(name, value) || holds_placeholder(name, &value[0]);
-                        self.lines.extend(
-                            is_masked.then(|| format!("{path}.config.{}: {NO_KEY}", name.escape_debug())),
-                        );
+                        if is_masked {
+                            self.report(format!("{path}.config.{}: {NO_KEY}", name.escape_debug()));
+                        }
                         !is_masked
                     });
                 }
@@ -218,7 +243,9 @@ mod tests {
             let lines = in_realm(&mut realm, treatment);
 
             assert_eq!(lines.len(), 10, "{lines:#?}");
-            assert!(lines[2].starts_with(r#"$.clients["c"].secret: "#), "{lines:#?}");
+            assert!(lines[2].text.starts_with(r#"$.clients["c"].secret: "#), "{lines:#?}");
+            assert_eq!(lines[2].owner, Some(("clients", "c".to_owned())));
+            assert_eq!(lines[6].owner, None, "a component has none");
             let text = Value::Object(realm).to_string();
             assert!(text.matches(MASKED).count() == left && text.contains("real"), "{text}");
         }

@@ -114,14 +114,14 @@ keyraft_model::redacted_debug!(ImportResult: action, kind, name);
 
 impl ImportResult {
     /// Whether a line about a masked secret concerns this entity.
-    fn owns(&self, line: &str) -> bool {
+    fn owns(&self, line: &masked::MaskedLine) -> bool {
         let list = match self.kind {
             "CLIENT" => "clients",
             "IDP" => "identityProviders",
             "USER" => "users",
             _ => return false,
         };
-        line.starts_with(&format!("$.{list}[{:?}]", self.name))
+        line.owner.as_ref().is_some_and(|(owner_list, name)| *owner_list == list && *name == self.name)
     }
 }
 
@@ -181,10 +181,11 @@ impl Transfer<'_> {
         crate::expansion::check(&document.0, view.default_scopes.len() + view.optional_scopes.len())?;
         let mut input = document.0.clone();
         json::strip_nulls(&mut input);
-        let mut masks = masked::in_realm(&mut input, self.masked_secrets());
+        let masks = masked::in_realm(&mut input, self.masked_secrets());
         let mut plan = self.plan(view, &input, if_exists, &client_id_of).await?;
         // Whatever is skipped keeps the secret that it has.
-        masks.retain(|line| !plan.skipped.iter().any(|skipped| skipped.owns(line)));
+        let masks = masks.into_iter().filter(|line| !plan.skipped.iter().any(|skipped| skipped.owns(line)));
+        let masks: Vec<String> = masks.map(|line| line.text).collect();
         self.may_replace(view, &plan, actor).await?;
         Box::pin(self.keep_rules(actor, view, &mut plan)).await?;
         let mut built = write::build(view, &plan, &client_id_of, now)?;
@@ -247,25 +248,25 @@ fn results(plan: &Plan, built: &Built, client_id_of: &[(String, ClientUuid)]) ->
         }
         all.push(ImportResult { action, kind, name: name.to_owned(), id, input: input.clone() });
     };
-    let of = |input: &JsonObject, name: &str| text(input, name).unwrap_or_default().to_owned();
+    let field = |input: &JsonObject, name: &str| text(input, name).unwrap_or_default().to_owned();
     let client = |name: &str| built.clients.iter().find(|entry| entry.client.client_id == name);
     for planned in &plan.clients {
-        let name = of(&planned.input, "clientId");
+        let name = field(&planned.input, "clientId");
         let id = client(&name).map(|entry| entry.client.id.to_string()).unwrap_or_default();
         add_result(planned.replaces.is_some(), "CLIENT", &name, id, &planned.input);
     }
-    let role = |of: Option<&ClientUuid>, name: &str| {
-        built.roles.iter().find(|role| role.name == name && role.client.as_ref() == of)
+    let role = |owner: Option<&ClientUuid>, name: &str| {
+        built.roles.iter().find(|role| role.name == name && role.client.as_ref() == owner)
     };
     for planned in &plan.realm_roles {
-        let name = of(&planned.input, "name");
+        let name = field(&planned.input, "name");
         let id = role(None, &name).map(|role| role.id.to_string()).unwrap_or_default();
         add_result(planned.replaces.is_some(), "REALM_ROLE", &name, id, &planned.input);
     }
     for (client, planned) in &plan.client_roles {
-        let name = of(&planned.input, "name");
+        let name = field(&planned.input, "name");
         let made = client_uuid(built, client_id_of, client);
-        let id = made.filter(|of| role(Some(of), &name).is_some()).map(ToString::to_string);
+        let id = made.filter(|owner| role(Some(owner), &name).is_some()).map(ToString::to_string);
         let called = format!("{client}-->{name}");
         add_result(
             planned.replaces.is_some(),
@@ -277,20 +278,26 @@ fn results(plan: &Plan, built: &Built, client_id_of: &[(String, ClientUuid)]) ->
     }
     for (planned, stored) in plan.identity_providers.iter().zip(&built.identity_providers) {
         let id = stored.internal_id.clone().unwrap_or_default();
-        add_result(planned.replaces.is_some(), "IDP", &of(&planned.input, "alias"), id, &planned.input);
+        add_result(planned.replaces.is_some(), "IDP", &field(&planned.input, "alias"), id, &planned.input);
     }
     for (planned, stored) in plan.idp_mappers.iter().zip(&built.idp_mappers) {
         let id = stored.id.clone();
-        add_result(planned.replaces.is_some(), "IDP_MAPPER", &of(&planned.input, "name"), id, &planned.input);
+        add_result(
+            planned.replaces.is_some(),
+            "IDP_MAPPER",
+            &field(&planned.input, "name"),
+            id,
+            &planned.input,
+        );
     }
     for planned in &plan.groups {
-        let name = of(&planned.input, "name");
+        let name = field(&planned.input, "name");
         let found = built.groups.iter().find(|group| group.name == name && group.parent.is_none());
         let id = found.map(|group| group.id.to_string()).unwrap_or_default();
         add_result(planned.replaces.is_some(), "GROUP", &name, id, &planned.input);
     }
     for planned in &plan.users {
-        let name = of(&planned.input, "username");
+        let name = field(&planned.input, "username");
         let lower = keyraft_model::text::lower(&name);
         let found = built.users.iter().find(|data| data.user.username == lower);
         let id = found.map(|data| data.user.id.to_string()).unwrap_or_default();

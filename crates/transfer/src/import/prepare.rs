@@ -126,7 +126,7 @@ pub(super) async fn prepare(
 
     findings.literals.extend(literals);
     let mut report = ImportReport::of(&data, findings, completion);
-    report.masked = masked;
+    report.masked = masked.into_iter().map(|line| line.text).collect();
     report.unknown_settings = unknown_settings;
     // In an export, such text is more likely a stored value.
     report.expects_variables = source.is_substituted && !is_export;

@@ -137,7 +137,7 @@ impl Stored {
             .action(
                 self.link(cx, "Take over…", "enable")
                     .button()
-                    .only_if(self.runs() && self.health.needs_author()),
+                    .only_if(self.runs() && self.health.needs_author),
             )
             .action(
                 self.link(cx, "Guard…", "guard")
@@ -191,7 +191,7 @@ pub(super) async fn findings(cx: &Context) -> Result<Vec<Finding>, Error> {
     let mut found = Vec::new();
     for stored in all.iter().filter(|stored| stored.is_enabled()) {
         // The remedy saves the workflow, which must not take one over unseen.
-        if stored.health.lending == Some(StepGuardState::Waived) && !stored.health.needs_author() {
+        if stored.health.lending == Some(StepGuardState::Waived) && !stored.health.needs_author {
             let problem = format!("The workflow {} lends admin access.", stored.name);
             let path = format!("{}/guard", stored.path());
             found.push(Finding::with_remedy(problem, LENDS_ADMIN_ACCESS.help, "Guard the workflow", &path));
@@ -278,7 +278,7 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
 
 async fn switch(cx: Context, is_on: bool) -> Result<Reply, Error> {
     let stored = Stored::in_path(&cx).await?;
-    let (verb, done, consequence) = if is_on && stored.runs() && stored.health.needs_author() {
+    let (verb, done, consequence) = if is_on && stored.runs() && stored.health.needs_author {
         ("Take over", "taken over", "All its steps run again, with your permissions.")
     } else if is_on {
         ("Enable", "enabled", "It runs with your permissions. Scheduled steps that are overdue run at once.")

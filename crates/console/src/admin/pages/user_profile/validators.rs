@@ -1,7 +1,10 @@
 //! The validators of an attribute. Their forms are built from the descriptions in the registry.
 
 use keyraft_model::{EntityKind, JsonObject, ProviderDescriptor};
-use keyraft_realm::{settings::validators::VALIDATORS, user_profile::Attribute};
+use keyraft_realm::{
+    settings::validators::VALIDATORS,
+    user_profile::{Attribute, RuleFaultKind, rule_faults},
+};
 
 use super::{
     BASE, action_route,
@@ -53,29 +56,27 @@ fn with_validator(cx: &Context, attribute: &Attribute, id: &str, mut body: Value
     let Value::Object(config) = take(&mut body, "config").unwrap_or_else(|| json!({})) else {
         return Err(invalid("config", "Write a JSON object."));
     };
+    if let Some(error) = explain_fault(id, &config) {
+        return Err(error);
+    }
     let mut changed = attribute.clone();
     changed.validations.insert(id.to_owned(), config);
     with_attribute(cx, changed)
 }
 
-/// Moves Keycloak's message about a validator's configuration to the field that it concerns, in plain words.
-fn at_field(error: Error, attribute: &str, id: &str) -> Error {
-    let start = format!("Validator '{id}' defined for attribute '{attribute}' has incorrect configuration: ");
-    let Error::Invalid { rule, .. } = &error else { return error };
-    // It continues with the quoted validator, key and message.
-    let parts: Vec<_> =
-        rule.split_once(&start).map(|(_, rest)| rest.split('\'').collect()).unwrap_or_default();
-    let [_, _, _, key, _, message, ..] = parts[..] else { return error };
-    let sentence = match (key, message.trim_start_matches("error-validator-config-")) {
-        (_, "invalid-number-value") => "Write a number.",
-        ("min" | "max", "missing-value") => "Give a minimum, a maximum, or both.",
-        ("max", "invalid-value") => "The maximum must not be less than the minimum.",
-        ("pattern", "invalid-value") => {
+/// Describes the first fault of a validator's configuration in plain words, at the field that it concerns.
+fn explain_fault(id: &str, config: &JsonObject) -> Option<Error> {
+    let fault = rule_faults(id, config).into_iter().next()?;
+    let sentence = match (fault.key, fault.kind) {
+        (_, RuleFaultKind::NotANumber) => "Write a number.",
+        ("min" | "max", RuleFaultKind::Missing) => "Give a minimum, a maximum, or both.",
+        ("max", RuleFaultKind::Invalid) => "The maximum must not be less than the minimum.",
+        ("pattern", RuleFaultKind::Invalid) => {
             "This regular expression is malformed, or uses syntax that Keyraft does not support."
         }
-        _ => return error,
+        _ => return None,
     };
-    invalid(key, sentence)
+    Some(invalid(fault.key, sentence))
 }
 
 async fn list(cx: Context) -> Result<Page, Error> {
@@ -130,7 +131,7 @@ async fn add(cx: Context) -> Result<Reply, Error> {
         .map_body(|body| with_validator(&cx, attribute, id, body))
         .cancel(cx.link("Cancel", &list));
     form.serve(&cx, question(&cx, attribute, id, description.help), async |submission| {
-        save(&cx, &submission).await.map_err(|error| at_field(error, &attribute.name, id))?;
+        save(&cx, &submission).await?;
         Ok(cx.done(&list, format!("The validator {id} is added.")))
     })
     .await
@@ -151,7 +152,7 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
     let lede =
         describe(id).map_or("Keyraft has no description of this validator.", |description| description.help);
     form.serve(&cx, question(&cx, attribute, id, lede), async |submission| {
-        save(&cx, &submission).await.map_err(|error| at_field(error, &attribute.name, id))?;
+        save(&cx, &submission).await?;
         Ok(cx.saved())
     })
     .await
