@@ -119,12 +119,12 @@ async fn the_stored_end_of_a_session_never_moves_into_the_past() -> Result<()> {
     let mut browser = Agent::new(&server);
 
     let first = shop.redeem(0, &shop.code(0, &mut browser, &alice).await?).await?;
-    let of = sid(&first)?;
-    followed(&nodes, &of, false, false).await?;
+    let session_id = sid(&first)?;
+    followed(&nodes, &session_id, false, false).await?;
     let is_well = async |step: &str| {
         // Longer than one batch interval.
         tokio::time::sleep(Duration::from_millis(400)).await;
-        let found = row(&nodes, &of, false)?;
+        let found = row(&nodes, &session_id, false)?;
         let least = now_ms()? + 60_000;
         ensure!(found.is_some_and(|(ended, end)| !ended && end > least), "after {step}: {found:?}");
         Ok(())
@@ -133,7 +133,7 @@ async fn the_stored_end_of_a_session_never_moves_into_the_past() -> Result<()> {
     let mut token = first.text("refresh_token")?.to_owned();
     for place in 0..3 {
         let second = blog.redeem(place, &blog.code(0, &mut browser, &alice).await?).await?;
-        ensure!(sid(&second)? == of, "the same session");
+        ensure!(sid(&second)? == session_id, "the same session");
         is_well(&format!("the second client's code at node {place}")).await?;
         blog.refresh(place, second.text("refresh_token")?).await?;
         is_well(&format!("the second client's refresh at node {place}")).await?;
@@ -150,7 +150,8 @@ async fn the_stored_end_of_a_session_never_moves_into_the_past() -> Result<()> {
 async fn check_during_outage(
     shop: &Shop,
     place: usize,
-    (known, unknown): (&Person, &Person),
+    known: &Person,
+    unknown: &Person,
     early: &Reply,
 ) -> Result<(Reply, Duration)> {
     let began = Instant::now();
@@ -191,7 +192,7 @@ async fn database_outage_serves_cached_users_and_persists_afterwards() -> Result
         nodes.set_database_condition(weather);
         let until = away.elapsed() + Duration::from_millis(7_500);
         for _ in 0..2 {
-            let asked = (0..3).map(|place| check_during_outage(&shop, place, (&alice, &bob), &early[place]));
+            let asked = (0..3).map(|place| check_during_outage(&shop, place, &alice, &bob, &early[place]));
             for answered in join_all(asked).await {
                 let (known, took) = answered.with_context(|| format!("{weather:?}"))?;
                 late.push(known);

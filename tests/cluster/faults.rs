@@ -267,9 +267,11 @@ async fn check_admin_write(shop: &Shop, nodes: &Nodes, realm: &Realm<'_>, round:
 /// Runs one round and checks its history.
 async fn round(
     nodes: &mut Nodes,
-    (shop, realm): (&Arc<Shop>, &Realm<'_>),
+    shop: &Arc<Shop>,
+    realm: &Realm<'_>,
     alice: &Person,
-    (number, rng): (u64, &mut Rng),
+    number: u64,
+    rng: &mut Rng,
 ) -> Result<(u64, u64)> {
     let fault = FAULTS[rng.below(FAULTS.len())];
     let place = rng.below(3);
@@ -375,7 +377,7 @@ async fn history_is_linearizable_under_random_faults() -> Result<()> {
     let mut answered = 0;
     let mut refused = 0;
     while until.map_or(rounds < ROUNDS, |until| Instant::now() < until) {
-        let counts = round(&mut nodes, (&shop, &realm), &alice, (rounds, &mut rng)).await?;
+        let counts = round(&mut nodes, &shop, &realm, &alice, rounds, &mut rng).await?;
         (answered, refused, rounds) = (answered + counts.0, refused + counts.1, rounds + 1);
     }
     ensure!(answered > 50 * rounds, "only {answered} answers in {rounds} rounds");

@@ -130,7 +130,8 @@ impl Balancer {
 /// If requests fail before the operation, the machine is too busy and the attempt is repeated.
 async fn unnoticed(
     nodes: &mut Nodes,
-    (shop, alice): (&Arc<Shop>, &Person),
+    shop: &Arc<Shop>,
+    alice: &Person,
     excused: Option<usize>,
     mut act: impl AsyncFnMut(&mut Nodes) -> Result<()>,
 ) -> Result<u32> {
@@ -161,7 +162,7 @@ async fn node_shutdown_fails_only_requests_in_flight_on_a_killed_node() -> Resul
 
     let began = Instant::now();
     let leader = nodes.leader().await?;
-    unnoticed(&mut nodes, (&shop, &alice), None, async |nodes| nodes.terminate(leader).await).await?;
+    unnoticed(&mut nodes, &shop, &alice, None, async |nodes| nodes.terminate(leader).await).await?;
     nodes.start_again(leader)?;
     nodes.ready(leader).await?;
     ran("SIGTERM of the leader under load", began);
@@ -173,7 +174,7 @@ async fn node_shutdown_fails_only_requests_in_flight_on_a_killed_node() -> Resul
         tokio::time::sleep(Duration::from_secs(2)).await;
         Ok(())
     };
-    unnoticed(&mut nodes, (&shop, &alice), Some(follower), kill).await?;
+    unnoticed(&mut nodes, &shop, &alice, Some(follower), kill).await?;
     nodes.start_again(follower)?;
     nodes.ready(follower).await?;
     ran("kill -9 a follower under load: only what was inside it fails", began);
@@ -187,7 +188,7 @@ async fn node_shutdown_fails_only_requests_in_flight_on_a_killed_node() -> Resul
         }
         Ok(())
     };
-    unnoticed(&mut nodes, (&shop, &alice), None, restart).await?;
+    unnoticed(&mut nodes, &shop, &alice, None, restart).await?;
     ran("every node restarted in its turn under load", began);
     Ok(())
 }

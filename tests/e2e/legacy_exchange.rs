@@ -29,11 +29,11 @@ pub(crate) async fn exchange(client: &Shop<'_>, form: &[(&str, &str)]) -> Result
 
 /// Switches on the permissions at `path`, and grants one of their scopes to a client.
 pub(crate) async fn permit(realm: &Realm<'_>, path: &str, scope: &str, client: &Shop<'_>) -> Result<()> {
-    permit_by(realm, path, scope, ("client", &client.uuid)).await
+    permit_by(realm, path, scope, "client", &client.uuid).await
 }
 
 /// Like [`permit`], for the `client` or `user` with that id.
-async fn permit_by(realm: &Realm<'_>, path: &str, scope: &str, (kind, holder): (&str, &str)) -> Result<()> {
+async fn permit_by(realm: &Realm<'_>, path: &str, scope: &str, kind: &str, holder: &str) -> Result<()> {
     let keyraft = realm.keyraft();
     keyraft.admin(Method::PUT, &realm.path(path), Some(json!({ "enabled": true }))).await?;
     let permissions = keyraft.read(&realm.path(path)).await?;
@@ -191,7 +191,7 @@ async fn impersonation_needs_the_permission_of_the_user_or_the_client() -> Resul
             );
             assert_eq!(exchange(&batch, &[("requested_subject", name)]).await?.refusal(), DENIED, "{name}");
         }
-        permit_by(&realm, "/users-management-permissions", "manage", ("user", &alice.id)).await?;
+        permit_by(&realm, "/users-management-permissions", "manage", "user", &alice.id).await?;
         assert_eq!(exchange(&batch, &[for_alice]).await?.refusal(), DENIED);
         assert_eq!(exchange(&batch, &[]).await?.refusal(), (400, "invalid_request"));
     }

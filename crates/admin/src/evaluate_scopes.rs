@@ -111,7 +111,7 @@ fn narrowed(mut claims: Value, audience: &str) -> Option<Value> {
 /// `GET …/protocol-mappers`: every effective mapper and its container.
 pub(crate) async fn mappers(cx: Context) -> Result<Reply, Error> {
     let client = cx.client().await?;
-    let row = |mapper: &ProtocolMapper, (id, name, kind): (&str, &str, &str)| {
+    let row = |mapper: &ProtocolMapper, id: &str, name: &str, kind: &str| {
         json!({
             "mapperId": mapper.id,
             "mapperName": mapper.name,
@@ -124,12 +124,17 @@ pub(crate) async fn mappers(cx: Context) -> Result<Reply, Error> {
     let applies = |mapper: &&ProtocolMapper| (mapper.protocol == "saml") == client.client.is_saml();
     let mut shown: Vec<Value> = Vec::new();
     for scope in scopes(&cx, &client) {
-        let of = (scope.id.as_str(), scope.name.as_str(), "client-scope");
-        shown.extend(scope.protocol_mappers.iter().filter(applies).map(|mapper| row(mapper, of)));
+        let mappers = scope.protocol_mappers.iter().filter(applies);
+        shown.extend(mappers.map(|mapper| row(mapper, scope.id.as_str(), &scope.name, "client-scope")));
     }
     let own = &client.client;
-    let of = (own.id.as_str(), own.name.as_deref().unwrap_or_default(), "client");
-    shown.extend(own.protocol_mappers.iter().filter(applies).map(|mapper| row(mapper, of)));
+    let name = own.name.as_deref().unwrap_or_default();
+    shown.extend(
+        own.protocol_mappers
+            .iter()
+            .filter(applies)
+            .map(|mapper| row(mapper, own.id.as_str(), name, "client")),
+    );
     Ok(Reply::Json(shown.into()))
 }
 

@@ -33,10 +33,10 @@ pub(crate) async fn logout_all(cx: Context) -> Result<Reply, Error> {
 
 /// `POST push-revocation`: sends the realm's not-before time to its clients.
 pub(crate) async fn push_revocation(cx: Context) -> Result<Reply, Error> {
-    let word = AdminAction::NotBefore(cx.realm.not_before);
+    let action = AdminAction::NotBefore(cx.realm.not_before);
     let cx = &cx;
     let push =
-        |clients: Vec<Client>| async move { notify_clients(&cx.core, &cx.realm, &clients, |_| word).await };
+        |clients: Vec<Client>| async move { notify_clients(&cx.core, &cx.realm, &clients, |_| action).await };
     Ok(Reply::Json(cx.core.admin().push_realm_revocation(&cx.actor, &cx.realm, push).await?))
 }
 

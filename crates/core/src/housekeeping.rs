@@ -37,7 +37,7 @@ pub fn jobs() -> Vec<Job> {
 const REAP_BATCH: i64 = 500;
 
 async fn reap(core: Core) -> Result<(), Error> {
-    let now = core.cluster.view().await?.now();
+    let now = core.now().await?;
     let reaped = keyraft_store::sessions::reap(&core.store, now, REAP_BATCH).await?;
     metrics::counter!("keyraft_rows_reaped_total").increment(reaped.sessions);
     Ok(())
@@ -49,7 +49,7 @@ async fn refresh_statistics(core: Core) -> Result<(), Error> {
 }
 
 async fn prune_migrated_sessions(core: Core) -> Result<(), Error> {
-    let now = core.cluster.view().await?.now();
+    let now = core.now().await?;
     Ok(keyraft_store::migrated_sessions::prune(&core.store, now).await?)
 }
 

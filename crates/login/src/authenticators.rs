@@ -1,4 +1,4 @@
-//! The authenticators, one file each. Their descriptors are in `keyraft_core::realm::flows::providers`.
+//! The authenticators, one file each. Their descriptors are in `keyraft_realm::flows::providers`.
 
 mod allow_access;
 mod choose_user;

@@ -181,8 +181,8 @@ impl Loader {
     }
 }
 
-fn is_of(key: &RowKey, of: &str, kind: SessionKind) -> bool {
-    matches!(key, RowKey::Session { sid, kind: found } if sid == of && *found == kind)
+fn is_of(key: &RowKey, session_id: &str, kind: SessionKind) -> bool {
+    matches!(key, RowKey::Session { sid, kind: found } if sid == session_id && *found == kind)
 }
 
 fn sid_of(key: &RowKey) -> Option<&str> {

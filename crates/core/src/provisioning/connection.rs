@@ -40,7 +40,7 @@ impl ProvisioningConnection<'_> {
         let protocol = super::protocol(self.core)?;
         let credentials =
             self.credentials().await.and_then(|(token, client)| Ok((bearer(&token)?, token, client)));
-        let now = self.core.cluster.view().await?.now();
+        let now = self.core.now().await?;
         let (authorization, token, token_client) = match credentials {
             Ok(credentials) => credentials,
             Err(reason) => return Ok((Outcome::unsent(now, reason), None)),

@@ -101,7 +101,7 @@ async fn delete_orphan(core: &Core, queue: &WebhookQueue, target: &ProvisioningT
 
 /// Handles one page, and returns whether there was anything to do.
 async fn step(scope: &ProvisioningScope<'_>) -> Result<bool, Error> {
-    let now = scope.core.cluster.view().await?.now();
+    let now = scope.core.now().await?;
     let mut state = Reconciliation { versions: scope.versions(), ..scope.state.clone() };
     let is_due = state.phase == ReconciliationPhase::Idle && state.due <= now;
     if is_due || state.versions != scope.state.versions {

@@ -67,7 +67,7 @@ impl<'a> Due<'a> {
 
 /// Replaces and deletes the due keys of all realms. A failure in one realm does not block the others.
 pub(crate) async fn round(core: Core) -> Result<(), Error> {
-    let now = core.cluster.view().await?.now();
+    let now = core.now().await?;
     let mut done = Ok(());
     for realm in core.list_realms_mentioning(DAYS).await? {
         done = done.and(rotate(&core, &realm, now).await);

@@ -210,7 +210,7 @@ async fn send(
     relay_state: Option<&str>,
     write: impl FnOnce(MessageHeader) -> Element + Send,
 ) -> Result<Option<Response>, Error> {
-    let now = logout.core().sessions.view().await?.now();
+    let now = logout.core().now().await?;
     let req = logout.req;
     let Some(provider) = providers::find(&req.realm, alias).filter(is_saml) else { return Ok(None) };
     let settings = SamlProviderSettings(&provider);

@@ -175,7 +175,7 @@ impl<'a> Logout<'a> {
         }
         let (state, initiating) = match &sequence.initiator {
             LogoutInitiator::Link { client_id, next, initiating_idp } => {
-                let now = self.core().sessions.view().await?.now();
+                let now = self.core().now().await?;
                 let remainder = Remainder::new(client_id.clone(), next.clone(), now);
                 (remainder.seal(self)?, initiating_idp.as_deref())
             }

@@ -46,7 +46,7 @@ impl Logout<'_> {
         let Some(remainder) = Remainder::open(self, state) else {
             return self.resume(state, &AwaitedParty::OpenIdProvider, true).await;
         };
-        if self.core().sessions.view().await?.now() >= remainder.expires {
+        if self.core().now().await? >= remainder.expires {
             return Ok(None);
         }
         self.leave(remainder.client_id.as_deref(), remainder.next).await.map(Some)

@@ -24,7 +24,8 @@ async fn listener() -> Result<Listener> {
 
 /// Creates a client with transient names, whose URL under `key` is `/{name}` at the listener.
 async fn listening(
-    (realm, listener): (&Realm<'_>, &Listener),
+    realm: &Realm<'_>,
+    listener: &Listener,
     name: &str,
     key: &str,
     is_front_channel: bool,
@@ -38,9 +39,9 @@ async fn every_admin_logout_sends_saml_clients_the_name_that_they_were_given() -
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-logout-admin", json!({})).await?;
     let listener = listener().await?;
-    let by_form = listening((&realm, &listener), "form", POST_URL, false).await?;
-    let by_soap = listening((&realm, &listener), "soap", SOAP_URL, true).await?;
-    let by_browser = listening((&realm, &listener), "browser", POST_URL, true).await?;
+    let by_form = listening(&realm, &listener, "form", POST_URL, false).await?;
+    let by_soap = listening(&realm, &listener, "soap", SOAP_URL, true).await?;
+    let by_browser = listening(&realm, &listener, "browser", POST_URL, true).await?;
     let operations = [
         (Method::DELETE, "/sessions/SID", None),
         (Method::POST, "/users/USER/logout", None),
@@ -83,9 +84,9 @@ async fn saml_logout_notifies_each_other_client_once_and_never_its_initiator() -
     let realm = keyraft.realm("saml-logout-soap", json!({})).await?;
     let listener = listener().await?;
     let alice = realm.person("alice").await?;
-    let first = listening((&realm, &listener), "first", SOAP_URL, false).await?;
-    let both = listening((&realm, &listener), "both", SOAP_URL, true).await?;
-    let back = listening((&realm, &listener), "back", POST_URL, false).await?;
+    let first = listening(&realm, &listener, "first", SOAP_URL, false).await?;
+    let both = listening(&realm, &listener, "both", SOAP_URL, true).await?;
+    let back = listening(&realm, &listener, "back", POST_URL, false).await?;
 
     for by_soap in [false, true] {
         let mut agent = Agent::new(&keyraft);

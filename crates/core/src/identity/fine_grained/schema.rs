@@ -102,8 +102,8 @@ pub fn is_admin_permissions_client(realm: &Realm, client: &ClientUuid) -> bool {
 
 /// Whether a client with the reserved client ID may become the realm's `admin-permissions` client.
 ///
-/// Only an import can
-/// have named it. Prevents privilege escalation: any other was made, with its policies, by a holder of `manage-clients`.
+/// Only an import can have named it. Prevents privilege escalation: any other was made, with its policies, by a holder
+/// of `manage-clients`.
 pub fn is_imported(realm: &Realm) -> bool {
     realm.extra.get(CLIENT_FIELD).is_some_and(|named| named["clientId"] == CLIENT_ID)
 }

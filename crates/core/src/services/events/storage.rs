@@ -145,7 +145,7 @@ fn admin_expiration(realm: &Realm) -> Option<i64> {
 
 /// Deletes expired events and revisions.
 pub(crate) async fn prune(core: Core) -> Result<(), Error> {
-    let now = core.cluster.view().await?.now();
+    let now = core.now().await?;
     let mut outcome = prune_revisions(&core, now).await;
     // Both `eventsExpiration` and `adminEventsExpiration`.
     for realm in core.list_realms_mentioning("ventsExpiration").await? {

@@ -170,7 +170,7 @@ impl Round {
 
     /// Ends the pauses that are over, and finds the queues with messages due.
     async fn queues_due(&self) -> Result<Vec<(WebhookQueue, Cursor)>, Error> {
-        let now = self.core.cluster.view().await?.now();
+        let now = self.core.now().await?;
         if now >= self.memory().cursor.next_full_scan {
             let found = self.find_listener_queues().await?;
             self.memory().listener_queues = found;
@@ -235,7 +235,7 @@ async fn drain(round: Arc<Round>, queue: WebhookQueue, mut cursor: Cursor) -> Re
     while core.job_lease.is_held() {
         let width = (SHARED / round.busy.load(Ordering::Relaxed).max(1)).clamp(1, PER_ENDPOINT);
         let connection = round.connections.acquire().await;
-        let now = core.cluster.view().await?.now();
+        let now = core.now().await?;
         let limit = i64::try_from(width).unwrap_or(1);
         let due = webhook_messages::due(&core.store, &queue, cursor.period(now), limit).await?;
         drop(connection);

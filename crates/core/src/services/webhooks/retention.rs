@@ -28,7 +28,7 @@ pub(crate) fn job() -> Job {
 }
 
 async fn run(core: Core) -> Result<(), Error> {
-    let before = core.cluster.view().await?.now().minus(MAX_AGE);
+    let before = core.now().await?.minus(MAX_AGE);
     let mut last = WebhookQueue::default();
     let mut outcome = Ok(());
     while let Some(queue) = webhook_messages::next_queue(&core.store, &last).await? {

@@ -38,26 +38,27 @@ impl Transfer<'_> {
             let message = || format!("Realm role '{name}' already exists.");
             plan.realm_roles.extend(planner.plan(input, found, "REALM_ROLE", name, message)?);
         }
-        for (of, _) in lists.get("client").and_then(Value::as_object).into_iter().flatten() {
+        for (client_id, _) in lists.get("client").and_then(Value::as_object).into_iter().flatten() {
             let own = lists.get("client").and_then(Value::as_object).cloned().unwrap_or_default();
-            let is_new = plan.clients.iter().any(|planned| text(&planned.input, "clientId") == Some(of));
-            let owner = client(of);
+            let is_new =
+                plan.clients.iter().any(|planned| text(&planned.input, "clientId") == Some(client_id));
+            let owner = client(client_id);
             if owner.is_none() && !is_new {
-                let message = format!("Can not import client roles for nonexistent client named {of}");
+                let message = format!("Can not import client roles for nonexistent client named {client_id}");
                 return Err(invalid(Field::ClientRoles, message));
             }
-            for input in objects(&own, of) {
+            for input in objects(&own, client_id) {
                 let name = needed(input, "name")?;
                 let found = owner.and_then(|owner| view.roles.find_by_name(Some(owner), name));
-                let message = || format!("Client role '{name}' for client '{of}' already exists.");
-                let called = format!("{of}-->{name}");
+                let message = || format!("Client role '{name}' for client '{client_id}' already exists.");
+                let called = format!("{client_id}-->{name}");
                 let found_id = found.map(|role| &role.id);
                 let before = planner.skipped.len();
                 let planned = planner.plan(input, found_id, "CLIENT_ROLE", &called, message)?;
                 if let (Some(skipped), Some(owner)) = (planner.skipped.get_mut(before), owner) {
                     skipped.id = owner.to_string();
                 }
-                plan.client_roles.extend(planned.map(|planned| (of.clone(), planned)));
+                plan.client_roles.extend(planned.map(|planned| (client_id.clone(), planned)));
             }
         }
         for input in objects(input, "identityProviders") {

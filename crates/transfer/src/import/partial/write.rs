@@ -36,9 +36,9 @@ fn names_of(view: &RealmView, plan: &Plan, client_id_of: &[(String, ClientUuid)]
     for role in view.roles.iter().filter(|role| !replaced.contains(&&role.id)) {
         match &role.client {
             None => drop(names.roles.insert((None, role.name.clone()), role.id.clone())),
-            Some(of) if !gone(of) => {
-                if let Some(of) = client_id(of) {
-                    names.roles.insert((Some(of.clone()), role.name.clone()), role.id.clone());
+            Some(owner) if !gone(owner) => {
+                if let Some(client) = client_id(owner) {
+                    names.roles.insert((Some(client.clone()), role.name.clone()), role.id.clone());
                 }
             }
             Some(_) => {}
