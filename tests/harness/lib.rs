@@ -50,6 +50,8 @@ pub mod sms;
 mod tools;
 mod visitor;
 mod wait;
+#[cfg(test)]
+mod wait_tests;
 mod webauthn_page;
 mod webhooks;
 

@@ -1,6 +1,7 @@
 //! Waits for something that happens in the background, by repeating a check.
 //!
 //! Only the error of [`not_yet`] is retried. Any other one, such as an unexpected 500, fails the test at once.
+//! The integration tests of crates below the harness include this file with `#[path]`.
 
 use std::{
     fmt,
@@ -88,33 +89,5 @@ impl Wait {
         ensure!(self.began.elapsed() < self.limit, "timed out after {:?}: {reason}", self.limit);
         tokio::time::sleep(self.interval).await;
         Ok(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn eventually_repeats_a_check_until_it_is_ready() {
-        let mut checks = 0;
-        let result = eventually(async || {
-            checks += 1;
-            ready_if!(checks == 3, "too early")?;
-            Ok(checks)
-        });
-
-        assert_eq!(result.await.unwrap(), 3);
-    }
-
-    #[tokio::test]
-    async fn timeout_reports_its_reason_and_is_not_retried_by_an_outer_wait() {
-        let mut checks = 0;
-        let result = eventually(async || {
-            checks += 1;
-            Wait::within(Duration::ZERO).until(async || ready_if!(checks > 1, "check {checks}")).await
-        });
-
-        assert_eq!(result.await.unwrap_err().to_string(), "timed out after 0ns: check 1");
     }
 }

@@ -8,3 +8,8 @@ mod members;
 mod network;
 mod parallel;
 mod survival;
+#[path = "../../../../tests/harness/wait.rs"]
+#[expect(dead_code, reason = "the end-to-end harness uses all of this module")]
+mod wait;
+
+use wait::{eventually, not_yet};

@@ -12,9 +12,16 @@ use keyraft_cluster::{
     offline,
     session::SessionKind,
 };
-use lab::{Lab, copy, eventually, voters};
+use lab::{Lab, copy, voters};
 
-use crate::common::{self, CODE, sign_in};
+use crate::{
+    common::{
+        self, CODE,
+        group::{view, with_quorum},
+        sign_in,
+    },
+    eventually, not_yet,
+};
 
 /// Starts three nodes and waits until they are ready.
 async fn three() -> Lab {
@@ -182,11 +189,12 @@ async fn a_cluster_grows_to_five_voters_and_shrinks_to_three_by_the_replicas_fil
     let status =
         lab.until(0, "three are left", |status| status.nodes.len() == 3 && status.can_lose == 1).await;
     assert_eq!(voters(&status), ["k-0", "k-1", "k-2"]);
-    eventually("the row names who is left", async || match lab.database.row().unwrap().members {
+    eventually(async || match lab.database.row().unwrap().members {
         members if members == ["k-0", "k-1", "k-2"] => Ok(()),
-        members => Err(format!("{members:?}")),
+        members => Err(not_yet(format!("{members:?}"))),
     })
-    .await;
+    .await
+    .expect("the row names who is left");
 
     lab.want_replicas(5);
     lab.start(3).await.unwrap();
@@ -237,7 +245,7 @@ async fn membership_follows_address_changes_of_one_node_and_of_all() {
     lab.nodes[2].addr = first;
     lab.start_all(&[0, 1, 2]).await;
     let status = lab.until(1, "two have swapped their addresses", |status| status.can_lose == 1).await;
-    eventually("the membership says so", async || {
+    eventually(async || {
         let status = lab.status(1).await;
         let says = |index: usize| {
             status
@@ -245,9 +253,10 @@ async fn membership_follows_address_changes_of_one_node_and_of_all() {
                 .iter()
                 .any(|node| node.name == lab.nodes[index].name && node.address == lab.nodes[index].addr)
         };
-        if (0..3).all(says) { Ok(()) } else { Err(format!("{status:?}")) }
+        if (0..3).all(says) { Ok(()) } else { Err(not_yet(format!("{status:?}"))) }
     })
-    .await;
+    .await
+    .expect("the membership says so");
     assert_eq!(voters(&status), ["k-0", "k-1", "k-2"]);
 }
 
@@ -277,11 +286,12 @@ async fn reform_starts_a_new_epoch_after_all_disks_are_lost() {
     let opening: Vec<_> =
         settings.into_iter().map(|settings| tokio::spawn(keyraft_cluster::Cluster::open(settings))).collect();
     let operators: Vec<_> = lab.nodes.iter().map(|node| node.operators.clone()).collect();
-    eventually("they wait", async || match operators[0].unready() {
+    eventually(async || match operators[0].unready() {
         Some(why) if why.contains("empty disks") => Ok(()),
-        other => Err(format!("{other:?}")),
+        other => Err(not_yet(format!("{other:?}"))),
     })
-    .await;
+    .await
+    .expect("they wait");
 
     for operator in &operators {
         operator.operate(ClusterOperation::Reform).await.unwrap();
@@ -322,11 +332,12 @@ async fn one_survivor_begins_a_new_epoch_that_fences_the_others() {
     // Without the database, it learns the new epoch from its peer.
     lab.database.set_unavailable(true);
     lab.start(1).await.unwrap();
-    eventually("a peer of a higher epoch fences it", async || match lab.cluster(1).unready() {
+    eventually(async || match lab.cluster(1).unready() {
         Some(why) if why.contains("formed anew") => Ok(()),
-        other => Err(format!("{other:?}")),
+        other => Err(not_yet(format!("{other:?}"))),
     })
-    .await;
+    .await
+    .expect("a peer of a higher epoch fences it");
     assert!(lab.cluster(1).view().await.is_err());
     lab.stop(1).await;
     lab.database.set_unavailable(false);
@@ -337,17 +348,6 @@ async fn one_survivor_begins_a_new_epoch_that_fences_the_others() {
     lab.start(2).await.unwrap();
     let status = lab.until(0, "all are members of the new epoch", |status| status.can_lose == 1).await;
     assert_eq!((voters(&status).len(), status.epoch), (3, 2));
-}
-
-/// Returns a node's first view after a start, which must not show a partially applied log.
-async fn first_view(cluster: &keyraft_cluster::Cluster) -> keyraft_cluster::ClusterView {
-    loop {
-        match cluster.view().await {
-            Ok(view) => return view,
-            Err(Error::NoQuorum) => tokio::time::sleep(Duration::from_millis(10)).await,
-            Err(error) => panic!("{error:?}"),
-        }
-    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -366,7 +366,7 @@ async fn sole_voter_serves_nothing_before_applying_its_log() {
     for _ in 0..3 {
         lab.stop(0).await;
         lab.start(0).await.unwrap();
-        let view = first_view(lab.cluster(0)).await;
+        let view = view(lab.cluster(0)).await;
         assert!(view.session(&ended, SessionKind::Online).is_none(), "an ended session is alive again");
         let missing = sids.iter().filter(|sid| view.session(sid, SessionKind::Online).is_none()).count();
         assert_eq!(missing, 0, "of {} sessions", sids.len());
@@ -391,18 +391,12 @@ async fn first_response_after_a_recovery_belongs_to_the_new_epoch() {
     lab.start(0).await.unwrap();
 
     // Another node may have redeemed it in the last epoch.
-    let redeemed = loop {
-        match lab.cluster(0).write(common::redeem(&session.sid, CODE)).await {
-            Ok(outcome) => break outcome,
-            Err(Error::NoQuorum) => tokio::time::sleep(Duration::from_millis(10)).await,
-            Err(error) => panic!("{error:?}"),
-        }
-    };
+    let redeemed = with_quorum(|| lab.cluster(0).write(common::redeem(&session.sid, CODE))).await;
     assert!(
         matches!(&redeemed, CommandOutcome::Redeemed(what) if matches!(**what, RedemptionOutcome::Unknown)),
         "{redeemed:?}"
     );
-    let view = first_view(lab.cluster(0)).await;
+    let view = view(lab.cluster(0)).await;
     assert_eq!(view.epoch(), 2);
     assert!(view.session(&session.sid, SessionKind::Online).is_some(), "she stays signed in");
     sign_in(lab.cluster(0), &bob, None).await;

@@ -135,13 +135,7 @@ async fn lagging_node_catches_up_from_a_snapshot() {
     nodes.until("a snapshot is there", is_beyond).await;
 
     nodes.resume(away).await;
-    let view = loop {
-        match nodes.node(away).view().await {
-            Ok(view) => break view,
-            Err(Error::NoQuorum) => tokio::time::sleep(Duration::from_millis(10)).await,
-            Err(error) => panic!("{error:?}"),
-        }
-    };
+    let view = view(nodes.node(away)).await;
 
     assert!(view.session(&last.unwrap().sid, SessionKind::Online).is_some());
     assert!(nodes.node(away).metrics().snapshot > applied + 100, "it came as a snapshot");
@@ -187,13 +181,11 @@ async fn single_use_value_is_consumed_once_across_nodes() {
                     id: [round; 32],
                 };
                 let command = Command::TakeOnce { key, lifespan: DurationMs(60_000) };
-                tokio::spawn(async move { write_with_retries(&cluster, command).await })
+                async move { write_with_retries(&cluster, command).await }
             })
             .collect();
-        let mut taken = 0;
-        for task in tasks {
-            taken += usize::from(matches!(task.await.unwrap(), CommandOutcome::Taken(true)));
-        }
+        let outcomes = futures::future::join_all(tasks).await;
+        let taken = outcomes.iter().filter(|outcome| matches!(outcome, CommandOutcome::Taken(true))).count();
 
         assert!(taken <= 1, "{taken}");
         if taken == 1 {

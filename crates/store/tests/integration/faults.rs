@@ -19,8 +19,12 @@ use keyraft_store::{
 use sqlx::{Connection as _, PgConnection};
 use tokio::task::JoinSet;
 
-use crate::fault_proxy::{Condition, Fault, FaultProxy, Point, Upstream};
 use crate::support;
+use crate::{
+    Wait,
+    fault_proxy::{Condition, Fault, FaultProxy, Point, Upstream},
+    ready_if,
+};
 
 /// The time within which a caller gets `Unavailable`, with a margin for a busy machine.
 const TIME_LIMIT: Duration = Duration::from_millis(2_500);
@@ -82,10 +86,9 @@ impl Fixture {
 
     async fn heals_within(&self, limit: Duration) -> Duration {
         let began = Instant::now();
-        while !self.has_all_connections().await {
-            assert!(began.elapsed() < limit, "still away after {limit:?}");
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
+        let healed =
+            Wait::within(limit).until(async || ready_if!(self.has_all_connections().await, "unavailable"));
+        healed.await.expect("heals");
         assert!(self.proxy.connections() <= CONNECTIONS as usize, "{} connections", self.proxy.connections());
         began.elapsed()
     }

@@ -21,5 +21,10 @@ mod skip;
 mod statements;
 mod support;
 mod user_jobs;
+#[path = "../../../../tests/harness/wait.rs"]
+#[expect(dead_code, unreachable_pub, reason = "the end-to-end harness exports this module")]
+mod wait;
 mod webhook_messages;
 mod workflows;
+
+use wait::{Wait, eventually, not_yet};

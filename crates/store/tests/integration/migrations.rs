@@ -5,7 +5,11 @@ use std::time::Duration;
 use keyraft_store::{Db, DbFlavor, leases, migrate};
 use sqlx::{Connection as _, PgConnection};
 
-use crate::fault_proxy::{Condition, FaultProxy};
+use crate::{
+    eventually,
+    fault_proxy::{Condition, FaultProxy},
+    ready_if,
+};
 use crate::{faults::parse_url, support};
 
 async fn behind_proxy(url: &str, weather: Condition) -> (Db, FaultProxy) {
@@ -34,14 +38,12 @@ async fn block_one_step(url: &str) -> PgConnection {
 /// Waits until the lease of the migration lasts beyond a time, and returns its end.
 async fn lease_beyond(url: &str, time_ms: i64) -> i64 {
     let mut connection = PgConnection::connect(url).await.expect("connects");
-    loop {
+    let renewed = eventually(async || {
         let query = sqlx::query_scalar("SELECT until_ms FROM lease WHERE name = 'migrate'");
-        let until: i64 = query.fetch_one(&mut connection).await.expect("reads");
-        if until > time_ms {
-            return until;
-        }
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+        let until: i64 = query.fetch_one(&mut connection).await?;
+        ready_if!(until > time_ms, "the lease ends at {until}").map(|()| until)
+    });
+    renewed.await.expect("is renewed")
 }
 
 #[tokio::test]

@@ -5,10 +5,7 @@
 
 mod provisioning;
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Instant};
 
 use keyraft_model::RealmId;
 use keyraft_store::{
@@ -19,7 +16,7 @@ use sqlx::{
     AssertSqlSafe, Connection as _, Executor as _, PgConnection, Row as _, Statement as _, TypeInfo as _,
 };
 
-use crate::support;
+use crate::{eventually, ready_if, support};
 
 /// The tables that grow with the users.
 const LARGE: [&str; 6] = ["usr", "usr_attr", "usr_role", "usr_grp", "credential", "consent"];
@@ -90,11 +87,13 @@ async fn wait_for_statistics(connection: &mut PgConnection) {
     // A session's statistics are reported when it ends, or after about ten seconds of idleness.
     let others = "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() \
                   AND backend_type = 'client backend' AND pid <> pg_backend_pid()";
-    let began = Instant::now();
-    while sqlx::query(others).fetch_optional(&mut *connection).await.expect("reads").is_some() {
-        assert!(began.elapsed() < Duration::from_mins(1), "another connection stays");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    let alone = eventually(async || {
+        ready_if!(
+            sqlx::query(others).fetch_optional(&mut *connection).await?.is_none(),
+            "another connection stays"
+        )
+    });
+    alone.await.expect("the others end");
     connection.execute("SELECT pg_stat_clear_snapshot()").await.expect("clears");
 }
 

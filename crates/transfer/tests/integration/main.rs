@@ -29,3 +29,8 @@ mod skip;
 #[path = "../../../../tests/fixtures/sources.rs"]
 mod sources;
 mod support;
+#[path = "../../../../tests/harness/wait.rs"]
+#[expect(dead_code, unreachable_pub, reason = "the end-to-end harness exports this module")]
+mod wait;
+
+use wait::{Wait, eventually, not_yet};

@@ -18,7 +18,10 @@ use keyraft_core::{Core, storage::database_backing::DatabaseBacking};
 use keyraft_model::{Client, DurationMs, RealmId, UnixMs};
 use keyraft_store::{clients, sessions};
 
-use crate::support::{Folder, TestDatabase, fill, node, stop, store, within};
+use crate::{
+    eventually, not_yet,
+    support::{Folder, TestDatabase, fill, node, stop, store, within},
+};
 
 const HOUR: i64 = 3_600_000;
 
@@ -88,15 +91,11 @@ async fn start(core: &Core, user: &str, with: Option<NewCode>) -> Result<UserSes
 
 /// Retries an operation until the replicated state has capacity.
 async fn when_capacity_allows<T>(mut ask: impl AsyncFnMut() -> Result<T, keyraft_core::Error>) -> T {
-    let began = std::time::Instant::now();
-    loop {
-        match ask().await {
-            Err(keyraft_core::Error::Busy) if began.elapsed() < Duration::from_secs(30) => {
-                tokio::time::sleep(Duration::from_millis(100)).await;
-            }
-            answer => return answer.expect("answers"),
-        }
-    }
+    let answer = eventually(async || match ask().await {
+        Err(error @ keyraft_core::Error::Busy) => Err(not_yet(error)),
+        other => Ok(other?),
+    });
+    answer.await.expect("answers")
 }
 
 async fn redeem(core: &Core, sid: &str, number: u16) -> RedemptionOutcome {

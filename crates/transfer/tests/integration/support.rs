@@ -26,6 +26,8 @@ use keyraft_model::{Client, Realm, Role, User};
 use keyraft_realm::admin_roles::Principal;
 use keyraft_store::{Db, DbSettings, RolesOf, clients, realms, role_lists, roles, users};
 
+use crate::{Wait, ready_if};
+
 /// A temporary folder that is deleted on drop.
 pub(crate) struct Folder(pub(crate) PathBuf);
 
@@ -216,10 +218,7 @@ pub(crate) async fn within(
     mut condition: impl AsyncFnMut() -> bool,
 ) -> Duration {
     let began = Instant::now();
-    while !condition().await {
-        assert!(began.elapsed() < limit, "not within {limit:?}: {what}");
-        tokio::time::sleep(Duration::from_millis(25)).await;
-    }
+    Wait::within(limit).until(async || ready_if!(condition().await, "{what}")).await.expect("holds");
     began.elapsed()
 }
 

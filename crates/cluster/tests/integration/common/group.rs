@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     net::{SocketAddr, TcpListener},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use keyraft_cluster::{
@@ -14,6 +14,7 @@ use keyraft_cluster::{
 use keyraft_model::UserId;
 
 use super::{Folder, start};
+use crate::{eventually, not_yet, ready_if};
 
 /// The nodes; each is named by its id.
 pub struct Nodes {
@@ -78,20 +79,13 @@ impl Nodes {
 
     /// Restarts a node on its existing disk.
     pub async fn resume(&mut self, id: u64) {
-        let begun = Instant::now();
-        loop {
-            match Cluster::open(self.settings(id)).await {
-                Ok(cluster) => {
-                    self.running.insert(id, cluster);
-                    return;
-                }
-                // The previous instance is still shutting down.
-                Err(Error::Storage(_) | Error::Network(_)) if begun.elapsed() < Duration::from_secs(10) => {
-                    tokio::time::sleep(Duration::from_millis(20)).await;
-                }
-                Err(error) => panic!("{error:?}"),
-            }
-        }
+        let opened = eventually(async || match Cluster::open(self.settings(id)).await {
+            // The previous instance is still shutting down.
+            Err(error @ (Error::Storage(_) | Error::Network(_))) => Err(not_yet(error)),
+            other => Ok(other?),
+        });
+        let cluster = opened.await.unwrap();
+        self.running.insert(id, cluster);
     }
 
     /// Stops a node abruptly, without notifying its peers.
@@ -106,25 +100,16 @@ impl Nodes {
 
     /// Waits for a leader with a quorum and returns its ID.
     pub async fn leader(&self) -> u64 {
-        let begun = Instant::now();
-        loop {
-            for (id, cluster) in &self.running {
-                if cluster.metrics().is_leader && cluster.has_recent_leader_contact() {
-                    return *id;
-                }
-            }
-            assert!(begun.elapsed() < Duration::from_secs(20), "no leader");
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
+        let leads = |cluster: &Cluster| cluster.metrics().is_leader && cluster.has_recent_leader_contact();
+        let found = eventually(async || {
+            self.running.iter().find(|(_, cluster)| leads(cluster)).ok_or_else(|| not_yet("no leader"))
+        });
+        *found.await.unwrap().0
     }
 
     /// Waits until a condition holds.
     pub async fn until(&self, what: &str, holds: impl Fn(&Self) -> bool) {
-        let begun = Instant::now();
-        while !holds(self) {
-            assert!(begun.elapsed() < Duration::from_secs(20), "never: {what}");
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
+        eventually(async || ready_if!(holds(self), "{what}")).await.unwrap();
     }
 }
 
@@ -151,16 +136,16 @@ pub async fn write_with_retries(cluster: &Cluster, command: Command) -> CommandO
 
 /// Waits for a view. A node that has just started has no leader contact yet.
 pub async fn view(cluster: &Cluster) -> ClusterView {
-    let begun = Instant::now();
-    loop {
-        match cluster.view().await {
-            Ok(view) => return view,
-            Err(Error::NoQuorum) if begun.elapsed() < Duration::from_secs(20) => {
-                tokio::time::sleep(Duration::from_millis(10)).await;
-            }
-            Err(error) => panic!("{error:?}"),
-        }
-    }
+    with_quorum(|| cluster.view()).await
+}
+
+/// Repeats a request while the node has no quorum.
+pub async fn with_quorum<T, F: Future<Output = Result<T, Error>>>(request: impl Fn() -> F) -> T {
+    let answer = eventually(async || match request().await {
+        Err(error @ Error::NoQuorum) => Err(not_yet(error)),
+        other => Ok(other?),
+    });
+    answer.await.unwrap()
 }
 
 /// Retries starting a session, with a new ID each time because a repeated ID would be rejected.
@@ -169,15 +154,9 @@ pub async fn start_session(cluster: &Cluster, user: &UserId, code: Option<Handle
 }
 
 async fn retry(cluster: &Cluster, ask: impl Fn() -> Command) -> CommandOutcome {
-    let begun = Instant::now();
-    loop {
-        match cluster.write(ask()).await {
-            Ok(outcome) => return outcome,
-            // The nodes run in this process, so retrying without a pause would starve the election.
-            Err(Error::NoQuorum | Error::Timeout) if begun.elapsed() < Duration::from_secs(20) => {
-                tokio::time::sleep(Duration::from_millis(10)).await;
-            }
-            Err(error) => panic!("{error:?}"),
-        }
-    }
+    let outcome = eventually(async || match cluster.write(ask()).await {
+        Err(error @ (Error::NoQuorum | Error::Timeout)) => Err(not_yet(error)),
+        other => Ok(other?),
+    });
+    outcome.await.unwrap()
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use keyraft_cluster::{command::Command, session::SessionKind};
 
-use super::lab::{Lab, eventually};
+use super::lab::Lab;
 use crate::{
     common::{
         self,
@@ -12,6 +12,7 @@ use crate::{
         sign_in,
     },
     epochs::Position,
+    eventually, not_yet,
 };
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -23,8 +24,7 @@ async fn migrated_realm_raises_the_version_and_is_reloaded_once_across_leaders()
     let next_floor = async || {
         let is_opened =
             || database.floors.lock().unwrap().first().copied().ok_or_else(|| "not yet".to_owned());
-        eventually("the leader opens the realm", async || is_opened().map(drop)).await;
-        is_opened().unwrap()
+        eventually(async || is_opened().map_err(not_yet)).await.expect("the leader opens the realm")
     };
     view(lab.cluster(0)).await;
     let rehearsed = sign_in(lab.cluster(0), &common::alice(), None).await;

@@ -9,7 +9,7 @@ use std::{
         Arc, Mutex,
         atomic::{AtomicBool, Ordering},
     },
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use futures::{FutureExt, future::BoxFuture};
@@ -19,8 +19,7 @@ use keyraft_cluster::{
     Status,
 };
 
-/// A timeout long enough for a machine busy with other tests. It is reached only on failure.
-const TIMEOUT: Duration = Duration::from_mins(1);
+use crate::{eventually, not_yet, ready_if};
 
 /// An in-memory implementation of the cluster's registry.
 #[derive(Debug, Default)]
@@ -211,11 +210,9 @@ impl Lab {
 
     /// Waits until a node is ready.
     pub async fn ready(&self, index: usize) {
-        eventually(&format!("node {index} is ready"), async || match self.cluster(index).unready() {
-            None => Ok(()),
-            Some(why) => Err(why),
-        })
-        .await;
+        let ready =
+            eventually(async || self.cluster(index).unready().map_or(Ok(()), |why| Err(not_yet(why))));
+        ready.await.unwrap_or_else(|error| panic!("node {index} is not ready: {error}"));
     }
 
     pub fn cluster(&self, index: usize) -> &Cluster {
@@ -229,16 +226,11 @@ impl Lab {
 
     /// Waits until the status satisfies a condition.
     pub async fn until(&self, index: usize, what: &str, condition: impl Fn(&Status) -> bool) -> Status {
-        let mut last = Status::default();
-        let began = Instant::now();
-        while began.elapsed() < TIMEOUT {
-            last = self.status(index).await;
-            if condition(&last) {
-                return last;
-            }
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-        panic!("timed out waiting until {what}: {last:#?}");
+        let waited = eventually(async || {
+            let status = self.status(index).await;
+            ready_if!(condition(&status), "{status:#?}").map(|()| status)
+        });
+        waited.await.expect(what)
     }
 
     pub fn wipe(&self, index: usize) {
@@ -260,20 +252,6 @@ pub fn voters(status: &Status) -> Vec<String> {
         .collect();
     names.sort();
     names
-}
-
-/// Waits until a condition holds.
-pub async fn eventually(what: &str, mut condition: impl AsyncFnMut() -> Result<(), String>) {
-    let began = Instant::now();
-    let mut why = String::new();
-    while began.elapsed() < TIMEOUT {
-        match condition().await {
-            Ok(()) => return,
-            Err(now) => why = now,
-        }
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-    panic!("not in {TIMEOUT:?}: {what}: {why}");
 }
 
 /// Copies a folder recursively.

@@ -1,7 +1,11 @@
 //! Samba's Active Directory and 389 DS. These tests run only with `KEYRAFT_TEST_FULL`.
 
 use anyhow::Result;
-use keyraft_harness::ldap::{Ds389, OpenLdap, Samba};
+use keyraft_harness::{
+    eventually,
+    ldap::{Ds389, OpenLdap, Samba},
+    ready_if,
+};
 use keyraft_model::{User, action_id::UPDATE_PASSWORD};
 use serde_json::json;
 
@@ -108,12 +112,8 @@ async fn ds389_pages_signs_in_changes_passwords_and_refuses_locked_accounts() ->
     ds.replace("cn=config", "passwordMustChange", &["on"])?;
     users.reset_password(&ada, &OpenLdap::PASSWORD.into()).await?;
     // The server marks the password as reset only after it has answered.
-    for _ in 0..100 {
-        if !ds.values(&dn, "passwordExpirationTime")?.is_empty() {
-            break;
-        }
-        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-    }
+    eventually(async || ready_if!(!ds.values(&dn, "passwordExpirationTime")?.is_empty(), "not marked"))
+        .await?;
     assert_eq!(users.authenticate(&ada, &OpenLdap::PASSWORD.into()).await?, BindOutcome::MustChange);
     ds.replace(&dn, "nsAccountLock", &["true"])?;
     assert_eq!(users.authenticate(&ada, &OpenLdap::PASSWORD.into()).await?, BindOutcome::Invalid);
