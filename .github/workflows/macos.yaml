@@ -18,7 +18,7 @@ jobs:
         with:
           persist-credentials: false
       - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
-      - name: Install PostgreSQL for the store and cluster tests
+      - name: Install PostgreSQL for the tests of the store
         run: |
           brew install postgresql@17
           echo "$(brew --prefix postgresql@17)/bin" >> "$GITHUB_PATH"

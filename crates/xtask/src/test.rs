@@ -124,7 +124,7 @@ mod tests {
         let ci = plan(&Options { ci: true, ..Options::default() });
         let named = plan(&Options { suites: vec![Suite::Helm, Suite::Unit], ..Options::default() });
 
-        assert_eq!(quick, ["unit", "e2e", "cluster", "cluster-crdb"].map(|name| (name, Tier::Quick)));
+        assert_eq!(quick, ["unit", "e2e"].map(|name| (name, Tier::Quick)));
         assert!(
             ci.contains(&("browser", Tier::Ci))
                 && ci.iter().all(|(name, _)| !["upgrade", "bugs", "helm"].contains(name))

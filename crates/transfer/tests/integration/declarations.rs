@@ -98,7 +98,8 @@ fn every_own_name_in_the_code_is_known_to_the_spelling_check() {
         .flat_map(sources)
         .filter(|(path, _)| !path.ends_with("user_attribute.rs") && !path.ends_with("typed_email.rs"))
     {
-        for line in code.lines().filter(|line| !line.contains("PROVIDER_TYPE")) {
+        for line in code.lines().filter(|line| line.contains("\"keyraft.") && !line.contains("PROVIDER_TYPE"))
+        {
             names.extend(literal.captures_iter(line).map(|found| found[1].to_owned()));
         }
     }

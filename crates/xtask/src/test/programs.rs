@@ -13,11 +13,7 @@ use super::{
     suites::{Part, Suite},
     tiers::{Tier, Tiers},
 };
-use crate::{
-    command::{self, print_line, root, shown},
-    needs,
-    postgres::Server,
-};
+use crate::command::{self, print_line, root, shown};
 
 /// A compiled test program.
 #[derive(Debug)]
@@ -32,8 +28,7 @@ pub(super) struct Program {
 impl Program {
     /// Builds the programs of all parts with one command, so that Cargo keeps every core busy.
     pub(super) fn build(plan: &[(&Part, Tier)], tiers: &Tiers) -> Result<Vec<Self>> {
-        let has_postgres = Server::named().is_some() || needs::postgres_binaries().is_some();
-        let selection = selection(plan, tiers, has_postgres)?;
+        let selection = selection(plan, tiers)?;
         if selection.is_empty() {
             return Ok(Vec::new());
         }
@@ -82,12 +77,9 @@ impl Program {
 }
 
 /// Returns the arguments of `cargo test --workspace` that select the programs of a plan.
-fn selection(plan: &[(&Part, Tier)], tiers: &Tiers, has_postgres: bool) -> Result<BTreeSet<String>> {
+fn selection(plan: &[(&Part, Tier)], tiers: &Tiers) -> Result<BTreeSet<String>> {
     let mut arguments = BTreeSet::new();
     for &(part, tier) in plan {
-        if tier == Tier::Quick && part.database.is_some() && !has_postgres {
-            continue;
-        }
         arguments.extend(part.targets().iter().map(|target| format!("--test={target}")));
         if part.suite == Suite::Unit {
             arguments.extend(["--lib", "--bins"].map(str::to_owned));
@@ -119,25 +111,19 @@ mod tests {
     use super::*;
     use crate::test::Options;
 
-    fn arguments(options: &Options, has_postgres: bool) -> BTreeSet<String> {
+    fn arguments(options: &Options) -> BTreeSet<String> {
         let tiers = Tiers::read().unwrap();
-        selection(&options.plan(&tiers), &tiers, has_postgres).unwrap()
+        selection(&options.plan(&tiers), &tiers).unwrap()
     }
 
     #[test]
     fn only_the_quick_tier_leaves_crates_out() {
-        let quick = arguments(&Options::default(), true);
-        let ci = arguments(&Options { ci: true, ..Options::default() }, true);
+        let quick = arguments(&Options::default());
+        let ci = arguments(&Options { ci: true, ..Options::default() });
 
         assert!(quick.contains("--exclude=keyraft-console") && quick.contains("--exclude=bench"));
         assert!(!quick.iter().any(|argument| argument.contains("features")), "{quick:?}");
         assert!(!ci.iter().any(|argument| argument.starts_with("--exclude")), "{ci:?}");
         assert!(ci.contains("--test=features"));
-    }
-
-    #[test]
-    fn quick_tier_builds_the_cluster_suite_only_with_postgres() {
-        assert!(arguments(&Options::default(), true).contains("--test=cluster"));
-        assert!(!arguments(&Options::default(), false).contains("--test=cluster"));
     }
 }

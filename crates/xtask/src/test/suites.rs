@@ -132,7 +132,7 @@ impl Part {
             (Suite::Unit, _) => [&[&POSTGRES, &OPENLDAP], &[], &[&DIRECTORY_SERVERS, &KERBEROS]],
             (Suite::E2e, None) => [&[&OPENLDAP, &CURL], &[&POSTGRES], &[&DIRECTORY_SERVERS, &KERBEROS]],
             (Suite::E2e, Some(_)) => [&[&POSTGRES, &PGBOUNCER, &OPENLDAP, &CURL], &[], &[]],
-            (Suite::Cluster, _) => [&[&POSTGRES], &[&OPENLDAP, &CHROMIUM, &PYTHON, &XMLSEC], &[]],
+            (Suite::Cluster, _) => [&[&POSTGRES, &OPENLDAP, &CHROMIUM, &PYTHON, &XMLSEC], &[], &[]],
             (Suite::Upgrade, _) => [&[&POSTGRES], &[], &[]],
             (Suite::Migration, _) => {
                 [&[&POSTGRES, &PYTHON, &DATEFUDGE], &[], &[&JAVA, &NODE, &CHROMIUM, &SAML_SERVERS]]
