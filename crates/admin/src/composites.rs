@@ -1,8 +1,9 @@
 //! The composites of a role.
 
 use keyraft_core::RolesOf;
-use keyraft_management::{AdministrationExt as _, role_lists::RoleList, roles::RoleInput};
+use keyraft_management::{AdministrationExt as _, role_lists::RoleList};
 use keyraft_model::{ClientUuid, Role};
+use keyraft_realm::representation::role::RoleRepresentation;
 
 use crate::{
     context::Context, error::Error, json, reply::Reply, representation, role_mappings::listed_roles,
@@ -63,7 +64,7 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
 }
 
 /// Reads the body. A parse error (outer) is reported before the role is looked up, any other error (inner) afterwards.
-fn read(cx: &Context) -> Result<Result<Vec<RoleInput>, Error>, Error> {
+fn read(cx: &Context) -> Result<Result<Vec<RoleRepresentation>, Error>, Error> {
     match listed_roles(cx) {
         Err(Error::Body(fault)) if fault != json::JsonFault::Empty => Err(Error::Body(fault)),
         read => Ok(read),

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use http::StatusCode;
 use keyraft_core::{Error as CoreError, identity::actor::AdminResource};
-use keyraft_management::{AdministrationExt as _, groups::GroupInput};
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{ClientUuid, Group, GroupId};
 use keyraft_realm::{admin_roles::Permission, representation::group::GroupRepresentation};
 use serde_json::{Value, json};
@@ -130,18 +130,18 @@ async fn represent<'a>(
 }
 
 /// Represents a group with the subgroups that `inner` selects.
-fn tree<'a, 'realm: 'a>(
-    cx: &'a Context,
-    group: &'a Group,
-    shape: GroupShape<'a>,
+fn tree<'realm>(
+    cx: &Context,
+    group: &Group,
+    shape: GroupShape<'_>,
     inner: &dyn Fn(&Group) -> Vec<&'realm Group>,
-) -> GroupRepresentation<'a> {
+) -> GroupRepresentation {
     // A hidden ancestor of a search result shows only what the result's path does.
     let is_visible = cx.may_view_group(group);
     let own_shape = GroupShape { full: shape.full.filter(|_| is_visible), ..shape };
     let mut shown = own_shape.represent(&cx.realm, group);
     shown.description = shown.description.filter(|_| is_visible);
-    shown.sub_groups = inner(group).into_iter().map(|child| tree(cx, child, shape, inner)).collect();
+    shown.sub_groups = Some(inner(group).into_iter().map(|child| tree(cx, child, shape, inner)).collect());
     shown
 }
 
@@ -186,7 +186,7 @@ pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
 
 /// `POST groups`: creates a top-level group or, given an id, moves an existing group to the top level.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
-    let input: GroupInput = cx.input()?;
+    let input: GroupRepresentation = cx.input()?;
     if let Some(moved) = move_if_existing(&cx, &input, None).await? {
         return Ok(moved);
     }
@@ -197,7 +197,7 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
 /// `POST groups/{group-id}/children`: creates and returns a subgroup or, given an id, moves an existing group here.
 pub(crate) async fn add_child(cx: Context) -> Result<Reply, Error> {
     let parent = cx.group_from_path("group-id", "Could not find group by id")?.id.clone();
-    let input: GroupInput = cx.input()?;
+    let input: GroupRepresentation = cx.input()?;
     if let Some(moved) = move_if_existing(&cx, &input, Some(&parent)).await? {
         return Ok(moved);
     }
@@ -215,7 +215,7 @@ pub(crate) async fn add_child(cx: Context) -> Result<Reply, Error> {
 
 async fn move_if_existing(
     cx: &Context,
-    input: &GroupInput,
+    input: &GroupRepresentation,
     parent: Option<&GroupId>,
 ) -> Result<Option<Reply>, Error> {
     let Some(id) = input.id.as_deref() else { return Ok(None) };
@@ -241,7 +241,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 /// `PUT groups/{group-id}`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let group = cx.group_from_path("group-id", "Could not find group by id")?;
-    let input: GroupInput = cx.input()?;
+    let input: GroupRepresentation = cx.input()?;
     if input.id.as_deref().is_some_and(|id| id != group.id.as_str()) {
         return Err(Error::message("Invalid group id"));
     }

@@ -2,12 +2,9 @@
 
 use http::StatusCode;
 use keyraft_core::{Error as CoreError, Field};
-use keyraft_management::{
-    AdministrationExt as _,
-    mappers::{MapperInput, MapperOwner},
-};
+use keyraft_management::{AdministrationExt as _, mappers::MapperOwner};
 use keyraft_model::{EntityKind, ProtocolMapper};
-use keyraft_realm::representation::input::Input;
+use keyraft_realm::representation::{input::Input, mapper::MapperRepresentation};
 use serde_json::Value;
 
 use crate::{context::Context, error::Error, reply::Reply, representation::effective_mapper};
@@ -66,8 +63,8 @@ fn refused(error: CoreError) -> Error {
 /// `POST …/add-models`: adds all mappers or none.
 pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     let owner = owner(&cx).await?;
-    let listed = cx.list(MapperInput::CLASS)?;
-    let inputs = listed.iter().filter_map(Value::as_object).cloned().map(MapperInput::from_object);
+    let listed = cx.list(MapperRepresentation::CLASS)?;
+    let inputs = listed.iter().filter_map(Value::as_object).cloned().map(MapperRepresentation::from_object);
     let inputs = inputs.collect::<Result<Vec<_>, _>>()?;
     cx.core.admin().add_mappers(&cx.actor, &cx.realm, &owner, &inputs).await.map_err(
         |error| match error {

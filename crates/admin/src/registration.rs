@@ -17,11 +17,11 @@ use keyraft_core::{Error as CoreError, Field};
 use keyraft_management::{
     AdministrationExt as _, client_metadata,
     client_registration::{self, RegisteredClient, Registration, RegistrationError},
-    clients::{self, ClientInput},
+    clients,
 };
 use keyraft_model::JsonObject;
 use keyraft_oidc::{Oidc, bearer, client_auth, installation, realm_request::RealmRequest};
-use keyraft_realm::representation::input::Input;
+use keyraft_realm::representation::{client::ClientRepresentation, input::Input};
 use keyraft_web::body::{BodyLimit, read_document};
 use serde_json::{Value, json};
 
@@ -182,7 +182,8 @@ impl RegistrationContext {
             read => read?,
         };
         if self.format != MetadataFormat::OpenIdConnect {
-            let registration = Registration { client: ClientInput::from_object(read)?, metadata: None };
+            let registration =
+                Registration { client: ClientRepresentation::from_object(read)?, metadata: None };
             return Ok(Proposal { registration, openid: false });
         }
         metadata::check(&read)?;

@@ -1,9 +1,13 @@
 //! Role mappings of users and groups.
 
 use keyraft_core::{Error as CoreError, Field, RolesOf, identity::actor::AdminResource};
-use keyraft_management::{AdministrationExt as _, role_lists::RoleList, roles::RoleInput};
+use keyraft_management::{AdministrationExt as _, role_lists::RoleList};
 use keyraft_model::{ClientUuid, EntityKind, GroupId, Role, RoleId, UserId};
-use keyraft_realm::{admin_roles::Permission, authz, representation::input::Input};
+use keyraft_realm::{
+    admin_roles::Permission,
+    authz,
+    representation::{input::Input, role::RoleRepresentation},
+};
 use serde_json::{Map, Value, json};
 
 use crate::{context::Context, error::Error, organizations, reply::Reply, representation};
@@ -167,9 +171,9 @@ pub(crate) async fn take(cx: &Context, list: RoleList<'_>) -> Result<Reply, Erro
 ///
 /// # Errors
 /// 400 for a body that does not parse, or that contains `null`.
-pub(crate) fn listed_roles(cx: &Context) -> Result<Vec<RoleInput>, Error> {
-    let listed = cx.list(RoleInput::CLASS)?.into_iter().map(|role| match role {
-        Value::Object(role) => Ok(RoleInput::from_object(role)?),
+pub(crate) fn listed_roles(cx: &Context) -> Result<Vec<RoleRepresentation>, Error> {
+    let listed = cx.list(RoleRepresentation::CLASS)?.into_iter().map(|role| match role {
+        Value::Object(role) => Ok(RoleRepresentation::from_object(role)?),
         _ => Err(Error::malformed()),
     });
     listed.collect()

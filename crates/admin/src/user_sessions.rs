@@ -6,7 +6,7 @@ use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_core::{ClientView, Error as CoreError, UserRecord, auth::consent_screen};
 use keyraft_management::AdministrationExt as _;
 use keyraft_model::UserId;
-use keyraft_realm::representation::user::AdminUserRepresentation;
+use keyraft_realm::representation::user::UserRepresentation;
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, reply::Reply, representation};
@@ -47,15 +47,13 @@ async fn represent(cx: &Context, record: &UserRecord, sessions: &[Arc<UserSessio
 /// Adds `lastSignInTimestamp` to users if the query has `lastSignIn=true`.
 ///
 /// It is opt-in because Keycloak's Java client rejects a `UserRepresentation` with an unknown field.
-pub(crate) async fn add_last_sign_ins(
-    cx: &Context,
-    users: &mut [AdminUserRepresentation<'_>],
-) -> Result<(), Error> {
+pub(crate) async fn add_last_sign_ins(cx: &Context, users: &mut [UserRepresentation]) -> Result<(), Error> {
     if cx.query.flag("lastSignIn") == Some(true) {
-        let ids: Vec<UserId> = users.iter().map(|user| user.id.clone()).collect();
+        let ids: Vec<UserId> =
+            users.iter().map(|user| user.id.as_deref().unwrap_or_default().into()).collect();
         let times = cx.core.admin().last_sign_ins(&cx.actor, &cx.realm, &ids).await?;
-        for user in users {
-            user.details.last_sign_in_timestamp = times.get(user.id).map(|at| at.0);
+        for (user, id) in users.iter_mut().zip(&ids) {
+            user.last_sign_in_timestamp = times.get(id).map(|at| at.0);
         }
     }
     Ok(())

@@ -75,7 +75,7 @@ pub(crate) async fn list_reply(cx: &Context, users: &[User], access: bool) -> Re
         let totp = with_otp.as_ref().map(|with_otp| with_otp.contains(&user.id));
         let mut shown = representation::user(&cx.realm, user, totp);
         if access {
-            shown.details.access = Some(UserAccess::Brief { manage: may_manage(cx, user).await? });
+            shown.access = Some(UserAccess::Brief { manage: may_manage(cx, user).await? });
         }
         list.push(shown);
     }
@@ -214,13 +214,13 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let totp = has_otp(&cx, &record.user).await?;
     let mut shown = representation::user(&cx.realm, &record.user, Some(totp));
     if cx.realm.identity_providers.iter().next().is_some() {
-        shown.details.federated_identities = Some(federated_identities::of_user(&cx.realm, &record.user));
+        shown.federated_identities = Some(federated_identities::of_user(&cx.realm, &record.user));
     }
     if cx.query.flag("userProfileMetadata") == Some(true) {
         let editable = cx.realm.edit_username_allowed;
-        shown.details.user_profile_metadata = Some(profile.metadata(ProfileEditor::Admin, editable));
+        shown.user_profile_metadata = Some(profile.metadata(ProfileEditor::Admin, editable));
     }
-    shown.details.access = Some(representation::access(&cx.realm, &record, &cx.actor));
+    shown.access = Some(representation::access(&cx.realm, &record, &cx.actor));
     add_last_sign_ins(&cx, std::slice::from_mut(&mut shown)).await?;
     Ok(Reply::Json(json!(shown)))
 }

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::{
     desired::{fields, only, strings, without},
     diff,
-    objects::{Client, Entity, List, ResourceServer},
+    objects::{Client, Entity, List, Object as _, ResourceServer},
     pass::Pass,
 };
 use crate::admin_client::{has_status, segment};
@@ -49,7 +49,7 @@ fn holds_admin_permissions(client_id: &str) -> bool {
 /// Scripts and policies of extensions stay, because only the import of a client stores them.
 pub(crate) fn defer(client: &Client, body: &mut Value) {
     if let Some(settings) = &client.authorization_settings
-        && !holds_admin_permissions(&client.client_id)
+        && !holds_admin_permissions(client.key())
     {
         let built_in = policy_providers(ScriptCatalog::default());
         let is_built_in =
@@ -62,7 +62,7 @@ pub(crate) fn defer(client: &Client, body: &mut Value) {
 /// Applies the settings of each client that has them in the file.
 pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     for client in pass.realm.objects(|realm| &realm.clients) {
-        let name = &client.full.client_id;
+        let name = client.full.key();
         let settings = client.full.authorization_settings.as_ref();
         let Some(settings) = settings.filter(|_| client.file.authorization_settings.is_some()) else {
             continue;

@@ -59,14 +59,14 @@ impl Pass<'_> {
 
     /// Returns the path of a client.
     pub(crate) async fn client_path(&mut self, client_id: &str) -> anyhow::Result<Option<String>> {
-        Ok(self.lookup("clients", client_id).await?.map(|client: Client| path_of("clients", &client.id)))
+        Ok(self.lookup("clients", client_id).await?.map(|client: Client| path_of("clients", client.id())))
     }
 
     /// Whether a client holds the admin roles of a realm. Servers create such clients themselves and refuse changes.
     pub(crate) fn is_management(&self, client_id: &str) -> bool {
         if self.realm.name() == MASTER {
             let client = find(&self.realm.full.clients, client_id);
-            client_id.ends_with("-realm") && client.is_none_or(|client| client.bearer_only)
+            client_id.ends_with("-realm") && client.is_none_or(|client| client.bearer_only == Some(true))
         } else {
             client_id == REALM_MANAGEMENT
         }

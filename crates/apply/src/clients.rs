@@ -4,7 +4,10 @@ use anyhow::Context as _;
 use http::{Method, StatusCode};
 use keyraft_core::identity::fine_grained;
 use keyraft_model::{client_attribute, saml_attribute};
-use keyraft_realm::representation::client::{DERIVED, OBSOLETE, RELATIONS};
+use keyraft_realm::representation::{
+    client::{DERIVED, OBSOLETE, RELATIONS},
+    input::List,
+};
 use serde_json::{Value, from_value, json};
 
 use super::{
@@ -14,7 +17,7 @@ use super::{
     diff,
     flows::FLOWS,
     mappers,
-    objects::{Client, FlowDefinition, List, find},
+    objects::{Client, FlowDefinition, Object as _, OrEmpty as _, find},
     pass::{Mode, PLANNED, Pass},
     roles, schema,
     scopes::{self, Assignment},
@@ -37,7 +40,7 @@ const SERVER_ATTRIBUTES: [&str; 4] = [
     saml_attribute::ARTIFACT_BINDING_IDENTIFIER,
 ];
 
-type ScopeList = fn(&Client) -> &List<String>;
+type ScopeList = fn(&Client) -> &Option<List<String>>;
 const SCOPE_LISTS: [(&str, ScopeList); 2] = [
     ("default", |client| &client.default_client_scopes),
     ("optional", |client| &client.optional_client_scopes),
@@ -52,18 +55,19 @@ pub(crate) fn is_built_in(pass: &Pass<'_>, client_id: &str) -> bool {
 pub(crate) async fn update(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     let realm = pass.realm;
     for client in realm.objects(|realm| &realm.clients) {
-        if let Some(has) = pass.lookup("clients", &client.full.client_id).await? {
+        if let Some(has) = pass.lookup("clients", client.full.key()).await? {
             update_one(pass, &client, has).await?;
         }
     }
     if pass.prunes && realm.file.clients.is_present() {
-        for Client { id, client_id, .. } in pass.cached_list("clients").await? {
-            let is_kept = find(&realm.full.clients, &client_id).is_some()
-                || is_built_in(pass, &client_id)
+        for client in pass.cached_list::<Client>("clients").await? {
+            let client_id = client.key();
+            let is_kept = find(&realm.full.clients, client_id).is_some()
+                || is_built_in(pass, client_id)
                 || client_id == fine_grained::schema::CLIENT_ID
-                || pass.server.signs_in_as(&client_id, true);
+                || pass.server.signs_in_as(client_id, true);
             if !is_kept {
-                pass.delete_last(format!("client {client_id}"), path_of("clients", &id));
+                pass.delete_last(format!("client {client_id}"), path_of("clients", client.id()));
             }
         }
     }
@@ -73,11 +77,11 @@ pub(crate) async fn update(pass: &mut Pass<'_>) -> anyhow::Result<()> {
 async fn update_one(pass: &mut Pass<'_>, client: &Node<'_, Client>, has: Client) -> anyhow::Result<()> {
     let file = client.file;
     let full = client.full;
-    let title = format!("client {}", full.client_id);
-    let path = path_of("clients", &has.id);
+    let title = format!("client {}", full.key());
+    let path = path_of("clients", has.id());
     let mut wanted = comparable(client, &has)?;
     let mut lines = diff::lines(&wanted, &has.json);
-    if pass.is_management(&full.client_id) {
+    if pass.is_management(full.key()) {
         if !lines.is_empty() {
             pass.skip(&title, "the admin API does not change a client that holds admin roles");
         }
@@ -97,14 +101,14 @@ async fn update_one(pass: &mut Pass<'_>, client: &Node<'_, Client>, has: Client)
         put(pass, &current, &wanted).await?;
     }
     let [default, optional] = SCOPE_LISTS.map(|(kind, list)| {
-        let mut wanted = list(full).to_vec();
-        let has = list(&current).to_vec();
+        let mut wanted = list(full).or_empty().to_vec();
+        let has = list(&current).or_empty().to_vec();
         if current.service_accounts_enabled == Some(true) {
             wanted.extend(has.iter().find(|scope| *scope == "service_account").cloned());
         }
         let title = format!("{title}: {kind} scope");
         let path = format!("{path}/{kind}-client-scopes");
-        Assignment { title, path, wanted: list(file).is_present().then_some(wanted), has }
+        Assignment { title, path, wanted: list(file).is_some().then_some(wanted), has }
     });
     scopes::assign(pass, &default, &optional, Some(current.protocol.as_deref().unwrap_or(mappers::OIDC)))
         .await
@@ -123,10 +127,12 @@ fn comparable(client: &Node<'_, Client>, has: &Client) -> anyhow::Result<Value> 
     let mut wanted = without(&client.wanted(&separate_fields()), &[OBSOLETE, &[OVERRIDES]].concat());
     retain(wanted.get_mut("attributes"), |name| !SERVER_ATTRIBUTES.contains(&name));
     let after: Client = from_value(diff::merged(&has.json, &wanted))?;
+    let is_public = after.public_client == Some(true);
+    let is_bearer_only = after.bearer_only == Some(true);
     retain(wanted.get_mut("attributes"), |name| {
-        !after.public_client || !name.starts_with(client_attribute::SECRET_ROTATED)
+        !is_public || !name.starts_with(client_attribute::SECRET_ROTATED)
     });
-    let hides_secret = after.public_client || after.bearer_only && has.secret.is_none();
+    let hides_secret = is_public || is_bearer_only && has.secret.is_none();
     // Authorization settings imply a service account.
     let is_resource_server = client.full.authorization_settings.is_some();
     retain(Some(&mut wanted), |name| match name {
@@ -137,7 +143,7 @@ fn comparable(client: &Node<'_, Client>, has: &Client) -> anyhow::Result<Value> 
         }
         _ => true,
     });
-    if is_resource_server && !after.public_client && !after.bearer_only {
+    if is_resource_server && !is_public && !is_bearer_only {
         wanted["authorizationServicesEnabled"] = true.into();
     }
     Ok(wanted)
@@ -147,8 +153,8 @@ fn comparable(client: &Node<'_, Client>, has: &Client) -> anyhow::Result<Value> 
 pub(crate) async fn put(pass: &mut Pass<'_>, has: &Client, changes: &Value) -> anyhow::Result<()> {
     let mut body = diff::merged(&without(&has.json, &separate_fields()), changes);
     schema::remove_masks(&mut body);
-    check(pass, &has.client_id, &body)?;
-    pass.put(&path_of("clients", &has.id), "ClientRepresentation", body).await
+    check(pass, has.key(), &body)?;
+    pass.put(&path_of("clients", has.id()), "ClientRepresentation", body).await
 }
 
 fn check(pass: &Pass<'_>, name: &str, client: &Value) -> anyhow::Result<()> {
@@ -182,7 +188,7 @@ async fn overrides(
         let flow = find(&flows, alias).or_else(|| with_id(&flows, alias));
         if flow.is_none() && !reference.is_empty() {
             // Fails closed: a client that is meant to have a stricter flow must not get the realm's.
-            let title = format!("client {}", client.full.client_id);
+            let title = format!("client {}", client.full.key());
             pass.missing(&title, &format!("its {binding} flow {reference}"))?;
         }
         let id = flow.map_or(reference, |flow| &flow.id);
@@ -200,7 +206,7 @@ async fn overrides(
 pub(crate) async fn create(pass: &mut Pass<'_>, has_policies: bool) -> anyhow::Result<()> {
     for client in pass.realm.objects(|realm| &realm.clients) {
         let full = client.full;
-        let name = &client.full.client_id;
+        let name = client.full.key();
         if pass.is_management(name) || pass.client_path(name).await?.is_some() {
             continue;
         }
@@ -211,7 +217,7 @@ pub(crate) async fn create(pass: &mut Pass<'_>, has_policies: bool) -> anyhow::R
         body["protocolMappers"] = mappers::request(&full.protocol_mappers, full.protocol.as_deref());
         authorization::defer(full, &mut body);
         for (kind, list) in SCOPE_LISTS {
-            for scope in list(full).iter() {
+            for scope in list(full).or_empty() {
                 scopes::resolve(pass, &format!("{title}: {kind} scope"), scope).await?;
             }
         }
@@ -248,7 +254,7 @@ async fn post(pass: &mut Pass<'_>, name: &str, client: Value, has_policies: bool
         let result = super::creation::post(pass.server, "partialImport", body).await;
         if !has_status(&result, StatusCode::FORBIDDEN) {
             for role in roles.iter() {
-                pass.announce(&format!("role {} of client {name}", role.name));
+                pass.announce(&format!("role {} of client {name}", role.key()));
             }
             return result;
         }

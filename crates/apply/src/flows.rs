@@ -20,7 +20,7 @@ use super::{
     catalog::path_of,
     desired::{Desired, fields},
     diff,
-    objects::{Client, Config, Entry, FlowDefinition, IdentityProvider, find},
+    objects::{Client, Config, Entry, FlowDefinition, IdentityProvider, Object as _, find},
     pass::{Mode, PLANNED, Pass},
     providers::{FLOW_FIELDS, PROVIDERS},
     schema,
@@ -316,7 +316,7 @@ async fn is_bound(pass: &mut Pass<'_>, flow: &Flow) -> anyhow::Result<bool> {
     let uses_flow =
         |client: &Client| fields(&client.overrides).any(|(_, id)| parts.iter().any(|part| *id == part.id));
     for client in pass.list::<Client>("clients").await? {
-        let is_reset = match find(&realm.full.clients, &client.client_id) {
+        let is_reset = match find(&realm.full.clients, client.key()) {
             Some(wanted) => wanted.overrides.is_object() && !uses_flow(wanted),
             None => realm.file.clients.is_present(),
         };

@@ -9,7 +9,7 @@ use serde_json::json;
 use super::{
     catalog::path_of,
     desired::without,
-    objects::{Group, find},
+    objects::{Group, Object as _, OrEmpty as _, find},
     pass::Pass,
     roles::{self, Grants},
 };
@@ -62,34 +62,34 @@ impl Tree<'_> {
         let within =
             if parent.is_empty() { self.suffix.to_owned() } else { format!(" in {parent}{}", self.suffix) };
         for group in wanted {
-            let name = &group.name;
+            let name = group.key();
             let title = format!("group {name}{within}");
             let changes = without(&group.json, &separate_fields());
             let id = if let Some(has) = find(&has, name) {
                 if let Some(body) = pass.changed(&title, &changes, &has.json) {
                     let body = without(&body, &separate_fields());
-                    pass.put(&path_of(self.base, &has.id), "GroupRepresentation", body).await?;
+                    pass.put(&path_of(self.base, has.id()), "GroupRepresentation", body).await?;
                 }
-                has.id.clone()
+                has.id().to_owned()
             } else {
                 pass.create(&title, children, &changes).await?
             };
             let path = format!("{parent}/{name}");
             let at = path_of(self.base, &id);
             self.ids.insert(path.clone(), id.clone());
-            self.ids.extend((!group.id.is_empty()).then(|| (group.id.clone(), id)));
+            self.ids.extend((!group.id().is_empty()).then(|| (group.id().to_owned(), id)));
             let title = format!("group {path}{}", self.suffix);
-            let grants = Grants::of(&group.realm_roles, group.client_roles.iter());
+            let grants = Grants::of(group.role_lists());
             roles::map(pass, &title, &format!("{at}/role-mappings"), &grants).await?;
             // A group that was copied from the API's list has an empty `subGroups` even if it has children.
-            let is_truncated = group.sub_groups.is_empty() && group.sub_group_count > 0;
+            let is_truncated = group.sub_groups.is_empty() && group.sub_group_count > Some(0);
             if group.sub_groups.is_present() && !is_truncated {
                 Box::pin(self.level(pass, &path, &format!("{at}/children"), &group.sub_groups)).await?;
             }
         }
         if pass.prunes {
-            for other in has.iter().filter(|has| find(wanted, &has.name).is_none()) {
-                pass.delete_last(format!("group {}{within}", other.name), path_of(self.base, &other.id));
+            for other in has.iter().filter(|has| find(wanted, has.key()).is_none()) {
+                pass.delete_last(format!("group {}{within}", other.key()), path_of(self.base, other.id()));
             }
         }
         Ok(())
@@ -101,8 +101,8 @@ pub(crate) async fn resolve(pass: &mut Pass<'_>, title: &str, path: &str) -> any
     let key = normalized(path);
     if !pass.catalog.groups.contains_key(&key) {
         let segments: Vec<String> = path.split('/').filter(|name| !name.is_empty()).map(segment).collect();
-        match pass.read(&format!("group-by-path/{}", segments.join("/"))).await? {
-            Some(Group { id, .. }) => drop(pass.catalog.groups.insert(key.clone(), id)),
+        match pass.read::<Option<Group>>(&format!("group-by-path/{}", segments.join("/"))).await? {
+            Some(group) => drop(pass.catalog.groups.insert(key.clone(), group.id().to_owned())),
             None => pass.missing(title, &format!("the group {path}"))?,
         }
     }
@@ -120,15 +120,15 @@ pub(crate) async fn memberships(
     let mut kept = Vec::new();
     for group in wanted {
         let Some(id) = resolve(pass, title, group).await? else { continue };
-        if has.iter().all(|has| has.id != id) {
+        if has.iter().all(|has| has.id() != id) {
             pass.announce(&format!("{title} {group}"));
             pass.write(Method::PUT, &path_of(path, &id), &json!({})).await?;
         }
         kept.push(id);
     }
     let prunes = pass.prunes;
-    for other in has.iter().filter(|has| prunes && !kept.contains(&has.id)) {
-        pass.delete(&format!("{title} {}", other.path), &path_of(path, &other.id)).await?;
+    for other in has.iter().filter(|has| prunes && kept.iter().all(|id| id != has.id())) {
+        pass.delete(&format!("{title} {}", other.path.or_empty()), &path_of(path, other.id())).await?;
     }
     Ok(())
 }

@@ -1,13 +1,15 @@
 //! Typed views of the objects in a file and on a server.
 //!
 //! Each type declares the fields that `apply` reads, and keeps the whole object in `json` for comparisons and requests.
-//! The inputs of `management` describe single requests, so they lack most of the nested lists of a realm file.
+//! Users, clients, roles, groups and organizations have the fields of their shared representations.
 
 #![expect(clippy::struct_field_names, reason = "the fields have Keycloak's names")]
 
-use keyraft_management::users::CredentialInput;
 use keyraft_model::JsonObject;
-use keyraft_realm::representation::input;
+use keyraft_realm::representation::{
+    client::ClientRepresentation, group::GroupRepresentation, input,
+    organization::OrganizationRepresentation, role::RoleRepresentation, user::UserRepresentation,
+};
 use serde::{
     Deserialize, Deserializer, Serialize,
     de::{DeserializeOwned, Error as _, IgnoredAny, value::MapDeserializer},
@@ -20,6 +22,11 @@ pub(crate) trait Object: DeserializeOwned {
     const KEY: &str = "name";
 
     fn json(&self) -> &Value;
+
+    /// Returns the `id`, or an empty string.
+    fn id(&self) -> &str {
+        self.json()["id"].as_str().unwrap_or_default()
+    }
 
     /// Returns the value of [`Self::KEY`], or an empty string.
     fn key(&self) -> &str {
@@ -34,8 +41,11 @@ pub(crate) fn find<'a, T: Object>(objects: &'a [T], key: &str) -> Option<&'a T> 
 
 /// Declares objects, each with its [`Object::KEY`] after `by`. A missing or `null` field has its default value, and
 /// a field of the wrong type is an error.
+///
+/// An object dereferences to the representation after its colon. Its own fields then replace those nested objects whose
+/// JSON is needed too, and which the representation is read without.
 macro_rules! objects {
-    ($($(#[$doc:meta])* $name:ident $(by $key:literal)? { $($(#[$meta:meta])* $field:ident: $kind:ty,)* })*) => {$(
+    ($($(#[$doc:meta])* $name:ident $(by $key:literal)? $(: $shared:ty)? { $($(#[$meta:meta])* $field:ident: $kind:ty,)* })*) => {$(
         $(#[$doc])*
         #[derive(Clone, Default, Deserialize)]
         #[serde(remote = "Self", rename_all = "camelCase", default)]
@@ -43,7 +53,16 @@ macro_rules! objects {
             #[serde(skip)]
             pub(crate) json: Value,
             $($(#[$meta])* pub(crate) $field: $kind,)*
+            $(#[serde(flatten)] pub(crate) representation: $shared,)?
         }
+
+        $(impl std::ops::Deref for $name {
+            type Target = $shared;
+
+            fn deref(&self) -> &$shared {
+                &self.representation
+            }
+        })?
 
         impl<'de> Deserialize<'de> for $name {
             fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
@@ -73,7 +92,7 @@ objects! {
         id: Option<String>, enabled: bool, attributes: Value, localization_texts: Value,
         organizations_enabled: bool, registration_email_as_username: bool, duplicate_emails_allowed: bool,
         password_policy: Option<String>, required_actions: List<Action>, components: Lists<Component>,
-        roles: Roles<Role>, default_role: Option<Role>, default_roles: List<String>,
+        roles: Roles, default_role: Option<Role>, default_roles: List<String>,
         clients: List<Client>, client_scopes: List<Scope>,
         default_default_client_scopes: List<String>, default_optional_client_scopes: List<String>,
         scope_mappings: List<ScopeMapping>, client_scope_mappings: Lists<ScopeMapping>,
@@ -89,13 +108,9 @@ objects! {
         id: String, name: Option<String>, provider_id: String, sub_type: Option<String>, config: Value,
         sub_components: Lists<Component>,
     }
-    Role { id: String, name: String, composites: Option<Roles<String>>, }
-    Client by "clientId" {
-        id: String, client_id: String, secret: Option<String>, public_client: bool, bearer_only: bool,
-        protocol: Option<String>, protocol_mappers: List<Mapper>, default_roles: List<String>,
-        default_client_scopes: List<String>, optional_client_scopes: List<String>,
-        service_accounts_enabled: Option<bool>, authorization_services_enabled: Option<bool>,
-        authorization_settings: Option<ResourceServer>,
+    Role: RoleRepresentation {}
+    Client by "clientId": ClientRepresentation {
+        protocol_mappers: List<Mapper>, authorization_settings: Option<ResourceServer>, default_roles: List<String>,
         #[serde(rename = "authenticationFlowBindingOverrides")] overrides: Value,
     }
     /// A client scope.
@@ -109,25 +124,11 @@ objects! {
         #[serde(rename = "_id")] resource_id: Option<String>,
         #[serde(rename = "type")] kind: String,
     }
-    /// A user, or a member of an organization.
-    User by "username" {
-        id: String, username: String, email: String, enabled: bool, attributes: Value, membership_type: String,
-        federation_link: Option<String>, service_account_client_id: Option<String>,
-        credentials: List<CredentialInput>, required_actions: List<String>, groups: List<String>,
-        realm_roles: List<String>, client_roles: Lists<String>, application_roles: Lists<String>,
-        client_consents: List<Consent>, federated_identities: List<FederatedIdentity>,
-    }
-    Consent { client_id: String, }
+    User by "username": UserRepresentation { federated_identities: List<FederatedIdentity>, }
     /// A link to an identity provider. Earlier releases stored a `userId` of any type.
     FederatedIdentity by "identityProvider" { identity_provider: String, user_id: Value, }
-    Group {
-        id: String, name: String, path: String, sub_groups: List<Group>, sub_group_count: i64,
-        realm_roles: List<String>, client_roles: Lists<String>,
-    }
-    Organization {
-        id: String, name: Option<String>, alias: Option<String>, enabled: Option<bool>,
-        members: List<User>, groups: List<Group>, identity_providers: List<IdentityProvider>,
-    }
+    Group: GroupRepresentation { sub_groups: List<Group>, }
+    Organization: OrganizationRepresentation { groups: List<Group>, }
     IdentityProvider by "alias" { alias: String, provider_id: String, }
     ProviderMapper { id: Option<String>, name: Option<String>, identity_provider_alias: String, }
     /// A flow in export format.
@@ -204,22 +205,39 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Lists<T> {
     }
 }
 
-/// Roles or their names, of the realm and of each client. Where a client ID is optional, `None` is the realm.
+/// The roles of the realm and of each client. Where a client ID is optional, `None` is the realm.
 #[derive(Clone, Default, Deserialize)]
-#[serde(default, bound = "T: Default + DeserializeOwned")]
-pub(crate) struct Roles<T> {
-    realm: List<T>,
-    client: Lists<T>,
+#[serde(default)]
+pub(crate) struct Roles {
+    realm: List<Role>,
+    client: Lists<Role>,
 }
 
-impl<T> Roles<T> {
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (Option<&str>, &List<T>)> {
+impl Roles {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (Option<&str>, &List<Role>)> {
         let clients = self.client.iter().map(|(client, roles)| (Some(client), roles));
         std::iter::once((None, &self.realm)).chain(clients)
     }
 
-    pub(crate) fn of(&self, client: Option<&str>) -> &List<T> {
+    pub(crate) fn of(&self, client: Option<&str>) -> &List<Role> {
         client.map_or(&self.realm, |client| self.client.get(client))
+    }
+}
+
+/// Reads an absent string or list of a representation as an empty one.
+pub(crate) trait OrEmpty<T: ?Sized> {
+    fn or_empty(&self) -> &T;
+}
+
+impl OrEmpty<str> for Option<String> {
+    fn or_empty(&self) -> &str {
+        self.as_deref().unwrap_or_default()
+    }
+}
+
+impl<T> OrEmpty<[T]> for Option<input::List<T>> {
+    fn or_empty(&self) -> &[T] {
+        self.as_deref().unwrap_or_default()
     }
 }
 
@@ -235,7 +253,7 @@ mod tests {
 
         let user: User = from_value(json.clone()).unwrap();
 
-        assert!(user.username.is_empty() && !user.groups.is_present() && user.realm_roles.is_present());
+        assert!(user.username.is_none() && user.groups.is_none() && user.realm_roles.is_some());
         assert_eq!(user.json, json);
     }
 

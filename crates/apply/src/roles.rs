@@ -3,14 +3,17 @@
 use std::collections::BTreeMap;
 
 use http::Method;
-use keyraft_realm::{admin_roles::MASTER, representation::role::DERIVED};
+use keyraft_realm::{
+    admin_roles::MASTER,
+    representation::role::{DERIVED, RoleNameList, RoleNames},
+};
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{
     catalog::path_of,
     desired::{Desired, without},
-    objects::{List, Realm, Role, find},
+    objects::{List, Object as _, Realm, Role, find},
     pass::{Mode, PLANNED, Pass},
 };
 use crate::admin_client::segment;
@@ -43,15 +46,9 @@ struct Granted<'a> {
 
 impl<'a> Grants<'a> {
     /// Reads the `realmRoles` and `clientRoles` of a user or group.
-    pub(crate) fn of(
-        realm: &'a List<String>,
-        clients: impl Iterator<Item = (&'a str, &'a List<String>)>,
-    ) -> Self {
+    pub(crate) fn of(lists: impl Iterator<Item = RoleNameList<'a>>) -> Self {
         let mut grants = Self::default();
-        if realm.is_present() {
-            grants.list(None, realm, true);
-        }
-        clients.for_each(|(client, names)| grants.list(Some(client), names, true));
+        lists.for_each(|list| grants.list(list.client, list.names, true));
         grants
     }
 
@@ -101,11 +98,11 @@ async fn container(pass: &mut Pass<'_>, client: Option<&str>) -> anyhow::Result<
 async fn server_name(pass: &mut Pass<'_>, client: Option<&str>, name: &str) -> anyhow::Result<String> {
     if client.is_none()
         && name.starts_with(DEFAULT_ROLES)
-        && pass.realm.full.default_role.as_ref().is_some_and(|role| role.name == name)
+        && pass.realm.full.default_role.as_ref().is_some_and(|role| role.key() == name)
         && pass.lookup::<Role>("roles", name).await?.is_none()
         && let Some(default) = pass.read::<Realm>("").await?.default_role
     {
-        return Ok(default.name);
+        return Ok(default.key().to_owned());
     }
     Ok(name.to_owned())
 }
@@ -128,17 +125,17 @@ async fn definitions(pass: &mut Pass<'_>, client: Option<&str>) -> anyhow::Resul
     }
     let Some(path) = container(pass, client).await? else { return Ok(()) };
     for role in wanted {
-        let name = server_name(pass, client, &role.full.name).await?;
+        let name = server_name(pass, client, role.full.key()).await?;
         let Some(has) = pass.lookup::<Role>(&path, &name).await? else {
-            create(pass, &path, client, &role.full.name, &role.full.json).await?;
+            create(pass, &path, client, role.full.key(), &role.full.json).await?;
             continue;
         };
         let changes = without(&role.wanted(&separate_fields()), &["name"]);
-        if has.id != PLANNED
+        if has.id() != PLANNED
             && let Some(body) = pass.changed(&title(client, &name), &changes, &has.json)
         {
             pass.put(
-                &path_of("roles-by-id", &has.id),
+                &path_of("roles-by-id", has.id()),
                 "RoleRepresentation",
                 without(&body, &separate_fields()),
             )
@@ -167,7 +164,7 @@ async fn create(
         path,
         created.map_or_else(|| json!({ "id": PLANNED, "name": name }), |role| role.json.clone()),
     );
-    Ok(created.map_or(PLANNED, |role| &role.id).to_owned())
+    Ok(created.map_or(PLANNED, Role::id).to_owned())
 }
 
 /// Finds a role that the file refers to. As in an import, a missing one is created, unless `must_be_defined`.
@@ -180,8 +177,8 @@ pub(crate) async fn resolve(
     let Some(path) = container(pass, client).await? else { return Ok(None) };
     let name = server_name(pass, client, name).await?;
     pass.catalog.used_roles.insert((client.map(str::to_owned), name.clone()));
-    let id = match (pass.lookup(&path, &name).await?, find(pass.realm.full.roles.of(client), &name)) {
-        (Some(Role { id, .. }), _) => id,
+    let id = match (pass.lookup::<Role>(&path, &name).await?, find(pass.realm.full.roles.of(client), &name)) {
+        (Some(role), _) => role.id().to_owned(),
         (None, Some(_)) if pass.mode == Mode::Describe => PLANNED.to_owned(),
         (None, Some(defined)) => create(pass, &path, client, &name, &defined.json).await?,
         (None, None) => {
@@ -198,7 +195,8 @@ pub(crate) async fn resolve(
 pub(crate) async fn composites(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     let realm = pass.realm;
     for (client, roles) in realm.full.roles.iter() {
-        for role @ Role { name, .. } in roles.iter() {
+        for role in roles.iter() {
+            let name = role.key();
             let mut grants = wanted_composites(realm, client, role);
             // Removing roles from the built-in admin roles would lock administrators out.
             let is_admin_role =
@@ -222,17 +220,17 @@ fn wanted_composites<'a>(realm: &Desired, owner: Option<&str>, role: &'a Role) -
     let mut grants = Grants::default();
     let Some(composites) = &role.composites else { return grants };
     let [in_file, stock] =
-        [&realm.file, &realm.stock].map(|form| find(form.roles.of(owner), &role.name)?.composites.as_ref());
-    for (client, names) in composites.iter() {
-        if in_file.is_some_and(|all| all.of(client).is_present()) {
+        [&realm.file, &realm.stock].map(|form| find(form.roles.of(owner), role.key())?.composites.as_ref());
+    for RoleNameList { client, names, .. } in composites.lists() {
+        if names_of(in_file, client).is_some() {
             grants.list(client, names, true);
             continue;
         }
         let legacy = client.map_or(Some(&realm.file.default_roles), |id| {
             find(&realm.file.clients, id).map(|client| &client.default_roles)
         });
-        for name in names.iter() {
-            let is_built_in = stock.is_some_and(|all| all.of(client).contains(name));
+        for name in names {
+            let is_built_in = names_of(stock, client).is_some_and(|names| names.contains(name));
             if !is_built_in || legacy.is_some_and(|legacy| legacy.contains(name)) {
                 grants.add(client, name);
             }
@@ -241,18 +239,23 @@ fn wanted_composites<'a>(realm: &Desired, owner: Option<&str>, role: &'a Role) -
     grants
 }
 
+/// Returns the list of a client or of the realm, if it is present.
+fn names_of<'a>(all: Option<&'a RoleNames>, client: Option<&str>) -> Option<&'a [String]> {
+    all?.lists().find(|list| list.client == client).map(|list| list.names)
+}
+
 /// Gives new users the file's default role. The admin API cannot replace the realm's, so that one includes it.
 async fn own_default_role(pass: &mut Pass<'_>) -> anyhow::Result<()> {
-    let wanted = pass.realm.file.default_role.as_ref().filter(|role| !role.name.is_empty());
-    let Some(Role { name, .. }) = wanted else { return Ok(()) };
+    let wanted = pass.realm.file.default_role.as_ref().map(Role::key);
+    let Some(name) = wanted.filter(|name| !name.is_empty()) else { return Ok(()) };
     let Some(current) = pass.read::<Realm>("").await?.default_role else { return Ok(()) };
-    if current.name == server_name(pass, None, name).await? {
+    if current.key() == server_name(pass, None, name).await? {
         return Ok(());
     }
     let mut grants = Grants::default();
     grants.add(None, name);
-    let path = format!("{}/composites", path_of("roles-by-id", &current.id));
-    link(pass, &title(None, &current.name), &path, &grants, true).await
+    let path = format!("{}/composites", path_of("roles-by-id", current.id()));
+    link(pass, &title(None, current.key()), &path, &grants, true).await
 }
 
 /// Applies the role mappings or scope mappings at `path`.
@@ -291,10 +294,11 @@ async fn link(
             pass.write(Method::POST, target, &json!(added)).await?;
         }
         let prunes = pass.prunes && granted.is_complete;
-        for Role { id, name, .. } in has.iter() {
-            if prunes && !kept.contains(name) && !name.starts_with(DEFAULT_ROLES) {
+        for role in has.iter() {
+            let name = role.key();
+            if prunes && kept.iter().all(|kept| kept != name) && !name.starts_with(DEFAULT_ROLES) {
                 pass.plan.delete(&format!("{title}: role {name}"));
-                pass.write(Method::DELETE, target, &json!([{ "id": id, "name": name }])).await?;
+                pass.write(Method::DELETE, target, &json!([{ "id": role.id(), "name": name }])).await?;
             }
         }
     }
@@ -314,13 +318,14 @@ pub(crate) async fn prune(pass: &mut Pass<'_>) -> anyhow::Result<()> {
             continue;
         }
         let Some(path) = container(pass, client).await? else { continue };
-        for Role { id, name, .. } in pass.cached_list(&path).await? {
-            let is_kept = find(wanted, &name).or(find(realm.stock.roles.of(client), &name)).is_some()
-                || pass.catalog.used_roles.contains(&(client.map(str::to_owned), name.clone()))
-                || default.as_ref().is_some_and(|default| default.id == id)
+        for role in pass.cached_list::<Role>(&path).await? {
+            let name = role.key();
+            let is_kept = find(wanted, name).or(find(realm.stock.roles.of(client), name)).is_some()
+                || pass.catalog.used_roles.contains(&(client.map(str::to_owned), name.to_owned()))
+                || default.as_ref().is_some_and(|default| default.id == role.id)
                 || client.is_some() && name == "uma_protection";
             if !is_kept {
-                pass.delete(&title(client, &name), &path_of("roles-by-id", &id)).await?;
+                pass.delete(&title(client, name), &path_of("roles-by-id", role.id())).await?;
             }
         }
     }

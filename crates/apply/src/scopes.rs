@@ -10,7 +10,7 @@ use super::{
     catalog::path_of,
     desired::without,
     mappers,
-    objects::{List, Realm, Scope, ScopeMapping, find},
+    objects::{List, Object as _, OrEmpty, Realm, Scope, ScopeMapping, find},
     pass::{Mode, PLANNED, Pass},
     roles::{self, Grants},
 };
@@ -97,7 +97,8 @@ async fn prune(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     let file = &pass.realm.file;
     let assigned =
         file.clients.iter().flat_map(|one| [&one.default_client_scopes, &one.optional_client_scopes]);
-    let used: Vec<_> = assigned.chain(REALM_LISTS.map(|(.., list)| list(file))).collect();
+    let of_realm = REALM_LISTS.map(|(.., list)| &**list(file));
+    let used: Vec<_> = assigned.map(OrEmpty::or_empty).chain(of_realm).collect();
     for Scope { id, name, .. } in pass.cached_list(SCOPES).await? {
         let is_in = |form: &Realm| find(&form.client_scopes, &name).is_some();
         if !is_in(&realm.full) && !is_in(&realm.stock) && !used.iter().any(|list| list.contains(&name)) {
@@ -175,8 +176,7 @@ fn holders_of(entry: &ScopeMapping) -> impl Iterator<Item = Holder<'_>> {
 /// Applies `scopeMappings` and `clientScopeMappings`: the roles that tokens of a client or scope may carry.
 pub(crate) async fn mappings(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     let realm = pass.realm;
-    let clients =
-        realm.objects(|realm| &realm.clients).into_iter().map(|one| Holder::Client(&one.full.client_id));
+    let clients = realm.objects(|realm| &realm.clients).into_iter().map(|one| Holder::Client(one.full.key()));
     let scopes =
         realm.objects(|realm| &realm.client_scopes).into_iter().map(|one| Holder::Scope(&one.full.name));
     let mentioned: Vec<_> = clients.chain(scopes).collect();

@@ -6,7 +6,7 @@ use anyhow::{Context as _, ensure};
 use http::{Method, StatusCode};
 use keyraft_model::{action_id, user_attribute};
 use keyraft_realm::{
-    representation::{organization::MembershipType, user::CALLER_SPECIFIC},
+    representation::{merge::flag, user::CALLER_SPECIFIC},
     user_profile::{ROOT, UnmanagedPolicy, input::UserProfileInput},
 };
 use keyraft_transfer::import::preview::check_passwords;
@@ -18,7 +18,7 @@ use super::{
     creation,
     desired::{retain, text, without},
     diff, groups,
-    objects::{Action, Client, FederatedIdentity, List, User, find},
+    objects::{Action, Client, FederatedIdentity, List, Object as _, OrEmpty as _, User, find},
     pass::{Mode, PLANNED, Pass},
     providers,
     roles::{self, Grants},
@@ -57,7 +57,7 @@ pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
             None => new.push(user),
         }
     }
-    let kept: HashSet<&str> = existing.iter().map(|(_, has)| has.id.as_str()).collect();
+    let kept: HashSet<&str> = existing.iter().map(|(_, has)| has.id()).collect();
     // Pruning and updates come first, because they may free an email address.
     // A partial export lists only service accounts, which says nothing about the other users.
     let is_partial_export =
@@ -66,7 +66,7 @@ pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
         prune(pass, &kept).await?;
     }
     for (user, has) in &existing {
-        pass.catalog.users.insert(user.username.to_lowercase(), has.id.clone());
+        pass.catalog.users.insert(user.key().to_lowercase(), has.id().to_owned());
         update(pass, user, has).await?;
     }
     if !pass.writes() {
@@ -79,11 +79,11 @@ pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
 }
 
 fn title(user: &User) -> String {
-    format!("user {}", user.username)
+    format!("user {}", user.key())
 }
 
 fn grants(user: &User) -> Grants<'_> {
-    Grants::of(&user.realm_roles, user.client_roles.iter().chain(user.application_roles.iter()))
+    Grants::of(user.role_lists())
 }
 
 /// Finds the user whose `username` or `email` has the given value.
@@ -98,9 +98,9 @@ pub(crate) async fn search(pass: &mut Pass<'_>, field: &str, value: &str) -> any
 
 async fn current(pass: &mut Pass<'_>, user: &User, email_is_username: bool) -> anyhow::Result<Option<User>> {
     let Some(client) = &user.service_account_client_id else {
-        return match search(pass, "username", &user.username).await? {
+        return match search(pass, "username", user.key()).await? {
             // With that setting, an update renames the user.
-            None if email_is_username => search(pass, "username", &user.email).await,
+            None if email_is_username => search(pass, "username", user.email.or_empty()).await,
             found => Ok(found),
         };
     };
@@ -115,9 +115,9 @@ async fn current(pass: &mut Pass<'_>, user: &User, email_is_username: bool) -> a
         return Ok(None);
     }
     if !pass.writes() && has.service_accounts_enabled != Some(true) {
-        return Ok(Some(User { id: PLANNED.to_owned(), ..User::default() }));
+        return Ok(Some(serde_json::from_value(json!({ "id": PLANNED }))?));
     }
-    pass.read(&format!("{}/service-account-user", path_of("clients", &has.id))).await
+    pass.read(&format!("{}/service-account-user", path_of("clients", has.id()))).await
 }
 
 /// Whether a user belongs to no federation provider.
@@ -127,12 +127,12 @@ fn is_local(user: &User) -> bool {
 
 async fn prune(pass: &mut Pass<'_>, kept: &HashSet<&str>) -> anyhow::Result<()> {
     for user in pass.list::<User>("users?briefRepresentation=true").await? {
-        let name = &user.username;
+        let name = user.key();
         // The list includes a directory's users, and deleting one deletes their entry in a `WRITABLE` directory.
         let is_spared =
             !is_local(&user) || name.starts_with("service-account-") || pass.server.signs_in_as(name, false);
-        if !is_spared && !kept.contains(user.id.as_str()) {
-            pass.delete(&title(&user), &path_of("users", &user.id)).await?;
+        if !is_spared && !kept.contains(user.id()) {
+            pass.delete(&title(&user), &path_of("users", user.id())).await?;
         }
     }
     Ok(())
@@ -140,8 +140,8 @@ async fn prune(pass: &mut Pass<'_>, kept: &HashSet<&str>) -> anyhow::Result<()> 
 
 async fn update(pass: &mut Pass<'_>, user: &User, has: &User) -> anyhow::Result<()> {
     let title = title(user);
-    let path = path_of("users", &has.id);
-    if has.id != PLANNED {
+    let path = path_of("users", has.id());
+    if has.id() != PLANNED {
         let wanted = comparable(pass, user, has).await?;
         if let Some(body) = pass.changed(&title, &wanted, &has.json) {
             let mut body = without(&body, CALLER_SPECIFIC);
@@ -152,9 +152,8 @@ async fn update(pass: &mut Pass<'_>, user: &User, has: &User) -> anyhow::Result<
         }
     }
     roles::map(pass, &title, &format!("{path}/role-mappings"), &grants(user)).await?;
-    if user.groups.is_present() {
-        groups::memberships(pass, &format!("{title}: group"), &format!("{path}/groups"), &user.groups)
-            .await?;
+    if let Some(wanted) = &user.groups {
+        groups::memberships(pass, &format!("{title}: group"), &format!("{path}/groups"), wanted).await?;
     }
     identities(pass, user, &format!("{path}/federated-identity")).await
 }
@@ -163,7 +162,8 @@ async fn update(pass: &mut Pass<'_>, user: &User, has: &User) -> anyhow::Result<
 async fn comparable(pass: &mut Pass<'_>, user: &User, has: &User) -> anyhow::Result<Value> {
     let mut wanted = user.json.clone();
     // A user of a disabled federation provider or organization is shown as disabled.
-    let is_shown_disabled = user.enabled && (has.federation_link.is_some() || is_blocked_member(pass, user));
+    let is_shown_disabled =
+        user.enabled == Some(true) && (has.federation_link.is_some() || is_blocked_member(pass, user));
     retain(Some(&mut wanted), |name| {
         NAMES.contains(&name)
             || matches!(name, "attributes" | "emailVerified" | "requiredActions")
@@ -172,13 +172,13 @@ async fn comparable(pass: &mut Pass<'_>, user: &User, has: &User) -> anyhow::Res
     if let Some(Value::String(email)) = wanted.get_mut("email") {
         *email = email.to_lowercase();
     }
-    if !diff::satisfies(&json!(user.required_actions.as_option()), &json!(*has.required_actions)) {
+    if !diff::satisfies(&json!(user.required_actions), &json!(has.required_actions.or_empty())) {
         let registered = pass.cached_list::<Action>(ACTIONS).await?;
-        let current = &has.required_actions;
-        let mut actions = user.required_actions.to_vec();
+        let current = has.required_actions.or_empty();
+        let mut actions = user.required_actions.or_empty().to_vec();
         actions.retain(|alias| current.contains(alias) || find(&registered, alias).is_some());
         // The action that a temporary password implies stays until the user has changed the password.
-        if user.credentials.iter().any(|credential| credential.temporary == Some(true)) {
+        if user.credentials.or_empty().iter().any(|credential| flag(credential, "temporary") == Some(true)) {
             actions.extend(current.iter().filter(|alias| *alias == action_id::UPDATE_PASSWORD).cloned());
         }
         wanted["requiredActions"] = actions.into();
@@ -188,7 +188,8 @@ async fn comparable(pass: &mut Pass<'_>, user: &User, has: &User) -> anyhow::Res
         let mut hidden = Vec::new();
         let mut keep = |name: &str| {
             let is_kept = is_editable(&profile, name)
-                || name == user_attribute::LOCALE && has.attributes.get(name).is_some();
+                || name == user_attribute::LOCALE
+                    && has.attributes.as_ref().is_some_and(|all| all.0.contains_key(name));
             hidden.extend((!is_kept).then(|| name.to_owned()));
             is_kept
         };
@@ -219,10 +220,8 @@ fn is_blocked_member(pass: &Pass<'_>, user: &User) -> bool {
     let realm = &pass.realm.full;
     let disabled =
         realm.organizations.iter().filter(|one| one.enabled == Some(false) || !realm.organizations_enabled);
-    let mut members = disabled.flat_map(|organization| organization.members.iter());
-    members.any(|member| {
-        member.membership_type == MembershipType::Managed.as_str() && member.username == user.username
-    })
+    let mut members = disabled.flat_map(|organization| organization.members.or_empty());
+    members.any(|member| member.is_managed() && member.username == user.username)
 }
 
 async fn identities(pass: &mut Pass<'_>, user: &User, path: &str) -> anyhow::Result<()> {
@@ -251,11 +250,11 @@ async fn check_new(pass: &mut Pass<'_>, new: &[&User], kept: &HashSet<&str>) -> 
         if let (Some(policy), Some(fields)) = (&settings.password_policy, user.json.as_object()) {
             check_passwords(policy, fields).await.with_context(|| title(user))?;
         }
-        let email = user.email.to_lowercase();
+        let email = user.email.or_empty().to_lowercase();
         if needs_unique_email && !email.is_empty() {
             let owner = search(pass, "email", &email).await?;
             let is_free =
-                owner.is_none_or(|owner| pass.prunes && is_local(&owner) || kept.contains(&*owner.id));
+                owner.is_none_or(|owner| pass.prunes && is_local(&owner) || kept.contains(owner.id()));
             ensure!(
                 is_free && emails.insert(email),
                 "{}: another user has the same email address",
@@ -287,12 +286,12 @@ async fn create(pass: &mut Pass<'_>, users: &[&User]) -> anyhow::Result<()> {
                 None => body["realmRoles"] = names,
             }
         }
-        for group in user.groups.iter() {
+        for group in user.groups.or_empty() {
             groups::resolve(pass, &title, group).await?;
             pass.announce(&format!("{title}: group {group}"));
         }
         if !pass.writes() {
-            pass.catalog.users.insert(user.username.to_lowercase(), PLANNED.to_owned());
+            pass.catalog.users.insert(user.key().to_lowercase(), PLANNED.to_owned());
         }
         bodies.push(body);
         mappings.push(granted);

@@ -7,14 +7,17 @@ use std::collections::BTreeSet;
 
 use keyraft_crypto::password::Hasher;
 use keyraft_model::{UnixMs, script::ScriptCatalog};
-use keyraft_realm::admin_roles::MASTER;
+use keyraft_realm::{
+    admin_roles::MASTER,
+    representation::role::{RoleNameList, RoleNames},
+};
 use keyraft_transfer::{import::preview::ImportPreview, realm_data::Representation};
 use serde_json::{Value, json};
 
 use super::{
     desired::{Desired, fields, only},
     diff,
-    objects::{Group, Object, Realm, Roles, find},
+    objects::{Group, Object, OrEmpty as _, Realm, find},
     settings::BINDINGS,
 };
 
@@ -58,23 +61,24 @@ impl<'a> References<'a> {
         let realm = &desired.full;
         for (client, roles) in realm.roles.iter() {
             all.clients.extend(client);
-            for (client, names) in
-                roles.iter().filter_map(|role| role.composites.as_ref()).flat_map(Roles::iter)
+            for RoleNameList { client, names, .. } in
+                roles.iter().filter_map(|role| role.composites.as_ref()).flat_map(RoleNames::lists)
             {
                 all.clients.extend(client);
                 all.roles.extend(names.iter().map(|name| (client, name.as_str())));
             }
         }
         for user in desired.users.iter() {
-            all.clients.extend(user.client_roles.iter().map(|(client, _)| client));
+            all.clients.extend(user.role_lists().filter_map(|list| list.client));
             all.clients.extend(user.service_account_client_id.as_deref());
-            all.clients.extend(user.client_consents.iter().map(|consent| consent.client_id.as_str()));
-            all.groups.extend(user.groups.iter().map(String::as_str));
+            all.clients
+                .extend(user.client_consents.or_empty().iter().map(|consent| consent.client_id.or_empty()));
+            all.groups.extend(user.groups.or_empty().iter().map(String::as_str));
         }
         let mut groups: Vec<&Group> = realm.organizations.iter().flat_map(|one| one.groups.iter()).collect();
         groups.extend(realm.groups.iter());
         while let Some(group) = groups.pop() {
-            all.clients.extend(group.client_roles.iter().map(|(client, _)| client));
+            all.clients.extend(group.role_lists().filter_map(|list| list.client));
             groups.extend(group.sub_groups.iter());
         }
         all.groups.extend(realm.default_groups.iter().map(String::as_str));
@@ -128,7 +132,7 @@ impl<'a> References<'a> {
 
 fn has_group(groups: &[Group], parent: &str, wanted: &str) -> bool {
     groups.iter().any(|group| {
-        let path = format!("{parent}/{}", group.name);
+        let path = format!("{parent}/{}", group.key());
         path == super::groups::normalized(wanted) || has_group(&group.sub_groups, &path, wanted)
     })
 }

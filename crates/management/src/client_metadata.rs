@@ -2,13 +2,12 @@
 
 use keyraft_core::{Error, RealmView};
 use keyraft_model::{JsonObject, Setting, client_attribute};
-use keyraft_realm::representation::input::Input;
+use keyraft_realm::representation::{client::ClientRepresentation, input::Input};
 use serde_json::{Value, json};
 
 use crate::{
     client_descriptions::{self, ALGORITHMS, ATTRIBUTES},
     client_registration::{Metadata, Registration},
-    clients::ClientInput,
 };
 
 /// Returns the registration, and whether its `scope` named `openid`, which is not stored.
@@ -28,7 +27,10 @@ pub fn registration(realm: &RealmView, read: &JsonObject) -> Result<(Registratio
         sector: text(read, "sector_identifier_uri").map(str::to_owned),
         attributes: attributes(),
     };
-    Ok((Registration { client: ClientInput::from_object(client)?, metadata: Some(metadata) }, openid))
+    Ok((
+        Registration { client: ClientRepresentation::from_object(client)?, metadata: Some(metadata) },
+        openid,
+    ))
 }
 
 fn text<'a>(metadata: &'a JsonObject, name: &str) -> Option<&'a str> {

@@ -27,13 +27,14 @@ use keyraft_realm::{
     admin_roles::Permission,
     client_policies::{PolicyEffects, PolicyEvent, PolicyViolation, check_access},
     client_secrets::{self, SecretError, SecretGeneration},
+    representation::client::ClientRepresentation,
 };
 
 use self::access::{Step, classify, keep_restriction, require_access, require_role};
 use super::{
     Administration,
     clients::{
-        ClientInput, Creation, Update,
+        Creation, Update,
         access::is_changed_by,
         masked,
         secrets::{UpdateKind, ignore_rotation_fields},
@@ -61,7 +62,7 @@ pub enum RegistrationError {
 #[derive(Clone, Debug, Default)]
 pub struct Registration {
     /// The client's settings.
-    pub client: ClientInput,
+    pub client: ClientRepresentation,
     /// The rest of the OpenID Connect metadata; `None` if the request is a `ClientRepresentation`.
     pub metadata: Option<Metadata>,
 }
@@ -176,7 +177,7 @@ impl Administration<'_> {
             self.apply_registration_policies(actor, realm, Some(stored), registration).await?;
         // As in Keycloak, these fields of an update neither create nor delete the client's resource server.
         input.authorization_services_enabled = None;
-        input.extra.shift_remove(keyraft_core::authorization::resource_servers::settings::FIELD);
+        input.authorization_settings = None;
         let kind = UpdateKind::Registration(effects.secret_rotation);
         if is_metadata {
             self.replace_client_metadata(actor, realm, &view, &input, kind).await?;
@@ -281,7 +282,7 @@ impl Administration<'_> {
         realm: &RealmView,
         stored: Option<&Client>,
         registration: Registration,
-    ) -> Result<(ClientInput, PolicyEffects), RegistrationError> {
+    ) -> Result<(ClientRepresentation, PolicyEffects), RegistrationError> {
         let Registration { client: mut input, metadata } = registration;
         keep_restriction(actor, is_changed_by(stored, &input))?;
         reserved::check(actor, stored, &input)?;

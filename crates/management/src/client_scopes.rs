@@ -17,6 +17,7 @@ use keyraft_realm::{
     own_settings,
     representation::{
         input::{AttributesInput, Input, List},
+        mapper::MapperRepresentation,
         merge::{fits, invalid},
     },
     scope_parameters,
@@ -24,11 +25,7 @@ use keyraft_realm::{
 use keyraft_store::client_scopes;
 use serde::{Deserialize, Serialize};
 
-use super::{
-    Administration,
-    mappers::{MapperInput, initial_mappers_of},
-    roles::taken,
-};
+use super::{Administration, mappers::initial_mappers_of, roles::taken};
 
 /// Longest name of a client scope.
 const MAX_NAME: usize = 255;
@@ -48,7 +45,7 @@ pub struct ClientScopeInput {
     /// The attributes to set; `null` removes one.
     pub attributes: Option<AttributesInput>,
     /// The mappers of a new scope. An update ignores them.
-    pub protocol_mappers: Option<List<MapperInput>>,
+    pub protocol_mappers: Option<List<MapperRepresentation>>,
 }
 
 impl Input for ClientScopeInput {

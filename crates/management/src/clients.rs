@@ -7,7 +7,6 @@ pub mod access;
 pub mod authorization;
 mod build;
 mod ciba;
-mod input;
 mod keys;
 mod levels;
 mod nodes;
@@ -24,7 +23,6 @@ pub(crate) mod vault;
 mod violations;
 
 pub(crate) use build::requested_client;
-pub use input::{ClientInput, ClientPatch};
 use keyraft_core::{
     ClientView, Error, RealmView,
     identity::{
@@ -42,9 +40,10 @@ use keyraft_realm::{
     client_policies::{PolicyEvent, check_access},
     client_secrets::RotationPeriods,
     own_settings,
-    representation::{input::Input, merge::invalid},
+    representation::{client::ClientRepresentation, input::Input, merge::invalid},
 };
 use keyraft_store::{clients, dependents::DependentsOwner};
+pub use patch::ClientPatch;
 use serde_json::json;
 
 use self::{
@@ -90,7 +89,7 @@ pub fn check(client: &Client) -> Result<(), Error> {
 pub fn preview(
     realm: &RealmView,
     stored: Option<&Client>,
-    representation: &ClientInput,
+    representation: &ClientRepresentation,
 ) -> Result<Client, Error> {
     // The time only dates a generated secret.
     let now = UnixMs::from_secs(0);
@@ -122,7 +121,7 @@ pub(crate) struct Creation {
 /// The fields that an update sets, with its origin.
 #[derive(Clone, Copy)]
 pub(crate) struct Update<'a> {
-    pub(crate) input: &'a ClientInput,
+    pub(crate) input: &'a ClientRepresentation,
     pub(crate) kind: UpdateKind,
 }
 
@@ -169,7 +168,7 @@ impl Administration<'_> {
         &self,
         actor: &Actor,
         realm: &RealmView,
-        input: &ClientInput,
+        input: &ClientRepresentation,
     ) -> Result<Client, Error> {
         actor.require(realm, Permission::ManageClients, AdminResource::AllClients)?;
         vault::check_input(actor, None, input)?;
@@ -194,8 +193,8 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         stored: Option<&Client>,
-        input: &ClientInput,
-    ) -> Result<(ClientInput, Option<RotationPeriods>), Error> {
+        input: &ClientRepresentation,
+    ) -> Result<(ClientRepresentation, Option<RotationPeriods>), Error> {
         let updater = self.client_updater(actor, realm, Source::AdminApi).await?;
         let mut input = input.clone();
         updater::check_input(&updater, realm, stored, &mut input)?;
@@ -208,7 +207,7 @@ impl Administration<'_> {
         &self,
         actor: &Actor,
         realm: &RealmView,
-        representation: &ClientInput,
+        representation: &ClientRepresentation,
         Creation { source, rotation }: Creation,
         audit: &(dyn Fn(&ClientUuid) -> Audit + Sync),
     ) -> Result<Client, Error> {
@@ -236,8 +235,7 @@ impl Administration<'_> {
         let switch = Switch::of(actor, realm, None, &client)?;
         let audit = switch.map(|switch| switch.audit(&audit, &client)).unwrap_or(audit);
         // As in Keycloak, client registration takes no policies.
-        let settings =
-            authorization::settings_of(representation).filter(|_| source != UrlSource::Registration);
+        let settings = representation.resource_server().filter(|_| source != UrlSource::Registration);
         let realm_id = &realm.id;
         let client_ref = &client;
         let written = self
@@ -267,7 +265,7 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         view: &ClientView,
-        input: &ClientInput,
+        input: &ClientRepresentation,
     ) -> Result<(), Error> {
         self.require_configure_client(actor, realm, &view.client.id).await?;
         let (input, rotation) = self.apply_client_policies(actor, realm, Some(&view.client), input).await?;
@@ -303,7 +301,7 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         view: &ClientView,
-        input: &ClientInput,
+        input: &ClientRepresentation,
         kind: UpdateKind,
     ) -> Result<(), Error> {
         let apply = |stored: &Client, now: UnixMs| {
@@ -436,8 +434,10 @@ impl Administration<'_> {
         let client = &view.client;
         self.require_manage_client(actor, realm, &client.id).await?;
         check_access(realm, PolicyEvent::Unregister, client)?;
-        let audit = client_audit(actor, realm, OperationType::Delete, client, "")
-            .representation(ClientInput::CLASS, || json!({"id": client.id, "clientId": client.client_id}));
+        let audit = client_audit(actor, realm, OperationType::Delete, client, "").representation(
+            ClientRepresentation::CLASS,
+            || json!({"id": client.id, "clientId": client.client_id}),
+        );
         self.remove_client(actor, realm, view, &audit).await
     }
 

@@ -14,18 +14,18 @@ use keyraft_core::{
     },
     references::{EntityNames, Rename},
 };
-use keyraft_model::{Conflict, EntityKind, Group, GroupId, JsonObject, OperationType, ResourceType};
+use keyraft_model::{Conflict, EntityKind, Group, GroupId, OperationType, ResourceType};
 use keyraft_realm::{
     admin_roles::Permission,
     group_index::MAX_DEPTH,
     organization_index::of_group,
     representation::{
+        group::GroupRepresentation,
         input::{Input, MultiAttributesInput},
         merge::{fits, invalid},
     },
 };
 use keyraft_store::{Tx, dependents::DependentsOwner, groups, realms};
-use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::{Administration, account_control::changes_sign_in, roles::taken};
@@ -34,27 +34,6 @@ pub use self::members::MembershipChange;
 
 /// Longest name of a group.
 const MAX_NAME: usize = 255;
-
-/// The input for creating, changing or moving a group.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub struct GroupInput {
-    /// The id of an existing group.
-    pub id: Option<String>,
-    /// The name, which is required.
-    pub name: Option<String>,
-    /// The description. As in Keycloak, an update without one removes it.
-    pub description: Option<String>,
-    /// All attributes; `None` keeps the stored ones.
-    pub attributes: Option<MultiAttributesInput>,
-    /// The fields that are only recorded in the admin event.
-    #[serde(flatten)]
-    pub extra: JsonObject,
-}
-
-impl Input for GroupInput {
-    const CLASS: &'static str = "GroupRepresentation";
-}
 
 /// The tree that a group belongs to, which decides the permission and the admin event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -130,7 +109,7 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         parent: Option<&GroupId>,
-        input: &GroupInput,
+        input: &GroupRepresentation,
     ) -> Result<Group, Error> {
         let tree = Tree::of(realm, parent);
         tree.require(actor, realm, parent)?;
@@ -183,7 +162,7 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         group: &Group,
-        input: &GroupInput,
+        input: &GroupRepresentation,
     ) -> Result<(), Error> {
         self.edit_group(actor, realm, group, &|_| input.clone(), &[]).await
     }
@@ -197,7 +176,7 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         group: &Group,
-        edit: &(dyn Fn(&Group) -> GroupInput + Sync),
+        edit: &(dyn Fn(&Group) -> GroupRepresentation + Sync),
         memberships: &[MembershipChange<'_>],
     ) -> Result<(), Error> {
         let input = &edit(group);
@@ -258,7 +237,7 @@ impl Administration<'_> {
         realm: &RealmView,
         group: &Group,
         parent: Option<&GroupId>,
-        input: &GroupInput,
+        input: &GroupRepresentation,
     ) -> Result<(), Error> {
         let tree = Tree::of(realm, Some(&group.id));
         tree.require(actor, realm, Some(&group.id))?;
@@ -318,7 +297,8 @@ impl Administration<'_> {
             .await?;
         let mut audit = tree.audit(actor, realm, OperationType::Delete, id);
         if tree == Tree::Realm {
-            audit = audit.representation(GroupInput::CLASS, || json!({"id": id, "name": group.name}));
+            audit =
+                audit.representation(GroupRepresentation::CLASS, || json!({"id": id, "name": group.name}));
         }
         let was_there = self
             .delete_in_batches(&audit, realm_id, DependentsOwner::Group(id), async |tx| {
@@ -419,7 +399,7 @@ fn check_revocation<'a>(
     }
 }
 
-fn name_of(input: &GroupInput) -> Result<&str, Error> {
+fn name_of(input: &GroupRepresentation) -> Result<&str, Error> {
     let name = input.name.as_deref().filter(|name| !name.trim().is_empty());
     let name = name.ok_or_else(|| invalid("name", "Group name is missing"))?;
     fits("name", name, MAX_NAME)?;

@@ -19,6 +19,7 @@ use keyraft_model::{Client, InitialAccess, OperationType, ResourceType};
 use keyraft_realm::{
     admin_roles::Permission,
     representation::{
+        client::ClientRepresentation,
         input::{Input, List},
         merge::{invalid, texts},
     },
@@ -26,10 +27,7 @@ use keyraft_realm::{
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{
-    Administration,
-    clients::{self, ClientInput},
-};
+use super::{Administration, clients};
 
 /// The admin API's path of the initial access tokens.
 const PATH: &str = "clients-initial-access";
@@ -217,7 +215,9 @@ impl Administration<'_> {
         let masked = clients::masked(client, false);
         let audit =
             clients::client_audit(actor, realm, OperationType::Action, client, "/registration-access-token")
-                .representation(ClientInput::CLASS, || clients::representation(realm, &masked).into());
+                .representation(ClientRepresentation::CLASS, || {
+                    clients::representation(realm, &masked).into()
+                });
         let token = self
             .issue_registration_token(actor, realm, client, RegistrationAuth::Authenticated, &audit)
             .await?;

@@ -7,13 +7,12 @@ use keyraft_core::{
     identity::actor::Actor,
 };
 use keyraft_model::{Client, UnixMs, script::ScriptEffect};
-use keyraft_realm::client_secrets::RotationPeriods;
+use keyraft_realm::{client_secrets::RotationPeriods, representation::role::RoleRepresentation};
 
 use crate::{
     AdministrationExt as _,
     client_registration::{DocumentLimits, documents::Documents},
     role_lists::RoleList,
-    roles::RoleInput,
 };
 
 /// Lets the logins of a node cause administrative changes.
@@ -70,7 +69,7 @@ async fn change_membership(
         ScriptEffect::Role(id, is_granted) if user.roles.contains(id) != *is_granted => {
             let client = realm.roles.find(id).and_then(|role| role.client.as_ref());
             let list = RoleList { holder: RolesOf::User(&user.user.id), client };
-            let roles = [RoleInput { id: Some(id.to_string()), ..RoleInput::default() }];
+            let roles = [RoleRepresentation::with_id(id)];
             if *is_granted {
                 admin.grant_roles(&actor, realm, list, &roles).await
             } else {

@@ -16,20 +16,19 @@ use keyraft_core::{
     },
 };
 use keyraft_model::{
-    Conflict, EntityKind, HookKind, JsonObject, OperationType, ProtocolMapper, ResourceType,
-    setting::mapper_config,
+    Conflict, EntityKind, HookKind, OperationType, ProtocolMapper, ResourceType, setting::mapper_config,
 };
 use keyraft_realm::{
     admin_roles::Permission,
     mappers::{bounds, external, pairwise},
     own_settings,
     representation::{
-        input::{AttributesInput, Input},
+        input::Input,
+        mapper::MapperRepresentation,
         merge::{fits, invalid},
     },
     settings::mappers::{MAPPERS, available, is_hook},
 };
-use serde::{Deserialize, Serialize};
 
 use super::Administration;
 
@@ -65,98 +64,55 @@ impl MapperOwner {
     }
 }
 
-/// The input for creating or changing a protocol mapper.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub struct MapperInput {
-    /// The id. It is generated for a new mapper without one, and required in an update.
-    pub id: Option<String>,
-    /// The name, which is unique per protocol and may be empty.
-    pub name: Option<String>,
-    /// `openid-connect` or `saml`.
-    pub protocol: Option<String>,
-    /// The provider id, one of [`available`].
-    pub protocol_mapper: Option<String>,
-    /// The whole configuration. Empty values are dropped.
-    pub config: Option<AttributesInput>,
-    /// The fields that are only recorded in the admin event.
-    #[serde(flatten)]
-    pub extra: JsonObject,
+/// The provider id, if it is one of [`available`].
+fn known_type<'a>(input: &'a MapperRepresentation, realm: &RealmView) -> Result<&'a str, Error> {
+    let known = input
+        .protocol_mapper
+        .as_deref()
+        .filter(|kind| available(realm.scripts).any(|known| known.id == *kind));
+    known.ok_or(Error::NotFound(EntityKind::ProtocolMapperProvider))
 }
 
-impl Input for MapperInput {
-    const CLASS: &'static str = "ProtocolMapperRepresentation";
+/// The mapper to store.
+///
+/// # Errors
+/// [`Error::Invalid`] without a name, a protocol or a type.
+fn to_mapper(input: &MapperRepresentation) -> Result<ProtocolMapper, Error> {
+    let missing = |field: Field| Error::Invalid { rule: format!("Protocol mapper has no {field}"), field };
+    let filled = |value: &Option<String>| value.clone().filter(|value| !value.is_empty());
+    let mut mapper = ProtocolMapper {
+        id: filled(&input.id).unwrap_or_else(|| keyraft_model::ComponentId::random().to_string()),
+        name: input.name.clone().ok_or_else(|| missing(Field::Name))?,
+        protocol: filled(&input.protocol).ok_or_else(|| missing(Field::Protocol))?,
+        protocol_mapper: filled(&input.protocol_mapper).ok_or_else(|| missing("protocolMapper".into()))?,
+        ..ProtocolMapper::default()
+    };
+    fits(Field::Id, &mapper.id, 36)?;
+    fits(Field::Name, &mapper.name, 255)?;
+    replace_config(input, &mut mapper, None);
+    Ok(mapper)
 }
 
-impl From<&ProtocolMapper> for MapperInput {
-    fn from(mapper: &ProtocolMapper) -> Self {
-        let config = mapper.config.iter().map(|(name, value)| (name.clone(), Some(value.clone())));
-        Self {
-            id: Some(mapper.id.clone()),
-            name: Some(mapper.name.clone()),
-            protocol: Some(mapper.protocol.clone()),
-            protocol_mapper: Some(mapper.protocol_mapper.clone()),
-            config: Some(AttributesInput(config.collect())),
-            extra: JsonObject::new(),
-        }
+/// Replaces a mapper's configuration. An omitted salt is kept: a new one would change every pairwise subject.
+fn replace_config(input: &MapperRepresentation, mapper: &mut ProtocolMapper, stored_salt: Option<&str>) {
+    mapper.config.clear();
+    if let Some(config) = &input.config {
+        config.merge_dropping_empty(&mut mapper.config);
     }
-}
-
-impl MapperInput {
-    /// The provider id, if it is one of [`available`].
-    fn known_type(&self, realm: &RealmView) -> Result<&str, Error> {
-        let known = self
-            .protocol_mapper
-            .as_deref()
-            .filter(|kind| available(realm.scripts).any(|known| known.id == *kind));
-        known.ok_or(Error::NotFound(EntityKind::ProtocolMapperProvider))
+    if let Some(salt) = stored_salt.filter(|_| mapper.protocol_mapper == pairwise::KIND) {
+        mapper.config.entry(mapper_config::PAIRWISE_SALT.key.to_owned()).or_insert_with(|| salt.to_owned());
     }
-
-    /// The mapper to store.
-    ///
-    /// # Errors
-    /// [`Error::Invalid`] without a name, a protocol or a type.
-    fn to_mapper(&self) -> Result<ProtocolMapper, Error> {
-        let missing =
-            |field: Field| Error::Invalid { rule: format!("Protocol mapper has no {field}"), field };
-        let filled = |value: &Option<String>| value.clone().filter(|value| !value.is_empty());
-        let mut mapper = ProtocolMapper {
-            id: filled(&self.id).unwrap_or_else(|| keyraft_model::ComponentId::random().to_string()),
-            name: self.name.clone().ok_or_else(|| missing(Field::Name))?,
-            protocol: filled(&self.protocol).ok_or_else(|| missing(Field::Protocol))?,
-            protocol_mapper: filled(&self.protocol_mapper).ok_or_else(|| missing("protocolMapper".into()))?,
-            ..ProtocolMapper::default()
-        };
-        fits(Field::Id, &mapper.id, 36)?;
-        fits(Field::Name, &mapper.name, 255)?;
-        self.replace_config(&mut mapper, None);
-        Ok(mapper)
-    }
-
-    /// Replaces a mapper's configuration. An omitted salt is kept: a new one would change every pairwise subject.
-    fn replace_config(&self, mapper: &mut ProtocolMapper, stored_salt: Option<&str>) {
-        mapper.config.clear();
-        if let Some(config) = &self.config {
-            config.merge_dropping_empty(&mut mapper.config);
-        }
-        if let Some(salt) = stored_salt.filter(|_| mapper.protocol_mapper == pairwise::KIND) {
-            mapper
-                .config
-                .entry(mapper_config::PAIRWISE_SALT.key.to_owned())
-                .or_insert_with(|| salt.to_owned());
-        }
-        pairwise::salt(mapper);
-    }
+    pairwise::salt(mapper);
 }
 
 /// The mappers in the `protocolMappers` of a client or client scope. Their types need not be known.
 ///
 /// # Errors
 /// [`Error::Invalid`]; [`Error::Conflict`] for two with the same name.
-fn mappers_of(inputs: &[MapperInput]) -> Result<Vec<ProtocolMapper>, Error> {
+fn mappers_of(inputs: &[MapperRepresentation]) -> Result<Vec<ProtocolMapper>, Error> {
     let mut mappers: Vec<ProtocolMapper> = Vec::with_capacity(inputs.len());
     for input in inputs {
-        let mapper = input.to_mapper()?;
+        let mapper = to_mapper(input)?;
         if mappers.iter().any(|other| is_same_name(other, &mapper)) {
             return Err(Error::Conflict { what: Conflict::ProtocolMapper, name: mapper.name });
         }
@@ -171,7 +127,7 @@ fn mappers_of(inputs: &[MapperInput]) -> Result<Vec<ProtocolMapper>, Error> {
 /// As [`mappers_of`].
 pub(crate) fn replaced_mappers(
     stored: &[ProtocolMapper],
-    inputs: &[MapperInput],
+    inputs: &[MapperRepresentation],
 ) -> Result<Vec<ProtocolMapper>, Error> {
     let mut mappers = mappers_of(inputs)?;
     for (mapper, input) in mappers.iter_mut().zip(inputs) {
@@ -180,7 +136,7 @@ pub(crate) fn replaced_mappers(
         if is_id_free && input.id.as_deref().is_none_or(str::is_empty) {
             mapper.id.clone_from(&was.id);
         }
-        input.replace_config(mapper, was.config(mapper_config::PAIRWISE_SALT.key));
+        replace_config(input, mapper, was.config(mapper_config::PAIRWISE_SALT.key));
     }
     Ok(mappers)
 }
@@ -190,7 +146,7 @@ pub(crate) fn replaced_mappers(
 ///
 /// # Errors
 /// As [`mappers_of`].
-pub(crate) fn initial_mappers_of(inputs: &[MapperInput]) -> Result<Vec<ProtocolMapper>, Error> {
+pub(crate) fn initial_mappers_of(inputs: &[MapperRepresentation]) -> Result<Vec<ProtocolMapper>, Error> {
     let mut mappers = mappers_of(inputs)?;
     for mapper in mappers.iter_mut().filter(|mapper| mapper.protocol_mapper.starts_with("oidc-")) {
         if let Some(value) = mapper.config.get(mapper_config::ID_TOKEN_CLAIM.key).cloned() {
@@ -210,11 +166,11 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         owner: &MapperOwner,
-        input: &MapperInput,
+        input: &MapperRepresentation,
     ) -> Result<String, Error> {
         actor.require(realm, Permission::ManageClients, owner.resource())?;
-        input.known_type(realm)?;
-        let mapper = input.to_mapper()?;
+        known_type(input, realm)?;
+        let mapper = to_mapper(input)?;
         let audit =
             owner.audit(actor, realm, OperationType::Create, "models").created(&mapper.id).input(input);
         self.insert_mappers(actor, realm, owner, std::slice::from_ref(&mapper), &audit).await?;
@@ -231,10 +187,10 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         owner: &MapperOwner,
-        inputs: &[MapperInput],
+        inputs: &[MapperRepresentation],
     ) -> Result<(), Error> {
         actor.require(realm, Permission::ManageClients, owner.resource())?;
-        let added = inputs.iter().map(|input| input.known_type(realm).and_then(|_| input.to_mapper()));
+        let added = inputs.iter().map(|input| known_type(input, realm).and_then(|_| to_mapper(input)));
         let added = added.collect::<Result<Vec<_>, _>>()?;
         let audit = owner
             .audit(actor, realm, OperationType::Create, "add-models")
@@ -282,7 +238,7 @@ impl Administration<'_> {
         realm: &RealmView,
         owner: &MapperOwner,
         id: &str,
-        input: &MapperInput,
+        input: &MapperRepresentation,
     ) -> Result<(), Error> {
         actor.require(realm, Permission::ManageClients, owner.resource())?;
         let mappers = self.mappers(realm, owner).await?;
@@ -291,13 +247,13 @@ impl Administration<'_> {
             .find(|mapper| mapper.id == id)
             .ok_or(Error::NotFound(EntityKind::ProtocolMapper))?;
         if input.protocol_mapper.as_ref() != Some(&mapper.protocol_mapper) {
-            input.known_type(realm)?.clone_into(&mut mapper.protocol_mapper);
+            known_type(input, realm)?.clone_into(&mut mapper.protocol_mapper);
         }
         if input.id.as_deref() != Some(id) {
             return Err(invalid(Field::Id, "The mapper's id does not match the path"));
         }
         let salt = mapper.config(mapper_config::PAIRWISE_SALT.key).map(str::to_owned);
-        input.replace_config(&mut mapper, salt.as_deref());
+        replace_config(input, &mut mapper, salt.as_deref());
         self.check_mapper(realm, &mapper, actor).await?;
         self.check_owner(realm, owner, std::slice::from_ref(&mapper)).await?;
         let audit = owner.audit(actor, realm, OperationType::Update, &format!("models/{id}")).input(input);

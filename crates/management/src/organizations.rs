@@ -22,7 +22,7 @@ use keyraft_model::{
 use keyraft_realm::{
     admin_roles::Permission,
     organization_index::groups_of,
-    representation::{input::Input, merge::invalid},
+    representation::{input::Input, merge::invalid, organization::OrganizationRepresentation},
 };
 use keyraft_store::{
     organizations::{self, MemberQuery},
@@ -31,7 +31,7 @@ use keyraft_store::{
 
 use super::{Administration, identity_providers, roles::taken};
 pub use keyraft_store::{invitations::InvitationQuery as Invitations, organizations::MemberQuery as Members};
-pub use representation::{DomainInput, OrganizationInput, representation};
+pub use representation::representation;
 pub use routing::{HomeProvider, Routing};
 
 impl Administration<'_> {
@@ -44,7 +44,7 @@ impl Administration<'_> {
         &self,
         actor: &Actor,
         view: &RealmView,
-        input: &OrganizationInput,
+        input: &OrganizationRepresentation,
     ) -> Result<Organization, Error> {
         let (organization, audit) = check_new(actor, view, input)?;
         let realm = &view.id;
@@ -65,7 +65,7 @@ impl Administration<'_> {
         actor: &Actor,
         view: &RealmView,
         organization: &Organization,
-        input: &OrganizationInput,
+        input: &OrganizationRepresentation,
     ) -> Result<(), Error> {
         actor.require(
             view,
@@ -316,7 +316,7 @@ impl Administration<'_> {
 fn check_new(
     actor: &Actor,
     view: &RealmView,
-    input: &OrganizationInput,
+    input: &OrganizationRepresentation,
 ) -> Result<(Organization, Audit), Error> {
     actor.require(view, Permission::ManageOrganizations, AdminResource::AllOrganizations)?;
     if !view.organizations_enabled() {
@@ -347,5 +347,5 @@ fn audit_membership(
     let path = format!("organizations/{}/{subpath}", organization.id);
     actor
         .audit(view, operation, ResourceType::OrganizationMembership, path)
-        .representation(OrganizationInput::CLASS, || representation(organization, true))
+        .representation(OrganizationRepresentation::CLASS, || representation(organization, true))
 }

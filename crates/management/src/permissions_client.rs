@@ -12,13 +12,13 @@ use keyraft_core::{
     },
 };
 use keyraft_model::{Client, ClientUuid, EntityKind, Realm, UnixMs};
-use keyraft_realm::representation::merge::invalid;
+use keyraft_realm::representation::{client::ClientRepresentation, merge::invalid};
 use keyraft_store::{clients, realms};
 use serde_json::json;
 
 use super::{
     Administration,
-    clients::{ClientInput, requested_client, service_accounts},
+    clients::{requested_client, service_accounts},
 };
 
 /// Whether a resource server has the resource of each type, with its scopes.
@@ -37,7 +37,8 @@ fn name_taken() -> Error {
 
 /// Builds the client. As in Keycloak, it has no secret, so its service account gets no tokens.
 fn build_client(realm: &RealmView) -> Result<Client, Error> {
-    let input = ClientInput { client_id: Some(CLIENT_ID.to_owned()), ..ClientInput::default() };
+    let input =
+        ClientRepresentation { client_id: Some(CLIENT_ID.to_owned()), ..ClientRepresentation::default() };
     let mut client = requested_client(realm, &input, UnixMs::default())?;
     client.attributes.shift_remove(keyraft_model::client_attribute::SECRET_CREATION_TIME.key);
     Ok(Client {

@@ -9,14 +9,13 @@ use keyraft_core::{
     },
 };
 use keyraft_model::{ClientUuid, EntityKind, OperationType, ResourceType, Role, RoleId};
-use keyraft_realm::{admin_roles::Permission, representation::input::Input};
+use keyraft_realm::{
+    admin_roles::Permission,
+    representation::{input::Input, role::RoleRepresentation},
+};
 use keyraft_store::role_lists;
 
-use super::{
-    Administration,
-    groups::Tree,
-    roles::{self, RoleInput},
-};
+use super::{Administration, groups::Tree, roles};
 pub use keyraft_store::RolesOf;
 
 const BEYOND_CALLER: Error = Error::Denied("a role grants permissions that the caller lacks");
@@ -32,7 +31,7 @@ pub struct RoleList<'a> {
 
 impl RoleList<'_> {
     /// The role that a reference means, by the rules of Keycloak's endpoint for this kind of list.
-    fn resolve(self, realm: &RealmView, reference: &RoleInput) -> Result<RoleId, Error> {
+    fn resolve(self, realm: &RealmView, reference: &RoleRepresentation) -> Result<RoleId, Error> {
         let name = reference.name.as_deref();
         let by_id = reference.id.as_deref().map(|id| realm.roles.find(&id.into()));
         let by_name = |client: Option<&ClientUuid>| realm.roles.find_by_name(client, name?);
@@ -83,7 +82,7 @@ impl RoleList<'_> {
         actor: &Actor,
         realm: &RealmView,
         operation: OperationType,
-        references: &[RoleInput],
+        references: &[RoleRepresentation],
     ) -> Result<(Vec<RoleId>, Audit), Error> {
         let roles = references.iter().map(|reference| self.resolve(realm, reference));
         let roles = roles.collect::<Result<Vec<_>, _>>()?;
@@ -104,7 +103,7 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         list: RoleList<'_>,
-        roles: &[RoleInput],
+        roles: &[RoleRepresentation],
     ) -> Result<(), Error> {
         self.require_manage_holder(actor, realm, list.holder).await?;
         let (roles, audit) = list.prepare(actor, realm, OperationType::Create, roles)?;
@@ -124,7 +123,7 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         list: RoleList<'_>,
-        roles: &[RoleInput],
+        roles: &[RoleRepresentation],
     ) -> Result<(), Error> {
         self.require_manage_holder(actor, realm, list.holder).await?;
         let (roles, audit) = list.prepare(actor, realm, OperationType::Delete, roles)?;

@@ -2,7 +2,6 @@
 
 pub mod representation;
 
-use indexmap::IndexMap;
 use keyraft_core::{
     Error, Field, RealmView,
     directory::groups::maps_roles,
@@ -13,73 +12,22 @@ use keyraft_core::{
     },
     references::{EntityNames, Rename},
 };
-use keyraft_model::{
-    ClientUuid, Conflict, EntityKind, JsonObject, OperationType, ResourceType, Role, RoleId, User,
-};
+use keyraft_model::{ClientUuid, Conflict, EntityKind, OperationType, ResourceType, Role, RoleId, User};
 use keyraft_realm::{
     admin_roles::Permission,
     representation::{
-        input::{Input, List, MultiAttributesInput},
+        input::{Input, MultiAttributesInput},
         merge::{fits, invalid},
+        role::RoleRepresentation,
     },
 };
 use keyraft_store::{Tx, dependents::DependentsOwner, roles};
-use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::Administration;
 
 /// Longest name of a role.
 const MAX_NAME: usize = 255;
-
-/// The input for creating or changing a role, or a reference to a role in a list.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub struct RoleInput {
-    /// In a reference, the role's id.
-    pub id: Option<String>,
-    /// The name, which creating and changing require.
-    pub name: Option<String>,
-    /// The description. As in Keycloak, an update without one removes it.
-    pub description: Option<String>,
-    /// Whether a new role gets `composites`.
-    pub composite: Option<bool>,
-    /// The roles that a new role includes.
-    pub composites: Option<CompositesInput>,
-    /// In a reference by name, whether it is a client role.
-    pub client_role: Option<bool>,
-    /// In a reference by name, the id of the role's client or realm.
-    pub container_id: Option<String>,
-    /// All attributes; `None` keeps the stored ones.
-    pub attributes: Option<MultiAttributesInput>,
-    /// The fields that are only recorded in the admin event.
-    #[serde(flatten)]
-    pub extra: JsonObject,
-}
-
-impl Input for RoleInput {
-    const CLASS: &'static str = "RoleRepresentation";
-}
-
-impl From<&Role> for RoleInput {
-    /// A reference to the role.
-    fn from(role: &Role) -> Self {
-        Self { id: Some(role.id.to_string()), name: Some(role.name.clone()), ..Self::default() }
-    }
-}
-
-/// The names of the roles that a new composite role includes.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct CompositesInput {
-    /// The realm roles.
-    pub realm: Option<List<String>>,
-    /// The client roles, by `clientId`.
-    pub client: Option<IndexMap<String, Option<List<String>>>>,
-    /// The fields that are only recorded in the admin event.
-    #[serde(flatten)]
-    pub extra: JsonObject,
-}
 
 impl Administration<'_> {
     /// Checks that the actor may change the roles of `client`, or the realm roles.
@@ -105,7 +53,7 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         client: Option<&ClientUuid>,
-        input: &RoleInput,
+        input: &RoleRepresentation,
     ) -> Result<Role, Error> {
         self.require_manage_roles(
             actor,
@@ -152,7 +100,11 @@ impl Administration<'_> {
     }
 
     /// The roles that an input names in `composites`, if `composite` is set.
-    async fn named_composites(&self, realm: &RealmView, input: &RoleInput) -> Result<Vec<RoleId>, Error> {
+    async fn named_composites(
+        &self,
+        realm: &RealmView,
+        input: &RoleRepresentation,
+    ) -> Result<Vec<RoleId>, Error> {
         let (Some(true), Some(named)) = (input.composite, &input.composites) else { return Ok(vec![]) };
         let mut found = Vec::new();
         let unknown = |of: &str, name: &str| {
@@ -183,7 +135,7 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         role: &Role,
-        input: &RoleInput,
+        input: &RoleRepresentation,
     ) -> Result<(), Error> {
         self.require_manage_roles(actor, realm, role.client.as_ref(), AdminResource::Role(&role.id)).await?;
         let name = input.name.as_deref().filter(|name| !name.is_empty());
@@ -227,7 +179,13 @@ impl Administration<'_> {
         self.require_manage_roles(actor, realm, role.client.as_ref(), AdminResource::Role(&role.id)).await?;
         let recorded = || json!({"id": role.id, "name": role.name, "description": role.description});
         let audit = actor.audit(realm, OperationType::Delete, resource_type(role), path(role));
-        self.delete_role_audited(actor, realm, role, &audit.representation(RoleInput::CLASS, recorded)).await
+        self.delete_role_audited(
+            actor,
+            realm,
+            role,
+            &audit.representation(RoleRepresentation::CLASS, recorded),
+        )
+        .await
     }
 
     /// Like [`Administration::delete_role`], with the admin event of `roles-by-id`, which has no representation.

@@ -5,9 +5,9 @@ use std::collections::HashMap;
 
 use http::StatusCode;
 use keyraft_core::{Error as CoreError, UserRecord};
-use keyraft_management::{AdministrationExt as _, groups::GroupInput};
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Group, GroupId, Organization, UserId};
-use keyraft_realm::organization_index::groups_of;
+use keyraft_realm::{organization_index::groups_of, representation::group::GroupRepresentation};
 use serde_json::Value;
 
 use super::{find_organization, identity_providers, members};
@@ -90,7 +90,7 @@ pub(crate) async fn of_provider(cx: Context) -> Result<Reply, Error> {
 
 /// Creates a group below `parent`, or moves an existing one there if the representation has an id.
 async fn create_or_move(cx: &Context, parent: &GroupId, taken: &str) -> Result<Option<Group>, Error> {
-    let input: GroupInput = cx.input()?;
+    let input: GroupRepresentation = cx.input()?;
     let name = input.name.as_deref().filter(|name| !name.trim().is_empty());
     name.ok_or_else(|| Error::message("Group name is missing"))?;
     let refused = |error| match error {
@@ -153,7 +153,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 /// `PUT …/{group-id}`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let group = group(&cx)?;
-    let input: GroupInput = cx.input()?;
+    let input: GroupRepresentation = cx.input()?;
     cx.core.admin().update_group(&cx.actor, &cx.realm, group, &input).await.map_err(|error| match error {
         CoreError::Conflict { .. } => Error::duplicate(),
         other => other.into(),

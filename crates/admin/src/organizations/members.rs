@@ -30,7 +30,7 @@ async fn user(cx: &Context) -> Result<Arc<UserRecord>, Error> {
 /// form.
 fn as_member(cx: &Context, user: &User, organization: &Organization, totp: Option<bool>) -> Value {
     let mut shown = representation::user(&cx.realm, user, totp);
-    shown.details.membership_type = Some(MembershipType::of_member(user, &organization.id));
+    shown.membership_type = Some(MembershipType::of_member(user, &organization.id));
     json!(shown)
 }
 

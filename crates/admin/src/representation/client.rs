@@ -8,7 +8,10 @@ use keyraft_management::clients::VisibleClient;
 use keyraft_model::{ClientScope, ProtocolMapper};
 use keyraft_realm::{
     admin_roles::Permission,
-    representation::client::{ClientAccess, ClientRepresentation},
+    representation::{
+        client::{ClientAccess, ClientRepresentation},
+        input::Input as _,
+    },
 };
 use serde_json::Value;
 
@@ -19,7 +22,8 @@ pub(crate) fn client(realm: &RealmView, visible: &VisibleClient, permissions: &A
     let mut shown = ClientRepresentation::for_admin(realm, &visible.client);
     let may = |permission| permissions.may(realm, permission, AdminResource::Client(&visible.client.id));
     if !permissions.may(realm, Permission::ViewClients, AdminResource::AllClients) {
-        shown.scopes = None;
+        shown.default_client_scopes = None;
+        shown.optional_client_scopes = None;
     }
     let is_changeable = !visible.is_management;
     shown.access = Some(ClientAccess {

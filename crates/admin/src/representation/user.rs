@@ -9,7 +9,7 @@ use keyraft_model::{Credential, User};
 use keyraft_realm::{
     admin_roles::Permission,
     federation,
-    representation::user::{AdminUserRepresentation, UserAccess},
+    representation::user::{UserAccess, UserRepresentation},
     user_profile::ProfileEditor,
 };
 
@@ -22,18 +22,19 @@ const BRIEF_ATTRIBUTES: [&str; 3] = ["LDAP_ID", "LDAP_ENTRY_DN", "KERBEROS_PRINC
 ///
 /// `totp` is whether the user has an OTP credential, or `None` for the brief form. `enabled` is also false while the
 /// user's organization or federation provider is disabled.
-pub(crate) fn user<'a>(realm: &RealmView, user: &'a User, totp: Option<bool>) -> AdminUserRepresentation<'a> {
+pub(crate) fn user(realm: &RealmView, user: &User, totp: Option<bool>) -> UserRepresentation {
     let profile = realm.profile_of(user);
     let visible = |name: &str| profile.may_view(name, ProfileEditor::Admin);
-    let mut shown = AdminUserRepresentation::for_admin(user, totp);
+    let mut shown = UserRepresentation::for_admin(user, totp);
     shown.first_name = shown.first_name.filter(|_| visible("firstName"));
     shown.last_name = shown.last_name.filter(|_| visible("lastName"));
     shown.email = shown.email.filter(|_| visible("email"));
     if totp.is_some() || user.federation_link.is_some() {
-        shown.attributes = profile.visible(user, ProfileEditor::Admin);
-        shown.attributes.retain(|name, _| totp.is_some() || BRIEF_ATTRIBUTES.contains(&name.as_str()));
+        let mut attributes = profile.visible(user, ProfileEditor::Admin);
+        attributes.retain(|name, _| totp.is_some() || BRIEF_ATTRIBUTES.contains(&name.as_str()));
+        shown.attributes = (!attributes.is_empty()).then(|| attributes.into());
     }
-    shown.enabled = eligibility::check_account(realm, user).is_ok();
+    shown.enabled = Some(eligibility::check_account(realm, user).is_ok());
     shown
 }
 

@@ -21,17 +21,14 @@ use keyraft_model::{
 };
 use keyraft_realm::{
     client_policies::{DocumentRules, PolicyContext, PolicyEvent, PolicyParameters, PolicyViolation, host},
-    representation::json,
+    representation::{client::ClientRepresentation, json},
 };
 use keyraft_store::clients;
 
 use super::{Registration, access::Step, policies};
 use crate::{
     Administration, client_metadata,
-    clients::{
-        ClientInput,
-        updater::{self, Source},
-    },
+    clients::updater::{self, Source},
 };
 
 /// The most clients that documents create in one realm.
@@ -247,7 +244,7 @@ fn rules_for(
 }
 
 /// Adds the settings that a document cannot choose, and drops the scopes that an anonymous registrant may not have.
-fn restrict(realm: &RealmView, input: &mut ClientInput, client_id: &str, expiry: i64) {
+fn restrict(realm: &RealmView, input: &mut ClientRepresentation, client_id: &str, expiry: i64) {
     (input.consent_required, input.full_scope_allowed) = (Some(true), Some(false));
     input.authorization_services_enabled = None;
     if let Some(names) = &mut input.optional_client_scopes {

@@ -1,9 +1,10 @@
 //! The parts of OpenID Connect client metadata that a `ClientRepresentation` cannot express.
 
 use keyraft_model::{ProtocolMapper, setting::mapper_config};
-use keyraft_realm::{mappers::pairwise, representation::input::List};
-
-use crate::{clients::ClientInput, mappers::MapperInput};
+use keyraft_realm::{
+    mappers::pairwise,
+    representation::{client::ClientRepresentation, input::List},
+};
 
 /// The additional input of a request with OpenID Connect client metadata (RFC 7591 section 2).
 #[derive(Clone, Default)]
@@ -24,21 +25,21 @@ keyraft_model::redacted_debug!(Metadata);
 
 impl Metadata {
     /// Adds or removes the mapper for pairwise subjects, given the client's `current` mappers.
-    pub(super) fn set_subject_type(&self, client: &mut ClientInput, current: &[ProtocolMapper]) {
+    pub(super) fn set_subject_type(&self, client: &mut ClientRepresentation, current: &[ProtocolMapper]) {
         let changed = if self.is_pairwise {
             pairwise_mappers(current, self.sector.as_deref())
         } else {
             public_mappers(current)
         };
         if let Some(mappers) = changed {
-            client.protocol_mappers = Some(List(mappers.iter().map(MapperInput::from).collect()));
+            client.protocol_mappers = Some(List::from_iter(mappers));
         }
     }
 
     /// Makes an update delete the redirect URIs and attributes whose metadata it omits (RFC 7592 section 2.2).
     ///
     /// An omitted `scope` or `grant_types` changes nothing, as in Keycloak: a reset would delete the service account.
-    pub(super) fn delete_omitted(&self, client: &mut ClientInput) {
+    pub(super) fn delete_omitted(&self, client: &mut ClientRepresentation) {
         client.redirect_uris.get_or_insert_default();
         let attributes = client.attributes.get_or_insert_default();
         for name in &self.attributes {

@@ -11,14 +11,14 @@ use keyraft_core::{
 use keyraft_model::{
     Attributes, Client, Component, HasSettings as _, saml_attribute, setting::registration_config,
 };
-use keyraft_realm::representation::input::{AttributesInput, List};
+use keyraft_realm::representation::{
+    client::ClientRepresentation,
+    input::{AttributesInput, List},
+    mapper::MapperRepresentation,
+};
 
 use super::RegistrationError;
-use crate::{
-    AdministrationExt as _,
-    clients::{ClientInput, saml},
-    mappers::MapperInput,
-};
+use crate::{AdministrationExt as _, clients::saml};
 
 const POLICY: &str = "org.keycloak.services.clientregistration.policy.ClientRegistrationPolicy";
 
@@ -58,7 +58,7 @@ pub(super) async fn check(
     actor: &Actor,
     realm: &RealmView,
     introduced: RegistrationAuth,
-    client: &mut ClientInput,
+    client: &mut ClientRepresentation,
     current: Option<&Client>,
 ) -> Result<(), RegistrationError> {
     if let Some(flows) =
@@ -108,7 +108,7 @@ pub(super) async fn check(
 async fn check_url_name(
     core: &Core,
     realm: &RealmView,
-    client: &ClientInput,
+    client: &ClientRepresentation,
     current: Option<&Client>,
 ) -> Result<(), RegistrationError> {
     let key = saml_attribute::IDP_INITIATED_URL_NAME.key;
@@ -131,7 +131,7 @@ fn is_same(input: &AttributesInput, stored: &Attributes) -> bool {
 }
 
 /// Forces the client to require consent.
-fn consent(client: &mut ClientInput, current: Option<&Client>) -> Verdict {
+fn consent(client: &mut ClientRepresentation, current: Option<&Client>) -> Verdict {
     match (client.consent_required, current) {
         (Some(false), Some(current)) if current.consent_required => {
             Err("Not permitted to update consentRequired to false".to_owned())
@@ -145,7 +145,7 @@ fn consent(client: &mut ClientInput, current: Option<&Client>) -> Verdict {
 }
 
 /// Disables full scope, so that tokens carry only the roles of the client's scopes.
-fn full_scope(client: &mut ClientInput, current: Option<&Client>) -> Verdict {
+fn full_scope(client: &mut ClientRepresentation, current: Option<&Client>) -> Verdict {
     match (client.full_scope_allowed, current) {
         (Some(true), Some(current)) if !current.full_scope_allowed => {
             Err("Not permitted to enable fullScopeAllowed".to_owned())
@@ -160,7 +160,7 @@ fn full_scope(client: &mut ClientInput, current: Option<&Client>) -> Verdict {
 }
 
 /// Disables a new client until an administrator enables it.
-fn disabled(client: &mut ClientInput, current: Option<&Client>) -> Verdict {
+fn disabled(client: &mut ClientRepresentation, current: Option<&Client>) -> Verdict {
     match (client.enabled, current) {
         (Some(true), Some(current)) if !current.enabled => Err("Not permitted to enable client".to_owned()),
         (_, None) => {
@@ -173,7 +173,12 @@ fn disabled(client: &mut ClientInput, current: Option<&Client>) -> Verdict {
 
 /// Allows only listed scopes and, if configured, the realm's default scopes. Scopes that the client already has may
 /// stay.
-fn scopes(realm: &RealmView, policy: &Component, client: &ClientInput, current: Option<&Client>) -> Verdict {
+fn scopes(
+    realm: &RealmView,
+    policy: &Component,
+    client: &ClientRepresentation,
+    current: Option<&Client>,
+) -> Verdict {
     let allowed = list(policy, registration_config::ALLOWED_CLIENT_SCOPES.key);
     let by_default = policy.setting(registration_config::ALLOW_DEFAULT_SCOPES);
     let is_allowed = |name: &str| {
@@ -192,15 +197,17 @@ fn scopes(realm: &RealmView, policy: &Component, client: &ClientInput, current: 
 
 /// Whether the policies for anonymous callers let a new client have this scope.
 pub(super) fn is_scope_for_anonymous(realm: &RealmView, name: &str) -> bool {
-    let client =
-        ClientInput { optional_client_scopes: Some(List(vec![name.to_owned()])), ..ClientInput::default() };
+    let client = ClientRepresentation {
+        optional_client_scopes: Some(List(vec![name.to_owned()])),
+        ..ClientRepresentation::default()
+    };
     of(realm, RegistrationAuth::Anonymous)
         .filter(|policy| policy.provider_id == "allowed-client-templates")
         .all(|policy| scopes(realm, policy, &client, None).is_ok())
 }
 
 /// Allows only listed mapper types. Existing mappers may stay if they are unchanged.
-fn mappers(policy: &Component, client: &ClientInput, current: Option<&Client>) -> Verdict {
+fn mappers(policy: &Component, client: &ClientRepresentation, current: Option<&Client>) -> Verdict {
     let allowed = list(policy, registration_config::ALLOWED_PROTOCOL_MAPPER_TYPES.key);
     let mappers = client.protocol_mappers.as_deref().unwrap_or_default().iter();
     mappers
@@ -209,7 +216,7 @@ fn mappers(policy: &Component, client: &ClientInput, current: Option<&Client>) -
 }
 
 /// Requires an existing mapper to be unchanged: the administrator approved its configuration, not its type.
-pub(super) fn unchanged(mapper: &MapperInput, current: Option<&Client>) -> Verdict {
+pub(super) fn unchanged(mapper: &MapperRepresentation, current: Option<&Client>) -> Verdict {
     let forbidden = || "ProtocolMapper type not allowed".to_owned();
     let current = current.ok_or_else(forbidden)?;
     let name = mapper.name.as_deref().unwrap_or("null");
@@ -226,7 +233,7 @@ pub(super) fn unchanged(mapper: &MapperInput, current: Option<&Client>) -> Verdi
 }
 
 /// Requires the request's source and the client's URLs to be trusted hosts.
-async fn trusted_hosts(policy: &Component, from: &str, client: &ClientInput) -> Verdict {
+async fn trusted_hosts(policy: &Component, from: &str, client: &ClientRepresentation) -> Verdict {
     let hosts = list(policy, registration_config::TRUSTED_HOSTS.key);
     if policy.setting(registration_config::HOST_SENDING_REGISTRATION_REQUEST_MUST_MATCH) {
         let is_trusted = match from.parse() {
@@ -316,7 +323,7 @@ mod tests {
 
     #[test]
     fn anonymous_client_requires_consent_and_has_no_full_scope() {
-        let mut client = ClientInput::default();
+        let mut client = ClientRepresentation::default();
 
         consent(&mut client, None).unwrap();
         full_scope(&mut client, None).unwrap();

@@ -2,13 +2,15 @@
 
 use keyraft_core::identity::actor::Actor;
 use keyraft_model::{Client, Setting, claim_path, client_attribute, script, setting::mapper_config};
-use keyraft_realm::{admin_roles::Permission, protected_claims::AUTHORITY, settings::mappers::is_hook};
+use keyraft_realm::{
+    admin_roles::Permission,
+    protected_claims::AUTHORITY,
+    representation::{client::ClientRepresentation, mapper::MapperRepresentation},
+    settings::mappers::is_hook,
+};
 
 use super::RegistrationError;
-use crate::{
-    clients::{ClientInput, vault},
-    mappers::MapperInput,
-};
+use crate::clients::vault;
 
 /// The attributes that only an administrator may set or change.
 const ATTRIBUTES: [&str; 16] = [
@@ -59,7 +61,7 @@ const USER_CLAIMS: [(&str, &str); 5] = [
 ];
 
 /// Returns the reserved claim that a mapper would fill with a value of the registrant's or the user's choice.
-fn forged_claim(mapper: &MapperInput) -> Option<String> {
+fn forged_claim(mapper: &MapperRepresentation) -> Option<String> {
     let setting = |key: &str| mapper.config.as_ref()?.0.get(key)?.as_deref();
     let kind = mapper.protocol_mapper.as_deref()?;
     let claim = claim_path::split(setting(mapper_config::CLAIM_NAME.key)?.trim()).into_iter().next()?;
@@ -79,7 +81,7 @@ fn forged_claim(mapper: &MapperInput) -> Option<String> {
 pub(super) fn check(
     actor: &Actor,
     stored: Option<&Client>,
-    input: &ClientInput,
+    input: &ClientRepresentation,
 ) -> Result<(), RegistrationError> {
     if actor.has(Permission::ManageClients) {
         return Ok(());

@@ -9,9 +9,10 @@ use keyraft_core::{
     },
 };
 use keyraft_model::{Client, client_attribute};
-use keyraft_realm::{admin_roles::MASTER, representation::merge::invalid};
-
-use super::ClientInput;
+use keyraft_realm::{
+    admin_roles::MASTER,
+    representation::{client::ClientRepresentation, merge::invalid},
+};
 
 /// Checks that the lists, the second factor and the forward authentication path are well-formed, and that the client may be restricted.
 ///
@@ -46,7 +47,7 @@ pub(super) fn validate_in_realm(realm: &RealmView, client: &Client) -> Result<()
 }
 
 /// Whether an input sets, changes or removes a list.
-pub(crate) fn is_changed_by(stored: Option<&Client>, input: &ClientInput) -> bool {
+pub(crate) fn is_changed_by(stored: Option<&Client>, input: &ClientRepresentation) -> bool {
     AccessList::ALL.into_iter().map(AccessList::attribute).any(|name| {
         let wanted = input.attributes.as_ref().and_then(|attributes| attributes.0.get(name));
         wanted.is_some_and(|wanted| {

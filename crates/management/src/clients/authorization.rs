@@ -4,7 +4,7 @@ use keyraft_core::{
     Error, RealmView,
     authorization::{
         PROTECTION,
-        resource_servers::settings::{self, FIELD, is_enabled},
+        resource_servers::settings::{self, is_enabled},
     },
     identity::{
         actor::{Actor, AdminResource},
@@ -13,16 +13,12 @@ use keyraft_core::{
     },
 };
 use keyraft_model::{Client, OperationType, RealmId, ResourceType, Role, RoleId};
-use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
+use keyraft_realm::{
+    admin_roles::Permission,
+    representation::{client::ClientRepresentation, merge::invalid},
+};
 use keyraft_store::{RolesOf, Tx, resource_servers, role_lists, roles, users};
 use serde_json::{Value, json};
-
-use super::ClientInput;
-
-/// Returns the `authorizationSettings` of an input.
-pub(super) fn settings_of(input: &ClientInput) -> Option<&Value> {
-    input.extra.get(FIELD).filter(|settings| settings.is_object())
-}
 
 /// Prevents privilege escalation: the policies of a reserved client grant admin permissions.
 pub(super) fn check_reserved(actor: &Actor, realm: &RealmView, client: &Client) -> Result<(), Error> {
@@ -34,11 +30,11 @@ pub(super) fn check_reserved(actor: &Actor, realm: &RealmView, client: &Client) 
 
 /// Applies what follows from an input. As in Keycloak, settings switch the services on, and an update that makes the
 /// client public or bearer-only switches them off.
-pub(super) fn apply(client: &mut Client, current: Option<&Client>, input: &ClientInput) {
+pub(super) fn apply(client: &mut Client, current: Option<&Client>, input: &ClientRepresentation) {
     // An import keeps a resource server public or bearer-only. An update that repeats this must not delete it.
     let may_end = current.is_some_and(|current| current.is_confidential() || !is_enabled(current));
     let ends = may_end && (input.public_client == Some(true) || input.bearer_only == Some(true));
-    let is_wanted = !ends && (is_enabled(client) || settings_of(input).is_some());
+    let is_wanted = !ends && (is_enabled(client) || input.resource_server().is_some());
     client.authorization_services_enabled = is_wanted.then_some(true);
     add_service_account(client, current);
 }

@@ -10,13 +10,13 @@ use keyraft_model::{
 use keyraft_realm::{
     pattern_settings::HasPatterns as _,
     representation::{
-        client::{DERIVED, OBSOLETE, RELATIONS},
+        client::{ClientRepresentation, DERIVED, OBSOLETE, RELATIONS},
         input::{Input, List},
         merge::{fits, invalid, merge},
     },
 };
 
-use super::{ClientInput, SERVICE_ACCOUNT_SCOPE, access, authorization, levels, rules, session_limits};
+use super::{SERVICE_ACCOUNT_SCOPE, access, authorization, levels, rules, session_limits};
 use crate::mappers::{initial_mappers_of, replaced_mappers};
 
 fn empty_client() -> Client {
@@ -33,7 +33,7 @@ pub(super) fn default_client() -> Result<Client, Error> {
 /// Builds the client that a request asks for.
 pub(crate) fn requested_client(
     realm: &RealmView,
-    representation: &ClientInput,
+    representation: &ClientRepresentation,
     now: UnixMs,
 ) -> Result<Client, Error> {
     let id = representation
@@ -76,7 +76,7 @@ pub(crate) fn requested_client(
 fn set_flow_overrides(
     realm: &RealmView,
     client: &mut Client,
-    representation: &ClientInput,
+    representation: &ClientRepresentation,
 ) -> Result<(), Error> {
     let member = "authenticationFlowBindingOverrides";
     for (binding, flow) in
@@ -99,7 +99,7 @@ fn set_flow_overrides(
 }
 
 /// Sets the scopes that a new client names, if they are for its protocol.
-fn set_scopes(realm: &RealmView, client: &mut Client, representation: &ClientInput) {
+fn set_scopes(realm: &RealmView, client: &mut Client, representation: &ClientRepresentation) {
     let named = |names: &Option<List<String>>| {
         let scopes = names.iter().flat_map(|names| names.iter()).filter_map(|name| realm.scope_by_name(name));
         unique(scopes.filter(|scope| scope.protocol == client.protocol).map(|scope| scope.id.clone()))
@@ -124,7 +124,7 @@ fn add_service_scope(realm: &RealmView, client: &mut Client) {
 pub(super) fn changed_client(
     realm: &RealmView,
     current: &Client,
-    representation: &ClientInput,
+    representation: &ClientRepresentation,
     now: UnixMs,
 ) -> Result<Client, Error> {
     let mut client: Client = merge(current, &normalize(representation), &unmerged_fields())?;
@@ -161,7 +161,7 @@ pub(super) fn changed_client(
 }
 
 /// Sets the attributes of an input. A placeholder keeps the stored secret, if there is one.
-fn merge_attributes(client: &mut Client, representation: &ClientInput) {
+fn merge_attributes(client: &mut Client, representation: &ClientRepresentation) {
     let Some(mut attributes) = representation.attributes.clone() else { return };
     attributes.0.retain(|name, value| {
         !(Client::is_secret_attribute(name) && value.as_deref().is_some_and(is_placeholder))
@@ -170,7 +170,7 @@ fn merge_attributes(client: &mut Client, representation: &ClientInput) {
 }
 
 /// The fields of an input, without a secret's placeholder, and the empty and duplicate URIs that Keycloak ignores.
-fn normalize(representation: &ClientInput) -> JsonObject {
+fn normalize(representation: &ClientRepresentation) -> JsonObject {
     let mut representation = representation.clone();
     representation.secret.take_if(|secret| is_placeholder(secret));
     for uris in [&mut representation.redirect_uris, &mut representation.web_origins].into_iter().flatten() {

@@ -21,6 +21,7 @@ use keyraft_model::{Client, EntityKind, OperationType, client_attribute};
 use keyraft_realm::{
     admin_roles::Permission,
     representation::{
+        client::ClientRepresentation,
         input::{AttributesInput, Input},
         merge::invalid,
     },
@@ -29,7 +30,7 @@ use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
 use super::{
-    ClientInput, Update, UpdateKind, client_audit,
+    Update, UpdateKind, client_audit,
     protocol_defaults::{KEY_LIFETIME, new_key},
 };
 use crate::{Administration, realms::MASKED};
@@ -281,7 +282,7 @@ fn audit(actor: &Actor, realm: &RealmView, view: &ClientView, prefix: &str, acti
 }
 
 /// The update that replaces the keys under `prefix`.
-fn as_update(prefix: &str, keys: &ClientKeys) -> ClientInput {
+fn as_update(prefix: &str, keys: &ClientKeys) -> ClientRepresentation {
     let parts = [
         (PRIVATE_KEY, &keys.private_key),
         (PUBLIC_KEY, &keys.public_key),
@@ -302,5 +303,5 @@ fn as_update(prefix: &str, keys: &ClientKeys) -> ClientInput {
         let names = [client_attribute::JWKS_STRING.key, client_attribute::USE_JWKS_STRING.key];
         attributes.0.extend(names.map(|name| (name.to_owned(), None)));
     }
-    ClientInput { attributes: Some(attributes), ..ClientInput::default() }
+    ClientRepresentation { attributes: Some(attributes), ..ClientRepresentation::default() }
 }

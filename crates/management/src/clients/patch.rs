@@ -5,6 +5,7 @@ use keyraft_model::{Client, JsonObject, OperationType, UnixMs};
 use keyraft_realm::{
     client_policies::ClientUpdater,
     representation::{
+        client::ClientRepresentation,
         input::Input,
         merge::invalid,
         merge_patch::{difference, fields, merge, removed, require_kept, without},
@@ -12,10 +13,7 @@ use keyraft_realm::{
 };
 use serde_json::json;
 
-use super::{
-    Change, ClientInput, ClientPatch, UpdateKind, changed_client, client_audit, default_client,
-    updater::Source,
-};
+use super::{Change, UpdateKind, changed_client, client_audit, default_client, updater::Source};
 use crate::{Administration, clients::updater};
 
 /// The fields that a client can lack. Any other field that a patch removes gets the value of a new client.
@@ -30,6 +28,12 @@ const OPTIONAL: [&str; 9] = [
     "authorizationServicesEnabled",
     Client::REGISTERED_NODES,
 ];
+
+/// A JSON Merge Patch (RFC 7396) of a `ClientRepresentation`.
+#[derive(Clone, Default)]
+pub struct ClientPatch(pub JsonObject);
+
+keyraft_model::redacted_debug!(ClientPatch);
 
 impl Administration<'_> {
     /// Applies a JSON Merge Patch (RFC 7396) to a client as stored when the transaction runs.
@@ -61,7 +65,8 @@ impl Administration<'_> {
         };
         let change = Change { apply: &apply, sets_mappers: patch.contains_key("protocolMappers"), kind };
         let audit = client_audit(actor, realm, OperationType::Update, &view.client, "");
-        self.update_client_with(actor, realm, view, change, &audit.patch(ClientInput::CLASS, patch)).await
+        self.update_client_with(actor, realm, view, change, &audit.patch(ClientRepresentation::CLASS, patch))
+            .await
     }
 }
 
@@ -71,7 +76,7 @@ fn as_update(
     stored: &Client,
     patch: &JsonObject,
     updater: &ClientUpdater,
-) -> Result<(Client, ClientInput, UpdateKind), Error> {
+) -> Result<(Client, ClientRepresentation, UpdateKind), Error> {
     let gone: Vec<&str> = removed(patch).filter(|name| OPTIONAL.contains(name)).collect();
     let base = without(stored, &gone)?;
     let before = fields(&base)?;
@@ -86,7 +91,7 @@ fn as_update(
     update.extend(wanted.shift_remove_entry(Client::REGISTERED_NODES));
     // Otherwise an update of the redirect URIs would derive web origins from them.
     update.entry("webOrigins").or_insert_with(|| json!(base.web_origins));
-    let update = ClientInput::from_object(update)?;
+    let update = ClientRepresentation::from_object(update)?;
     let rotation = updater::check_result(updater, realm, Some(&base), &update)?;
     Ok((base, update, UpdateKind::Admin(rotation)))
 }

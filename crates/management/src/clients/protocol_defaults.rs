@@ -10,8 +10,7 @@ use keyraft_crypto::{
     keys::{KeyMaterial, RsaBits},
 };
 use keyraft_model::{Client, HasSettings as _, UnixMs, client_attribute, saml_attribute};
-
-use super::ClientInput;
+use keyraft_realm::representation::client::ClientRepresentation;
 
 /// The validity of a client key's certificate: three years.
 pub(super) const KEY_LIFETIME: Duration = Duration::from_hours(3 * 365 * 24);
@@ -30,7 +29,7 @@ const SAML: [(&str, &str); 9] = [
 ];
 
 /// Applies the defaults of the representation's protocol.
-pub(super) fn apply(client: &mut Client, representation: &ClientInput) {
+pub(super) fn apply(client: &mut Client, representation: &ClientRepresentation) {
     match representation.protocol.as_deref() {
         Some("openid-connect") => openid_connect(client, representation),
         Some("saml") => saml(client, representation),
@@ -39,7 +38,7 @@ pub(super) fn apply(client: &mut Client, representation: &ClientInput) {
 }
 
 /// Applies the OpenID Connect defaults: a public client with direct access grants, and URLs derived from the root URL.
-fn openid_connect(client: &mut Client, representation: &ClientInput) {
+fn openid_connect(client: &mut Client, representation: &ClientRepresentation) {
     client.public_client |= representation.public_client.is_none();
     client.direct_access_grants_enabled |=
         representation.direct_access_grants_enabled.is_none() && representation.direct_grants_only.is_none();
@@ -63,7 +62,7 @@ fn openid_connect(client: &mut Client, representation: &ClientInput) {
     }
 }
 
-fn saml(client: &mut Client, representation: &ClientInput) {
+fn saml(client: &mut Client, representation: &ClientRepresentation) {
     client.standard_flow_enabled |= representation.standard_flow_enabled.is_none();
     for (name, value) in SAML {
         client.attributes.entry(name.to_owned()).or_insert_with(|| value.to_owned());

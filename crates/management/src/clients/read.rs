@@ -13,7 +13,7 @@ use keyraft_model::{Client, JsonObject, UserId, secrets::mask};
 use keyraft_realm::{
     admin_roles::Permission,
     client_policies::{PolicyEvent, check_access},
-    representation::client::ClientRepresentation,
+    representation::{client::ClientRepresentation, input::Input as _},
 };
 
 use crate::Administration;

@@ -16,11 +16,11 @@ use keyraft_model::{
 };
 use keyraft_realm::{
     client_secrets::{RotationPeriods, expiry, is_expired, rotated},
-    representation::merge::invalid,
+    representation::{client::ClientRepresentation, merge::invalid},
 };
 use serde_json::json;
 
-use super::{ClientInput, client_audit, updater::Source};
+use super::{client_audit, updater::Source};
 use crate::Administration;
 
 /// The longest grace period without a policy, in seconds.
@@ -89,7 +89,7 @@ pub(super) fn start_lifespan(client: &mut Client, rotation: Option<RotationPerio
 }
 
 /// Removes the fields with which a registrant could extend a secret's life, or plant a second one.
-pub(crate) fn ignore_rotation_fields(stored: Option<&Client>, input: &mut ClientInput) {
+pub(crate) fn ignore_rotation_fields(stored: Option<&Client>, input: &mut ClientRepresentation) {
     // Setting an old secret again would give it a new lifespan.
     input.secret.take_if(|_| stored.and_then(expiry).is_some());
     if let Some(attributes) = &mut input.attributes {

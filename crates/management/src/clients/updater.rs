@@ -12,10 +12,9 @@ use keyraft_realm::{
         updater::ClientUpdater,
     },
     client_secrets::RotationPeriods,
-    representation::input::Input,
+    representation::{client::ClientRepresentation, input::Input},
 };
 
-use super::ClientInput;
 use crate::{Administration, clients};
 
 /// The timeout for resolving the host names of all conditions.
@@ -94,7 +93,7 @@ pub(crate) fn check_input(
     updater: &ClientUpdater,
     realm: &RealmView,
     stored: Option<&Client>,
-    input: &mut ClientInput,
+    input: &mut ClientRepresentation,
 ) -> Result<PolicyEffects, Error> {
     if realm.client_policies().is_empty() {
         return Ok(PolicyEffects::default());
@@ -102,7 +101,7 @@ pub(crate) fn check_input(
     // Executors are configured with the names of a representation's fields.
     let mut fields = input.to_object();
     let effects = updater.check_proposal(realm, stored, &mut fields)?;
-    *input = ClientInput::from_object(fields)?;
+    *input = ClientRepresentation::from_object(fields)?;
     Ok(effects)
 }
 
@@ -115,7 +114,7 @@ pub(crate) fn check_result(
     updater: &ClientUpdater,
     realm: &RealmView,
     stored: Option<&Client>,
-    representation: &ClientInput,
+    representation: &ClientRepresentation,
 ) -> Result<Option<RotationPeriods>, PolicyViolation> {
     if realm.client_policies().is_empty() {
         return Ok(None);

@@ -2,9 +2,7 @@
 
 use keyraft_core::{Error, identity::actor::Actor};
 use keyraft_model::{Client, client_attribute::SECRET_ROTATED, secrets::names_vault};
-use keyraft_realm::admin_roles::Permission;
-
-use super::ClientInput;
+use keyraft_realm::{admin_roles::Permission, representation::client::ClientRepresentation};
 
 fn secrets_of(client: &Client) -> [Option<&str>; 2] {
     [client.secret.as_deref(), client.attribute(SECRET_ROTATED)]
@@ -22,7 +20,11 @@ fn check(actor: &Actor, stored: Option<&Client>, wanted: [Option<&str>; 2]) -> R
 }
 
 /// Checks the secrets that an input sets.
-pub(crate) fn check_input(actor: &Actor, stored: Option<&Client>, input: &ClientInput) -> Result<(), Error> {
+pub(crate) fn check_input(
+    actor: &Actor,
+    stored: Option<&Client>,
+    input: &ClientRepresentation,
+) -> Result<(), Error> {
     let rotated =
         input.attributes.as_ref().and_then(|attributes| attributes.0.get(SECRET_ROTATED)?.as_deref());
     check(actor, stored, [input.secret.as_deref(), rotated])

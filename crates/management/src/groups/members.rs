@@ -12,7 +12,7 @@ use keyraft_core::{
 use keyraft_model::{Conflict, Group, GroupId, OperationType, ResourceType, User};
 use keyraft_realm::{
     admin_roles::Permission,
-    representation::{input::Input, merge::invalid},
+    representation::{group::GroupRepresentation, input::Input, merge::invalid},
 };
 use keyraft_store::{
     Tx, groups,
@@ -20,7 +20,7 @@ use keyraft_store::{
 };
 
 use super::{
-    GroupInput, Tree,
+    Tree,
     representation::{self, GroupShape},
 };
 use crate::Administration;
@@ -237,7 +237,7 @@ impl Administration<'_> {
         let shape = GroupShape { full: client_ids.as_ref(), counted: false, access: None };
         Ok(actor
             .audit(realm, operation, resource, path)
-            .representation(GroupInput::CLASS, || representation::group(realm, group, shape))
+            .representation(GroupRepresentation::CLASS, || representation::group(realm, group, shape))
             .detail("email", user.email.as_deref().unwrap_or_default())
             .detail("username", &user.username))
     }

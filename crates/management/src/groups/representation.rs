@@ -32,33 +32,30 @@ pub fn group(realm: &RealmView, group: &Group, shape: GroupShape<'_>) -> Value {
     json!(shape.represent(realm, group))
 }
 
-impl<'a> GroupShape<'a> {
+impl GroupShape<'_> {
     /// Returns a group at this level of detail, without subgroups.
-    pub fn represent(self, realm: &'a RealmView, group: &'a Group) -> GroupRepresentation<'a> {
+    pub fn represent(self, realm: &RealmView, group: &Group) -> GroupRepresentation {
         let tree = realm.tree_of(&group.id);
         let path = Some(tree.path(&group.id));
         let mut shown = match self.full {
             Some(client_ids) => GroupRepresentation::full(group, path, role_names(realm, group, client_ids)),
             None => GroupRepresentation::brief(group, path),
         };
-        shown.sub_group_count = self.counted.then(|| match self.access.filter(|actor| actor.has_grants()) {
+        let count = self.counted.then(|| match self.access.filter(|actor| actor.has_grants()) {
             Some(actor) => tree
                 .iter_children(Some(&group.id))
                 .filter(|child| actor.may(realm, Permission::ViewGroups, AdminResource::Group(&child.id)))
                 .count(),
             None => tree.count_children(Some(&group.id)),
         });
+        shown.sub_group_count = count.and_then(|count| count.try_into().ok());
         shown.access = self.access.map(|actor| access(realm, group, actor));
         shown
     }
 }
 
 /// Omits the roles of clients that are not in `client_ids`, which the caller may not view.
-fn role_names<'a>(
-    realm: &'a RealmView,
-    group: &'a Group,
-    client_ids: &'a HashMap<ClientUuid, String>,
-) -> RoleNames<'a> {
+fn role_names(realm: &RealmView, group: &Group, client_ids: &HashMap<ClientUuid, String>) -> RoleNames {
     let roles = group.roles.iter().filter_map(|id| realm.roles.find(id));
     roles
         .filter_map(|role| {

@@ -5,9 +5,9 @@ use keyraft_model::{Domain, JsonObject, Organization, OrganizationId};
 use keyraft_realm::representation::{
     input::MultiAttributesInput,
     merge::{fits, invalid},
+    organization::OrganizationRepresentation,
 };
 
-use super::OrganizationInput;
 use crate::identity_providers::alias_error;
 
 /// Longest name, alias and domain.
@@ -20,7 +20,10 @@ const MAX_URL: usize = 2_048;
 const MAX_LABEL: usize = 63;
 
 /// Builds a new organization from a representation.
-pub(super) fn created(view: &RealmView, representation: &OrganizationInput) -> Result<Organization, Error> {
+pub(super) fn created(
+    view: &RealmView,
+    representation: &OrganizationRepresentation,
+) -> Result<Organization, Error> {
     let name = representation.name.as_deref().filter(|name| !name.trim().is_empty());
     let name = name.ok_or_else(|| invalid("name", "Name can not be null"))?;
     redirect_url(representation)?;
@@ -41,7 +44,7 @@ pub(super) fn created(view: &RealmView, representation: &OrganizationInput) -> R
 /// Applies a representation to an organization. Its id and alias are kept.
 pub(super) fn filled(
     view: &RealmView,
-    representation: &OrganizationInput,
+    representation: &OrganizationRepresentation,
     was: &Organization,
 ) -> Result<Organization, Error> {
     let organization = Organization {
@@ -65,7 +68,7 @@ pub(super) fn filled(
 }
 
 /// Returns the validated redirect URL of a representation.
-fn redirect_url(representation: &OrganizationInput) -> Result<Option<String>, Error> {
+fn redirect_url(representation: &OrganizationRepresentation) -> Result<Option<String>, Error> {
     let Some(url) = representation.redirect_url.as_deref().filter(|url| !url.is_empty()) else {
         return Ok(None);
     };
@@ -79,7 +82,7 @@ fn redirect_url(representation: &OrganizationInput) -> Result<Option<String>, Er
 /// The domains of a representation, each once, by name.
 fn domains(
     view: &RealmView,
-    representation: &OrganizationInput,
+    representation: &OrganizationRepresentation,
     organization: &Organization,
 ) -> Result<Vec<Domain>, Error> {
     let mut domains: Vec<Domain> = Vec::new();

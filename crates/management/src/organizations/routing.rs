@@ -14,10 +14,10 @@ use keyraft_model::{
 };
 use keyraft_realm::{
     admin_roles::Permission,
-    representation::{input::Input as _, merge::invalid},
+    representation::{input::Input as _, merge::invalid, organization::OrganizationRepresentation},
 };
 
-use super::{OrganizationInput, check_new};
+use super::check_new;
 use crate::{
     Administration,
     identity_providers::{self, IdentityProviderInput},
@@ -101,7 +101,7 @@ impl Administration<'_> {
         &self,
         actor: &Actor,
         view: &RealmView,
-        input: &OrganizationInput,
+        input: &OrganizationRepresentation,
         provider: HomeProvider<'_>,
         routing: Routing<'_>,
     ) -> Result<Organization, Error> {

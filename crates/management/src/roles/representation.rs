@@ -7,9 +7,8 @@ use serde_json::{Value, json};
 
 /// One role, with its attributes unless `brief` is set.
 pub fn role(realm: &RealmView, role: &Role, brief: bool) -> Value {
-    let mut shown = RoleRepresentation::brief(&realm.id, role);
-    shown.attributes = (!brief).then_some(&role.attributes);
-    json!(shown)
+    let form = if brief { RoleRepresentation::brief } else { RoleRepresentation::full };
+    json!(form(&realm.id, role))
 }
 
 /// A list of roles, sorted by name.

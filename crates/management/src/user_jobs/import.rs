@@ -6,7 +6,7 @@ use keyraft_core::{Error, UserRecord, directory::ReadPurpose, identity::actor::A
 use keyraft_model::{ClientUuid, Conflict, EntityKind, Role, UserId};
 use keyraft_realm::{
     admin_roles::Permission,
-    representation::{input::Input as _, merge::invalid},
+    representation::{input::Input as _, merge::invalid, role::RoleRepresentation},
 };
 use keyraft_store::{RolesOf, users};
 
@@ -17,7 +17,6 @@ use super::{
 };
 use crate::{
     role_lists::{RoleList, check_grants},
-    roles::RoleInput,
     users::{UserInput, group_at},
 };
 
@@ -168,13 +167,9 @@ impl Step<'_> {
         let lists: Vec<_> = missing.chunk_by(|one, other| one.client == other.client).collect();
         for roles in lists {
             let list = RoleList { holder: RolesOf::User(&record.user.id), client: roles[0].client.as_ref() };
-            let references: Vec<_> = roles.iter().map(|role| reference(role)).collect();
+            let references: Vec<_> = roles.iter().map(|role| RoleRepresentation::reference(role)).collect();
             Box::pin(self.admin.grant_roles(self.actor, self.realm, list, &references)).await?;
         }
         Ok(())
     }
-}
-
-fn reference(role: &Role) -> RoleInput {
-    RoleInput { id: Some(role.id.to_string()), name: Some(role.name.clone()), ..RoleInput::default() }
 }

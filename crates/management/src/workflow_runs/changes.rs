@@ -10,6 +10,7 @@ use keyraft_model::{
 };
 use keyraft_realm::{
     federation,
+    representation::role::RoleRepresentation,
     user_profile::{self, ProfileEditor},
 };
 use serde_json::{Value, json};
@@ -18,7 +19,6 @@ use super::lockout::Loss;
 use crate::{
     Administration,
     role_lists::RoleList,
-    roles::RoleInput,
     users::{Disabling, UserPatch},
 };
 
@@ -164,11 +164,7 @@ impl Change<'_> {
             Self::Disable(disabling) => admin.disable_user(actor, realm, record, *disabling).await,
             Self::Grant(role) | Self::Revoke(role) => {
                 let list = RoleList { holder: RolesOf::User(id), client: role.client.as_ref() };
-                let roles = [RoleInput {
-                    id: Some(role.id.to_string()),
-                    name: Some(role.name.clone()),
-                    ..RoleInput::default()
-                }];
+                let roles = [RoleRepresentation::reference(role)];
                 if matches!(self, Self::Grant(_)) {
                     admin.grant_roles(actor, realm, list, &roles).await
                 } else {

@@ -1,10 +1,15 @@
 //! Keycloak's `ClientRepresentation`.
 
-use keyraft_model::{Client, JsonObject, ScopeId};
-use serde::{Serialize, Serializer};
-use serde_json::json;
+use indexmap::IndexMap;
+use keyraft_model::{Client, ScopeId};
+use serde::Serialize;
+use serde_json::Value;
 
-use super::{merge_patch, without_internal_fields};
+use super::{
+    input::{AttributesInput, Input, List},
+    mapper::MapperRepresentation,
+    without_internal_fields,
+};
 use crate::view::RealmView;
 
 /// The fields that follow from the caller's permissions, the client's storage provider and the realm's default role.
@@ -24,78 +29,137 @@ pub const OPTIONAL_SCOPES: &str = "optionalClientScopes";
 /// The field with the resources and policies of a resource server.
 pub const AUTHORIZATION_SETTINGS: &str = "authorizationSettings";
 
-/// A client in a response, an admin event or an export. Mask the client's secrets first where that is required.
-///
-/// [`Client`] already has Keycloak's fields in Keycloak's order, so this type declares only the differences.
-#[derive(Debug)]
-pub struct ClientRepresentation<'a> {
-    client: &'a Client,
-    is_export: bool,
-    /// The names that replace the stored ids; `None` hides the scopes from the caller.
-    pub scopes: Option<ClientScopeNames<'a>>,
-    /// The caller's permissions, in a response.
-    pub access: Option<ClientAccess>,
+crate::representation! {
+    /// A client. An update keeps the stored value of each absent field.
+    #[expect(missing_docs, reason = "the fields are Keycloak's by name")]
+    pub struct ClientRepresentation {
+        pub id: Option<String>,
+        pub client_id: Option<String>,
+        pub name: Option<String>,
+        pub description: Option<String>,
+        #[serde(rename = "type")]
+        pub kind: Option<String>,
+        pub root_url: Option<String>,
+        pub admin_url: Option<String>,
+        pub base_url: Option<String>,
+        pub surrogate_auth_required: Option<bool>,
+        pub enabled: Option<bool>,
+        pub always_display_in_console: Option<bool>,
+        pub client_authenticator_type: Option<String>,
+        pub secret: Option<String>,
+        /// The id of the current token, which only an import sets.
+        pub registration_access_token: Option<String>,
+        pub redirect_uris: Option<List<String>>,
+        pub web_origins: Option<List<String>>,
+        pub not_before: Option<i64>,
+        pub bearer_only: Option<bool>,
+        pub consent_required: Option<bool>,
+        pub standard_flow_enabled: Option<bool>,
+        pub implicit_flow_enabled: Option<bool>,
+        pub direct_access_grants_enabled: Option<bool>,
+        pub service_accounts_enabled: Option<bool>,
+        pub authorization_services_enabled: Option<bool>,
+        pub direct_grants_only: Option<bool>,
+        pub public_client: Option<bool>,
+        pub frontchannel_logout: Option<bool>,
+        pub protocol: Option<String>,
+        /// The attributes. In an update, `null` or an empty value removes one.
+        pub attributes: Option<AttributesInput>,
+        /// Flow ids by binding. In an update, `null` or an empty id removes an override.
+        pub authentication_flow_binding_overrides: Option<AttributesInput>,
+        pub full_scope_allowed: Option<bool>,
+        pub node_re_registration_timeout: Option<i64>,
+        /// The nodes in an input. A stored client has them among its unknown fields.
+        pub registered_nodes: Option<IndexMap<String, Option<i64>>>,
+        /// All mappers.
+        pub protocol_mappers: Option<List<MapperRepresentation>>,
+        /// Scope names, which an update ignores.
+        pub default_client_scopes: Option<List<String>>,
+        /// Scope names, which an update ignores.
+        pub optional_client_scopes: Option<List<String>>,
+        ..extra,
+        /// The resources and policies of a resource server, in an input.
+        pub authorization_settings: Option<Value>,
+        /// The caller's permissions.
+        #[serde(skip_deserializing)]
+        pub access: Option<ClientAccess>,
+    }
 }
 
-impl<'a> ClientRepresentation<'a> {
-    /// Returns the admin API's form.
-    pub fn for_admin(realm: &'a RealmView, client: &'a Client) -> Self {
-        let names = |ids: &'a [ScopeId]| realm.scopes_of(ids).map(|scope| scope.name.as_str()).collect();
-        let scopes = ClientScopeNames {
-            default: names(&client.default_client_scopes),
-            optional: names(&client.optional_client_scopes),
-        };
-        Self { client, is_export: false, scopes: Some(scopes), access: None }
+keyraft_model::redacted_debug!(ClientRepresentation: client_id);
+
+impl Input for ClientRepresentation {
+    const CLASS: &'static str = "ClientRepresentation";
+}
+
+impl ClientRepresentation {
+    /// Returns the admin API's form. Mask the client's secrets first where that is required.
+    pub fn for_admin(realm: &RealmView, client: &Client) -> Self {
+        let mut shown =
+            Self::new(client.clone(), |ids| realm.scopes_of(ids).map(|scope| &scope.name).collect());
+        // As in Keycloak, only an export has the policies. An earlier release may have stored them with the client.
+        shown.extra.shift_remove(AUTHORIZATION_SETTINGS);
+        if client.registered_nodes().next().is_none() {
+            shown.extra.shift_remove(Client::REGISTERED_NODES);
+        }
+        shown
     }
 
     /// Returns the form of a realm file.
-    pub fn exported(client: &'a Client, scopes: ClientScopeNames<'a>) -> Self {
-        Self { client, is_export: true, scopes: Some(scopes), access: None }
+    pub fn exported(mut client: Client, scope_names: impl Fn(&[ScopeId]) -> List<String>) -> Self {
+        client.extra = without_internal_fields(client.extra);
+        Self::new(client, scope_names)
     }
 
-    /// Returns the serialized fields.
-    pub fn to_object(&self) -> JsonObject {
-        let mut fields = merge_patch::fields(self.client).unwrap_or_default();
-        if self.is_export {
-            fields = without_internal_fields(fields);
-        } else {
-            // As in Keycloak, only an export has the policies. An earlier release may have stored them with the client.
-            fields.shift_remove(AUTHORIZATION_SETTINGS);
-            if self.client.registered_nodes().next().is_none() {
-                fields.shift_remove(Client::REGISTERED_NODES);
-            }
-        }
-        if let Some(scopes) = &self.scopes {
-            fields.insert(DEFAULT_SCOPES.to_owned(), json!(scopes.default));
-            fields.insert(OPTIONAL_SCOPES.to_owned(), json!(scopes.optional));
-        } else {
-            fields.shift_remove(DEFAULT_SCOPES);
-            fields.shift_remove(OPTIONAL_SCOPES);
-        }
-        if let Some(access) = &self.access {
-            fields.insert("access".to_owned(), json!(access));
-        }
-        fields
+    /// Returns the `authorizationSettings` of an input, if they are an object.
+    pub fn resource_server(&self) -> Option<&Value> {
+        self.authorization_settings.as_ref().filter(|settings| settings.is_object())
     }
-}
 
-impl Serialize for ClientRepresentation<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.to_object().serialize(serializer)
+    fn new(client: Client, scope_names: impl Fn(&[ScopeId]) -> List<String>) -> Self {
+        Self {
+            id: Some(client.id.to_string()),
+            client_id: Some(client.client_id),
+            name: client.name,
+            description: client.description,
+            kind: client.kind,
+            root_url: client.root_url,
+            admin_url: client.admin_url,
+            base_url: client.base_url,
+            surrogate_auth_required: Some(client.surrogate_auth_required),
+            enabled: Some(client.enabled),
+            always_display_in_console: Some(client.always_display_in_console),
+            client_authenticator_type: Some(client.client_authenticator_type),
+            secret: client.secret,
+            registration_access_token: client.registration_access_token,
+            redirect_uris: Some(List(client.redirect_uris)),
+            web_origins: Some(List(client.web_origins)),
+            not_before: Some(client.not_before),
+            bearer_only: Some(client.bearer_only),
+            consent_required: Some(client.consent_required),
+            standard_flow_enabled: Some(client.standard_flow_enabled),
+            implicit_flow_enabled: Some(client.implicit_flow_enabled),
+            direct_access_grants_enabled: Some(client.direct_access_grants_enabled),
+            service_accounts_enabled: Some(client.service_accounts_enabled),
+            authorization_services_enabled: client.authorization_services_enabled,
+            public_client: Some(client.public_client),
+            frontchannel_logout: Some(client.frontchannel_logout),
+            protocol: client.protocol,
+            attributes: Some(client.attributes.into()),
+            authentication_flow_binding_overrides: Some(client.authentication_flow_binding_overrides.into()),
+            full_scope_allowed: Some(client.full_scope_allowed),
+            node_re_registration_timeout: Some(client.node_re_registration_timeout),
+            protocol_mappers: List::from_iter(client.protocol_mappers).non_empty(),
+            default_client_scopes: Some(scope_names(&client.default_client_scopes)),
+            optional_client_scopes: Some(scope_names(&client.optional_client_scopes)),
+            extra: client.extra,
+            ..Self::default()
+        }
     }
-}
-
-/// The names of a client's scopes.
-#[derive(Debug, Default)]
-pub struct ClientScopeNames<'a> {
-    /// The scopes that always apply.
-    pub default: Vec<&'a str>,
-    /// The scopes that apply on request.
-    pub optional: Vec<&'a str>,
 }
 
 /// A caller's permissions on a client.
-#[derive(Debug, Default, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 #[expect(missing_docs, reason = "the fields are Keycloak's by name")]
 pub struct ClientAccess {
     pub view: bool,

@@ -1,9 +1,12 @@
 //! Keycloak's `GroupRepresentation`.
 
-use keyraft_model::{Group, GroupId, JsonObject, MultiAttributes};
+use keyraft_model::{Group, GroupId};
 use serde::Serialize;
 
-use super::role::{ClientRoleNames, RoleNames};
+use super::{
+    input::{Input, List, MultiAttributesInput},
+    role::{ClientRoleNames, RoleNameList, RoleNames},
+};
 
 /// The fields that follow from the tree or from the caller's permissions.
 pub const DERIVED: &[&str] = &["path", "parentId", "subGroupCount", "access"];
@@ -11,78 +14,84 @@ pub const DERIVED: &[&str] = &["path", "parentId", "subGroupCount", "access"];
 /// The fields that list other entities. The admin API changes them through endpoints of their own.
 pub const RELATIONS: &[&str] = &["subGroups", "realmRoles", "clientRoles"];
 
-/// A group in a response, an admin event or an export.
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct GroupRepresentation<'a> {
-    #[serde(flatten)]
-    extra: Option<&'a JsonObject>,
-    id: &'a GroupId,
-    name: &'a str,
-    /// The description, unless it is hidden from the caller.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub description: Option<&'a str>,
-    path: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    parent_id: Option<&'a GroupId>,
-    /// The number of subgroups that the caller may view.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub sub_group_count: Option<usize>,
-    /// All subgroups in an export; in a response, only those that lead to a search result.
-    pub sub_groups: Vec<GroupRepresentation<'a>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    attributes: Option<&'a MultiAttributes>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    realm_roles: Option<Vec<&'a str>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    client_roles: Option<ClientRoleNames<'a>>,
-    /// The caller's permissions, in a response.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub access: Option<GroupAccess>,
+crate::representation! {
+    /// A group of a realm or an organization.
+    #[derive(Debug)]
+    pub struct GroupRepresentation {
+        ..extra,
+        /// The id. In a request that adds a group to a parent, it names an existing group to move.
+        pub id: Option<String>,
+        /// The name, which is required.
+        pub name: Option<String>,
+        /// The description. As in Keycloak, an update without one removes it.
+        pub description: Option<String>,
+        /// The path within its tree. Only a group in a corrupt tree is shown without one.
+        pub path: Option<String>,
+        /// The id of its parent.
+        pub parent_id: Option<String>,
+        /// The number of subgroups that the caller may view.
+        pub sub_group_count: Option<i64>,
+        /// All subgroups in a realm file; in a response, only those that lead to a search result.
+        pub sub_groups: Option<List<GroupRepresentation>>,
+        /// All attributes. The brief form has none, and an update without them keeps the stored ones.
+        pub attributes: Option<MultiAttributesInput>,
+        /// The directly assigned realm roles.
+        pub realm_roles: Option<List<String>>,
+        /// The directly assigned client roles.
+        pub client_roles: Option<ClientRoleNames>,
+        /// The client roles in an old realm file.
+        pub application_roles: Option<ClientRoleNames>,
+        /// The caller's permissions.
+        #[serde(skip_deserializing)]
+        pub access: Option<GroupAccess>,
+    }
 }
 
-impl<'a> GroupRepresentation<'a> {
-    /// Returns the fields that every form has. Only a group in a corrupt tree has no path.
-    pub fn brief(group: &'a Group, path: Option<String>) -> Self {
+impl Input for GroupRepresentation {
+    const CLASS: &'static str = "GroupRepresentation";
+}
+
+impl GroupRepresentation {
+    /// Returns the fields that every response has.
+    pub fn brief(group: &Group, path: Option<String>) -> Self {
         Self {
-            extra: None,
-            id: &group.id,
-            name: &group.name,
-            description: group.description.as_deref(),
+            id: Some(group.id.to_string()),
+            name: Some(group.name.clone()),
+            description: group.description.clone(),
             path,
-            parent_id: group.parent.as_ref(),
-            sub_group_count: None,
-            sub_groups: Vec::new(),
-            attributes: None,
-            realm_roles: None,
-            client_roles: None,
-            access: None,
+            parent_id: group.parent.as_ref().map(GroupId::to_string),
+            sub_groups: Some(List::default()),
+            ..Self::default()
         }
     }
 
     /// Returns the brief form with attributes and roles.
-    pub fn full(group: &'a Group, path: Option<String>, roles: RoleNames<'a>) -> Self {
+    pub fn full(group: &Group, path: Option<String>, roles: RoleNames) -> Self {
         Self {
-            attributes: Some(&group.attributes),
-            realm_roles: Some(roles.realm),
-            client_roles: Some(roles.client),
+            attributes: Some(group.attributes.clone().into()),
+            realm_roles: Some(roles.realm.unwrap_or_default()),
+            client_roles: Some(roles.client.unwrap_or_default()),
             ..Self::brief(group, path)
         }
     }
 
     /// Returns the full form with unknown fields and subgroups, for a realm file.
-    pub fn exported(
-        group: &'a Group,
-        path: Option<String>,
-        roles: RoleNames<'a>,
-        sub_groups: Vec<Self>,
-    ) -> Self {
-        Self { extra: Some(&group.extra), sub_groups, ..Self::full(group, path, roles) }
+    pub fn exported(group: &Group, path: Option<String>, roles: RoleNames, sub_groups: List<Self>) -> Self {
+        Self { extra: group.extra.clone(), sub_groups: Some(sub_groups), ..Self::full(group, path, roles) }
+    }
+
+    /// Returns the lists of roles that are present.
+    pub fn role_lists(&self) -> impl Iterator<Item = RoleNameList<'_>> {
+        RoleNameList::of_holder(
+            self.realm_roles.as_ref(),
+            self.application_roles.as_ref(),
+            self.client_roles.as_ref(),
+        )
     }
 }
 
 /// A caller's permissions on a group.
-#[derive(Debug, Default, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 #[expect(missing_docs, clippy::struct_excessive_bools, reason = "the fields are Keycloak's by name")]
 pub struct GroupAccess {

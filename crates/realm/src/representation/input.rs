@@ -43,6 +43,19 @@ impl<T> Default for List<T> {
     }
 }
 
+impl<T> List<T> {
+    /// Returns the list unless it is empty, for a field that is then omitted.
+    pub fn non_empty(self) -> Option<Self> {
+        (!self.0.is_empty()).then_some(self)
+    }
+}
+
+impl<T, Item: Into<T>> FromIterator<Item> for List<T> {
+    fn from_iter<I: IntoIterator<Item = Item>>(items: I) -> Self {
+        Self(items.into_iter().map(Into::into).collect())
+    }
+}
+
 impl<T> std::ops::Deref for List<T> {
     type Target = [T];
 
@@ -62,6 +75,12 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for List<T> {
 pub struct AttributesInput(pub IndexMap<String, Option<String>>);
 
 keyraft_model::redacted_debug!(AttributesInput);
+
+impl From<Attributes> for AttributesInput {
+    fn from(attributes: Attributes) -> Self {
+        Self(attributes.into_iter().map(|(name, value)| (name, Some(value))).collect())
+    }
+}
 
 impl AttributesInput {
     /// Applies the entries to stored attributes. `null` removes an attribute, and so does an empty value.
@@ -86,7 +105,18 @@ pub struct MultiAttributesInput(pub IndexMap<String, Option<List<String>>>);
 
 keyraft_model::redacted_debug!(MultiAttributesInput);
 
+impl From<MultiAttributes> for MultiAttributesInput {
+    fn from(attributes: MultiAttributes) -> Self {
+        Self(attributes.into_iter().map(|(name, values)| (name, Some(List(values)))).collect())
+    }
+}
+
 impl MultiAttributesInput {
+    /// The entries that are not `null`, including those without a value.
+    pub fn into_entries(self) -> MultiAttributes {
+        self.0.into_iter().filter_map(|(name, values)| Some((name, values?.0))).collect()
+    }
+
     /// The entries that have at least one value.
     pub fn to_attributes(&self) -> MultiAttributes {
         let entries = self.0.iter().filter_map(|(name, values)| Some((name.clone(), values.clone()?.0)));

@@ -37,7 +37,7 @@ pub fn text<'a>(representation: &'a JsonObject, name: &str) -> Option<&'a str> {
 }
 
 /// Returns a boolean field, unless it is null.
-pub(crate) fn flag(representation: &JsonObject, name: &str) -> Option<bool> {
+pub fn flag(representation: &JsonObject, name: &str) -> Option<bool> {
     representation.get(name).and_then(Value::as_bool)
 }
 

@@ -1,10 +1,15 @@
 //! Keycloak's `UserRepresentation`.
 
-use keyraft_model::{FederatedIdentity, JsonObject, MultiAttributes, UnixMs, User, UserId};
+use keyraft_model::{FederatedIdentity, JsonObject, UnixMs, User};
 use serde::Serialize;
 use serde_json::Value;
 
-use super::{organization::MembershipType, role::ClientRoleNames, without_internal_fields};
+use super::{
+    input::{Input, List, MultiAttributesInput},
+    organization::MembershipType,
+    role::{ClientRoleNames, RoleNameList},
+    without_internal_fields,
+};
 
 /// The fields that follow from a user's credentials, federation provider and URL, or from the caller's permissions.
 pub const DERIVED: &[&str] =
@@ -13,127 +18,163 @@ pub const DERIVED: &[&str] =
 /// The part of [`DERIVED`] that describes what the caller may do, not the user.
 pub const CALLER_SPECIFIC: &[&str] = &["userProfileMetadata", "access"];
 
-/// A user in a response or an export.
-///
-/// `Details` is [`AdminUserDetails`] or [`ExportedUserDetails`]. They are separate types because their field orders
-/// differ, and so that a response has no field for credentials.
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-#[expect(missing_docs, reason = "the fields are Keycloak's by name")]
-pub struct UserRepresentation<'a, Details> {
-    pub id: &'a UserId,
-    pub username: &'a str,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub first_name: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub last_name: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub email: Option<&'a str>,
-    pub email_verified: bool,
-    #[serde(skip_serializing_if = "MultiAttributes::is_empty")]
-    pub attributes: MultiAttributes,
-    pub enabled: bool,
-    #[serde(flatten)]
-    pub details: Details,
-}
+/// The order of the fields in an export, which stays so that the files of two releases can be compared. `*` stands for
+/// the unknown fields.
+const EXPORT_ORDER: &[&str] = &[
+    "id",
+    "username",
+    "firstName",
+    "lastName",
+    "email",
+    "emailVerified",
+    "attributes",
+    "enabled",
+    "createdTimestamp",
+    "requiredActions",
+    "notBefore",
+    "federationLink",
+    "*",
+    "serviceAccountClientId",
+    "totp",
+    "credentials",
+    "disableableCredentialTypes",
+    "realmRoles",
+    "clientRoles",
+    "clientConsents",
+    "groups",
+];
 
-/// A user as the admin API shows them.
-pub type AdminUserRepresentation<'a> = UserRepresentation<'a, AdminUserDetails<'a>>;
-
-impl<'a, Details> UserRepresentation<'a, Details> {
-    fn new(user: &'a User, details: Details) -> Self {
-        Self {
-            id: &user.id,
-            username: &user.username,
-            first_name: user.first_name.as_deref(),
-            last_name: user.last_name.as_deref(),
-            email: user.email.as_deref(),
-            email_verified: user.email_verified,
-            attributes: MultiAttributes::default(),
-            enabled: user.enabled,
-            details,
-        }
+crate::representation! {
+    /// A user.
+    #[expect(missing_docs, reason = "the fields are Keycloak's by name")]
+    pub struct UserRepresentation {
+        pub id: Option<String>,
+        pub username: Option<String>,
+        pub first_name: Option<String>,
+        pub last_name: Option<String>,
+        pub email: Option<String>,
+        pub email_verified: Option<bool>,
+        pub attributes: Option<MultiAttributesInput>,
+        pub enabled: Option<bool>,
+        /// The federation link again.
+        #[serde(skip_deserializing)]
+        pub origin: Option<String>,
+        pub created_timestamp: Option<i64>,
+        /// Whether the user has an OTP credential.
+        #[serde(skip_deserializing)]
+        pub totp: Option<bool>,
+        pub federation_link: Option<String>,
+        ..extra,
+        /// The `clientId` of the client whose service account this is, in a realm file.
+        pub service_account_client_id: Option<String>,
+        /// The credentials with their secrets, by priority, in a realm file. Their format differs between releases of Keycloak.
+        pub credentials: Option<List<JsonObject>>,
+        #[serde(skip_deserializing)]
+        pub disableable_credential_types: Option<List<String>>,
+        pub required_actions: Option<List<String>>,
+        /// The links to identity providers, in a response. A realm file has them as they are stored, among the unknown fields.
+        #[serde(skip_deserializing)]
+        pub federated_identities: Option<Vec<FederatedIdentity>>,
+        /// The directly assigned realm roles, in a realm file.
+        pub realm_roles: Option<List<String>>,
+        /// The directly assigned client roles, in a realm file.
+        pub client_roles: Option<ClientRoleNames>,
+        /// The client roles in an old realm file.
+        pub application_roles: Option<ClientRoleNames>,
+        /// The consents, one for each client, in a realm file.
+        pub client_consents: Option<List<ConsentRepresentation>>,
+        pub not_before: Option<i64>,
+        /// The paths of the user's realm groups, in a realm file.
+        pub groups: Option<List<String>>,
+        /// The description of the attributes, on request.
+        #[serde(skip_deserializing)]
+        pub user_profile_metadata: Option<Value>,
+        /// The caller's permissions.
+        #[serde(skip_deserializing)]
+        pub access: Option<UserAccess>,
+        /// The field that a member of an organization has in addition.
+        #[serde(skip_deserializing)]
+        pub membership_type: Option<MembershipType>,
+        /// The time of the last sign-in in Unix milliseconds, on request.
+        #[serde(skip_deserializing)]
+        pub last_sign_in_timestamp: Option<i64>,
     }
 }
 
-impl<'a> UserRepresentation<'a, AdminUserDetails<'a>> {
+keyraft_model::redacted_debug!(UserRepresentation: id);
+
+impl Input for UserRepresentation {
+    const CLASS: &'static str = "UserRepresentation";
+}
+
+impl UserRepresentation {
     /// Returns the admin API's form, without attributes: the user profile decides which are visible.
     ///
     /// `totp` is whether the user has an OTP credential, or `None` for the brief form.
-    pub fn for_admin(user: &'a User, totp: Option<bool>) -> Self {
-        let is_full = totp.is_some();
-        let details = AdminUserDetails {
-            origin: user.federation_link.as_deref(),
-            created_timestamp: user.created_timestamp,
-            totp,
-            federation_link: user.federation_link.as_deref(),
-            disableable_credential_types: is_full.then(Vec::new),
-            required_actions: is_full.then_some(user.required_actions.as_slice()),
-            not_before: is_full.then_some(user.not_before),
-            ..AdminUserDetails::default()
-        };
-        Self::new(user, details)
+    pub fn for_admin(user: &User, totp: Option<bool>) -> Self {
+        let form = if totp.is_some() { Self::full(user) } else { Self::brief(user) };
+        Self { origin: user.federation_link.clone(), totp, ..form }
     }
-}
 
-impl<'a> UserRepresentation<'a, ExportedUserDetails<'a>> {
     /// Returns the form of a realm file, with the fields that are stored in the user's own row.
-    pub fn exported(user: &'a User) -> Self {
-        let mut details = ExportedUserDetails {
-            created_timestamp: user.created_timestamp,
-            required_actions: &user.required_actions,
-            not_before: user.not_before,
-            federation_link: user.federation_link.as_deref(),
-            extra: without_internal_fields(user.extra.clone()),
-            ..ExportedUserDetails::default()
-        };
+    pub fn exported(user: &User) -> Self {
         let mut attributes = user
             .with_exported_blocker()
             .map_or_else(|| user.attributes.clone(), |blocked| blocked.attributes);
         if let Some((name, email)) = user.typed_email_attribute() {
-            let target = if attributes.is_empty() { &mut details.attributes } else { &mut attributes };
-            target.insert(name.to_owned(), vec![email.to_owned()]);
+            attributes.insert(name.to_owned(), vec![email.to_owned()]);
         }
-        Self { attributes, ..Self::new(user, details) }
+        Self {
+            attributes: (!attributes.is_empty()).then(|| attributes.into()),
+            extra: without_internal_fields(user.extra.clone()),
+            ..Self::full(user)
+        }
+    }
+
+    /// Returns the fields in the order of a realm file.
+    pub fn to_exported_object(&self) -> JsonObject {
+        let position = |name: &str| EXPORT_ORDER.iter().position(|known| *known == name);
+        let mut fields = Vec::from_iter(self.to_object());
+        fields.sort_by_cached_key(|(name, _)| position(name).or_else(|| position("*")));
+        fields.into_iter().collect()
+    }
+
+    /// Returns the lists of roles that are present.
+    pub fn role_lists(&self) -> impl Iterator<Item = RoleNameList<'_>> {
+        RoleNameList::of_holder(
+            self.realm_roles.as_ref(),
+            self.application_roles.as_ref(),
+            self.client_roles.as_ref(),
+        )
+    }
+
+    fn brief(user: &User) -> Self {
+        Self {
+            id: Some(user.id.to_string()),
+            username: Some(user.username.clone()),
+            first_name: user.first_name.clone(),
+            last_name: user.last_name.clone(),
+            email: user.email.clone(),
+            email_verified: Some(user.email_verified),
+            enabled: Some(user.enabled),
+            created_timestamp: Some(user.created_timestamp),
+            federation_link: user.federation_link.clone(),
+            ..Self::default()
+        }
+    }
+
+    fn full(user: &User) -> Self {
+        Self {
+            disableable_credential_types: Some(List::default()),
+            required_actions: Some(List(user.required_actions.clone())),
+            not_before: Some(user.not_before),
+            ..Self::brief(user)
+        }
     }
 }
 
-/// The rest of a user in a response.
-#[derive(Default, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct AdminUserDetails<'a> {
-    #[serde(skip_serializing_if = "Option::is_none")]
-    origin: Option<&'a str>,
-    created_timestamp: i64,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    totp: Option<bool>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    federation_link: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    disableable_credential_types: Option<Vec<&'a str>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    required_actions: Option<&'a [String]>,
-    /// The links to identity providers, for a single user of a realm that has providers.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub federated_identities: Option<Vec<FederatedIdentity>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    not_before: Option<i64>,
-    /// The description of the attributes, on request.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub user_profile_metadata: Option<Value>,
-    /// The caller's permissions.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub access: Option<UserAccess>,
-    /// The field that Keycloak's `MemberRepresentation` adds.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub membership_type: Option<MembershipType>,
-    /// The time of the last sign-in in Unix milliseconds, on request.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub last_sign_in_timestamp: Option<i64>,
-}
-
 /// A caller's permissions on a user.
-#[derive(Debug, Serialize)]
+#[derive(Clone, Debug, Serialize)]
 #[serde(untagged)]
 #[expect(missing_docs, reason = "the fields are Keycloak's by name")]
 pub enum UserAccess {
@@ -151,50 +192,16 @@ pub enum UserAccess {
     },
 }
 
-/// The rest of a user in a realm file.
-#[derive(Default, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct ExportedUserDetails<'a> {
-    created_timestamp: i64,
-    required_actions: &'a [String],
-    not_before: i64,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    federation_link: Option<&'a str>,
-    #[serde(flatten)]
-    extra: JsonObject,
-    /// The position of `attributes` in a file when the record of a typed email address is the only one.
-    #[serde(skip_serializing_if = "MultiAttributes::is_empty")]
-    attributes: MultiAttributes,
-    /// The `clientId` of the client whose service account this is.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub service_account_client_id: Option<&'a str>,
-    /// Whether the user has an OTP credential.
-    pub totp: bool,
-    /// The credentials with their secrets, by priority.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub credentials: Option<Vec<Value>>,
-    disableable_credential_types: Vec<&'a str>,
-    /// The directly assigned realm roles.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub realm_roles: Vec<&'a str>,
-    /// The directly assigned client roles.
-    #[serde(skip_serializing_if = "ClientRoleNames::is_empty")]
-    pub client_roles: ClientRoleNames<'a>,
-    /// The consents, one for each client.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub client_consents: Vec<ExportedConsent<'a>>,
-    /// The paths of the user's realm groups.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub groups: Option<Vec<&'a str>>,
-}
-
-/// Keycloak's `UserConsentRepresentation`.
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-#[expect(missing_docs, reason = "the fields are Keycloak's by name")]
-pub struct ExportedConsent<'a> {
-    pub client_id: &'a str,
-    pub granted_client_scopes: Vec<String>,
-    pub created_date: UnixMs,
-    pub last_updated_date: UnixMs,
+crate::representation! {
+    /// Keycloak's `UserConsentRepresentation`.
+    #[derive(Debug)]
+    #[expect(missing_docs, reason = "the fields are Keycloak's by name")]
+    pub struct ConsentRepresentation {
+        pub client_id: Option<String>,
+        pub granted_client_scopes: Option<List<String>>,
+        pub created_date: Option<UnixMs>,
+        pub last_updated_date: Option<UnixMs>,
+        /// The roles that a consent granted before Keycloak 4.
+        pub granted_realm_roles: Option<List<String>>,
+    }
 }

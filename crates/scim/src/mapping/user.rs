@@ -6,10 +6,7 @@ use keyraft_model::{
     user::Blocker,
     user_attribute::{SCIM_PREFIX, USERNAME},
 };
-use keyraft_realm::{
-    representation::input::{List, MultiAttributesInput},
-    user_profile::{self, ProfileEditor, UserProfile},
-};
+use keyraft_realm::user_profile::{self, ProfileEditor, UserProfile};
 
 use super::{
     ScimMapping,
@@ -35,11 +32,6 @@ fn values_of(user: &User) -> MultiAttributes {
         set(&mut values, USERNAME, [sent.to_owned()]);
     }
     values
-}
-
-/// Converts attributes for the input of an operation.
-pub(crate) fn to_input(values: MultiAttributes) -> MultiAttributesInput {
-    MultiAttributesInput(values.into_iter().map(|(name, values)| (name, Some(List(values)))).collect())
 }
 
 impl ScimMapping {
@@ -88,7 +80,7 @@ impl ScimMapping {
             for name in before.keys() {
                 values.entry(name.clone()).or_insert_with(|| vec![String::new()]);
             }
-            to_input(values)
+            values.into()
         });
         // The `active: true` of a routine update must lift neither a lockout nor another party's block.
         let enabled = changes.active.filter(|active| !*active || stored.may_be_unblocked_by(client));

@@ -4,15 +4,12 @@ use std::sync::Arc;
 
 use http::Method;
 use keyraft_core::{UserRecord, identity::actor::AdminResource};
-use keyraft_management::{
-    AdministrationExt as _,
-    groups::{GroupInput, MembershipChange},
-};
+use keyraft_management::{AdministrationExt as _, groups::MembershipChange};
 use keyraft_model::{
     Group, MultiAttributes, User,
     filter::{EntityTimes, Filter, FilterPage, TextTest, UserCondition},
 };
-use keyraft_realm::admin_roles::Permission;
+use keyraft_realm::{admin_roles::Permission, representation::group::GroupRepresentation};
 use serde_json::Value;
 
 use super::{Context, leaving};
@@ -23,7 +20,6 @@ use crate::{
         GROUP_EXTERNAL_ID, GROUP_NAME, ScimMapping,
         edit::{Changes, MAX_MEMBERSHIPS, Memberships, first, set},
         render::{Contents, Projection},
-        user::to_input,
     },
 };
 
@@ -188,12 +184,12 @@ fn edited(group: &Group, changes: &Changes<'_>) -> Result<Group, Error> {
     Ok(group)
 }
 
-fn input_of(group: &Group) -> GroupInput {
-    GroupInput {
+fn input_of(group: &Group) -> GroupRepresentation {
+    GroupRepresentation {
         name: Some(group.name.clone()),
         description: group.description.clone(),
-        attributes: Some(to_input(group.attributes.clone())),
-        ..GroupInput::default()
+        attributes: Some(group.attributes.clone().into()),
+        ..GroupRepresentation::default()
     }
 }
 

@@ -3,8 +3,8 @@
 use keyraft_model::{JsonObject, RoleId, Secrets as _, secrets::mask};
 use keyraft_realm::{
     representation::{
-        client::{ClientRepresentation, ClientScopeNames},
-        role::RoleNames,
+        client::ClientRepresentation,
+        input::{Input as _, List},
     },
     view::ClientData,
 };
@@ -22,11 +22,7 @@ fn client(entry: &ClientData, labels: &Labels<'_>, secrets: Secrets) -> JsonObje
     if secrets == Secrets::Masked {
         client.visit_secrets(&mut |_, text| mask(text));
     }
-    let scopes = ClientScopeNames {
-        default: labels.scope_names(&client.default_client_scopes),
-        optional: labels.scope_names(&client.optional_client_scopes),
-    };
-    ClientRepresentation::exported(&client, scopes).to_object()
+    ClientRepresentation::exported(client, |ids| List::from_iter(labels.scope_names(ids))).to_object()
 }
 
 /// Returns the non-empty `scopeMappings` and `clientScopeMappings` of client scopes and, optionally, of clients.
@@ -34,13 +30,14 @@ pub(super) fn scope_mappings(data: &RealmData, labels: &Labels<'_>, of_clients_t
     let mut of_realm = Vec::new();
     let mut of_clients = JsonObject::new();
     let mut add = |holder: &str, name: &str, roles: &[RoleId]| {
-        let RoleNames { realm, client } = labels.role_names(roles);
-        if !realm.is_empty() {
-            of_realm.push(json!({holder: name, "roles": realm}));
-        }
-        for (client_id, roles) in client {
-            if let Value::Array(list) = of_clients.entry(client_id).or_insert_with(|| json!([])) {
-                list.push(json!({holder: name, "roles": roles}));
+        for list in labels.role_names(roles).lists() {
+            let mapping = json!({holder: name, "roles": list.names});
+            let Some(client_id) = list.client else {
+                of_realm.push(mapping);
+                continue;
+            };
+            if let Value::Array(mappings) = of_clients.entry(client_id).or_insert_with(|| json!([])) {
+                mappings.push(mapping);
             }
         }
     };

@@ -59,7 +59,7 @@ impl<'a> Labels<'a> {
         self.clients.get(id).copied()
     }
 
-    pub(super) fn role_names(&self, ids: &[RoleId]) -> RoleNames<'a> {
+    pub(super) fn role_names(&self, ids: &[RoleId]) -> RoleNames {
         ids.iter().filter_map(|id| self.roles.get(id.as_str()).copied()).collect()
     }
 

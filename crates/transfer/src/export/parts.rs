@@ -15,7 +15,8 @@ use keyraft_realm::{
     key_providers::java_keystore,
     representation::{
         group::GroupRepresentation,
-        organization::{ExportedMember, ExportedProviderLink, MembershipType, OrganizationRepresentation},
+        input::List,
+        organization::{MemberRepresentation, MembershipType, OrganizationRepresentation},
         role::RoleRepresentation,
     },
 };
@@ -83,29 +84,33 @@ pub(super) fn organizations(data: &RealmData, labels: &Labels<'_>, with_members:
         let id = &organization.id;
         let mut shown = OrganizationRepresentation::exported(organization);
         let members = users.get(id).into_iter().flatten();
-        shown.members = members.map(|entry| member(&entry.user, &entry.groups, id, labels)).collect();
+        shown.members = members
+            .map(|entry| member(&entry.user, &entry.groups, id, labels))
+            .collect::<List<_>>()
+            .non_empty();
         let mut providers: Vec<_> =
             data.parts.realm.identity_providers.with(ListKey::Organization, id.as_str()).collect();
         providers.sort_by_key(|provider| &provider.alias);
-        shown.identity_providers = providers.into_iter().map(ExportedProviderLink::from).collect();
-        shown.groups = children(&tree, labels, Some(id.as_str()), 0);
+        shown.identity_providers = List::from_iter(providers).non_empty();
+        shown.groups = children(&tree, labels, Some(id.as_str()), 0).non_empty();
         json!(shown)
     };
     data.parts.organizations.iter().map(represent).collect()
 }
 
 /// Returns an organization member, with the ids of their groups in that organization.
-pub(super) fn member<'a>(
-    user: &'a User,
-    groups: &'a [GroupId],
+pub(super) fn member(
+    user: &User,
+    groups: &[GroupId],
     organization_id: &OrganizationId,
     labels: &Labels<'_>,
-) -> ExportedMember<'a> {
+) -> MemberRepresentation {
     let is_own = |id: &&GroupId| labels.organization_of(id) == Some(organization_id.as_str());
-    ExportedMember {
-        username: &user.username,
-        membership_type: MembershipType::of_member(user, organization_id),
-        groups: groups.iter().filter(is_own).collect(),
+    MemberRepresentation {
+        username: Some(user.username.clone()),
+        membership_type: Some(MembershipType::of_member(user, organization_id).as_str().to_owned()),
+        groups: groups.iter().filter(is_own).map(GroupId::as_str).collect::<List<_>>().non_empty(),
+        ..MemberRepresentation::default()
     }
 }
 
@@ -121,9 +126,10 @@ pub(super) fn values<T: Serialize>(entities: &[T]) -> Result<Value, Error> {
 pub(super) fn default_role(data: &RealmData) -> Value {
     let role = data.parts.roles.iter().find(|role| role.id == data.parts.realm.default_role);
     role.map_or(Value::Null, |role| {
-        let mut shown = RoleRepresentation::brief(&data.parts.realm.id, role);
-        shown.extra = Some(&role.extra);
-        json!(shown)
+        json!(RoleRepresentation {
+            extra: role.extra.clone(),
+            ..RoleRepresentation::brief(&data.parts.realm.id, role)
+        })
     })
 }
 
@@ -150,9 +156,9 @@ fn children<'a>(
     labels: &Labels<'a>,
     parent: Option<&'a str>,
     depth: usize,
-) -> Vec<GroupRepresentation<'a>> {
+) -> List<GroupRepresentation> {
     if depth > MAX_DEPTH {
-        return Vec::new();
+        return List::default();
     }
     let own = tree.get(&parent).into_iter().flatten();
     own.map(|&group| {

@@ -1,17 +1,20 @@
 //! Exports users with their credentials, roles, groups and consents.
 
 use keyraft_core::{Error, auth::consent_screen::stored_value, directory::groups::local_memberships};
-use keyraft_model::{Consent, Credential, credential_type};
-use keyraft_realm::representation::user::{ExportedConsent, ExportedUserDetails, UserRepresentation};
-use serde_json::{Value, json};
+use keyraft_model::{Consent, Credential, JsonObject, credential_type};
+use keyraft_realm::representation::{
+    input::List,
+    user::{ConsentRepresentation, UserRepresentation},
+};
+use serde_json::Value;
 
 use super::{ExportOptions, Labels, object};
 use crate::realm_data::{RealmData, UserData};
 
 pub(super) fn user(data: &UserData, labels: &Labels<'_>) -> Result<Value, Error> {
     let mut shown = without_credentials(data, labels);
-    shown.details.credentials = Some(data.credentials.iter().map(credential).collect::<Result<_, _>>()?);
-    Ok(json!(shown))
+    shown.credentials = Some(data.credentials.iter().map(credential).collect::<Result<_, _>>()?);
+    Ok(shown.to_exported_object().into())
 }
 
 /// Returns the service accounts if clients are exported, with roles and groups only if those are exported too.
@@ -20,49 +23,48 @@ pub(super) fn accounts(data: &RealmData, labels: &Labels<'_>, options: ExportOpt
     let accounts = data.users.iter().filter(is_account).map(|person| {
         let mut shown = without_credentials(person, labels);
         if !options.roles_and_groups {
-            shown.details.realm_roles.clear();
-            shown.details.client_roles.clear();
-            shown.details.groups = None;
+            shown.realm_roles = None;
+            shown.client_roles = None;
+            shown.groups = None;
         }
-        json!(shown)
+        shown.to_exported_object().into()
     });
     accounts.collect()
 }
 
-fn without_credentials<'a>(
-    data: &'a UserData,
-    labels: &'a Labels<'a>,
-) -> UserRepresentation<'a, ExportedUserDetails<'a>> {
+fn without_credentials(data: &UserData, labels: &Labels<'_>) -> UserRepresentation {
     let (groups, roles) = local_memberships(&data.user, &data.groups, &data.roles);
     let roles = labels.role_names(&roles);
-    let mut shown = UserRepresentation::exported(&data.user);
-    let details = &mut shown.details;
-    details.service_account_client_id =
-        data.user.service_account_client.as_ref().and_then(|id| labels.client(id.as_str()));
-    details.totp = data.credentials.iter().any(|credential| credential.kind == credential_type::OTP);
-    details.realm_roles = roles.realm;
-    details.client_roles = roles.client;
-    details.client_consents = data.consents.iter().filter_map(|stored| consent(stored, labels)).collect();
-    details.groups = Some(groups.iter().filter_map(|id| labels.group(id)).collect());
-    shown
+    let service_client = data.user.service_account_client.as_ref().and_then(|id| labels.client(id.as_str()));
+    let consents = data.consents.iter().filter_map(|stored| consent(stored, labels));
+    UserRepresentation {
+        service_account_client_id: service_client.map(str::to_owned),
+        totp: Some(data.credentials.iter().any(|credential| credential.kind == credential_type::OTP)),
+        realm_roles: roles.realm,
+        client_roles: roles.client,
+        client_consents: consents.collect::<List<_>>().non_empty(),
+        groups: Some(groups.iter().filter_map(|id| labels.group(id)).collect()),
+        ..UserRepresentation::exported(&data.user)
+    }
 }
 
 /// Exports a consent, unless its client is gone.
-fn consent<'a>(consent: &Consent, labels: &Labels<'a>) -> Option<ExportedConsent<'a>> {
+fn consent(consent: &Consent, labels: &Labels<'_>) -> Option<ConsentRepresentation> {
     let names = labels.scope_names(&consent.scopes).into_iter().map(str::to_owned);
     let values = consent.scopes.iter().filter_map(stored_value);
     let values = values.filter_map(|(id, value)| Some(format!("{}:{value}", labels.scope(&id)?)));
-    Some(ExportedConsent {
-        client_id: labels.client(consent.client.as_str())?,
-        granted_client_scopes: names.chain(values).collect(),
-        created_date: consent.created,
-        last_updated_date: consent.updated,
+    Some(ConsentRepresentation {
+        client_id: Some(labels.client(consent.client.as_str())?.to_owned()),
+        granted_client_scopes: Some(names.chain(values).collect()),
+        created_date: Some(consent.created),
+        last_updated_date: Some(consent.updated),
+        granted_realm_roles: None,
     })
 }
 
 /// Exports a credential. Its position in the list replaces its priority.
-fn credential(credential: &Credential) -> Result<Value, Error> {
+fn credential(credential: &Credential) -> Result<JsonObject, Error> {
     let mut fields = object(credential)?;
     fields.shift_remove("priority");
-    Ok(Value::Object(fields))
+    Ok(fields)
 }

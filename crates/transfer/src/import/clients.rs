@@ -7,15 +7,18 @@ use keyraft_core::{
 use keyraft_management::clients::{access, authorization, check_imported_urls, saml};
 use keyraft_model::{Client, ClientUuid, HasSettings as _, JsonObject, UnixMs, client_attribute};
 use keyraft_realm::{
-    representation::client::{AUTHORIZATION_SETTINGS, DEFAULT_SCOPES, DERIVED, OPTIONAL_SCOPES},
+    representation::{
+        client::{ClientRepresentation, DEFAULT_SCOPES, DERIVED, OPTIONAL_SCOPES},
+        input::Input as _,
+    },
     view::ClientData,
 };
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::{
     names::Names,
     scopes::{Mappings, assign_mapper_ids, take_named},
-    shape::{assign_id, coerce_to_strings, entity, invalid_at, members, text},
+    shape::{assign_id, coerce_to_strings, invalid_at, members, parse, read, text},
 };
 use crate::realm_data::Representation;
 
@@ -59,29 +62,29 @@ pub(super) fn build(
 }
 
 fn client(
-    mut representation: JsonObject,
+    mut fields: JsonObject,
     path: &str,
     names: &mut Names,
     realm: &RealmScopes<'_>,
     now: UnixMs,
 ) -> Result<Client, Error> {
-    representation.retain(|name, _| !DERIVED.contains(&name.as_str()));
     for map in ["attributes", "authenticationFlowBindingOverrides"] {
-        coerce_to_strings(&mut representation, map);
+        coerce_to_strings(&mut fields, map);
     }
-    assign_mapper_ids(&mut representation);
-    let template = representation.remove("_template").and_then(|name| name.as_str().map(str::to_owned));
-    if representation.get(AUTHORIZATION_SETTINGS).is_some_and(Value::is_object) {
-        for name in ["authorizationServicesEnabled", "serviceAccountsEnabled"] {
-            representation.insert(name.into(), json!(true));
-        }
+    assign_mapper_ids(&mut fields);
+    let template = fields.remove("_template").and_then(|name| name.as_str().map(str::to_owned));
+    let mut representation = read::<ClientRepresentation, Client>(fields, DERIVED, path)?;
+    if representation.resource_server().is_some() {
+        representation.authorization_services_enabled = Some(true);
+        representation.service_accounts_enabled = Some(true);
     }
     resolve_flow_overrides(&mut representation, path, names);
-    let mut client = new_client(ClientOrigin::Import, representation, realm, now, |mut fields| {
-        let default_client_scopes = take_named(&mut fields, DEFAULT_SCOPES, path, names)?;
-        let optional_client_scopes = take_named(&mut fields, OPTIONAL_SCOPES, path, names)?;
-        Ok(Client { default_client_scopes, optional_client_scopes, ..entity(fields, path)? })
-    })?;
+    let mut client =
+        new_client(ClientOrigin::Import, representation.to_object(), realm, now, |mut fields| {
+            let default_client_scopes = take_named(&mut fields, DEFAULT_SCOPES, path, names)?;
+            let optional_client_scopes = take_named(&mut fields, OPTIONAL_SCOPES, path, names)?;
+            Ok(Client { default_client_scopes, optional_client_scopes, ..parse(fields, path)? })
+        })?;
     // Management clients in `master` have no protocol, and are exported without one.
     let is_realm = client.bearer_only && client.setting(client_attribute::REALM_CLIENT);
     if client.protocol.is_none() && !is_realm {
@@ -109,14 +112,12 @@ pub(super) fn check(client: &Client) -> Result<(), Error> {
 }
 
 /// Converts flow binding overrides to flow ids. Keycloak's exports may name flows by alias.
-fn resolve_flow_overrides(representation: &mut JsonObject, path: &str, names: &mut Names) {
-    let Some(Value::Object(overrides)) = representation.get_mut("authenticationFlowBindingOverrides") else {
-        return;
-    };
-    overrides.retain(|binding, flow| {
-        let text = flow.as_str().unwrap_or_default().to_owned();
+fn resolve_flow_overrides(representation: &mut ClientRepresentation, path: &str, names: &mut Names) {
+    let Some(overrides) = &mut representation.authentication_flow_binding_overrides else { return };
+    overrides.0.retain(|binding, flow| {
+        let text = flow.clone().unwrap_or_default();
         if let Some(id) = names.flows.get(&text) {
-            *flow = json!(id.as_str());
+            *flow = Some(id.to_string());
             return true;
         }
         let is_id = names.flows.values().any(|id| id.as_str() == text);

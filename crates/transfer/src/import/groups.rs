@@ -2,13 +2,13 @@
 
 use keyraft_core::Error;
 use keyraft_model::{Group, GroupId, OrganizationId};
-use keyraft_realm::representation::group::DERIVED;
+use keyraft_realm::representation::group::{DERIVED, GroupRepresentation};
 use serde_json::Value;
 
 use super::{
     names::Names,
-    roles::take_role_mappings,
-    shape::{assign_id, coerce_to_lists, entity, invalid_at, members, take_list, text},
+    roles::role_mappings,
+    shape::{coerce_to_lists, id_or_random, invalid_at, members, parse, read, required, take_list},
 };
 use crate::realm_data::Representation;
 
@@ -35,23 +35,22 @@ pub(super) fn tree(
         if depth > MAX_DEPTH {
             return Err(invalid_at(&path, "groups are nested too deep"));
         }
-        let mut representation = members(value, &path)?;
-        let children = take_list(&mut representation, "subGroups", &path)?;
-        let roles = take_role_mappings(&mut representation, names, &path)?;
-        let name = text(&representation, "name", &path)?.to_owned();
-        let declared_path = representation.get("path").and_then(Value::as_str).map(str::to_owned);
-        assign_id(&mut representation);
-        coerce_to_lists(&mut representation, "attributes");
-        representation.retain(|name, _| !DERIVED.contains(&name.as_str()));
-        let mut group: Group = entity(representation, &path)?;
-        group.roles = roles;
-        let place = match &parent {
-            Some((id, place)) => {
-                group.parent = Some(GroupId::clone(id));
-                format!("{place}/{name}")
-            }
-            None => format!("/{name}"),
+        let mut fields = members(value, &path)?;
+        let children = take_list(&mut fields, "subGroups", &path)?;
+        let declared_path = fields.get("path").and_then(Value::as_str).map(str::to_owned);
+        coerce_to_lists(&mut fields, "attributes");
+        let representation = read::<GroupRepresentation, Group>(fields, DERIVED, &path)?;
+        let (parent_id, parent_path) = parent.unzip();
+        let group = Group {
+            roles: role_mappings(representation.role_lists(), names, &path)?,
+            id: id_or_random(representation.id),
+            name: required(representation.name.as_deref(), "name", &path)?.to_owned(),
+            description: representation.description,
+            parent: parent_id,
+            attributes: representation.attributes.unwrap_or_default().into_entries(),
+            ..parse(representation.extra, &path)?
         };
+        let place = format!("{}/{}", parent_path.unwrap_or_default(), group.name);
         // If a file escapes the slashes in a group's name, its members do so too.
         let known_as = declared_path
             .filter(|declared_path| declared_path.replace("~/", "/") == place)

@@ -1,11 +1,11 @@
 //! The members of a realm's organizations, indexed by username until their users are read.
 
 use indexmap::IndexSet;
+use keyraft_core::Error;
 use keyraft_model::{GroupId, JsonObject, Membership, OrganizationId, text::lower};
-use keyraft_realm::representation::organization::MembershipType;
-use serde_json::Value;
+use keyraft_realm::representation::organization::MemberRepresentation;
 
-use super::report::Findings;
+use super::{report::Findings, shape::parse};
 use crate::realm_data::UserData;
 
 /// The members of all organizations. It is kept small, because a realm may have millions.
@@ -29,21 +29,25 @@ impl Members {
     }
 
     /// Adds a member, who joins only those of the named groups that are the organization's own.
-    pub(super) fn add(&mut self, organization: usize, member: &JsonObject, findings: &mut Findings) {
-        let Some((_, own)) = self.organizations.get(organization) else { return };
+    pub(super) fn add(
+        &mut self,
+        organization: usize,
+        fields: JsonObject,
+        findings: &mut Findings,
+    ) -> Result<(), Error> {
+        let Some((_, own)) = self.organizations.get(organization) else { return Ok(()) };
+        let path = format!("$.organizations[{organization}].members");
+        let member: MemberRepresentation = parse(fields, &path)?;
         let mut groups = Vec::new();
-        for id in member.get("groups").and_then(Value::as_array).into_iter().flatten() {
-            match own.iter().find(|group| *id == group.as_str()) {
+        for id in member.groups.as_deref().unwrap_or_default() {
+            match own.iter().find(|group| id == group.as_str()) {
                 Some(group) => groups.push(group.clone()),
-                None => {
-                    findings.dropped.push(format!("$.organizations[{organization}].members: the group {id}"));
-                }
+                None => findings.dropped.push(format!("{path}: the group {id:?}")),
             }
         }
-        let text = |name: &str| member.get(name).and_then(Value::as_str).unwrap_or_default();
-        let is_managed = text("membershipType") == MembershipType::Managed.as_str();
-        let (kind, _) = self.kinds.insert_full((organization, is_managed, groups));
-        self.entries.push((lower(text("username")).into(), kind));
+        let (kind, _) = self.kinds.insert_full((organization, member.is_managed(), groups));
+        self.entries.push((lower(member.username.as_deref().unwrap_or_default()).into(), kind));
+        Ok(())
     }
 
     /// Ends the adding of members.

@@ -3,14 +3,15 @@
 use std::collections::HashSet;
 
 use keyraft_core::Error;
-use keyraft_model::{Group, IdentityProvider, JsonList, ListKey, Organization};
+use keyraft_model::{Domain, Group, IdentityProvider, JsonList, ListKey, Organization};
+use keyraft_realm::representation::organization::OrganizationRepresentation;
 use serde_json::{Value, json};
 
 use super::{
     groups,
     members::Members,
     names::Names,
-    shape::{assign_id, coerce_to_lists, entity, invalid_at, members, take_list, text},
+    shape::{coerce_to_lists, id_or_random, invalid_at, members, parse, read, required, take_list},
 };
 use crate::realm_data::Representation;
 
@@ -29,27 +30,26 @@ pub(super) fn build(
     let mut seen_aliases = HashSet::new();
     for (place, value) in values.into_iter().enumerate() {
         let path = format!("$.organizations[{place}]");
-        let mut one = members(value, &path)?;
-        let of_users = take_list(&mut one, "members", &path)?;
-        let linked_providers = take_list(&mut one, "identityProviders", &path)?;
-        let top = take_list(&mut one, "groups", &path)?;
-        let name = text(&one, "name", &path)?.to_owned();
-        one.entry("alias").or_insert_with(|| name.clone().into());
-        one.entry("enabled").or_insert(Value::Bool(true));
-        assign_id(&mut one);
-        coerce_to_lists(&mut one, "attributes");
-        let mut organization: Organization = entity(one, &path)?;
-        organization.domains.sort_by(|a, b| a.name.cmp(&b.name));
+        let mut fields = members(value, &path)?;
+        let listed_members = take_list(&mut fields, "members", &path)?;
+        let top = take_list(&mut fields, "groups", &path)?;
+        coerce_to_lists(&mut fields, "attributes");
+        let mut representation = read::<OrganizationRepresentation, Organization>(fields, &[], &path)?;
+        let linked_providers = representation.identity_providers.take().unwrap_or_default();
+        let organization = organization(representation, &path)?;
+        let name = &organization.name;
         if !seen_names.insert(name.clone()) || !seen_aliases.insert(organization.alias.clone()) {
             return Err(invalid_at(&path, &format!("the organization {name:?} is duplicated")));
         }
         let own = groups::tree(top, &format!("{path}.groups"), Some(&organization.id), names)?;
         all_members
             .add_organization(organization.id.clone(), own.iter().map(|group| group.id.clone()).collect());
-        for member in of_users.iter().filter_map(Value::as_object) {
-            all_members.add(place, member, &mut names.findings);
+        for member in listed_members {
+            if let Value::Object(member) = member {
+                all_members.add(place, member, &mut names.findings)?;
+            }
         }
-        for alias in linked_providers.iter().filter_map(|idp| idp["alias"].as_str()) {
+        for alias in linked_providers.iter().filter_map(|provider| provider.alias.as_deref()) {
             if !providers
                 .edit_first(ListKey::Alias, alias, |idp| idp.organization_id = Some(organization.id.clone()))
             {
@@ -63,4 +63,26 @@ pub(super) fn build(
         representation.insert(IdentityProvider::LIST.to_owned(), json!(providers));
     }
     Ok(organizations)
+}
+
+/// Converts the fields that are stored with an organization.
+fn organization(representation: OrganizationRepresentation, path: &str) -> Result<Organization, Error> {
+    let name = required(representation.name.as_deref(), "name", path)?;
+    let domains = representation.domains.unwrap_or_default().0.into_iter().map(|domain| Domain {
+        name: domain.name.unwrap_or_default(),
+        verified: domain.verified.unwrap_or_default(),
+    });
+    let mut organization = Organization {
+        id: id_or_random(representation.id),
+        name: name.to_owned(),
+        alias: representation.alias.unwrap_or_else(|| name.to_owned()),
+        enabled: representation.enabled.unwrap_or(true),
+        description: representation.description,
+        redirect_url: representation.redirect_url,
+        attributes: representation.attributes.unwrap_or_default().into_entries(),
+        domains: domains.collect(),
+        ..parse(representation.extra, path)?
+    };
+    organization.domains.sort_by(|a, b| a.name.cmp(&b.name));
+    Ok(organization)
 }

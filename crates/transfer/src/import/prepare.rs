@@ -175,10 +175,7 @@ async fn read_members(
     }
     let read = tokio::task::spawn_blocking(move || {
         for (organization, section) in unread {
-            section.each(true, |member| {
-                members.add(organization, &member.fields, &mut findings);
-                Ok(())
-            })?;
+            section.each(true, |member| members.add(organization, member.fields, &mut findings))?;
         }
         Ok((members, findings))
     });

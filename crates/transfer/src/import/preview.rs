@@ -12,6 +12,7 @@ use keyraft_model::{JsonObject, UnixMs, User, component::KEY_PROVIDER, script::S
 use keyraft_realm::{
     policies::password::PasswordPolicy,
     representation::{
+        client::ClientRepresentation,
         merge::{invalid, objects, text},
         passwords::PasswordKind,
     },
@@ -80,7 +81,7 @@ impl ImportPreview {
     pub fn check_client(&self, body: &JsonObject) -> Result<(), Error> {
         let mut body = body.clone();
         body.shift_remove("authenticationFlowBindingOverrides");
-        let input = <clients::ClientInput as keyraft_realm::representation::input::Input>::from_object(body)?;
+        let input = <ClientRepresentation as keyraft_realm::representation::input::Input>::from_object(body)?;
         clients::check(&clients::preview(&self.view, None, &input)?)
     }
 

@@ -1,20 +1,23 @@
 //! Imports realm and client roles with their composites.
 
 use keyraft_core::Error;
-use keyraft_model::{JsonObject, Role};
-use keyraft_realm::representation::role::DERIVED;
+use keyraft_model::{Role, RoleId};
+use keyraft_realm::representation::role::{DERIVED, RoleNameList, RoleNames, RoleRepresentation};
 use serde_json::Value;
 
 use super::{
     names::Names,
-    shape::{assign_id, coerce_to_lists, entity, invalid_at, members, take_list, take_object, text, texts},
+    shape::{
+        coerce_to_lists, id_or_random, invalid_at, members, parse, read, required, take_list, take_object,
+        texts,
+    },
 };
 use crate::realm_data::Representation;
 
 /// A role with its composites by name, and its JSON path.
 struct PendingRole {
     role: Role,
-    composites: Representation,
+    composites: RoleNames,
     path: String,
 }
 
@@ -37,31 +40,31 @@ pub(super) fn build(representation: &mut Representation, names: &mut Names) -> R
 }
 
 fn role(value: Value, client: Option<String>, path: String, names: &mut Names) -> Result<PendingRole, Error> {
-    let mut representation = members(value, &path)?;
-    let composites = take_object(&mut representation, "composites", &path)?;
-    let name = text(&representation, "name", &path)?.to_owned();
-    representation.retain(|name, _| !DERIVED.contains(&name.as_str()));
+    let mut fields = members(value, &path)?;
+    coerce_to_lists(&mut fields, "attributes");
     // The list that holds the role decides its client.
-    representation.shift_remove("client");
-    assign_id(&mut representation);
-    coerce_to_lists(&mut representation, "attributes");
-    let mut role: Role = entity(representation, &path)?;
-    role.client = client.as_deref().map(|client| names.client(client, &path)).transpose()?;
-    if names.roles.insert((client, name.clone()), role.id.clone()).is_some() {
-        return Err(invalid_at(&path, &format!("the role {name:?} is duplicated")));
+    fields.shift_remove("client");
+    let representation = read::<RoleRepresentation, Role>(fields, DERIVED, &path)?;
+    let role = Role {
+        id: id_or_random(representation.id),
+        name: required(representation.name.as_deref(), "name", &path)?.to_owned(),
+        description: representation.description,
+        client: client.as_deref().map(|client| names.client(client, &path)).transpose()?,
+        attributes: representation.attributes.unwrap_or_default().into_entries(),
+        ..parse(representation.extra, &path)?
+    };
+    if names.roles.insert((client, role.name.clone()), role.id.clone()).is_some() {
+        return Err(invalid_at(&path, &format!("the role {:?} is duplicated", role.name)));
     }
-    Ok(PendingRole { role, composites, path })
+    Ok(PendingRole { role, composites: representation.composites.unwrap_or_default(), path })
 }
 
 fn with_composites(pending: PendingRole, names: &Names) -> Result<Role, Error> {
-    let PendingRole { mut role, mut composites, path } = pending;
+    let PendingRole { mut role, composites, path } = pending;
     let path = format!("{path}.composites");
-    for name in texts(take_list(&mut composites, "realm", &path)?, &path)? {
-        role.composites.push(names.role(None, &name, &path)?);
-    }
-    for (client, values) in take_object(&mut composites, "client", &path)? {
-        for name in list_of(values, &format!("{path}.client.{client}"))? {
-            role.composites.push(names.role(Some(&client), &name, &path)?);
+    for list in composites.lists() {
+        for name in list.names {
+            role.composites.push(names.role(list.client, name, &path)?);
         }
     }
     Ok(role)
@@ -75,22 +78,18 @@ pub(super) fn list_of(value: Value, path: &str) -> Result<Vec<String>, Error> {
     }
 }
 
-/// Takes `realmRoles` and `clientRoles` out of a group or user.
-pub(super) fn take_role_mappings(
-    representation: &mut JsonObject,
+/// Resolves the roles of a group or user.
+pub(super) fn role_mappings<'a>(
+    lists: impl Iterator<Item = RoleNameList<'a>>,
     names: &mut Names,
     path: &str,
-) -> Result<Vec<keyraft_model::RoleId>, Error> {
+) -> Result<Vec<RoleId>, Error> {
     let mut held = Vec::new();
-    for name in texts(take_list(representation, "realmRoles", path)?, &format!("{path}.realmRoles"))? {
-        held.push(names.role_or_create(None, &name, &format!("{path}.realmRoles"))?);
-    }
-    for old in ["applicationRoles", "clientRoles"] {
-        for (client, values) in take_object(representation, old, path)? {
-            let path = format!("{path}.{old}.{client}");
-            for name in list_of(values, &path)? {
-                held.push(names.role_or_create(Some(&client), &name, &path)?);
-            }
+    for RoleNameList { field, client, names: listed } in lists {
+        let path =
+            client.map_or_else(|| format!("{path}.{field}"), |client| format!("{path}.{field}.{client}"));
+        for name in listed {
+            held.push(names.role_or_create(client, name, &path)?);
         }
     }
     Ok(held)

@@ -11,22 +11,44 @@ use crate::realm_data::Representation;
 /// Ids are at most this long, as in Keycloak.
 const MAX_ID: usize = 36;
 
-/// Reads an entity from an object. `null` counts as absent, and fields that begin with `_` are internal and cannot be
-/// set.
-pub(super) fn entity<T>(mut members: JsonObject, path: &str) -> Result<T, Error>
+/// Reads an entity that has no representation type from an object.
+pub(super) fn entity<T>(members: JsonObject, path: &str) -> Result<T, Error>
 where
     T: Default + Serialize + DeserializeOwned,
+{
+    read::<T, T>(members, &[], path)
+}
+
+/// Reads the representation `R` of an entity `T`, without the `ignored` fields.
+///
+/// `null` counts as absent, and fields that begin with `_` are internal and cannot be set.
+pub(super) fn read<R, T>(mut members: JsonObject, ignored: &[&str], path: &str) -> Result<R, Error>
+where
+    R: DeserializeOwned,
+    T: Default + Serialize,
 {
     if let Some(id) = members.get("id")
         && id.as_str().is_none_or(|id| id.is_empty() || id.chars().count() > MAX_ID)
     {
         return Err(invalid_at(&format!("{path}.id"), "an id is text of 1 to 36 characters"));
     }
-    members.retain(|name, _| !name.starts_with('_'));
+    members.retain(|name, _| !name.starts_with('_') && !ignored.contains(&name.as_str()));
     strip_nulls(&mut members);
     convert::<T>(&mut members);
-    let read = serde_path_to_error::deserialize(Value::Object(members));
-    read.map_err(|error| invalid_at(&format!("{path}.{}", error.path()), &error.inner().to_string()))
+    parse(members, path)
+}
+
+/// Converts an object as it is.
+///
+/// Given the unknown fields of a representation, it returns an entity that keeps those which no field of its own names.
+pub(super) fn parse<T: DeserializeOwned>(members: JsonObject, path: &str) -> Result<T, Error> {
+    let parsed = serde_path_to_error::deserialize(Value::Object(members));
+    parsed.map_err(|error| invalid_at(&format!("{path}.{}", error.path()), &error.inner().to_string()))
+}
+
+/// Returns the id of a representation, or a random one if it has none.
+pub(super) fn id_or_random<Id: From<String>>(id: Option<String>) -> Id {
+    id.unwrap_or_else(keyraft_crypto::random::uuid).into()
 }
 
 /// Takes an array out of an object. An absent one is empty.
@@ -71,7 +93,12 @@ pub(super) fn members(value: Value, path: &str) -> Result<JsonObject, Error> {
 
 /// Returns a required string field.
 pub(super) fn text<'a>(members: &'a JsonObject, name: &str, path: &str) -> Result<&'a str, Error> {
-    let text = members.get(name).and_then(Value::as_str).filter(|text| !text.is_empty());
+    required(members.get(name).and_then(Value::as_str), name, path)
+}
+
+/// Returns the value of the required string field `name`.
+pub(super) fn required<'a>(value: Option<&'a str>, name: &str, path: &str) -> Result<&'a str, Error> {
+    let text = value.filter(|text| !text.is_empty());
     text.ok_or_else(|| invalid_at(&format!("{path}.{name}"), "is missing, or is not text"))
 }
 

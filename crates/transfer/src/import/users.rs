@@ -6,15 +6,21 @@ use keyraft_core::{Error, authorization::PROTECTION};
 use keyraft_crypto::{Secret, password::PasswordHash};
 use keyraft_model::{
     Consent, Credential, GroupId, JsonObject, RoleId, ScopeId, UnixMs, User, action_id, credential_type,
-    text::lower,
+    text::lower, user_attribute,
 };
-use keyraft_realm::{representation::user::DERIVED, view::ClientData};
+use keyraft_realm::{
+    representation::user::{ConsentRepresentation, DERIVED, UserRepresentation},
+    view::ClientData,
+};
 use serde_json::{Value, json};
 
 use super::{
     names::Names,
-    roles::take_role_mappings,
-    shape::{assign_id, coerce_to_lists, entity, invalid_at, members, take_list, take_strings, text},
+    roles::role_mappings,
+    shape::{
+        assign_id, coerce_to_lists, entity, id_or_random, invalid_at, members, parse, read, required,
+        take_list,
+    },
 };
 use crate::realm_data::{RealmData, Representation, UserData};
 
@@ -145,54 +151,61 @@ pub(super) fn user(
 }
 
 /// Moves the attributes that stand for a user's own fields into those fields. As in Keycloak, the attribute wins.
-fn lift_attributes(representation: &mut JsonObject) {
-    for name in ["username", "firstName", "lastName", "email"] {
-        let values = representation
-            .get_mut("attributes")
-            .and_then(Value::as_object_mut)
-            .and_then(|map| map.shift_remove(name));
-        if let Some(first) = values.as_ref().and_then(|values| values.get(0)) {
-            representation.insert(name.into(), first.clone());
+fn lift_attributes(representation: &mut UserRepresentation) {
+    let Some(attributes) = &mut representation.attributes else { return };
+    for (name, field) in [
+        (user_attribute::USERNAME, &mut representation.username),
+        (user_attribute::FIRST_NAME, &mut representation.first_name),
+        (user_attribute::LAST_NAME, &mut representation.last_name),
+        (user_attribute::EMAIL, &mut representation.email),
+    ] {
+        if let Some(first) =
+            attributes.0.shift_remove(name).flatten().and_then(|values| values.0.into_iter().next())
+        {
+            *field = Some(first);
         }
     }
 }
 
-fn build_user(
-    mut representation: JsonObject,
-    path: &str,
-    names: &mut Names,
-    now: UnixMs,
-) -> Result<UserData, Error> {
-    super::complete::user(&mut representation);
-    assign_id(&mut representation);
-    coerce_to_lists(&mut representation, "attributes");
+fn build_user(mut fields: JsonObject, path: &str, names: &mut Names, now: UnixMs) -> Result<UserData, Error> {
+    super::complete::user(&mut fields);
+    coerce_to_lists(&mut fields, "attributes");
+    fields.shift_remove("socialLinks");
+    // Credentials are converted from their older formats first.
+    let listed_credentials = take_list(&mut fields, "credentials", path)?;
+    let mut representation = read::<UserRepresentation, User>(fields, DERIVED, path)?;
     lift_attributes(&mut representation);
-    let username = lower(text(&representation, "username", path)?);
-    representation.insert("username".into(), json!(username));
-    let service_client = match representation.get("serviceAccountClientId").and_then(Value::as_str) {
+    let username = lower(required(representation.username.as_deref(), "username", path)?);
+    let service_client = match &representation.service_account_client_id {
         Some(client) => Some(names.client(client, &format!("{path}.serviceAccountClientId"))?),
         None => None,
     };
-    let mut roles = take_role_mappings(&mut representation, names, path)?;
+    let mut roles = role_mappings(representation.role_lists(), names, path)?;
     roles.dedup();
     let mut groups = Vec::new();
-    for group in take_strings(&mut representation, "groups", path)? {
-        groups.push(names.group(&group, &format!("{path}.groups"))?);
+    for group in representation.groups.as_deref().unwrap_or_default() {
+        groups.push(names.group(group, &format!("{path}.groups"))?);
     }
-    let consents = consents(&mut representation, path, names, now)?;
+    let consents = consents(representation.client_consents.unwrap_or_default().0, path, names, now)?;
     let mut data = UserData { roles, groups, consents, ..UserData::default() };
-    let must_change = credentials(&mut representation, path, &username, names, now, &mut data)?;
-    representation.retain(|name, _| !DERIVED.contains(&name.as_str()));
-    representation.shift_remove("socialLinks");
-    representation.shift_remove("serviceAccountClientId");
-    data.user = entity(representation, path)?;
-    data.user.email = data.user.email.as_deref().map(lower).filter(|email| !email.is_empty());
-    data.user.attributes.retain(|_, values| !values.is_empty());
+    let must_change = credentials(listed_credentials, path, &username, names, now, &mut data)?;
+    data.user = User {
+        id: id_or_random(representation.id),
+        username,
+        first_name: representation.first_name,
+        last_name: representation.last_name,
+        email: representation.email.as_deref().map(lower).filter(|email| !email.is_empty()),
+        email_verified: representation.email_verified.unwrap_or_default(),
+        attributes: representation.attributes.unwrap_or_default().to_attributes(),
+        enabled: representation.enabled.unwrap_or_default(),
+        created_timestamp: representation.created_timestamp.filter(|time| *time != 0).unwrap_or(now.0),
+        required_actions: representation.required_actions.unwrap_or_default().0,
+        not_before: representation.not_before.unwrap_or_default(),
+        service_account_client: service_client,
+        federation_link: representation.federation_link,
+        ..parse(representation.extra, path)?
+    };
     data.user.restore_typed_email();
-    data.user.service_account_client = service_client;
-    if data.user.created_timestamp == 0 {
-        data.user.created_timestamp = now.0;
-    }
     if must_change && !data.user.required_actions.iter().any(|action| action == action_id::UPDATE_PASSWORD) {
         data.user.required_actions.push(action_id::UPDATE_PASSWORD.into());
     }
@@ -200,19 +213,19 @@ fn build_user(
 }
 
 fn consents(
-    representation: &mut JsonObject,
+    listed: Vec<ConsentRepresentation>,
     path: &str,
     names: &mut Names,
     now: UnixMs,
 ) -> Result<Vec<Consent>, Error> {
     let mut consents = Vec::new();
-    for (place, value) in take_list(representation, "clientConsents", path)?.into_iter().enumerate() {
+    for (place, consent) in listed.into_iter().enumerate() {
         let path = format!("{path}.clientConsents[{place}]");
-        let mut consent = members(value, &path)?;
-        let client = names.client(text(&consent, "clientId", &path)?, &format!("{path}.clientId"))?;
-        let mut granted = take_strings(&mut consent, "grantedClientScopes", &path)?;
+        let client_id = required(consent.client_id.as_deref(), "clientId", &path)?;
+        let client = names.client(client_id, &format!("{path}.clientId"))?;
+        let mut granted = consent.granted_client_scopes.unwrap_or_default().0;
         // Before Keycloak 4, consents granted roles. The one that is now a client scope is converted to it.
-        if take_strings(&mut consent, "grantedRealmRoles", &path)?.iter().any(|role| role == OFFLINE) {
+        if consent.granted_realm_roles.unwrap_or_default().iter().any(|role| role == OFFLINE) {
             granted.push(OFFLINE.into());
         }
         let mut scopes: Vec<ScopeId> = Vec::new();
@@ -233,12 +246,11 @@ fn consents(
                 None => names.findings.dropped.push(format!("{path}: there is no client scope {name:?}")),
             }
         }
-        let time = |name: &str| consent.get(name).and_then(Value::as_i64).map_or(now, UnixMs);
         consents.push(Consent {
             client,
             scopes,
-            created: time("createdDate"),
-            updated: time("lastUpdatedDate"),
+            created: consent.created_date.unwrap_or(now),
+            updated: consent.last_updated_date.unwrap_or(now),
         });
     }
     Ok(consents)
@@ -246,7 +258,7 @@ fn consents(
 
 /// Reads credentials into `data`. Returns whether the password must be changed at the next login.
 fn credentials(
-    representation: &mut JsonObject,
+    listed: Vec<Value>,
     path: &str,
     username: &str,
     names: &mut Names,
@@ -254,7 +266,7 @@ fn credentials(
     data: &mut UserData,
 ) -> Result<bool, Error> {
     let mut must_change = false;
-    for (place, value) in take_list(representation, "credentials", path)?.into_iter().enumerate() {
+    for (place, value) in listed.into_iter().enumerate() {
         let path = format!("{path}.credentials[{place}]");
         let mut credential = members(value, &path)?;
         keyraft_realm::representation::passwords::move_hash(&mut credential);

@@ -1,7 +1,8 @@
 //! A change and its admin event are written atomically.
 
 use keyraft_core::identity::actor::{Actor, RequestInfo};
-use keyraft_management::{AdministrationExt as _, events::AdminFilter, groups::GroupInput, users::UserInput};
+use keyraft_management::{AdministrationExt as _, events::AdminFilter, users::UserInput};
+use keyraft_realm::representation::group::GroupRepresentation;
 
 use crate::support::{Folder, TestDatabase, audited_administrator, fill, node, stop, store};
 
@@ -13,7 +14,7 @@ async fn rejected_change_writes_no_admin_event() {
         let core = node(&database, &folder.join(database.name()), None).await;
         let actor = audited_administrator(&core).await;
         let realm = core.realm("lab").await.expect("reads").expect("is there");
-        let group = GroupInput { name: Some("staff".into()), ..GroupInput::default() };
+        let group = GroupRepresentation { name: Some("staff".into()), ..GroupRepresentation::default() };
 
         let mut outcomes = Vec::new();
         for _ in 0..2 {

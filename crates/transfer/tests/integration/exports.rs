@@ -397,3 +397,25 @@ async fn import_reports_policies_that_deny_and_keeps_settings_that_do_not_conver
     let kept = export["clients"].as_array().expect("a list").iter().find(|client| client["clientId"] == "b");
     assert_eq!(kept.expect("is exported")["authorizationSettings"], broken);
 }
+
+#[tokio::test]
+async fn file_cannot_set_the_stored_references_that_representations_lack() {
+    let server = Fixture::open().await;
+    let realm = json!({
+        "realm": "r",
+        "roles": {"realm": [{"id": "role", "name": "reader", "client": "app"}]},
+        "clients": [{"id": "app", "clientId": "app"}],
+        "groups": [{"id": "a", "name": "a"}, {"name": "b", "parent": "a", "roles": ["role"]}],
+        "users": [{"username": "alice", "serviceAccountClient": "app"}],
+    });
+
+    server.import(realm).await;
+
+    let data = export::read(&server.store, "r").await.expect("reads").expect("is there");
+    let group = data.parts.groups.iter().find(|group| group.name == "b").expect("the group");
+    assert!(group.parent.is_none() && group.roles.is_empty() && group.extra.is_empty(), "{group:?}");
+    let role = data.parts.roles.iter().find(|role| role.name == "reader").expect("the role");
+    assert!(role.client.is_none() && role.extra.is_empty(), "{role:?}");
+    let alice = &data.users[0].user;
+    assert!(alice.service_account_client.is_none() && alice.extra.is_empty(), "{alice:?}");
+}

@@ -1,14 +1,9 @@
 //! An update changes only its own fields, even if it was based on a stale read.
 
 use keyraft_core::{Core, Error, identity::actor::Actor};
-use keyraft_management::{
-    AdministrationExt as _,
-    client_scopes::ClientScopeInput,
-    groups::GroupInput,
-    mappers::{MapperInput, MapperOwner},
-};
+use keyraft_management::{AdministrationExt as _, client_scopes::ClientScopeInput, mappers::MapperOwner};
 use keyraft_model::{Conflict, JsonObject, User, UserId};
-use keyraft_realm::representation::input::Input;
+use keyraft_realm::representation::{group::GroupRepresentation, input::Input, mapper::MapperRepresentation};
 use serde_json::{Value, json};
 
 use crate::support::{Folder, TestDatabase, fill, node, stop, store};
@@ -118,7 +113,7 @@ async fn concurrent_mappers_with_the_same_name_add_only_one() {
             let mapper = || {
                 let submitted =
                     json!({"name": "m", "protocol": "openid-connect", "protocolMapper": "oidc-amr-mapper"});
-                [MapperInput::from_object(object(&submitted)).expect("reads")]
+                [MapperRepresentation::from_object(object(&submitted)).expect("reads")]
             };
             let one = mapper();
             let other = mapper();
@@ -169,10 +164,13 @@ async fn concurrent_group_moves_never_create_a_cycle() {
         let by = Actor::system();
         for round in 0..ROUNDS {
             let made = async |name: &str| {
-                let input = GroupInput { name: Some(format!("{name}{round}")), ..GroupInput::default() };
+                let input = GroupRepresentation {
+                    name: Some(format!("{name}{round}")),
+                    ..GroupRepresentation::default()
+                };
                 core.admin().create_group(&by, &realm, None, &input).await.expect("makes")
             };
-            let input = GroupInput::default();
+            let input = GroupRepresentation::default();
             let a = made("a").await;
             let b = made("b").await;
 

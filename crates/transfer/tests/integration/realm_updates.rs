@@ -9,6 +9,7 @@ use keyraft_core::{
 use keyraft_crypto::password::Hasher;
 use keyraft_management::{AdministrationExt as _, realms::CacheKind, role_lists::RoleList};
 use keyraft_model::{ClientScope, ClientUuid, Group, GroupId, ListKey, RealmId, Role, UnixMs};
+use keyraft_realm::representation::role::RoleRepresentation;
 use keyraft_store::{
     ReadSource as _, RolesOf, client_scopes, groups, realm_journal, realm_lists, realm_parts, realms, roles,
 };
@@ -135,7 +136,12 @@ async fn operate(core: &Core, realm: &RealmView, kind: usize, random: &mut Rando
             let holder = [RolesOf::Group(&group?.id), RolesOf::Role(&composite?.id), RolesOf::Scope(&scope)]
                 [kind - 16];
             admin
-                .grant_roles(by, realm, RoleList { holder, client: role?.client.as_ref() }, &[role?.into()])
+                .grant_roles(
+                    by,
+                    realm,
+                    RoleList { holder, client: role?.client.as_ref() },
+                    &[RoleRepresentation::reference(role?)],
+                )
                 .await
         }
         19 | 20 => admin.delete_role(by, realm, role?).await,

@@ -3,10 +3,10 @@
 use keyraft_core::identity::actor::Actor;
 use keyraft_management::{
     AdministrationExt as _,
-    groups::GroupInput,
     revisions::{Revision, RevisionNumber},
 };
 use keyraft_model::UnixMs;
+use keyraft_realm::representation::group::GroupRepresentation;
 
 use crate::support::{Folder, TestDatabase, audited_administrator, fill, node, stop, store};
 
@@ -26,7 +26,7 @@ async fn change_and_revision_commit_together_and_a_number_is_taken_once() {
             let id = format!("{name}{value}");
             let path = "groups/new".into();
             actor.stage_revision(Revision { id, path, number, ..Revision::default() });
-            let input = GroupInput { name: Some(name.into()), ..GroupInput::default() };
+            let input = GroupRepresentation { name: Some(name.into()), ..GroupRepresentation::default() };
             outcomes.push(core.admin().create_group(&actor, &realm, None, &input).await.is_ok());
         }
 
@@ -62,7 +62,7 @@ async fn revisions_are_listed_by_path_and_deleted_with_their_user() {
             core.admin().record_revision(&actor, &realm, revision).await.expect("records");
         }
         actor.stage_revision(about("users/alice/groups", None));
-        let input = GroupInput { name: Some("staff".into()), ..GroupInput::default() };
+        let input = GroupRepresentation { name: Some("staff".into()), ..GroupRepresentation::default() };
         core.admin().create_group(&actor, &realm, None, &input).await.expect("creates");
         core.admin()
             .record_revision(&actor, &realm, about("users/alice/groups", Some("alice")))

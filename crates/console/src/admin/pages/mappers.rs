@@ -1,13 +1,11 @@
 //! The protocol mappers of a client or a client scope.
 
-use keyraft_management::{
-    AdministrationExt as _,
-    mappers::{MapperInput, MapperOwner},
-};
+use keyraft_management::{AdministrationExt as _, mappers::MapperOwner};
 use keyraft_model::{EntityKind, ProtocolMapper, Setting, setting::mapper_config, text};
 use keyraft_oidc::mappers::catalog;
 use keyraft_realm::{
     mappers::pairwise,
+    representation::mapper::MapperRepresentation,
     settings::mappers::{self as registry, MapperType},
 };
 
@@ -201,7 +199,7 @@ fn with_config(form: Form<'_>, kind: MapperType, is_stored: bool) -> Form<'_> {
             .fields(kind.targets().iter().map(field));
     }
     form.map_body(move |body| {
-        let config = parse_body::<MapperInput>(&body)?.config.unwrap_or_default().to_attributes();
+        let config = parse_body::<MapperRepresentation>(&body)?.config.unwrap_or_default().to_attributes();
         let is_empty = |key: &str| config.get(key).is_none_or(String::is_empty);
         let client = mapper_config::INCLUDED_CLIENT_AUDIENCE.key;
         if kind.has(client) && is_empty(client) && is_empty(mapper_config::INCLUDED_CUSTOM_AUDIENCE.key) {

@@ -5,8 +5,9 @@
 use std::collections::{BTreeMap, HashMap};
 
 use keyraft_core::{ClientView, RolesOf, UserRecord, identity::actor::AdminResource};
-use keyraft_management::{AdministrationExt as _, role_lists::RoleList, roles::RoleInput};
+use keyraft_management::{AdministrationExt as _, role_lists::RoleList};
 use keyraft_model::{ClientScope, ClientUuid, Group, GroupId, Role, RoleId, ScopeId, UserId, text};
+use keyraft_realm::representation::role::RoleRepresentation;
 
 use super::roles::{description, role_path};
 use crate::admin::prelude::*;
@@ -104,7 +105,7 @@ impl Holder {
     }
 
     fn api_calls(&self, cx: &Context, method: &str, roles: &[&Role]) -> Vec<ApiCall> {
-        let call = |(client, roles): (Option<&ClientUuid>, Vec<RoleInput>)| {
+        let call = |(client, roles): (Option<&ClientUuid>, Vec<RoleRepresentation>)| {
             let roles: Value = roles.iter().map(|role| json!({"id": role.id, "name": role.name})).collect();
             ApiCall::new(method, self.api_path(cx, client)).json(&roles)
         };
@@ -157,10 +158,10 @@ fn operations(api: &str) -> (Vec<String>, Vec<String>) {
     (reads.chain([api.to_owned()]).collect(), lists)
 }
 
-fn by_container<'a>(roles: &[&'a Role]) -> BTreeMap<Option<&'a ClientUuid>, Vec<RoleInput>> {
+fn by_container<'a>(roles: &[&'a Role]) -> BTreeMap<Option<&'a ClientUuid>, Vec<RoleRepresentation>> {
     let mut containers = BTreeMap::<_, Vec<_>>::new();
     for role in roles {
-        containers.entry(role.client.as_ref()).or_default().push(RoleInput::from(*role));
+        containers.entry(role.client.as_ref()).or_default().push(RoleRepresentation::reference(role));
     }
     containers
 }

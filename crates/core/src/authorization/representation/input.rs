@@ -2,23 +2,12 @@
 
 use keyraft_model::authorization::{DecisionStrategy, EnforcementMode, Logic, TimeRule};
 use keyraft_realm::representation::input::{AttributesInput, Input, List, MultiAttributesInput};
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
-/// Declares a representation whose absent fields are omitted from its JSON.
-macro_rules! representation {
-    ($(#[$meta:meta])* pub struct $name:ident { $($(#[$field_meta:meta])* pub $field:ident: Option<$kind:ty>,)* }) => {
-        #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-        #[serde(default, rename_all = "camelCase")]
-        $(#[$meta])*
-        pub struct $name {
-            $($(#[$field_meta])* #[serde(skip_serializing_if = "Option::is_none")] pub $field: Option<$kind>,)*
-        }
-    };
-}
-
-representation! {
+keyraft_realm::representation! {
     /// Keycloak's `ResourceServerRepresentation`: the settings and, in an import or export, the entities.
+    #[derive(Debug, PartialEq)]
     pub struct ResourceServerInput {
         /// The id of its client. It is ignored in an input, as are `client_id` and `name`.
         pub id: Option<String>,
@@ -43,8 +32,9 @@ representation! {
     }
 }
 
-representation! {
+keyraft_realm::representation! {
     /// Keycloak's `ScopeRepresentation`.
+    #[derive(Debug, PartialEq)]
     pub struct ScopeInput {
         /// Its id.
         pub id: Option<String>,
@@ -57,8 +47,9 @@ representation! {
     }
 }
 
-representation! {
+keyraft_realm::representation! {
     /// Keycloak's `ResourceOwnerRepresentation`.
+    #[derive(Debug, PartialEq)]
     pub struct OwnerInput {
         /// A user's id or username, or the id of the resource server.
         pub id: Option<String>,
@@ -67,8 +58,9 @@ representation! {
     }
 }
 
-representation! {
+keyraft_realm::representation! {
     /// Keycloak's `ResourceRepresentation`.
+    #[derive(Debug, PartialEq)]
     pub struct ResourceInput {
         /// Its name.
         pub name: Option<String>,
@@ -103,8 +95,9 @@ representation! {
     }
 }
 
-representation! {
+keyraft_realm::representation! {
     /// A role or client scope of a policy.
+    #[derive(Debug, PartialEq)]
     pub struct RequirementInput {
         /// Its id or name. A client role's name is `<clientId>/<role>`.
         pub id: Option<String>,
@@ -113,8 +106,9 @@ representation! {
     }
 }
 
-representation! {
+keyraft_realm::representation! {
     /// A group of a policy.
+    #[derive(Debug, PartialEq)]
     pub struct GroupInput {
         /// Its id.
         pub id: Option<String>,
@@ -125,9 +119,10 @@ representation! {
     }
 }
 
-representation! {
+keyraft_realm::representation! {
     /// A policy or permission: Keycloak's `PolicyRepresentation` if it has `config`, and otherwise the representation of
     /// its type. An update keeps `policies`, `resources` and `scopes` if they are absent.
+    #[derive(Debug, PartialEq)]
     pub struct PolicyInput {
         /// Its id.
         pub id: Option<String>,

@@ -10,14 +10,14 @@ use keyraft_management::{
     AdministrationExt as _,
     client_registration::{RegisteredClient, Registration, RegistrationError},
     client_scopes::{ClientScopeInput, ScopeList},
-    clients::{ClientInput, ClientKeys, ClientPatch, ClientSearch, KeystoreInput},
+    clients::{ClientKeys, ClientPatch, ClientSearch, KeystoreInput},
     initial_access::InitialAccessInput,
-    mappers::{MapperInput, MapperOwner},
+    mappers::MapperOwner,
     realms::MASKED,
 };
 use keyraft_realm::{
     client_policies::input::{ClientPoliciesInput, ClientProfilesInput},
-    representation::input::Input,
+    representation::{client::ClientRepresentation, input::Input, mapper::MapperRepresentation},
 };
 use keyraft_store::{RolesOf, role_lists};
 use serde_json::{Value, json};
@@ -84,8 +84,8 @@ async fn client_operations_deny_unprivileged_actors() {
         read visible_client(realm, shop);
         read client_keys(realm, shop, "jwt.credential");
         read example_token_user(realm, shop, &"alice".into());
-        write create_client(realm, &ClientInput::default());
-        write update_client(realm, view, &ClientInput::default());
+        write create_client(realm, &ClientRepresentation::default());
+        write update_client(realm, view, &ClientRepresentation::default());
         write patch_client(realm, view, &ClientPatch::default());
         write delete_client(realm, view);
         write renew_client_secret(realm, view, None);
@@ -108,9 +108,9 @@ async fn client_operations_deny_unprivileged_actors() {
         write remove_realm_scope(realm, scope, list);
         write add_client_scope(realm, &shop.id, scope, list);
         write remove_client_scope(realm, &shop.id, scope, list);
-        write add_mapper(realm, &owner, &MapperInput::default());
+        write add_mapper(realm, &owner, &MapperRepresentation::default());
         write add_mappers(realm, &owner, &[]);
-        write update_mapper(realm, &owner, "id", &MapperInput::default());
+        write update_mapper(realm, &owner, "id", &MapperRepresentation::default());
         write remove_mapper(realm, &owner, "id");
     }
 }
@@ -126,7 +126,7 @@ async fn management_client_is_read_only_even_for_the_system() {
     let scope = &realm.scope_by_name("email").expect("exists").id;
 
     for error in [
-        core.admin().update_client(actor, realm, view, &ClientInput::default()).await.err(),
+        core.admin().update_client(actor, realm, view, &ClientRepresentation::default()).await.err(),
         core.admin().renew_client_secret(actor, realm, view, None).await.err(),
         core.admin().drop_rotated_secret(actor, realm, view).await.err(),
         core.admin().renew_registration_token(actor, realm, &view.client).await.err(),
@@ -149,9 +149,9 @@ async fn client_policies_run_in_core_operations() {
     let view = &*client(&lab, "shop").await;
 
     for error in [
-        core.admin().create_client(actor, realm, &ClientInput::default()).await.err(),
+        core.admin().create_client(actor, realm, &ClientRepresentation::default()).await.err(),
         core.admin().view_client(actor, realm, &view.client).await.err(),
-        core.admin().update_client(actor, realm, view, &ClientInput::default()).await.err(),
+        core.admin().update_client(actor, realm, view, &ClientRepresentation::default()).await.err(),
         core.admin().patch_client(actor, realm, view, &ClientPatch::default()).await.err(),
         core.admin().renew_client_secret(actor, realm, view, None).await.err(),
         core.admin().delete_client(actor, realm, view).await.err(),

@@ -1,6 +1,6 @@
 //! Operations on groups.
 
-use keyraft_management::groups::GroupInput;
+use keyraft_realm::representation::group::GroupRepresentation;
 use serde_json::json;
 
 use super::{Lab, denied};
@@ -10,7 +10,7 @@ async fn group_operations_deny_unprivileged_actors() {
     let lab = Lab::with(json!({"groups": [{"name": "staff"}]})).await;
     let realm = &*lab.realm;
     let group = realm.groups.find_by_path("/staff").expect("exists");
-    let input = GroupInput { name: Some("new".into()), ..GroupInput::default() };
+    let input = GroupRepresentation { name: Some("new".into()), ..GroupRepresentation::default() };
 
     denied! { lab;
         write create_group(realm, None, &input);

@@ -3,9 +3,10 @@
 use keyraft_core::Error;
 use keyraft_management::{
     AdministrationExt as _,
-    organizations::{HomeProvider, InvitationInput, Invitations, Members, OrganizationInput, Routing},
+    organizations::{HomeProvider, InvitationInput, Invitations, Members, Routing},
 };
 use keyraft_model::{Conflict, Invitation, Organization};
+use keyraft_realm::representation::organization::OrganizationRepresentation;
 use serde_json::json;
 
 use super::{
@@ -37,7 +38,7 @@ async fn organization_operations_deny_unprivileged_actors() {
     let acme = organization(&lab, "acme");
     let alice = &*lab.record("alice").await;
     let group = realm.organization_groups.iter().next().expect("exists");
-    let input = &OrganizationInput::default();
+    let input = &OrganizationRepresentation::default();
     let invitation = &Invitation::default();
 
     denied! { lab;

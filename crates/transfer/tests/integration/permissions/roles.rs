@@ -1,8 +1,9 @@
 //! Operations on roles, composites, role mappings and scope mappings.
 
 use keyraft_core::{Error, RolesOf, identity::actor::Actor};
-use keyraft_management::{AdministrationExt as _, role_lists::RoleList, roles::RoleInput};
+use keyraft_management::{AdministrationExt as _, role_lists::RoleList};
 use keyraft_model::EntityKind;
+use keyraft_realm::representation::role::RoleRepresentation;
 use serde_json::json;
 
 use super::{
@@ -34,8 +35,8 @@ async fn role_operations_deny_unprivileged_actors() {
         holders.push(RolesOf::Role(&role.id));
         denied! { lab;
             read list_role_members(realm, role, 0, None);
-            write create_role(realm, container, &RoleInput::default());
-            write update_role(realm, role, &RoleInput::default());
+            write create_role(realm, container, &RoleRepresentation::default());
+            write update_role(realm, role, &RoleRepresentation::default());
             write delete_role(realm, role);
             write delete_role_by_id(realm, role);
         }
@@ -63,7 +64,7 @@ async fn admin_roles_are_read_only_even_for_the_system() {
 
     for error in [
         core.admin().create_role(actor, realm, Some(management), &input(&json!({"name": "new"}))).await.err(),
-        core.admin().update_role(actor, realm, role, &role.into()).await.err(),
+        core.admin().update_role(actor, realm, role, &RoleRepresentation::reference(role)).await.err(),
         core.admin().delete_role(actor, realm, role).await.err(),
         core.admin().grant_roles(actor, realm, list(RolesOf::Role(&role.id)), &[]).await.err(),
         core.admin().grant_roles(actor, realm, list(RolesOf::Client(management)), &[]).await.err(),

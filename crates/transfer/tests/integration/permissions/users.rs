@@ -21,11 +21,11 @@ use keyraft_management::{
     AdministrationExt as _,
     emails::{LinkAction, LinkOptions},
     federated_identities::FederatedIdentityInput,
-    groups::{GroupInput, MembershipChange},
+    groups::MembershipChange,
     users::{UserInput, UserPatch, UserQuery},
 };
 use keyraft_model::{Attributes, Client, Credential, CredentialId, User, credential_type};
-use keyraft_realm::user_profile::input::UserProfileInput;
+use keyraft_realm::{representation::group::GroupRepresentation, user_profile::input::UserProfileInput};
 use serde_json::{Value, json};
 
 use super::{Lab, denied};
@@ -123,7 +123,7 @@ async fn user_operations_deny_unprivileged_actors() {
         write check_leave_group(realm, alice, group);
         write change_memberships(realm, &[MembershipChange { record: alice, group, joins: true }]);
         write edit_user(realm, alice, &|_| Ok(UserInput::default()), &[]);
-        write edit_group(realm, group, &|_| GroupInput::default(), &[]);
+        write edit_group(realm, group, &|_| GroupRepresentation::default(), &[]);
         read list_credentials(realm, id);
         write reset_password(realm, alice, password("new"));
         write delete_credential(realm, id, credential);

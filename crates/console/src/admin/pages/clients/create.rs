@@ -1,10 +1,11 @@
 //! "Add a client": asks for the kind of application, and then only for what that kind needs.
 
-use keyraft_management::{AdministrationExt as _, clients::ClientInput};
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{
     Conflict,
     client_attribute::{PKCE_CODE_CHALLENGE_METHOD, POST_LOGOUT_REDIRECT_URIS},
 };
+use keyraft_realm::representation::client::ClientRepresentation;
 
 use super::{client_path, kind::Kind, saml, settings::attribute, setup, title};
 use crate::admin::prelude::*;
@@ -112,7 +113,7 @@ fn pkce_choice() -> Field {
 
 /// Requires absolute redirect URIs without wildcards (RFC 9700 section 2.1).
 fn check_redirect_uris(kind: Kind, body: &Value) -> Result<(), Error> {
-    let uris = parse_body::<ClientInput>(body)?.redirect_uris.unwrap_or_default().0;
+    let uris = parse_body::<ClientRepresentation>(body)?.redirect_uris.unwrap_or_default().0;
     for (line, uri) in (1..).zip(uris) {
         let is_http = uri.starts_with("https://") || uri.starts_with("http://");
         let problem = match () {

@@ -1,8 +1,8 @@
 //! Imports a client from a file, and exports one.
 
-use keyraft_management::{AdministrationExt as _, client_descriptions, clients::ClientInput, realms::MASKED};
+use keyraft_management::{AdministrationExt as _, client_descriptions, realms::MASKED};
 use keyraft_model::{Client, JsonObject};
-use keyraft_realm::representation::{input::Input as _, json::without_bom};
+use keyraft_realm::representation::{client::ClientRepresentation, input::Input as _, json::without_bom};
 
 use super::{CLIENT, below, client_path, create::at_client_id, settings, subpage, title};
 use crate::admin::prelude::*;
@@ -49,8 +49,11 @@ async fn import(cx: Context) -> Result<Reply, Error> {
         if !submission.text("clientId").is_empty() {
             client.insert("clientId".to_owned(), submission.text("clientId").into());
         }
-        let client =
-            cx.core.admin().create_client(&cx.actor, &cx.realm, &ClientInput::from_object(client)?).await;
+        let client = cx
+            .core
+            .admin()
+            .create_client(&cx.actor, &cx.realm, &ClientRepresentation::from_object(client)?)
+            .await;
         let client = client.map_err(at_client_id)?;
         Ok(cx.done(&client_path(&client, ""), format!("The client {} is imported.", title(&client))))
     })

@@ -3,13 +3,11 @@
 use keyraft_core::identity::{actor::AdminResource, memberships::may_join};
 use keyraft_management::{
     AdministrationExt as _,
-    groups::{
-        GroupInput,
-        representation::{self, GroupShape},
-    },
+    groups::representation::{self, GroupShape},
     references::EntityNames,
 };
 use keyraft_model::Group;
+use keyraft_realm::representation::group::GroupRepresentation;
 
 use super::Tree;
 use crate::admin::{pages::used_by, prelude::*};
@@ -107,7 +105,7 @@ pub(super) async fn relocate(cx: Context) -> Result<Reply, Error> {
                 &cx.realm,
                 group,
                 parent,
-                &GroupInput { id, name, ..GroupInput::default() },
+                &GroupRepresentation { id, name, ..GroupRepresentation::default() },
             )
             .await?;
         Ok(cx.done(&tree.page_of(group), format!("The group {} is moved.", group.name)))

@@ -8,13 +8,14 @@ use std::{collections::BTreeSet, sync::Arc};
 use keyraft_core::RealmView;
 use keyraft_management::{
     AdministrationExt as _,
-    groups::GroupInput,
     realms::RealmPatch,
     role_lists::{RoleList, RolesOf},
-    roles::RoleInput,
 };
 use keyraft_model::{EntityKind, Group, Role, authorization::Rule};
-use keyraft_realm::admin_roles::AdminRole;
+use keyraft_realm::{
+    admin_roles::AdminRole,
+    representation::{group::GroupRepresentation, role::RoleRepresentation},
+};
 
 use super::parts::{self, ACCESS, HelpDesk, LONG_AGO, MAX_MEMBERS, MEMBERS, NOBODY, PROTECTION};
 use crate::admin::{pages::authorization::references::Kind, prelude::*};
@@ -57,7 +58,7 @@ pub(super) async fn run(cx: &Context, desk: &HelpDesk, request: &Request) -> Res
     store_policies(cx, &realm, &group, &members).await?;
     if !group.roles.contains(&role.id) {
         let list = RoleList { holder: RolesOf::Group(&group.id), client: role.client.as_ref() };
-        let role = RoleInput { id: Some(role.id.to_string()), ..RoleInput::default() };
+        let role = RoleRepresentation::with_id(&role.id);
         admin.grant_roles(&cx.actor, &realm, list, &[role]).await?;
     }
     let realm = reload(cx).await?;
@@ -155,7 +156,7 @@ async fn create_group(cx: &Context, name: &str) -> Result<Group, Error> {
             format!("This realm has no group {name}. Name a new one without a slash."),
         ));
     }
-    let input = GroupInput { name: Some(name.to_owned()), ..GroupInput::default() };
+    let input = GroupRepresentation { name: Some(name.to_owned()), ..GroupRepresentation::default() };
     cx.core.admin().create_group(&cx.actor, &cx.realm, None, &input).await.map_err(|error| match error {
         Error::Invalid { rule, .. } => invalid("group", rule),
         other => other,

@@ -1,11 +1,8 @@
 //! The ready-made mappers that send a user's email address and name to a SAML client.
 
-use keyraft_management::{
-    AdministrationExt as _,
-    mappers::{MapperInput, MapperOwner},
-};
+use keyraft_management::{AdministrationExt as _, mappers::MapperOwner};
 use keyraft_model::{Client, EntityKind, setting::mapper_config};
-use keyraft_realm::mappers::saml::attribute_name;
+use keyraft_realm::{mappers::saml::attribute_name, representation::mapper::MapperRepresentation};
 use keyraft_saml::built_in_mappers::{EMAIL_AND_NAME, UserProperty};
 
 use crate::admin::{
@@ -77,7 +74,7 @@ async fn add(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", &back));
     let lede = format!("{} gets them with every sign-in.", title(client));
     form.serve(&cx, subpage(&cx, client, "Email and name", lede), async |submission| {
-        let inputs: Vec<MapperInput> = parse_body(&mappers(&submission.body))?;
+        let inputs: Vec<MapperRepresentation> = parse_body(&mappers(&submission.body))?;
         cx.core
             .admin()
             .add_mappers(&cx.actor, &cx.realm, &MapperOwner::Client(client.id.clone()), &inputs)

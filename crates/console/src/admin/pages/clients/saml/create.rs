@@ -1,8 +1,8 @@
 //! Adds a SAML client, by hand or from its metadata.
 
-use keyraft_management::{AdministrationExt as _, clients::ClientInput};
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::saml_attribute as names;
-use keyraft_realm::representation::input::Input as _;
+use keyraft_realm::representation::{client::ClientRepresentation, input::Input as _};
 use keyraft_saml::client_description;
 use keyraft_wire::saml::signature::PeerCertificate;
 
@@ -40,7 +40,7 @@ fn name_field() -> Field {
     Field::text("name", "Name").hint("Optional. Users see it when they sign in.")
 }
 
-async fn create(cx: &Context, input: &ClientInput) -> Result<Reply, Error> {
+async fn create(cx: &Context, input: &ClientRepresentation) -> Result<Reply, Error> {
     let client = cx.core.admin().create_client(&cx.actor, &cx.realm, input).await.map_err(at_client_id)?;
     let message = format!("The client {} is created. Now configure your application.", title(&client));
     Ok(cx.done(&client_path(&client, "/setup"), message))
@@ -70,7 +70,7 @@ async fn by_hand(cx: Context) -> Result<Reply, Error> {
 }
 
 /// Makes the consumer URL the only redirect URI, and stores the certificate as Keycloak does: in base64.
-fn complete(mut client: ClientInput) -> Result<Value, Error> {
+fn complete(mut client: ClientRepresentation) -> Result<Value, Error> {
     let attributes = &mut client.attributes.get_or_insert_default().0;
     if let Some(Some(url)) = attributes.get(names::CONSUMER_URL_POST.key) {
         if url.contains('*') || !(url.starts_with("https://") || url.starts_with("http://")) {
@@ -115,7 +115,7 @@ async fn from_metadata(cx: Context) -> Result<Reply, Error> {
             attributes.entry(names::CLIENT_SIGNATURE.key).or_insert_with(|| "false".into());
         }
         client.extend(submission.body.get("name").map(|name| ("name".to_owned(), name.clone())));
-        create(&cx, &ClientInput::from_object(client)?).await
+        create(&cx, &ClientRepresentation::from_object(client)?).await
     })
     .await
 }
