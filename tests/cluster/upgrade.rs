@@ -1,6 +1,7 @@
 //! The last release and this build in one cluster. No request is repeated, and no login may fail.
 
 mod balancer;
+mod finalize;
 mod logins;
 mod outage;
 mod sessions;

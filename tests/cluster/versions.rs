@@ -26,13 +26,14 @@ async fn cluster_version_rises_with_full_support_and_rejects_incompatible_nodes(
     };
     let tokens = sign_in_everywhere(&nodes).await?;
     let version = |status: &serde_json::Value| status["clusterVersion"].as_u64();
+    nodes.until(0, "it has the version of a new installation", |status| version(status) == Some(3)).await?;
 
     // Upgrades two of three and rolls one back, which works because no new feature is in use yet.
     for (place, ahead) in [(0, "1"), (1, "1"), (0, "0"), (0, "1")] {
         upgrade(&mut nodes, place, ahead).await?;
         nodes.ready(place).await?;
         let status = nodes.until(place, "all are well", is_healthy).await?;
-        ensure!(version(&status) == Some(1), "it rose before all support it: {status:#}");
+        ensure!(version(&status) == Some(3), "it rose before all support it: {status:#}");
         all_stay_signed_in(&nodes, place, &tokens).await?;
     }
     for place in 0..3 {
@@ -42,7 +43,7 @@ async fn cluster_version_rises_with_full_support_and_rejects_incompatible_nodes(
     upgrade(&mut nodes, 2, "1").await?;
     nodes.ready(2).await?;
     for place in 0..3 {
-        nodes.until(place, "the version has risen", |status| version(status) == Some(3)).await?;
+        nodes.until(place, "the version has risen", |status| version(status) == Some(4)).await?;
         all_stay_signed_in(&nodes, place, &tokens).await?;
     }
     let leader = nodes.leader().await?;
@@ -51,7 +52,7 @@ async fn cluster_version_rises_with_full_support_and_rejects_incompatible_nodes(
 
     let began = Instant::now();
     let late = (leader + 1) % 3;
-    for (ahead, why) in [("0", "the cluster has version 3"), ("3", "speaks protocols")] {
+    for (ahead, why) in [("0", "the cluster has version 4"), ("3", "speaks protocols")] {
         upgrade(&mut nodes, late, ahead).await?;
         until_logged(&nodes, late, why).await?;
         ensure!(!nodes.is_ready(late).await, "it serves all the same");
@@ -62,7 +63,7 @@ async fn cluster_version_rises_with_full_support_and_rejects_incompatible_nodes(
     nodes.wipe(late)?;
     nodes.set(late, AHEAD, "0");
     nodes.start_again(late)?;
-    until_logged(&nodes, late, "waiting for the cluster: the cluster has version 3").await?;
+    until_logged(&nodes, late, "waiting for the cluster: the cluster has version 4").await?;
     upgrade(&mut nodes, late, "1").await?;
     nodes.ready(late).await?;
     nodes.until(leader, "all are well", is_healthy).await?;

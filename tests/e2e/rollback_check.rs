@@ -13,9 +13,11 @@ async fn losses(keyraft: &Keyraft, flag: &str) -> Result<Vec<String>> {
     let report = String::from_utf8(output.stdout)?;
     let lines: Vec<_> =
         report.lines().filter(|line| line.starts_with("WRONG  rollback")).map(str::to_owned).collect();
-    assert_eq!(report.contains("ok     rollback"), lines.is_empty(), "{report}");
-    assert!(lines.is_empty() || !output.status.success(), "{report}");
-    Ok(lines)
+    // The installation is new, so it never had the earlier layout.
+    let (layout, losses) = lines.split_first().with_context(|| report.clone())?;
+    assert!(layout.contains("cannot read storage layout 2"), "{report}");
+    assert!(!output.status.success() && !report.contains("ok     rollback"), "{report}");
+    Ok(losses.to_vec())
 }
 
 #[tokio::test]

@@ -440,9 +440,16 @@ impl Nodes {
     /// # Errors
     /// The command fails; the error carries its output.
     pub fn command(&self, place: usize, arguments: &[&str]) -> Result<String> {
+        self.run(place, &[&["cluster"], arguments].concat())
+    }
+
+    /// Runs the node's binary with its settings, and returns the output.
+    ///
+    /// # Errors
+    /// The command fails.
+    pub fn run(&self, place: usize, arguments: &[&str]) -> Result<String> {
         let node = &self.members[place];
-        let said =
-            with_settings_of(node, node.command.get_program()).arg("cluster").args(arguments).output()?;
+        let said = with_settings_of(node, node.command.get_program()).args(arguments).output()?;
         if !said.status.success() {
             bail!("{}", String::from_utf8_lossy(&said.stderr));
         }

@@ -74,6 +74,17 @@ pub struct MigratedRealms {
     pub is_any_open: bool,
 }
 
+/// The way in which the database is written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LayoutState {
+    /// As the previous release reads it.
+    Earlier,
+    /// Likewise, but the operator has asked for the latest layout.
+    Requested,
+    /// In the latest layout.
+    Latest,
+}
+
 /// Storage of rows in one database.
 pub trait Backing: Send + Sync + fmt::Debug + 'static {
     /// Writes a batch in one transaction.
@@ -103,6 +114,12 @@ pub trait Backing: Send + Sync + fmt::Debug + 'static {
         after: Option<u64>,
         limit: usize,
     ) -> BoxFuture<'_, Result<Vec<BackingRow>, BackingError>>;
+
+    /// Reads the state of the storage layout.
+    fn layout(&self) -> BoxFuture<'_, Result<LayoutState, BackingError>>;
+
+    /// Begins the latest storage layout.
+    fn finalize_layout(&self) -> BoxFuture<'_, Result<(), BackingError>>;
 
     /// Reads the state of migrated realms.
     fn migrations(&self) -> BoxFuture<'_, Result<MigratedRealms, BackingError>>;

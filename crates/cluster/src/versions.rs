@@ -15,7 +15,7 @@ use crate::{
 
 /// The highest version of the replicated state that this build supports; raised by one when commands are added
 /// that an earlier build would not know.
-const CLUSTER_VERSION: u32 = MIGRATION;
+const CLUSTER_VERSION: u32 = LAYOUT;
 
 /// The initial cluster version.
 pub(crate) const FIRST: u32 = 1;
@@ -23,6 +23,10 @@ pub(crate) const FIRST: u32 = 1;
 /// The version that a realm migrated from Keycloak needs. It adds [`Command::Reload`] and its records in snapshots, and
 /// loads offline sessions that began before 2020.
 pub(crate) const MIGRATION: u32 = 2;
+
+/// The version that the latest storage layout needs. It keeps out the nodes that would misread the database, or ignore a
+/// change of the kind `part`.
+pub(crate) const LAYOUT: u32 = 3;
 
 /// Returns the highest cluster version that this build supports.
 pub(crate) fn supported() -> u32 {

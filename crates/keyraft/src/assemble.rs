@@ -36,7 +36,10 @@ use keyraft_login::{Login, protocol::LoginProtocols};
 use keyraft_model::{DurationMs, Event, Realm, UnixMs};
 use keyraft_oidc::{Oidc, OpenIdConnect};
 use keyraft_saml::SamlProtocol;
-use keyraft_store::{Db, Error as StoreError};
+use keyraft_store::{
+    Db, Error as StoreError,
+    layout::{self, Layout},
+};
 use keyraft_transfer::bootstrap;
 use keyraft_web::{RealmSource, RequestId, RequestOrigin, assets, layers, page, pages::ErrorCause};
 use tokio::runtime::Handle;
@@ -253,13 +256,18 @@ fn saved_keys(config: &Config) -> PathBuf {
     config.general.data_dir.join("data.keys")
 }
 
-/// Moves this node to the new primary after a failover, even if it writes nothing.
+/// Moves this node to the new primary after a failover, even if it writes nothing, and to a finalized storage layout.
 async fn follow_primary(core: Core, pulse: TaskHeartbeat) {
     while !core.store.is_closed() {
-        if !core.store.is_unavailable()
-            && let Err(error) = core.store.follow_primary().await
-        {
-            tracing::debug!(%error, "failed to check whether the database is writable");
+        if !core.store.is_unavailable() {
+            if let Err(error) = core.store.follow_primary().await {
+                tracing::debug!(%error, "failed to check whether the database is writable");
+            }
+            if core.store.layout() < Layout::LATEST
+                && let Err(error) = layout::refresh(&core.store).await
+            {
+                tracing::debug!(%error, "failed to read the storage layout");
+            }
         }
         pulse.tick();
         tokio::time::sleep(PRIMARY_CHECK).await;

@@ -160,6 +160,12 @@ pub(crate) enum DbCommand {
         #[command(flatten)]
         settings: Settings,
     },
+    /// End an upgrade: begin this release's storage layout, which earlier releases cannot read. Run it beside the server.
+    Finalize {
+        /// The settings.
+        #[command(flatten)]
+        settings: Settings,
+    },
 }
 
 /// Parses the command line. Exits the process for help, version and usage errors.

@@ -25,7 +25,7 @@ use keyraft_realm::{
         merge::{fits, invalid},
     },
 };
-use keyraft_store::{Tx, dependents::DependentsOwner, groups, realms};
+use keyraft_store::{Tx, dependents::DependentsOwner, groups, organizations, realms};
 use serde_json::json;
 
 use super::{Administration, account_control::changes_sign_in, roles::taken};
@@ -256,10 +256,9 @@ impl Administration<'_> {
         let id = &group.id;
         let written = self
             .write_audited(&audit, async |tx| {
-                // Serialize moves: two that are valid alone can create a cycle together.
-                groups::lock_tree(&tx, realm_id).await?;
                 let mut found =
                     groups::find(&tx, realm_id, id).await?.ok_or(Error::NotFound(EntityKind::Group))?;
+                // Two moves that form a cycle together each read the row that the other writes, so one is retried.
                 let line = parent_chain(&tx, realm, parent).await?;
                 if line.iter().any(|ancestor| ancestor.id == *id) {
                     return Err(invalid("parentId", "A group cannot stand in itself"));
@@ -422,6 +421,10 @@ async fn parent_chain(tx: &Tx, realm: &RealmView, parent: Option<&GroupId>) -> R
             return Err(invalid("parentId", "Groups are nested too deeply"));
         }
     }
+    if let Some(id) = next {
+        let organization = organizations::find(tx, &realm.id, &id.as_str().into()).await?;
+        organization.ok_or(Error::NotFound(EntityKind::Organization))?;
+    }
     Ok(line)
 }
 
@@ -443,6 +446,8 @@ async fn follow(
 ) -> Result<(), Error> {
     let from = match before {
         Some(before) => EntityNames::of_group(tx, realm, before).await?,
+        // Nothing refers to a new group yet, except by a name that such a caller may take.
+        None if actor.has_every_permission() => return Ok(()),
         None => EntityNames::default(),
     };
     let may_grant = actor.has_every_permission()

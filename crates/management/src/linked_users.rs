@@ -58,9 +58,10 @@ impl Administration<'_> {
                 for id in linked {
                     if let Some(mut found) = users::load(&tx, realm_id, id).await? {
                         actor.require_permissions_of_user(realm, &found.value)?;
+                        let stored = found.to_user();
                         keyraft_core::directory::groups::release(&tx, realm_id, &mut found.value).await?;
                         keyraft_realm::federation::unlink(&mut found.value.user);
-                        users::update(&tx, realm_id, &found.value.user, found.ver, unique_email).await?;
+                        users::update(&tx, realm_id, &stored, &found.value.user, unique_email).await?;
                     }
                 }
                 Ok::<_, Error>(())

@@ -175,8 +175,7 @@ impl Administration<'_> {
         let now = self.now().await?;
         let is_gone = self
             .write_audited(&audit, async |tx| {
-                let mut found =
-                    users::find(&tx, realm, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
+                let found = users::find(&tx, realm, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
                 let membership = found.value.membership(id).ok_or(Error::NotFound(EntityKind::Member))?;
                 if membership.managed {
                     let record =
@@ -185,8 +184,9 @@ impl Administration<'_> {
                     RemovalReason::Final.delete(&tx, view, user, now).await?;
                     return Ok(true);
                 }
-                found.value.organizations.retain(|other| other.id != *id);
-                users::update(&tx, realm, &found.value, found.ver, unique_email).await?;
+                let mut changed = found.value.clone();
+                changed.organizations.retain(|other| other.id != *id);
+                users::update(&tx, realm, &found, &changed, unique_email).await?;
                 for group in users::groups(&tx, realm, user).await? {
                     if groups_of(view, id).any(|own| own.id == group) {
                         users::leave_group(&tx, realm, user, &group).await?;

@@ -5,6 +5,7 @@
 //! username must have all permissions of its owner. The same holds for enabling, disabling and deleting an account,
 //! which would let an administrator lock out a more privileged one.
 
+mod creation;
 mod disabling;
 mod federated;
 mod input;
@@ -18,7 +19,6 @@ use keyraft_core::{
     Error, Field, RealmView, UserRecord,
     auth::{
         attempts, eligibility,
-        new_user::UserOrigin,
         passwords::{self, NewPassword, check_new},
     },
     identity::{
@@ -30,9 +30,8 @@ use keyraft_core::{
 };
 use keyraft_crypto::Secret;
 use keyraft_model::{
-    ClientUuid, Conflict, Credential, EntityKind, Group, GroupId, Membership, MultiAttributes, OperationType,
-    ResourceType, UnixMs, User, UserId, action_id::UPDATE_PASSWORD, credential_type::PASSWORD, text as fold,
-    user_attribute,
+    ClientUuid, Conflict, Credential, EntityKind, Group, GroupId, MultiAttributes, OperationType, UnixMs,
+    User, UserId, action_id::UPDATE_PASSWORD, credential_type::PASSWORD, text as fold, user_attribute,
 };
 use keyraft_realm::{
     admin_roles::Permission,
@@ -44,10 +43,7 @@ use keyraft_realm::{
 };
 use keyraft_store::{ReadSource, credentials, users};
 
-use super::{
-    Administration, account_control::changes_sign_in, federated_identities::FederatedIdentityInput,
-    groups::MembershipChange,
-};
+use super::{Administration, account_control::changes_sign_in, groups::MembershipChange};
 
 pub use keyraft_store::{UserQuery, users::search};
 
@@ -63,100 +59,6 @@ struct NewCredential {
 }
 
 impl Administration<'_> {
-    /// Creates a user with their credentials, groups and federated identities.
-    ///
-    /// # Errors
-    /// [`Error::Conflict`] (`email`, `username`), [`Error::Profile`], [`Error::Password`]; [`Error::Invalid`] for an
-    /// unknown group; [`Error::Denied`], also if a group grants permissions that the caller lacks.
-    pub async fn create_user(
-        &self,
-        actor: &Actor,
-        realm: &RealmView,
-        input: &UserInput,
-    ) -> Result<User, Error> {
-        self.create_user_with_id(actor, realm, input, UserId::random()).await
-    }
-
-    /// Checks a new user as [`Self::create_user`] does, without hashing or writing. Returns them with the realm's defaults.
-    pub(crate) async fn check_new_user(
-        &self,
-        actor: &Actor,
-        realm: &RealmView,
-        input: &UserInput,
-        id: UserId,
-    ) -> Result<UserRecord, Error> {
-        let (user, groups, _) = self.build_user(actor, realm, input, id).await?;
-        let policy = PasswordPolicy::of(realm.password_policy.as_deref());
-        for credential in input.credentials() {
-            let Some(password) = credential.value.as_deref() else { continue };
-            check_new(&policy, &user, &Secret::new(password)).await.map_err(Error::Password)?;
-        }
-        let mut record = UserRecord { user, groups, ..UserRecord::default() };
-        UserOrigin::apply_defaults(realm, &mut record);
-        actor.require_no_gain(realm, None, &record)?;
-        Ok(record)
-    }
-
-    /// Validates a new user except for their credentials. Returns them with their groups and the current time.
-    async fn build_user(
-        &self,
-        actor: &Actor,
-        realm: &RealmView,
-        input: &UserInput,
-        id: UserId,
-    ) -> Result<(User, Vec<GroupId>, UnixMs), Error> {
-        require_creator(actor, realm, input)?;
-        let attributes = requested_attributes(input, None);
-        names::are_free_for_admin(&self.store, realm, &attributes, Some(&id)).await?;
-        let values = check(realm, &attributes, None, input)?;
-        let now = self.now().await?;
-        let mut user = User {
-            id,
-            email_verified: input.email_verified.unwrap_or(false),
-            enabled: input.enabled.unwrap_or(false),
-            created_timestamp: input.created_timestamp.unwrap_or(now.0),
-            required_actions: known_actions(realm, input.required_actions.as_deref().unwrap_or_default()),
-            ..User::default()
-        };
-        user.organizations
-            .extend(actor.organization().map(|id| Membership { id: id.clone(), managed: true }));
-        user_profile::set_values(&mut user, values);
-        let identities = input.federated_identities.as_deref().unwrap_or_default();
-        for identity in identities.iter().filter_map(FederatedIdentityInput::to_identity) {
-            user.add_federated_identity(&identity);
-        }
-        Ok((user, initial_groups(realm, input, actor)?, now))
-    }
-
-    /// As [`Self::create_user`], with an id that the server has chosen beforehand.
-    pub(crate) async fn create_user_with_id(
-        &self,
-        actor: &Actor,
-        realm: &RealmView,
-        input: &UserInput,
-        id: UserId,
-    ) -> Result<User, Error> {
-        let (mut user, groups, now) = self.build_user(actor, realm, input, id).await?;
-        let input = &input.with_real_credentials()?;
-        let new = self.new_credentials(realm, &user, input, now, &actor.request().ip).await?;
-        add_temporary(&mut user, &new);
-        let password = federated::plain_password(input).map(|new| new.password);
-        let credentials = new.into_iter().map(|new| new.credential).collect();
-        let audit = actor
-            .audit(realm, OperationType::Create, ResourceType::User, "users")
-            .created(&user.id)
-            .input(input);
-        let record = UserRecord { user, groups, ..UserRecord::default() };
-        Box::pin(self.add_user(
-            realm,
-            UserOrigin::Administrator(actor, &audit),
-            record,
-            credentials,
-            password.as_ref(),
-        ))
-        .await
-    }
-
     /// Updates a user. As in Keycloak, an input with `attributes` replaces the whole profile; otherwise absent fields
     /// keep their values.
     ///
@@ -231,13 +133,13 @@ impl Administration<'_> {
                 let found = users::load(&tx, realm_id, id).await?.ok_or(Error::NotFound(EntityKind::User))?;
                 let representation = &build_update(&found.value.user)?;
                 let values = validate_update(&tx, realm, &found.value, representation, actor).await?;
-                let mut user = found.value.user;
+                let mut user = found.value.user.clone();
                 if blocks(&user, representation) {
                     user.block(disabling.by);
                 }
                 change(&mut user, values, representation, actions.as_deref());
                 add_temporary(&mut user, new);
-                users::update(&tx, realm_id, &user, found.ver, unique_email).await?;
+                users::update(&tx, realm_id, &found.to_user(), &user, unique_email).await?;
                 MembershipChange::write_all(&tx, realm, memberships).await?;
                 for new in new {
                     if new.credential.kind == PASSWORD {

@@ -180,16 +180,19 @@ pub struct ProviderEntries {
     pub mappers: JsonList<IdentityProviderMapper>,
 }
 
-impl Secrets for ProviderEntries {
-    fn visit_secrets(&mut self, visit: &mut dyn FnMut(&str, &mut String)) {
-        self.providers.visit_secrets(visit);
-    }
-}
-
 impl Realm {
     /// The identity provider with that alias.
     pub fn identity_provider(&self, alias: &str) -> Option<IdentityProvider> {
         self.identity_providers.find(ListKey::Alias, alias).cloned()
+    }
+
+    /// Returns the provider and the mappers of one alias.
+    pub fn provider_entries(&self, alias: &str) -> ProviderEntries {
+        ProviderEntries {
+            alias: alias.to_owned(),
+            providers: self.identity_providers.of_alias(alias),
+            mappers: self.identity_provider_mappers.of_alias(alias),
+        }
     }
 
     /// Replaces the provider and the mappers of one alias.

@@ -60,13 +60,14 @@ pub struct JsonList<T> {
     /// By position. A removal leaves a gap.
     entries: RedBlackTreeMapSync<usize, Entry<T>>,
     index: OnceLock<RedBlackTreeSetSync<IndexItem>>,
+    /// Whether the field stays when it has no entries.
     is_present: bool,
 }
 
 impl<T: Listed> JsonList<T> {
     /// Whether the field is absent, and not just empty.
     pub fn is_absent(&self) -> bool {
-        !self.is_present
+        !self.is_present && self.is_empty()
     }
 
     /// The number of entries.
@@ -87,6 +88,27 @@ impl<T: Listed> JsonList<T> {
     /// The entries as they are stored.
     pub fn stored(&self) -> impl Iterator<Item = &Value> {
         self.entries.values().map(|entry| &entry.stored)
+    }
+
+    /// The entries as they are stored, each with its alias if it has one.
+    pub fn stored_with_aliases(&self) -> impl Iterator<Item = (Option<&str>, &Value)> {
+        self.entries.values().map(|entry| {
+            let mut keys = entry.entity().into_iter().flat_map(T::keys);
+            (keys.find(|(key, _)| *key == ListKey::Alias).map(|(_, alias)| alias), &entry.stored)
+        })
+    }
+
+    /// Appends entries that are stored apart from the field, which therefore stays absent without them.
+    pub fn extend_stored(&mut self, entries: impl IntoIterator<Item = Value>) {
+        for stored in entries {
+            self.set(self.entries.last().map_or(0, |(last, _)| last + 1), Some(stored));
+        }
+    }
+
+    /// Returns the field without its entries.
+    #[must_use]
+    pub fn emptied(&self) -> Self {
+        Value::from((!self.is_absent()).then(Vec::<Value>::new)).into()
     }
 
     /// The entities that have this value of a key, in stored order.
@@ -117,7 +139,8 @@ impl<T: Listed> JsonList<T> {
 
     /// Appends an entity.
     pub fn push(&mut self, entity: &T) {
-        self.append(to_fields(entity).into());
+        self.is_present = true;
+        self.extend_stored([to_fields(entity).into()]);
     }
 
     /// Removes the entities that match.
@@ -150,13 +173,19 @@ impl<T: Listed> JsonList<T> {
         true
     }
 
+    /// Returns the entries with this alias.
+    pub(crate) fn of_alias(&self, alias: &str) -> Self {
+        let own = self.stored_with_aliases().filter(|(own, _)| *own == Some(alias));
+        own.map(|(_, stored)| stored.clone()).collect::<Value>().into()
+    }
+
     /// Puts the entries of `new` in the places of those with this alias. Further ones are appended.
     pub(crate) fn splice(&mut self, alias: &str, new: &Self) {
         let mut new = new.stored().cloned();
         for position in self.positions(ListKey::Alias, alias) {
             self.set(position, new.next());
         }
-        new.for_each(|stored| self.append(stored));
+        self.extend_stored(new);
     }
 
     /// Calls `change` for each stored entry.
@@ -203,11 +232,6 @@ impl<T: Listed> JsonList<T> {
         found.map(|(position, _)| *position).collect()
     }
 
-    fn append(&mut self, stored: Value) {
-        self.is_present = true;
-        self.set(self.entries.last().map_or(0, |(last, _)| last + 1), Some(stored));
-    }
-
     fn set(&mut self, position: usize, stored: Option<Value>) {
         let new = stored.map(|stored| Entry { stored, parsed: OnceLock::new() });
         if let Some(index) = self.index.get_mut() {
@@ -237,7 +261,7 @@ impl<T> From<Value> for JsonList<T> {
 
 impl<T: Listed> PartialEq for JsonList<T> {
     fn eq(&self, other: &Self) -> bool {
-        self.is_present == other.is_present && self.stored().eq(other.stored())
+        self.is_absent() == other.is_absent() && self.stored().eq(other.stored())
     }
 }
 

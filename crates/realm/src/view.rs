@@ -143,6 +143,11 @@ impl RealmView {
         }
     }
 
+    /// Returns a number that differs between two states of the realm. One state can have several.
+    pub fn state(&self) -> i64 {
+        self.position.as_ref().map_or(self.ver, JournalPosition::digest)
+    }
+
     /// Every endpoint that events are sent to.
     pub fn event_receivers(&self) -> impl Iterator<Item = &Webhook> {
         self.webhooks.iter().chain(&self.event_senders)

@@ -23,7 +23,7 @@ statements! {
 
 /// Inserts an event in the transaction that it describes.
 pub async fn insert(tx: &Tx, event: &AdminEvent) -> Result<(), Error> {
-    tx.exec(INSERT, columns(event)?).await.map(|_| ())
+    tx.defer(INSERT, columns(event)?).await
 }
 
 /// Inserts many events, and returns the number that did not exist.

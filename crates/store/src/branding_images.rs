@@ -2,17 +2,23 @@
 
 use keyraft_model::{RealmId, UnixMs};
 
-use crate::{Error, ReadSource, Tx, source::args, sql::statements};
+use crate::{Error, ReadSource, Tx, layout::Layout, source::args, sql::statements};
 
 statements! {
     PUT = "INSERT INTO branding_image (realm_id, id, name, size_bytes, used_ms, encoded) \
            VALUES ($1, $2, $3, $4, $5, $6) \
-           ON CONFLICT (realm_id, id) DO UPDATE SET name = excluded.name, used_ms = excluded.used_ms";
+           ON CONFLICT (realm_id, id) DO UPDATE SET name = excluded.name WHERE branding_image.name <> excluded.name";
     FIND = "SELECT encoded FROM branding_image WHERE realm_id = $1 AND id = $2";
-    LIST = "SELECT id, name, size_bytes, used_ms FROM branding_image WHERE realm_id = $1 ORDER BY id";
-    MARK_USED = "UPDATE branding_image SET used_ms = $3 WHERE realm_id = $1 AND id = $2";
+    LIST = "SELECT i.id, i.name, i.size_bytes, i.used_ms, COALESCE(u.used_ms, 0) FROM branding_image i \
+            LEFT JOIN branding_image_use u ON u.realm_id = i.realm_id AND u.id = i.id WHERE i.realm_id = $1 ORDER BY i.id";
+    MARK_USED = "INSERT INTO branding_image_use (realm_id, id, used_ms) SELECT realm_id, id, CAST($3 AS BIGINT) \
+                 FROM branding_image WHERE realm_id = $1 AND id = $2 \
+                 ON CONFLICT (realm_id, id) DO UPDATE SET used_ms = excluded.used_ms";
+    /// Release 0.2.0 reads only this column.
+    MARK_USED_IN_ROW = "UPDATE branding_image SET used_ms = $3 WHERE realm_id = $1 AND id = $2 AND used_ms <> $3";
     DELETE = "DELETE FROM branding_image WHERE realm_id = $1 AND id = $2";
-    NOT_USED_SINCE = "SELECT realm_id FROM branding_image WHERE used_ms < $1 ORDER BY used_ms";
+    NOT_USED_SINCE = "SELECT i.realm_id FROM branding_image i WHERE i.used_ms < $1 AND NOT EXISTS (SELECT 1 \
+                      FROM branding_image_use u WHERE u.realm_id = i.realm_id AND u.id = i.id AND u.used_ms >= $1)";
 }
 
 /// An image without its data.
@@ -31,7 +37,8 @@ pub struct ImageInfo {
 /// Inserts an image, given in base64. If the realm has it already, only its name and time change.
 pub async fn put(tx: &Tx, realm: &RealmId, image: &ImageInfo, encoded: &str) -> Result<(), Error> {
     let args = args![realm.as_str(), &image.id, &image.name, image.size, image.used.0, encoded];
-    tx.exec(PUT, args).await.map(drop)
+    tx.exec(PUT, args).await?;
+    mark_used(tx, realm, &image.id, image.used).await
 }
 
 /// Returns an image in base64.
@@ -44,7 +51,7 @@ pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<ImageInfo
     let rows = on.rows(LIST, args![realm.as_str()]).await?;
     let images = rows.iter().map(|row| {
         let size = row.int(LIST, 2)?;
-        let used = UnixMs(row.int(LIST, 3)?);
+        let used = UnixMs(row.int(LIST, 3)?.max(row.int(LIST, 4)?));
         Ok(ImageInfo { id: row.text(LIST, 0)?, name: row.text(LIST, 1)?, size, used })
     });
     images.collect()
@@ -52,7 +59,8 @@ pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<ImageInfo
 
 /// Records that an image is in use.
 pub async fn mark_used(tx: &Tx, realm: &RealmId, id: &str, now: UnixMs) -> Result<(), Error> {
-    tx.exec(MARK_USED, args![realm.as_str(), id, now.0]).await.map(drop)
+    let sql = if tx.layout() < Layout::V2 { MARK_USED_IN_ROW } else { MARK_USED };
+    tx.exec(sql, args![realm.as_str(), id, now.0]).await.map(drop)
 }
 
 /// Deletes an image and returns whether it existed.

@@ -12,7 +12,10 @@ use crate::{DbFlavor, Error, Sql, Tx, source::Arg};
 pub(crate) const ROWS: usize = 128;
 /// The size of a statement's text arguments after which no row is added. CockroachDB rejects a message of more than 16
 /// MiB.
-const BYTES: usize = 4 << 20;
+pub(crate) const BYTES: usize = 4 << 20;
+/// The number of rows up to which they share a statement with the transaction's other writes.
+const FEW: usize = 16;
+const VALUES: &str = " VALUES (";
 
 /// The name of a single-row statement, a number of rows, and whether the parameters are numbered.
 type Shape = (&'static str, usize, bool);
@@ -23,9 +26,27 @@ static WIDE: LazyLock<RwLock<HashMap<Shape, &'static str>>> = LazyLock::new(RwLo
 /// Runs a single-row `INSERT … VALUES (…)` for many rows. With `DO UPDATE`, no two rows may have the same key.
 ///
 /// # Errors
-/// The errors of the statement.
+/// The errors of the statement. A few rows are [deferred](Tx::defer), and so are their errors.
 pub(crate) async fn insert(tx: &Tx, sql: Sql, rows: Vec<Vec<Arg>>) -> Result<(), Error> {
-    insert_counting(tx, sql, rows).await.map(drop)
+    if rows.len() > if takes_any_rows(sql.text) { FEW } else { 1 } {
+        return insert_counting(tx, sql, rows).await.map(drop);
+    }
+    for row in rows {
+        tx.defer(sql, row).await?;
+    }
+    Ok(())
+}
+
+/// Whether a statement is an `INSERT … VALUES (…)` that has the same effect on several rows at once as on each in turn.
+pub(crate) fn takes_any_rows(text: &str) -> bool {
+    text.starts_with("INSERT") && text.contains(VALUES) && !text.contains("DO UPDATE")
+}
+
+/// Returns the parts of an `INSERT` before, inside and after the parentheses of its `VALUES` list.
+pub(crate) fn split_at_values(text: &str) -> (&str, &str, &str) {
+    let start = text.find(VALUES).map_or(text.len(), |at| at + VALUES.len());
+    let end = text[start..].find(')').map_or(text.len(), |at| start + at);
+    (&text[..start], &text[start..end], &text[end..])
 }
 
 /// Like [`insert`], and returns the number of rows that were written.
@@ -49,11 +70,10 @@ pub(crate) async fn insert_counting(tx: &Tx, sql: Sql, rows: Vec<Vec<Arg>>) -> R
 
 /// Returns the number of leading rows that fit into one statement.
 fn fitting(rows: &[Vec<Arg>]) -> usize {
-    let size = |arg: &Arg| if let Arg::Text(text) = arg { text.len() } else { 0 };
     let mut bytes = 0;
     let has_room = |row: &&Vec<Arg>| {
         let before = bytes;
-        bytes += row.iter().map(size).sum::<usize>();
+        bytes += row.iter().map(Arg::size).sum::<usize>();
         before < BYTES
     };
     rows.iter().take(ROWS).take_while(has_room).count()
@@ -71,12 +91,10 @@ fn wide(sql: Sql, rows: usize, is_numbered: bool) -> Sql {
 
 /// Returns the statement with its `VALUES` list repeated `rows` times and the parameters renumbered, or replaced by `?`.
 fn widened(text: &str, rows: usize, is_numbered: bool) -> String {
-    const VALUES: &str = " VALUES (";
-    let start = text.find(VALUES).map_or(text.len(), |at| at + VALUES.len());
-    let end = text[start..].find(')').map_or(text.len(), |at| start + at);
-    let columns = text[start..end].matches('$').count();
+    let (before, row, after) = split_at_values(text);
+    let columns = row.matches('$').count();
     let parameter = |number: usize| if is_numbered { format!("${number}") } else { "?".to_owned() };
-    let mut wide = text[..start].to_owned();
+    let mut wide = before.to_owned();
     for row in 0..rows {
         if row > 0 {
             wide.push_str("), (");
@@ -84,7 +102,7 @@ fn widened(text: &str, rows: usize, is_numbered: bool) -> String {
         let numbers: Vec<String> = (1..=columns).map(|column| parameter(row * columns + column)).collect();
         wide.push_str(&numbers.join(", "));
     }
-    wide + &text[end..]
+    wide + after
 }
 
 #[cfg(test)]

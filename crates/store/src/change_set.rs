@@ -2,9 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use keyraft_model::{ProviderEntries, RealmId, UserId};
+use keyraft_model::{RealmId, UserId};
 
-use crate::{Error, ReadSource, Tx, realm_journal::CompositeChange, source::args, sql::statements};
+use crate::{
+    EntityChange, Error, ReadSource, Tx, changes,
+    deferred::{Version, Write},
+    layout::Layout,
+    realm_journal::{self, JournalEntry},
+    source::args,
+    sql::statements,
+};
 
 statements! {
     RAISE_REALM = "UPDATE realm SET ver = ver + 1 WHERE id = $1 AND id = $2 RETURNING ver";
@@ -12,13 +19,15 @@ statements! {
     RAISE_USER = "UPDATE usr SET ver = ver + 1 WHERE realm_id = $1 AND id = $2 RETURNING ver";
 }
 
-/// The kind of cached entity that changed. Roles, groups, scopes, flows and components are part of their realm.
+/// The kind of cached entity that changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ChangeKind {
     /// A realm with everything in it, which was created, replaced or deleted.
     Whole,
-    /// A realm with all its parts except clients and users.
+    /// A realm whose row has a new version. That covers its parts: everything in it except clients and users.
     Realm,
+    /// Some parts of a realm whose row stays as it is. Such changes have no version.
+    Part,
     /// A client with its scope mappings.
     Client,
     /// A user with their roles, groups, credentials and consents.
@@ -31,6 +40,7 @@ impl ChangeKind {
         match self {
             Self::Whole => "whole",
             Self::Realm => "realm",
+            Self::Part => "part",
             Self::Client => "client",
             Self::User => "user",
         }
@@ -38,52 +48,42 @@ impl ChangeKind {
 
     /// Parses a stored name.
     pub fn parse(text: &str) -> Option<Self> {
-        [Self::Whole, Self::Realm, Self::Client, Self::User].into_iter().find(|kind| kind.as_str() == text)
+        [Self::Whole, Self::Realm, Self::Part, Self::Client, Self::User]
+            .into_iter()
+            .find(|kind| kind.as_str() == text)
     }
 }
 
 /// Kind, realm, entity.
-pub(crate) type Key = (ChangeKind, String, String);
+type Key = (ChangeKind, String, String);
 
 /// The changed entities. They are ordered, so that two transactions lock the same rows in the same order.
 #[derive(Debug, Default)]
 pub(crate) struct ChangeSet {
     changed: BTreeMap<Key, Option<i64>>,
     new_realms: BTreeSet<String>,
-    /// The changed roles, groups and organizations of each realm; `None` once another part of it has changed.
-    parts: BTreeMap<String, Option<BTreeSet<String>>>,
-    /// The changed identity providers of each realm, sealed.
-    providers: BTreeMap<String, Vec<ProviderEntries>>,
-    /// The composites that came or went with a role of each realm.
-    composites: BTreeMap<String, Vec<CompositeChange>>,
+    /// The changed parts of each realm.
+    journal: BTreeMap<String, BTreeSet<JournalEntry>>,
     /// The users of each realm whose attributes, roles or groups changed.
     to_provision: BTreeMap<RealmId, BTreeSet<UserId>>,
 }
 
 impl ChangeSet {
     pub(crate) fn add(&mut self, kind: ChangeKind, realm: &str, entity: &str, ver: Option<i64>) {
-        if matches!(kind, ChangeKind::Whole | ChangeKind::Realm) {
-            self.parts.insert(realm.to_owned(), None);
+        if self.new_realms.contains(realm) {
+            return;
         }
-        self.note(kind, realm, entity, ver);
-    }
-
-    pub(crate) fn add_part(&mut self, realm: &str, id: &str) {
-        if let Some(ids) = self.parts.entry(realm.to_owned()).or_insert_with(|| Some(BTreeSet::new())) {
-            ids.insert(id.to_owned());
+        if kind == ChangeKind::Realm {
+            self.add_entry(realm, JournalEntry::All);
         }
-        self.note(ChangeKind::Realm, realm, realm, None);
+        let changed = self.changed.entry((kind, realm.to_owned(), entity.to_owned())).or_default();
+        *changed = (*changed).max(ver);
     }
 
-    pub(crate) fn add_provider(&mut self, realm: &str, ver: i64, sealed: ProviderEntries) {
-        self.parts.entry(realm.to_owned()).or_insert_with(|| Some(BTreeSet::new()));
-        self.providers.entry(realm.to_owned()).or_default().push(sealed);
-        self.note(ChangeKind::Realm, realm, realm, Some(ver));
-    }
-
-    pub(crate) fn add_composite(&mut self, realm: &str, change: CompositeChange) {
-        self.add_part(realm, change.child.as_str());
-        self.composites.entry(realm.to_owned()).or_default().push(change);
+    pub(crate) fn add_entry(&mut self, realm: &str, entry: JournalEntry) {
+        if !self.new_realms.contains(realm) {
+            self.journal.entry(realm.to_owned()).or_default().insert(entry);
+        }
     }
 
     /// The first reconciliation finds the users of a new realm.
@@ -97,46 +97,67 @@ impl ChangeSet {
         std::mem::take(&mut self.to_provision)
     }
 
-    pub(crate) fn take_composites(&mut self, realm: &str) -> Vec<CompositeChange> {
-        self.composites.remove(realm).unwrap_or_default()
-    }
-
-    pub(crate) fn take_providers(&mut self, realm: &str) -> Vec<ProviderEntries> {
-        self.providers.remove(realm).unwrap_or_default()
-    }
-
-    pub(crate) fn take_parts(&mut self, realm: &str) -> Option<BTreeSet<String>> {
-        self.parts.remove(realm).flatten()
-    }
-
-    fn note(&mut self, kind: ChangeKind, realm: &str, entity: &str, ver: Option<i64>) {
-        if self.new_realms.contains(realm) {
-            return;
-        }
-        let changed = self.changed.entry((kind, realm.to_owned(), entity.to_owned())).or_default();
-        *changed = (*changed).max(ver);
-    }
-
     pub(crate) fn realm_is_new(&mut self, realm: &str) {
         self.new_realms.insert(realm.to_owned());
     }
 
-    pub(crate) fn take(&mut self) -> BTreeMap<Key, Option<i64>> {
-        std::mem::take(&mut self.changed)
+    /// Returns the changed entities, with a change for each realm that has only changed parts.
+    fn take(&mut self, layout: Layout) -> BTreeMap<Key, Option<i64>> {
+        let mut changed = std::mem::take(&mut self.changed);
+        for realm in self.journal.keys() {
+            let key = |kind| (kind, realm.clone(), realm.clone());
+            if changed.contains_key(&key(ChangeKind::Whole)) || changed.contains_key(&key(ChangeKind::Realm))
+            {
+                continue;
+            }
+            match layout {
+                Layout::V1 => changed.insert(key(ChangeKind::Realm), None),
+                Layout::V2 => changed.insert(key(ChangeKind::Part), Some(0)),
+            };
+        }
+        changed
     }
 }
 
-/// Increments a row's version and returns it. For a deleted row, returns the version of a new row.
-pub(crate) async fn bump_version(tx: &Tx, kind: ChangeKind, realm: &str, entity: &str) -> Result<i64, Error> {
+/// Raises the versions of the changed entities, and writes their journal entries and `change` rows with the other deferred
+/// writes. The first change gets the id `mark`.
+pub(crate) async fn write(tx: &Tx, mut mark: Option<String>) -> Result<Vec<EntityChange>, Error> {
+    let mut versioned = Vec::new();
+    for ((kind, realm, entity), ver) in tx.change_set(|change_set| change_set.take(tx.layout())) {
+        let version = match ver {
+            Some(ver) => Version::Known(ver),
+            None => raise_version(tx, kind, &realm, &entity).await?,
+        };
+        let id = mark.take().map_or_else(changes::new_id, Ok)?;
+        versioned.push((EntityChange { id, realm, kind, entity, ver: 0 }, version));
+    }
+    for (change, version) in &versioned {
+        changes::insert(tx, change, *version).await?;
+        if matches!(change.kind, ChangeKind::Realm | ChangeKind::Part) {
+            let entries = tx.change_set(|change_set| change_set.journal.remove(&change.realm));
+            realm_journal::record(tx, change, entries.unwrap_or_default(), *version).await?;
+        }
+    }
+    tx.flush_last().await?;
+    Ok(versioned
+        .into_iter()
+        .map(|(change, version)| EntityChange { ver: tx.resolve(version), ..change })
+        .collect())
+}
+
+/// Increments a row's version.
+async fn raise_version(tx: &Tx, kind: ChangeKind, realm: &str, entity: &str) -> Result<Version, Error> {
     let sql = match kind {
-        ChangeKind::Whole | ChangeKind::Realm => RAISE_REALM,
+        // The realm may not exist yet, and its change must be published all the same.
+        ChangeKind::Whole => {
+            let row = tx.row(RAISE_REALM, args![realm, entity]).await?;
+            return row.map_or(Ok(Tx::first_ver()), |row| row.int(RAISE_REALM, 0)).map(Version::Known);
+        }
+        ChangeKind::Realm | ChangeKind::Part => RAISE_REALM,
         ChangeKind::Client => RAISE_CLIENT,
         ChangeKind::User => RAISE_USER,
     };
-    match tx.row(sql, args![realm, entity]).await? {
-        Some(row) => row.int(sql, 0),
-        None => Ok(Tx::first_ver()),
-    }
+    tx.defer_write(Write::new(sql, args![realm, entity])).await.map(Version::ReturnedBy)
 }
 
 #[cfg(test)]
@@ -150,16 +171,32 @@ mod tests {
         change_set.add(ChangeKind::User, "r", "alice", Some(3));
         change_set.add(ChangeKind::User, "r", "alice", None);
 
-        assert_eq!(change_set.take().into_values().collect::<Vec<_>>(), [Some(3)]);
+        assert_eq!(change_set.take(Layout::LATEST).into_values().collect::<Vec<_>>(), [Some(3)]);
     }
 
     #[test]
     fn changes_in_a_new_realm_are_not_recorded() {
         let mut change_set = ChangeSet::default();
-        change_set.add(ChangeKind::Realm, "r", "r", Some(1));
+        change_set.add(ChangeKind::Whole, "r", "r", Some(1));
         change_set.realm_is_new("r");
         change_set.add(ChangeKind::User, "r", "alice", Some(1));
+        change_set.add_entry("r", JournalEntry::All);
 
-        assert_eq!(change_set.take().len(), 1);
+        assert_eq!(change_set.take(Layout::LATEST).len(), 1);
+    }
+
+    #[test]
+    fn changed_part_raises_the_version_of_its_realm_only_in_the_first_layout() {
+        for (layout, expected) in
+            [(Layout::V1, (ChangeKind::Realm, None)), (Layout::V2, (ChangeKind::Part, Some(0)))]
+        {
+            let mut change_set = ChangeSet::default();
+            change_set.add_entry("r", JournalEntry::Entity("group".into()));
+
+            let changed: Vec<_> =
+                change_set.take(layout).into_iter().map(|((kind, ..), ver)| (kind, ver)).collect();
+
+            assert_eq!(changed, [expected]);
+        }
     }
 }

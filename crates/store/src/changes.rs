@@ -1,27 +1,34 @@
 //! Stores change rows, which record a committed change until it is published to the Raft log.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use crate::{
     Db, Error, Isolation, ReadSource, Tx, clock,
-    source::{Row, args},
+    deferred::{Version, Write},
+    realm_journal,
+    source::{Arg, Row, args},
     sql::statements,
 };
 
 pub use crate::change_set::ChangeKind;
 
 statements! {
-    INSERT = "INSERT INTO change (bucket, id, realm_id, kind, entity, ver, at_ms) VALUES ($1, $2, $3, $4, $5, $6, $7)";
+    INSERT = "INSERT INTO change (bucket, id, realm_id, kind, entity, at_ms, ver) VALUES ($1, $2, $3, $4, $5, $6, $7)";
     FIND = "SELECT ver FROM change WHERE bucket = $1 AND id = $2";
     LIST = "SELECT id, bucket, realm_id, kind, entity, ver, at_ms FROM change \
              WHERE (bucket, at_ms, id) > ($1, $2, $3) ORDER BY bucket, at_ms, id LIMIT $4";
-    DELETE = "DELETE FROM change WHERE bucket = $1 AND id = $2";
+    DELETE = "DELETE FROM change WHERE (bucket = $1 AND id = $2) OR (bucket = $3 AND id = $4) \
+              OR (bucket = $5 AND id = $6) OR (bucket = $7 AND id = $8) OR (bucket = $9 AND id = $10) \
+              OR (bucket = $11 AND id = $12) OR (bucket = $13 AND id = $14) OR (bucket = $15 AND id = $16) \
+              OR (bucket = $17 AND id = $18) OR (bucket = $19 AND id = $20) OR (bucket = $21 AND id = $22) \
+              OR (bucket = $23 AND id = $24) OR (bucket = $25 AND id = $26) OR (bucket = $27 AND id = $28) \
+              OR (bucket = $29 AND id = $30) OR (bucket = $31 AND id = $32)";
 }
 
-/// The number of rows up to which each is deleted by itself, which needs no round trips for a transaction.
-const FEW: usize = 4;
+/// The number of keys in [`DELETE`].
+const DELETED: usize = 16;
 /// The most rows that one transaction deletes.
-const BATCH: usize = 500;
+const BATCH: usize = 512;
 
 /// A change to a cached entity.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,7 +41,7 @@ pub struct EntityChange {
     pub kind: ChangeKind,
     /// The entity's id; for a realm, the realm's id.
     pub entity: String,
-    /// The entity's new version. No cache may serve an older one.
+    /// The entity's new version, or 0 for [`ChangeKind::Part`]. No cache may serve an older one.
     pub ver: i64,
 }
 
@@ -46,11 +53,11 @@ pub(crate) fn new_id() -> Result<String, Error> {
     Ok(format!("{:032x}", u128::from_be_bytes(random)))
 }
 
-/// Inserts the row of a change.
-pub(crate) async fn insert(tx: &Tx, change: &EntityChange) -> Result<(), Error> {
-    let EntityChange { id, realm, kind, entity, ver } = change;
-    let at = clock::now_ms();
-    tx.exec(INSERT, args![bucket(id), id, realm, kind.as_str(), entity, *ver, at]).await.map(|_| ())
+/// Inserts the row of a change, whose version may not be known yet.
+pub(crate) async fn insert(tx: &Tx, change: &EntityChange, version: Version) -> Result<(), Error> {
+    let EntityChange { id, realm, kind, entity, .. } = change;
+    let args = args![bucket(id), id, realm, kind.as_str(), entity, clock::now_ms()];
+    tx.defer_write(Write::new(INSERT, args).with_version(version)).await.map(drop)
 }
 
 /// Whether the row of a change exists.
@@ -117,25 +124,37 @@ fn change_rows(rows: &[Row]) -> Result<Vec<ChangeRow>, Error> {
     Ok(change_rows)
 }
 
-/// Deletes the rows of published changes: immediately after an acknowledged COMMIT, otherwise not before [`MIN_RETENTION_MS`].
+/// Numbers the journal entries of published changes, and deletes their rows: soon after an acknowledged COMMIT, otherwise
+/// not before [`MIN_RETENTION_MS`].
 pub async fn delete(db: &Db, changes: &[EntityChange]) -> Result<(), Error> {
-    if changes.len() <= FEW {
-        for change in changes {
-            db.exec_autocommit(DELETE, args![bucket(&change.id), &change.id]).await?;
-        }
-        return Ok(());
+    let journaled =
+        changes.iter().filter(|change| matches!(change.kind, ChangeKind::Realm | ChangeKind::Part));
+    for realm in journaled.map(|change| change.realm.as_str()).collect::<BTreeSet<_>>() {
+        realm_journal::number(db, realm).await?;
     }
-    // With a commit for each row, the deletions would fall ever further behind a series of bulk changes.
+    if changes.len() <= DELETED {
+        return if changes.is_empty() {
+            Ok(())
+        } else {
+            db.exec_autocommit(DELETE, keys(changes)).await.map(drop)
+        };
+    }
+    // With a commit for each statement, the deletions would fall ever further behind a series of bulk changes.
     for batch in changes.chunks(BATCH) {
         let deleted = db.write_long(Isolation::ReadCommitted, async |tx| {
-            for change in batch {
-                tx.exec(DELETE, args![bucket(&change.id), &change.id]).await?;
+            for some in batch.chunks(DELETED) {
+                tx.exec(DELETE, keys(some)).await?;
             }
             Ok::<_, Error>(())
         });
         deleted.await?;
     }
     Ok(())
+}
+
+/// Returns the arguments of [`DELETE`].
+fn keys(changes: &[EntityChange]) -> Vec<Arg> {
+    changes.iter().cycle().take(DELETED).flat_map(|change| args![bucket(&change.id), &change.id]).collect()
 }
 
 fn bucket(id: &str) -> i64 {

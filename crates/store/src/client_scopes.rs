@@ -5,9 +5,8 @@ use std::collections::HashSet;
 use keyraft_model::{ClientScope, ClientUuid, RealmId, ScopeId};
 
 use crate::{
-    Error, ReadSource, Tx, Versioned, bulk,
-    changes::ChangeKind,
-    doc,
+    Error, ReadSource, Tx, Versioned, bulk, doc,
+    realm_journal::JournalEntry,
     resource_servers::cleanups::{self, DeletedEntity},
     role_lists,
     role_lists::RolesOf,
@@ -152,7 +151,7 @@ pub async fn remove_from_realm(tx: &Tx, realm: &RealmId, id: &ScopeId) -> Result
 }
 
 fn touch(tx: &Tx, realm: &RealmId) {
-    tx.changed(ChangeKind::Realm, realm.as_str(), realm.as_str(), None);
+    tx.journal(realm.as_str(), JournalEntry::All);
 }
 
 fn to_doc(scope: &ClientScope) -> Result<String, Error> {

@@ -148,8 +148,8 @@ pub async fn update(tx: &Tx, realm: &RealmId, client: &Client, ver: i64) -> Resu
     let doc = doc::write_sealed(tx.sealer(), "client", &key(realm, client.id.as_str()), client)?;
     let folded = text::lower(&client.client_id);
     let args = args![realm.as_str(), client.id.as_str(), ver, &client.client_id, folded, doc];
-    let ver = tx.row(UPDATE, args).await?.ok_or_else(|| Error::stale(UPDATE))?.int(UPDATE, 0)?;
-    tx.exec(DELETE_USES, args![realm.as_str(), client.id.as_str()]).await?;
+    let ver = tx.defer_update(UPDATE, args, ver).await?;
+    tx.defer(DELETE_USES, args![realm.as_str(), client.id.as_str()]).await?;
     bulk::insert(tx, INSERT_USE, uses(realm, client)).await?;
     tx.changed(ChangeKind::Client, realm.as_str(), client.id.as_str(), Some(ver));
     Ok(ver)

@@ -3,9 +3,8 @@
 use keyraft_model::{Component, ComponentId, RealmId};
 
 use crate::{
-    Error, ReadSource, Tx, Versioned, bulk,
-    changes::ChangeKind,
-    doc,
+    Error, ReadSource, Tx, Versioned, bulk, doc,
+    realm_journal::JournalEntry,
     source::{Row, args},
     sql::{Sql, statements},
 };
@@ -94,7 +93,7 @@ pub async fn delete_without_children(tx: &Tx, realm: &RealmId, id: &ComponentId)
 }
 
 fn touch(tx: &Tx, realm: &RealmId) {
-    tx.changed(ChangeKind::Realm, realm.as_str(), realm.as_str(), None);
+    tx.journal(realm.as_str(), JournalEntry::All);
 }
 
 /// Reads a component from a row that starts with its id, `doc` and version.

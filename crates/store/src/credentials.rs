@@ -53,7 +53,7 @@ pub async fn insert(tx: &Tx, realm: &RealmId, user: &UserId, credential: &Creden
         credential.priority = last + STEP;
     }
     let ver = Tx::first_ver();
-    tx.exec(INSERT, new_row(tx, realm, user, &credential, ver)?).await?;
+    tx.defer(INSERT, new_row(tx, realm, user, &credential, ver)?).await?;
     touch(tx, realm, user);
     Ok(ver)
 }

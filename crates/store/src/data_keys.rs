@@ -1,13 +1,13 @@
-//! Data keys, wrapped by a master key that the database never sees.
+//! Data keys, wrapped by a master key that the database never sees. The table also holds the [layout](crate::layout).
 
 use crate::{Db, Error, ReadSource, clock, source::args, sql::statements};
 
 statements! {
-    LIST = "SELECT id, wrapped FROM data_key ORDER BY created_ms DESC, id";
+    LIST = "SELECT id, wrapped FROM data_key WHERE id <> 'layout' ORDER BY created_ms DESC, id";
     INSERT = "INSERT INTO data_key (id, wrapped, created_ms) VALUES ($1, $2, $3)";
     REWRAP = "UPDATE data_key SET wrapped = $3 WHERE id = $1 AND wrapped = $2";
     FIRST = "INSERT INTO data_key (id, wrapped, created_ms) SELECT $1, $2, $3 \
-             WHERE NOT EXISTS (SELECT 1 FROM data_key) ON CONFLICT (id) DO NOTHING";
+             WHERE NOT EXISTS (SELECT 1 FROM data_key WHERE id <> 'layout') ON CONFLICT (id) DO NOTHING";
 }
 
 /// A wrapped data key.

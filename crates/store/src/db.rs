@@ -4,7 +4,10 @@ use std::{
     fmt,
     path::{Path, PathBuf},
     pin::Pin,
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak},
+    sync::{
+        Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak,
+        atomic::{AtomicU8, Ordering},
+    },
     time::Duration,
 };
 
@@ -20,6 +23,7 @@ use crate::{
     clock,
     erased::BoxFuture,
     error::Failure,
+    layout::Layout,
     migrate::PING,
     pool::Pool,
     retry::{MAX_RUNS, WriteGate, backoff},
@@ -108,6 +112,8 @@ struct Inner {
     on_commit: Mutex<Option<Hook>>,
     watcher: OnceLock<Weak<dyn EventWatcher>>,
     may_provision: OnceLock<RealmTest>,
+    layout: Mutex<Layout>,
+    counter_bucket: AtomicU8,
 }
 
 /// The database. Cheap to clone.
@@ -145,17 +151,18 @@ impl Db {
                 ));
             }
         };
-        let (breaker, last_outage, write_gate, on_commit, watcher, may_provision) = Default::default();
         Ok(Self(ErasedArc::new(Inner {
             pools,
             flavor,
             sealer,
-            breaker,
-            last_outage,
-            write_gate,
-            on_commit,
-            watcher,
-            may_provision,
+            breaker: Breaker::default(),
+            last_outage: LastOutage::default(),
+            write_gate: WriteGate::default(),
+            on_commit: Mutex::default(),
+            watcher: OnceLock::new(),
+            may_provision: OnceLock::new(),
+            layout: Mutex::default(),
+            counter_bucket: rand::random_range(0..=u8::MAX).into(),
         })))
     }
 
@@ -174,6 +181,20 @@ impl Db {
     /// Returns the database's flavor; PostgreSQL until it has been detected.
     pub fn flavor(&self) -> DbFlavor {
         self.0.flavor.get().copied().unwrap_or(DbFlavor::Postgres)
+    }
+
+    /// Returns the storage layout as it was [last read](crate::layout::refresh); the first one until then.
+    pub fn layout(&self) -> Layout {
+        *self.0.layout.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn set_layout(&self, layout: Layout) {
+        *self.0.layout.lock().unwrap_or_else(PoisonError::into_inner) = layout;
+    }
+
+    /// Returns the rows of a counter in turn, so that this node's concurrent transactions update different ones.
+    pub(crate) fn next_counter_bucket(&self) -> u8 {
+        self.0.counter_bucket.fetch_add(1, Ordering::Relaxed)
     }
 
     /// Whether the circuit breaker is open, so that statements fail immediately.
@@ -273,10 +294,6 @@ impl Db {
 
     pub(crate) fn pools(&self) -> &Pools {
         &self.0.pools
-    }
-
-    pub(crate) fn shared_sealer(&self) -> Arc<dyn Sealer> {
-        self.0.sealer.clone()
     }
 
     /// Fails immediately while the circuit breaker is open.

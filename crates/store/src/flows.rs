@@ -3,9 +3,8 @@
 use keyraft_model::{AuthenticatorConfig, Flow, FlowId, RealmId};
 
 use crate::{
-    Error, ReadSource, Tx, Versioned, bulk,
-    changes::ChangeKind,
-    doc,
+    Error, ReadSource, Tx, Versioned, bulk, doc,
+    realm_journal::JournalEntry,
     source::{Row, args},
     sql::{Sql, statements},
 };
@@ -155,5 +154,5 @@ async fn replace(
 }
 
 fn touch(tx: &Tx, realm: &RealmId) {
-    tx.changed(ChangeKind::Realm, realm.as_str(), realm.as_str(), None);
+    tx.journal(realm.as_str(), JournalEntry::All);
 }

@@ -15,13 +15,14 @@ use crate::{
 
 statements! {
     LIST = "SELECT doc, ver FROM grp WHERE realm_id = $1 ORDER BY parent_id, name";
-    FIND = "SELECT doc, ver FROM grp WHERE realm_id = $1 AND id = $2";
+    /// The group, with its version, and its roles.
+    FIND = "SELECT doc, ver, CAST(0 AS BIGINT) FROM grp WHERE realm_id = $1 AND id = $2 \
+            UNION ALL SELECT role_id, 0, 1 FROM grp_role WHERE realm_id = $1 AND grp_id = $2 ORDER BY 3, 1";
     CHILDREN = "SELECT id FROM grp WHERE realm_id = $1 AND parent_id = $2 ORDER BY name";
     ALL_ROLES = "SELECT grp_id, role_id FROM grp_role WHERE realm_id = $1 ORDER BY grp_id, role_id";
     INSERT = "INSERT INTO grp (realm_id, id, parent_id, name, doc, ver) VALUES ($1, $2, $3, $4, $5, $6)";
     UPDATE = "UPDATE grp SET parent_id = $4, name = $5, doc = $6, ver = ver + 1 \
                WHERE realm_id = $1 AND id = $2 AND ver = $3 RETURNING ver";
-    LOCK_TREE = "UPDATE realm SET ver = ver WHERE id = $1";
     DELETE = "DELETE FROM grp WHERE realm_id = $1 AND id = $2";
     DELETE_ROLES = "DELETE FROM grp_role WHERE realm_id = $1 AND grp_id = $2";
     MEMBERS = "SELECT u.doc, u.ver FROM usr_grp g JOIN usr u ON u.realm_id = g.realm_id AND u.id = g.usr_id \
@@ -49,9 +50,10 @@ pub async fn find(
     realm: &RealmId,
     id: &GroupId,
 ) -> Result<Option<Versioned<Group>>, Error> {
-    let Some(row) = on.row(FIND, args![realm.as_str(), id.as_str()]).await? else { return Ok(None) };
-    let mut group = from_row(FIND, &row)?;
-    group.value.roles = role_lists::list(on, realm, RolesOf::Group(id)).await?;
+    let rows = on.rows(FIND, args![realm.as_str(), id.as_str()]).await?;
+    let Some((row, roles)) = role_lists::split_owner(FIND, &rows)? else { return Ok(None) };
+    let mut group = from_row(FIND, row)?;
+    group.value.roles = roles;
     Ok(Some(group))
 }
 
@@ -84,14 +86,8 @@ pub(crate) async fn insert_all(tx: &Tx, realm: &RealmId, groups: &[Group]) -> Re
 /// [`Error::Conflict`] when `ver` is stale or a sibling has the name.
 pub async fn update(tx: &Tx, realm: &RealmId, group: &Group, ver: i64) -> Result<i64, Error> {
     let args = args![realm.as_str(), group.id.as_str(), ver, parent(group), &group.name, to_doc(group)?];
-    let row = tx.row(UPDATE, args).await?.ok_or_else(|| Error::stale(UPDATE))?;
     tx.changed_part(realm.as_str(), group.id.as_str());
-    row.int(UPDATE, 0)
-}
-
-/// Locks the realm's group tree against other writers until this transaction ends, at any isolation level.
-pub async fn lock_tree(tx: &Tx, realm: &RealmId) -> Result<(), Error> {
-    tx.exec(LOCK_TREE, args![realm.as_str()]).await.map(|_| ())
+    tx.defer_update(UPDATE, args, ver).await
 }
 
 /// Deletes a group with all its descendants, and returns whether it existed.

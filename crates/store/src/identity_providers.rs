@@ -1,19 +1,49 @@
-//! Changes one identity provider inside its realm's document. The other entries are copied as text: they are neither
-//! parsed nor sealed again.
+//! Stores identity providers and their mappers.
+//!
+//! In storage layout 1 they are two lists in the realm's document. In layout 2 each entry is a row, and a realm's entries move
+//! there when it is next written. Readers append the rows to the lists, so they need not know the layout.
 
-use indexmap::IndexMap;
-use keyraft_model::{
-    IdentityProvider, IdentityProviderMapper, JsonList, ListKey, Listed, OrganizationId, ProviderEntries,
-    RealmId,
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use keyraft_model::{IdentityProvider, JsonList, ListKey, OrganizationId, ProviderEntries, Realm, RealmId};
+use serde_json::Value;
+
+use crate::{
+    Db, Error, ReadSource, Tx, clock, doc,
+    layout::Layout,
+    realm_journal::{self, JournalEntry},
+    realm_parts::Rows,
+    realms,
+    source::args,
+    sql::statements,
+    users::search::digest_key,
 };
-use serde::{Deserialize, Serialize};
-use serde_json::{Value, value::RawValue};
-
-use crate::{Error, ReadSource, Tx, doc, source::args, sql::statements};
 
 statements! {
-    FIND = "SELECT doc, ver FROM realm WHERE id = $1";
-    UPDATE = "UPDATE realm SET doc = $3, ver = ver + 1 WHERE id = $1 AND ver = $2 RETURNING ver";
+    /// The realm's document and the rows of one alias, in the columns of `realm_parts`.
+    FIND = "SELECT id, doc, ver, 'realm', '', '' FROM realm WHERE id = $1 \
+            UNION ALL SELECT alias, doc, pos, list, '', '' FROM identity_provider WHERE realm_id = $1 AND alias = $2";
+    LIST = "SELECT alias, doc, pos, list, '', '' FROM identity_provider WHERE realm_id = $1";
+    INSERT = "INSERT INTO identity_provider (realm_id, alias, list, pos, doc) VALUES ($1, $2, $3, $4, $5)";
+    UPDATE = "UPDATE identity_provider SET doc = $5 WHERE realm_id = $1 AND alias = $2 AND list = $3 AND pos = $4";
+    DELETE = "DELETE FROM identity_provider WHERE realm_id = $1 AND alias = $2 AND list = $3 AND pos = $4";
+}
+
+const TABLE: &str = "identity_provider";
+/// The values of the column `list`.
+const PROVIDER: &str = "provider";
+const MAPPER: &str = "mapper";
+/// The start of the key of an alias that is hashed, and the whole key of an entry without an alias.
+const HASHED: &str = "sha256:";
+/// The size in bytes above which an alias is hashed. Only an import admits one.
+const MAX_KEY: usize = 1_024;
+
+/// A row, with its secrets opened.
+pub(crate) struct Entry {
+    key: String,
+    list: &'static str,
+    pos: i64,
+    value: Value,
 }
 
 /// Changes the provider and the mappers of one alias, and returns whether the realm exists. `edit` must give no entry
@@ -27,37 +57,38 @@ pub async fn change<E: From<Error>>(
     alias: &str,
     edit: &(dyn Fn(&mut ProviderEntries) -> Result<(), E> + Sync),
 ) -> Result<bool, E> {
-    let id = realm.as_str();
-    let Some(row) = tx.row(FIND, args![id]).await? else { return Ok(false) };
-    let text = row.text(FIND, 0)?;
-    let ver = row.int(FIND, 1)?;
-    let mut document = Document::split(&text)?;
-    let (provider_places, providers) = document.select(IdentityProvider::LIST, ListKey::Alias, alias)?;
-    let (mapper_places, mappers) = document.select(IdentityProviderMapper::LIST, ListKey::Alias, alias)?;
-
-    let stored = ProviderEntries { alias: alias.to_owned(), providers, mappers };
-    let mut entries = doc::open(tx.sealer(), "realm", id, stored)?;
+    if let Some(stored) = find_rows(tx, realm, alias).await? {
+        let mut entries = of_alias(&Vec::from_iter(&stored), alias.to_owned());
+        edit(&mut entries)?;
+        write_differences(tx, realm, stored, wanted(&entries.providers, &entries.mappers)).await?;
+        tx.journal(realm.as_str(), JournalEntry::Provider(alias.to_owned()));
+        return Ok(true);
+    }
+    let Some(mut found) = realms::find(tx, realm).await? else { return Ok(false) };
+    let mut entries = found.value.provider_entries(alias);
     edit(&mut entries)?;
-    let sealed = doc::seal(tx.sealer(), "realm", id, entries)?;
-
-    document.splice(IdentityProvider::LIST, &provider_places, &sealed.providers);
-    document.splice(IdentityProviderMapper::LIST, &mapper_places, &sealed.mappers);
-    let changed = doc::write(&document)?;
-    let row = tx.row(UPDATE, args![id, ver, changed]).await?.ok_or_else(|| Error::stale(UPDATE))?;
-    tx.changed_provider(id, row.int(UPDATE, 0)?, sealed);
+    found.value.replace_provider_entries(&entries);
+    realms::update(tx, &found.value, found.ver).await?;
     Ok(true)
+}
+
+/// Returns the rows of an alias; `None` if its entries must be written with the whole realm.
+async fn find_rows(tx: &Tx, realm: &RealmId, alias: &str) -> Result<Option<Vec<Entry>>, Error> {
+    if tx.layout() < Layout::V2 || key(Some(alias)) != alias {
+        return Ok(None);
+    }
+    let mut rows = Rows::by_part(FIND, tx.rows(FIND, args![realm.as_str(), alias]).await?)?;
+    match rows.list("realm", |row| doc::read::<Realm>(FIND, row, 1))?.pop() {
+        Some(document) if !has_entries(&document) => read(tx, realm, &mut rows).map(Some),
+        _ => Ok(None),
+    }
 }
 
 /// Unlinks all identity providers of an organization.
 pub async fn unlink_all(tx: &Tx, realm: &RealmId, organization: &OrganizationId) -> Result<(), Error> {
-    let Some(row) = tx.row(FIND, args![realm.as_str()]).await? else { return Ok(()) };
-    let text = row.text(FIND, 0)?;
-    let (_, linked) = Document::split(&text)?.select::<IdentityProvider>(
-        IdentityProvider::LIST,
-        ListKey::Organization,
-        organization.as_str(),
-    )?;
-    let aliases: Vec<_> = linked.iter().map(|provider| provider.alias.as_str()).collect();
+    let Some(found) = realms::find(tx, realm).await? else { return Ok(()) };
+    let linked = found.value.identity_providers.with(ListKey::Organization, organization.as_str());
+    let aliases: Vec<_> = linked.map(|provider| provider.alias.as_str()).collect();
     for alias in aliases {
         change::<Error>(tx, realm, alias, &|entries| {
             entries
@@ -70,114 +101,169 @@ pub async fn unlink_all(tx: &Tx, realm: &RealmId, organization: &OrganizationId)
     Ok(())
 }
 
-/// A realm's document, split into its fields and the entries of the two lists.
-#[derive(Serialize)]
-struct Document<'a>(IndexMap<String, Piece<'a>>);
-
-#[derive(Serialize)]
-#[serde(untagged)]
-enum Piece<'a> {
-    Unchanged(&'a RawValue),
-    New(Value),
-    List(Vec<Self>),
+/// Moves a realm's entries from its document to rows, and returns whether there were any. It needs layout 2.
+pub async fn move_to_rows(db: &Db, realm: &RealmId) -> Result<bool, Error> {
+    db.write(async |tx| {
+        // That journal holds earlier secrets of the providers.
+        realm_journal::delete_earlier(&tx, realm.as_str()).await?;
+        if realms::find_document(&tx, realm).await?.is_none_or(|document| !has_entries(&document.value)) {
+            return Ok(false);
+        }
+        let Some(found) = realms::find(&tx, realm).await? else { return Ok(false) };
+        realms::update(&tx, &found.value, found.ver).await.map(|_| true)
+    })
+    .await
 }
 
-impl<'a> Document<'a> {
-    fn split(text: &'a str) -> Result<Self, Error> {
-        let mut fields = IndexMap::new();
-        for (name, value) in parse::<IndexMap<String, &RawValue>>(text)? {
-            let is_list = [IdentityProvider::LIST, IdentityProviderMapper::LIST].contains(&name.as_str());
-            let piece = if is_list && value.get().starts_with('[') {
-                Piece::List(parse::<Vec<_>>(value.get())?.into_iter().map(Piece::Unchanged).collect())
-            } else {
-                Piece::Unchanged(value)
-            };
-            fields.insert(name, piece);
-        }
-        Ok(Self(fields))
+/// Writes the entries of a realm as rows, and returns the document to store for it. In layout 1, that is the realm itself
+/// unless a node that knows better has begun to use rows.
+pub(crate) async fn store(tx: &Tx, realm: &Realm, is_new: bool) -> Result<Realm, Error> {
+    let rows = if is_new { Vec::new() } else { tx.rows(LIST, args![realm.id.as_str()]).await? };
+    if tx.layout() < Layout::V2 && rows.is_empty() {
+        return Ok(realm.clone());
     }
+    let stored = read(tx, &realm.id, &mut Rows::by_part(LIST, rows)?)?;
+    let wanted = wanted(&realm.identity_providers, &realm.identity_provider_mappers);
+    write_differences(tx, &realm.id, stored, wanted).await?;
+    Ok(Realm {
+        identity_providers: realm.identity_providers.emptied(),
+        identity_provider_mappers: realm.identity_provider_mappers.emptied(),
+        ..realm.clone()
+    })
+}
 
-    /// Returns the places and the entries of a list that have this value of a key.
-    fn select<T: Listed>(
-        &self,
-        list: &str,
-        key: ListKey,
-        text: &str,
-    ) -> Result<(Vec<usize>, JsonList<T>), Error> {
-        // An entry without the field has the empty value.
-        let marker = if text.is_empty() { String::new() } else { doc::write(&text)? };
-        let mut places = Vec::new();
-        let mut found = Vec::new();
-        if let Some(Piece::List(entries)) = self.0.get(list) {
-            for (place, entry) in entries.iter().enumerate() {
-                if let Piece::Unchanged(entry) = entry
-                    && entry.get().contains(&marker)
-                    && parse::<T>(entry.get()).is_ok_and(|entity| entity.keys().contains(&(key, text)))
-                {
-                    places.push(place);
-                    found.push(parse::<Value>(entry.get())?);
-                }
+/// Takes the providers and then the mappers from a realm's rows, each in the order of their list.
+pub(crate) fn read(on: &impl ReadSource, realm: &RealmId, rows: &mut Rows) -> Result<Vec<Entry>, Error> {
+    let sql = rows.sql;
+    let mut entries = Vec::new();
+    for list in [PROVIDER, MAPPER] {
+        entries.extend(rows.list(list, |row| {
+            let key = row.text(sql, 0)?;
+            let mut value = doc::read(sql, row, 1)?;
+            if list == PROVIDER {
+                value =
+                    only_entry(&doc::open(on.sealer(), TABLE, &format!("{realm}/{key}"), list_of(value))?);
             }
-        }
-        Ok((places, Value::from(found).into()))
+            Ok(Entry { key, list, pos: row.int(sql, 2)?, value })
+        })?);
     }
+    Ok(entries)
+}
 
-    /// Replaces entries as [`keyraft_model::Realm::replace_provider_entries`] does.
-    fn splice<T: Listed>(&mut self, list: &str, places: &[usize], new: &JsonList<T>) {
-        let mut pieces = new.stored().cloned().map(Piece::New);
-        if let Some(Piece::List(entries)) = self.0.get_mut(list) {
-            let old = std::mem::take(entries).into_iter().enumerate();
-            entries.extend(old.filter_map(|(place, entry)| {
-                if places.binary_search(&place).is_ok() { pieces.next() } else { Some(entry) }
-            }));
-            entries.extend(pieces);
-        } else if !new.is_empty() {
-            self.0.insert(list.to_owned(), Piece::List(pieces.collect()));
+/// Appends rows to the lists of their realm.
+pub(crate) fn attach(realm: &mut Realm, entries: Vec<Entry>) {
+    for Entry { list, value, .. } in entries {
+        if list == PROVIDER {
+            realm.identity_providers.extend_stored([value]);
+        } else {
+            realm.identity_provider_mappers.extend_stored([value]);
         }
     }
 }
 
-fn parse<'a, T: Deserialize<'a>>(text: &'a str) -> Result<T, Error> {
-    serde_json::from_str(text)
-        .map_err(|source| Error::Corrupt { statement: FIND.name, source: Box::new(source) })
+/// Returns the entries of each alias, in the order of their providers. An alias without rows was deleted.
+pub(crate) fn of_aliases(entries: &[Entry], aliases: BTreeSet<String>) -> Vec<ProviderEntries> {
+    let own = |alias: String| {
+        let own: Vec<_> = entries.iter().filter(|entry| entry.key == alias).collect();
+        (own.first().map(|entry| entry.pos), of_alias(&own, alias))
+    };
+    let mut all: Vec<_> = aliases.into_iter().map(own).collect();
+    all.sort_by_key(|(pos, _)| *pos);
+    all.into_iter().map(|(_, entries)| entries).collect()
+}
+
+fn of_alias(entries: &[&Entry], alias: String) -> ProviderEntries {
+    let values =
+        |list| entries.iter().filter(|entry| entry.list == list).map(|entry| entry.value.clone()).collect();
+    ProviderEntries {
+        alias,
+        providers: Value::Array(values(PROVIDER)).into(),
+        mappers: Value::Array(values(MAPPER)).into(),
+    }
+}
+
+fn has_entries(realm: &Realm) -> bool {
+    !realm.identity_providers.is_empty() || !realm.identity_provider_mappers.is_empty()
+}
+
+/// Returns the rows that two lists need, without their positions.
+fn wanted(
+    providers: &JsonList<IdentityProvider>,
+    mappers: &JsonList<keyraft_model::IdentityProviderMapper>,
+) -> Vec<Entry> {
+    let entry = |list, alias, value: &Value| Entry { key: key(alias), list, pos: 0, value: value.clone() };
+    let providers = providers.stored_with_aliases().map(|(alias, value)| entry(PROVIDER, alias, value));
+    providers.chain(mappers.stored_with_aliases().map(|(alias, value)| entry(MAPPER, alias, value))).collect()
+}
+
+/// Puts the entries of each alias in the places of its stored ones, as [`Realm::replace_provider_entries`] does.
+async fn write_differences(
+    tx: &Tx,
+    realm: &RealmId,
+    stored: Vec<Entry>,
+    wanted: Vec<Entry>,
+) -> Result<(), Error> {
+    // The time orders new entries after those of other aliases, which were not read.
+    let mut next = stored.iter().map(|entry| entry.pos + 1).fold(clock::now_ms() * 1_000, i64::max);
+    let mut places = BTreeMap::<_, VecDeque<_>>::new();
+    for Entry { key, list, pos, value } in stored {
+        places.entry((key, list)).or_default().push_back((pos, value));
+    }
+    for Entry { key, list, mut value, .. } in wanted {
+        let (sql, pos) = match places.get_mut(&(key.clone(), list)).and_then(VecDeque::pop_front) {
+            Some((_, stored)) if stored == value => continue,
+            Some((pos, _)) => (UPDATE, pos),
+            None => {
+                next += 1;
+                (INSERT, next)
+            }
+        };
+        if list == PROVIDER {
+            value = only_entry(&doc::seal(tx.sealer(), TABLE, &format!("{realm}/{key}"), list_of(value))?);
+        }
+        tx.defer(sql, args![realm.as_str(), key, list, pos, doc::write(&value)?]).await?;
+    }
+    for ((key, list), left) in places {
+        for (pos, _) in left {
+            tx.defer(DELETE, args![realm.as_str(), &key, list, pos]).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the column `alias`: the alias itself, unless an index could not hold it.
+fn key(alias: Option<&str>) -> String {
+    match alias {
+        None => HASHED.to_owned(),
+        Some(alias) if alias.len() > MAX_KEY || alias.contains('\0') || alias.starts_with(HASHED) => {
+            digest_key(alias)
+        }
+        Some(alias) => alias.to_owned(),
+    }
+}
+
+/// Secrets are visited in a list.
+fn list_of(provider: Value) -> JsonList<IdentityProvider> {
+    Value::Array(vec![provider]).into()
+}
+
+fn only_entry(list: &JsonList<IdentityProvider>) -> Value {
+    list.stored().next().cloned().unwrap_or_default()
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
-    /// Returns the entries of the alias, and the document with `new` in their place.
-    fn spliced(text: &str, alias: &str, new: Value) -> (Value, String) {
-        let mut document = Document::split(text).unwrap();
-        let (places, old) =
-            document.select::<IdentityProvider>(IdentityProvider::LIST, ListKey::Alias, alias).unwrap();
-        document.splice::<IdentityProvider>(IdentityProvider::LIST, &places, &new.into());
-        (json!(old), doc::write(&document).unwrap())
-    }
-
     #[test]
-    fn only_the_entries_of_the_alias_are_replaced() {
-        let text = r#"{"z":1.50,"identityProviders":[7,{"alias":"é\""},{ "alias":"b","displayName":"é\""},{"alias":"é\""}],"a":{}}"#;
+    fn every_alias_has_its_own_storable_key() {
+        let long = "x".repeat(MAX_KEY + 1);
+        let hashed = key(Some(&long));
+        let aliases = [None, Some(""), Some("a"), Some("a\0"), Some(&long), Some(&hashed), Some(HASHED)];
 
-        let (old, changed) = spliced(text, "é\"", json!([{"alias": "é\"", "enabled": false}]));
+        let keys: BTreeSet<_> = aliases.into_iter().map(key).collect();
 
-        assert_eq!(old, json!([{"alias": "é\""}, {"alias": "é\""}]));
-        assert_eq!(
-            changed,
-            r#"{"z":1.50,"identityProviders":[7,{"alias":"é\"","enabled":false},{ "alias":"b","displayName":"é\""}],"a":{}}"#
-        );
-    }
-
-    #[test]
-    fn missing_list_is_created_only_for_a_new_entry() {
-        for text in ["{}", r#"{"identityProviders":null}"#, r#"{"identityProviders":[]}"#] {
-            assert_eq!(spliced(text, "a", json!([])).1, text);
-            assert_eq!(
-                spliced(text, "a", json!([{"alias": "a"}])).1,
-                r#"{"identityProviders":[{"alias":"a"}]}"#
-            );
-        }
+        assert_eq!(keys.len(), aliases.len());
+        assert!(keys.iter().all(|key| key.len() <= MAX_KEY && !key.contains('\0')));
     }
 }

@@ -6,6 +6,8 @@
 //!
 //! An entity is a few columns and one `doc`, the entity's JSON. Secrets are sealed and opened in this crate, so that no
 //! caller can forget to. A transaction's changes are written to the `change` table before it commits.
+//!
+//! Most writes wait for the transaction's next statement or its commit, so that they share a round trip.
 
 mod address;
 mod breaker;
@@ -14,7 +16,9 @@ mod catalog;
 mod change_set;
 mod clock;
 mod db;
+mod deferred;
 mod doc;
+mod due;
 mod endpoint;
 mod erased;
 mod error;
@@ -51,6 +55,7 @@ pub mod groups;
 pub mod identity_providers;
 pub mod invitations;
 pub mod keycloak;
+pub mod layout;
 pub mod leases;
 pub mod migrate;
 pub mod migrated_revocations;
@@ -115,6 +120,7 @@ pub fn statements() -> Vec<Sql> {
         groups::ALL,
         identity_providers::ALL,
         invitations::ALL,
+        layout::ALL,
         leases::ALL,
         migrate::ALL,
         migrated_sessions::ALL,
@@ -125,6 +131,7 @@ pub fn statements() -> Vec<Sql> {
         organizations::sweep::ALL,
         provisioning::ALL,
         realm_journal::ALL,
+        realm_journal::READING,
         realm_lists::ALL,
         realm_migrations::ALL,
         realm_parts::ALL,
@@ -145,7 +152,9 @@ pub fn statements() -> Vec<Sql> {
         users::holdings::ALL,
         users::federated_identities::ALL,
         users::migrated::ALL,
+        users::names::ALL,
         users::search::ALL,
+        users::search::exact::ALL,
         users::search::post_filter::ALL,
         users::search::prefixes::ALL,
         users::search::restricted::ALL,
@@ -167,5 +176,6 @@ pub fn statements() -> Vec<Sql> {
     let mut all = families.concat();
     all.extend(sessions::composed());
     all.push(users::search::first_pages::among());
+    all.extend(deferred::sample(&all));
     all
 }

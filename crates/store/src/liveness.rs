@@ -33,12 +33,16 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
         .filter(|word| !word.is_empty())
 }
 
+/// Returns the tables that a statement names.
+pub(crate) fn tables(statement: &str) -> impl Iterator<Item = &str> {
+    words(statement).zip(words(statement).skip(1)).filter_map(|(before, word)| {
+        (matches!(before, "FROM" | "JOIN" | "INTO" | "UPDATE") && KEYS.contains_key(word)).then_some(word)
+    })
+}
+
 /// Returns the probe for the tables of a statement.
 pub(crate) fn probe(statement: &str) -> String {
-    let follows_keyword = words(statement).zip(words(statement).skip(1)).filter_map(|(before, word)| {
-        (matches!(before, "FROM" | "JOIN" | "INTO" | "UPDATE") && KEYS.contains_key(word)).then_some(word)
-    });
-    let mut tables: Vec<&str> = follows_keyword.collect();
+    let mut tables: Vec<&str> = tables(statement).collect();
     if tables.is_empty() {
         tables.push(DEFAULT_TABLE);
     }

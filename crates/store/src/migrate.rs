@@ -12,7 +12,7 @@ use tokio::time::{sleep, timeout};
 use crate::{
     Db, DbFlavor, Error, ReadSource, catalog, clock,
     db::Pools,
-    estimates,
+    estimates, layout,
     leases::{self, LeaseLoss, LeaseRenewal},
     source::{self, args},
     sql::{Sql, statements},
@@ -60,6 +60,7 @@ const FILES: &[(&str, &str)] = &[
     ("0025", include_str!("../../../migrations/0025_workflows.sql")),
     ("0026", include_str!("../../../migrations/0026_change_times.sql")),
     ("0027", include_str!("../../../migrations/0027_removed_users.sql")),
+    ("0028", include_str!("../../../migrations/0028_layout.sql")),
 ];
 const LEASE: &str = "migrate";
 const LEASE_MS: i64 = 30_000;
@@ -130,17 +131,19 @@ pub async fn plan(db: &Db) -> Result<Vec<MigrationStep>, Error> {
     Ok(schema.steps.iter().filter(|step| !applied.contains(&step.id)).cloned().collect())
 }
 
-/// Runs the pending steps and returns their number. `holder` names this node.
+/// Runs the pending steps, reads the storage layout, and returns the number of steps. `holder` names this node.
 ///
 /// # Errors
-/// [`Error::Unavailable`]; [`Error::Corrupt`] when a step fails; [`Error::Refused`] for a schema with Keycloak's tables
-/// or the wrong collation.
+/// [`Error::Unavailable`]; [`Error::Corrupt`] when a step fails; [`Error::Refused`] for a schema with Keycloak's tables,
+/// the wrong collation or the layout of a later release.
 pub async fn run(db: &Db, holder: &str) -> Result<usize, Error> {
-    match db.detect_flavor().await? {
-        DbFlavor::Sqlite => run_at_once(db).await,
-        DbFlavor::Postgres | DbFlavor::Cockroach if plan(db).await?.is_empty() => Ok(0),
-        DbFlavor::Postgres | DbFlavor::Cockroach => run_leased(db, holder).await,
-    }
+    let steps = match db.detect_flavor().await? {
+        DbFlavor::Sqlite => run_at_once(db).await?,
+        DbFlavor::Postgres | DbFlavor::Cockroach if plan(db).await?.is_empty() => 0,
+        DbFlavor::Postgres | DbFlavor::Cockroach => run_leased(db, holder).await?,
+    };
+    layout::refresh(db).await?;
+    Ok(steps)
 }
 
 async fn run_at_once(db: &Db) -> Result<usize, Error> {

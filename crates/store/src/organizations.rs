@@ -77,7 +77,7 @@ pub async fn insert(tx: &Tx, realm: &RealmId, organization: &Organization) -> Re
     let ver = Tx::first_ver();
     let Organization { id, name, alias, .. } = organization;
     let args = args![realm.as_str(), id.as_str(), name, alias, doc::write(organization)?, ver];
-    tx.exec(INSERT, args).await?;
+    tx.defer(INSERT, args).await?;
     insert_domains(tx, realm, organization).await?;
     tx.changed_part(realm.as_str(), id.as_str());
     Ok(ver)
@@ -90,11 +90,11 @@ pub async fn insert(tx: &Tx, realm: &RealmId, organization: &Organization) -> Re
 pub async fn update(tx: &Tx, realm: &RealmId, organization: &Organization, ver: i64) -> Result<i64, Error> {
     let Organization { id, name, alias, .. } = organization;
     let args = args![realm.as_str(), id.as_str(), ver, name, alias, doc::write(organization)?];
-    let row = tx.row(UPDATE, args).await?.ok_or_else(|| Error::stale(UPDATE))?;
-    tx.exec(DELETE_DOMAINS, args![realm.as_str(), id.as_str()]).await?;
+    let ver = tx.defer_update(UPDATE, args, ver).await?;
+    tx.defer(DELETE_DOMAINS, args![realm.as_str(), id.as_str()]).await?;
     insert_domains(tx, realm, organization).await?;
     tx.changed_part(realm.as_str(), id.as_str());
-    row.int(UPDATE, 0)
+    Ok(ver)
 }
 
 /// Deletes an organization with its invitations and SCIM tokens, and returns whether it existed.
@@ -116,7 +116,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &OrganizationId) -> Result<boo
 /// [`Error::Unavailable`]; [`Error::Corrupt`] when there is no such user.
 pub async fn join(tx: &Tx, realm: &RealmId, user: &UserId, membership: &Membership) -> Result<(), Error> {
     let args = args![realm.as_str(), membership.id.as_str(), user.as_str(), membership.managed];
-    tx.exec(JOIN, args).await.map(|_| ())
+    tx.defer(JOIN, args).await
 }
 
 /// Removes a user from the member list, and returns whether they were on it.
@@ -182,7 +182,7 @@ pub async fn count_members(on: &impl ReadSource, realm: &RealmId, id: &Organizat
 
 async fn insert_domains(tx: &Tx, realm: &RealmId, organization: &Organization) -> Result<(), Error> {
     for domain in &organization.domains {
-        tx.exec(INSERT_DOMAIN, args![realm.as_str(), &domain.name, organization.id.as_str()]).await?;
+        tx.defer(INSERT_DOMAIN, args![realm.as_str(), &domain.name, organization.id.as_str()]).await?;
     }
     Ok(())
 }

@@ -1,71 +1,91 @@
-//! Records which roles, groups, organizations and identity providers each version of a realm changed, so that a copy of
-//! the realm can be updated by reading only those.
+//! Records which parts of a realm each transaction changed, so that a copy of the realm can be updated by reading only those.
 //!
-//! The journal is a ring of rows in `server_state`, which earlier releases neither read nor write. A version without a
-//! usable row may have changed anything.
+//! A counter would make all writers of a realm wait for one row. A transaction therefore writes its entries as *pending*, and
+//! a background step gives them a number. A reader takes, from one snapshot, the entries above its last number and the pending
+//! ones. A version of the realm's row that no entry explains may have changed anything.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod reading;
 
-use keyraft_model::{Group, Organization, ProviderEntries, RealmId, Role, RoleId};
-use serde::{Deserialize, Serialize};
-
-use crate::{
-    Db, EntityChange, Error, ReadSource, RealmParts, Tx, doc, realm_parts::Rows, source::args,
-    sql::statements,
+use std::{
+    collections::BTreeSet,
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
 };
 
-/// Joins selects, each of which ends with a column that must be one of [`BATCH`] arguments.
-macro_rules! among {
-    ($first:literal $(, $next:literal)*) => {
-        concat!($first, " IN ($2, $3, $4, $5, $6, $7, $8, $9)" $(, " UNION ALL ", among!($next))*)
+use keyraft_model::{Group, Organization, ProviderEntries, Role, RoleId};
+use serde::{Deserialize, Serialize};
+
+pub(crate) use self::reading::ALL as READING;
+pub use self::reading::{require_unchanged, since};
+use crate::{
+    Db, EntityChange, Error, Isolation, ReadSource, Sql, Tx, changes,
+    deferred::{Version, Write},
+    source::{Arg, Row, args},
+    sql::statements,
+    users::holdings::{USERS_PER_QUERY as KEYS, keys},
+};
+
+/// The number of pending entries, which is [`PENDING`].
+macro_rules! pending {
+    () => {
+        "9223372036854775807"
     };
 }
+pub(crate) use pending;
 
 statements! {
-    PUT = "INSERT INTO server_state (name, doc, ver) VALUES ($1, $2, $3) \
-           ON CONFLICT (name) DO UPDATE SET doc = excluded.doc, ver = excluded.ver";
-    /// The realm's version, without a `doc`, and [`BATCH`] rows. For `IN`, SQLite would read the whole table.
-    FIND_STEPS = "SELECT ver, '' FROM realm WHERE id = $1 \
-                  UNION ALL SELECT ver, doc FROM server_state WHERE name = $2 \
-                  UNION ALL SELECT ver, doc FROM server_state WHERE name = $3 \
-                  UNION ALL SELECT ver, doc FROM server_state WHERE name = $4 \
-                  UNION ALL SELECT ver, doc FROM server_state WHERE name = $5 \
-                  UNION ALL SELECT ver, doc FROM server_state WHERE name = $6 \
-                  UNION ALL SELECT ver, doc FROM server_state WHERE name = $7 \
-                  UNION ALL SELECT ver, doc FROM server_state WHERE name = $8 \
-                  UNION ALL SELECT ver, doc FROM server_state WHERE name = $9";
-    /// The columns are those of `realm_parts`.
-    FIND_ENTITIES = among!(
-        "SELECT id, doc, ver, 'role', '', '' FROM role WHERE realm_id = $1 AND id",
-        "SELECT role_id, child_id, 0, 'composite', '', '' FROM role_composite WHERE realm_id = $1 AND role_id",
-        "SELECT id, doc, 0, 'group', '', '' FROM grp WHERE realm_id = $1 AND id",
-        "SELECT grp_id, role_id, 0, 'group-role', '', '' FROM grp_role WHERE realm_id = $1 AND grp_id",
-        "SELECT id, doc, 0, 'organization', '', '' FROM org WHERE realm_id = $1 AND id"
+    INSERT = "INSERT INTO realm_journal (realm_id, seq, id, n, kind, entity, parent, ver) \
+              VALUES ($1, $2, $3, $4, $5, $6, $7, $8)";
+    /// The last number, without an id, and a page of pending changes.
+    UNNUMBERED = concat!(
+        "SELECT '', COALESCE(max(seq), 0) FROM realm_journal WHERE realm_id = $1 AND seq < ", pending!(),
+        " UNION ALL SELECT id, 0 FROM (SELECT id FROM realm_journal WHERE realm_id = $1 AND seq = ", pending!(),
+        " AND n = 0 ORDER BY id LIMIT 64) AS page"
     );
-    DELETE = "DELETE FROM server_state WHERE name >= $1 AND name < $2";
+    /// It names its rows, because CockroachDB would restart an update of the whole range for each new entry.
+    NUMBER = concat!(
+        "UPDATE realm_journal SET seq = $66 WHERE realm_id = $1 AND seq = ", pending!(), " AND id IN (", keys!(), ")"
+    );
+    TRIM = "DELETE FROM realm_journal WHERE realm_id = $1 AND seq <= $2";
+    /// Release 0.2.0 has a journal of its own in `server_state`.
+    DELETE_EARLIER = "DELETE FROM server_state WHERE name >= $1 AND name < $2";
 }
 
-/// The number of versions in the ring. The statements of `realm_parts` repeat it, and the names of the rows.
-const VERSIONS: i64 = 1_024;
-/// The most entities in a row of the journal, and in a delta that is read.
-const MAX_IDS: usize = 1_024;
-/// The most bytes of identity providers and mappers in a row.
-const MAX_PROVIDER_BYTES: usize = 32 * 1_024;
-/// The number of rows or entities that one statement asks for.
-const BATCH: u8 = 8;
+const PENDING: i64 = i64::MAX;
+/// The number of numbers whose entries are kept.
+const KEPT: i64 = 128;
+/// The number of numbers after which older entries are deleted.
+const TRIM_EVERY: i64 = 16;
+/// The most entries of a transaction, and of a delta that is read.
+const MAX_ENTRIES: usize = 1_024;
+/// The most pages that one call of [`number`] works on, so that it ends under any load.
+const MAX_PAGES: usize = 32;
 
-/// The row of one version. A row with a field of a later release is unusable.
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Step {
-    mark: String,
-    /// The changed roles, groups and organizations; `None` if the row does not describe the whole change.
-    ids: Option<BTreeSet<String>>,
-    /// The changed identity providers, sealed as in the realm's row. They have no rows of their own to be read from.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    providers: Vec<ProviderEntries>,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    composites: Vec<CompositeChange>,
+/// The kind of the row that marks a number.
+const MARK: &str = "mark";
+
+/// A changed part of a realm.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum JournalEntry {
+    /// Anything, so that the realm is reloaded: its settings, flows, client scopes or components.
+    All,
+    /// The role, group or organization with this id, or its list of roles.
+    Entity(String),
+    /// A composite that came or went with the role `child`. Nodes apply that without reading the parent.
+    Composite { parent: String, child: String },
+    /// The identity provider with this alias, or its mappers.
+    Provider(String),
+}
+
+impl JournalEntry {
+    /// Returns its columns `kind`, `entity` and `parent`.
+    fn columns(&self) -> Vec<Arg> {
+        match self {
+            Self::All => args!["all", "", ""],
+            Self::Entity(id) => args!["entity", id, ""],
+            Self::Composite { parent, child } => args!["composite", child, parent],
+            Self::Provider(alias) => args!["provider", alias, ""],
+        }
+    }
 }
 
 /// A composite that a role gained or lost. `admin` in `master` has too many to read them all for each new or deleted realm.
@@ -80,18 +100,46 @@ pub struct CompositeChange {
 }
 
 /// One state of a realm.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct JournalPosition {
     /// The version of the realm's row.
     pub ver: i64,
-    /// A random text. A database that was restored, or lost commits in a failover, uses versions again, but no mark.
+    /// The random text of the last number. A database that was restored, or lost commits in a failover, uses numbers
+    /// again, but no mark.
     mark: String,
+    /// The last number; 0 before the first.
+    #[serde(default)]
+    seq: i64,
+    /// The changes that the state includes although they had no number yet.
+    #[serde(default)]
+    pending: BTreeSet<String>,
 }
 
 impl JournalPosition {
-    /// Reads the position from the row of that version.
-    pub(crate) fn of(ver: i64, step: &str) -> Option<Self> {
-        serde_json::from_str(step).ok().map(|Step { mark, .. }| Self { ver, mark })
+    /// Returns the position of a realm that has no pending changes.
+    pub(crate) fn numbered(ver: i64, seq: i64, mark: String) -> Self {
+        Self { ver, mark, seq, pending: BTreeSet::new() }
+    }
+
+    /// Reads it from rows of the journal that start with `id`, `entity` and `seq`.
+    pub(crate) fn of(ver: i64, sql: Sql, rows: &[Row]) -> Result<Self, Error> {
+        let mut position = Self { ver, ..Self::default() };
+        for row in rows {
+            let id = row.text(sql, 0)?;
+            let seq = row.int(sql, 2)?;
+            if seq == PENDING {
+                position.pending.insert(id);
+            } else if id.is_empty() && seq > position.seq {
+                position.seq = seq;
+                position.mark = row.text(sql, 1)?;
+            }
+        }
+        Ok(position)
+    }
+
+    /// Returns a number that differs between states. One state can have several.
+    pub fn digest(&self) -> i64 {
+        BuildHasherDefault::<DefaultHasher>::default().hash_one(self).cast_signed()
     }
 }
 
@@ -139,105 +187,72 @@ impl JournalDelta {
     }
 }
 
-/// Writes the row for a change of a realm, whose own row this transaction has locked.
+/// Writes the pending entries of a change.
 pub(crate) async fn record(
     tx: &Tx,
     change: &EntityChange,
-    ids: Option<BTreeSet<String>>,
-    providers: Vec<ProviderEntries>,
-    composites: Vec<CompositeChange>,
+    mut entries: BTreeSet<JournalEntry>,
+    version: Version,
 ) -> Result<(), Error> {
-    let fits = ids.as_ref().is_some_and(|ids| ids.len().max(composites.len()) <= MAX_IDS)
-        && doc::write(&providers)?.len() <= MAX_PROVIDER_BYTES;
-    let (ids, providers, composites) =
-        if fits { (ids, providers, composites) } else { (None, Vec::new(), Vec::new()) };
-    let step = Step { mark: change.id.clone(), ids, providers, composites };
-    tx.exec(PUT, args![name(&change.realm, change.ver), doc::write(&step)?, change.ver]).await.map(drop)
+    if entries.len() > MAX_ENTRIES || entries.contains(&JournalEntry::All) {
+        entries = [JournalEntry::All].into();
+    }
+    for (n, entry) in (0_i64..).zip(&entries) {
+        let args = [args![&change.realm, PENDING, &change.id, n], entry.columns()].concat();
+        tx.defer_write(Write::new(INSERT, args).with_version(version)).await?;
+    }
+    Ok(())
 }
 
-/// Deletes a realm's journal. The range may include another realm's, which then costs that realm a reload.
-pub(crate) async fn delete(tx: &Tx, realm: &str) -> Result<(), Error> {
-    tx.exec(DELETE, args![format!("realm-journal/{realm}/"), format!("realm-journal/{realm}/a")])
-        .await
-        .map(drop)
-}
-
-/// Reads, from one snapshot, what has changed in a realm since `from`. `None` means that the whole realm must be read.
-pub async fn since(db: &Db, realm: &RealmId, from: &JournalPosition) -> Result<Option<JournalDelta>, Error> {
-    db.read(|tx| async move {
-        let Some(mut delta) = changed_ids(&tx, realm, from).await? else { return Ok(None) };
-        // A role that is read has its latest composites.
-        delta.composites.retain(|change| !delta.ids.contains(change.parent.as_str()));
-        let ids = delta.ids.iter().collect::<Vec<_>>();
-        let mut rows = Vec::new();
-        for some in ids.chunks(BATCH.into()) {
-            let mut args = args![realm.as_str()];
-            args.extend(some.iter().cycle().take(BATCH.into()).map(|id| id.as_str().into()));
-            rows.extend(tx.rows(FIND_ENTITIES, args).await?);
+/// Numbers the pending entries of a realm, so that readers stop reading them, and deletes the oldest.
+pub(crate) async fn number(db: &Db, realm: &str) -> Result<(), Error> {
+    for _ in 0..MAX_PAGES {
+        let mut last = 0;
+        let mut ids = Vec::new();
+        for row in db.rows(UNNUMBERED, args![realm]).await? {
+            last = last.max(row.int(UNNUMBERED, 1)?);
+            ids.extend(Some(row.text(UNNUMBERED, 0)?).filter(|id| !id.is_empty()));
         }
-        let RealmParts { roles, groups, organizations, .. } =
-            Rows::by_part(FIND_ENTITIES, rows)?.entities()?;
-        (delta.roles, delta.groups, delta.organizations) = (roles, groups, organizations);
-        Ok(Some(delta))
-    })
-    .await
-}
-
-/// Returns a delta without its roles, groups and organizations, if the journal has `from` and describes every version
-/// after it.
-async fn changed_ids(
-    tx: &Tx,
-    realm: &RealmId,
-    from: &JournalPosition,
-) -> Result<Option<JournalDelta>, Error> {
-    let mut ids = BTreeSet::new();
-    let mut providers = Vec::new();
-    let mut composites = Vec::new();
-    for first in (from.ver..from.ver + VERSIONS).step_by(BATCH.into()) {
-        let versions = first..first + i64::from(BATCH);
-        let mut args = args![realm.as_str()];
-        args.extend(versions.clone().map(|ver| name(realm.as_str(), ver).into()));
-        let mut latest = None;
-        let mut steps = BTreeMap::new();
-        for row in tx.rows(FIND_STEPS, args).await? {
-            let ver = row.int(FIND_STEPS, 0)?;
-            let doc = row.text(FIND_STEPS, 1)?;
-            if doc.is_empty() {
-                latest = Some(ver);
-            } else if let Ok(step) = serde_json::from_str::<Step>(&doc) {
-                steps.insert(ver, step);
-            }
+        if ids.is_empty() {
+            break;
         }
-        for ver in versions {
-            let Some(step) = steps.remove(&ver) else { return Ok(None) };
-            match step.ids {
-                _ if ver == from.ver && step.mark == from.mark => {}
-                Some(more) if ver > from.ver && ids.len().max(composites.len()) + more.len() <= MAX_IDS => {
-                    ids.extend(more);
-                    composites.extend(step.composites);
-                    for sealed in step.providers {
-                        let Ok(opened) = doc::open(tx.sealer(), "realm", realm.as_str(), sealed) else {
-                            return Ok(None);
-                        };
-                        providers.push(opened);
-                    }
-                }
-                _ => return Ok(None),
-            }
-            if latest == Some(ver) {
-                return Ok(Some(JournalDelta {
-                    to: JournalPosition { ver, mark: step.mark },
-                    ids,
-                    providers,
-                    composites,
-                    ..JournalDelta::default()
-                }));
-            }
+        match db
+            .write_long(Isolation::ReadCommitted, async |tx| number_page(&tx, realm, last + 1, &ids).await)
+            .await
+        {
+            Ok(()) if ids.len() < KEYS => break,
+            // Another node has taken that number.
+            Ok(()) | Err(Error::Conflict { .. }) => {}
+            Err(error) => return Err(error),
         }
     }
-    Ok(None)
+    Ok(())
 }
 
-fn name(realm: &str, ver: i64) -> String {
-    format!("realm-journal/{realm}/{}", ver % VERSIONS)
+/// The key of the mark's row admits one transaction for each number, so numbers are committed in order.
+async fn number_page(tx: &Tx, realm: &str, seq: i64, ids: &[String]) -> Result<(), Error> {
+    tx.exec(INSERT, args![realm, seq, "", 0_i64, MARK, changes::new_id()?, "", 0_i64]).await?;
+    let mut args = args![realm];
+    args.extend(ids.iter().cycle().take(KEYS).map(Arg::from));
+    args.push(Arg::Int(seq));
+    // A deleted realm must not keep the mark.
+    if tx.exec(NUMBER, args).await? == 0 {
+        return Err(Error::stale(NUMBER));
+    }
+    if seq % TRIM_EVERY == 0 {
+        tx.exec(TRIM, args![realm, seq - KEPT]).await?;
+    }
+    Ok(())
+}
+
+/// Deletes a realm's journal.
+pub(crate) async fn delete(tx: &Tx, realm: &str) -> Result<(), Error> {
+    tx.exec(TRIM, args![realm, PENDING]).await?;
+    delete_earlier(tx, realm).await
+}
+
+/// Deletes the journal of release 0.2.0. The range may include another realm's, which then costs that realm a reload.
+pub(crate) async fn delete_earlier(tx: &Tx, realm: &str) -> Result<(), Error> {
+    let range = args![format!("realm-journal/{realm}/"), format!("realm-journal/{realm}/a")];
+    tx.exec(DELETE_EARLIER, range).await.map(drop)
 }

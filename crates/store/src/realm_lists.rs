@@ -4,10 +4,21 @@ use std::collections::HashMap;
 
 use keyraft_model::{ClientUuid, Realm, RealmId, Role};
 
-use crate::{Error, ReadSource, RealmParts, Versioned, doc, realms, source::args, sql::statements};
+use crate::{
+    Error, ReadSource, RealmParts, doc,
+    realm_journal::{JournalPosition, pending},
+    realms,
+    source::{Row, args},
+    sql::statements,
+};
 
 statements! {
-    VERSIONS = "SELECT id, name, ver FROM realm WHERE id > $1 ORDER BY id LIMIT $2";
+    POSITIONS = concat!(
+        "SELECT r.id, r.name, r.ver, r.seq, COALESCE(m.entity, '') FROM (SELECT id, name, ver, \
+          (SELECT COALESCE(max(j.seq), 0) FROM realm_journal j WHERE j.realm_id = realm.id AND j.seq < ", pending!(), ") AS seq \
+          FROM realm WHERE id > $1 ORDER BY id LIMIT $2) AS r \
+         LEFT JOIN realm_journal m ON m.realm_id = r.id AND m.seq = r.seq AND m.id = '' ORDER BY r.id"
+    );
     SUMMARIES = "SELECT id, doc FROM realm WHERE id > $1 ORDER BY id LIMIT $2";
     SETTINGS = "SELECT id, doc, ver, 'realm' FROM realm WHERE name >= $1 AND name <= $2 \
         UNION ALL SELECT r.id, x.doc, 0, 'role' FROM realm r JOIN role x ON x.realm_id = r.id \
@@ -72,16 +83,25 @@ pub async fn summaries(on: &impl ReadSource) -> Result<Vec<RealmSummary>, Error>
     Ok(all)
 }
 
-/// Returns the ids and names of the next realms after that id, with their versions. The empty id precedes all.
-pub async fn versions(
-    on: &impl ReadSource,
-    after: &RealmId,
-) -> Result<Vec<Versioned<(RealmId, String)>>, Error> {
-    let sql = VERSIONS;
-    let rows = on.rows(sql, args![after.as_str(), i64::from(PAGE)]).await?;
-    rows.iter()
-        .map(|row| Ok(Versioned { value: (row.id(sql, 0)?, row.text(sql, 1)?), ver: row.int(sql, 2)? }))
-        .collect()
+/// A realm's place in its journal, without the pending changes.
+#[derive(Clone, Debug)]
+pub struct RealmPosition {
+    /// The realm's id.
+    pub id: RealmId,
+    /// The realm's name.
+    pub name: String,
+    /// Its place.
+    pub position: JournalPosition,
+}
+
+/// Returns the positions of the next realms after that id. The empty id precedes all.
+pub async fn positions(on: &impl ReadSource, after: &RealmId) -> Result<Vec<RealmPosition>, Error> {
+    let sql = POSITIONS;
+    let read = |row: &Row| {
+        let position = JournalPosition::numbered(row.int(sql, 2)?, row.int(sql, 3)?, row.text(sql, 4)?);
+        Ok(RealmPosition { id: row.id(sql, 0)?, name: row.text(sql, 1)?, position })
+    };
+    on.rows(sql, args![after.as_str(), i64::from(PAGE)]).await?.iter().map(read).collect()
 }
 
 /// Returns the settings of the realms whose names are from `first` to `last`. Their only parts are the roles

@@ -11,7 +11,7 @@ use keyraft_model::{
 
 use crate::{
     Error, ReadSource, Sql, Tx, client_scopes, components, doc, flows, groups, organizations,
-    realm_journal::JournalPosition,
+    realm_journal::{JournalPosition, pending},
     realm_migrations::MigrationPhase,
     realms, required_actions, roles,
     source::{Row, args},
@@ -37,13 +37,15 @@ macro_rules! parts {
             "x.id, x.doc, 0, 'group', x.parent_id, x.name" "grp",
             "x.grp_id, x.role_id, 0, 'group-role', '', ''" "grp_role",
             "'', x.phase, x.epoch, 'migration', '', ''" "realm_migration",
+            "x.alias, x.doc, x.pos, x.list, '', ''" "identity_provider",
             "x.id, x.doc, 0, 'organization', x.name, ''" "org")
     };
     ($condition:literal: $($columns:literal $table:literal),*) => {
         concat!(
-            "SELECT r.id, r.doc, r.ver, 'realm', COALESCE((SELECT j.doc FROM server_state j WHERE j.ver = r.ver \
-             AND j.name = 'realm-journal/' || r.id || '/' || CAST(r.ver % 1024 AS TEXT)), ''), '' \
-             FROM realm r WHERE ", $condition,
+            "SELECT r.id, r.doc, r.ver, 'realm', '', '' FROM realm r WHERE ", $condition,
+            " UNION ALL SELECT x.id, x.entity, x.seq, 'journal', '', '' FROM realm r JOIN realm_journal x \
+             ON x.realm_id = r.id WHERE ", $condition, " AND x.n = 0 AND x.seq >= (SELECT COALESCE(max(j.seq), 0) \
+             FROM realm_journal j WHERE j.realm_id = r.id AND j.seq < ", pending!(), ")",
             $(" UNION ALL SELECT ", $columns, " FROM realm r JOIN ", $table, " x ON x.realm_id = r.id WHERE ", $condition),*
         )
     };
@@ -59,9 +61,9 @@ statements! {
 pub struct RealmParts {
     /// Its settings.
     pub realm: Realm,
-    /// The version of its row, which increases with each change of any part.
+    /// The version of its row, which increases with each change of its settings.
     pub ver: i64,
-    /// Its place in the [journal](crate::realm_journal), if that has this version.
+    /// Its place in the [journal](crate::realm_journal), if it was read from the database.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub position: Option<JournalPosition>,
     /// The phase of its [migration](crate::realm_migrations), if one wrote it. [`insert`] ignores it.
@@ -123,10 +125,7 @@ pub async fn insert(tx: &Tx, parts: &RealmParts) -> Result<(), Error> {
 
 fn assemble(on: &impl ReadSource, sql: Sql, rows: Vec<Row>) -> Result<Option<RealmParts>, Error> {
     let mut rows = Rows::by_part(sql, rows)?;
-    let read = |row: &Row| Ok((realms::from_row(on, sql, row)?, row.text(sql, 4)?));
-    let Some((found, step)) = rows.list("realm", read)?.pop() else {
-        return Ok(None);
-    };
+    let Some(found) = realms::from_rows(on, &mut rows)? else { return Ok(None) };
     let id = &found.value.id;
     let mut parts = RealmParts {
         flows: rows.docs("flow")?,
@@ -139,7 +138,7 @@ fn assemble(on: &impl ReadSource, sql: Sql, rows: Vec<Row>) -> Result<Option<Rea
         migration: rows
             .list("migration", |row| Ok(MigrationPhase::parse(&row.text(sql, 1)?, row.int(sql, 2)?)))?
             .pop(),
-        position: JournalPosition::of(found.ver, &step),
+        position: Some(JournalPosition::of(found.ver, sql, &rows.take("journal"))?),
         realm: found.value,
         ver: found.ver,
         ..rows.entities()?
@@ -151,7 +150,7 @@ fn assemble(on: &impl ReadSource, sql: Sql, rows: Vec<Row>) -> Result<Option<Rea
 
 /// The rows of a realm by the name of their part.
 pub(crate) struct Rows {
-    sql: Sql,
+    pub(crate) sql: Sql,
     parts: HashMap<String, Vec<Row>>,
 }
 
@@ -179,10 +178,19 @@ impl Rows {
         Ok(RealmParts { roles, groups, organizations: self.docs("organization")?, ..RealmParts::default() })
     }
 
+    /// Removes the rows of a part, in no particular order.
+    pub(crate) fn take(&mut self, part: &str) -> Vec<Row> {
+        self.parts.remove(part).unwrap_or_default()
+    }
+
     /// Reads the rows of a part in their order. Sorting here spares the database a sort of all documents.
-    fn list<T>(&mut self, part: &str, read: impl Fn(&Row) -> Result<T, Error>) -> Result<Vec<T>, Error> {
+    pub(crate) fn list<T>(
+        &mut self,
+        part: &str,
+        read: impl Fn(&Row) -> Result<T, Error>,
+    ) -> Result<Vec<T>, Error> {
         let sql = self.sql;
-        let rows = self.parts.remove(part).unwrap_or_default();
+        let rows = self.take(part);
         let mut ordered = Vec::with_capacity(rows.len());
         for row in &rows {
             ordered.push(((row.int(sql, 2)?, row.text(sql, 4)?, row.text(sql, 5)?, row.text(sql, 0)?), row));
@@ -207,7 +215,7 @@ impl Rows {
         owners: impl Iterator<Item = (&'a str, &'a mut Vec<RoleId>)>,
     ) -> Result<(), Error> {
         let mut lists: HashMap<String, Vec<RoleId>> = HashMap::new();
-        for row in self.parts.remove(part).unwrap_or_default() {
+        for row in self.take(part) {
             lists.entry(row.text(self.sql, 0)?).or_default().push(row.id(self.sql, 1)?);
         }
         for (owner, roles) in owners {

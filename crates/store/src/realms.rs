@@ -1,12 +1,15 @@
 //! Stores realm settings. A realm's other parts have their own modules; [`RealmParts`](crate::RealmParts) reads them
 //! together.
 
-use keyraft_model::{Realm, RealmId};
+use std::collections::BTreeMap;
+
+use keyraft_model::{ClientUuid, Realm, RealmId};
 
 use crate::{
     Db, Error, Isolation, ReadSource, Tx, Versioned,
     changes::ChangeKind,
-    doc, realm_journal, realm_migrations,
+    doc, identity_providers, realm_journal, realm_migrations,
+    realm_parts::Rows,
     source::{Row, args},
     sql::{Sql, statements},
 };
@@ -22,12 +25,25 @@ macro_rules! sweep {
     };
 }
 
+/// The realms `r` that meet a condition with their identity providers, in the columns of `realm_parts`. The fifth is the
+/// realm's name.
+macro_rules! with_providers {
+    ($condition:literal) => {
+        concat!(
+            "SELECT r.id, r.doc, r.ver, 'realm', r.name, '' FROM realm r", $condition,
+            " UNION ALL SELECT x.alias, x.doc, x.pos, x.list, r.name, '' FROM realm r JOIN identity_provider x \
+             ON x.realm_id = r.id", $condition
+        )
+    };
+}
+
 statements! {
-    LIST = "SELECT id, doc, ver FROM realm ORDER BY name";
+    LIST = with_providers!("");
     MENTIONING = "SELECT id, doc, ver FROM realm WHERE doc LIKE $1 ESCAPE '!' ORDER BY name";
     NAMES = "SELECT id, name FROM realm ORDER BY name";
-    FIND = "SELECT id, doc, ver FROM realm WHERE id = $1";
-    FIND_BY_NAME = "SELECT id, doc, ver FROM realm WHERE name = $1";
+    FIND = with_providers!(" WHERE r.id = $1");
+    FIND_BY_NAME = with_providers!(" WHERE r.name = $1");
+    FIND_DOCUMENT = "SELECT id, doc, ver FROM realm WHERE id = $1";
     INSERT = "INSERT INTO realm (id, name, doc, ver) VALUES ($1, $2, $3, $4)";
     UPDATE = "UPDATE realm SET name = $3, doc = $4, ver = ver + 1 WHERE id = $1 AND ver = $2 RETURNING ver";
     RAISE = "UPDATE realm SET ver = $2 WHERE id = $1 AND ver < $2";
@@ -51,6 +67,7 @@ statements! {
     SWEEP_COMPOSITE = sweep!("role_composite", "role_id", "child_id");
     SWEEP_GROUP = sweep!("grp", "id");
     SWEEP_GROUP_ROLE = sweep!("grp_role", "grp_id", "role_id");
+    SWEEP_IDENTITY_PROVIDER = sweep!("identity_provider", "alias");
     SWEEP_FLOW = sweep!("flow", "id");
     SWEEP_CONFIG = sweep!("authenticator_config", "id");
     SWEEP_ACTION = sweep!("required_action", "alias");
@@ -113,6 +130,7 @@ const SWEEPS: &[Sql] = &[
     SWEEP_COMPOSITE,
     SWEEP_GROUP,
     SWEEP_GROUP_ROLE,
+    SWEEP_IDENTITY_PROVIDER,
     SWEEP_FLOW,
     SWEEP_CONFIG,
     SWEEP_ACTION,
@@ -158,11 +176,16 @@ const BATCH: u16 = 500;
 
 /// Returns all realms, ordered by name.
 pub async fn list(on: &impl ReadSource) -> Result<Vec<Versioned<Realm>>, Error> {
-    on.rows(LIST, args![]).await?.iter().map(|row| from_row(on, LIST, row)).collect()
+    let mut by_name = BTreeMap::<_, Vec<_>>::new();
+    for row in on.rows(LIST, args![]).await? {
+        by_name.entry(row.text(LIST, 4)?).or_default().push(row);
+    }
+    let read = |rows| from_rows(on, &mut Rows::by_part(LIST, rows)?);
+    by_name.into_values().filter_map(|rows| read(rows).transpose()).collect()
 }
 
 /// Returns the realms whose stored settings may contain `text`, ordered by name. The others are neither transferred nor
-/// parsed.
+/// parsed. They may lack their identity providers.
 pub async fn list_mentioning(on: &impl ReadSource, text: &str) -> Result<Vec<Versioned<Realm>>, Error> {
     let rows = on.rows(MENTIONING, args![crate::users::search::substring_pattern(text)]).await?;
     rows.iter().map(|row| from_row(on, MENTIONING, row)).collect()
@@ -175,12 +198,17 @@ pub async fn names(on: &impl ReadSource) -> Result<Vec<(RealmId, String)>, Error
 
 /// Finds a realm by id.
 pub async fn find(on: &impl ReadSource, id: &RealmId) -> Result<Option<Versioned<Realm>>, Error> {
-    on.row(FIND, args![id.as_str()]).await?.map(|row| from_row(on, FIND, &row)).transpose()
+    from_rows(on, &mut Rows::by_part(FIND, on.rows(FIND, args![id.as_str()]).await?)?)
 }
 
 /// Finds a realm by its case-sensitive name.
 pub async fn find_by_name(on: &impl ReadSource, name: &str) -> Result<Option<Versioned<Realm>>, Error> {
-    on.row(FIND_BY_NAME, args![name]).await?.map(|row| from_row(on, FIND_BY_NAME, &row)).transpose()
+    from_rows(on, &mut Rows::by_part(FIND_BY_NAME, on.rows(FIND_BY_NAME, args![name]).await?)?)
+}
+
+/// Finds a realm's own row, without the identity providers that have theirs.
+pub(crate) async fn find_document(tx: &Tx, id: &RealmId) -> Result<Option<Versioned<Realm>>, Error> {
+    tx.row(FIND_DOCUMENT, args![id.as_str()]).await?.map(|row| from_row(tx, FIND_DOCUMENT, &row)).transpose()
 }
 
 /// Inserts a realm's settings and returns their version.
@@ -193,18 +221,31 @@ pub async fn insert(tx: &Tx, realm: &Realm) -> Result<i64, Error> {
         return Err(Error::Conflict { statement: IS_DOOMED.name, stale: false });
     }
     let ver = Tx::first_ver();
-    let doc = doc::write_sealed(tx.sealer(), "realm", id, realm)?;
+    let doc =
+        doc::write_sealed(tx.sealer(), "realm", id, &identity_providers::store(tx, realm, true).await?)?;
     tx.exec(INSERT, args![id, &realm.name, doc, ver]).await?;
     tx.changed(ChangeKind::Whole, id, id, Some(ver));
     tx.realm_is_new(id);
     Ok(ver)
 }
 
-/// Replaces a realm's settings, its name included, and returns their new version.
+/// Replaces a realm's settings, its name and identity providers included, and returns their new version.
+///
+/// A change of a provider need not raise the version, so `realm` must have been read in this serializable transaction.
 ///
 /// # Errors
 /// [`Error::Conflict`] when `ver` is stale or the name is taken.
 pub async fn update(tx: &Tx, realm: &Realm, ver: i64) -> Result<i64, Error> {
+    update_document(tx, &identity_providers::store(tx, realm, false).await?, ver).await
+}
+
+/// Names a realm's management client in `master`, at any isolation level.
+pub async fn set_master_admin_client(tx: &Tx, id: &RealmId, client: ClientUuid) -> Result<(), Error> {
+    let Some(found) = find_document(tx, id).await? else { return Ok(()) };
+    update_document(tx, &Realm { master_admin_client: client, ..found.value }, found.ver).await.map(drop)
+}
+
+async fn update_document(tx: &Tx, realm: &Realm, ver: i64) -> Result<i64, Error> {
     let id = realm.id.as_str();
     let doc = doc::write_sealed(tx.sealer(), "realm", id, realm)?;
     let row = tx.row(UPDATE, args![id, ver, &realm.name, doc]).await?.ok_or_else(|| Error::stale(UPDATE))?;
@@ -326,7 +367,16 @@ pub(crate) async fn delete_batch(tx: &Tx, sql: Sql, id: &str, from: &str) -> Res
     Ok(keys.into_iter().max())
 }
 
-/// Reads a realm from a row that starts with its id, `doc` and version.
+/// Takes a realm with its identity providers from its rows.
+pub(crate) fn from_rows(on: &impl ReadSource, rows: &mut Rows) -> Result<Option<Versioned<Realm>>, Error> {
+    let sql = rows.sql;
+    let Some(mut found) = rows.list("realm", |row| from_row(on, sql, row))?.pop() else { return Ok(None) };
+    let entries = identity_providers::read(on, &found.value.id, rows)?;
+    identity_providers::attach(&mut found.value, entries);
+    Ok(Some(found))
+}
+
+/// Reads a realm's own row, which starts with its id, `doc` and version.
 pub(crate) fn from_row(on: &impl ReadSource, sql: Sql, row: &Row) -> Result<Versioned<Realm>, Error> {
     let id = row.text(sql, 0)?;
     let value = doc::read_sealed(on.sealer(), "realm", &id, sql, row, 1)?;

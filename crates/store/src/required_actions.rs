@@ -3,7 +3,7 @@
 use keyraft_model::{RealmId, RequiredAction};
 
 use crate::{
-    Error, ReadSource, Tx, Versioned, bulk, changes::ChangeKind, doc, source::args, sql::statements,
+    Error, ReadSource, Tx, Versioned, bulk, doc, realm_journal::JournalEntry, source::args, sql::statements,
 };
 
 statements! {
@@ -58,5 +58,5 @@ pub async fn delete(tx: &Tx, realm: &RealmId, alias: &str) -> Result<bool, Error
 }
 
 fn touch(tx: &Tx, realm: &RealmId) {
-    tx.changed(ChangeKind::Realm, realm.as_str(), realm.as_str(), None);
+    tx.journal(realm.as_str(), JournalEntry::All);
 }

@@ -128,7 +128,7 @@ pub async fn insert(tx: &Tx, realm: &RealmId, revision: &Revision) -> Result<(),
         events::next_pos(),
         doc::write(revision)?,
     ];
-    tx.exec(INSERT, args).await.map(drop)
+    tx.defer(INSERT, args).await
 }
 
 /// Replaces a revision, apart from its number and time, unless its user no longer exists.
@@ -173,7 +173,7 @@ pub async fn list(
 
 /// Deletes the revisions about a user.
 pub(crate) async fn delete_of_user(tx: &Tx, realm: &RealmId, user: &UserId) -> Result<(), Error> {
-    tx.exec(DELETE_OF_USER, args![realm.as_str(), user.as_str()]).await.map(drop)
+    tx.defer(DELETE_OF_USER, args![realm.as_str(), user.as_str()]).await
 }
 
 /// Deletes the revisions of all realms that are older than `before`, in batches, and returns their number.

@@ -6,7 +6,8 @@ use keyraft_model::{ClientUuid, GroupId, RealmId, RoleId, ScopeId, UserId, workf
 use crate::{
     Error, ReadSource, Tx, bulk,
     changes::ChangeKind,
-    source::args,
+    realm_journal::JournalEntry,
+    source::{Row, args},
     sql::{Sql, statements},
     workflows,
 };
@@ -87,7 +88,7 @@ impl RolesOf<'_> {
             }
             Self::Client(_) => tx.changed(ChangeKind::Client, realm.as_str(), self.id(), None),
             Self::Group(_) | Self::Role(_) => tx.changed_part(realm.as_str(), self.id()),
-            Self::Scope(_) => tx.changed(ChangeKind::Realm, realm.as_str(), realm.as_str(), None),
+            Self::Scope(_) => tx.journal(realm.as_str(), JournalEntry::All),
         }
     }
 }
@@ -97,6 +98,16 @@ pub async fn list(on: &impl ReadSource, realm: &RealmId, owner: RolesOf<'_>) -> 
     let sql = owner.statements().list;
     let rows = on.rows(sql, args![realm.as_str(), owner.id()]).await?;
     rows.iter().map(|row| row.id(sql, 0)).collect()
+}
+
+/// Splits ordered rows into that of an owner, which has 0 in the third column, and the ids of its roles.
+pub(crate) fn split_owner(sql: Sql, rows: &[Row]) -> Result<Option<(&Row, Vec<RoleId>)>, Error> {
+    match rows.split_first() {
+        Some((owner, roles)) if owner.int(sql, 2)? == 0 => {
+            Ok(Some((owner, roles.iter().map(|row| row.id(sql, 0)).collect::<Result<_, _>>()?)))
+        }
+        _ => Ok(None),
+    }
 }
 
 /// Adds roles to a list, skipping those that are already on it.
@@ -145,12 +156,15 @@ pub(crate) async fn add_to_users<'a>(
 
 /// Removes roles from a list, skipping those that are not on it.
 pub async fn remove(tx: &Tx, realm: &RealmId, from: RolesOf<'_>, roles: &[RoleId]) -> Result<(), Error> {
+    let kind = EventKind::UserRoleRevoked;
+    let is_watched =
+        matches!(from, RolesOf::User(_)) && workflows::events::is_watched(tx, realm, kind).await?;
     for role in roles {
-        let removed =
-            tx.exec(from.statements().remove, args![realm.as_str(), from.id(), role.as_str()]).await?;
-        if removed > 0 && matches!(from, RolesOf::User(_)) {
-            workflows::events::record(tx, realm, EventKind::UserRoleRevoked, from.id(), role.as_str())
-                .await?;
+        let args = args![realm.as_str(), from.id(), role.as_str()];
+        if !is_watched {
+            tx.defer(from.statements().remove, args).await?;
+        } else if tx.exec(from.statements().remove, args).await? > 0 {
+            workflows::events::record(tx, realm, kind, from.id(), role.as_str()).await?;
         }
     }
     from.touch(tx, realm);

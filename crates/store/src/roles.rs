@@ -6,10 +6,9 @@ use keyraft_model::{RealmId, Role, RoleId, User};
 
 use crate::{
     Error, ReadSource, Tx, Versioned, bulk,
-    changes::ChangeKind,
     dependents::Rows,
     doc,
-    realm_journal::CompositeChange,
+    realm_journal::JournalEntry,
     role_lists,
     role_lists::RolesOf,
     source::{Row, args},
@@ -18,7 +17,9 @@ use crate::{
 
 statements! {
     LIST = "SELECT doc, ver FROM role WHERE realm_id = $1 ORDER BY client_id, name";
-    FIND = "SELECT doc, ver FROM role WHERE realm_id = $1 AND id = $2";
+    /// The role, with its version, and its composites.
+    FIND = "SELECT doc, ver, CAST(0 AS BIGINT) FROM role WHERE realm_id = $1 AND id = $2 \
+            UNION ALL SELECT child_id, 0, 1 FROM role_composite WHERE realm_id = $1 AND role_id = $2 ORDER BY 3, 1";
     FIND_ID = "SELECT id FROM role WHERE realm_id = $1 AND client_id = '' AND name = $2";
     COMPOSITES = "SELECT role_id, child_id FROM role_composite WHERE realm_id = $1 ORDER BY role_id, child_id";
     INSERT = "INSERT INTO role (realm_id, id, client_id, name, doc, ver) VALUES ($1, $2, $3, $4, $5, $6)";
@@ -55,9 +56,10 @@ pub async fn find(
     realm: &RealmId,
     id: &RoleId,
 ) -> Result<Option<Versioned<Role>>, Error> {
-    let Some(row) = on.row(FIND, args![realm.as_str(), id.as_str()]).await? else { return Ok(None) };
-    let mut role = from_row(FIND, &row)?;
-    role.value.composites = role_lists::list(on, realm, RolesOf::Role(id)).await?;
+    let rows = on.rows(FIND, args![realm.as_str(), id.as_str()]).await?;
+    let Some((row, composites)) = role_lists::split_owner(FIND, &rows)? else { return Ok(None) };
+    let mut role = from_row(FIND, row)?;
+    role.value.composites = composites;
     Ok(Some(role))
 }
 
@@ -100,8 +102,7 @@ pub async fn include_new(tx: &Tx, realm: &RealmId, parent: &RoleId, roles: &[Rol
     let mut rows = Vec::new();
     for role in roles {
         rows.push(args![realm.as_str(), parent.as_str(), role.id.as_str()]);
-        let change = CompositeChange { parent: parent.clone(), child: role.id.clone(), is_added: true };
-        tx.changed_composite(realm.as_str(), change);
+        changed_composite(tx, realm, parent.to_string(), &role.id);
     }
     bulk::insert(tx, INSERT_COMPOSITE, rows).await
 }
@@ -112,9 +113,8 @@ pub async fn include_new(tx: &Tx, realm: &RealmId, parent: &RoleId, roles: &[Rol
 /// [`Error::Conflict`] when `ver` is stale or the name is taken.
 pub async fn update(tx: &Tx, realm: &RealmId, role: &Role, ver: i64) -> Result<i64, Error> {
     let args = args![realm.as_str(), role.id.as_str(), ver, &role.name, to_doc(role)?];
-    let row = tx.row(UPDATE, args).await?.ok_or_else(|| Error::stale(UPDATE))?;
     tx.changed_part(realm.as_str(), role.id.as_str());
-    row.int(UPDATE, 0)
+    tx.defer_update(UPDATE, args, ver).await
 }
 
 /// Deletes a role with all its mappings, and returns whether it existed.
@@ -123,15 +123,13 @@ pub async fn update(tx: &Tx, realm: &RealmId, role: &Role, ver: i64) -> Result<i
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &RoleId) -> Result<bool, Error> {
     Rows::RoleMappings.delete_all(tx, realm, id.as_str()).await?;
     for parent in tx.rows(DELETE_CHILD, args![realm.as_str(), id.as_str()]).await? {
-        let change =
-            CompositeChange { parent: parent.id(DELETE_CHILD, 0)?, child: id.clone(), is_added: false };
-        tx.changed_composite(realm.as_str(), change);
+        changed_composite(tx, realm, parent.text(DELETE_CHILD, 0)?, id);
     }
     for group in tx.rows(DELETE_OF_GROUPS, args![realm.as_str(), id.as_str()]).await? {
         tx.changed_part(realm.as_str(), &group.text(DELETE_OF_GROUPS, 0)?);
     }
     if tx.exec(DELETE_OF_SCOPES, args![realm.as_str(), id.as_str()]).await? > 0 {
-        tx.changed(ChangeKind::Realm, realm.as_str(), realm.as_str(), None);
+        tx.journal(realm.as_str(), JournalEntry::All);
     }
     tx.exec(DELETE_OF_CLIENTS, args![realm.as_str(), id.as_str()]).await?;
     delete_for_replacement(tx, realm, id).await
@@ -156,6 +154,11 @@ pub async fn users_with(
     rows.iter()
         .map(|row| Ok(Versioned { value: doc::read(USERS_WITH, row, 0)?, ver: row.int(USERS_WITH, 1)? }))
         .collect()
+}
+
+fn changed_composite(tx: &Tx, realm: &RealmId, parent: String, child: &RoleId) {
+    tx.changed_part(realm.as_str(), child.as_str());
+    tx.journal(realm.as_str(), JournalEntry::Composite { parent, child: child.to_string() });
 }
 
 fn to_doc(role: &Role) -> Result<String, Error> {

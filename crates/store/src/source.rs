@@ -9,7 +9,7 @@ use sqlx::{
 use crate::{Error, Sealer, Sql, erased::BoxFuture};
 
 /// A statement's argument.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Arg {
     /// `TEXT`.
     Text(String),
@@ -17,6 +17,13 @@ pub enum Arg {
     Int(i64),
     /// `BOOLEAN`.
     Bool(bool),
+}
+
+impl Arg {
+    /// Returns the size of a text in bytes, and 0 for other values.
+    pub(crate) fn size(&self) -> usize {
+        if let Self::Text(text) = self { text.len() } else { 0 }
+    }
 }
 
 impl From<&str> for Arg {

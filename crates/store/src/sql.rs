@@ -9,7 +9,7 @@ pub struct Sql {
     pub text: &'static str,
     /// Whether the database caches its plan. A generic plan is bad for statements with many optional conditions, so
     /// those are planned for their arguments each time.
-    pub(crate) is_cached: bool,
+    pub is_cached: bool,
 }
 
 impl Sql {

@@ -10,7 +10,7 @@ use keyraft_model::{
 use crate::{
     Error, ReadSource, Tx, Versioned, bulk,
     changes::ChangeKind,
-    doc, organizations,
+    doc,
     resource_servers::cleanups::{self, DeletedEntity},
     source::{Arg, Row, args},
     sql::{Sql, statements},
@@ -24,6 +24,7 @@ mod bulk_insert;
 pub mod federated_identities;
 pub mod holdings;
 pub mod migrated;
+pub mod names;
 pub mod prefix_cache;
 pub mod search;
 pub mod statistics;
@@ -42,14 +43,15 @@ statements! {
     INSERT = "INSERT INTO usr (realm_id, id, username, email, email_unique, username_key, email_key, first_key, \
               last_key, service_client_id, created_ms, enabled, email_verified, doc, ver) \
               VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15)";
-    UPDATE = "UPDATE usr SET username = $3, email = $4, email_unique = $5, username_key = $6, email_key = $7, \
+    /// Users keep an address that they shared before the realm forbade it. The unique index has room for only one of them.
+    UPDATE = "UPDATE usr SET username = $3, email = $4, email_unique = CASE WHEN email = $4 AND email_unique = '' \
+               AND $5 <> '' AND EXISTS (SELECT 1 FROM usr other WHERE other.realm_id = $1 AND other.email_key = $7 \
+               AND other.email = $4 AND other.id <> $2) THEN '' ELSE $5 END, username_key = $6, email_key = $7, \
               first_key = $8, last_key = $9, service_client_id = $10, created_ms = $11, enabled = $12, \
               email_verified = $13, doc = $14, ver = ver + 1 \
                WHERE realm_id = $1 AND id = $2 AND ver = $15 RETURNING ver";
     DELETE = "DELETE FROM usr WHERE realm_id = $1 AND id = $2 \
               RETURNING username, email_key, first_key, last_key, service_client_id, ver";
-    FIND_NAMES = "SELECT username, email_key, first_key, last_key, service_client_id, email, email_unique FROM usr \
-                  WHERE realm_id = $1 AND id = $2 AND ver = $3";
     INSERT_ATTRIBUTE = "INSERT INTO usr_attr (realm_id, usr_id, name, pos, value_key, value_lc) \
                         VALUES ($1, $2, $3, $4, $5, $6)";
     DELETE_ATTRIBUTES = "DELETE FROM usr_attr WHERE realm_id = $1 AND usr_id = $2";
@@ -85,6 +87,13 @@ pub struct UserRecord {
     /// of an earlier release.
     #[serde(default)]
     pub credentials: Option<Vec<CredentialSummary>>,
+}
+
+impl Versioned<UserRecord> {
+    /// Returns the user alone, as [`update`] takes them.
+    pub fn to_user(&self) -> Versioned<User> {
+        Versioned { value: self.value.user.clone(), ver: self.ver }
+    }
 }
 
 /// Loads a user by id with roles, groups, consents and credential summaries, in one statement.
@@ -181,54 +190,41 @@ pub async fn list_after(
 /// # Errors
 /// [`Error::Conflict`] when the id, username or unique email address is taken.
 pub async fn insert(tx: &Tx, realm: &RealmId, user: &User, unique_email: bool) -> Result<i64, Error> {
-    let ver = Tx::first_ver();
-    let user = folded(user);
-    tx.exec(INSERT, row(realm, &user, unique_email, ver)?).await?;
-    insert_attributes(tx, realm, &user).await?;
-    federated_identities::replace(tx, realm, &user, true).await?;
-    for membership in &user.organizations {
-        organizations::join(tx, realm, &user.id, membership).await?;
-    }
-    if let Some(names) = Names::of(&user) {
-        name_changes::record(tx, realm, [names]).await?;
-        count_up(tx, realm, 1).await?;
-    }
+    let new = NewUser { user, credentials: &[], roles: &[], groups: &[], consents: &[] };
+    let ver = bulk_insert::insert_rows(tx, realm, &[new], unique_email).await?;
     tx.changed(ChangeKind::User, realm.as_str(), user.id.as_str(), Some(ver));
-    tx.provision(realm, &user.id);
     Ok(ver)
 }
 
-/// Updates a user, with the username and email address in lower case, and returns the new version.
+/// Replaces a user as they were read, with the username and email address in lower case, and returns the new version.
 ///
 /// # Errors
-/// [`Error::Conflict`] when `ver` is stale, or the username or unique email address is taken.
+/// [`Error::Conflict`] when `stored` is stale, or the username or unique email address is taken.
 pub async fn update(
     tx: &Tx,
     realm: &RealmId,
+    stored: &Versioned<User>,
     user: &User,
-    ver: i64,
     unique_email: bool,
 ) -> Result<i64, Error> {
+    let before = folded(&stored.value);
     let user = folded(user);
-    let before = tx.row(FIND_NAMES, args![realm.as_str(), user.id.as_str(), ver]).await?;
-    let before = before.ok_or_else(|| Error::stale(UPDATE))?;
-    // Users keep an address that they shared before the realm forbade it. The unique index has room for only one of them.
-    let email = user.email.as_deref().unwrap_or_default();
-    let may_be_shared = before.text(FIND_NAMES, 5)? == email && before.text(FIND_NAMES, 6)?.is_empty();
-    let before = Names::of_row(FIND_NAMES, &before)?;
-    let unique_email =
-        unique_email && !(may_be_shared && list_by_email(tx, realm, email, 2).await?.len() > 1);
-    let names = Names::of(&user);
-    if names != before {
-        name_changes::record(tx, realm, before.into_iter().chain(names)).await?;
-    }
     let mut args = args![realm.as_str(), user.id.as_str()];
     args.extend(columns(&user, unique_email)?);
-    args.push(Arg::Int(ver));
-    let ver = tx.row(UPDATE, args).await?.ok_or_else(|| Error::stale(UPDATE))?.int(UPDATE, 0)?;
-    tx.exec(DELETE_ATTRIBUTES, args![realm.as_str(), user.id.as_str()]).await?;
-    insert_attributes(tx, realm, &user).await?;
-    federated_identities::replace(tx, realm, &user, false).await?;
+    args.push(Arg::Int(stored.ver));
+    let ver = tx.defer_update(UPDATE, args, stored.ver).await?;
+    let names = [&before, &user].map(Names::of);
+    if names[0] != names[1] {
+        name_changes::record(tx, realm, names.into_iter().flatten()).await?;
+    }
+    let [old, new] = [&before, &user].map(|user| attributes(realm, user));
+    if old != new {
+        if !old.is_empty() {
+            tx.defer(DELETE_ATTRIBUTES, args![realm.as_str(), user.id.as_str()]).await?;
+        }
+        bulk::insert(tx, INSERT_ATTRIBUTE, new).await?;
+    }
+    federated_identities::replace(tx, realm, Some(&before), &user).await?;
     tx.changed(ChangeKind::User, realm.as_str(), user.id.as_str(), Some(ver));
     tx.provision(realm, &user.id);
     Ok(ver)
@@ -237,6 +233,7 @@ pub async fn update(
 /// Deletes a user with all their rows, and returns whether they existed.
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &UserId) -> Result<bool, Error> {
     let Some(row) = tx.row(DELETE, args![realm.as_str(), id.as_str()]).await? else { return Ok(false) };
+    cleanups::record(tx, realm, &DeletedEntity::User(id.clone())).await?;
     if let Some(names) = Names::of_row(DELETE, &row)? {
         name_changes::record(tx, realm, [names]).await?;
         count_up(tx, realm, -1).await?;
@@ -244,7 +241,6 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &UserId) -> Result<bool, Error
     crate::sessions::sign_ins::delete(tx, realm, id).await?;
     crate::revisions::delete_of_user(tx, realm, id).await?;
     workflows::runs::delete_of_resource(tx, realm, id.as_str()).await?;
-    cleanups::record(tx, realm, &DeletedEntity::User(id.clone())).await?;
     tx.changed(ChangeKind::User, realm.as_str(), id.as_str(), Some(Tx::deleted_ver(row.int(DELETE, 5)?)));
     tx.provision(realm, id);
     Ok(true)
@@ -261,15 +257,12 @@ pub async fn groups(on: &impl ReadSource, realm: &RealmId, id: &UserId) -> Resul
 /// # Errors
 /// [`Error::Unavailable`]; [`Error::Corrupt`] when there is no such user.
 pub async fn join_group(tx: &Tx, realm: &RealmId, id: &UserId, group: &GroupId) -> Result<(), Error> {
-    if tx.exec(JOIN_GROUP, args![realm.as_str(), id.as_str(), group.as_str()]).await? > 0 {
-        workflows::events::record(
-            tx,
-            realm,
-            EventKind::UserGroupMembershipAdded,
-            id.as_str(),
-            group.as_str(),
-        )
-        .await?;
+    let kind = EventKind::UserGroupMembershipAdded;
+    let args = args![realm.as_str(), id.as_str(), group.as_str()];
+    if !workflows::events::is_watched(tx, realm, kind).await? {
+        tx.defer(JOIN_GROUP, args).await?;
+    } else if tx.exec(JOIN_GROUP, args).await? > 0 {
+        workflows::events::record(tx, realm, kind, id.as_str(), group.as_str()).await?;
     }
     touch(tx, realm, id);
     tx.provision(realm, id);
@@ -334,10 +327,6 @@ fn columns(user: &User, unique_email: bool) -> Result<Vec<Arg>, Error> {
     ])
 }
 
-async fn insert_attributes(tx: &Tx, realm: &RealmId, user: &User) -> Result<(), Error> {
-    bulk::insert(tx, INSERT_ATTRIBUTE, attributes(realm, user)).await
-}
-
 /// Returns the rows of a user's attributes.
 fn attributes(realm: &RealmId, user: &User) -> Vec<Vec<Arg>> {
     let of = |(name, values): (&String, &Vec<String>)| {
@@ -365,7 +354,7 @@ pub fn external_only(mut query: UserQuery) -> UserQuery {
 /// Adjusts a realm's user count.
 async fn count_up(tx: &Tx, realm: &RealmId, delta: i64) -> Result<(), Error> {
     if delta != 0 {
-        tx.exec(COUNT_UP, args![realm.as_str(), tx.counter_bucket(), delta]).await?;
+        tx.defer(COUNT_UP, args![realm.as_str(), tx.counter_bucket(), delta]).await?;
     }
     Ok(())
 }

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Db, Error, ReadSource, Sql, Tx, bulk, doc,
+    due::{self, first_due},
     source::{Row, args},
     sql::statements,
 };
@@ -31,11 +32,8 @@ statements! {
     UPDATE = "UPDATE webhook_message SET state = $5, due_ms = $6, doc = $7 \
               WHERE realm_id = $1 AND endpoint_id = $2 AND id = $3 AND due_ms = $4 AND at_ms = $8";
     DELETE = "DELETE FROM webhook_message WHERE realm_id = $1 AND endpoint_id = $2 AND id = $3 AND at_ms = $4";
-    /// The inner condition on `due_ms` keeps the log unread if the planner turns the subquery into a join.
-    QUEUES_DUE = "SELECT realm_id, id, oldest FROM (SELECT c.realm_id, c.id, (SELECT m.due_ms FROM webhook_message m \
-                  WHERE m.realm_id = c.realm_id AND m.endpoint_id = c.id AND m.due_ms >= $2 AND m.due_ms <= $3 \
-                  ORDER BY m.due_ms LIMIT 1) AS oldest FROM component c WHERE c.kind IN ($1, $4)) AS page \
-                  WHERE oldest IS NOT NULL";
+    ENDPOINTS = "SELECT realm_id, id FROM component WHERE kind IN ($1, $2)";
+    QUEUES_DUE = first_due!("webhook_message", "endpoint_id");
     /// `~` sorts after every id, so this steps over a queue without reading it.
     NEXT_QUEUE = "SELECT realm_id, endpoint_id FROM webhook_message WHERE (realm_id, endpoint_id, id) > ($1, $2, '~') \
                   ORDER BY realm_id, endpoint_id, id LIMIT 1";
@@ -275,8 +273,11 @@ pub async fn queues_due(
     kinds: [&str; 2],
     (from, to): (UnixMs, UnixMs),
 ) -> Result<Vec<(WebhookQueue, UnixMs)>, Error> {
-    let rows = on.rows(QUEUES_DUE, args![kinds[0], from.0, to.0, kinds[1]]).await?;
-    rows.iter().map(|row| Ok((queue_from_row(QUEUES_DUE, row)?, UnixMs(row.int(QUEUES_DUE, 2)?)))).collect()
+    let rows = on.rows(ENDPOINTS, args![kinds[0], kinds[1]]).await?;
+    let queue = |row: &Row| Ok((row.text(ENDPOINTS, 0)?, row.text(ENDPOINTS, 1)?));
+    let queues = rows.iter().map(queue).collect::<Result<Vec<_>, Error>>()?;
+    let found = due::find(on, QUEUES_DUE, &queues, [from, to]).await?.into_iter();
+    Ok(found.map(|due| (WebhookQueue { realm: due.realm, endpoint: due.owner }, due.first)).collect())
 }
 
 /// Returns the next queue that has a message, whether or not its endpoint exists. The default precedes all queues.

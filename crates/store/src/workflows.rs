@@ -4,9 +4,17 @@ pub mod candidates;
 pub mod events;
 pub mod runs;
 
+use std::collections::BTreeSet;
+
 use keyraft_model::{ComponentId, RealmId, UnixMs};
 
-use crate::{Db, Error, ReadSource, Tx, source::args, sql::statements};
+use crate::{
+    Db, Error, ReadSource, Tx,
+    changes::ChangeKind,
+    due::{self, first_due},
+    source::args,
+    sql::statements,
+};
 
 statements! {
     PUT = "INSERT INTO workflow (realm_id, id, approval, resume_ms, search_ms, search_after, search_found) \
@@ -15,11 +23,10 @@ statements! {
             AND workflow.search_ms < excluded.search_ms THEN workflow.search_ms ELSE excluded.search_ms END";
     LIST = "SELECT w.id, w.approval, w.search_ms, w.search_after, w.search_found, COALESCE(r.ver, 0), w.resume_ms \
             FROM workflow w LEFT JOIN realm r ON r.id = w.realm_id WHERE w.realm_id = $1 ORDER BY w.id";
-    /// `min` makes each subquery one step in an index, where `EXISTS` may be planned as a scan.
-    BUSY_REALMS = "SELECT DISTINCT w.realm_id FROM workflow w \
-        WHERE (SELECT min(e.at_ms) FROM workflow_event e WHERE e.realm_id = w.realm_id) IS NOT NULL \
-        OR (w.resume_ms <= $1 AND (w.search_ms <= $1 OR (SELECT min(x.due_ms) FROM workflow_run x \
-         WHERE x.realm_id = w.realm_id AND x.workflow_id = w.id) <= $1))";
+    SCHEDULES = "SELECT realm_id, id, resume_ms, search_ms FROM workflow";
+    RUNS_DUE = first_due!("workflow_run", "workflow_id");
+    /// It steps over the events of a realm without reading them.
+    NEXT_WITH_EVENTS = "SELECT realm_id FROM workflow_event WHERE realm_id > $1 ORDER BY realm_id LIMIT 1";
     REALMS = "SELECT DISTINCT realm_id FROM workflow ORDER BY realm_id";
     PAUSE = "UPDATE workflow SET resume_ms = $4 WHERE realm_id = $1 AND id = $2 AND approval = $3";
     SEARCHED = "UPDATE workflow SET search_ms = $6, search_after = $7, search_found = $8 \
@@ -75,13 +82,20 @@ pub async fn approve(tx: &Tx, realm: &RealmId, approval: &WorkflowApproval) -> R
     let WorkflowApproval { workflow, doc, search_at } = approval;
     let sealed =
         tx.sealer().seal(TABLE, &format!("{realm}/{workflow}"), "approval", doc).map_err(Error::Seal)?;
+    raise_realm(tx, realm);
     tx.exec(PUT, args![realm.as_str(), workflow.as_str(), sealed, search_at.0]).await.map(drop)
 }
 
 /// Withdraws the approval of a deleted workflow and deletes a batch of its runs. [`purge`] deletes the rest.
 pub async fn retire(tx: &Tx, realm: &RealmId, id: &ComponentId) -> Result<(), Error> {
+    raise_realm(tx, realm);
     tx.exec(PUT, args![realm.as_str(), id.as_str(), "", 0_i64]).await?;
     runs::delete_batch(tx, realm, id).await.map(drop)
+}
+
+/// Lets [`WorkflowState::realm_ver`] show that a view of the realm lacks this change.
+fn raise_realm(tx: &Tx, realm: &RealmId) {
+    tx.changed(ChangeKind::Realm, realm.as_str(), realm.as_str(), None);
 }
 
 /// Deletes a batch of the rows of a deleted workflow, and its state with the last one.
@@ -124,7 +138,27 @@ pub async fn realms(db: &Db) -> Result<Vec<RealmId>, Error> {
 
 /// Returns the realms that have an event, a step or a search to attend to.
 pub async fn busy_realms(db: &Db, now: UnixMs) -> Result<Vec<RealmId>, Error> {
-    db.rows(BUSY_REALMS, args![now.0]).await?.iter().map(|row| row.id(BUSY_REALMS, 0)).collect()
+    let mut realms = BTreeSet::new();
+    let mut busy = BTreeSet::new();
+    let mut active = Vec::new();
+    for row in db.rows(SCHEDULES, args![]).await? {
+        let realm = row.text(SCHEDULES, 0)?;
+        if row.int(SCHEDULES, 2)? <= now.0 {
+            busy.extend((row.int(SCHEDULES, 3)? <= now.0).then(|| RealmId::from(realm.as_str())));
+            active.push((realm.clone(), row.text(SCHEDULES, 1)?));
+        }
+        realms.insert(realm);
+    }
+    let mut after = String::new();
+    while realms.last().is_some_and(|last| after < *last)
+        && let Some(row) = db.row(NEXT_WITH_EVENTS, args![&after]).await?
+    {
+        after = row.text(NEXT_WITH_EVENTS, 0)?;
+        busy.extend(realms.get(&after).map(|realm| RealmId::from(realm.as_str())));
+    }
+    let due = due::find(db, RUNS_DUE, &active, [UnixMs(i64::MIN), now]).await?;
+    busy.extend(due.into_iter().map(|queue| queue.realm));
+    Ok(busy.into_iter().collect())
 }
 
 /// Hides a workflow's steps and searches from [`busy_realms`] until a time, or until it is saved.

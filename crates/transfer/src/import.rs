@@ -12,7 +12,7 @@ use keyraft_crypto::{
     password::{HashParameters, Hasher},
     random,
 };
-use keyraft_model::{ClientUuid, Conflict, Credential, Realm, RealmId, UnixMs, credential_type};
+use keyraft_model::{ClientUuid, Conflict, Credential, RealmId, UnixMs, credential_type};
 use keyraft_realm::{admin_roles::MASTER, policies::password::PasswordPolicy};
 use keyraft_store::{
     Db, Error as StoreError, Isolation, Tx, clients as client_rows, realms, roles as role_rows,
@@ -259,8 +259,7 @@ async fn link_management_client(tx: &Tx, master: &RealmId, id: &RealmId) -> Resu
         None => add_admin_client(tx, master, &found.value.name).await?,
     };
     if found.value.master_admin_client != client {
-        let realm = Realm { master_admin_client: client, ..found.value };
-        realms::update(tx, &realm, found.ver).await?;
+        realms::set_master_admin_client(tx, id, client).await?;
     }
     Ok(())
 }

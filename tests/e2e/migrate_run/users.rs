@@ -73,18 +73,12 @@ async fn a_repeat_undoes_changes_on_keyraft_even_if_the_users_version_stays() ->
     let mia = it.user("mia").await?.0.user;
     let ned = it.user("ned").await?.0.user;
     let held = credentials::list(&it.db, &realm, &mia.id).await?.remove(0);
-    let ver = users::find(&it.db, &realm, &ned.id).await?.context("ned")?.ver;
+    let stored = users::find(&it.db, &realm, &ned.id).await?.context("ned")?;
     let tested = it.db.write(async |tx| {
         let counted = Credential { credential_data: "{}".into(), ..held.value.clone() };
         credentials::update_without_invalidation(&tx, &realm, &mia.id, &counted, held.ver).await?;
-        users::update(
-            &tx,
-            &realm,
-            &User { username: "edward".into(), email: None, ..ned.clone() },
-            ver,
-            true,
-        )
-        .await?;
+        let renamed = User { username: "edward".into(), email: None, ..ned.clone() };
+        users::update(&tx, &realm, &stored, &renamed, true).await?;
         users::insert(&tx, &realm, &User { id: "tester".into(), ..ned.clone() }, true).await?;
         roles::delete(&tx, &realm, &"rare".into()).await?;
         Ok::<_, Error>(())

@@ -1,4 +1,5 @@
-//! Takes over the realms that a migration wrote: raises the cluster version, reloads each realm and opens it.
+//! Does what the database asks for and a later cluster version permits: begins a requested storage layout, and reloads and
+//! opens the realms that a migration wrote.
 //!
 //! Every step may be repeated, so a new leader starts again from what the database says. This runs before the batch of a
 //! round, because the database drops a closed realm's rows.
@@ -11,7 +12,7 @@ use super::{
 };
 use crate::{
     Error,
-    backing::MigratedRealms,
+    backing::{LayoutState, MigratedRealms},
     command::{Command, CommandOutcome, Reload, Reloading},
     machine::Body,
     row::LogVersion,
@@ -34,7 +35,7 @@ pub(super) enum HandOver {
 }
 
 impl Writer {
-    /// Reloads and opens the realms of finished runs, as far as the cluster version allows.
+    /// Begins a requested layout and opens the realms of finished runs, as far as the cluster version allows.
     pub(super) async fn take_over_realms(&mut self) -> Result<(), RoundError> {
         let changes = self.shared.changes_seq();
         if matches!(self.hand_over, HandOver::Checked(at, seen) if seen == changes && at.elapsed() < CHECK) {
@@ -42,8 +43,18 @@ impl Writer {
         }
         let read_at = self.view().position();
         let MigratedRealms { written, stored_until, is_any_open } = self.backing.migrations().await?;
-        let needed = if written.is_empty() && !is_any_open { versions::FIRST } else { versions::MIGRATION };
-        if !self.reach_version(needed).await? && !written.is_empty() {
+        let layout = self.backing.layout().await?;
+        let needed = match layout {
+            LayoutState::Requested | LayoutState::Latest => versions::LAYOUT,
+            LayoutState::Earlier if written.is_empty() && !is_any_open => versions::FIRST,
+            LayoutState::Earlier => versions::MIGRATION,
+        };
+        let version = self.reach_version(needed).await?;
+        if layout == LayoutState::Requested && version >= needed {
+            self.backing.finalize_layout().await?;
+            tracing::info!("began the latest storage layout; earlier releases no longer start");
+        }
+        if version < versions::MIGRATION && !written.is_empty() {
             if !matches!(self.hand_over, HandOver::Blocked) {
                 tracing::info!(
                     "migrated realms open once every member is up and supports cluster version {needed}"
@@ -63,19 +74,20 @@ impl Writer {
             self.backing.open_realm(reload.realm.clone(), reload.run, floor).await?;
             tracing::info!(realm = %reload.realm, "reloaded the sessions of a migrated realm");
         }
-        self.hand_over = HandOver::Checked(Instant::now(), changes);
+        let is_waiting = layout == LayoutState::Requested && version < needed;
+        self.hand_over = if is_waiting { HandOver::Due } else { HandOver::Checked(Instant::now(), changes) };
         Ok(())
     }
 
-    /// Asks for a cluster version, and returns whether the cluster has it.
-    async fn reach_version(&self, needed: u32) -> Result<bool, Error> {
+    /// Asks for a cluster version, and returns the one that the cluster has.
+    async fn reach_version(&self, needed: u32) -> Result<u32, Error> {
         self.shared.set_needed_version(needed);
-        let is_reached = || self.shared.read().cluster_version >= needed;
+        let version = || self.shared.read().cluster_version;
         // In a group, `members` knows what each member supports, and raises it.
-        if self.proposer.peers.is_none() && !is_reached() {
+        if self.proposer.peers.is_none() && version() < needed {
             self.proposer.propose(Body::Version(needed)).await?;
         }
-        Ok(is_reached())
+        Ok(version())
     }
 
     /// Returns the version at which a realm was reloaded; `None` if the database must be read again.

@@ -11,7 +11,9 @@ use std::{
 use futures::future::BoxFuture;
 use keyraft_cluster::{
     Cluster, ClusterSettings,
-    backing::{Backing, BackingError, BatchOutcome, FoundRows, MigratedRealms, RowBatch, SessionOwner},
+    backing::{
+        Backing, BackingError, BatchOutcome, FoundRows, LayoutState, MigratedRealms, RowBatch, SessionOwner,
+    },
     row::{BackingRow, LogVersion},
     session::SessionKind,
 };
@@ -78,6 +80,14 @@ impl Backing for Position {
         _: usize,
     ) -> BoxFuture<'_, Result<Vec<BackingRow>, BackingError>> {
         Box::pin(async { Ok(Vec::new()) })
+    }
+
+    fn layout(&self) -> BoxFuture<'_, Result<LayoutState, BackingError>> {
+        Box::pin(async { Ok(LayoutState::Earlier) })
+    }
+
+    fn finalize_layout(&self) -> BoxFuture<'_, Result<(), BackingError>> {
+        unreachable!("no layout is requested")
     }
 
     fn migrations(&self) -> BoxFuture<'_, Result<MigratedRealms, BackingError>> {

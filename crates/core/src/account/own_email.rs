@@ -100,12 +100,12 @@ impl Core {
             Box::pin(self.update_own_entry(realm, &record.user, &changed)).await?;
         }
         self.write(async |tx| {
-            let mut found =
-                users::find(&tx, realm_id, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
+            let found = users::find(&tx, realm_id, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
             let values = validate(realm, &found.value, scopes, new)?;
             names::are_free(&tx, realm, &values, Some(user)).await?;
-            apply(realm, &mut found.value, change, new)?;
-            users::update(&tx, realm_id, &found.value, found.ver, !realm.duplicate_emails_allowed).await?;
+            let mut changed = found.value.clone();
+            apply(realm, &mut changed, change, new)?;
+            users::update(&tx, realm_id, &found, &changed, !realm.duplicate_emails_allowed).await?;
             Ok::<_, Error>(())
         })
         .await

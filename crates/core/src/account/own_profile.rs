@@ -39,7 +39,7 @@ impl Core {
         self.write(async |tx| {
             let found = users::find(&tx, realm_id, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
             if let Some(changed) = updated(&tx, realm, &found.value, scopes, update).await? {
-                users::update(&tx, realm_id, &changed, found.ver, !realm.duplicate_emails_allowed).await?;
+                users::update(&tx, realm_id, &found, &changed, !realm.duplicate_emails_allowed).await?;
             }
             Ok::<_, Error>(())
         })

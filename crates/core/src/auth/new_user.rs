@@ -11,10 +11,10 @@ use keyraft_model::{
     workflow::EventKind,
 };
 use keyraft_realm::{federation, representation::merge::invalid, user_profile};
-use keyraft_store::{Tx, credentials, invitations, organizations, role_lists, users, workflows};
+use keyraft_store::{Tx, invitations, organizations, users, workflows};
 
 use crate::{
-    Core, Error, RealmView, RolesOf, UserRecord,
+    Core, Error, RealmView, UserRecord,
     auth::removal::was_removed,
     broker::users::require_unlinked,
     identity::{actor::Actor, audit::Audit},
@@ -44,6 +44,16 @@ impl UserOrigin<'_> {
                 realm.required_actions.iter().filter(|action| action.enabled && action.default_action);
             prepend(&mut record.user.required_actions, actions.map(|action| action.alias.clone()).collect());
         }
+    }
+
+    /// Does what precedes the user's rows in their transaction.
+    async fn begin(self, tx: &Tx, realm: &RealmView, user: &User) -> Result<(), Error> {
+        self.claim(tx, realm, user).await?;
+        // As in Keycloak, a user who is copied from a directory is not new.
+        if !matches!(self, Self::Directory) {
+            workflows::events::record(tx, &realm.id, EventKind::UserCreated, user.id.as_str(), "").await?;
+        }
+        Ok(())
     }
 
     /// Consumes what entitles the user to an account, so that of two concurrent requests one fails.
@@ -97,17 +107,26 @@ impl NewUser {
 
     /// Writes the user with their roles, groups and credentials.
     pub async fn insert(&self, tx: &Tx, realm: &RealmView, held: &[Credential]) -> Result<(), Error> {
-        let realm_id = &realm.id;
+        Ok(users::insert_all(tx, &realm.id, &[self.rows(held)], !realm.duplicate_emails_allowed).await?)
+    }
+
+    /// Writes users whom an administrator creates with random ids, in a realm without a directory.
+    pub async fn insert_all(
+        tx: &Tx,
+        realm: &RealmView,
+        origin: UserOrigin<'_>,
+        all: &[(Self, Vec<Credential>)],
+    ) -> Result<(), Error> {
+        for (new, _) in all {
+            origin.begin(tx, realm, &new.0.user).await?;
+        }
+        let rows: Vec<_> = all.iter().map(|(new, held)| new.rows(held)).collect();
+        Ok(users::insert_generated(tx, &realm.id, &rows, !realm.duplicate_emails_allowed).await?)
+    }
+
+    fn rows<'a>(&'a self, credentials: &'a [Credential]) -> users::NewUser<'a> {
         let UserRecord { user, roles, groups, .. } = &self.0;
-        users::insert(tx, realm_id, user, !realm.duplicate_emails_allowed).await?;
-        role_lists::add(tx, realm_id, RolesOf::User(&user.id), roles).await?;
-        for group in groups {
-            users::join_group(tx, realm_id, &user.id, group).await?;
-        }
-        for credential in held {
-            credentials::insert(tx, realm_id, &user.id, credential).await?;
-        }
-        Ok(())
+        users::NewUser { user, credentials, roles, groups, consents: &[] }
     }
 }
 
@@ -139,12 +158,7 @@ impl Core {
         held.retain(|credential| credential.kind != PASSWORD || entry.is_none() || password.is_none());
         let user = &new.0.user;
         let written = self.write_audited(audit, async |tx| {
-            origin.claim(&tx, realm, user).await?;
-            // As in Keycloak, a user who is copied from a directory is not new.
-            if !matches!(origin, UserOrigin::Directory) {
-                workflows::events::record(&tx, &realm.id, EventKind::UserCreated, user.id.as_str(), "")
-                    .await?;
-            }
+            origin.begin(&tx, realm, user).await?;
             new.insert(&tx, realm, &held).await
         });
         let written = match written.await {

@@ -209,14 +209,15 @@ impl Core {
         let id = &realm.id;
         let unique_email = !realm.duplicate_emails_allowed;
         self.write_audited(audit, async |tx| {
-            let Some(mut found) = users::find(&tx, id, user).await? else { return Ok(()) };
+            let Some(found) = users::find(&tx, id, user).await? else { return Ok(()) };
             replace(&tx, id, user, &credential, &policy, now).await?;
-            federation::leave_store(realm, &mut found.value);
-            found.value.required_actions.retain(|action| action != UPDATE_PASSWORD);
+            let mut changed = found.value.clone();
+            federation::leave_store(realm, &mut changed);
+            changed.required_actions.retain(|action| action != UPDATE_PASSWORD);
             if temporary {
-                found.value.required_actions.push(UPDATE_PASSWORD.to_owned());
+                changed.required_actions.push(UPDATE_PASSWORD.to_owned());
             }
-            users::update(&tx, id, &found.value, found.ver, unique_email).await?;
+            users::update(&tx, id, &found, &changed, unique_email).await?;
             Ok::<_, keyraft_store::Error>(())
         })
         .await?;

@@ -197,9 +197,10 @@ impl Core {
                 return Ok(true);
             }
             trusted_devices::delete_and_revoke(&tx, realm_id, user, &set.id).await?;
-            if let Some(mut found) = users::find(&tx, realm_id, user).await? {
-                require_new_set(&mut found.value);
-                users::update(&tx, realm_id, &found.value, found.ver, unique_email).await?;
+            if let Some(found) = users::find(&tx, realm_id, user).await? {
+                let mut changed = found.value.clone();
+                require_new_set(&mut changed);
+                users::update(&tx, realm_id, &found, &changed, unique_email).await?;
             }
             Ok::<_, Error>(true)
         })

@@ -130,9 +130,10 @@ impl Core {
         let id = &realm.id;
         let unique_email = !realm.duplicate_emails_allowed;
         self.write_audited(audit, async |tx| {
-            if let Some(mut found) = users::find(&tx, id, user).await? {
-                change(&mut found.value);
-                users::update(&tx, id, &found.value, found.ver, unique_email).await?;
+            if let Some(found) = users::find(&tx, id, user).await? {
+                let mut changed = found.value.clone();
+                change(&mut changed);
+                users::update(&tx, id, &found, &changed, unique_email).await?;
             }
             Ok::<_, keyraft_store::Error>(())
         })

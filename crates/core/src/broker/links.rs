@@ -164,14 +164,14 @@ impl Core {
         let has_credential = self.has_own_credential(realm, user).await?;
         // The check is part of the transaction, so that parallel requests cannot remove the last two links.
         let removal = self.write(async |tx| {
-            let Some(mut found) = users::find(&tx, &realm.id, user).await? else {
+            let Some(found) = users::find(&tx, &realm.id, user).await? else {
                 return Ok(Err(UnlinkRefusal::NotLinked));
             };
             let link = removable(realm, &found.value, alias, has_credential);
             if link.is_ok() {
-                found.value.remove_federated_identity(alias);
-                users::update(&tx, &realm.id, &found.value, found.ver, !realm.duplicate_emails_allowed)
-                    .await?;
+                let mut changed = found.value.clone();
+                changed.remove_federated_identity(alias);
+                users::update(&tx, &realm.id, &found, &changed, !realm.duplicate_emails_allowed).await?;
             }
             Ok::<_, keyraft_store::Error>(link)
         });

@@ -153,7 +153,7 @@ impl Core {
         self.write(async |tx| {
             require_unlinked(&tx, realm, provider, identity, user).await?;
             let found = users::find(&tx, &realm.id, user).await?;
-            let mut found = found
+            let found = found
                 .filter(|found| found.value.service_account_client.is_none())
                 .ok_or(Error::NotFound(EntityKind::User))?;
             let is_other = |old: FederatedIdentity| {
@@ -162,9 +162,10 @@ impl Core {
             if !replaces && found.value.federated_identities().any(is_other) {
                 return Err(conflict(&provider.alias));
             }
-            found.value.remove_federated_identity(&provider.alias);
-            found.value.add_federated_identity(link);
-            users::update(&tx, &realm.id, &found.value, found.ver, !realm.duplicate_emails_allowed).await?;
+            let mut changed = found.value.clone();
+            changed.remove_federated_identity(&provider.alias);
+            changed.add_federated_identity(link);
+            users::update(&tx, &realm.id, &found, &changed, !realm.duplicate_emails_allowed).await?;
             role_lists::add(&tx, &realm.id, RolesOf::User(user), read_token).await?;
             Ok(())
         })

@@ -334,7 +334,7 @@ async fn update(tx: &Tx, realm: &RealmView, source: Source<'_>, id: &UserId) -> 
     let after = source.known_user(realm, &found.value);
     if after.user != before.user {
         check_names(&after.user)?;
-        users::update(tx, realm_id, &after.user, found.ver, !realm.duplicate_emails_allowed).await?;
+        users::update(tx, realm_id, &found.to_user(), &after.user, !realm.duplicate_emails_allowed).await?;
     }
     for group in without(&before.groups, &after.groups) {
         users::leave_group(tx, realm_id, id, &group).await?;

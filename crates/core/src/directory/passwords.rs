@@ -104,18 +104,19 @@ impl Core {
         let realm_id = &realm.id;
         let version = &random::uuid();
         self.write_audited(audit, async |tx| {
-            let Some(mut found) = users::find(&tx, realm_id, id).await? else { return Ok(()) };
+            let Some(found) = users::find(&tx, realm_id, id).await? else { return Ok(()) };
             trusted_devices::revoke_all(&tx, realm_id, id).await?;
             for held in credentials::list(&tx, realm_id, id).await? {
                 if matches!(held.value.kind.as_str(), PASSWORD | PASSWORD_HISTORY) {
                     credentials::delete(&tx, realm_id, id, &held.value.id).await?;
                 }
             }
+            let mut changed = found.value.clone();
             // Voids reset links and logins in progress, as a change of a stored password does.
-            found.value.extra.insert(PASSWORD_VERSION.into(), version.as_str().into());
-            found.value.required_actions.retain(|action| action != UPDATE_PASSWORD);
-            found.value.required_actions.extend(new.temporary.then(|| UPDATE_PASSWORD.to_owned()));
-            users::update(&tx, realm_id, &found.value, found.ver, !realm.duplicate_emails_allowed).await?;
+            changed.extra.insert(PASSWORD_VERSION.into(), version.as_str().into());
+            changed.required_actions.retain(|action| action != UPDATE_PASSWORD);
+            changed.required_actions.extend(new.temporary.then(|| UPDATE_PASSWORD.to_owned()));
+            users::update(&tx, realm_id, &found, &changed, !realm.duplicate_emails_allowed).await?;
             Ok::<_, keyraft_store::Error>(())
         })
         .await?;

@@ -82,20 +82,20 @@ impl Core {
             let realm_id = &realm.id;
             let id = &user.id;
             let written = self.write(async |tx| {
-                let Some(mut found) = users::find(&tx, realm_id, id).await? else { return Ok(Err(None)) };
+                let Some(found) = users::find(&tx, realm_id, id).await? else { return Ok(Err(None)) };
                 let held = credentials::list(&tx, realm_id, id).await?;
                 let current = held.into_iter().map(|row| row.value).find(|held| held.kind == PASSWORD);
                 if current.as_ref() != stored {
                     return Ok(Err(current));
                 }
                 passwords::replace(&tx, realm_id, id, credential, policy, now).await?;
-                let actions = &mut found.value.required_actions;
+                let mut changed = found.value.clone();
+                let actions = &mut changed.required_actions;
                 if must_change && !actions.iter().any(|action| action == UPDATE_PASSWORD) {
                     actions.push(UPDATE_PASSWORD.to_owned());
                 }
-                federation::leave_store(realm, &mut found.value);
-                users::update(&tx, realm_id, &found.value, found.ver, !realm.duplicate_emails_allowed)
-                    .await?;
+                federation::leave_store(realm, &mut changed);
+                users::update(&tx, realm_id, &found, &changed, !realm.duplicate_emails_allowed).await?;
                 Ok::<_, keyraft_store::Error>(Ok(()))
             });
             match written.await? {

@@ -11,7 +11,7 @@ pub async fn join(
     tx: &Tx,
     view: &RealmView,
     id: &OrganizationId,
-    mut found: Versioned<User>,
+    found: Versioned<User>,
     managed: bool,
 ) -> Result<(), Error> {
     let realm = &view.id;
@@ -22,8 +22,9 @@ pub async fn join(
     }
     let membership = Membership { id: id.clone(), managed };
     organizations::join(tx, realm, &found.value.id, &membership).await?;
-    found.value.organizations.push(membership);
-    users::update(tx, realm, &found.value, found.ver, unique_email).await?;
+    let mut member = found.value.clone();
+    member.organizations.push(membership);
+    users::update(tx, realm, &found, &member, unique_email).await?;
     Ok(())
 }
 

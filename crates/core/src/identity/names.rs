@@ -1,8 +1,11 @@
 //! Checks that a username and email address are unique. With email login, a username can conflict with another user's
 //! email address.
 
-use keyraft_model::{Conflict, MultiAttributes, RealmId, User, UserId, text as fold, user_attribute};
-use keyraft_store::{ReadSource, Versioned, users};
+use keyraft_model::{Conflict, MultiAttributes, RealmId, UserId, text as fold, user_attribute};
+use keyraft_store::{
+    ReadSource,
+    users::{self, names::NameHolders},
+};
 
 use crate::{Core, Error, RealmView};
 
@@ -24,21 +27,24 @@ pub(crate) async fn are_free(
     let email = first(user_attribute::EMAIL).filter(|email| !email.is_empty());
     let username =
         if settings.registration_email_as_username { email.clone() } else { first(user_attribute::USERNAME) };
-    let is_other = |found: Option<Versioned<User>>| found.is_some_and(|user| Some(&user.value.id) != own);
-    if let Some(email) = email.filter(|_| !settings.duplicate_emails_allowed) {
-        let is_taken = is_email_taken(on, realm_id, &email, own).await?;
-        let by_name = settings.login_with_email_allowed;
-        if is_taken || (by_name && is_other(users::find_by_username(on, realm_id, &email).await?)) {
-            return Err(Error::Conflict { what: Conflict::Email, name: email });
-        }
+    let email = email.filter(|_| !settings.duplicate_emails_allowed).unwrap_or_default();
+    let username = username.unwrap_or_default();
+    let holders = users::names::holders(on, realm_id, [&email, &username]).await?;
+    let is_username_taken = |name: &str| holders.of_username(name).is_some_and(|holder| Some(holder) != own);
+    if !email.is_empty()
+        && (is_email_taken(on, realm_id, &holders, &email, own).await?
+            || (settings.login_with_email_allowed && is_username_taken(&email)))
+    {
+        return Err(Error::Conflict { what: Conflict::Email, name: email });
     }
-    if let Some(username) = username.filter(|username| !username.is_empty()) {
-        let by_name = users::find_by_username(on, realm_id, &username).await?;
-        let by_email =
-            by_name.is_none() && settings.login_with_email_allowed && !settings.duplicate_emails_allowed;
-        if is_other(by_name) || (by_email && is_email_taken(on, realm_id, &username, own).await?) {
-            return Err(Error::Conflict { what: Conflict::Username, name: username });
-        }
+    let by_email = holders.of_username(&username).is_none()
+        && settings.login_with_email_allowed
+        && !settings.duplicate_emails_allowed;
+    if !username.is_empty()
+        && (is_username_taken(&username)
+            || (by_email && is_email_taken(on, realm_id, &holders, &username, own).await?))
+    {
+        return Err(Error::Conflict { what: Conflict::Username, name: username });
     }
     Ok(())
 }
@@ -65,15 +71,16 @@ pub async fn are_free_for_admin(
 async fn is_email_taken(
     on: &impl ReadSource,
     realm: &RealmId,
+    holders: &NameHolders,
     email: &str,
     own: Option<&UserId>,
 ) -> Result<bool, Error> {
-    let holders = users::list_by_email(on, realm, email, 2).await?;
+    let holders = holders.of_email(email);
     if let Some(own) = own.filter(|_| holders.len() > 1) {
         let stored = users::find(on, realm, own).await?;
         return Ok(stored.is_none_or(|stored| stored.value.email.as_deref() != Some(email)));
     }
-    Ok(holders.iter().any(|holder| Some(&holder.value.id) != own))
+    Ok(holders.into_iter().any(|holder| Some(holder) != own))
 }
 
 /// The prefix of a service account's username.

@@ -78,7 +78,7 @@ impl<'a> ProvisioningScope<'a> {
 
     /// The versions of the realm and the client. [`Self::rules`] changes only with them.
     pub fn versions(&self) -> (i64, i64) {
-        (self.realm.ver, self.client.ver)
+        (self.realm.state(), self.client.ver)
     }
 
     /// Reads users from the database. A cache may still lack a change whose message is already due.

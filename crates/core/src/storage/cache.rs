@@ -160,7 +160,8 @@ impl Caches {
 
     /// Returns the realm that was last cached under a name. It may be stale, and serves only to be updated.
     pub(super) fn last_realm(&self, name: &str) -> Option<Arc<RealmView>> {
-        self.realms.get(name).map(|cached| cached.value)
+        let Cached { value, stamp } = self.realms.get(name)?;
+        stamp.includes(self.invalidations(), ChangeKind::Whole, &value.id).then_some(value)
     }
 
     /// Frees the entry of a name that no realm has any longer.

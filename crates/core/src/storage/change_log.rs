@@ -39,10 +39,11 @@ impl ChangeLog {
         Ok(())
     }
 
-    /// Whether this node has applied that change or a later one of the same entity.
+    /// Whether this node has applied that change or a later one of the same entity. A change without a version cannot be
+    /// recognized.
     pub(crate) fn contains(&self, change: &EntityChange) -> bool {
         let published = self.0.change_of(change.kind.as_str(), &change.realm.as_str().into(), &change.entity);
-        published.is_some_and(|published| published.ver >= change.ver)
+        change.kind != ChangeKind::Part && published.is_some_and(|published| published.ver >= change.ver)
     }
 
     /// Waits until each member has applied all changes published before this call, or has been silent for 1.5 s.

@@ -10,7 +10,7 @@
 
 use std::{
     collections::HashMap,
-    sync::Arc,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::{Duration, Instant},
 };
 
@@ -31,6 +31,8 @@ const ORPHAN_AGE: Duration = Duration::from_secs(1);
 const RETENTION: Duration = Duration::from_millis(changes::MIN_RETENTION_MS.unsigned_abs());
 /// The number of rows per read.
 const PAGE: i64 = 500;
+/// The pause between two batches of deletions.
+const DELETE_INTERVAL: Duration = Duration::from_millis(100);
 /// The longest that a writer waits for its change to be published.
 const PUBLISH_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -39,7 +41,7 @@ fn invalidate(caches: &Caches, change: &EntityChange) {
     let realm = change.realm.as_str().into();
     match change.kind {
         ChangeKind::Whole => caches.drop_all(&realm),
-        ChangeKind::Realm => caches.drop_realm(&realm),
+        ChangeKind::Realm | ChangeKind::Part => caches.drop_realm(&realm),
         ChangeKind::Client => caches.drop_client(&realm, &change.entity.as_str().into()),
         ChangeKind::User => caches.drop_user(&realm, &change.entity.as_str().into()),
     }
@@ -51,12 +53,18 @@ pub(crate) fn after_commit(
     log: ChangeLog,
     writers: Arc<Writers>,
 ) -> impl Fn(Db, Vec<EntityChange>) -> AfterCommit + Send + Sync + 'static {
+    let published = Arc::new(PublishedRows::default());
     move |store, committed| {
         for change in &committed {
             invalidate(&caches, change);
         }
-        let publishing =
-            crate::runtime::spans::spawn(publish(store, log.clone(), Arc::clone(&writers), committed));
+        let publishing = crate::runtime::spans::spawn(publish(
+            store,
+            log.clone(),
+            Arc::clone(&writers),
+            Arc::clone(&published),
+            committed,
+        ));
         Box::pin(async move {
             // The change is committed even after a timeout, and its row remains until some node publishes it.
             let _ = tokio::time::timeout(PUBLISH_TIMEOUT, publishing).await;
@@ -64,11 +72,16 @@ pub(crate) fn after_commit(
     }
 }
 
-async fn publish(store: Db, log: ChangeLog, writers: Arc<Writers>, committed: Vec<EntityChange>) {
+async fn publish(
+    store: Db,
+    log: ChangeLog,
+    writers: Arc<Writers>,
+    published: Arc<PublishedRows>,
+    committed: Vec<EntityChange>,
+) {
     match log.publish(&committed).await {
         Ok(()) => {
-            // The writer need not wait for this.
-            tokio::spawn(async move { delete_rows(&store, &committed).await });
+            published.delete(store, committed);
             // The change made every cached entry stale, so an outage that begins now needs the new one in the disk
             // cache.
             tokio::join!(log.applied_everywhere(), writers.wait());
@@ -77,9 +90,32 @@ async fn publish(store: Db, log: ChangeLog, writers: Arc<Writers>, committed: Ve
     }
 }
 
-async fn delete_rows(store: &Db, published: &[EntityChange]) {
-    if let Err(error) = changes::delete(store, published).await {
-        tracing::debug!(%error, "failed to delete change rows; they will be published again");
+/// The change rows that wait for their deletion; `None` while no task deletes any.
+#[derive(Debug, Default)]
+struct PublishedRows(Mutex<Option<Vec<EntityChange>>>);
+
+impl PublishedRows {
+    /// Deletes rows in the background: at once on an idle node, and in batches on a busy one.
+    fn delete(self: Arc<Self>, store: Db, mut batch: Vec<EntityChange>) {
+        match &mut *self.lock() {
+            Some(waiting) => return waiting.append(&mut batch),
+            idle => *idle = Some(Vec::new()),
+        }
+        tokio::spawn(async move {
+            while !batch.is_empty() {
+                if let Err(error) = changes::delete(&store, &batch).await {
+                    tracing::debug!(%error, "failed to delete change rows; they will be published again");
+                }
+                tokio::time::sleep(DELETE_INTERVAL).await;
+                let mut waiting = self.lock();
+                batch = waiting.take().unwrap_or_default();
+                *waiting = (!batch.is_empty()).then(Vec::new);
+            }
+        });
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Option<Vec<EntityChange>>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

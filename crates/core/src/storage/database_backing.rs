@@ -3,14 +3,18 @@
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures::future::BoxFuture;
 use keyraft_cluster::{
-    backing::{Backing, BackingError, BatchOutcome, FoundRows, MigratedRealms, RowBatch, SessionOwner},
+    backing::{
+        Backing, BackingError, BatchOutcome, FoundRows, LayoutState, MigratedRealms, RowBatch, SessionOwner,
+    },
     command::FenceScope,
     row::{BackingRow, LoadRow, LogVersion, RowKey},
     session::SessionKind,
 };
 use keyraft_model::{RealmId, UnixMs, UserId};
 use keyraft_store::{
-    Db, ReadSource, realm_migrations,
+    Db, ReadSource,
+    layout::{self, Layout},
+    realm_migrations,
     sessions::{self, DeliveryRow, FenceRow, LoadPage, SessionRow},
 };
 
@@ -107,6 +111,20 @@ impl Backing for DatabaseBacking {
             let rows = sessions::list_deliveries(&self.0, &after, limit).await.map_err(refused)?;
             Ok(rows.into_iter().map(waiting).collect())
         })
+    }
+
+    fn layout(&self) -> BoxFuture<'_, Result<LayoutState, BackingError>> {
+        Box::pin(async move {
+            if self.0.layout() == Layout::LATEST {
+                return Ok(LayoutState::Latest);
+            }
+            let is_requested = layout::is_requested(&self.0).await.map_err(refused)?;
+            Ok(if is_requested { LayoutState::Requested } else { LayoutState::Earlier })
+        })
+    }
+
+    fn finalize_layout(&self) -> BoxFuture<'_, Result<(), BackingError>> {
+        Box::pin(async move { layout::finalize(&self.0).await.map_err(refused) })
     }
 
     fn migrations(&self) -> BoxFuture<'_, Result<MigratedRealms, BackingError>> {

@@ -78,12 +78,15 @@ pub(crate) struct Stamped<T> {
     epoch: u64,
     ver: i64,
     as_of: u64,
+    /// The digest of a realm's position in its journal.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    position: Option<i64>,
     pub(crate) doc: T,
 }
 
 impl<T> Stamped<T> {
     pub(crate) fn new(invalidations: &dyn Invalidations, as_of: u64, ver: i64, doc: T) -> Self {
-        Self { epoch: invalidations.epoch(), ver, as_of, doc }
+        Self { epoch: invalidations.epoch(), ver, as_of, position: None, doc }
     }
 
     /// Returns the version of the entity's row.

@@ -197,14 +197,14 @@ impl Core {
         })
     }
 
-    /// Resolves a lower-cased name to a user id. To prevent account enumeration by timing, the same queries run whether
+    /// Resolves a lower-cased name to a user id. To prevent account enumeration by timing, the same query runs whether
     /// or not it exists.
     async fn id_of(&self, realm: &RealmView, name: &str) -> Result<Option<UserId>, keyraft_store::Error> {
-        let realm_id = &realm.id;
-        let is_email = realm.login_with_email_allowed && name.contains('@');
-        let by_email = if is_email { users::find_by_email(&self.store, realm_id, name).await? } else { None };
-        let by_username = users::find_by_username(&self.store, realm_id, name).await?;
-        Ok(by_email.or(by_username).map(|found| found.value.id))
+        let holders = users::names::holders(&self.store, &realm.id, [name, name]).await?;
+        Ok(match holders.of_email(name)[..] {
+            [only] if realm.login_with_email_allowed && name.contains('@') => Some(only.clone()),
+            _ => holders.of_username(name).cloned(),
+        })
     }
 
     /// The service account of a client.

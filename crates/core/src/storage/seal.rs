@@ -18,7 +18,7 @@ use keyraft_crypto::{
 use keyraft_store::{
     Db, DbSettings, SealError, Sealer,
     data_keys::{self, WrappedKey},
-    migrate,
+    layout, migrate,
 };
 
 /// The reason why the store could not be opened with its keys.
@@ -160,6 +160,7 @@ pub async fn open_without_migrating(settings: &DbSettings) -> Result<Db, OpenErr
 pub async fn open_unchanged(settings: &DbSettings, masters: &MasterKeys) -> Result<Db, OpenError> {
     let sealer = Arc::new(StoreSealer::default());
     let db = Db::open(settings, sealer.clone()).await?;
+    layout::refresh(&db).await?;
     let wrapped = data_keys::list(&db).await?;
     if !wrapped.is_empty() {
         let _ = sealer.0.set(unwrap_all(&wrapped, masters)?.derive("store", ""));

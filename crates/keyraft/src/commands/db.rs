@@ -1,36 +1,96 @@
-//! `keyraft db plan|migrate`: inspects or migrates the schema without starting the server.
+//! `keyraft db plan|migrate|finalize`: inspects or migrates the schema, or ends an upgrade.
 
-use anyhow::Context as _;
+use std::time::Duration;
+
+use anyhow::{Context as _, bail};
 use keyraft_core::storage::seal;
+use keyraft_store::{
+    Db, identity_providers,
+    layout::{self, Layout},
+    migrate, realm_lists,
+};
+use tokio::time::{Instant, sleep};
 
 use super::offline;
 use crate::{
     assemble,
     cli::{DbCommand, print_line},
+    config::Config,
     dev,
 };
 
+/// The time that the cluster has to begin a requested layout.
+const FINALIZE_TIMEOUT: Duration = Duration::from_secs(20);
+const FINALIZE_POLL: Duration = Duration::from_millis(200);
+
 /// Runs `keyraft db …`.
 pub(super) fn run(verb: DbCommand) -> anyhow::Result<()> {
-    let (changes, settings) = match verb {
-        DbCommand::Plan { settings } => (false, settings),
-        DbCommand::Migrate { settings } => (true, settings),
-    };
-    let config = offline::load(settings)?;
+    match verb {
+        DbCommand::Plan { settings } => block_on(&offline::load(settings)?, plan),
+        DbCommand::Migrate { settings } => block_on(&offline::load(settings)?, migrate),
+        DbCommand::Finalize { settings } => block_on(&offline::load(settings)?, finalize),
+    }
+}
+
+fn block_on(config: &Config, verb: impl AsyncFn(&Config) -> anyhow::Result<()>) -> anyhow::Result<()> {
     dev::create_private_folder(&config.general.data_dir)?;
-    let store = assemble::store_settings(&config)?;
-    super::runtime(&config)?.block_on(async {
-        if changes {
-            let steps =
-                seal::migrate(&store, "db migrate").await.context("failed to migrate the database")?;
-            print_line(&format!("{steps} steps were run; the schema is up to date."));
-            return Ok(());
+    super::runtime(config)?.block_on(verb(config))
+}
+
+async fn plan(config: &Config) -> anyhow::Result<()> {
+    let steps =
+        seal::plan(&assemble::store_settings(config)?).await.context("the database cannot be read")?;
+    for step in &steps {
+        print_line(&format!("{}  {}", step.id, step.text.trim().replace('\n', "\n         ")));
+    }
+    print_line(&format!("{} steps would be run.", steps.len()));
+    Ok(())
+}
+
+async fn migrate(config: &Config) -> anyhow::Result<()> {
+    let store = assemble::store_settings(config)?;
+    let steps = seal::migrate(&store, "db migrate").await.context("failed to migrate the database")?;
+    print_line(&format!("{steps} steps were run; the schema is up to date."));
+    Ok(())
+}
+
+/// Every step may be repeated, so an interrupted run is finished by another.
+async fn finalize(config: &Config) -> anyhow::Result<()> {
+    let db = offline::open_unchanged(config).await?;
+    if !migrate::plan(&db).await?.is_empty() {
+        bail!("the schema is not up to date: upgrade every node to this release first");
+    }
+    if db.layout() < Layout::LATEST {
+        let waited = tokio::select! {
+            waited = request_layout(&db) => waited,
+            interrupted = tokio::signal::ctrl_c() => interrupted.map_err(Into::into),
+        };
+        layout::withdraw(&db).await?;
+        waited?;
+        if layout::refresh(&db).await? < Layout::LATEST {
+            bail!(
+                "the storage layout is unchanged: the server must be running, with every member up and on this release \
+                 (see `keyraft cluster status`)"
+            );
         }
-        let steps = seal::plan(&store).await.context("the database cannot be read")?;
-        for step in &steps {
-            print_line(&format!("{}  {}", step.id, step.text.trim().replace('\n', "\n         ")));
-        }
-        print_line(&format!("{} steps would be run.", steps.len()));
-        Ok(())
-    })
+    }
+    for realm in realm_lists::summaries(&db).await? {
+        let moved = identity_providers::move_to_rows(&db, &realm.id).await;
+        moved.with_context(|| {
+            format!("failed to convert the realm {}; run this command again", realm.realm)
+        })?;
+    }
+    db.close().await;
+    print_line(&format!("The database has storage layout {}.", Layout::LATEST.number()));
+    Ok(())
+}
+
+/// Returns when the cluster has begun the latest layout, or its time is up.
+async fn request_layout(db: &Db) -> anyhow::Result<()> {
+    let deadline = Instant::now() + FINALIZE_TIMEOUT;
+    layout::request(db).await?;
+    while layout::refresh(db).await? < Layout::LATEST && Instant::now() < deadline {
+        sleep(FINALIZE_POLL).await;
+    }
+    Ok(())
 }

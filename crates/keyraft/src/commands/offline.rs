@@ -1,5 +1,6 @@
 //! The settings, keys and clock of commands that work on the database without starting the server.
 
+use keyraft_core::storage::seal;
 use keyraft_crypto::{password::Hasher, seal::DataKeys};
 use keyraft_model::UnixMs;
 use keyraft_store::Db;
@@ -39,13 +40,24 @@ pub(super) async fn open(config: &Config) -> anyhow::Result<(Db, Hasher)> {
 
 /// Opens the database, and returns its data keys too.
 pub(super) async fn open_with_keys(config: &Config) -> anyhow::Result<(Db, DataKeys)> {
+    require_master_key(config)?;
+    dev::create_private_folder(&config.general.data_dir)?;
+    assemble::open_store(config).await
+}
+
+/// Opens the database with its secrets, and neither migrates it nor creates a key.
+pub(super) async fn open_unchanged(config: &Config) -> anyhow::Result<Db> {
+    require_master_key(config)?;
+    Ok(seal::open_unchanged(&assemble::store_settings(config)?, &assemble::master_keys(config)?).await?)
+}
+
+fn require_master_key(config: &Config) -> anyhow::Result<()> {
     if config.general.master_key.is_empty() {
         let message = format!("is not set, and {} contains none", config.general.data_dir.display());
         let remedy = "Set KEYRAFT_MASTER_KEY or KEYRAFT_MASTER_KEY_FILE to the server's master key.";
         return Err(Problems(vec![Problem::new("master_key", message, remedy)]).into());
     }
-    dev::create_private_folder(&config.general.data_dir)?;
-    assemble::open_store(config).await
+    Ok(())
 }
 
 /// Creates `master` and its initial admin if they are missing, so that a command can run on an empty database. Returns

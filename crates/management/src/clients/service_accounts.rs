@@ -72,7 +72,8 @@ pub(super) async fn sync(
             renamed.user.username = named;
             actor.require_no_gain(realm, Some(&found.value), &renamed)?;
             actor.require_unguarded_client(realm, client, Some(&renamed))?;
-            users::update(tx, realm_id, &renamed.user, found.ver, !realm.duplicate_emails_allowed).await?;
+            users::update(tx, realm_id, &found.to_user(), &renamed.user, !realm.duplicate_emails_allowed)
+                .await?;
         }
         _ => {}
     }

@@ -128,14 +128,18 @@ impl Administration<'_> {
             }
             routing.apply(stored, entries)
         };
-        self.write_audited(&audit.and(of_provider), async |tx| {
-            let inserted = keyraft_store::organizations::insert(&tx, realm, stored).await;
-            inserted.map_err(|error| taken(error, Conflict::Organization, &stored.name))?;
+        let audit = audit.and(of_provider);
+        let written = self.write_audited(&audit, async |tx| {
+            keyraft_store::organizations::insert(&tx, realm, stored).await?;
             let is_found = keyraft_store::identity_providers::change(&tx, realm, alias, link).await?;
             if is_found { Ok(()) } else { Err(Error::NotFound(EntityKind::Realm)) }
-        })
-        .await?;
-        Ok(organization)
+        });
+        match written.await {
+            Err(row @ Error::Conflict { what: Conflict::Row, .. }) => {
+                Err(taken(row, Conflict::Organization, &stored.name))
+            }
+            written => written.map(|()| organization),
+        }
     }
 
     /// Applies the checks of linking a stored provider and, if its configuration changes, those of updating it.

@@ -81,12 +81,13 @@ impl Administration<'_> {
             let input = UserInput { enabled: Some(false), ..UserInput::default() };
             let audit = actor.audit_user(realm, OperationType::Update, id, "").input(&input);
             self.write_audited(&audit, async |tx| {
-                let mut found =
+                let found =
                     users::load(&tx, &realm.id, id).await?.ok_or(Error::NotFound(EntityKind::User))?;
                 require_may_disable(actor, realm, &found.value)?;
                 lockout::require_other_holder(&tx, realm, id, kept_role).await?;
-                found.value.user.block(disabling.by);
-                users::update(&tx, &realm.id, &found.value.user, found.ver, !realm.duplicate_emails_allowed)
+                let mut user = found.value.user.clone();
+                user.block(disabling.by);
+                users::update(&tx, &realm.id, &found.to_user(), &user, !realm.duplicate_emails_allowed)
                     .await?;
                 Ok::<_, Error>(())
             })

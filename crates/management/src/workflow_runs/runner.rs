@@ -302,7 +302,7 @@ impl Turn {
     }
 
     async fn is_current(&self, realm: &RealmView) -> Result<bool, Error> {
-        Ok(self.core.realm_by_id(&self.realm).await?.is_some_and(|view| view.ver == realm.ver))
+        Ok(self.core.realm_by_id(&self.realm).await?.is_some_and(|view| view.state() == realm.state()))
     }
 
     async fn now(&self) -> Result<UnixMs, Error> {

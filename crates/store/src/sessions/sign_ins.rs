@@ -60,7 +60,7 @@ pub async fn last_sign_ins(
 
 /// Deletes the time of a user who is being deleted.
 pub(crate) async fn delete(tx: &Tx, realm: &RealmId, user: &UserId) -> Result<(), Error> {
-    tx.exec(DELETE, args![&name(realm, user)]).await.map(drop)
+    tx.defer(DELETE, args![&name(realm, user)]).await
 }
 
 /// Writes the sign-ins of a batch; a time never moves back. Must run before the batch's sessions are written.

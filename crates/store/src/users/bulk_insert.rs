@@ -115,7 +115,7 @@ pub(super) async fn insert_rows(
     bulk::insert(tx, JOIN_GROUP, memberships(realm, users)).await?;
     credentials::insert_all(tx, realm, ver, users.iter().map(|new| (&new.user.id, new.credentials))).await?;
     for new in users {
-        federated_identities::replace(tx, realm, new.user, true).await?;
+        federated_identities::replace(tx, realm, None, new.user).await?;
         record_events(tx, realm, new).await?;
         for membership in &new.user.organizations {
             organizations::join(tx, realm, &new.user.id, membership).await?;

@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// The number of users that one statement queries.
-pub(super) const USERS_PER_QUERY: usize = 64;
+pub(crate) const USERS_PER_QUERY: usize = 64;
 
 macro_rules! keys {
     () => {

@@ -63,6 +63,25 @@ macro_rules! mailbox {
     };
 }
 
+// The set of all matching usernames.
+macro_rules! found {
+    ($from:literal, $to:literal, $mailbox:literal) => {
+        concat!(
+            range!("username_key", $from, $to),
+            " AND username_key = username UNION ",
+            range!("username_key", $from, $to),
+            " AND username_key <> username UNION ",
+            mailbox!($from, $mailbox),
+            " UNION ",
+            by_distinct_email!($from, $to),
+            " UNION ",
+            by_distinct_name!("first_key", $from, $to),
+            " UNION ",
+            by_distinct_name!("last_key", $from, $to)
+        )
+    };
+}
+
 // At least the first `$count` users that match by username. The index is in username order, except for the few
 // usernames that differ from their search key.
 macro_rules! by_username {

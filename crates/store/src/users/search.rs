@@ -2,8 +2,8 @@
 //!
 //! Each word of `search` must match the start of the username, email address, first name or last name; `*` is a
 //! wildcard, and `"word"` matches exactly. The fields `username`, `email`, `firstName` and `lastName` match substrings,
-//! with `%` and `_` as in SQL, or exactly with `exact`. A single word is found through four indexes (`prefixes`) and an
-//! attribute through its rows; any other search scans the realm by username. Conditions that do not fit into one
+//! with `%` and `_` as in SQL, or exactly with `exact`. A single word is found through four indexes (`prefixes`), a whole
+//! name through its own (`exact`) and an attribute through its rows; any other search scans the realm by username. Conditions that do not fit into one
 //! statement are applied to its results (`post_filter`). A caller who may view only some users gets statements of their
 //! own (`restricted`).
 
@@ -81,6 +81,7 @@ macro_rules! conditions {
     };
 }
 
+pub(crate) mod exact;
 pub(crate) mod first_pages;
 pub(crate) mod post_filter;
 pub(crate) mod prefixes;
@@ -274,6 +275,11 @@ struct Plan {
 
 impl Plan {
     fn of(realm: &RealmId, query: &UserQuery) -> Self {
+        if query.attributes.is_empty()
+            && let Some(plan) = exact::plan(realm, query)
+        {
+            return plan;
+        }
         let mut args = conditions(realm, query);
         let (page, count) =
             if query.attributes.is_empty() { (SEARCH, SEARCH_COUNT) } else { attributes(query, &mut args) };
@@ -422,6 +428,11 @@ pub(crate) fn value_key(value: &str) -> String {
     if value.len() <= LONG {
         return value.replace('\0', "");
     }
+    digest_key(value)
+}
+
+/// Returns the key that stands for a text which is too long for an index.
+pub(crate) fn digest_key(value: &str) -> String {
     let hash = aws_lc_rs::digest::digest(&aws_lc_rs::digest::SHA256, value.as_bytes());
     hash.as_ref().iter().fold(String::from("sha256:"), |text, byte| text + &format!("{byte:02x}"))
 }

@@ -131,7 +131,7 @@ pub async fn record(
         let CausingStep { workflow, chain } = watch.cause.get().cloned().unwrap_or_default();
         let at = watcher.now().0;
         let n = RECORDED.fetch_add(1, Ordering::Relaxed);
-        tx.exec(
+        tx.defer(
             PUT,
             args![realm.as_str(), resource, kind.as_str(), subject, at, n, workflow.as_str(), chain],
         )

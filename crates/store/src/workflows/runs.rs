@@ -203,7 +203,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, workflow: &ComponentId, resource: 
 /// Deletes the runs of a user or client who is being deleted.
 pub(crate) async fn delete_of_resource(tx: &Tx, realm: &RealmId, resource: &str) -> Result<(), Error> {
     if tx.watch().may_have_workflows(realm) {
-        tx.exec(DELETE_OF_RESOURCE, args![realm.as_str(), resource]).await?;
+        tx.defer(DELETE_OF_RESOURCE, args![realm.as_str(), resource]).await?;
     }
     Ok(())
 }

@@ -6,7 +6,7 @@ use keyraft_store::{migrate, statements};
 /// including any new one, counts as large.
 const SMALL: &str = "realm doomed_realm client client_role client_uses_scope client_scope scope_role realm_scope role \
     role_composite grp grp_role flow authenticator_config required_action component org org_domain usr_count data_key \
-    cluster_epoch cluster_boot flush_position grp_time scim_token workflow realm_migration";
+    cluster_epoch cluster_boot flush_position grp_time scim_token workflow realm_migration identity_provider";
 
 /// Conditions that select one row, or the rows of one user or session or of a fixed number of them.
 const KEYS: [&str; 14] = [
@@ -27,8 +27,7 @@ const KEYS: [&str; 14] = [
 ];
 
 /// Statements on large tables that have neither a key nor a limit, each with the reason why it may stay.
-const ALLOWED: [(&str, &str); 31] = [
-    ("workflows::BUSY_REALMS", "returns realms"),
+const ALLOWED: [(&str, &str); 35] = [
     ("filter::SCAN_MEMBERSHIPS", "at most one row for each group"),
     ("branding_images::LIST", "a realm has at most 200 images, and their data is not read"),
     ("branding_images::NOT_USED_SINCE", "an hourly job reads at most 200 ids for each realm"),
@@ -45,9 +44,14 @@ const ALLOWED: [(&str, &str); 31] = [
     ("events::DELETE_UNWATCHED", "the runner's backlog, once, when a realm's last workflow is deleted"),
     ("rows::USERS", "reads 250 users by their primary keys"),
     ("organizations::COUNT_MEMBERS", COUNT),
-    ("realm_journal::DELETE", "a realm's journal has at most 1,024 rows"),
-    ("realm_parts::FIND", "reads one row of the journal by its key"),
-    ("realm_parts::FIND_BY_NAME", "reads one row of the journal by its key"),
+    ("realm_journal::DELETE_EARLIER", "a realm has at most 1,024 such rows"),
+    ("realm_journal::NUMBER", "updates the entries of 64 changes"),
+    ("realm_journal::TRIM", "deletes the entries of 16 numbers, or the 144 at most of a deleted realm"),
+    ("names::FIND_TAKEN", "reads 64 names"),
+    ("exact::EMAIL_COUNT", COUNT),
+    ("exact::USERNAME_COUNT", COUNT),
+    ("realm_parts::FIND", "reads the last mark and the pending entries of the journal"),
+    ("realm_parts::FIND_BY_NAME", "reads the last mark and the pending entries of the journal"),
     ("restricted::COUNT_AMONG", COUNT),
     ("restricted::COUNT_EXCEPT", COUNT),
     ("search::SEARCH_COUNT", COUNT),
@@ -119,6 +123,7 @@ fn deletes_cascade_only_from_one_user_or_to_one_row() {
     // Each of these foreign keys is also its table's primary key.
     let keys = [
         "grp_time_grp FOREIGN KEY (realm_id, grp_id)",
+        "branding_image_use_image FOREIGN KEY (realm_id, id)",
         "authz_server_client FOREIGN KEY (realm_id, id)",
         "REFERENCES broker_session (realm_id, usr_id, sid, alias)",
         // The exception: a realm has a limited number of tokens.

@@ -14,7 +14,8 @@ use std::{
 
 use keyraft_model::{Realm, RealmId, User};
 use keyraft_store::{
-    Db, DbSettings, Error, Isolation, Tx, UserQuery, data_keys, migrate, realms, server_state, users,
+    Db, DbSettings, Error, Isolation, Tx, UserQuery, Versioned, data_keys, migrate, realms, server_state,
+    users,
 };
 use sqlx::{Connection as _, PgConnection};
 use tokio::task::JoinSet;
@@ -42,7 +43,7 @@ struct Fixture {
 impl Fixture {
     /// Returns `None` without PostgreSQL.
     async fn open() -> Option<Self> {
-        let direct = support::postgres().await?;
+        let direct = support::server().await?;
         let realm = Realm { id: "r".into(), name: "r".into(), ..Realm::default() };
         direct.db.write(async |tx| realms::insert(&tx, &realm).await).await.expect("inserts");
         let (upstream, user, name) = parse_url(&direct.url);
@@ -60,6 +61,7 @@ impl Fixture {
                 let run = self.runs.fetch_add(1, Ordering::SeqCst);
                 let name = format!("user-{run}");
                 let user = User { id: name.as_str().into(), username: name.clone(), ..User::default() };
+                users::find_by_username(&tx, &self.realm, &name).await?;
                 users::insert(&tx, &self.realm, &user, true).await?;
                 Ok(name)
             })
@@ -187,7 +189,7 @@ async fn lost_commit_without_change_rows_is_unknown_and_not_retried() {
 #[tokio::test]
 async fn connection_cut_during_a_transaction_is_retried() {
     let Some(fixture) = Fixture::open().await else { return };
-    for (statement, round) in (1..=3).zip(1..) {
+    for (statement, round) in (1..=2).zip(1..) {
         for (fault, more) in [(Fault::LoseRequest, 0), (Fault::LoseAnswer, 1)] {
             fixture.proxy.at(Point::Statement(statement), fault);
             fixture.add().await.expect("it is done");
@@ -240,7 +242,10 @@ async fn add_and_update(db: Db, realm: RealmId, writer: u32) -> Result<(), Error
         let realm = &realm;
         let user = &user;
         let ver = db.write(async |tx| users::insert(&tx, realm, user, true).await).await?;
-        db.write(async |tx| users::update(&tx, realm, user, ver, true).await).await?;
+        let stored = Versioned { value: user.clone(), ver };
+        let mut changed = user.clone();
+        changed.attributes.insert("externalId".into(), vec![format!("{}-2", user.username)]);
+        db.write(async |tx| users::update(&tx, realm, &stored, &changed, true).await).await?;
     }
     Ok(())
 }
@@ -328,10 +333,12 @@ async fn hang_during_a_transaction_ends_it_in_time() {
     let began = fixture
         .db
         .write(async |tx| {
+            let user = User { id: "u".into(), username: "u".into(), ..User::default() };
+            users::insert(&tx, &fixture.realm, &user, true).await?;
+            users::find_by_username(&tx, &fixture.realm, "u").await?;
             fixture.proxy.set(Condition::Silent);
             let began = Instant::now();
-            let user = User { id: "u".into(), username: "u".into(), ..User::default() };
-            assert!(is_unavailable(&users::insert(&tx, &fixture.realm, &user, true).await));
+            assert!(is_unavailable(&users::find_by_username(&tx, &fixture.realm, "u").await));
             Err::<(), _>(StartTime(began))
         })
         .await

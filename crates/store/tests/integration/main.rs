@@ -8,6 +8,7 @@ mod catalog;
 mod fault_proxy;
 mod faults;
 mod invitations;
+mod layout;
 mod migrated_sessions;
 mod migrations;
 mod plans;

@@ -205,8 +205,9 @@ async fn credentials_keep_the_requested_order() {
 }
 
 #[tokio::test]
-async fn realm_parts_load_together_and_increase_its_version() {
+async fn realm_parts_load_together_and_increase_its_version_in_the_first_layout() {
     for fresh in support::each().await {
+        fresh.use_first_layout().await;
         let id = with_realm(&fresh).await;
         let db = &fresh.db;
         let id = &id;

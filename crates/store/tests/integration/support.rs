@@ -1,5 +1,5 @@
-//! Test databases: a new SQLite file, and a new database in a throwaway PostgreSQL if it is installed. A missing
-//! database is skipped with a message.
+//! Test databases: a new SQLite file, a new database in a throwaway PostgreSQL if it is installed, and one in the
+//! CockroachDB that the environment names. A missing database is skipped with a message.
 
 use std::{
     path::{Path, PathBuf},
@@ -11,7 +11,11 @@ use std::{
     time::Duration,
 };
 
-use keyraft_store::{Db, DbSettings, SealError, Sealer, migrate};
+use keyraft_store::{
+    Db, DbSettings, SealError, Sealer,
+    layout::{self, Layout},
+    migrate,
+};
 use sqlx::{Connection, PgConnection};
 
 /// A sealer that labels values with their location instead of encrypting them, so that tests can see both.
@@ -42,34 +46,80 @@ impl Sealer for Marker {
 pub(crate) struct TestDb {
     pub(crate) db: Db,
     pub(crate) url: String,
-    folder: Option<PathBuf>,
+    place: Place,
+}
+
+/// Where a database lies.
+enum Place {
+    Folder(PathBuf),
+    /// The URL of the server, and the statement that drops the database there.
+    Server(String, String),
+}
+
+impl TestDb {
+    /// Runs a statement past the store, and returns the first column of its rows.
+    pub(crate) async fn texts(&self, statement: &str) -> Vec<String> {
+        let statement = sqlx::AssertSqlSafe(statement);
+        if let Place::Folder(_) = self.place {
+            let mut connection = sqlx::SqliteConnection::connect(&self.url).await.expect("connects");
+            return sqlx::query_scalar(statement).fetch_all(&mut connection).await.expect("runs");
+        }
+        let mut connection = PgConnection::connect(&self.url).await.expect("connects");
+        sqlx::query_scalar(statement).fetch_all(&mut connection).await.expect("runs")
+    }
+
+    /// Makes it a database that was upgraded from release 0.2.0, and not finalized.
+    pub(crate) async fn use_first_layout(&self) {
+        self.texts("DELETE FROM data_key WHERE id = 'layout'").await;
+        assert_eq!(layout::refresh(&self.db).await.expect("reads"), Layout::V1);
+    }
 }
 
 impl Drop for TestDb {
     fn drop(&mut self) {
-        if let Some(folder) = &self.folder {
-            let _ = std::fs::remove_dir_all(folder);
+        match &self.place {
+            Place::Folder(folder) => drop(std::fs::remove_dir_all(folder)),
+            // The test's own runtime cannot wait here.
+            Place::Server(url, statement) => std::thread::scope(|scope| {
+                scope.spawn(|| {
+                    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+                    drop(runtime.expect("starts").block_on(execute(url, statement)));
+                });
+            }),
         }
     }
 }
 
-/// Returns one database of every kind that is available on this machine.
+/// Returns one database of every kind that is available on this machine, or only CockroachDB if the part asks for it.
 pub(crate) async fn each() -> Vec<TestDb> {
-    let mut all = vec![sqlite().await];
+    let mut all = Vec::from_iter(cockroach().await);
+    if !is_cockroach_only() {
+        all.push(sqlite().await);
+    }
     if postgres_url().is_some() {
         all.extend(postgres().await);
     }
-    if let Ok(url) = std::env::var("KEYRAFT_TEST_CRDB_URL") {
-        all.push(open(create_database(&url, "").await, None).await);
-    }
     all
+}
+
+/// Creates a database on CockroachDB if the part asks for it, and otherwise on PostgreSQL.
+pub(crate) async fn server() -> Option<TestDb> {
+    if is_cockroach_only() { cockroach().await } else { postgres().await }
+}
+
+fn is_cockroach_only() -> bool {
+    std::env::var("KEYRAFT_TEST_DB").is_ok_and(|kind| kind == "crdb")
+}
+
+async fn cockroach() -> Option<TestDb> {
+    Some(open_on(&std::env::var("KEYRAFT_TEST_CRDB_URL").ok()?, "", "CASCADE").await)
 }
 
 /// Creates an SQLite database.
 pub(crate) async fn sqlite() -> TestDb {
     let folder = std::env::temp_dir().join(format!("keyraft-store-{}-{}", std::process::id(), number()));
     let url = format!("sqlite:{}", folder.join("test.db").display());
-    open(url, Some(folder)).await
+    open(url, Place::Folder(folder)).await
 }
 
 /// Options of `CREATE DATABASE` for text that sorts by code point.
@@ -82,20 +132,31 @@ pub(crate) const ENGLISH: &str = "TEMPLATE template0 ENCODING 'UTF8' LOCALE_PROV
 /// It sorts in English order, so that a statement which depends on the default collation fails its test. The
 /// end-to-end suites use the `C` collation.
 pub(crate) async fn postgres() -> Option<TestDb> {
-    Some(open(empty_postgres(ENGLISH).await?, None).await)
+    Some(open_on(&postgres_or_skip()?, ENGLISH, "WITH (FORCE)").await)
 }
 
 /// Creates an unmigrated database there and returns its URL. Without PostgreSQL, reports the test as skipped.
 pub(crate) async fn empty_postgres(options: &str) -> Option<String> {
-    let Some(url) = postgres_url() else {
-        crate::skip::skip("PostgreSQL is not installed");
-        return None;
-    };
-    Some(create_database(&url, options).await)
+    Some(create_database(&postgres_or_skip()?, &new_name(), options).await)
+}
+
+fn postgres_or_skip() -> Option<String> {
+    let url = postgres_url();
+    if url.is_none() {
+        crate::skip::skip(if is_cockroach_only() {
+            "it tests PostgreSQL"
+        } else {
+            "PostgreSQL is not installed"
+        });
+    }
+    url
 }
 
 fn postgres_url() -> Option<String> {
     static SERVER: OnceLock<Option<Server>> = OnceLock::new();
+    if is_cockroach_only() {
+        return None;
+    }
     std::env::var("KEYRAFT_TEST_PG_URL").ok().or_else(|| {
         let server = SERVER.get_or_init(Server::start).as_ref()?;
         Some(format!("postgres://keyraft@localhost/postgres?host={}", server.folder))
@@ -103,14 +164,23 @@ fn postgres_url() -> Option<String> {
 }
 
 /// Creates a database on a server whose URL ends in a database and parameters, and returns its URL.
-async fn create_database(url: &str, options: &str) -> String {
-    let name = format!("keyraft_{}_{}", std::process::id(), number());
-    let mut connection = PgConnection::connect(url).await.expect("the server answers");
-    let create = sqlx::AssertSqlSafe(format!("CREATE DATABASE {name} {options}"));
-    sqlx::query(create).execute(&mut connection).await.expect("the database is made");
+async fn create_database(url: &str, name: &str, options: &str) -> String {
+    execute(url, &format!("CREATE DATABASE {name} {options}")).await.expect("the database is made");
     let (server, parameters) = url.split_once('?').unwrap_or((url, ""));
     let (server, _) = server.rsplit_once('/').expect("the address names a database");
     format!("{server}/{name}?{parameters}")
+}
+
+async fn execute(url: &str, statement: &str) -> Result<(), sqlx::Error> {
+    let mut connection = PgConnection::connect(url).await?;
+    sqlx::raw_sql(sqlx::AssertSqlSafe(statement)).execute(&mut connection).await.map(drop)
+}
+
+/// Creates and migrates a database on a server, with the options of `CREATE DATABASE` and of `DROP DATABASE`.
+async fn open_on(server: &str, create_options: &str, drop_options: &str) -> TestDb {
+    let name = new_name();
+    let place = Place::Server(server.to_owned(), format!("DROP DATABASE {name} {drop_options}"));
+    open(create_database(server, &name, create_options).await, place).await
 }
 
 /// Connects without migrating.
@@ -120,10 +190,14 @@ pub(crate) async fn connect(url: &str) -> Db {
     Db::open(&settings, Arc::new(Marker)).await.expect("the database opens")
 }
 
-async fn open(url: String, folder: Option<PathBuf>) -> TestDb {
+async fn open(url: String, place: Place) -> TestDb {
     let db = connect(&url).await;
     migrate::run(&db, "test").await.expect("the migrations run");
-    TestDb { db, url, folder }
+    TestDb { db, url, place }
+}
+
+fn new_name() -> String {
+    format!("keyraft_{}_{}", std::process::id(), number())
 }
 
 fn number() -> u32 {

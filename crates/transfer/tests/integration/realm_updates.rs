@@ -56,11 +56,15 @@ async fn loaded(core: &Core) -> RealmView {
 
 #[track_caller]
 fn assert_same(view: &RealmView, fresh: &RealmView, when: &str) {
-    assert_eq!(
-        (view.ver, &view.settings, &view.scopes),
-        (fresh.ver, &fresh.settings, &fresh.scopes),
-        "{when}"
-    );
+    // The order of mappers matters only among those of one provider.
+    let ordered = |of: &RealmView| {
+        let mappers = of.identity_provider_mappers.sorted_by(ListKey::Alias).collect::<Vec<_>>();
+        keyraft_model::Realm {
+            identity_provider_mappers: json!(mappers).into(),
+            ..of.settings.as_ref().clone()
+        }
+    };
+    assert_eq!((view.ver, ordered(view), &view.scopes), (fresh.ver, ordered(fresh), &fresh.scopes), "{when}");
     for key in [ListKey::Id, ListKey::Alias, ListKey::VisibleAlias, ListKey::Organization] {
         assert!(view.identity_providers.sorted_by(key).eq(fresh.identity_providers.sorted_by(key)), "{when}");
         assert!(
@@ -238,7 +242,6 @@ async fn operate_on_provider(core: &Core, realm: &RealmView, kind: usize, random
         10 => admin.delete_identity_provider(by, realm, alias?).await,
         11 => admin.update_identity_provider_mapper(by, realm, &mapper?.id, &of_mapper(alias?, 3)).await,
         12 => admin.delete_organization(by, realm, &organization?.id).await,
-        // Too large for the journal.
         _ => {
             let large =
                 json!({"alias": name, "providerId": "github", "config": {"note": "x".repeat(40_000)}});
@@ -280,7 +283,7 @@ async fn updated_identity_providers_equal_loaded_ones_and_their_secrets_stay_sea
         }
         assert!(!done.contains(&0), "{done:?}");
         let mut sql = keyraft_store::statements()[0];
-        sql.text = "SELECT doc FROM server_state WHERE doc LIKE '%clear-n%' OR length(doc) > 40000 \
+        sql.text = "SELECT doc FROM identity_provider WHERE doc LIKE '%clear-n%' \
                     UNION ALL SELECT doc FROM realm WHERE doc LIKE '%clear-n%'";
         assert!(here.store.rows(sql, Vec::new()).await.expect("reads").is_empty());
         stop(here).await;
@@ -305,13 +308,11 @@ async fn realm_is_reloaded_unless_the_journal_describes_every_version() {
         ("a release without the journal", &["DELETE FROM grp", "UPDATE realm SET ver = ver + 1"]),
         (
             "a restored database",
-            &["DELETE FROM grp WHERE id = 'a restored database 0'", "UPDATE realm SET ver = ver - 1"],
+            &["DELETE FROM grp WHERE id = 'a restored database 0'", "DELETE FROM realm_journal"],
         ),
         (
             "a later format",
-            &[
-                r#"UPDATE server_state SET doc = '{"more":1,' || substr(doc, 2) WHERE name LIKE 'realm-journal/%'"#,
-            ],
+            &["INSERT INTO realm_journal VALUES ('lab', 9223372036854775807, 'x', 0, 'more', '', '', 0)"],
         ),
     ];
     let folder = Folder::new();
@@ -352,8 +353,8 @@ async fn updated_realm_shares_its_entries_and_never_shows_half_a_transaction() {
         };
         let read = within(Duration::from_mins(2), "all groups are seen", async || {
             let view = lab(&there).await;
-            assert_eq!(i64::try_from(view.groups.iter().count()), Ok((view.ver - first.ver) * 10));
-            view.ver == first.ver + 30
+            assert_eq!(view.groups.iter().count() % 10, 0);
+            view.groups.iter().count() == 300
         });
 
         tokio::join!(write(0), write(1), read);

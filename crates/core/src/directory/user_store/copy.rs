@@ -214,7 +214,7 @@ impl Core {
             if found.value != record.user {
                 return if found.value == user { Ok(()) } else { Err(Error::Busy) };
             }
-            users::update(&tx, realm_id, &user, found.ver, !realm.duplicate_emails_allowed).await?;
+            users::update(&tx, realm_id, &found, &user, !realm.duplicate_emails_allowed).await?;
             role_lists::add(&tx, realm_id, RolesOf::User(id), &gained.roles).await?;
             role_lists::remove(&tx, realm_id, RolesOf::User(id), &lost_roles).await?;
             for group in &gained.groups {

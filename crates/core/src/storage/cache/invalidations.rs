@@ -80,15 +80,24 @@ impl Stamp {
         if self.as_of < invalidations.forgotten() {
             return false;
         }
-        let is_newer = |changed: &Changed| changed.seq <= self.as_of;
-        let whole = invalidations.of(ChangeKind::Whole, realm, realm.as_str());
         let own = invalidations.of(kind, realm, entity);
-        let is_right = whole.is_none_or(|changed| is_newer(&changed))
-            && own.is_none_or(|changed| is_newer(&changed) || changed.ver <= self.ver);
+        let is_right = self.includes(invalidations, ChangeKind::Whole, realm)
+            && (kind != ChangeKind::Realm || self.includes(invalidations, ChangeKind::Part, realm))
+            && own.is_none_or(|changed| changed.seq <= self.as_of || changed.ver <= self.ver);
         if is_right {
             self.checked.store(seq, Ordering::Relaxed);
         }
         is_right
+    }
+
+    /// Whether the read began after the realm's last change of that kind.
+    pub(crate) fn includes(
+        &self,
+        invalidations: &dyn Invalidations,
+        kind: ChangeKind,
+        realm: &RealmId,
+    ) -> bool {
+        invalidations.of(kind, realm, realm.as_str()).is_none_or(|changed| changed.seq <= self.as_of)
     }
 }
 
@@ -144,6 +153,20 @@ pub(crate) mod tests {
 
     fn is_current(stamp: &Stamp, fake: &FakeInvalidations) -> bool {
         stamp.is_current(fake, ChangeKind::Client, &"lab".into(), "shop")
+    }
+
+    #[test]
+    fn changed_part_invalidates_its_realm_whatever_the_version() {
+        let fake = FakeInvalidations::default();
+        let is_realm_current =
+            |stamp: &Stamp| stamp.is_current(&fake, ChangeKind::Realm, &"lab".into(), "lab");
+        let before = Stamp::new(7, fake.seq());
+
+        fake.note(ChangeKind::Part, "lab", 0);
+
+        assert!(!is_realm_current(&before));
+        assert!(is_realm_current(&Stamp::new(7, fake.seq())));
+        assert!(is_current(&before, &fake), "its clients stay");
     }
 
     #[test]

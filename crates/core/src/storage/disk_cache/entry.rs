@@ -63,9 +63,10 @@ impl Entry {
         if parts.realm.extra.contains_key(Realm::FEDERATED_USERS) {
             stored.to_mut().realm.extra.shift_remove(Realm::FEDERATED_USERS);
         }
+        let position = parts.position.as_ref().map(JournalPosition::digest);
+        let version = Stamped { position, ..Stamped::new(invalidations, as_of, parts.ver, ()) };
         let mut entry =
-            Self::new(ChangeKind::Realm, id, id.as_str(), Stamped::new(invalidations, as_of, parts.ver, ()))
-                .with(&DiskCacheKey::Realm(name), stored);
+            Self::new(ChangeKind::Realm, id, id.as_str(), version).with(&DiskCacheKey::Realm(name), stored);
         let providers = parts.realm.identity_providers.len();
         if parts.roles.len() + parts.groups.len() + parts.organizations.len() + providers > RealmDelta::MAX
             && let Some(from) = parts.position.clone()
@@ -133,9 +134,10 @@ impl Entry {
     }
 
     fn with(mut self, key: &DiskCacheKey<'_>, doc: impl Serialize) -> Self {
-        let Stamped { epoch, ver, as_of, .. } = self.version;
+        let Stamped { epoch, ver, as_of, position, .. } = self.version;
         self.files.extend(
-            serde_json::to_vec(&Stamped { epoch, ver, as_of, doc }).map(|plain| (key.bytes(), plain)),
+            serde_json::to_vec(&Stamped { epoch, ver, as_of, position, doc })
+                .map(|plain| (key.bytes(), plain)),
         );
         self
     }

@@ -29,6 +29,8 @@ use crate::{Core, runtime::supervised_tasks::TaskHeartbeat, storage::unavailable
 const TICK: Duration = Duration::from_millis(200);
 /// The number of concurrent reads of a worker.
 const READS: usize = 2;
+/// The same for the worker that follows changes, for which writers wait.
+const AWAITED_READS: usize = 8;
 /// The limit of entities that wait for a worker. A scan replaces those beyond it.
 const BACKLOG: usize = 10_000;
 /// The number of new or replaced realms in one round that are copied at once. The others are left to the paced scan.
@@ -104,7 +106,7 @@ impl Fill {
                     self.tolerate(self.refresh_changed(kind, &realm, &entity).await);
                     heartbeat.tick();
                 };
-                stream::iter(changes).for_each_concurrent(READS, refresh).await;
+                stream::iter(changes).for_each_concurrent(AWAITED_READS, refresh).await;
                 self.core.disk_cache.flush().await;
             }
             drop(waiting);
@@ -156,6 +158,8 @@ impl Fill {
                 core.disk_cache.flush().await;
                 if self.has_realm(realm, None).await { Ok(()) } else { self.update_realm(realm).await }
             }
+            // The memory and the disk each continue from their own state.
+            ChangeKind::Part => tokio::join!(core.shared_realm_by_id(realm), self.update_realm(realm)).1,
             ChangeKind::Client => self.copy_client(realm, &entity.into()).await,
             ChangeKind::User => {
                 let id = entity.into();

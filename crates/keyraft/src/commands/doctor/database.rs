@@ -5,7 +5,11 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use keyraft_core::storage::seal;
 use keyraft_crypto::{Secret, seal::MasterKeys};
-use keyraft_store::{Db, DbFlavor, data_keys, leases, migrate};
+use keyraft_store::{
+    Db, DbFlavor, data_keys,
+    layout::{self, Layout},
+    leases, migrate,
+};
 
 use super::Finding;
 use crate::{assemble, config::Config};
@@ -13,7 +17,7 @@ use crate::{assemble, config::Config};
 const AREA: &str = "database";
 /// The number of latency samples.
 const SAMPLES: usize = 9;
-/// The round-trip time above which to warn. An admin write takes about ten round trips.
+/// The round-trip time above which to warn. An admin write takes about five round trips.
 const SLOW_ROUND_TRIP: Duration = Duration::from_millis(20);
 
 pub(super) async fn check(config: &Config) -> Vec<Finding> {
@@ -50,6 +54,7 @@ async fn examine(db: &Db, config: &Config) -> Vec<Finding> {
     match migrate::plan(db).await {
         Ok(steps) if steps.is_empty() => {
             findings.push(check_write_access(db).await);
+            findings.extend(check_layout(db).await);
             match check_master_key(db, config).await {
                 Some(wrong_key) => findings.push(wrong_key),
                 None => findings.extend(super::access::of_realms(config).await),
@@ -110,6 +115,19 @@ async fn check_write_access(db: &Db) -> Finding {
             let message = format!("this user may not write: {:#}", anyhow::Error::from(error));
             Finding::error(AREA, message, "Grant it SELECT, INSERT, UPDATE and DELETE on all tables.")
         }
+    }
+}
+
+/// Reports an upgrade that is not finalized, and the layout of a later release.
+async fn check_layout(db: &Db) -> Option<Finding> {
+    match layout::refresh(db).await {
+        Ok(Layout::LATEST) => None,
+        Ok(_) => Some(Finding::warning(
+            AREA,
+            "the upgrade is not finalized, so changes of a realm's groups, roles and organizations wait for each other",
+            "Once you will not roll back, run `keyraft db finalize`.",
+        )),
+        Err(error) => Some(Finding::error(AREA, error.to_string(), "Use the release that the nodes run.")),
     }
 }
 

@@ -1,11 +1,10 @@
 //! Reports the protections that a rollback would switch off.
 
-use keyraft_core::storage::seal;
-use keyraft_store::{Db, realms};
+use keyraft_store::{Db, layout::Layout, realms};
 use keyraft_transfer::export::rollback::{RollbackRelease, lost_protections};
 
 use super::Finding;
-use crate::{assemble, cli::RollbackTarget, config::Config};
+use crate::{cli::RollbackTarget, commands::offline, config::Config};
 
 const AREA: &str = "rollback";
 const REMEDY: &str = "Before you roll back, disable what it protects, or remove it and accept the loss.";
@@ -13,8 +12,7 @@ const REMEDY: &str = "Before you roll back, disable what it protects, or remove 
 /// Checks every realm. A realm that cannot be read is an error, so that success always means that all were checked.
 pub(super) async fn check(config: &Config, target: RollbackTarget) -> Vec<Finding> {
     let found = async {
-        let db =
-            seal::open_unchanged(&assemble::store_settings(config)?, &assemble::master_keys(config)?).await?;
+        let db = offline::open_unchanged(config).await?;
         let found = examine(&db, target).await;
         db.close().await;
         found
@@ -30,6 +28,10 @@ async fn examine(db: &Db, target: RollbackTarget) -> anyhow::Result<Vec<Finding>
         RollbackTarget::Older => (RollbackRelease::Older, "a release of storage format 6"),
     };
     let mut findings = Vec::new();
+    if db.layout() > Layout::V1 {
+        let message = format!("{subject} cannot read storage layout {}", db.layout().number());
+        findings.push(Finding::error(AREA, message, "Restore a backup from before `keyraft db finalize`."));
+    }
     for stored in realms::list(db).await? {
         let name = &stored.value.name;
         for loss in lost_protections(db, name, release).await? {

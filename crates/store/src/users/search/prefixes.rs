@@ -16,25 +16,6 @@ use crate::{
     users::ranges::{mailbox, upper_bound},
 };
 
-// The set of all matching usernames.
-macro_rules! found {
-    ($from:literal, $to:literal, $mailbox:literal) => {
-        concat!(
-            range!("username_key", $from, $to),
-            " AND username_key = username UNION ",
-            range!("username_key", $from, $to),
-            " AND username_key <> username UNION ",
-            mailbox!($from, $mailbox),
-            " UNION ",
-            by_distinct_email!($from, $to),
-            " UNION ",
-            by_distinct_name!("first_key", $from, $to),
-            " UNION ",
-            by_distinct_name!("last_key", $from, $to)
-        )
-    };
-}
-
 // The first $6 rows of a range, which is all that a page needs. `coalesce` changes no result, but keeps SQLite from
 // scanning the realm by username to satisfy the order.
 macro_rules! top {

@@ -66,9 +66,9 @@ impl<'a> TestRealm<'a> {
         let before = self.people.values().nth(position).expect("a user").clone();
         let after = change(before.clone());
         let written = self.db.write(async |tx| {
-            let ver = users::find(&tx, &self.realm, &before.id).await?.expect("is there").ver;
+            let stored = users::find(&tx, &self.realm, &before.id).await?.expect("is there");
             match &after {
-                Some(user) => users::update(&tx, &self.realm, user, ver, true).await.map(|_| ()),
+                Some(user) => users::update(&tx, &self.realm, &stored, user, true).await.map(|_| ()),
                 None => users::delete(&tx, &self.realm, &before.id).await.map(|_| ()),
             }
         });

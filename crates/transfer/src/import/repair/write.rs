@@ -2,8 +2,8 @@
 
 use keyraft_model::{Realm, RealmId, UserId};
 use keyraft_store::{
-    Error, RealmParts, RolesOf, Tx, client_scopes, clients, components, flows, realms, required_actions,
-    role_lists, roles, users,
+    Error, RealmParts, RolesOf, Tx, client_scopes, clients, components, flows, realm_journal, realms,
+    required_actions, role_lists, roles, users,
 };
 
 use crate::{import::complete, realm_data::RealmData};
@@ -11,7 +11,7 @@ use crate::{import::complete, realm_data::RealmData};
 /// Writes every entity of `migrated` that is new or differs. Migrations delete only flows and required actions.
 pub(super) async fn differences(tx: &Tx, stored: &RealmData, migrated: &RealmData) -> Result<(), Error> {
     let realm = &stored.parts.realm.id;
-    // The version of the realm's row rises with every part, so this fails if any was changed since it was read.
+    realm_journal::require_unchanged(tx, &stored.parts).await?;
     realms::update(tx, &migrated.parts.realm, stored.parts.ver).await?;
     write_roles(tx, realm, &stored.parts, &migrated.parts).await?;
     write_scopes(tx, realm, &stored.parts, &migrated.parts).await?;
@@ -126,8 +126,8 @@ async fn write_actions(tx: &Tx, realm: &RealmId, migrated: &RealmParts) -> Resul
 
 /// Gives a user's required actions their current names.
 pub(super) async fn user_actions(tx: &Tx, realm: &Realm, id: &UserId) -> Result<(), Error> {
-    let Some(mut found) = users::find(tx, &realm.id, id).await? else { return Ok(()) };
-    let user = &mut found.value;
+    let Some(found) = users::find(tx, &realm.id, id).await? else { return Ok(()) };
+    let mut user = found.value.clone();
     for action in std::mem::take(&mut user.required_actions) {
         let action = complete::action_name(&action).map_or(action, str::to_owned);
         if !user.required_actions.contains(&action) {
@@ -139,6 +139,6 @@ pub(super) async fn user_actions(tx: &Tx, realm: &Realm, id: &UserId) -> Result<
         Some(email) => users::list_by_email(tx, &realm.id, email, 2).await?.len() > 1,
         None => false,
     };
-    users::update(tx, &realm.id, user, found.ver, !realm.duplicate_emails_allowed && !is_shared).await?;
+    users::update(tx, &realm.id, &found, &user, !realm.duplicate_emails_allowed && !is_shared).await?;
     Ok(())
 }

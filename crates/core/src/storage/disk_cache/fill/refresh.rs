@@ -2,7 +2,11 @@
 
 use keyraft_model::{ClientUuid, RealmId, UserId};
 use keyraft_store::{
-    Error, Versioned, changes::ChangeKind, clients::records, realm_journal, realm_parts, users,
+    Error, Versioned,
+    changes::ChangeKind,
+    clients::records,
+    realm_journal::{self, JournalPosition},
+    realm_parts, users,
 };
 use serde::de::{DeserializeOwned, IgnoredAny};
 
@@ -32,21 +36,20 @@ impl Fill {
         realm: &RealmId,
         entity: &str,
         ver: Option<i64>,
-    ) -> Option<T> {
+    ) -> Option<Stamped<T>> {
         let copy: Stamped<T> = self.core.disk_cache.find(key).await?;
         let is_current = ver.is_none_or(|ver| ver == copy.ver)
             && copy.as_of >= self.horizon()
             && copy.is_current(self.core.caches.invalidations(), kind, realm, entity);
-        is_current.then_some(copy.doc)
+        is_current.then_some(copy)
     }
 
     /// Whether a realm's files are current. Only the small one is read, which is written after the large one.
-    pub(super) async fn has_realm(&self, id: &RealmId, ver: Option<i64>) -> bool {
-        match self
-            .current::<String>(&DiskCacheKey::RealmId(id.as_str()), ChangeKind::Realm, id, id.as_str(), ver)
-            .await
-        {
-            Some(name) => self.core.disk_cache.has(Area::Realms, &DiskCacheKey::Realm(&name)).await,
+    pub(super) async fn has_realm(&self, id: &RealmId, position: Option<&JournalPosition>) -> bool {
+        let key = DiskCacheKey::RealmId(id.as_str());
+        let name = self.current::<String>(&key, ChangeKind::Realm, id, id.as_str(), None).await;
+        match name.filter(|name| position.is_none_or(|position| name.position == Some(position.digest()))) {
+            Some(name) => self.core.disk_cache.has(Area::Realms, &DiskCacheKey::Realm(&name.doc)).await,
             None => false,
         }
     }
@@ -92,7 +95,7 @@ impl Fill {
         let name: Stamped<String> = disk_cache.find(&DiskCacheKey::RealmId(id.as_str())).await?;
         let file = disk_cache.find::<RealmDelta>(&DiskCacheKey::RealmDelta(&name.doc)).await?.doc;
         let fits = file.realm == *id
-            && file.from.ver == name.ver
+            && name.position == Some(file.from.digest())
             && disk_cache.has(Area::Realms, &DiskCacheKey::Realm(&name.doc)).await;
         fits.then_some((name.doc, file))
     }
@@ -177,7 +180,7 @@ impl Fill {
     async fn has_user(&self, realm: &RealmId, id: &UserId, ver: Option<i64>) -> bool {
         let key = DiskCacheKey::User(realm.as_str(), id.as_str());
         let found = self.current::<UserRecord>(&key, ChangeKind::User, realm, id.as_str(), ver).await;
-        found.is_some_and(|record| record.credentials.is_some())
+        found.is_some_and(|record| record.doc.credentials.is_some())
     }
 
     pub(super) async fn refresh_user(&self, realm: &RealmId, id: &UserId) -> Result<(), Error> {

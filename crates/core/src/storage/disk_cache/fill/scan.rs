@@ -3,7 +3,11 @@
 use std::time::{Duration, Instant};
 
 use keyraft_model::{ClientUuid, RealmId};
-use keyraft_store::{Error, realm_lists};
+use keyraft_store::{
+    Error,
+    realm_journal::JournalPosition,
+    realm_lists::{self, RealmPosition},
+};
 use tokio::time::sleep;
 
 use super::{Fill, TICK, lock, skip_unreadable};
@@ -83,24 +87,23 @@ impl Fill {
         let disk_cache = &self.core.disk_cache;
         let store = &self.core.store;
         // During an outage this fails before thousands of files are listed in vain.
-        realm_lists::versions(store, &RealmId::default()).await?;
+        realm_lists::positions(store, &RealmId::default()).await?;
         // Files are listed before the database is read, so that none of an entity that is created meanwhile is pruned.
         let mut unclaimed = disk_cache.list_realms().await;
-        let mut realms = realm_lists::versions(store, &RealmId::default()).await?;
+        let mut realms = realm_lists::positions(store, &RealmId::default()).await?;
         let mut claim = |key: &DiskCacheKey<'_>| {
             unclaimed.remove(&disk_cache.name(key));
         };
         let mut scan = Scan::new();
-        while let Some(last) = realms.last().map(|realm| realm.value.0.clone()) {
-            for realm in realms {
-                let (id, name) = &realm.value;
+        while let Some(last) = realms.last().map(|realm| realm.id.clone()) {
+            for RealmPosition { id, name, position } in &realms {
                 claim(&DiskCacheKey::RealmId(id.as_str()));
                 claim(&DiskCacheKey::Realm(name));
                 claim(&DiskCacheKey::RealmDelta(name));
-                self.scan_realm(&mut scan, id, Some(realm.ver), &mut claim).await?;
+                self.scan_realm(&mut scan, id, Some(position), &mut claim).await?;
                 self.scan_backlog().await?;
             }
-            realms = realm_lists::versions(store, &last).await?;
+            realms = realm_lists::positions(store, &last).await?;
         }
         disk_cache.send(Job::Prune(unclaimed)).await;
         disk_cache.flush().await;
@@ -120,10 +123,10 @@ impl Fill {
         &self,
         scan: &mut Scan,
         id: &RealmId,
-        ver: Option<i64>,
+        position: Option<&JournalPosition>,
         exists: &mut (dyn FnMut(&DiskCacheKey<'_>) + Send),
     ) -> Result<(), Error> {
-        if !self.has_realm(id, ver).await {
+        if !self.has_realm(id, position).await {
             skip_unreadable(self.copy_realm(id).await)?;
         }
         let mut next = Some(ClientUuid::default());

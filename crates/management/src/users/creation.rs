@@ -1,0 +1,150 @@
+//! Checks and creates a user for an administrator.
+
+use keyraft_core::{
+    Error, RealmView, UserRecord,
+    auth::{new_user::UserOrigin, passwords::check_new},
+    identity::{actor::Actor, audit::Audit, names},
+};
+use keyraft_crypto::Secret;
+use keyraft_model::{
+    Credential, GroupId, Membership, OperationType, ResourceType, UnixMs, User, UserId, user_attribute,
+};
+use keyraft_realm::{policies::password::PasswordPolicy, user_profile};
+
+use super::{
+    UserInput, add_temporary, check, federated, initial_groups, known_actions, requested_attributes,
+    require_creator,
+};
+use crate::{Administration, federated_identities::FederatedIdentityInput};
+
+/// A validated user who is not stored yet, and lacks the realm's defaults.
+pub(crate) struct PlannedUser {
+    pub(crate) record: UserRecord,
+    pub(crate) credentials: Vec<Credential>,
+    pub(crate) audit: Audit,
+    /// The password for a directory.
+    password: Option<Secret>,
+}
+
+impl UserInput {
+    /// Returns the username and the email address that a new user would get.
+    pub(crate) fn names(&self) -> Vec<String> {
+        let attributes = requested_attributes(self, None);
+        let first = |name| attributes.get(name)?.first().cloned();
+        [user_attribute::USERNAME, user_attribute::EMAIL].into_iter().filter_map(first).collect()
+    }
+}
+
+impl Administration<'_> {
+    /// Creates a user with their credentials, groups and federated identities.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] (`email`, `username`), [`Error::Profile`], [`Error::Password`]; [`Error::Invalid`] for an
+    /// unknown group; [`Error::Denied`], also if a group grants permissions that the caller lacks.
+    pub async fn create_user(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &UserInput,
+    ) -> Result<User, Error> {
+        self.create_user_with_id(actor, realm, input, UserId::random()).await
+    }
+
+    /// Checks that the caller may create a user, and that nobody else has the username or the email address.
+    pub(crate) async fn require_free_names(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &UserInput,
+        id: &UserId,
+    ) -> Result<(), Error> {
+        require_creator(actor, realm, input)?;
+        names::are_free_for_admin(&self.store, realm, &requested_attributes(input, None), Some(id)).await
+    }
+
+    /// Checks a new user whose names are free, without hashing or writing. Returns them with the realm's defaults.
+    pub(crate) async fn check_new_user(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &UserInput,
+        id: UserId,
+    ) -> Result<UserRecord, Error> {
+        let (user, groups, _) = self.build_user(actor, realm, input, id).await?;
+        let policy = PasswordPolicy::of(realm.password_policy.as_deref());
+        for credential in input.credentials() {
+            let Some(password) = credential.value.as_deref() else { continue };
+            check_new(&policy, &user, &Secret::new(password)).await.map_err(Error::Password)?;
+        }
+        let mut record = UserRecord { user, groups, ..UserRecord::default() };
+        UserOrigin::apply_defaults(realm, &mut record);
+        actor.require_no_gain(realm, None, &record)?;
+        Ok(record)
+    }
+
+    /// Validates a new user except for their credentials and the uniqueness of their names. Returns them with their groups and the current time.
+    async fn build_user(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &UserInput,
+        id: UserId,
+    ) -> Result<(User, Vec<GroupId>, UnixMs), Error> {
+        require_creator(actor, realm, input)?;
+        let values = check(realm, &requested_attributes(input, None), None, input)?;
+        let now = self.now().await?;
+        let mut user = User {
+            id,
+            email_verified: input.email_verified.unwrap_or(false),
+            enabled: input.enabled.unwrap_or(false),
+            created_timestamp: input.created_timestamp.unwrap_or(now.0),
+            required_actions: known_actions(realm, input.required_actions.as_deref().unwrap_or_default()),
+            ..User::default()
+        };
+        user.organizations
+            .extend(actor.organization().map(|id| Membership { id: id.clone(), managed: true }));
+        user_profile::set_values(&mut user, values);
+        let identities = input.federated_identities.as_deref().unwrap_or_default();
+        for identity in identities.iter().filter_map(FederatedIdentityInput::to_identity) {
+            user.add_federated_identity(&identity);
+        }
+        Ok((user, initial_groups(realm, input, actor)?, now))
+    }
+
+    /// As [`Self::create_user`], with an id that the server has chosen beforehand.
+    pub(crate) async fn create_user_with_id(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &UserInput,
+        id: UserId,
+    ) -> Result<User, Error> {
+        self.require_free_names(actor, realm, input, &id).await?;
+        let PlannedUser { record, credentials, audit, password } =
+            self.plan_user(actor, realm, input, id).await?;
+        let origin = UserOrigin::Administrator(actor, &audit);
+        Box::pin(self.add_user(realm, origin, record, credentials, password.as_ref())).await
+    }
+
+    /// Validates a new user whose names are free, and hashes their password.
+    pub(crate) async fn plan_user(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &UserInput,
+        id: UserId,
+    ) -> Result<PlannedUser, Error> {
+        let (mut user, groups, now) = self.build_user(actor, realm, input, id).await?;
+        let input = &input.with_real_credentials()?;
+        let new = self.new_credentials(realm, &user, input, now, &actor.request().ip).await?;
+        add_temporary(&mut user, &new);
+        let password = federated::plain_password(input).map(|new| new.password);
+        let credentials = new.into_iter().map(|new| new.credential).collect();
+        let audit = actor
+            .audit(realm, OperationType::Create, ResourceType::User, "users")
+            .created(&user.id)
+            .input(input);
+        let record = UserRecord { user, groups, ..UserRecord::default() };
+        Ok(PlannedUser { record, credentials, audit, password })
+    }
+}

@@ -1,0 +1,324 @@
+//! Holds back the writes whose results nobody waits for, and joins them into few statements.
+//!
+//! The driver waits for each response, so every statement costs a round trip. On PostgreSQL and CockroachDB, consecutive
+//! writes become the common table expressions of one statement. Those do not see each other's rows, and CockroachDB refuses
+//! to change a table twice in a statement. Writes are therefore joined only if they name different tables, or are rows of
+//! the same `INSERT`. Foreign keys are checked at the end of the statement.
+
+use std::collections::{HashMap, VecDeque};
+
+use crate::{Error, Sql, bulk, liveness, source::Arg};
+
+/// The most writes that wait.
+const MAX_WRITES: usize = 512;
+/// The most writes of a statement that is kept prepared. Larger ones rarely recur.
+const MAX_PREPARED_WRITES: usize = 32;
+/// The end of a statement that returns the version of the row that it changes. No other result is supported.
+const RETURNING_VERSION: &str = " RETURNING ver";
+
+/// The position of a write in its transaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct WriteId(usize);
+
+/// The version of a row.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Version {
+    Known(i64),
+    /// The one that an earlier write returns; 0 if it finds no row.
+    ReturnedBy(WriteId),
+}
+
+/// A statement that may wait. It must not delete a row from which a foreign key cascades to a table of another write.
+#[derive(Debug)]
+pub(crate) struct Write {
+    sql: Sql,
+    args: Vec<Arg>,
+    /// One more argument, after the others.
+    version: Option<Version>,
+    must_match: bool,
+}
+
+impl Write {
+    pub(crate) fn new(sql: Sql, args: Vec<Arg>) -> Self {
+        Self { sql, args, version: None, must_match: false }
+    }
+
+    /// Adds a version as the last argument.
+    pub(crate) fn with_version(self, version: Version) -> Self {
+        Self { version: Some(version), ..self }
+    }
+
+    /// Makes the transaction fail with a stale [`Error::Conflict`] if the write finds no row.
+    pub(crate) fn must_match(self) -> Self {
+        Self { must_match: true, ..self }
+    }
+
+    pub(crate) fn args(&self) -> &[Arg] {
+        &self.args
+    }
+
+    fn returns_version(&self) -> bool {
+        self.sql.text.ends_with(RETURNING_VERSION)
+    }
+}
+
+/// The next statement to run.
+#[derive(Debug)]
+pub(crate) struct Statement {
+    /// Its first write, which names it.
+    pub(crate) sql: Sql,
+    /// The text, if it joins writes. It then returns one row, with a number for each group of them.
+    pub(crate) joined: Option<String>,
+    pub(crate) args: Vec<Arg>,
+    pub(crate) groups: Vec<Group>,
+}
+
+/// Writes that run as one expression. Its number is the version that it returns, or else its count of rows.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Group {
+    first: WriteId,
+    sql: Sql,
+    pub(crate) returns_version: bool,
+    must_match: bool,
+}
+
+impl Group {
+    fn of(first: WriteId, write: &Write) -> Self {
+        Self { first, sql: write.sql, returns_version: write.returns_version(), must_match: write.must_match }
+    }
+
+    /// Returns the query for the number of the group at that position.
+    fn number(&self, position: usize) -> String {
+        let value = if self.returns_version { "COALESCE(max(ver), 0)" } else { "count(*)" };
+        format!("(SELECT {value} FROM w{position})")
+    }
+}
+
+/// The writes of a transaction that have not been sent.
+#[derive(Debug, Default)]
+pub(crate) struct Deferred {
+    waiting: VecDeque<(WriteId, Write)>,
+    bytes: usize,
+    count: usize,
+    versions: HashMap<WriteId, i64>,
+}
+
+impl Deferred {
+    pub(crate) fn push(&mut self, write: Write) -> WriteId {
+        let id = WriteId(self.count);
+        self.count += 1;
+        self.bytes += write.args.iter().map(Arg::size).sum::<usize>();
+        self.waiting.push_back((id, write));
+        id
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.waiting.is_empty()
+    }
+
+    /// Whether the writes must be sent before another is added.
+    pub(crate) fn is_full(&self) -> bool {
+        self.waiting.len() >= MAX_WRITES || self.bytes >= bulk::BYTES
+    }
+
+    /// Returns a version; `None` while its write has not run.
+    pub(crate) fn resolve(&self, version: Version) -> Option<i64> {
+        match version {
+            Version::Known(ver) => Some(ver),
+            Version::ReturnedBy(id) => self.versions.get(&id).copied(),
+        }
+    }
+
+    /// Takes the first write by itself, for a database that has no round trips.
+    pub(crate) fn next_single(&mut self) -> Option<Statement> {
+        let (id, write) = self.pop()?;
+        let groups = vec![Group::of(id, &write)];
+        let mut args = write.args;
+        args.extend(write.version.map(|version| Arg::Int(self.resolve(version).unwrap_or_default())));
+        Some(Statement { sql: write.sql, joined: None, args, groups })
+    }
+
+    /// Takes as many of the first writes as can share a statement.
+    pub(crate) fn next_joined(&mut self) -> Option<Statement> {
+        let mut groups: Vec<Group> = Vec::new();
+        let mut members: Vec<Vec<Write>> = Vec::new();
+        let mut tables = Vec::new();
+        while let Some((id, write)) = self.waiting.front() {
+            let text = write.sql.text;
+            let same = groups.iter().position(|group| group.sql.text == text && bulk::takes_any_rows(text));
+            if same.is_none() {
+                if liveness::tables(text).any(|table| tables.contains(&table)) {
+                    break;
+                }
+                tables.extend(liveness::tables(text));
+                groups.push(Group::of(*id, write));
+                members.push(Vec::new());
+            }
+            let (_, write) = self.pop()?;
+            members[same.unwrap_or(groups.len() - 1)].push(write);
+        }
+        let is_cached = groups.iter().all(|group| group.sql.is_cached)
+            && members.iter().map(Vec::len).sum::<usize>() <= MAX_PREPARED_WRITES;
+        let sql = Sql { is_cached, ..groups.first()?.sql };
+        let mut args = Vec::new();
+        let mut expressions = Vec::new();
+        for (position, (group, writes)) in groups.iter().zip(members).enumerate() {
+            let rows: Vec<_> = writes.into_iter().map(|write| self.bind(write, &groups, &mut args)).collect();
+            let returning = if group.returns_version { "" } else { " RETURNING 1" };
+            expressions.push(format!("w{position} AS ({}{returning})", with_rows(group.sql.text, &rows)));
+        }
+        // Reading each result makes PostgreSQL run the expressions in order.
+        let numbers: Vec<_> =
+            groups.iter().enumerate().map(|(position, group)| group.number(position)).collect();
+        let joined = format!("WITH {} SELECT {}", expressions.join(", "), numbers.join(", "));
+        Some(Statement { sql, joined: Some(joined), args, groups })
+    }
+
+    /// Records the numbers that a statement has returned for its groups.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if a write that must match found no row.
+    pub(crate) fn settle(&mut self, groups: &[Group], numbers: &[i64]) -> Result<(), Error> {
+        for (group, &number) in groups.iter().zip(numbers) {
+            if group.must_match && number == 0 {
+                return Err(Error::stale(group.sql));
+            }
+            if group.returns_version && !group.must_match {
+                self.versions.insert(group.first, number);
+            }
+        }
+        Ok(())
+    }
+
+    fn pop(&mut self) -> Option<(WriteId, Write)> {
+        let (id, write) = self.waiting.pop_front()?;
+        self.bytes -= write.args.iter().map(Arg::size).sum::<usize>();
+        Some((id, write))
+    }
+
+    /// Moves a write's arguments to those of the statement, and returns the text for each of its parameters.
+    fn bind(&self, write: Write, groups: &[Group], args: &mut Vec<Arg>) -> Vec<String> {
+        let mut parameter = |arg| {
+            args.push(arg);
+            format!("${}", args.len())
+        };
+        let mut texts: Vec<_> = write.args.into_iter().map(&mut parameter).collect();
+        texts.extend(write.version.map(|version| {
+            let is_source = |group: &Group| matches!(version, Version::ReturnedBy(id) if id == group.first);
+            match groups.iter().position(is_source) {
+                Some(position) => groups[position].number(position),
+                None => parameter(Arg::Int(self.resolve(version).unwrap_or_default())),
+            }
+        }));
+        texts
+    }
+}
+
+/// Returns a statement with other texts for its parameters. Several rows repeat its `VALUES` list.
+fn with_rows(text: &str, rows: &[Vec<String>]) -> String {
+    if let [only] = rows {
+        return with_parameters(text, only);
+    }
+    let (before, row, after) = bulk::split_at_values(text);
+    let rows: Vec<_> = rows.iter().map(|texts| with_parameters(row, texts)).collect();
+    format!("{before}{}{after}", rows.join("), ("))
+}
+
+fn with_parameters(text: &str, parameters: &[String]) -> String {
+    let mut pieces = text.split('$');
+    let mut result = pieces.next().unwrap_or_default().to_owned();
+    for piece in pieces {
+        let rest = piece.trim_start_matches(|letter: char| letter.is_ascii_digit());
+        let number: usize = piece[..piece.len() - rest.len()].parse().unwrap_or_default();
+        result.push_str(parameters.get(number.wrapping_sub(1)).map_or("$", String::as_str));
+        result.push_str(rest);
+    }
+    result
+}
+
+/// Returns the statement with which a user joins two groups, for the tests that parse and run every statement.
+pub(crate) fn sample(all: &[Sql]) -> Option<Sql> {
+    let named = |name| all.iter().copied().find(|sql| sql.name.ends_with(name));
+    let insert = named("::users::JOIN_GROUP")?;
+    let raise = named("::change_set::RAISE_USER")?;
+    let record = named("::changes::INSERT")?;
+    let parameters = |sql: Sql, last: usize| vec![Arg::Int(0); sql.text.matches('$').count() - last];
+    let mut deferred = Deferred::default();
+    deferred.push(Write::new(insert, parameters(insert, 0)));
+    let raised = deferred.push(Write::new(raise, parameters(raise, 0)));
+    deferred.push(Write::new(insert, parameters(insert, 0)));
+    deferred.push(Write::new(record, parameters(record, 1)).with_version(Version::ReturnedBy(raised)));
+    Some(Sql::new(concat!(module_path!(), "::JOINED_PG"), deferred.next_joined()?.joined?.leak()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::source::args;
+
+    const JOIN: Sql =
+        Sql::new("JOIN", "INSERT INTO usr_grp (usr_id, grp_id) VALUES ($1, $2) ON CONFLICT DO NOTHING");
+    const LEAVE: Sql = Sql::new("LEAVE", "DELETE FROM usr_grp WHERE usr_id = $1");
+    const RAISE: Sql =
+        Sql::new("RAISE", "UPDATE usr SET ver = ver + 1 WHERE id = $1 AND id = $1 RETURNING ver");
+    const RECORD: Sql = Sql::new("RECORD", "INSERT INTO change (id, ver) VALUES ($1, $2)");
+    const COUNT: Sql =
+        Sql::new("COUNT", "INSERT INTO usr_count (n) VALUES ($1) ON CONFLICT DO UPDATE SET n = 1");
+
+    #[test]
+    fn writes_of_different_tables_and_rows_of_one_insert_share_a_statement() {
+        let mut deferred = Deferred::default();
+        deferred.push(Write::new(JOIN, args!["u", "$1"]));
+        let raised = deferred.push(Write::new(RAISE, args!["u"]));
+        deferred.push(Write::new(JOIN, args!["u", "h"]));
+        deferred.push(Write::new(RECORD, args!["c"]).with_version(Version::ReturnedBy(raised)));
+
+        let statement = deferred.next_joined().unwrap();
+
+        assert_eq!(
+            statement.joined.unwrap(),
+            "WITH w0 AS (INSERT INTO usr_grp (usr_id, grp_id) VALUES ($1, $2), ($3, $4) ON CONFLICT DO NOTHING RETURNING 1), \
+             w1 AS (UPDATE usr SET ver = ver + 1 WHERE id = $5 AND id = $5 RETURNING ver), \
+             w2 AS (INSERT INTO change (id, ver) VALUES ($6, (SELECT COALESCE(max(ver), 0) FROM w1)) RETURNING 1) \
+             SELECT (SELECT count(*) FROM w0), (SELECT COALESCE(max(ver), 0) FROM w1), (SELECT count(*) FROM w2)"
+        );
+        assert_eq!(statement.args, args!["u", "$1", "u", "h", "u", "c"]);
+        assert!(deferred.is_empty());
+    }
+
+    #[test]
+    fn second_change_of_a_table_begins_another_statement() {
+        for [first, second] in [[LEAVE, JOIN], [JOIN, LEAVE], [LEAVE, LEAVE], [COUNT, COUNT]] {
+            let mut deferred = Deferred::default();
+            for sql in [first, second, RECORD] {
+                deferred.push(Write::new(sql, args!["a", "b"]));
+            }
+
+            let sizes: Vec<_> =
+                std::iter::from_fn(|| deferred.next_joined()).map(|it| it.groups.len()).collect();
+
+            assert_eq!(sizes, [1, 2], "{} before {}", first.name, second.name);
+        }
+    }
+
+    #[test]
+    fn version_from_an_earlier_statement_is_an_argument() {
+        let mut deferred = Deferred::default();
+        let raised = deferred.push(Write::new(RAISE, args!["u"]));
+        let first = deferred.next_joined().unwrap();
+        deferred.settle(&first.groups, &[7]).unwrap();
+        deferred.push(Write::new(RECORD, args!["c"]).with_version(Version::ReturnedBy(raised)));
+
+        assert_eq!(deferred.next_joined().unwrap().args, args!["c", 7_i64]);
+    }
+
+    #[test]
+    fn write_that_must_match_is_stale_without_a_row() {
+        let mut deferred = Deferred::default();
+        deferred.push(Write::new(RAISE, args!["u"]).must_match());
+        let statement = deferred.next_single().unwrap();
+
+        assert!(deferred.settle(&statement.groups, &[3]).is_ok());
+        assert!(matches!(deferred.settle(&statement.groups, &[0]), Err(Error::Conflict { stale: true, .. })));
+    }
+}

@@ -1,0 +1,64 @@
+//! Finds the first due row of each of many queues, at a cost that does not depend on their lengths.
+//!
+//! CockroachDB turns a correlated subquery into a join that cannot stop after one row (cockroachdb/cockroach#62471). Each
+//! queue therefore has a subquery of its own, with its key as arguments.
+
+use keyraft_model::{RealmId, UnixMs};
+
+use crate::{
+    Error, ReadSource, Sql,
+    source::{Arg, args},
+};
+
+/// The number of queues in one statement.
+const QUEUES: usize = 16;
+
+/// The realm, the owner and the first `due_ms` from `$1` to `$2` of [`QUEUES`] queues in a table.
+macro_rules! first_due {
+    ($table:literal, $owner:literal) => {
+        first_due!($table, $owner: 3 4, 5 6, 7 8, 9 10, 11 12, 13 14, 15 16, 17 18, 19 20, 21 22, 23 24, 25 26, 27 28,
+                   29 30, 31 32, 33 34)
+    };
+    ($table:literal, $owner:literal: $realm:literal $id:literal $(, $realms:literal $ids:literal)*) => {
+        concat!(first_due!($table, $owner, $realm, $id) $(, " UNION ALL ", first_due!($table, $owner, $realms, $ids))*)
+    };
+    ($table:literal, $owner:literal, $realm:literal, $id:literal) => {
+        concat!(
+            "SELECT realm_id, ", $owner, ", due_ms FROM (SELECT realm_id, ", $owner, ", due_ms FROM ", $table,
+            " WHERE realm_id = $", $realm, " AND ", $owner, " = $", $id,
+            " AND due_ms >= $1 AND due_ms <= $2 ORDER BY due_ms LIMIT 1) AS page"
+        )
+    };
+}
+pub(crate) use first_due;
+
+/// A queue that has a due row.
+pub(crate) struct DueQueue {
+    pub(crate) realm: RealmId,
+    pub(crate) owner: String,
+    pub(crate) first: UnixMs,
+}
+
+/// Runs a [`first_due`] statement for queues, each given by its realm and its owner.
+pub(crate) async fn find(
+    on: &impl ReadSource,
+    sql: Sql,
+    queues: &[(String, String)],
+    period: [UnixMs; 2],
+) -> Result<Vec<DueQueue>, Error> {
+    let mut found = Vec::new();
+    for some in queues.chunks(QUEUES) {
+        let mut args = args![period[0].0, period[1].0];
+        args.extend(some.iter().flat_map(|(realm, owner)| args![realm, owner]));
+        // No realm has the empty id.
+        args.resize(2 + 2 * QUEUES, Arg::from(""));
+        for row in on.rows(sql, args).await? {
+            found.push(DueQueue {
+                realm: row.id(sql, 0)?,
+                owner: row.text(sql, 1)?,
+                first: UnixMs(row.int(sql, 2)?),
+            });
+        }
+    }
+    Ok(found)
+}

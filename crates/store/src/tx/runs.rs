@@ -1,0 +1,269 @@
+//! Runs closures as transactions, and retries them when the database requires it.
+//!
+//! The closure must have no effect except through its [`Tx`]. The entities that it changed are written to `change` before
+//! COMMIT. Those rows also show whether a COMMIT whose response was lost took effect.
+
+use std::time::{Duration, Instant};
+
+use tokio::sync::SemaphorePermit;
+
+use super::{BEGIN_PG, BEGIN_PG_READ, COMMIT, Isolation, Tx, unavailable};
+use crate::{
+    Db, EntityChange, Error,
+    change_set::{self, ChangeSet},
+    changes, clock,
+    erased::{Body, BoxFuture, Failed, Outcome, Value, erase, restore},
+    error::Failure,
+    retry::{Limits, MAX_RUNS, backoff},
+    spans::traced,
+};
+
+/// The time allowed for finding out the outcome of a COMMIT.
+const LOOK_UP_TIMEOUT: Duration = Duration::from_secs(2);
+
+enum End {
+    Done(Outcome),
+    Retry(Failure, Failed),
+    /// The response to COMMIT was lost.
+    InDoubt(Doubt),
+}
+
+/// A transaction that may have been committed.
+struct Doubt {
+    since_ms: i64,
+    value: Value,
+    changes: Vec<EntityChange>,
+}
+
+impl Doubt {
+    /// Returns the id of its first change.
+    fn mark(&self) -> Option<String> {
+        self.changes.first().map(|change| change.id.clone())
+    }
+}
+
+impl Db {
+    /// Runs `body` in a transaction and commits what it did if it returns `Ok`; rolls back otherwise.
+    ///
+    /// `body` is retried from its start for up to 10 s when the database requires it, so it must have no effect except
+    /// through its [`Tx`]. It runs at most 24 times after conflicts, and 8 times after other failures.
+    /// After 6 conflicts, the node's other calls of this method wait for each run.
+    ///
+    /// Most writes of this crate are sent with a later statement or with the commit, and fail only then. A caller that
+    /// tells their errors apart must therefore look at the result of this method.
+    ///
+    /// # Errors
+    /// The error of `body`; [`Error::Unavailable`], [`Error::OutcomeUnknown`].
+    pub async fn write<T, E, F, R>(&self, body: F) -> Result<T, E>
+    where
+        F: Fn(Tx) -> R + Sync,
+        R: Future<Output = Result<T, E>> + Send,
+        T: Send + 'static,
+        E: From<Error> + Send + 'static,
+    {
+        restore(self.write_boxed(Limits::SHORT, Isolation::Serializable, &|tx| erase(body(tx))).await)
+    }
+
+    /// Like [`Db::write`], for long work such as an import: it runs at most 8 times, without a time limit.
+    ///
+    /// A busy server always has concurrent writes, so work that only inserts rows unknown to others should use
+    /// [`Isolation::ReadCommitted`].
+    ///
+    /// # Errors
+    /// As [`Db::write`].
+    pub async fn write_long<T, E, F, R>(&self, isolation: Isolation, body: F) -> Result<T, E>
+    where
+        F: Fn(Tx) -> R + Sync,
+        R: Future<Output = Result<T, E>> + Send,
+        T: Send + 'static,
+        E: From<Error> + Send + 'static,
+    {
+        restore(self.write_boxed(Limits::LONG, isolation, &|tx| erase(body(tx))).await)
+    }
+
+    fn write_boxed<'a>(
+        &'a self,
+        limits: Limits,
+        isolation: Isolation,
+        body: &'a Body<'_>,
+    ) -> BoxFuture<'a, Outcome> {
+        traced("write transaction", self.flavor(), Box::pin(self.write_within(limits, isolation, body)))
+    }
+
+    async fn write_within(&self, limits: Limits, isolation: Isolation, body: &Body<'_>) -> Outcome {
+        let started = Instant::now();
+        let mut doubt = None;
+        let mut run = 0;
+        let mut conflicts = 0;
+        loop {
+            run += 1;
+            let permit = if limits.is_gated { self.write_gate().enter(conflicts).await } else { None };
+            let end = match self.admit(BEGIN_PG.name) {
+                Ok(()) => self.run_once(body, isolation, doubt.as_ref().and_then(Doubt::mark), permit).await,
+                Err(error) => End::Done(Err(error.into())),
+            };
+            let mut max_runs = MAX_RUNS;
+            let error = match (end, doubt.take()) {
+                (End::Done(Ok(value)), _) => return Ok(value),
+                (End::Done(Err(error)), None) => return Err(error),
+                (End::Done(Err(error)), Some(earlier)) => {
+                    // The earlier run may have committed in the meantime and caused this one to fail.
+                    return self.look_up(earlier).await?.map_err(|_| error);
+                }
+                (End::InDoubt(now), None) => match self.look_up(now).await? {
+                    Ok(value) => return Ok(value),
+                    Err(earlier) => {
+                        doubt = Some(earlier);
+                        Error::OutcomeUnknown.into()
+                    }
+                },
+                // At most one of the two runs was committed.
+                (End::InDoubt(_), Some(_)) => return Err(Error::OutcomeUnknown.into()),
+                (End::Retry(failure, error), earlier) => {
+                    if failure == Failure::Retry {
+                        conflicts += 1;
+                        max_runs = limits.runs_after_conflict;
+                    }
+                    doubt = earlier;
+                    error
+                }
+            };
+            if run >= max_runs || started.elapsed() >= limits.time {
+                return Err(if doubt.is_some() { Error::OutcomeUnknown.into() } else { error });
+            }
+            tokio::time::sleep(backoff(run)).await;
+        }
+    }
+
+    /// Runs `body` on one snapshot of the database. Writes are rejected or rolled back.
+    ///
+    /// # Errors
+    /// The error of `body`; [`Error::Unavailable`].
+    pub async fn read<T, E, F, R>(&self, body: F) -> Result<T, E>
+    where
+        F: Fn(Tx) -> R + Sync,
+        R: Future<Output = Result<T, E>> + Send,
+        T: Send + 'static,
+        E: From<Error> + Send + 'static,
+    {
+        restore(self.read_boxed(&|tx| erase(body(tx))).await)
+    }
+
+    fn read_boxed<'a>(&'a self, body: &'a Body<'_>) -> BoxFuture<'a, Outcome> {
+        traced("read transaction", self.flavor(), Box::pin(self.read_snapshot(body)))
+    }
+
+    async fn read_snapshot(&self, body: &Body<'_>) -> Outcome {
+        let mut run = 0;
+        loop {
+            run += 1;
+            self.admit(BEGIN_PG_READ.name)?;
+            let tx = Tx::new(self, None);
+            let result = match tx.begin().await {
+                Ok(()) => body(tx.clone()).await,
+                Err(error) => Err(error.into()),
+            };
+            tx.roll_back().await;
+            self.record(BEGIN_PG_READ.name, tx.failure());
+            match tx.failure() {
+                Some(failure) if failure.may_retry() && run < MAX_RUNS => {
+                    tokio::time::sleep(backoff(run)).await;
+                }
+                _ => return result,
+            }
+        }
+    }
+
+    /// Runs the transaction once. After a run in doubt, the first change reuses that run's id (`mark`), so that at most
+    /// one of them commits.
+    async fn run_once(
+        &self,
+        body: &Body<'_>,
+        isolation: Isolation,
+        mark: Option<String>,
+        permit: Option<SemaphorePermit<'_>>,
+    ) -> End {
+        let tx = Tx::new(self, Some(isolation));
+        let end = self.run_in(&tx, body, mark, permit).await;
+        // A transaction without a statement says nothing about the database.
+        if tx.has_begun() {
+            self.record(BEGIN_PG.name, tx.failure());
+        }
+        end
+    }
+
+    /// Runs `body` and ends the transaction.
+    async fn run_in(
+        &self,
+        tx: &Tx,
+        body: &Body<'_>,
+        mark: Option<String>,
+        permit: Option<SemaphorePermit<'_>>,
+    ) -> End {
+        let value = match body(tx.clone()).await {
+            Ok(value) if tx.failure().is_none() => value,
+            // A closure that swallowed a failure must not commit half of its work.
+            Ok(_) => return abort(tx, unavailable(COMMIT).into()).await,
+            Err(error) => return abort(tx, error).await,
+        };
+        for (realm, users) in tx.change_set(ChangeSet::take_to_provision) {
+            if self.may_provision(&realm)
+                && let Err(error) = crate::provisioning::enqueue_changed(tx, &realm, users).await
+            {
+                return abort(tx, error.into()).await;
+            }
+        }
+        let changes = match change_set::write(tx, mark).await {
+            Ok(changes) => changes,
+            Err(error) => return abort(tx, error.into()).await,
+        };
+        let committed = tx.commit().await;
+        // The commit hook may wait for other nodes.
+        drop(permit);
+        match committed {
+            Ok(()) => {
+                self.committed(changes).await;
+                tx.watch().committed();
+                End::Done(Ok(value))
+            }
+            Err((Failure::Retry, error)) => End::Retry(Failure::Retry, error.into()),
+            Err((failure, _)) if failure.may_have_committed() => {
+                End::InDoubt(Doubt { since_ms: clock::now_ms(), value, changes })
+            }
+            Err((_, error)) => End::Done(Err(error.into())),
+        }
+    }
+
+    /// Checks in the `change` rows whether a COMMIT whose response was lost took effect. Returns the doubt if it has
+    /// not so far.
+    ///
+    /// # Errors
+    /// [`Error::OutcomeUnknown`] when the outcome cannot be determined.
+    async fn look_up(&self, doubt: Doubt) -> Result<Result<Value, Doubt>, Error> {
+        let Some(change) = doubt.changes.first() else { return Err(Error::OutcomeUnknown) };
+        let began = Instant::now();
+        for run in 1.. {
+            match changes::exists(self, change).await {
+                Ok(true) => {
+                    self.committed(doubt.changes).await;
+                    return Ok(Ok(doubt.value));
+                }
+                Ok(false) if clock::now_ms() - doubt.since_ms < changes::MIN_RETENTION_MS / 2 => {
+                    return Ok(Err(doubt));
+                }
+                _ if began.elapsed() > LOOK_UP_TIMEOUT => break,
+                _ => tokio::time::sleep(backoff(run)).await,
+            }
+        }
+        Err(Error::OutcomeUnknown)
+    }
+}
+
+/// Rolls back, and decides whether the closure runs again.
+async fn abort(tx: &Tx, error: Failed) -> End {
+    tx.roll_back().await;
+    match tx.failure() {
+        Some(failure) if failure.may_retry() => End::Retry(failure, error),
+        _ => End::Done(Err(error)),
+    }
+}

@@ -1,0 +1,76 @@
+//! Finds users by a whole username, email address, first name or last name, through an index.
+//!
+//! CockroachDB uses no index for `LIKE` with an escape character (cockroachdb/cockroach#30192). A comparison with `=` or a range
+//! therefore selects candidates, to which the query's conditions are applied.
+
+use keyraft_model::{RealmId, text};
+
+use super::{Plan, SearchTerm, UserQuery, conditions, key, words};
+use crate::{
+    source::args,
+    sql::statements,
+    users::ranges::{mailbox, upper_bound},
+};
+
+// The username is its own key, or is spelled as it was asked for, or is in the index of those that differ from their key.
+macro_rules! of_username {
+    () => {
+        concat!(
+            " FROM (SELECT username AS name FROM usr WHERE realm_id = $1 AND username IN ($15, $16) \
+              UNION SELECT username FROM usr WHERE realm_id = $1 AND service_client_id = '' AND username_key = $15 \
+              AND username_key <> username) AS found JOIN usr ON username = name WHERE ",
+            conditions!()
+        )
+    };
+}
+
+macro_rules! of_email {
+    () => {
+        concat!(" FROM usr WHERE email_key = $15 AND ", conditions!())
+    };
+}
+
+// The users with a name that begins with the text, and the service accounts, which the indexes of names leave out.
+macro_rules! of_any_name {
+    () => {
+        concat!(
+            " FROM (SELECT username AS name FROM (",
+            found!("$15", "$16", "$17"),
+            " UNION SELECT username FROM usr WHERE realm_id = $1 AND service_client_id <> '' AND service_client_id > '' AND $2) \
+             AS found) AS found JOIN usr ON username = name WHERE ",
+            conditions!()
+        )
+    };
+}
+
+statements! {
+    USERNAME = concat!("SELECT doc, ver", of_username!(), " ORDER BY name LIMIT $17 OFFSET $18");
+    USERNAME_COUNT = concat!("SELECT count(*)", of_username!());
+    EMAIL = concat!("SELECT doc, ver", of_email!(), " ORDER BY username LIMIT $16 OFFSET $17");
+    EMAIL_COUNT = concat!("SELECT count(*)", of_email!());
+    NAME = concat!("SELECT doc, ver", of_any_name!(), " ORDER BY name LIMIT $18 OFFSET $19");
+    NAME_COUNT = concat!("SELECT count(*)", of_any_name!());
+}
+
+/// Returns the plan of a query that has an exact field or a quoted word.
+pub(super) fn plan(realm: &RealmId, query: &UserQuery) -> Option<Plan> {
+    let exact = |field: &Option<String>| {
+        field.as_deref().filter(|_| query.exact == Some(true)).map(key).filter(|key| !key.is_empty())
+    };
+    let quoted = || {
+        words(query.search.as_deref()?).into_iter().find_map(|word| match word {
+            SearchTerm::Exact(text) if !text.is_empty() => Some(text),
+            _ => None,
+        })
+    };
+    let (page, count, own) = if let Some(username) = exact(&query.username) {
+        let as_asked = text::lower(query.username.as_deref()?).replace('\0', "");
+        (USERNAME, USERNAME_COUNT, args![username, as_asked])
+    } else if let Some(email) = exact(&query.email) {
+        (EMAIL, EMAIL_COUNT, args![email])
+    } else {
+        let name = exact(&query.last_name).or_else(|| exact(&query.first_name)).or_else(quoted)?;
+        (NAME, NAME_COUNT, args![&name, upper_bound(&name), mailbox(&name)])
+    };
+    Some(Plan { page, count, args: [conditions(realm, query), own].concat() })
+}
