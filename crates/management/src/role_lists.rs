@@ -77,7 +77,7 @@ impl RoleList<'_> {
     }
 
     /// The referenced roles, which the actor must be allowed to grant, and the event that records the references.
-    fn prepare(
+    pub(crate) fn prepare(
         self,
         actor: &Actor,
         realm: &RealmView,

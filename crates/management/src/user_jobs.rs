@@ -4,6 +4,7 @@
 //! row goes through `import` or `bulk` to the operations of the admin API, with the current permissions of its `author`.
 
 pub(crate) mod author;
+mod batch;
 mod bulk;
 mod import;
 mod input;

@@ -23,6 +23,13 @@ use crate::{
 /// The fields that a row sets for an existing user.
 const UPDATED: [&str; 6] = ["email", "firstName", "lastName", "enabled", "emailVerified", "attributes"];
 
+impl ImportRow {
+    /// Returns the user to create, who is enabled unless the row says otherwise.
+    pub(super) fn new_user(&self) -> UserInput {
+        UserInput { enabled: self.user.enabled.or(Some(true)), ..self.user.clone() }
+    }
+}
+
 impl Step<'_> {
     pub(super) async fn import(
         &self,
@@ -37,10 +44,14 @@ impl Step<'_> {
             return Ok(RowOutcome::Failed);
         }
         require_known_actions(self.realm, row.user.required_actions.as_deref().unwrap_or_default())?;
-        let found = users::find_by_username(&self.admin.store, &self.realm.id, &item.username).await?;
+        let found = if item.has_free_names && self.job.dry_run {
+            None
+        } else {
+            users::find_by_username(&self.admin.store, &self.realm.id, &item.username).await?
+        };
         let Some(other) = found.filter(|found| found.value.id != item.id) else {
             report.result.password = item.password.as_ref().map(|password| password.kind);
-            return self.create(&item.id, row, invitation, report).await.map(|()| RowOutcome::Created);
+            return self.create(item, row, invitation, report).await.map(|()| RowOutcome::Created);
         };
         let record = self.record(&other.value.id).await?;
         if !self.actor.may(self.realm, Permission::ViewUsers, AdminResource::UserRecord(&record)) {
@@ -57,17 +68,21 @@ impl Step<'_> {
 
     async fn create(
         &self,
-        id: &UserId,
+        item: &Item,
         row: &ImportRow,
         invitation: Option<&Invitation>,
         report: &mut Report,
     ) -> Result<(), Error> {
         let Self { admin, actor, realm, job, .. } = self;
-        let input = UserInput { enabled: row.user.enabled.or(Some(true)), ..row.user.clone() };
+        let id = &item.id;
+        let input = row.new_user();
         let roles = self.roles(row).await?;
         let invitation = invitation.filter(|_| input.enabled == Some(true));
         let has_later_steps = !roles.is_empty() || invitation.is_some();
         if job.dry_run || has_later_steps {
+            if !item.has_free_names {
+                admin.require_free_names(actor, realm, &input, id).await?;
+            }
             let planned = admin.check_new_user(actor, realm, &input, id.clone()).await?;
             self.check_roles(&planned, &roles)?;
             if let Some(invitation) = invitation {
@@ -132,7 +147,7 @@ impl Step<'_> {
     }
 
     /// Returns the roles that a row names, with those of one client together.
-    async fn roles(&self, row: &ImportRow) -> Result<Vec<&Role>, Error> {
+    pub(super) async fn roles(&self, row: &ImportRow) -> Result<Vec<&Role>, Error> {
         let find = |client: Option<&ClientUuid>, name: &String| {
             let found = self.realm.roles.find_by_name(client, name);
             found.ok_or_else(|| invalid("roles", format!("The role {name} does not exist.")))
@@ -149,7 +164,7 @@ impl Step<'_> {
         Ok(roles)
     }
 
-    fn check_roles(&self, record: &UserRecord, roles: &[&Role]) -> Result<(), Error> {
+    pub(super) fn check_roles(&self, record: &UserRecord, roles: &[&Role]) -> Result<(), Error> {
         if roles.is_empty() {
             return Ok(());
         }
@@ -158,18 +173,27 @@ impl Step<'_> {
         check_grants(self.realm, RolesOf::User(&record.user.id), &ids, self.actor)
     }
 
-    /// Grants those of the roles that the user lacks, with one operation for the realm and one for each client.
+    /// Grants those of the roles that the user lacks.
     async fn grant(&self, record: &UserRecord, roles: &[&Role]) -> Result<(), Error> {
         if self.job.dry_run {
             return Ok(());
         }
-        let missing: Vec<_> = roles.iter().filter(|role| !record.roles.contains(&role.id)).collect();
-        let lists: Vec<_> = missing.chunk_by(|one, other| one.client == other.client).collect();
-        for roles in lists {
-            let list = RoleList { holder: RolesOf::User(&record.user.id), client: roles[0].client.as_ref() };
-            let references: Vec<_> = roles.iter().map(|role| RoleRepresentation::reference(role)).collect();
+        for (list, references) in missing_roles(record, roles) {
             Box::pin(self.admin.grant_roles(self.actor, self.realm, list, &references)).await?;
         }
         Ok(())
     }
+}
+
+/// Returns those of the roles that a user lacks, as one operation for the realm and one for each client.
+pub(super) fn missing_roles<'a>(
+    record: &'a UserRecord,
+    roles: &[&'a Role],
+) -> Vec<(RoleList<'a>, Vec<RoleRepresentation>)> {
+    let missing: Vec<_> = roles.iter().copied().filter(|role| !record.roles.contains(&role.id)).collect();
+    let operation = |roles: &[&'a Role]| {
+        let list = RoleList { holder: RolesOf::User(&record.user.id), client: roles[0].client.as_ref() };
+        (list, roles.iter().map(|role| RoleRepresentation::reference(role)).collect())
+    };
+    missing.chunk_by(|one, other| one.client == other.client).map(operation).collect()
 }

@@ -57,7 +57,15 @@ pub(super) async fn of(
             check_total(ids.len())?;
             let mut seen = HashSet::new();
             let distinct = ids.into_iter().filter(|id| seen.insert(id.clone()));
-            distinct.map(|id| Item { id, username: String::new(), row: None, password: None }).collect()
+            distinct
+                .map(|id| Item {
+                    id,
+                    username: String::new(),
+                    row: None,
+                    password: None,
+                    has_free_names: false,
+                })
+                .collect()
         }
         (false, JobSubjects::Matching(query)) => matching(core, actor, realm, &query).await?,
         _ => {
@@ -103,6 +111,7 @@ async fn matching(
                     username: user.value.username,
                     row: None,
                     password: None,
+                    has_free_names: false,
                 }));
                 if is_last || items.len() > MAX_ROWS {
                     return Ok(items);
@@ -134,7 +143,7 @@ fn imported(rows: Vec<ImportRow>, naming: Naming) -> Vec<Item> {
             None => lines.extend(names.into_iter().map(|(_, name)| (name, row.line))),
         }
         let password = passwords::screen(&mut row);
-        Item { id: UserId::random(), username, row: Some(Box::new(row)), password }
+        Item { id: UserId::random(), username, row: Some(Box::new(row)), password, has_free_names: false }
     };
     (1..).zip(rows).map(item).collect()
 }
@@ -167,6 +176,7 @@ fn encode_item(item: &Item) -> Result<String, Error> {
         username: stored::shortened(&item.username),
         row,
         password: None,
+        has_free_names: false,
     })
 }
 

@@ -44,15 +44,7 @@ pub(super) struct Report {
 impl Step<'_> {
     /// Returns a row's result. An error is no fault of the row, which must then be repeated.
     pub(super) async fn run(&self, position: u32, item: &Item) -> Result<Report, Error> {
-        let result = RowResult {
-            line: item.row.as_ref().map_or(position + 1, |row| row.line),
-            username: stored::shortened(&item.username),
-            user_id: None,
-            outcome: RowOutcome::Failed,
-            problems: Vec::new(),
-            password: None,
-        };
-        let mut report = Report { result, mailed: None };
+        let mut report = Report::new(position, item);
         let outcome = match (&self.job.action, &item.row) {
             (JobAction::Import { existing, invitation }, Some(row)) => {
                 Box::pin(self.import(item, row, *existing, invitation.as_ref(), &mut report)).await
@@ -138,6 +130,19 @@ impl Step<'_> {
 }
 
 impl Report {
+    /// Returns the report of a row that has failed unless it is changed.
+    pub(super) fn new(position: u32, item: &Item) -> Self {
+        let result = RowResult {
+            line: item.row.as_ref().map_or(position + 1, |row| row.line),
+            username: stored::shortened(&item.username),
+            user_id: None,
+            outcome: RowOutcome::Failed,
+            problems: Vec::new(),
+            password: None,
+        };
+        Self { result, mailed: None }
+    }
+
     pub(super) fn note(&mut self, message: &str) {
         self.result.problems.push(Problem::at("", message));
     }

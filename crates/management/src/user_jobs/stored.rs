@@ -31,7 +31,7 @@ pub(super) struct Definition {
 }
 
 /// The part of a job that is written with its results.
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct Progress {
     pub(super) counts: Counts,
@@ -52,6 +52,9 @@ pub(super) struct Item {
     pub(super) row: Option<Box<ImportRow>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) password: Option<ListedPassword>,
+    /// Whether no user and no earlier row had the row's names when its part was read.
+    #[serde(skip)]
+    pub(super) has_free_names: bool,
 }
 
 pub(super) fn encode(value: &impl Serialize) -> Result<String, Error> {

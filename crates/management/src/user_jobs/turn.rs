@@ -1,12 +1,18 @@
 //! Works on one job for a limited time, under a lease in the database.
 //!
-//! The result of a row that may have changed something is stored before the next row begins, and only by the lease's
-//! holder. So an interruption repeats at most one such row, and a node that has lost the lease finishes at most one.
+//! Results are stored only by the lease's holder. A batch of new users commits with its results. Any other rows that may have
+//! changed something have theirs stored before the next begin, so an interruption repeats at most one row of an import or of
+//! invitations, and [`WINDOW`] rows of the actions that are harmless to repeat.
 
 use std::time::Duration;
 
-use keyraft_core::{Core, Error};
+use futures::future::join_all;
+use keyraft_core::{
+    Core, Error,
+    auth::new_user::{NewUser, UserOrigin},
+};
 use keyraft_model::{DurationMs, EntityKind};
+use keyraft_realm::federation;
 use keyraft_store::{
     leases::LeaseRenewal,
     user_jobs::{self, UserJobKey, UserJobLease, rows::StoredResult},
@@ -14,7 +20,8 @@ use keyraft_store::{
 use tokio::time::Instant;
 
 use super::{
-    INPUT_RETENTION, JobState, RETENTION, RowOutcome,
+    INPUT_RETENTION, JobAction, JobState, RETENTION, RowOutcome,
+    batch::{self, Batch},
     step::{Report, Step},
     stored::{self, Definition, Item, PART_ROWS, Progress},
     worker::JobTexts,
@@ -34,6 +41,8 @@ const RETRY: DurationMs = DurationMs::from_secs(5);
 const MAX_CLAIMS: i64 = 60;
 /// The number of consecutive failed emails that stops a job.
 const MAX_UNSENT: u32 = 20;
+/// The number of rows of a bulk action that run at the same time.
+const WINDOW: usize = 8;
 
 /// The reason why a turn ends.
 enum End {
@@ -47,6 +56,14 @@ enum End {
     Stopped(String),
 }
 
+/// What the work on some rows has stored.
+enum Saved {
+    Nothing,
+    Results,
+    /// The job was cancelled, deleted, or claimed by another node.
+    Last,
+}
+
 /// A claimed job.
 pub(super) struct Turn {
     core: Core,
@@ -54,9 +71,36 @@ pub(super) struct Turn {
     lease: UserJobLease,
     /// The number of claims since the last result, including this one.
     claims: i64,
+    tally: Tally,
+}
+
+/// The progress of a job, with the results that it counts and the database does not have yet.
+#[derive(Clone)]
+struct Tally {
     progress: Progress,
-    /// The results that `progress` counts and the database does not have yet.
     pending: Vec<StoredResult>,
+}
+
+impl Tally {
+    fn add(&mut self, Report { result, mailed }: &Report) -> Result<(), Error> {
+        let position = self.progress.counts.processed();
+        self.pending.push(StoredResult {
+            position,
+            outcome: result.outcome.as_str(),
+            doc: stored::encode(result)?,
+        });
+        self.progress.counts.add(result.outcome);
+        if let Some(is_sent) = *mailed {
+            self.progress.unsent = if is_sent { 0 } else { self.progress.unsent + 1 };
+        }
+        Ok(())
+    }
+
+    fn mark_stored(&mut self) {
+        for result in self.pending.drain(..) {
+            metrics::counter!("keyraft_user_job_rows_total", "outcome" => result.outcome).increment(1);
+        }
+    }
 }
 
 impl Turn {
@@ -67,8 +111,8 @@ impl Turn {
         let claimed =
             core.write(async |tx| user_jobs::claim(&tx, &lease, now, now.plus(LEASE)).await).await?;
         let Some((claims, progress)) = claimed else { return Ok(None) };
-        let progress = stored::decode(&progress)?;
-        Ok(Some(Self { core: core.clone(), texts, lease, claims, progress, pending: Vec::new() }))
+        let tally = Tally { progress: stored::decode(&progress)?, pending: Vec::new() };
+        Ok(Some(Self { core: core.clone(), texts, lease, claims, tally }))
     }
 
     pub(super) async fn run(mut self) {
@@ -102,11 +146,11 @@ impl Turn {
         let now = core.now().await?;
         let Some(record) = user_jobs::find(&core.store, &key, now).await? else { return Ok(End::Lost) };
         let job: Definition = stored::decode(&record.doc)?;
-        let mut items = Vec::new().into_iter();
-        let mut is_repeated = self.progress.is_in_turn || self.claims > 1;
-        self.progress.is_in_turn = true;
-        for position in self.progress.counts.processed()..job.total {
-            if self.progress.unsent >= MAX_UNSENT {
+        let mut items = Vec::new();
+        let mut is_repeated = self.tally.progress.is_in_turn || self.claims > 1;
+        self.tally.progress.is_in_turn = true;
+        while self.position() < job.total {
+            if self.tally.progress.unsent >= MAX_UNSENT {
                 return Ok(End::Stopped(format!(
                     "{MAX_UNSENT} emails in a row failed. Test the realm's email settings."
                 )));
@@ -114,10 +158,9 @@ impl Turn {
             if Instant::now() >= deadline && !is_repeated {
                 return Ok(End::Paused);
             }
-            if items.len() == 0 {
-                items = self.rest_of_part(position).await?.into_iter();
+            if items.is_empty() {
+                items = self.rest_of_part(&job).await?;
             }
-            let item = items.next().ok_or(Error::NotFound(EntityKind::Job))?;
             let Some(realm) = &core.realm_by_id(&key.realm).await? else {
                 // A node of a release without jobs leaves them behind when it purges a realm.
                 user_jobs::delete(&core.store, &key).await?;
@@ -128,14 +171,14 @@ impl Turn {
                 Err(reason) => return Ok(End::Stopped(reason)),
             };
             let step = Step { admin: core.admin(), actor, realm, job: &job, texts: self.texts, is_repeated };
-            let report = step.run(position, &item).await?;
-            self.count(position, &report)?;
-            let may_have_written = !job.dry_run && report.result.outcome != RowOutcome::Skipped;
-            if may_have_written || items.len() == 0 {
-                if !self.save().await? {
-                    return Ok(End::Lost);
-                }
-                is_repeated = false;
+            let saved = match step.batch(self.position(), &items).await {
+                Some(batch) => self.write_batch(&step, batch, &mut items).await?,
+                None => self.run_rows(&step, &mut items).await?,
+            };
+            match saved {
+                Saved::Nothing => {}
+                Saved::Results => is_repeated = false,
+                Saved::Last => return Ok(End::Lost),
             }
             // A row that caches can answer never waits, and would keep requests off this thread.
             tokio::task::yield_now().await;
@@ -143,34 +186,86 @@ impl Turn {
         Ok(End::Finished { dry_run: job.dry_run })
     }
 
-    /// Reads the rows from `position` to the end of its part.
-    async fn rest_of_part(&self, position: u32) -> Result<Vec<Item>, Error> {
-        let part =
-            user_jobs::rows::find_input(&self.core.store, &self.lease.key, position / PART_ROWS).await?;
-        let items: Vec<Item> = stored::decode(&part.ok_or(Error::NotFound(EntityKind::Job))?)?;
-        Ok(items.into_iter().skip((position % PART_ROWS) as usize).collect())
+    /// Returns the position of the next row.
+    fn position(&self) -> u32 {
+        self.tally.progress.counts.processed()
     }
 
-    fn count(&mut self, position: u32, Report { result, mailed }: &Report) -> Result<(), Error> {
-        self.pending.push(StoredResult {
-            position,
-            outcome: result.outcome.as_str(),
-            doc: stored::encode(result)?,
-        });
-        self.progress.counts.add(result.outcome);
-        if let Some(is_sent) = *mailed {
-            self.progress.unsent = if is_sent { 0 } else { self.progress.unsent + 1 };
+    /// Reads the next rows, up to the end of their part.
+    async fn rest_of_part(&self, job: &Definition) -> Result<Vec<Item>, Error> {
+        let key = &self.lease.key;
+        let part = user_jobs::rows::find_input(&self.core.store, key, self.position() / PART_ROWS).await?;
+        let items: Vec<Item> = stored::decode(&part.ok_or(Error::NotFound(EntityKind::Job))?)?;
+        let mut items: Vec<_> = items.into_iter().skip((self.position() % PART_ROWS) as usize).collect();
+        if matches!(job.action, JobAction::Import { .. }) {
+            batch::find_free_names(&self.core, &key.realm, &mut items).await?;
         }
-        metrics::counter!("keyraft_user_job_rows_total", "outcome" => result.outcome.as_str()).increment(1);
-        Ok(())
+        if items.is_empty() { Err(Error::NotFound(EntityKind::Job)) } else { Ok(items) }
+    }
+
+    /// Works on the first of `items`, each through the operations that a request would use.
+    async fn run_rows(&mut self, step: &Step<'_>, items: &mut Vec<Item>) -> Result<Saved, Error> {
+        let is_ordered = matches!(step.job.action, JobAction::Import { .. } | JobAction::Invite(_));
+        let count =
+            if is_ordered || federation::has_providers(step.realm) { 1 } else { WINDOW.min(items.len()) };
+        let rows: Vec<_> = items.drain(..count).collect();
+        let runs: Vec<_> =
+            (self.position()..).zip(&rows).map(|(position, item)| step.run(position, item)).collect();
+        let mut may_have_written = false;
+        for report in join_all(runs).await {
+            let report = report?;
+            may_have_written |= !step.job.dry_run && report.result.outcome != RowOutcome::Skipped;
+            self.tally.add(&report)?;
+        }
+        if !may_have_written && !items.is_empty() {
+            return Ok(Saved::Nothing);
+        }
+        Ok(if self.save().await? { Saved::Results } else { Saved::Last })
+    }
+
+    /// Writes the users of the first `items` with their results. If the database refuses one, each must run by itself.
+    async fn write_batch(
+        &mut self,
+        step: &Step<'_>,
+        batch: Batch,
+        items: &mut Vec<Item>,
+    ) -> Result<Saved, Error> {
+        let mut tally = self.tally.clone();
+        batch.reports.iter().try_for_each(|report| tally.add(report))?;
+        let progress = stored::encode(&tally.progress)?;
+        let origin = UserOrigin::Administrator(step.actor, &batch.audit);
+        let written = self.core.write_audited(&batch.audit, async |tx| {
+            NewUser::insert_all(&tx, step.realm, origin, &batch.users).await?;
+            let is_running = user_jobs::advance(&tx, &self.lease, &progress, &tally.pending).await?;
+            if is_running { Ok(()) } else { Err(Error::NotFound(EntityKind::Job)) }
+        });
+        match written.await {
+            Ok(()) => {
+                items.drain(..batch.users.len());
+                self.tally = tally;
+                self.tally.mark_stored();
+                Ok(Saved::Results)
+            }
+            Err(Error::NotFound(EntityKind::Job)) => Ok(Saved::Last),
+            Err(error @ (Error::Busy | Error::Unavailable(_))) => Err(error),
+            Err(_) => {
+                for item in &mut items[..batch.users.len()] {
+                    item.has_free_names = false;
+                }
+                Ok(Saved::Nothing)
+            }
+        }
     }
 
     /// Stores the pending results, and returns whether this turn may continue.
     async fn save(&mut self) -> Result<bool, Error> {
-        let results = std::mem::take(&mut self.pending);
-        let progress = stored::encode(&self.progress)?;
+        let progress = stored::encode(&self.tally.progress)?;
+        let results = &self.tally.pending;
         let lease = &self.lease;
-        Ok(self.core.write(async |tx| user_jobs::advance(&tx, lease, &progress, &results).await).await?)
+        let is_running =
+            self.core.write(async |tx| user_jobs::advance(&tx, lease, &progress, results).await).await?;
+        self.tally.mark_stored();
+        Ok(is_running)
     }
 
     async fn end(&mut self, end: End) -> Result<(), Error> {
@@ -181,11 +276,11 @@ impl Turn {
             End::Finished { dry_run: false } => (JobState::Finished, RETENTION, false),
             End::Stopped(reason) => {
                 tracing::warn!(job = %self.lease.key, reason, "user job stopped");
-                self.progress.error = Some(reason);
+                self.tally.progress.error = Some(reason);
                 (JobState::Stopped, RETENTION, false)
             }
         };
-        self.progress.is_in_turn = false;
+        self.tally.progress.is_in_turn = false;
         if self.save().await? && self.release(state, kept_for).await? && !keeps_input {
             user_jobs::rows::delete_input(&self.core.store, &self.lease.key).await?;
         }

@@ -1,0 +1,107 @@
+//! Prepares consecutive rows that only create users, so that one transaction writes them all.
+//!
+//! A batch reports no failures. It ends before the first row that fails a check or needs more, and that row runs by itself.
+
+use std::{collections::HashSet, time::Duration};
+
+use keyraft_core::{
+    Core, Error,
+    auth::new_user::{NewUser, UserOrigin},
+    identity::audit::Audit,
+};
+use keyraft_model::{Credential, OperationType, RealmId, text};
+use keyraft_realm::federation;
+use keyraft_store::users::names;
+use tokio::time::Instant;
+
+use super::{
+    ImportRow, JobAction, RowOutcome,
+    import::missing_roles,
+    step::{Report, Step, require_known_actions},
+    stored::Item,
+};
+
+/// The time after which a batch takes no further row. Hashing passwords must not delay progress and cancellation.
+const PREPARATION: Duration = Duration::from_millis(250);
+
+/// Checked users, with the results that they have once they are written.
+pub(super) struct Batch {
+    pub(super) users: Vec<(NewUser, Vec<Credential>)>,
+    pub(super) audit: Audit,
+    pub(super) reports: Vec<Report>,
+}
+
+/// Sets [`Item::has_free_names`], with a few statements for all rows.
+pub(super) async fn find_free_names(core: &Core, realm: &RealmId, items: &mut [Item]) -> Result<(), Error> {
+    let names_of = |item: &Item| {
+        let names = item.row.iter().flat_map(|row| row.user.names()).chain([item.username.clone()]);
+        names.map(|name| text::lower(&name)).filter(|name| !name.is_empty()).collect::<Vec<_>>()
+    };
+    let of_rows: Vec<_> = items.iter().map(names_of).collect();
+    // The database refuses a statement with a NUL character.
+    let all: Vec<_> = of_rows.iter().flatten().map(String::as_str).collect();
+    let (invalid, all): (Vec<_>, Vec<_>) = all.into_iter().partition(|name| name.contains('\0'));
+    let mut taken: HashSet<_> =
+        names::taken(&core.store, realm, &all).await?.into_iter().chain(invalid).collect();
+    for (item, names) in items.iter_mut().zip(&of_rows) {
+        item.has_free_names = names.iter().all(|name| !taken.contains(name.as_str()));
+        taken.extend(names.iter().map(String::as_str));
+    }
+    Ok(())
+}
+
+impl Step<'_> {
+    /// Prepares the first of `items`, which begin at `position`. Returns `None` if the very first must run by itself.
+    pub(super) async fn batch(&self, position: u32, items: &[Item]) -> Option<Batch> {
+        let only_creates = matches!(self.job.action, JobAction::Import { invitation: None, .. });
+        if !only_creates || self.job.dry_run || federation::has_providers(self.realm) {
+            return None;
+        }
+        let deadline = Instant::now() + PREPARATION;
+        let mut users = Vec::new();
+        let mut audits = Vec::new();
+        let mut reports = Vec::new();
+        for (position, item) in (position..).zip(items) {
+            let row = item.row.as_deref().filter(|row| item.has_free_names && row.problems.is_empty());
+            let Some(row) = row else { break };
+            let Ok((user, credentials, audit)) = Box::pin(self.plan(item, row)).await else { break };
+            let mut report = Report::new(position, item);
+            report.result.outcome = RowOutcome::Created;
+            report.result.user_id = Some(item.id.clone());
+            report.result.password = item.password.as_ref().map(|password| password.kind);
+            users.push((user, credentials));
+            audits.push(audit);
+            reports.push(report);
+            if Instant::now() >= deadline {
+                break;
+            }
+            tokio::task::yield_now().await;
+        }
+        Some(Batch { users, audit: audits.into_iter().reduce(Audit::and)?, reports })
+    }
+
+    /// Applies the checks of creating a user and of granting their roles, and returns the events of both.
+    async fn plan(&self, item: &Item, row: &ImportRow) -> Result<(NewUser, Vec<Credential>, Audit), Error> {
+        let Self { admin, actor, realm, .. } = self;
+        require_known_actions(realm, row.user.required_actions.as_deref().unwrap_or_default())?;
+        let roles = self.roles(row).await?;
+        let planned = admin.plan_user(actor, realm, &row.new_user(), item.id.clone()).await?;
+        let mut record = planned.record;
+        let mut audit = planned.audit;
+        UserOrigin::apply_defaults(realm, &mut record);
+        self.check_roles(&record, &roles)?;
+        let mut granted = Vec::new();
+        for (list, references) in missing_roles(&record, &roles) {
+            let (ids, of_list) = list.prepare(actor, realm, OperationType::Create, &references)?;
+            granted.extend(ids);
+            audit = audit.and(of_list);
+        }
+        if !granted.is_empty() {
+            granted.sort_unstable();
+            granted.dedup();
+            record.roles.extend(granted);
+            actor.require_permissions_of_user(realm, &record)?;
+        }
+        Ok((NewUser::checked(actor, realm, record)?, planned.credentials, audit))
+    }
+}
