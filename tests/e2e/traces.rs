@@ -1,5 +1,7 @@
 //! Traces reach a collector on loopback by both OTLP protocols, and a collector that hangs delays nothing.
 
+mod round_trips;
+
 use std::{
     convert::Infallible,
     io::Read as _,

@@ -3,6 +3,7 @@
 //! The default is 40,000 users. `KEYRAFT_TEST_USERS` sets another number (a million takes a few minutes) and prints the
 //! time of each kind of read. On a machine without PostgreSQL these tests are skipped.
 
+mod growth;
 mod provisioning;
 
 use std::{sync::Arc, time::Instant};
