@@ -27,6 +27,11 @@ pub(crate) static POSTGRES: Prerequisite = Prerequisite {
     packages: &["postgresql"],
     is_installed: || postgres_binaries().is_some(),
 };
+pub(crate) static PSQL: Prerequisite = Prerequisite {
+    description: "PostgreSQL's psql",
+    packages: &["postgresql-client"],
+    is_installed: || program("psql"),
+};
 pub(crate) static PGBOUNCER: Prerequisite = Prerequisite {
     description: "pgbouncer",
     packages: &["pgbouncer"],

@@ -41,6 +41,9 @@ pub(crate) struct Options {
     #[arg(long = "part", value_name = "PART", value_delimiter = ',', conflicts_with = "suites",
           value_parser = PossibleValuesParser::new(PARTS.iter().map(|part| part.name)))]
     parts: Vec<String>,
+    /// Run the parts for CockroachDB on this server, as a user who may create databases.
+    #[arg(long, value_name = "URL", conflicts_with = "suites")]
+    crdb: Option<String>,
     /// Continue the previous run: count the tests that passed there, and run only the others.
     #[arg(long)]
     resume: bool,
@@ -51,18 +54,19 @@ pub(crate) struct Options {
 
 impl Options {
     fn has_names(&self) -> bool {
-        !self.suites.is_empty() || !self.parts.is_empty()
+        !self.suites.is_empty() || !self.parts.is_empty() || self.crdb.is_some()
     }
 
     /// Returns the tier up to which the tests of a part run; `None` if only other parts are named.
     fn tier(&self, part: &Part) -> Option<Tier> {
         let is_part_named = self.parts.iter().any(|name| name == part.name);
         let is_suite_named = self.suites.contains(&part.suite);
-        if self.has_names() && !is_part_named && !is_suite_named {
+        let is_database_named = self.crdb.is_some() && self.parts.is_empty() && part.needs_cockroach();
+        if self.has_names() && !is_part_named && !is_suite_named && !is_database_named {
             None
         } else if self.full {
             Some(Tier::Full)
-        } else if self.ci || (is_suite_named && part.is_e2e_repeat()) {
+        } else if self.ci || is_database_named || (is_suite_named && part.is_e2e_repeat()) {
             Some(Tier::Ci)
         } else if self.has_names() {
             Some(Tier::Full)
@@ -90,7 +94,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     let programs = Program::build(&plan, &tiers)?;
     results.build_seconds += began.elapsed().as_secs_f64();
 
-    let mut runner = Runner::new(&programs, options.full);
+    let mut runner = Runner::new(&programs, options.full, options.crdb.clone());
     for (part, tier) in &plan {
         runner.run(part, tiers.of(part), *tier, results.begin(part.name));
         results.save()?;
@@ -119,6 +123,17 @@ mod tests {
     }
 
     #[test]
+    fn url_of_a_cockroachdb_selects_its_parts_and_needs_no_postgres_server() {
+        let options =
+            Options { crdb: Some("postgres://root@localhost:26257/defaultdb".into()), ..Options::default() };
+
+        assert_eq!(plan(&options), ["store-crdb", "e2e-crdb", "cluster-crdb"].map(|name| (name, Tier::Ci)));
+        let parts = options.plan(&Tiers::read().unwrap());
+        let mut needed = parts.iter().flat_map(|(part, tier)| part.prerequisites(*tier, false));
+        assert!(!needed.any(|program| std::ptr::eq(program, &raw const needs::POSTGRES)));
+    }
+
+    #[test]
     fn slow_suites_run_only_when_named_or_with_full() {
         let quick = plan(&Options::default());
         let ci = plan(&Options { ci: true, ..Options::default() });
@@ -130,7 +145,7 @@ mod tests {
                 && ci.iter().all(|(name, _)| !["upgrade", "bugs", "helm"].contains(name))
         );
         assert_eq!(plan(&Options { full: true, ..Options::default() }).len(), PARTS.len());
-        assert_eq!(named, [("unit", Tier::Full), ("helm", Tier::Full)]);
+        assert_eq!(named, [("unit", Tier::Full), ("store-crdb", Tier::Full), ("helm", Tier::Full)]);
     }
 
     #[test]

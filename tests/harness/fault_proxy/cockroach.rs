@@ -62,6 +62,8 @@ impl Session {
                     && (message.kind == b'P' || text.contains("SET LOCAL") || self.is_in_transaction)
                 {
                     Verdict::Refuse("57000")
+                } else if message.kind == b'P' && changes_a_table_twice(&text) {
+                    Verdict::Refuse("42000")
                 } else if is_begin && is_due(&mut self.transactions, TRANSACTIONS) {
                     Verdict::Disconnect("57P01")
                 } else if (message.is_commit() && is_due(&mut self.commits, COMMITS))
@@ -77,4 +79,14 @@ impl Session {
             _ => Verdict::Forward,
         }
     }
+}
+
+/// Whether a statement has two mutations of one table, which `CockroachDB` refuses for all but plain inserts.
+fn changes_a_table_twice(text: &str) -> bool {
+    let words: Vec<_> = text.split([' ', '(']).collect();
+    let is_mutation = |words: &&[&str]| {
+        matches!(words, [_, "INTO", _] | ["DELETE", "FROM", _]) || (words[1] == "UPDATE" && words[2] != "SET")
+    };
+    let tables: Vec<_> = words.windows(3).filter(is_mutation).map(|words| words[2]).collect();
+    tables.iter().enumerate().any(|(position, table)| tables[..position].contains(table))
 }

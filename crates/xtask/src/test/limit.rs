@@ -9,34 +9,41 @@ use std::{
     time::Duration,
 };
 
-/// The time limit of one command.
-const LIMIT: Duration = Duration::from_mins(40);
+/// The variable with the seconds for which a test waits for a server.
+pub(crate) const WAIT: &str = "KEYRAFT_TEST_TIMEOUT";
+const DEFAULT_WAIT: u64 = 60;
+/// The time limit of one command, as a multiple of that.
+const WAITS: u64 = 40;
 
 /// A watchdog that runs until it is notified that its command has ended.
 pub(crate) struct Watchdog {
     ended: Sender<()>,
     watcher: JoinHandle<bool>,
+    limit: Duration,
 }
 
 impl Watchdog {
-    /// Starts watching a process and all its descendants.
-    pub(crate) fn start(process: u32) -> Self {
+    /// Starts watching the process of a command and all its descendants.
+    pub(crate) fn start(command: &Command, process: u32) -> Self {
+        let own = command.get_envs().find(|(name, _)| *name == WAIT).and_then(|(_, value)| value);
+        let wait = own.and_then(|seconds| seconds.to_str()?.parse().ok()).unwrap_or(DEFAULT_WAIT);
+        let limit = Duration::from_secs(WAITS * wait.max(DEFAULT_WAIT));
         let (ended, end) = mpsc::channel();
         let watcher = thread::spawn(move || {
-            let late = end.recv_timeout(LIMIT) == Err(RecvTimeoutError::Timeout);
+            let late = end.recv_timeout(limit) == Err(RecvTimeoutError::Timeout);
             if late {
                 kill(&process_tree(process, &parents()));
             }
             late
         });
-        Self { ended, watcher }
+        Self { ended, watcher, limit }
     }
 
     /// Stops watching. Returns a failure message if the command was killed.
     pub(crate) fn done(self) -> Option<String> {
         drop(self.ended);
         let late = self.watcher.join().unwrap_or_default();
-        late.then(|| format!("killed after {} minutes", LIMIT.as_secs() / 60))
+        late.then(|| format!("killed after {} minutes", self.limit.as_secs() / 60))
     }
 }
 
@@ -83,8 +90,9 @@ mod tests {
 
     #[test]
     fn finished_command_is_not_killed() {
-        let mut child = Command::new("true").spawn().unwrap();
-        let watch = Watchdog::start(child.id());
+        let mut command = Command::new("true");
+        let mut child = command.spawn().unwrap();
+        let watch = Watchdog::start(&command, child.id());
 
         child.wait().unwrap();
 

@@ -66,7 +66,7 @@ impl Output {
     pub(super) fn of(command: &mut Command) -> Result<Self> {
         let spawned = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
         let mut child = spawned.with_context(|| format!("cannot run {}", command.get_program().display()))?;
-        let watchdog = Watchdog::start(child.id());
+        let watchdog = Watchdog::start(command, child.id());
         let (sender, lines) = mpsc::channel();
         forward(child.stdout.take(), sender.clone());
         forward(child.stderr.take(), sender);

@@ -53,7 +53,9 @@ impl Program {
     }
 
     pub(super) fn belongs_to(&self, part: &Part) -> bool {
-        self.target.as_deref().map_or(part.suite == Suite::Unit, |target| part.targets().contains(&target))
+        let has_crate = part.suite != Suite::Unit || part.has_all_crates() || self.package.ends_with("store");
+        has_crate
+            && self.target.as_deref().map_or(part.has_all_crates(), |target| part.targets().contains(&target))
     }
 
     /// Returns the prefix that tells its tests from those of other crates: `store::` or `store::integration::`.
@@ -81,7 +83,7 @@ fn selection(plan: &[(&Part, Tier)], tiers: &Tiers) -> Result<BTreeSet<String>> 
     let mut arguments = BTreeSet::new();
     for &(part, tier) in plan {
         arguments.extend(part.targets().iter().map(|target| format!("--test={target}")));
-        if part.suite == Suite::Unit {
+        if part.has_all_crates() {
             arguments.extend(["--lib", "--bins"].map(str::to_owned));
         }
         for folder in tiers.of(part).unbuilt_crates(tier) {

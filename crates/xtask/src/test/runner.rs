@@ -5,7 +5,7 @@ use std::{env, num::NonZero, process::Command, time::Instant};
 use anyhow::{Context as _, Result, ensure};
 
 use super::{
-    last_release,
+    last_release, limit,
     output::Output,
     programs::Program,
     results::{PartResults, TestResult, Verdict},
@@ -29,24 +29,30 @@ const MAX_TESTS_AT_ONCE: usize = 8;
 const FEW_SEEDS: &str = "40";
 /// The reason for skipping the tests of a part that cannot run at all.
 const MISSING: &str = "a prerequisite is missing";
+const COCKROACH_URL: &str = "KEYRAFT_TEST_CRDB_URL";
+/// The seconds for which tests wait on CockroachDB, where each index of a new database is a job of its own.
+const COCKROACH_WAIT: &str = "420";
 
 /// The state that the parts of a run share.
 pub(super) struct Runner<'a> {
     programs: &'a [Program],
     full: bool,
+    /// The URL of a CockroachDB.
+    cockroach: Option<String>,
     /// Started by the first part that uses it.
     postgres: Option<Server>,
 }
 
 impl<'a> Runner<'a> {
-    pub(super) fn new(programs: &'a [Program], full: bool) -> Self {
-        Self { programs, full, postgres: None }
+    pub(super) fn new(programs: &'a [Program], full: bool, cockroach: Option<String>) -> Self {
+        let cockroach = cockroach.or_else(|| env::var(COCKROACH_URL).ok());
+        Self { programs, full, cockroach, postgres: None }
     }
 
     /// Runs the tests of `part` up to `tier` that have not passed in `results` yet.
     pub(super) fn run(&mut self, part: &Part, table: &Table, tier: Tier, results: &mut PartResults) {
-        if part.needs_cockroach() && env::var_os("KEYRAFT_TEST_CRDB_URL").is_none() {
-            return results.missing.push("all tests: KEYRAFT_TEST_CRDB_URL names no CockroachDB".to_owned());
+        if part.needs_cockroach() && self.cockroach.is_none() {
+            return results.missing.push("all tests: run by `cargo xtask test --crdb URL`".to_owned());
         }
         print_line(&format!("\n== {}", part.name));
         let began = Instant::now();
@@ -87,7 +93,7 @@ impl<'a> Runner<'a> {
     }
 
     fn can_run(&self, part: &Part) -> bool {
-        (part.database.is_none() || self.postgres.is_some())
+        (part.database.is_none() || part.needs_cockroach() || self.postgres.is_some())
             && part.essential().is_none_or(|program| program.check().is_ok())
     }
 
@@ -194,6 +200,10 @@ impl<'a> Runner<'a> {
         if let Some(server) = self.postgres.as_ref().filter(|_| uses_postgres(part)) {
             command.env("KEYRAFT_TEST_PG_URL", server.url());
         }
+        if let Some(url) = self.cockroach.as_ref().filter(|_| part.needs_cockroach()) {
+            command.env(COCKROACH_URL, url).env_remove("KEYRAFT_TEST_PG_URL");
+            command.env(limit::WAIT, env::var_os(limit::WAIT).unwrap_or(COCKROACH_WAIT.into()));
+        }
         if self.full && !part.is_e2e_repeat() {
             command.env("KEYRAFT_TEST_FULL", "1");
         }
@@ -225,7 +235,7 @@ fn run_batch(command: &mut Command, prefix: &str, tests: &[&str], results: &mut 
 }
 
 fn uses_postgres(part: &Part) -> bool {
-    part.suite == Suite::Unit || part.database.is_some()
+    !part.needs_cockroach() && (part.suite == Suite::Unit || part.database.is_some())
 }
 
 /// Returns the number of tests to run at a time, which `RUST_TEST_THREADS` overrides.

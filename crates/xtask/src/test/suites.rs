@@ -42,9 +42,10 @@ pub(super) struct Part {
 }
 
 /// All parts, those that fail fastest first.
-pub(super) static PARTS: [Part; 18] = [
+pub(super) static PARTS: [Part; 19] = [
     Part::new("unit", Suite::Unit, None),
     Part::new("cockroach", Suite::Cockroach, None),
+    Part::new("store-crdb", Suite::Unit, Some("crdb")),
     Part::new("e2e", Suite::E2e, None),
     Part::new("e2e-pg", Suite::E2e, Some("pg")),
     Part::new("e2e-crdb", Suite::E2e, Some("crdb")),
@@ -78,6 +79,11 @@ impl Part {
         self.database == Some("crdb")
     }
 
+    /// Whether it has the tests inside libraries and binaries, and those of every crate.
+    pub(super) fn has_all_crates(&self) -> bool {
+        self.suite == Suite::Unit && !self.needs_cockroach()
+    }
+
     /// Returns the name of its table in `tests/tiers.toml`. A real CockroachDB runs what PostgreSQL runs.
     pub(super) fn table(&self) -> &'static str {
         match (self.suite, self.needs_cockroach()) {
@@ -90,6 +96,7 @@ impl Part {
     /// Returns the names of its Cargo test targets. The unit suite also has the tests of libraries and binaries.
     pub(super) fn targets(&self) -> &'static [&'static str] {
         match self.suite {
+            Suite::Unit if self.needs_cockroach() => &["integration"],
             Suite::Unit => &["integration", "features"],
             Suite::E2e => &["e2e"],
             Suite::Cluster | Suite::Upgrade | Suite::Migration => &["cluster"],
@@ -116,6 +123,7 @@ impl Part {
             Suite::Cockroach => Some(&needs::GO),
             Suite::Helm => Some(&needs::PYTHON),
             Suite::Browser => Some(&needs::CHROMIUM),
+            Suite::E2e | Suite::Cluster if self.needs_cockroach() => Some(&needs::PSQL),
             _ => {
                 self.database.filter(|database| database.starts_with("pgbouncer")).map(|_| &needs::PGBOUNCER)
             }
@@ -126,9 +134,12 @@ impl Part {
     pub(super) fn prerequisites(&self, tier: Tier, full: bool) -> Vec<&'static Prerequisite> {
         use needs::{
             APACHE, CHROMIUM, CURL, DATEFUDGE, DIRECTORY_SERVERS, GO, JAVA, KERBEROS, NGINX, NODE, OPENLDAP,
-            PGBOUNCER, POSTGRES, PROXIES, PYTHON, SAML_SERVERS, XMLSEC,
+            PGBOUNCER, POSTGRES, PROXIES, PSQL, PYTHON, SAML_SERVERS, XMLSEC,
         };
         let [quick, beyond_quick, with_full]: [&[&Prerequisite]; 3] = match (self.suite, self.database) {
+            (Suite::Unit, Some("crdb")) => [&[], &[], &[]],
+            (Suite::E2e, Some("crdb")) => [&[&PSQL, &OPENLDAP, &CURL], &[], &[]],
+            (Suite::Cluster, Some("crdb")) => [&[&PSQL, &OPENLDAP, &CHROMIUM, &PYTHON, &XMLSEC], &[], &[]],
             (Suite::Unit, _) => [&[&POSTGRES, &OPENLDAP], &[], &[&DIRECTORY_SERVERS, &KERBEROS]],
             (Suite::E2e, None) => [&[&OPENLDAP, &CURL], &[&POSTGRES], &[&DIRECTORY_SERVERS, &KERBEROS]],
             (Suite::E2e, Some(_)) => [&[&POSTGRES, &PGBOUNCER, &OPENLDAP, &CURL], &[], &[]],
