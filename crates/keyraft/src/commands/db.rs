@@ -32,7 +32,7 @@ pub(super) fn run(verb: DbCommand) -> anyhow::Result<()> {
     }
 }
 
-fn block_on(config: &Config, verb: impl AsyncFn(&Config) -> anyhow::Result<()>) -> anyhow::Result<()> {
+fn block_on(config: &Config, verb: impl AsyncFnOnce(&Config) -> anyhow::Result<()>) -> anyhow::Result<()> {
     dev::create_private_folder(&config.general.data_dir)?;
     super::runtime(config)?.block_on(verb(config))
 }
