@@ -1,6 +1,7 @@
 //! Compares Keyraft with other providers, scenario by scenario.
 
 mod deployment;
+pub(crate) mod distance;
 mod steady;
 
 use std::{

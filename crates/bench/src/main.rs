@@ -10,6 +10,7 @@ mod baseline;
 mod browser;
 mod cluster;
 mod compare;
+mod database;
 mod forward_auth;
 mod growth;
 mod http;
@@ -22,6 +23,7 @@ mod overload;
 mod peer;
 mod process;
 mod realms;
+mod relay;
 mod saml;
 mod scenario;
 mod scim;
@@ -54,6 +56,8 @@ struct Cli {
 enum Benchmark {
     /// Measure a cluster of three nodes.
     Cluster(cluster::Options),
+    /// Measure admin writes, logins and refreshes with a delay to the database and between nodes, which needs `psql`.
+    Distance(compare::distance::Options),
     /// Measure the check of forward authentication, beside oauth2-proxy.
     ForwardAuth(forward_auth::Options),
     /// Measure admin operations with few and with many entities.
@@ -101,6 +105,7 @@ fn main() -> Result<()> {
             let log = log.worker_threads(1).enable_all().build()?;
             runtime.block_on(cluster::log::serve(node, log.handle().clone()))
         }
+        Some(Benchmark::Distance(options)) => runtime.block_on(compare::distance::run(&options)),
         Some(Benchmark::ForwardAuth(options)) => runtime.block_on(forward_auth::run(&options)),
         Some(Benchmark::Growth(options)) => runtime.block_on(growth::run(&options)),
         Some(Benchmark::Import(options)) => runtime.block_on(import::run(&options)),

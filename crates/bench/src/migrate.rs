@@ -4,7 +4,7 @@
 
 use std::{
     fs::{self, File},
-    io::{self, Read},
+    io,
     path::{Path, PathBuf},
     process::{Command, Stdio},
     time::Instant,
@@ -17,7 +17,10 @@ use keyraft_crypto::{encoding, random};
 use serde_json::Value;
 use url::Url;
 
-use crate::{print_line, process};
+use crate::{
+    database::{Database, psql},
+    print_line, process,
+};
 
 /// The hostname of the recorded Keycloak.
 const HOSTNAME: &str = "https://sso.example.test";
@@ -108,39 +111,4 @@ fn timed(name: &str, command: &mut Command, folder: &Path) -> Result<[u64; 3]> {
 
 fn unpack(path: &Path) -> Result<GzDecoder<File>> {
     Ok(GzDecoder::new(File::open(path).with_context(|| format!("failed to open {}", path.display()))?))
-}
-
-fn psql(url: &Url, variables: &[(&str, u64)], mut script: impl Read) -> Result<()> {
-    let mut command = Command::new("psql");
-    command.args(["--no-psqlrc", "--quiet", "--set=ON_ERROR_STOP=1", "--dbname", url.as_str()]);
-    command.args(variables.iter().map(|(name, value)| format!("--set={name}={value}")));
-    let mut child =
-        command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().context("failed to run psql")?;
-    let copied = io::copy(&mut script, &mut child.stdin.take().context("psql has no input")?);
-    ensure!(child.wait()?.success(), "psql failed");
-    Ok(copied.map(drop)?)
-}
-
-/// A database that is dropped with the value.
-struct Database<'a> {
-    server: &'a Url,
-    name: String,
-    url: Url,
-}
-
-impl<'a> Database<'a> {
-    fn create(server: &'a Url, purpose: &str) -> Result<Self> {
-        let name = format!("bench_{purpose}_{}", std::process::id());
-        let mut url = server.clone();
-        psql(server, &[], format!("CREATE DATABASE {name}").as_bytes())?;
-        url.set_path(&name);
-        Ok(Self { server, name, url })
-    }
-}
-
-impl Drop for Database<'_> {
-    fn drop(&mut self) {
-        // psql has printed the reason for a failure.
-        let _ = psql(self.server, &[], format!("DROP DATABASE {} WITH (FORCE)", self.name).as_bytes());
-    }
 }

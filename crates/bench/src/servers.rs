@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::{Context as _, Result, bail};
 
-use crate::{http::Http, peer::Peer, process, setup};
+use crate::{http::Http, peer::Peer, process, relay::Network, setup};
 
 /// The admin credentials. Production mode rejects a short password.
 pub(crate) const ADMIN: (&str, &str) = ("admin", "not-short-at-all-for-a-benchmark");
@@ -34,11 +34,23 @@ impl Servers {
         folder: PathBuf,
         variables: &[(&str, &str)],
     ) -> Result<Self> {
+        Self::start_on(None, binary, database, folder, variables).await
+    }
+
+    /// Like [`Self::start`], with nodes that reach each other through a network.
+    pub(crate) async fn start_on(
+        network: Option<&Network>,
+        binary: &Path,
+        database: &str,
+        folder: PathBuf,
+        variables: &[(&str, &str)],
+    ) -> Result<Self> {
         let held: Vec<_> = (0..9).map(|_| TcpListener::bind("127.0.0.1:0")).collect::<Result<_, _>>()?;
         let ports: Vec<u16> = held.iter().map(|port| Ok(port.local_addr()?.port())).collect::<Result<_>>()?;
-        drop(held);
         let (peers, http_ports) = ports.split_at(3);
-        let all: Vec<_> = peers.iter().map(|port| format!("127.0.0.1:{port}")).collect();
+        let advertised = peers.iter().map(|port| network.map_or(Ok(*port), |network| network.relay(*port)));
+        let all: Vec<_> = advertised.map(|port| Ok(format!("127.0.0.1:{}", port?))).collect::<Result<_>>()?;
+        drop(held);
         let mut servers = Self { nodes: Vec::new(), management: Vec::new(), folder };
         for index in 0..3 {
             let folder = servers.folder.join(index.to_string());

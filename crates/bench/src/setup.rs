@@ -214,7 +214,12 @@ impl AdminClient {
         self.send(Method::GET, path, None).await
     }
 
-    async fn send(&mut self, method: Method, path: &str, document: Option<Value>) -> Result<HttpResponse> {
+    pub(crate) async fn send(
+        &mut self,
+        method: Method,
+        path: &str,
+        document: Option<Value>,
+    ) -> Result<HttpResponse> {
         let url = Url::parse(&format!("{}/admin/{path}", self.base))?;
         let ask =
             document.as_ref().map_or_else(HttpRequest::plain, HttpRequest::json).authorized(&self.token);

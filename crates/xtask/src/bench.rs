@@ -61,7 +61,7 @@ impl<'a> Plan<'a> {
         let is_named = self.arguments.iter().any(|it| it.split('=').next() == Some("--database"));
         let binaries = match self.verb {
             _ if is_named => None,
-            None | Some("cluster" | "migrate" | "overload") => {
+            None | Some("cluster" | "distance" | "migrate" | "overload") => {
                 Some(needs::postgres().map_err(anyhow::Error::msg)?)
             }
             Some("growth" | "import" | "realms" | "user-jobs") => needs::postgres().ok(),
