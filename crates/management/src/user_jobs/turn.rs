@@ -56,7 +56,7 @@ enum End {
     Stopped(String),
 }
 
-/// What the work on some rows has stored.
+/// The outcome of storing the results of some rows.
 enum Saved {
     Nothing,
     Results,

@@ -41,7 +41,7 @@ impl NameHolders {
     }
 }
 
-/// Finds the holders of two lower-case names. Nobody has an empty email address.
+/// Finds the holders of two lower-case names. An empty name matches no email address.
 pub async fn holders(on: &impl ReadSource, realm: &RealmId, names: [&str; 2]) -> Result<NameHolders, Error> {
     let [first, second] = names;
     let mut holders = NameHolders::default();
@@ -54,7 +54,7 @@ pub async fn holders(on: &impl ReadSource, realm: &RealmId, names: [&str; 2]) ->
     Ok(holders)
 }
 
-/// Returns those of the names that somebody may have as their username or email address. The others are free.
+/// Returns the names that may be in use as a username or an email address. The others are free.
 pub async fn taken<'a>(
     on: &impl ReadSource,
     realm: &RealmId,
