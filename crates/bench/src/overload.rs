@@ -107,11 +107,12 @@ impl Phase {
         number as f64 / self.span.as_secs_f64()
     }
 
-    fn cells(&self) -> [(&'static str, String); 12] {
+    fn cells(&self) -> [(&'static str, String); 13] {
         let Self { logins, probes, .. } = self;
         let [early, late] = probes.peak_bytes.map(|bytes| count(bytes / 1_048_576.0));
         [
             ("logins offered per second", count(self.per_second(logins.offered))),
+            ("delay of the load generator, ms", latency(&logins.start_delays)),
             ("logins completed per second", count(self.per_second(logins.completed_in_time))),
             ("completed login, ms", latency(&logins.completed)),
             ("503 with `Retry-After`", count(logins.shed.len() as f64)),
@@ -161,16 +162,18 @@ pub(crate) async fn run(options: &Options) -> Result<()> {
     Ok(())
 }
 
-/// The result of a request, with the times at which it was due and at which it ended.
+/// The result of a request, with the times at which it was due, started and ended.
 struct Timed<T> {
     due: Instant,
+    started: Instant,
     ended: Instant,
     result: Result<T>,
 }
 
 async fn timed<T>(due: Instant, request: impl Future<Output = Result<T>>) -> Timed<T> {
+    let started = Instant::now();
     let result = tokio::time::timeout(TIMEOUT, request).await.unwrap_or_else(|late| Err(late.into()));
-    Timed { due, ended: Instant::now(), result }
+    Timed { due, started, ended: Instant::now(), result }
 }
 
 /// Starts `rate` requests per second for `span`, whether or not the earlier ones have ended.

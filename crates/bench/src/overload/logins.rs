@@ -36,6 +36,8 @@ enum Outcome {
 #[derive(Default)]
 pub(super) struct Logins {
     pub(super) offered: usize,
+    /// How late the load generator started each login.
+    pub(super) start_delays: Vec<Duration>,
     pub(super) completed: Vec<Duration>,
     /// Without those that were still queued when the phase ended.
     pub(super) completed_in_time: usize,
@@ -47,8 +49,9 @@ pub(super) struct Logins {
 impl Logins {
     fn count(all: impl IntoIterator<Item = Timed<Outcome>>, end: Instant) -> Self {
         let mut logins = Self::default();
-        for Timed { due, ended, result } in all {
+        for Timed { due, started, ended, result } in all {
             logins.offered += 1;
+            logins.start_delays.push(started - due);
             match result {
                 Ok(Outcome::Completed) => {
                     logins.completed.push(ended - due);

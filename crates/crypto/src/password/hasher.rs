@@ -21,6 +21,10 @@ use crate::secret::Secret;
 /// The longest time that a new job may have to wait.
 const MAX_WAIT: Duration = Duration::from_secs(2);
 
+/// The nice value that a hashing thread adds to the process's. It gets a third of another busy thread's CPU time.
+#[cfg(target_os = "linux")]
+const NICENESS: i32 = 5;
+
 /// An idle time and the action to take after it.
 type IdleAction = (Duration, fn(&mut Argon2Memory));
 
@@ -40,6 +44,9 @@ const IDLE_ACTIONS: [IdleAction; 2] =
 ///
 /// Hashes far above the default cost have their own queue and, if there are several threads, leave one free: one
 /// realm's imported hash must not block all logins.
+///
+/// On Linux the threads have a lower priority than the rest of the process. In an overload they are always runnable, and
+/// would otherwise delay refreshes, heartbeats and the rejections themselves.
 #[derive(Clone)]
 pub struct Hasher(Arc<Handle>);
 
@@ -223,6 +230,9 @@ impl Shared {
 
     /// Runs the loop of one worker thread.
     fn work(&self) {
+        // Only Linux applies this to the calling thread alone. If a sandbox forbids it, the priority stays.
+        #[cfg(target_os = "linux")]
+        let _ = rustix::process::nice(NICENESS);
         let mut memory = Argon2Memory::default();
         while let Some(job) = self.next(&mut memory) {
             let is_costly = self.uses_costly_queue(&job);
@@ -353,6 +363,22 @@ mod tests {
             shared.enqueue("a", abandoned(HashParameters::default())).unwrap();
             assert_eq!(*shared.lock().pop(threads).unwrap().hash.parameters(), HashParameters::default());
         }
+    }
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn only_the_hashing_thread_lowers_its_priority() {
+        let niceness = || rustix::process::getpriority_process(None).unwrap();
+        let before = niceness();
+        let state = State { stopped: true, ..State::new(1) };
+        let shared = Shared { threads: 1, state: Mutex::new(state), arrived: Condvar::new() };
+
+        let worker = thread::spawn(move || {
+            shared.work();
+            niceness()
+        });
+
+        assert_eq!((worker.join().unwrap(), niceness()), ((before + NICENESS).min(19), before));
     }
 
     #[tokio::test]

@@ -50,10 +50,12 @@ impl<J> Queue<J> {
     pub(super) fn push(&mut self, client: &str, job: J, cost: Duration) -> Vec<J> {
         let mut rejected = Vec::new();
         let own = self.clients.get(client).map_or(Duration::ZERO, |client| client.waiting) + cost;
+        // Estimates drift. Without a margin, a job that has already waited would give way to an equal one.
+        let fair_share = own + cost / 2;
         while !self.turns.is_empty() && self.waiting + cost > self.limit {
             self.is_overloaded = true;
             let greediest = self.clients.iter().max_by_key(|(_, client)| client.waiting);
-            let greediest = greediest.filter(|(name, greedy)| *name != client && greedy.waiting > own);
+            let greediest = greediest.filter(|(name, greedy)| *name != client && greedy.waiting > fair_share);
             let Some(name) = greediest.map(|(name, _)| name.clone()) else {
                 rejected.push(job);
                 return rejected;
@@ -147,6 +149,15 @@ mod tests {
         assert_eq!(queue.push("b", "b1", COST), ["a3"]);
         assert_eq!(queue.push("b", "b2", COST), ["b2"]);
         assert_eq!(std::iter::from_fn(|| queue.pop()).collect::<Vec<_>>(), ["a1", "b1", "a2"]);
+    }
+
+    #[test]
+    fn slightly_lower_estimate_evicts_no_waiting_job() {
+        let mut queue = queue(2);
+        queue.push("a", "a1", COST);
+        queue.push("b", "b1", COST);
+
+        assert_eq!(queue.push("c", "c1", COST * 9 / 10), ["c1"]);
     }
 
     #[test]
