@@ -23,7 +23,7 @@ use keyraft_core::{
 use keyraft_crypto::random;
 use keyraft_model::{
     Attributes, Conflict, EntityKind, IdentityProvider, IdentityProviderMapper, JsonObject, ListKey,
-    OperationType, Organization, ProviderEntries, Realm, ResourceType,
+    OperationType, Organization, OrganizationId, ProviderEntries, Realm, ResourceType,
     secrets::{is_placeholder, mask, names_vault},
     setting::broker_config,
 };
@@ -311,8 +311,26 @@ impl Administration<'_> {
         alias: &str,
         change: &(dyn Fn(&mut ProviderEntries) -> Result<(), Error> + Sync),
     ) -> Result<(), Error> {
+        self.change_provider_of(None, audit, view, alias, change).await
+    }
+
+    /// Like [`Self::change_provider`], for a change that may link the provider to `organization`.
+    pub(crate) async fn change_provider_of(
+        &self,
+        organization: Option<&OrganizationId>,
+        audit: &Audit,
+        view: &RealmView,
+        alias: &str,
+        change: &(dyn Fn(&mut ProviderEntries) -> Result<(), Error> + Sync),
+    ) -> Result<(), Error> {
         let id = &view.id;
         self.write_audited(audit, async |tx| {
+            // Reading it makes this transaction conflict with its deletion, which would miss the new link.
+            if let Some(organization) = organization
+                && keyraft_store::organizations::find(&tx, id, organization).await?.is_none()
+            {
+                return Err(invalid("organizationId", "Organization associated with broker does not exist"));
+            }
             let is_found = keyraft_store::identity_providers::change(&tx, id, alias, change).await?;
             if is_found { Ok(()) } else { Err(Error::NotFound(EntityKind::Realm)) }
         })
@@ -332,7 +350,9 @@ impl Administration<'_> {
     ) -> Result<(), Error> {
         let idp = self.check_new_provider(actor, view, input).await?;
         let audit = audit_creation(actor, view, &idp.alias, input);
-        self.change_provider(&audit, view, &idp.alias, &|entries| insert(entries, &idp)).await
+        let organization = idp.organization_id.as_ref();
+        self.change_provider_of(organization, &audit, view, &idp.alias, &|entries| insert(entries, &idp))
+            .await
     }
 
     /// Checks the permissions and the input for a new provider, and returns the provider to store.
@@ -391,7 +411,9 @@ impl Administration<'_> {
         input: &IdentityProviderInput,
     ) -> Result<(), Error> {
         self.check_changed_provider(actor, view, alias, input).await?;
-        self.change_provider(
+        let is_unlinked = find(view, alias).is_some_and(|was| was.organization_id.is_none());
+        self.change_provider_of(
+            input.organization_id.as_ref().filter(|_| is_unlinked),
             &audit(actor, view, OperationType::Update, alias).input(input),
             view,
             alias,

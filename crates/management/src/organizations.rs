@@ -17,7 +17,8 @@ use keyraft_core::{
     },
 };
 use keyraft_model::{
-    Conflict, EntityKind, OperationType, Organization, OrganizationId, ResourceType, User, UserId,
+    Conflict, EntityKind, IdentityProvider, OperationType, Organization, OrganizationId, ResourceType, User,
+    UserId,
 };
 use keyraft_realm::{
     admin_roles::Permission,
@@ -256,16 +257,8 @@ impl Administration<'_> {
         let provider = identity_providers::find_by_alias_or_id(&view.settings, alias_or_id);
         let provider =
             provider.ok_or_else(|| invalid("alias", "Identity provider not found with the given alias"))?;
-        let alias = &provider.alias;
-        match &provider.organization_id {
-            None => self.set_identity_provider_organization(actor, view, alias, Some(id)).await,
-            Some(linked) if linked == id => {
-                Err(Error::Conflict { what: Conflict::OrganizationIdentityProvider, name: alias.clone() })
-            }
-            Some(_) => {
-                Err(invalid("alias", "Identity provider already associated with a different organization"))
-            }
-        }
+        require_unlinked(&provider, id)?;
+        self.edit_link(actor, view, &provider.alias, Some(id), &|stored| require_unlinked(stored, id)).await
     }
 
     /// Unlinks an identity provider, given by its alias or `internalId`, from an organization.
@@ -285,30 +278,44 @@ impl Administration<'_> {
             AdminResource::Organization(id),
         )?;
         let provider = identity_providers::find_by_alias_or_id(&view.settings, alias_or_id);
-        let provider = provider.filter(|provider| provider.belongs_to(id));
-        let provider = provider.ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
-        self.set_identity_provider_organization(actor, view, &provider.alias, None).await
+        let missing = || Error::NotFound(EntityKind::IdentityProvider);
+        let provider = provider.filter(|provider| provider.belongs_to(id)).ok_or_else(missing)?;
+        let is_own = &|stored: &IdentityProvider| stored.belongs_to(id).then_some(()).ok_or_else(missing);
+        self.edit_link(actor, view, &provider.alias, None, is_own).await
     }
 
-    /// Sets or removes an identity provider's organization. It causes no admin event.
-    async fn set_identity_provider_organization(
+    /// Sets or removes an identity provider's organization, if the stored provider passes `check`. As in Keycloak, it causes no
+    /// admin event.
+    async fn edit_link(
         &self,
         actor: &Actor,
         view: &RealmView,
         alias: &str,
         organization: Option<&OrganizationId>,
+        check: &(dyn Fn(&IdentityProvider) -> Result<(), Error> + Sync),
     ) -> Result<(), Error> {
         // Prevents locking out a more privileged user: a provider signs nobody in while its organization is disabled.
         Box::pin(self.require_control_of_linked_users(actor, view, alias)).await?;
-        self.change_provider(&Audit::default(), view, alias, &|entries| {
+        self.change_provider_of(organization, &Audit::default(), view, alias, &|entries| {
+            check(entries.providers.iter().next().ok_or(Error::NotFound(EntityKind::IdentityProvider))?)?;
             entries.providers.edit(|idp| idp.organization_id = organization.cloned());
-            if entries.providers.is_empty() {
-                Err(Error::NotFound(EntityKind::IdentityProvider))
-            } else {
-                Ok(())
-            }
+            Ok(())
         })
         .await
+    }
+}
+
+/// Checks that a provider can be linked to the organization `id`.
+fn require_unlinked(provider: &IdentityProvider, id: &OrganizationId) -> Result<(), Error> {
+    match &provider.organization_id {
+        None => Ok(()),
+        Some(linked) if linked == id => Err(Error::Conflict {
+            what: Conflict::OrganizationIdentityProvider,
+            name: provider.alias.clone(),
+        }),
+        Some(_) => {
+            Err(invalid("alias", "Identity provider already associated with a different organization"))
+        }
     }
 }
 

@@ -21,7 +21,7 @@ use keyraft_realm::{
         role::RoleRepresentation,
     },
 };
-use keyraft_store::{Tx, dependents::DependentsOwner, roles};
+use keyraft_store::{Tx, clients, dependents::DependentsOwner, roles};
 use serde_json::json;
 
 use super::Administration;
@@ -91,6 +91,10 @@ impl Administration<'_> {
         let stored = &role;
         let inserted = self
             .write_audited(&audit, async |tx| {
+                // Reading the client makes this transaction conflict with its deletion, which would miss the role.
+                if let Some(client) = client {
+                    clients::find(&tx, realm_id, client).await?.ok_or(Error::NotFound(EntityKind::Client))?;
+                }
                 roles::insert(&tx, realm_id, stored).await?;
                 follow(&tx, actor, realm, None, stored).await
             })

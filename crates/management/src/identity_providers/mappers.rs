@@ -9,8 +9,8 @@ use keyraft_core::{
     },
 };
 use keyraft_model::{
-    Conflict, EntityKind, IdentityProviderMapper, JsonList, JsonObject, ListKey, OperationType, Realm,
-    ResourceType,
+    Conflict, EntityKind, IdentityProvider, IdentityProviderMapper, JsonList, JsonObject, ListKey,
+    OperationType, Realm, ResourceType,
     setting::broker_mapper_config::{ATTRIBUTE, SOCIAL_USER_ATTRIBUTE, USER_ATTRIBUTE},
 };
 use keyraft_realm::{
@@ -23,6 +23,7 @@ use keyraft_realm::{
 use super::{IdentityProviderMapperInput, PATH, input::filled};
 use crate::Administration;
 
+type Providers = JsonList<IdentityProvider>;
 type Mappers = JsonList<IdentityProviderMapper>;
 
 /// The mapper with that id.
@@ -57,6 +58,24 @@ fn audit(actor: &Actor, view: &RealmView, operation: OperationType, id: &str) ->
     Ok(actor.audit(view, operation, ResourceType::IdentityProviderMapper, path))
 }
 
+/// Refuses a mapper whose provider was deleted after `view` was read. A later provider with that alias would inherit it.
+fn require_provider(
+    view: &RealmView,
+    stored: &Providers,
+    mapper: &IdentityProviderMapper,
+) -> Result<(), Error> {
+    let has_provider = |providers: &Providers| {
+        mapper
+            .identity_provider_alias
+            .as_deref()
+            .is_some_and(|alias| providers.find(ListKey::Alias, alias).is_some())
+    };
+    if has_provider(&view.identity_providers) && !has_provider(stored) {
+        return Err(Error::NotFound(EntityKind::IdentityProvider));
+    }
+    Ok(())
+}
+
 impl Administration<'_> {
     /// Creates a mapper and returns its id.
     ///
@@ -89,7 +108,8 @@ impl Administration<'_> {
             &audit.created(&mapper.id).input(input),
             view,
             confined_to,
-            &|mappers| {
+            &|providers, mappers| {
+                require_provider(view, providers, &mapper)?;
                 let is_taken = mappers.with(ListKey::Alias, alias).any(|other| other.name == mapper.name)
                     || mappers.find(ListKey::Id, &mapper.id).is_some();
                 if is_taken {
@@ -123,7 +143,8 @@ impl Administration<'_> {
         mapper.check_patterns(Some(&was))?;
         let audit = audit(actor, view, OperationType::Update, id)?.input(input);
         let confined_to = was.identity_provider_alias.as_deref().filter(|alias| mapper.belongs_to(alias));
-        self.change_provider_mappers(&audit, view, confined_to, &|mappers| {
+        self.change_provider_mappers(&audit, view, confined_to, &|providers, mappers| {
+            require_provider(view, providers, &mapper)?;
             let is_replaced = mappers.replace(|old| old.id == id, &mapper);
             if is_replaced { Ok(()) } else { Err(Error::NotFound(EntityKind::Mapper)) }
         })
@@ -141,7 +162,7 @@ impl Administration<'_> {
         let was = find_mapper(view, id).ok_or(Error::NotFound(EntityKind::Mapper))?;
         self.require_control_of_mapper(actor, view, &was).await?;
         let audit = audit(actor, view, OperationType::Delete, id)?;
-        self.change_provider_mappers(&audit, view, was.identity_provider_alias.as_deref(), &|mappers| {
+        self.change_provider_mappers(&audit, view, was.identity_provider_alias.as_deref(), &|_, mappers| {
             mappers.find(ListKey::Id, id).ok_or(Error::NotFound(EntityKind::Mapper))?;
             mappers.remove(|mapper| mapper.id == id);
             Ok(())
@@ -155,14 +176,20 @@ impl Administration<'_> {
         audit: &Audit,
         view: &RealmView,
         alias: Option<&str>,
-        change: &(dyn Fn(&mut Mappers) -> Result<(), Error> + Sync),
+        change: &(dyn Fn(&Providers, &mut Mappers) -> Result<(), Error> + Sync),
     ) -> Result<(), Error> {
         match alias {
             Some(alias) => {
-                self.change_provider(audit, view, alias, &|entries| change(&mut entries.mappers)).await
+                self.change_provider(audit, view, alias, &|entries| {
+                    change(&entries.providers, &mut entries.mappers)
+                })
+                .await
             }
             None => {
-                self.change_realm(audit, view, |realm| change(&mut realm.identity_provider_mappers)).await
+                self.change_realm(audit, view, |realm| {
+                    change(&realm.identity_providers, &mut realm.identity_provider_mappers)
+                })
+                .await
             }
         }
     }

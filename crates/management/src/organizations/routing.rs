@@ -90,7 +90,8 @@ impl Administration<'_> {
     ) -> Result<(), Error> {
         require_linking(actor, view, organization)?;
         let audit = Box::pin(self.check_routing(actor, view, organization, alias, routing)).await?;
-        self.change_provider(&audit, view, alias, &|entries| routing.apply(organization, entries)).await
+        let link = &|entries: &mut ProviderEntries| routing.apply(organization, entries);
+        self.change_provider_of(Some(&organization.id), &audit, view, alias, link).await
     }
 
     /// Creates an organization and links its provider. After an error, nothing has changed.

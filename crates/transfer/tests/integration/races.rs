@@ -1,8 +1,8 @@
-//! An update changes only its own fields, even if it was based on a stale read.
+//! A write that was based on a stale read changes only its own fields, and leaves no reference to a deleted entity.
 
 use keyraft_core::{Core, Error, identity::actor::Actor};
-use keyraft_management::{AdministrationExt as _, client_scopes::ClientScopeInput, mappers::MapperOwner};
-use keyraft_model::{Conflict, JsonObject, User, UserId};
+use keyraft_management::{AdministrationExt as _, mappers::MapperOwner};
+use keyraft_model::{Conflict, EntityKind, JsonObject, User, UserId};
 use keyraft_realm::representation::{group::GroupRepresentation, input::Input, mapper::MapperRepresentation};
 use serde_json::{Value, json};
 
@@ -18,8 +18,12 @@ fn user_input(value: &Value) -> keyraft_management::users::UserInput {
     serde_json::from_value(value.clone()).expect("a user")
 }
 
-fn scope_input(value: &Value) -> ClientScopeInput {
-    ClientScopeInput::from_object(object(value)).expect("parses")
+fn parsed<T: Input>(value: &Value) -> T {
+    T::from_object(object(value)).expect("parses")
+}
+
+fn provider(alias: &str) -> Value {
+    json!({"alias": alias, "providerId": "github", "config": {"clientId": "a", "clientSecret": "b"}})
 }
 
 async fn each_database(test: impl AsyncFn(&Core)) {
@@ -106,7 +110,7 @@ async fn concurrent_mappers_with_the_same_name_add_only_one() {
     each_database(async |core| {
         let realm = core.realm("lab").await.expect("reads").expect("is there");
         let by = Actor::system();
-        let scope = scope_input(&json!({"name": "office", "protocol": "openid-connect"}));
+        let scope = parsed(&json!({"name": "office", "protocol": "openid-connect"}));
         let scope = core.admin().create_client_scope(&by, &realm, &scope).await.expect("makes");
         let realm = core.realm("lab").await.expect("reads").expect("is there");
         for owner in [MapperOwner::Scope(scope.id), MapperOwner::Client("shop".into())] {
@@ -141,13 +145,13 @@ async fn concurrent_mappers_with_the_same_name_add_only_one() {
 async fn concurrent_description_update_does_not_undo_a_rename() {
     each_database(async |core| {
         let realm = core.realm("lab").await.expect("reads").expect("is there");
-        let scope = scope_input(&json!({"name": "office", "protocol": "openid-connect"}));
+        let scope = parsed(&json!({"name": "office", "protocol": "openid-connect"}));
         let id = core.admin().create_client_scope(&Actor::system(), &realm, &scope).await.expect("makes").id;
         let seen = core.realm("lab").await.expect("reads").expect("is there");
 
-        let renamed = scope_input(&json!({"name": "desk"}));
+        let renamed = parsed(&json!({"name": "desk"}));
         core.admin().update_client_scope(&Actor::system(), &seen, &id, &renamed).await.expect("changes");
-        let described = scope_input(&json!({"description": "where people sit"}));
+        let described = parsed(&json!({"description": "where people sit"}));
         core.admin().update_client_scope(&Actor::system(), &seen, &id, &described).await.expect("changes");
 
         let realm = core.realm("lab").await.expect("reads").expect("is there");
@@ -185,6 +189,104 @@ async fn concurrent_group_moves_never_create_a_cycle() {
             let now = core.realm("lab").await.expect("reads").expect("is there");
             let parents = [&a.id, &b.id].map(|id| now.groups.find(id).and_then(|group| group.parent.clone()));
             assert_eq!(parents.iter().flatten().count(), 1);
+        }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn provider_is_linked_to_one_existing_organization() {
+    each_database(async |core| {
+        let admin = core.admin();
+        let by = Actor::system();
+        let latest = async || core.realm("lab").await.expect("reads").expect("is there");
+        let create = async |name: &str| {
+            let input = parsed(&json!({"name": name}));
+            admin.create_organization(&by, &*latest().await, &input).await.expect("makes").id
+        };
+        let enabled = parsed(&json!({"organizationsEnabled": true, "sslRequired": "none"}));
+        admin.update_realm(&by, &*latest().await, &enabled).await.expect("changes");
+        let link_of = async || latest().await.identity_provider("hub").expect("is there").organization_id;
+        admin
+            .create_identity_provider(&by, &*latest().await, &parsed(&provider("hub")))
+            .await
+            .expect("makes");
+        let first = create("first").await;
+        let second = create("second").await;
+        for round in 0..ROUNDS {
+            let doomed = create(&format!("doomed{round}")).await;
+            let seen = latest().await;
+
+            let (_, deleted) = tokio::join!(
+                admin.link_organization_identity_provider(&by, &seen, &doomed, "hub"),
+                admin.delete_organization(&by, &seen, &doomed),
+            );
+
+            deleted.expect("deletes");
+            assert!(admin.link_organization_identity_provider(&by, &seen, &doomed, "hub").await.is_err());
+            assert_eq!(link_of().await, None);
+        }
+
+        let seen = latest().await;
+        admin.link_organization_identity_provider(&by, &seen, &first, "hub").await.expect("links");
+        let again = admin.link_organization_identity_provider(&by, &seen, &second, "hub").await;
+        let mut stray = provider("stray");
+        stray["organizationId"] = json!("unknown");
+        let unknown = admin.create_identity_provider(&by, &seen, &parsed(&stray)).await;
+
+        assert!(matches!(again, Err(Error::Invalid { .. })), "{again:?}");
+        assert!(matches!(unknown, Err(Error::Invalid { .. })), "{unknown:?}");
+        assert_eq!(link_of().await, Some(first));
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn mapper_does_not_outlive_its_provider() {
+    each_database(async |core| {
+        let admin = core.admin();
+        let by = Actor::system();
+        let latest = async || core.realm("lab").await.expect("reads").expect("is there");
+        admin
+            .create_identity_provider(&by, &*latest().await, &parsed(&provider("hub")))
+            .await
+            .expect("makes");
+        let seen = latest().await;
+        admin.delete_identity_provider(&by, &seen, "hub").await.expect("deletes");
+
+        for id in [None, Some("chosen")] {
+            let mapper = json!({
+                "id": id, "name": "late", "identityProviderAlias": "hub",
+                "identityProviderMapper": "hardcoded-attribute-idp-mapper",
+            });
+            let added = admin.add_identity_provider_mapper(&by, &seen, &parsed(&mapper)).await;
+
+            assert!(matches!(added, Err(Error::NotFound(EntityKind::IdentityProvider))), "{added:?}");
+        }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn role_does_not_outlive_its_client() {
+    each_database(async |core| {
+        let admin = core.admin();
+        let by = Actor::system();
+        let latest = async || core.realm("lab").await.expect("reads").expect("is there");
+        for round in 0..ROUNDS {
+            let seen = latest().await;
+            let input = parsed(&json!({"clientId": format!("doomed{round}")}));
+            let id = admin.create_client(&by, &seen, &input).await.expect("makes").id;
+            let client = core.client_by_id(&seen, &id).await.expect("reads").expect("is there");
+            let role = parsed(&json!({"name": "late"}));
+
+            let (deleted, _) = tokio::join!(
+                admin.delete_client(&by, &seen, &client),
+                admin.create_role(&by, &seen, Some(&id), &role)
+            );
+
+            deleted.expect("deletes");
+            assert!(latest().await.roles.find_by_name(Some(&id), "late").is_none());
         }
     })
     .await;
