@@ -1,7 +1,7 @@
 //! An open transaction: its connection, the writes that it holds back, and the entities that it has changed.
 //!
-//! Isolation is SERIALIZABLE on every database, except for imports and for transactions that read nothing; the code must still
-//! be correct under READ COMMITTED. A transaction that writes begins with its first statement.
+//! Isolation is SERIALIZABLE on every database, except for imports and for transactions that have no read to protect; the code
+//! must still be correct under READ COMMITTED. A transaction that writes begins with its first statement.
 
 mod runs;
 
@@ -58,6 +58,8 @@ struct Shared {
     db: Db,
     /// `None` for a transaction that only reads.
     isolation: Option<Isolation>,
+    /// Whether isolation would protect none of its reads.
+    needs_no_isolation: AtomicBool,
     layout: Layout,
     conn: Mutex<Option<Conn>>,
     /// Whether it has tried to begin, or has ended. It then takes no further connection.
@@ -79,6 +81,7 @@ impl Tx {
         Self(ErasedArc::new(Shared {
             db: db.clone(),
             isolation,
+            needs_no_isolation: AtomicBool::new(false),
             layout: db.layout(),
             conn: Mutex::new(None),
             is_started: AtomicBool::new(false),
@@ -116,7 +119,7 @@ impl Tx {
     pub(crate) fn exec(&self, sql: Sql, args: Vec<Arg>) -> BoxFuture<'_, Result<u64, Error>> {
         let run = Box::pin(async move {
             source::check(&args)?;
-            let result = match &mut *self.flushed(self.0.isolation, sql.name).await? {
+            let result = match &mut *self.flushed(sql.name).await? {
                 Conn::Pg(connection) => connection.exec(sql, args).await,
                 Conn::Lite(tx) => source::lite_exec(&mut **tx, sql, args).await,
             };
@@ -143,7 +146,7 @@ impl Tx {
         Box::pin(async move {
             source::check(write.args())?;
             if lock(&self.0.deferred).is_full() {
-                drop(self.flushed(self.0.isolation, COMMIT).await?);
+                drop(self.flushed(COMMIT).await?);
             }
             Ok(lock(&self.0.deferred).push(write))
         })
@@ -154,11 +157,23 @@ impl Tx {
         if lock(&self.0.deferred).is_empty() {
             return Ok(());
         }
-        // If it has not begun yet, it has read nothing that isolation could protect. PostgreSQL would abort it all the
-        // same, for the index pages that its foreign key checks read, or for a counter that another has updated.
-        let is_postgres = self.flavor() == DbFlavor::Postgres;
-        let isolation = self.0.isolation.map(|own| if is_postgres { Isolation::ReadCommitted } else { own });
-        self.flushed(isolation, COMMIT).await.map(drop)
+        // If it has not begun yet, it has read nothing.
+        self.rely_on_versions();
+        self.flushed(COMMIT).await.map(drop)
+    }
+
+    /// Declares that its writes check the version of whatever it reads. It has no effect after the first statement.
+    ///
+    /// PostgreSQL then runs it at READ COMMITTED. A serializable transaction would be aborted for the index pages and the small
+    /// tables that its foreign keys read, or for a counter that another has updated.
+    pub fn rely_on_versions(&self) {
+        self.0.needs_no_isolation.store(self.flavor() == DbFlavor::Postgres, Ordering::Relaxed);
+    }
+
+    /// Returns an error after which the transaction runs again, because a row has changed since it was read.
+    pub(crate) fn outdated(&self, sql: Sql) -> Error {
+        self.fail(Failure::Retry);
+        Error::stale(sql)
     }
 
     /// Returns a version whose write has run.
@@ -216,19 +231,15 @@ impl Tx {
     }
 
     async fn begin(&self) -> Result<(), Error> {
-        self.flushed(self.0.isolation, BEGIN_PG_READ.name).await.map(drop)
+        self.flushed(BEGIN_PG_READ.name).await.map(drop)
     }
 
-    /// Returns the connection after the deferred writes have run on it. The first call begins with `isolation`.
-    async fn flushed(
-        &self,
-        isolation: Option<Isolation>,
-        statement: &'static str,
-    ) -> Result<MappedMutexGuard<'_, Conn>, Error> {
+    /// Returns the connection after the deferred writes have run on it. The first call begins the transaction.
+    async fn flushed(&self, statement: &'static str) -> Result<MappedMutexGuard<'_, Conn>, Error> {
         let mut conn = self.0.conn.lock().await;
         if !self.0.is_started.swap(true, Ordering::Relaxed) {
             self.0.has_begun.store(true, Ordering::Relaxed);
-            *conn = Some(self.connect(isolation).await?);
+            *conn = Some(self.connect().await?);
         }
         let mut conn = MutexGuard::try_map(conn, Option::as_mut).map_err(|_| unavailable(statement))?;
         loop {
@@ -244,8 +255,10 @@ impl Tx {
         }
     }
 
-    async fn connect(&self, isolation: Option<Isolation>) -> Result<Conn, Error> {
+    async fn connect(&self) -> Result<Conn, Error> {
+        let isolation = self.0.isolation;
         let begin = match isolation {
+            Some(_) if self.0.needs_no_isolation.load(Ordering::Relaxed) => BEGIN_PG_LONG,
             Some(Isolation::Serializable) => BEGIN_PG,
             Some(Isolation::ReadCommitted) => BEGIN_PG_LONG,
             None => BEGIN_PG_READ,
@@ -327,7 +340,7 @@ impl ReadSource for Tx {
     fn rows(&self, sql: Sql, args: Vec<Arg>) -> BoxFuture<'_, Result<Vec<Row>, Error>> {
         let run = Box::pin(async move {
             source::check(&args)?;
-            let result = match &mut *self.flushed(self.0.isolation, sql.name).await? {
+            let result = match &mut *self.flushed(sql.name).await? {
                 Conn::Pg(connection) => connection.rows(sql, args).await,
                 Conn::Lite(tx) => source::lite_rows(&mut **tx, sql, args).await,
             };

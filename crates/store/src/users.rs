@@ -232,7 +232,19 @@ pub async fn update(
 
 /// Deletes a user with all their rows, and returns whether they existed.
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &UserId) -> Result<bool, Error> {
-    let Some(row) = tx.row(DELETE, args![realm.as_str(), id.as_str()]).await? else { return Ok(false) };
+    Ok(delete_rows(tx, realm, id).await?.is_some())
+}
+
+/// Deletes a user whom this transaction has read. It runs again if they, their roles or their groups have changed since.
+pub async fn delete_unchanged(tx: &Tx, realm: &RealmId, stored: &Versioned<User>) -> Result<(), Error> {
+    let deleted = delete_rows(tx, realm, &stored.value.id).await?;
+    if deleted == Some(stored.ver) { Ok(()) } else { Err(tx.outdated(DELETE)) }
+}
+
+/// Returns the last version of the deleted user.
+async fn delete_rows(tx: &Tx, realm: &RealmId, id: &UserId) -> Result<Option<i64>, Error> {
+    let Some(row) = tx.row(DELETE, args![realm.as_str(), id.as_str()]).await? else { return Ok(None) };
+    let ver = row.int(DELETE, 5)?;
     cleanups::record(tx, realm, &DeletedEntity::User(id.clone())).await?;
     if let Some(names) = Names::of_row(DELETE, &row)? {
         name_changes::record(tx, realm, [names]).await?;
@@ -241,9 +253,9 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &UserId) -> Result<bool, Error
     crate::sessions::sign_ins::delete(tx, realm, id).await?;
     crate::revisions::delete_of_user(tx, realm, id).await?;
     workflows::runs::delete_of_resource(tx, realm, id.as_str()).await?;
-    tx.changed(ChangeKind::User, realm.as_str(), id.as_str(), Some(Tx::deleted_ver(row.int(DELETE, 5)?)));
+    tx.changed(ChangeKind::User, realm.as_str(), id.as_str(), Some(Tx::deleted_ver(ver)));
     tx.provision(realm, id);
-    Ok(true)
+    Ok(Some(ver))
 }
 
 /// Returns the groups of which a user is a direct member.

@@ -6,7 +6,7 @@
 use futures::future::{BoxFuture, try_join_all};
 use keyraft_model::{EntityKind, RealmId, UnixMs, User, UserId, user::RemovedUser};
 use keyraft_realm::federation;
-use keyraft_store::{ReadSource, Tx, removed_users, users};
+use keyraft_store::{ReadSource, Tx, Versioned, removed_users, users};
 
 use super::logout::BOTH_KINDS;
 use crate::{
@@ -34,21 +34,42 @@ pub enum RemovalReason {
 impl RemovalReason {
     /// Deletes a user's rows.
     pub async fn delete(self, tx: &Tx, realm: &RealmView, id: &UserId, now: UnixMs) -> Result<(), Error> {
-        // Local users too: nothing shows that the store also has a user who was imported or has moved.
         if federation::has_stores(realm)
             && let Some(found) = users::find(tx, &realm.id, id).await?
-            && found.value.service_account_client.is_none()
-            && (self == Self::Final || found.value.blocker().is_some())
+        {
+            self.leave_marker(tx, realm, &found.value, now).await?;
+        }
+        users::delete(tx, &realm.id, id).await?;
+        Ok(())
+    }
+
+    /// Like [`Self::delete`], for a user whom the transaction has read. It runs again if they have changed since.
+    pub async fn delete_unchanged(
+        self,
+        tx: &Tx,
+        realm: &RealmView,
+        stored: &Versioned<User>,
+        now: UnixMs,
+    ) -> Result<(), Error> {
+        self.leave_marker(tx, realm, &stored.value, now).await?;
+        Ok(users::delete_unchanged(tx, &realm.id, stored).await?)
+    }
+
+    /// Keeps a legacy user store from creating the user again.
+    async fn leave_marker(self, tx: &Tx, realm: &RealmView, user: &User, now: UnixMs) -> Result<(), Error> {
+        // Local users too: nothing shows that the store also has a user who was imported or has moved.
+        if federation::has_stores(realm)
+            && user.service_account_client.is_none()
+            && (self == Self::Final || user.blocker().is_some())
         {
             let marker = RemovedUser {
-                id: id.clone(),
-                username: federation::name_in_store(&found.value).to_owned(),
-                email: found.value.email.filter(|_| !realm.duplicate_emails_allowed),
+                id: user.id.clone(),
+                username: federation::name_in_store(user).to_owned(),
+                email: user.email.clone().filter(|_| !realm.duplicate_emails_allowed),
                 removed_at: now,
             };
             removed_users::put(tx, &realm.id, &marker).await?;
         }
-        users::delete(tx, &realm.id, id).await?;
         Ok(())
     }
 }
@@ -147,9 +168,10 @@ impl Core {
     ) -> Result<(), Error> {
         let now = self.now().await?;
         self.write_audited(audit, async |tx| {
+            tx.rely_on_versions();
             let found = users::load(&tx, &realm.id, id).await?.ok_or(Error::NotFound(EntityKind::User))?;
             actor.require_permissions_of_user(realm, &found.value)?;
-            removal.delete(&tx, realm, id, now).await
+            removal.delete_unchanged(&tx, realm, &found.to_user(), now).await
         })
         .await?;
         self.finish_removal(actor, realm, std::slice::from_ref(id)).await

@@ -21,6 +21,7 @@ mod sessions;
 mod skip;
 mod statements;
 mod support;
+mod user_deletion;
 mod user_jobs;
 #[path = "../../../../tests/harness/wait.rs"]
 #[expect(dead_code, unreachable_pub, reason = "the end-to-end harness exports this module")]
