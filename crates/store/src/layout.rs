@@ -13,6 +13,8 @@ statements! {
     FIND = "SELECT created_ms FROM data_key WHERE id = 'layout'";
     PUT = "INSERT INTO data_key (id, wrapped, created_ms) VALUES ('layout', $1, $2) ON CONFLICT (id) \
            DO UPDATE SET wrapped = excluded.wrapped, created_ms = excluded.created_ms";
+    FIND_STRAY_ROW = "SELECT alias FROM identity_provider \
+                      WHERE NOT EXISTS (SELECT 1 FROM data_key WHERE id = 'layout') LIMIT 1";
     FIND_REQUEST = "SELECT ver FROM server_state WHERE name = $1";
     REQUEST = "INSERT INTO server_state (name, doc, ver) VALUES ($1, '', $2) \
                ON CONFLICT (name) DO UPDATE SET ver = excluded.ver";
@@ -60,6 +62,19 @@ pub async fn refresh(db: &Db) -> Result<Layout, Error> {
     };
     db.set_layout(layout);
     Ok(layout)
+}
+
+/// Refuses rows of layout 2 in a database of layout 1. They remain if an earlier backup is restored over the tables, and would
+/// bring back providers that the backup lacks.
+pub(crate) async fn refuse_stray_rows(db: &Db) -> Result<(), Error> {
+    if db.layout() < Layout::V2 && db.row(FIND_STRAY_ROW, args![]).await?.is_some() {
+        return Err(Error::Refused(
+            "the database mixes a backup from before `keyraft db finalize` with later rows in the table identity_provider: \
+             restore the backup into an empty database, or delete that table's rows"
+                .into(),
+        ));
+    }
+    Ok(())
 }
 
 /// Asks the cluster's leader to [`finalize`] as soon as every member runs this release.

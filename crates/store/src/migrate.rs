@@ -135,7 +135,7 @@ pub async fn plan(db: &Db) -> Result<Vec<MigrationStep>, Error> {
 ///
 /// # Errors
 /// [`Error::Unavailable`]; [`Error::Corrupt`] when a step fails; [`Error::Refused`] for a schema with Keycloak's tables,
-/// the wrong collation or the layout of a later release.
+/// the wrong collation, the layout of a later release or rows of two layouts.
 pub async fn run(db: &Db, holder: &str) -> Result<usize, Error> {
     let steps = match db.detect_flavor().await? {
         DbFlavor::Sqlite => run_at_once(db).await?,
@@ -143,6 +143,7 @@ pub async fn run(db: &Db, holder: &str) -> Result<usize, Error> {
         DbFlavor::Postgres | DbFlavor::Cockroach => run_leased(db, holder).await?,
     };
     layout::refresh(db).await?;
+    layout::refuse_stray_rows(db).await?;
     Ok(steps)
 }
 

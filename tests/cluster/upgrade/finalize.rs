@@ -49,6 +49,8 @@ async fn finalizing_needs_every_node_upgraded_and_then_refuses_the_last_release(
     let rows =
         |nodes: &Nodes| nodes.database().rows("SELECT alias FROM identity_provider").map(|rows| rows.len());
     ensure!(nodes.status(0)?["clusterVersion"] == 1 && rows(nodes)? == 0, "the refused request took effect");
+    let check = nodes.run(0, &["doctor", "--rollback"])?;
+    ensure!(check.contains("ok     rollback") && check.contains("the upgrade is not finalized"), "{check}");
     let before = nodes.server(1)?.read(PROVIDERS).await?;
 
     for _ in 0..2 {

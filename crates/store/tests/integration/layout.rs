@@ -141,6 +141,23 @@ async fn layout_of_a_later_release_is_refused() {
 }
 
 #[tokio::test]
+async fn providers_that_survive_the_restore_of_an_earlier_backup_are_refused() {
+    for fresh in support::each().await {
+        with_providers(&fresh.db).await;
+        fresh.use_first_layout().await;
+
+        let refused = keyraft_store::migrate::run(&fresh.db, "test").await;
+
+        assert!(
+            matches!(&refused, Err(Error::Refused(why)) if why.contains("an empty database")),
+            "{refused:?}"
+        );
+        fresh.texts("DELETE FROM identity_provider").await;
+        keyraft_store::migrate::run(&fresh.db, "test").await.expect("opens");
+    }
+}
+
+#[tokio::test]
 async fn journal_gives_each_change_once_whether_or_not_it_has_a_number() {
     for is_first_layout in [true, false] {
         for fresh in support::each().await {
