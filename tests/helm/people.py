@@ -23,6 +23,10 @@ class Refused(Exception):
     """An answer that nobody wanted."""
 
 
+class Unreachable(OSError):
+    """A TCP connection that was not established, so that no server saw the request."""
+
+
 class Service:
     """The way to the service."""
 
@@ -38,6 +42,10 @@ class Service:
             body = urllib.parse.urlencode(body)
             headers["Content-Type"] = "application/x-www-form-urlencoded"
         connection = http.client.HTTPConnection(*self.place, timeout=15)
+        try:
+            connection.connect()
+        except OSError as error:
+            raise Unreachable(repr(error)) from error
         try:
             connection.request(method, path, body, headers)
             answer = connection.getresponse()

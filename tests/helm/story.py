@@ -12,10 +12,11 @@ import sys
 import tempfile
 import time
 import traceback
+from collections.abc import Callable
 
 from cluster import NAMESPACE, Failed, all_ready, get, helm, is_ready, kubectl, node, pods, run, soon, status
 from from_keycloak import move
-from people import HOST, Crowd, Refused, Service, Session
+from people import HOST, Crowd, Refused, Service, Session, Unreachable
 
 HERE = pathlib.Path(__file__).resolve().parent
 CHART = HERE.parents[1] / "helm" / "keyraft"
@@ -27,6 +28,19 @@ VALUES = [
     "--set=database.kind=postgres,database.host=postgres,database.tls.existingSecret=postgres-tls,database.migration.enabled=true",
     "--set=resources.requests.cpu=50m,resources.requests.memory=64Mi,persistence.size=1Gi",
 ]
+
+
+def from_two_ports(request: Callable[[], object]) -> None:
+    """Repeats a request once if it reached no server.
+
+    For two minutes, conntrack keeps a connection attempt to a pod on a crashed or cut node. A connection that reuses its source
+    port goes to that pod's old address, whatever the service's endpoints are by then.
+    """
+    try:
+        request()
+    except Unreachable as error:
+        print(f"     trying another source port after {error}")
+        request()
 
 
 class Story:
@@ -240,9 +254,9 @@ class Story:
         back = time.monotonic() + 60
         while time.monotonic() < back:
             for session in self.sessions:
-                session.refresh()
+                from_two_ports(session.refresh)
         try:
-            Session(self.service, "person-0")
+            from_two_ports(lambda: Session(self.service, "person-0"))
         except Refused as refusal:
             if ": 503 " not in str(refusal):
                 raise
