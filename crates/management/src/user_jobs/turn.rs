@@ -61,7 +61,7 @@ enum Saved {
     Nothing,
     Results,
     /// The job was cancelled, deleted, or claimed by another node.
-    Last,
+    LeaseLost,
 }
 
 /// A claimed job.
@@ -178,7 +178,7 @@ impl Turn {
             match saved {
                 Saved::Nothing => {}
                 Saved::Results => is_repeated = false,
-                Saved::Last => return Ok(End::Lost),
+                Saved::LeaseLost => return Ok(End::Lost),
             }
             // A row that caches can answer never waits, and would keep requests off this thread.
             tokio::task::yield_now().await;
@@ -220,7 +220,7 @@ impl Turn {
         if !may_have_written && !items.is_empty() {
             return Ok(Saved::Nothing);
         }
-        Ok(if self.save().await? { Saved::Results } else { Saved::Last })
+        Ok(if self.save().await? { Saved::Results } else { Saved::LeaseLost })
     }
 
     /// Writes the users of the first `items` with their results. If the database refuses one, each must run by itself.
@@ -246,7 +246,7 @@ impl Turn {
                 self.tally.mark_stored();
                 Ok(Saved::Results)
             }
-            Err(Error::NotFound(EntityKind::Job)) => Ok(Saved::Last),
+            Err(Error::NotFound(EntityKind::Job)) => Ok(Saved::LeaseLost),
             Err(error @ (Error::Busy | Error::Unavailable(_))) => Err(error),
             Err(_) => {
                 for item in &mut items[..batch.users.len()] {
