@@ -1,4 +1,4 @@
-//! Development tasks: `cargo xtask test|soak|lint|fix|dependencies|sbom|dist|book|screenshots|parity|bench`.
+//! Development tasks: `cargo xtask test|soak|lint|fix|dependencies|sbom|dist|book|screenshots|parity|keycloak-release|bench`.
 //!
 //! Only `fix`, `screenshots`, `parity run` and `bench --write-docs` change tracked files.
 
@@ -11,6 +11,7 @@ mod dependency_rules;
 mod dist;
 mod fix;
 mod injected_bugs;
+mod keycloak_release;
 mod licences;
 mod lint;
 mod needs;
@@ -63,6 +64,8 @@ enum Task {
         #[command(subcommand)]
         verb: parity::Parity,
     },
+    /// List what a Keycloak release adds, changes and removes. Needs a JDK and Maven.
+    KeycloakRelease(keycloak_release::Options),
     /// Run the benchmark.
     Bench {
         /// Arguments for the benchmark.
@@ -83,6 +86,7 @@ fn main() -> ExitCode {
         Task::Book => book::run(),
         Task::Screenshots => screenshots::run(),
         Task::Parity { verb } => parity::run(&verb),
+        Task::KeycloakRelease(options) => keycloak_release::run(&options),
         Task::Bench { options } => bench::run(&options),
     };
     match done {

@@ -119,6 +119,11 @@ pub(crate) static JAVA: Prerequisite = Prerequisite {
     packages: &["default-jre-headless", "maven"],
     is_installed: || program("java") && program("mvn"),
 };
+pub(crate) static JDK: Prerequisite = Prerequisite {
+    description: "javap and mvn",
+    packages: &["default-jdk-headless", "maven"],
+    is_installed: || program("javap") && program("mvn"),
+};
 pub(crate) static KERBEROS: Prerequisite = Prerequisite {
     description: "MIT Kerberos and curl",
     packages: &["krb5-kdc", "krb5-admin-server", "krb5-user", "curl"],
