@@ -51,6 +51,8 @@ def refused() -> Iterator[str]:
     cases: list[tuple[Values, str, str]] = [
         ({"revision": 2}, "postgres", "Set it to 1"),
         ({"export": {}}, "postgres", "keycloakMigration.export"),
+        ({"keycloak": {"image": "keycloak:26.7.3"}}, "postgres", "either"),
+        ({"export": {}, "database": {}, "keycloak": {"image": "keycloak:26.7.3"}}, "postgres", "keycloak.env"),
         ({"database": {}, "adminApi": {}}, "postgres", "database.url or adminApi.url"),
         ({"adminApi": {"url": "https://keycloak"}}, "postgres", "adminApi.password"),
         ({}, "sqlite", "SQLite"),
@@ -105,6 +107,13 @@ def accepted() -> Iterator[str]:
             yield f"{base}: {done.stderr.strip()}"
 
 
+def newer() -> Iterator[str]:
+    """The Job reads the database of a newer Keycloak only if asked to."""
+    for is_asked in (False, True):
+        if ("--newer-keycloak" in JobRelease("", render({"newerKeycloak": is_asked})).container["args"]) != is_asked:
+            yield f"newerKeycloak={is_asked} has the opposite effect"
+
+
 def checks(_: Chart) -> tuple[Callable[[], Iterator[str]], ...]:
     """Returns the checks of this module."""
-    return once, refused, confined, volumes, accepted
+    return once, refused, confined, volumes, accepted, newer

@@ -120,14 +120,31 @@ keycloakMigration:
   replace: false
   # -- Also copy user and admin events.
   events: false
+  # -- Also read the database of a Keycloak release that is newer than any that Keyraft knows.
+  newerKeycloak: false
   # -- Realms to move. Empty: all in the export.
   realms: []
-  # -- Any volume source with the files of `kc.sh export`, such as `{persistentVolumeClaim: {claimName: NAME}}`.
+  # -- Any volume source with the files of `kc.sh export`, such as `{persistentVolumeClaim: {claimName: NAME}}`. Leave it empty with `keycloak.image`.
   export: {}
+  keycloak:
+    # -- The image that Keycloak runs, with the same tag or digest. The Job then makes the export itself.
+    image: ""
+    # -- Whether Keycloak starts with `--optimized`. Otherwise the export discards the build options of the image.
+    optimized: false
+    # -- Variables of the export, such as `KC_FEATURES`. They override those that the chart derives from `database`.
+    env: []
+    # -- Additional volumes of the Job, for example with Keycloak's providers.
+    volumes: []
+    # -- Mounts of the export, at the same paths as in Keycloak's pods.
+    volumeMounts: []
+    # -- Changes to `securityContext` for the export, such as `{runAsUser: 1000}` if only that user can read the image's files.
+    securityContext: {}
+    # -- Resources of the export. Empty: those of the Job.
+    resources: {}
   database:
     # -- Keycloak's database as a `postgres://` or JDBC URL without credentials.
     url: ""
-    # -- Database user. It only needs to read.
+    # -- Database user. It only needs to read, unless the Job makes the export.
     username: keycloak
     password:
       # -- Secret with that user's password.

@@ -11,6 +11,7 @@
 {{- $settings := include "keyraft.settings" . | fromJson -}}
 {{- $database := $move.database | default dict -}}
 {{- $api := $move.adminApi | default dict -}}
+{{- $keycloak := $move.keycloak | default dict -}}
 {{- if not (include "keyraft.isClustered" .) -}}
 {{- fail "keycloakMigration needs PostgreSQL or CockroachDB: a Job cannot reach the SQLite file of a pod" -}}
 {{- end -}}
@@ -38,8 +39,8 @@ spec:
 {{- if not (or $database.url $api.url) -}}
 {{- fail "keycloakMigration needs database.url or adminApi.url, where Keycloak's sessions are" -}}
 {{- end -}}
-{{- if not $move.export -}}
-{{- fail "keycloakMigration.export is the volume with the files of kc.sh export" -}}
+{{- if eq (empty $move.export) (empty $keycloak.image) -}}
+{{- fail "set either keycloakMigration.export, the volume with the files of kc.sh export, or keycloakMigration.keycloak.image, which writes them" -}}
 {{- end -}}
 {{- /* The Job neither listens nor joins the cluster, so it gets none of the certificates for that. */ -}}
 {{- $settings = omit $settings "https" "mtls" "cluster" -}}
@@ -85,7 +86,11 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext: {{- toYaml $values.podSecurityContext | nindent 8 }}
-      {{- with $move.initContainers }}
+      {{- $initContainers := $move.initContainers | default list }}
+      {{- if $keycloak.image }}
+      {{- $initContainers = append $initContainers (include "keyraft.keycloakExport" . | fromYaml) }}
+      {{- end }}
+      {{- with $initContainers }}
       initContainers: {{- toYaml . | nindent 8 }}
       {{- end }}
       containers:
@@ -112,6 +117,9 @@ spec:
             {{- end }}
             {{- range $move.realms }}
             - {{ print "--realm=" . | quote }}
+            {{- end }}
+            {{- if $move.newerKeycloak }}
+            - --newer-keycloak
             {{- end }}
             {{- range list "events" "final" "replace" }}
             {{- if index $move . }}
@@ -157,7 +165,13 @@ spec:
           downwardAPI:
             items: [{path: keyraft.toml, fieldRef: {fieldPath: "metadata.annotations['keyraft.org/settings']"}}]
         - name: export
-          {{- toYaml $move.export | nindent 10 }}
+          {{- toYaml ($move.export | default (dict "emptyDir" dict)) | nindent 10 }}
+        {{- if $keycloak.image }}
+        - {name: keycloak-tmp, emptyDir: {}}
+        {{- with $keycloak.volumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+        {{- end }}
         {{- include "keyraft.secretVolumes" . | nindent 8 }}
         {{- if or $secrets $database.tlsSecret }}
         - name: keycloak
