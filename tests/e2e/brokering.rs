@@ -6,10 +6,12 @@ mod linked_accounts;
 mod linking;
 mod logout;
 mod mappers;
+mod organization_links;
 pub(crate) mod organizations;
 mod post_login;
 mod sign_in;
 mod stored_tokens;
+mod stored_tokens_v2;
 
 use anyhow::{Result, ensure};
 use http::Method;

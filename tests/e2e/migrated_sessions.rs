@@ -3,6 +3,7 @@
 //! The tests write the rows and sign the tokens themselves. The `migration` suite uses those of a real Keycloak.
 
 mod browsers;
+mod lockouts;
 mod tokens;
 
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -22,7 +23,7 @@ use keyraft_core::{
 };
 use keyraft_crypto::{encoding, random, seal::MasterKeys};
 use keyraft_harness::{Keyraft, Person, Realm, eventually, not_yet, provider::overridden, ready_if};
-use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
+use keyraft_model::{ClientUuid, MigratedLockout, RealmId, UnixMs, UserId};
 use keyraft_store::{
     DbSettings, migrated_sessions, realms,
     sessions::{self, SessionRow},
@@ -66,7 +67,14 @@ impl Server {
         let realm = self.keyraft.realm("moved", settings).await?;
         let id = self.keyraft.read(&realm.path("")).await?["id"].as_str().context("no id")?.into();
         let now = i64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs())?;
-        Ok(Moved { alice: realm.person("alice").await?, realm, id, data: &self.data, then: now - 100 })
+        Ok(Moved {
+            alice: realm.person("alice").await?,
+            realm,
+            id,
+            data: &self.data,
+            then: now - 100,
+            lockouts: Vec::new(),
+        })
     }
 }
 
@@ -78,6 +86,8 @@ struct Moved<'a> {
     data: &'a Folder,
     /// The time of her logins, in seconds.
     then: i64,
+    /// The lockouts that the migration finds.
+    lockouts: Vec<(UserId, MigratedLockout)>,
 }
 
 impl Moved<'_> {
@@ -115,6 +125,7 @@ impl Moved<'_> {
         CutOff { at, route: ArrivalRoute::Rehearsal, revocations: Revocations::Tokens }
             .store_in(&mut realm.value);
         realm.value.display_name = Some("Migrated".to_owned());
+        realm.value.set_migrated_lockouts(&self.lockouts);
         let rows: Vec<_> = sessions.iter().map(row).collect();
         let mut ids: Vec<_> =
             sessions.iter().map(|one| (one.sid.as_str(), migrated::public_sid(one))).collect();

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::{
     keyraft,
-    shop::{Shop, parameter},
+    shop::{Shop, claims, parameter},
 };
 
 #[tokio::test]
@@ -89,7 +89,7 @@ async fn earlier_tokens_stay_valid_after_a_silent_login() -> Result<()> {
     let realm = keyraft.realm("again", json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
     let alice = realm.person("alice").await?;
-    let mut agent = keyraft_harness::Agent::new(&keyraft);
+    let mut agent = Agent::new(&keyraft);
     let first = shop.redeem(&shop.code(&mut agent, &alice).await?).await?;
     let (_, claims) = crate::forge::opened(first.text("access_token")?)?;
 
@@ -166,5 +166,29 @@ async fn a_token_whose_successor_was_used_is_stale() -> Result<()> {
 
     assert_eq!(shop.refresh(first.text("refresh_token")?).await?.text("error_description")?, "Stale token");
     assert_eq!(shop.refresh(third.text("refresh_token")?).await?.refusal(), (400, "invalid_grant"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn refreshed_tokens_keep_the_nonce_only_with_the_backwards_compatible_mapper() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("nonce", json!({})).await?;
+    let alice = realm.person("alice").await?;
+    let kind = "oidc-nonce-backwards-compatible-mapper";
+    let mapper = json!({"name": "nonce", "protocol": "openid-connect", "protocolMapper": kind});
+    for (name, mappers, expected) in [("old", json!([mapper]), json!("n-1")), ("new", json!([]), json!(null))]
+    {
+        let shop = Shop::open_with(&realm, name, json!({"protocolMappers": mappers})).await?;
+        let back = Agent::new(&keyraft).sign_in(&shop.authorize(&[("nonce", "n-1")])?, &alice).await?;
+        let mut tokens = shop.redeem(&parameter(&back, "code")?).await?;
+
+        for _ in 0..2 {
+            tokens = shop.refresh(tokens.text("refresh_token")?).await?;
+        }
+
+        for kind in ["access_token", "id_token"] {
+            assert_eq!(claims(tokens.text(kind)?)?["nonce"], expected, "{name}: {kind}");
+        }
+    }
     Ok(())
 }

@@ -3,6 +3,7 @@
 mod backups;
 mod cut_off;
 mod files;
+mod releases;
 mod secrets;
 pub(crate) mod site;
 

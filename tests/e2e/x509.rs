@@ -17,7 +17,8 @@ use crate::{
 async fn x509_direct_grant_signs_in_the_subject_of_a_trusted_certificate_only() -> Result<()> {
     let (root, by_root) = issue("root", None)?;
     let folder = Child::folder("x509")?;
-    std::fs::write(folder.join("ca.pem"), root.pem())?;
+    let (other, by_other) = issue("other", None)?;
+    std::fs::write(folder.join("ca.pem"), [root.pem(), other.pem()].concat())?;
     let trust = format!("--truststore-paths={}", folder.join("ca.pem").display());
     let keyraft = in_process(&[&trust, "--spi-x509cert-lookup-provider=rfc9440"]).await?;
     std::fs::remove_dir_all(folder)?;
@@ -37,5 +38,17 @@ async fn x509_direct_grant_signs_in_the_subject_of_a_trusted_certificate_only() 
 
     assert_eq!(claims(trusted.text("access_token")?)?["sub"], user.id);
     assert_eq!(self_signed.refusal(), (401, "invalid_request"));
+    assert_eq!(grant(issue("shop", Some(&by_other))?.0).await?.status, 200);
+
+    let flow = keyraft.read(&realm.path("")).await?["directGrantFlow"].take();
+    let steps = format!("/authentication/flows/{}/executions", flow.as_str().unwrap_or_default());
+    let id = keyraft.read(&realm.path(&steps)).await?[0]["authenticationConfig"].take();
+    let path = realm.path(&format!("/authentication/config/{}", id.as_str().unwrap_or_default()));
+    let mut config = keyraft.read(&path).await?;
+    config["config"]["x509-cert-auth.casubjectdn"] = json!("CN=absent##CN=root");
+    keyraft.admin(http::Method::PUT, &path, Some(config)).await?;
+
+    assert_eq!(grant(issue("shop", Some(&by_root))?.0).await?.status, 200);
+    assert_eq!(grant(issue("shop", Some(&by_other))?.0).await?.status, 401, "it is trusted, but not named");
     Ok(())
 }

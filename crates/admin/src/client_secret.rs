@@ -1,16 +1,24 @@
 //! A client's secret and its service account.
 
-use keyraft_management::AdministrationExt as _;
+use keyraft_management::{AdministrationExt as _, admin_protections::hides_secrets};
+use keyraft_model::Client;
 use keyraft_realm::client_secrets;
 use serde_json::json;
 
 use crate::{context::Context, error::Error, reply::Reply, representation};
 
-/// `GET …/client-secret`. The secret is masked if it grants permissions that the caller lacks.
-pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
+/// Returns the client in the path. Its secrets are masked if they grant permissions that the caller lacks.
+async fn client_with_secrets(cx: &Context) -> Result<Client, Error> {
     let view = cx.client().await?;
-    let visible = cx.core.admin().visible_client(&cx.actor, &cx.realm, &view.client).await?;
-    Ok(Reply::Json(match visible.client.secret {
+    if hides_secrets(&cx.actor, &cx.realm, &view.client) {
+        return Err(Error::forbidden());
+    }
+    Ok(cx.core.admin().visible_client(&cx.actor, &cx.realm, &view.client).await?.client)
+}
+
+/// `GET …/client-secret`.
+pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
+    Ok(Reply::Json(match client_with_secrets(&cx).await?.secret {
         None => json!({"type": "secret"}),
         Some(secret) => json!({"type": "secret", "value": secret}),
     }))
@@ -27,8 +35,7 @@ pub(crate) async fn regenerate(cx: Context) -> Result<Reply, Error> {
 
 /// `GET …/client-secret/rotated`: the previous secret during its grace period, masked like the current one.
 pub(crate) async fn rotated(cx: Context) -> Result<Reply, Error> {
-    let view = cx.client().await?;
-    let client = cx.core.admin().visible_client(&cx.actor, &cx.realm, &view.client).await?.client;
+    let client = client_with_secrets(&cx).await?;
     let secret = client_secrets::rotated(&client)
         .filter(|_| client_secrets::is_in_grace_period(&client, cx.origin.at))
         .ok_or_else(|| Error::not_found("Client does not have a rotated secret"))?;

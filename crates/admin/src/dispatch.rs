@@ -63,11 +63,24 @@ pub(crate) async fn serve(State(oidc): State<Oidc>, request: Request) -> Respons
 async fn authenticate(oidc: &Oidc, origin: &RequestOrigin, parts: &Parts) -> Result<Bearer, Error> {
     let method = &parts.method;
     let path = parts.uri.path();
-    bearer::bearer_or_holder(oidc, origin, &parts.headers, method, path).await.map_err(|error| match error {
-        BearerError::Unauthorized => Error::unauthorized(),
-        BearerError::ForeignOrigin => Error::Plain(StatusCode::FORBIDDEN, "Invalid origin".to_owned()),
-        BearerError::Failure(error) => error.into(),
-    })
+    match bearer::bearer_or_holder(oidc, origin, &parts.headers, method, path).await {
+        Ok(bearer) if bearer.is_for_admin_api(oidc) => Ok(bearer),
+        Ok(bearer) => {
+            let client = &bearer.client.client.client_id;
+            let scope = keyraft_realm::admin_protections::SCOPE;
+            tracing::info!(
+                realm = bearer.realm.name,
+                client,
+                "refused an admin API token without the client scope {scope}"
+            );
+            Err(Error::unauthorized())
+        }
+        Err(BearerError::Unauthorized) => Err(Error::unauthorized()),
+        Err(BearerError::ForeignOrigin) => {
+            Err(Error::Plain(StatusCode::FORBIDDEN, "Invalid origin".to_owned()))
+        }
+        Err(BearerError::Failure(error)) => Err(error.into()),
+    }
 }
 
 /// Adds the CORS headers that let `origin` read the response.

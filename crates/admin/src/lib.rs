@@ -44,7 +44,6 @@ mod key_files;
 mod keys;
 mod localization;
 mod management_permissions;
-mod newer_keycloak;
 mod nulls;
 mod openapi;
 mod organizations;
@@ -86,7 +85,7 @@ use keyraft_oidc::Oidc;
 /// The implemented operations: method, path (`~` stands for `/admin/realms/{realm}`) and required permission.
 pub fn operations()
 -> impl Iterator<Item = (&'static str, &'static str, keyraft_realm::admin_roles::Permission)> {
-    let built = routes::all().filter(|route| route.is_built() && !route.is_in_newer_keycloak());
+    let built = routes::all().filter(|route| route.is_built());
     built.map(|route| (route.method, route.path, route.permission))
 }
 

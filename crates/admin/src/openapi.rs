@@ -159,7 +159,6 @@ fn content(body: Body) -> Option<(&'static str, Value)> {
 fn responses(route: &Route, body: Body) -> Value {
     let done: &[&str] = match route.method {
         _ if !route.is_available() => &["501"],
-        _ if route.is_in_newer_keycloak() => &["405"],
         "POST" => &["200", "201", "204"],
         _ => &["200", "204"],
     };

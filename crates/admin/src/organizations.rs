@@ -5,6 +5,8 @@ mod identity_providers;
 mod invitations;
 mod members;
 
+use std::collections::HashSet;
+
 pub(crate) use groups::{
     add as add_group, add_child as add_group_child, by_path as group_by_path, children as group_children,
     group, join as join_group, leave as leave_group, list as list_groups, list_members as group_members,
@@ -14,7 +16,7 @@ pub(crate) use groups::{
 use http::StatusCode;
 use keyraft_core::{Error as CoreError, Field, identity::actor::AdminResource};
 use keyraft_management::{AdministrationExt as _, organizations};
-use keyraft_model::{Organization, OrganizationId, text};
+use keyraft_model::{IdentityProvider, ListKey, Organization, OrganizationId, text};
 use keyraft_realm::admin_roles::Permission;
 use serde_json::json;
 
@@ -22,6 +24,7 @@ use crate::{context::Context, error::Error, json::JsonFault, reply::Reply, users
 
 pub(crate) use identity_providers::{
     add as add_provider, list as list_providers, read as read_provider, remove as remove_provider,
+    update as update_provider,
 };
 pub(crate) use invitations::{
     invite, invite_user, list as list_invitations, read as read_invitation, remove as remove_invitation,
@@ -29,11 +32,14 @@ pub(crate) use invitations::{
 };
 pub(crate) use members::{
     add as add_member, count as count_members, list as list_members, of_member, of_user, read as read_member,
-    remove as remove_member,
+    remove as remove_member, set_membership_type,
 };
 
 /// The default page size for organizations and their members.
 const DEFAULT_MAX: usize = 10;
+
+/// The query parameter with the alias of an identity provider.
+const PROVIDER: &str = "identityProvider";
 
 /// Rejects the request if organizations are disabled in the realm.
 fn require_enabled(cx: &Context) -> Result<(), Error> {
@@ -57,15 +63,29 @@ fn find_organization(cx: &Context) -> Result<&Organization, Error> {
 /// Represents a list of organizations, brief unless the query requests the full form.
 fn list_reply<'a>(cx: &Context, organizations: impl IntoIterator<Item = &'a Organization>) -> Reply {
     let brief = cx.query.flag("briefRepresentation").unwrap_or(true);
-    Reply::Json(organizations.into_iter().map(|one| organizations::representation(one, brief)).collect())
+    Reply::Json(
+        organizations.into_iter().map(|one| organizations::representation(&cx.realm, one, brief)).collect(),
+    )
 }
 
 fn may_view(cx: &Context, organization: &Organization) -> bool {
     cx.may(Permission::ViewOrganizations, AdminResource::Organization(&organization.id))
 }
 
-/// Returns the organizations that the caller may view and that match the query by attribute, name or domain.
-fn search_organizations(cx: &Context) -> impl Iterator<Item = &Organization> {
+/// Returns the provider whose organizations the query asks for.
+fn provider_in_query(cx: &Context) -> Result<Option<&IdentityProvider>, Error> {
+    let Some(alias) = cx.query.filled(PROVIDER) else { return Ok(None) };
+    if cx.query.filled("q").is_some() {
+        return Err(Error::message("The 'identityProvider' and 'q' parameters cannot be combined."));
+    }
+    let found = cx.realm.identity_providers.find(ListKey::Alias, alias);
+    found.map(Some).ok_or_else(|| Error::message(format!("Identity provider '{alias}' not found.")))
+}
+
+/// Returns the organizations that the caller may view and that match the query by attribute, name, domain or provider.
+fn search_organizations(cx: &Context) -> Result<impl Iterator<Item = &Organization>, Error> {
+    let linked = provider_in_query(cx)?.map(|provider| provider.organizations().collect::<HashSet<_>>());
+    let is_linked = move |one: &&Organization| linked.as_ref().is_none_or(|ids| ids.contains(&one.id));
     let pairs = attributes(cx.query.filled("q").unwrap_or_default());
     let has = move |one: &&Organization| {
         pairs.iter().all(|(name, value)| one.attributes.get(name).is_some_and(|held| held.contains(value)))
@@ -87,22 +107,22 @@ fn search_organizations(cx: &Context) -> impl Iterator<Item = &Organization> {
                 .filter(move |one| fits(&one.name) || one.domains.iter().any(|domain| fits(&domain.name))),
         )
     };
-    found.filter(has).filter(move |one| may_view(cx, one))
+    Ok(found.filter(has).filter(is_linked).filter(move |one| may_view(cx, one)))
 }
 
 /// `GET organizations`.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(Some(DEFAULT_MAX))?;
     require_enabled(&cx)?;
-    Ok(list_reply(&cx, page.of(search_organizations(&cx))))
+    Ok(list_reply(&cx, page.of(search_organizations(&cx)?)))
 }
 
 /// `GET organizations/count`: a bare number.
 pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
     require_enabled(&cx)?;
-    let is_all = ["q", "search"].iter().all(|name| cx.query.filled(name).is_none())
+    let is_all = ["q", "search", PROVIDER].iter().all(|name| cx.query.filled(name).is_none())
         && cx.actor.has(Permission::ViewOrganizations);
-    let count = if is_all { cx.realm.organizations.count() } else { search_organizations(&cx).count() };
+    let count = if is_all { cx.realm.organizations.count() } else { search_organizations(&cx)?.count() };
     Ok(Reply::Json(json!(count)))
 }
 
@@ -125,7 +145,7 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
 
 /// `GET organizations/{org-id}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
-    Ok(Reply::Json(organizations::representation(find_organization(&cx)?, false)))
+    Ok(Reply::Json(organizations::representation(&cx.realm, find_organization(&cx)?, false)))
 }
 
 /// `PUT organizations/{org-id}`.

@@ -67,11 +67,6 @@ impl Route {
         self.is_built() && self.module != "management_permissions"
     }
 
-    /// Whether Keycloak does not have the operation yet either, so that it always returns 405.
-    pub(crate) fn is_in_newer_keycloak(&self) -> bool {
-        self.module == "newer_keycloak"
-    }
-
     /// Returns the path with `~` expanded.
     pub(crate) fn full_path(&self) -> String {
         self.path.replacen('~', "/admin/realms/{realm}", 1)

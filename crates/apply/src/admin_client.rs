@@ -202,6 +202,22 @@ impl AdminClient {
         path: &str,
         body: Option<&Value>,
     ) -> anyhow::Result<reqwest::Response> {
+        let had_token = self.token.is_some();
+        let response = self.send_once(method.clone(), path, body).await?;
+        if response.status() != StatusCode::UNAUTHORIZED || !had_token {
+            return Ok(response);
+        }
+        // An earlier request may have switched on the admin protections, which refuse the tokens from before.
+        self.renew_token();
+        self.send_once(method, path, body).await
+    }
+
+    async fn send_once(
+        &mut self,
+        method: Method,
+        path: &str,
+        body: Option<&Value>,
+    ) -> anyhow::Result<reqwest::Response> {
         let token = self.token().await?;
         let at = match path.strip_prefix('/') {
             Some(path) => format!("{}/{path}", self.base),
@@ -317,7 +333,10 @@ async fn accepted(
     }
     let reply: Reply = json(response).await.unwrap_or_default();
     let reason = reply.error_message.or(reply.error_description).or(reply.error);
-    let reason = reason.unwrap_or_else(|| "no reason given".to_owned());
+    let mut reason = reason.unwrap_or_else(|| "no reason given".to_owned());
+    if status == StatusCode::UNAUTHORIZED {
+        reason.push_str("; the client may need the default client scope kc-admin-api");
+    }
     Err(Rejected { request: format!("{method} {path}"), status, reason }.into())
 }
 

@@ -18,12 +18,13 @@ use crate::admin_client::{AdminClient, has_status};
 const MAX_BODY: usize = 8 * 1024 * 1024;
 
 /// Fields whose values are IDs of the realm's objects.
-const ID_FIELDS: [&str; 9] = [
+const ID_FIELDS: [&str; 10] = [
     "id",
     "internalId",
     "containerId",
     "parentId",
     "organizationId",
+    "orgId",
     "federationLink",
     "kc.org",
     "browser",

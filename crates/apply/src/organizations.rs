@@ -3,17 +3,22 @@
 use std::collections::HashMap;
 
 use http::Method;
-use keyraft_realm::representation::organization::{LinkedProvider, MemberRepresentation, RELATIONS};
-use serde_json::json;
+use keyraft_realm::representation::organization::{LinkRepresentation, MemberRepresentation, RELATIONS};
+use serde_json::{Value, json};
 
 use super::{
     catalog::path_of,
     desired::without,
+    diff,
     groups::Tree,
     objects::{Group, IdentityProvider, Object as _, OrEmpty as _, Organization, Realm, User, find},
     pass::Pass,
     providers, settings, users,
 };
+
+/// The fields of a domain that route it.
+const PROVIDER: &str = "identityProviderAlias";
+const REDIRECT: &str = "autoRedirect";
 
 /// Returns the fields that the server sets, or that have endpoints of their own.
 fn separate_fields() -> Vec<&'static str> {
@@ -44,15 +49,24 @@ pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     for organization in wanted.iter() {
         let title = format!("organization {}", organization.key());
         let changes = without(&organization.json, &separate_fields());
-        let path = if let Some(has) = has.iter().find(|has| is_same(organization, has)) {
-            let path = path_of("organizations", has.id());
-            if let Some(body) = pass.changed(&title, &changes, &has.json) {
-                pass.put(&path, "OrganizationRepresentation", body).await?;
-            }
-            path
-        } else {
-            path_of("organizations", &pass.create(&title, "organizations", &changes).await?)
+        let existing = has.iter().find(|has| is_same(organization, has));
+        let current = existing.map_or_else(|| without_routing(&changes), |has| has.json.clone());
+        let path = match existing {
+            Some(has) => path_of("organizations", has.id()),
+            None => path_of("organizations", &pass.create(&title, "organizations", &current).await?),
         };
+        // A domain can name only a provider that is linked.
+        let links = links_in_file(pass, organization);
+        let is_routed = links.is_some() && changes != without_routing(&changes);
+        if let Some(links) = links.as_ref().filter(|_| is_routed) {
+            self::providers(pass, &title, &path, links).await?;
+        }
+        if let Some(mut body) = pass.changed(&title, &compared(&changes), &current) {
+            if let Some(domains) = changes.get("domains") {
+                body["domains"] = domains.clone();
+            }
+            pass.put(&path, "OrganizationRepresentation", body).await?;
+        }
         let base = format!("{path}/groups");
         let suffix = format!(" of {title}");
         let mut tree = Tree { base: &base, suffix: &suffix, ids: HashMap::new() };
@@ -62,11 +76,69 @@ pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
         if let Some(members) = &organization.members {
             self::members(pass, &title, &path, members, &tree).await?;
         }
-        if let Some(providers) = &organization.identity_providers {
-            self::providers(pass, &title, &path, providers).await?;
+        if let Some(links) = links.as_ref().filter(|_| !is_routed) {
+            self::providers(pass, &title, &path, links).await?;
         }
     }
     Ok(())
+}
+
+/// An organization's provider in the file.
+struct Link {
+    alias: String,
+    /// The rules, if the file has the form of Keycloak 26.8.
+    rules: Option<LinkRepresentation>,
+}
+
+/// Returns the providers that the file links to an organization; `None` if it says nothing about them.
+fn links_in_file(pass: &Pass<'_>, organization: &Organization) -> Option<Vec<Link>> {
+    let id = organization.id();
+    let mut listed = HashMap::new();
+    for provider in pass.realm.full.identity_providers.iter() {
+        let mut links = provider.json[LinkRepresentation::LIST].as_array().into_iter().flatten();
+        if let Some(link) = links.find(|link| link["organizationId"] == id) {
+            listed.extend(
+                serde_json::from_value(link.clone()).ok().map(|link| (provider.alias.as_str(), link)),
+            );
+        }
+    }
+    if organization.identity_providers.is_none() && listed.is_empty() {
+        return None;
+    }
+    let mut links = Vec::new();
+    for nested in organization.identity_providers.as_deref().unwrap_or_default() {
+        let alias = nested.alias.or_empty();
+        let rules = LinkRepresentation::in_file(id, Some(nested), listed.remove(alias).as_ref());
+        links.push(Link { alias: alias.to_owned(), rules });
+    }
+    let mut others: Vec<_> = listed.into_iter().collect();
+    others.sort_by_key(|(alias, _)| *alias);
+    links.extend(
+        others.into_iter().map(|(alias, rules)| Link { alias: alias.to_owned(), rules: Some(rules) }),
+    );
+    Some(links)
+}
+
+/// Returns an organization whose domains name no provider.
+fn without_routing(organization: &Value) -> Value {
+    let mut organization = organization.clone();
+    let domains = organization.get_mut("domains").and_then(Value::as_array_mut).into_iter().flatten();
+    for domain in domains.filter(|domain| domain[PROVIDER].is_string()) {
+        *domain = without(domain, &[PROVIDER, REDIRECT]);
+    }
+    organization
+}
+
+/// Returns an organization for comparison, in which an omitted field is no difference: a domain that has `autoRedirect` and no
+/// provider must lose the one that it has on the server.
+fn compared(organization: &Value) -> Value {
+    let mut organization = organization.clone();
+    let domains = organization.get_mut("domains").and_then(Value::as_array_mut).into_iter().flatten();
+    for domain in domains.filter(|domain| domain[REDIRECT].is_boolean() && domain[PROVIDER].is_null()) {
+        domain[PROVIDER] = json!("");
+        domain[REDIRECT] = json!(false);
+    }
+    organization
 }
 
 async fn members(
@@ -125,16 +197,32 @@ async fn providers(
     pass: &mut Pass<'_>,
     title: &str,
     organization: &str,
-    wanted: &[LinkedProvider],
+    wanted: &[Link],
 ) -> anyhow::Result<()> {
     let path = format!("{organization}/identity-providers");
     let has: Vec<IdentityProvider> = pass.list(&path).await?;
-    let wanted: Vec<&str> = wanted.iter().map(|provider| provider.alias.or_empty()).collect();
-    for alias in wanted.iter().filter(|alias| find(&has, alias).is_none()) {
-        providers::link(pass, &format!("{title}: provider {alias}"), alias, &path, &json!(alias)).await?;
+    for Link { alias, rules } in wanted {
+        let title = format!("{title}: provider {alias}");
+        let linked = find(&has, alias);
+        if linked.is_none() {
+            providers::link(pass, &title, alias, &path, &json!(alias)).await?;
+        }
+        let Some(rules) = rules else { continue };
+        let rules = json!({
+            "autoMembership": rules.auto_membership.unwrap_or(true),
+            "membershipType": rules.membership_type.as_deref().unwrap_or("UNMANAGED"),
+        });
+        let id = organization.rsplit('/').next().unwrap_or_default();
+        let mut links =
+            linked.and_then(|has| has.json[LinkRepresentation::LIST].as_array()).into_iter().flatten();
+        let current = links.find(|link| link["organizationId"] == id).cloned().unwrap_or_default();
+        if !diff::satisfies(&rules, &current) {
+            pass.changed(&title, &rules, &current);
+            pass.write(Method::PUT, &path_of(&path, alias), &rules).await?;
+        }
     }
     for IdentityProvider { alias, .. } in &has {
-        if pass.prunes && !wanted.contains(&alias.as_str()) {
+        if pass.prunes && wanted.iter().all(|link| link.alias != *alias) {
             pass.delete(&format!("{title}: provider {alias}"), &path_of(&path, alias)).await?;
         }
     }

@@ -18,8 +18,9 @@ use crate::admin_client::has_status;
 pub(crate) const PROVIDERS: &str = "identity-provider/instances";
 /// The fields that name flows.
 pub(crate) const FLOW_FIELDS: [&str; 2] = ["firstBrokerLoginFlowAlias", "postBrokerLoginFlowAlias"];
-/// Fields that are the server's own or obsolete.
-const IGNORED: [&str; 4] = ["internalId", "organizationId", "types", "updateProfileFirstLoginMode"];
+/// Fields that are the server's own, obsolete, or applied with the organizations.
+const IGNORED: [&str; 5] =
+    ["internalId", "organizationId", "organizationLinks", "types", "updateProfileFirstLoginMode"];
 
 pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     let realm = pass.realm;

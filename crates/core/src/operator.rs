@@ -15,6 +15,10 @@ pub struct OperatorSettings {
     pub keystores_folder: Option<PathBuf>,
     /// Whether any caller in a private network may send the header with a client certificate.
     pub trusts_any_certificate_header: bool,
+    /// Whether the admin API requires its client scope in no realm.
+    pub skips_admin_audience: bool,
+    /// Whether a logout request's `initiating_idp` also counts in a realm that follows Keycloak 26.8.
+    pub allows_initiating_idp: bool,
 }
 
 impl OperatorSettings {

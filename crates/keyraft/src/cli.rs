@@ -21,7 +21,7 @@ pub(crate) use self::{
     connection::Connection,
     inspect::{ConfigCommand, DoctorOptions, InspectOptions, RollbackTarget},
     settings::{Settings, sources_of},
-    transfer::{Apply, Export, Import, RepairRealms, Users},
+    transfer::{Apply, Export, ExportRelease, Import, RepairRealms, Users},
 };
 
 /// The text of `--version`. The storage format is the newest in `tests/fixtures`.

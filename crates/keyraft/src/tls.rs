@@ -37,16 +37,20 @@ const RELOAD_INTERVAL: Duration = Duration::from_mins(1);
 /// The files with a listener's certificate chain and private key.
 #[derive(Clone, Debug)]
 pub(crate) enum KeyFiles {
-    /// Two PEM files.
-    Pem { certificate: PathBuf, key: PathBuf },
+    /// Two PEM files, and the password of an encrypted key.
+    Pem { certificate: PathBuf, key: PathBuf, password: Option<Secret> },
     /// A PKCS #12 or JKS file.
     Keystore { file: PathBuf, password: Option<Secret> },
 }
 
 impl KeyFiles {
     /// Returns the PEM files, if both are set.
-    pub(crate) fn pem(certificate: Option<&PathBuf>, key: Option<&PathBuf>) -> Option<Self> {
-        Some(Self::Pem { certificate: certificate?.clone(), key: key?.clone() })
+    pub(crate) fn pem(
+        certificate: Option<&PathBuf>,
+        key: Option<&PathBuf>,
+        password: Option<&Secret>,
+    ) -> Option<Self> {
+        Some(Self::Pem { certificate: certificate?.clone(), key: key?.clone(), password: password.cloned() })
     }
 
     /// Returns the keystore, if it is set.
@@ -60,7 +64,7 @@ impl KeyFiles {
     /// Fails if a file is unreadable, or if the key does not match the certificate.
     pub(crate) fn read(&self) -> anyhow::Result<CertifiedKey> {
         match self {
-            Self::Pem { certificate, key } => read_pem(certificate, key),
+            Self::Pem { certificate, key, password } => read_pem(certificate, key, password.as_ref()),
             Self::Keystore { file, password } => {
                 let (chain, key) = keystore::server_key(file, password.as_ref())
                     .with_context(|| format!("{} cannot be read", file.display()))?;
@@ -75,7 +79,7 @@ impl KeyFiles {
 
     fn changed_at(&self) -> [Option<SystemTime>; 2] {
         let paths = match self {
-            Self::Pem { certificate, key } => [certificate, key],
+            Self::Pem { certificate, key, .. } => [certificate, key],
             Self::Keystore { file, .. } => [file, file],
         };
         paths.map(|path| path.metadata().and_then(|file| file.modified()).ok())
@@ -177,13 +181,16 @@ impl ResolvesServerCert for Certificate {
     }
 }
 
-fn read_pem(certificate: &Path, key: &Path) -> anyhow::Result<CertifiedKey> {
+fn read_pem(certificate: &Path, key: &Path, password: Option<&Secret>) -> anyhow::Result<CertifiedKey> {
     let chain = CertificateDer::pem_file_iter(certificate)
         .and_then(Iterator::collect::<Result<Vec<_>, _>>)
         .with_context(|| format!("{} contains no readable certificate", certificate.display()))?;
     anyhow::ensure!(!chain.is_empty(), "{} contains no certificate", certificate.display());
-    let private = PrivateKeyDer::from_pem_file(key)
-        .with_context(|| format!("{} contains no readable private key", key.display()))?;
+    let unreadable = || format!("{} contains no readable private key", key.display());
+    let private = match keystore::decrypted_pem(key, password).with_context(unreadable)? {
+        Some(decrypted) => PrivateKeyDer::Pkcs8(decrypted.into()),
+        None => PrivateKeyDer::from_pem_file(key).with_context(unreadable)?,
+    };
     pair(chain, &private, key)
 }
 

@@ -112,6 +112,11 @@ impl AuthContext {
 
     async fn after_flow(&mut self) -> Result<Response, Error> {
         actions::update_locale::run(self).await;
+        if let Some(user) = self.user.clone()
+            && Box::pin(self.core().add_pending_memberships(&self.browser.realm, &user.user)).await?
+        {
+            self.user = self.core().user(&self.browser.realm, &user.user.id).await?;
+        }
         let Some(user) = self.user.clone() else {
             return Ok(self.refuse(&FlowFailure::NoAlternativeSucceeded).await);
         };

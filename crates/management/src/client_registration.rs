@@ -271,7 +271,7 @@ impl Administration<'_> {
         client: &Client,
         token: Option<String>,
     ) -> Result<RegisteredClient, Error> {
-        let shows_secrets = self.has_all_permissions_of_client(realm, client, actor).await?;
+        let shows_secrets = self.may_read_client_secrets(actor, realm, client).await?;
         Ok(RegisteredClient { client: masked(client, shows_secrets), shows_secrets, token })
     }
 

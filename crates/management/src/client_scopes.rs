@@ -25,7 +25,9 @@ use keyraft_realm::{
 use keyraft_store::client_scopes;
 use serde::{Deserialize, Serialize};
 
-use super::{Administration, mappers::initial_mappers_of, roles::taken};
+use super::{
+    Administration, admin_protections::require_mapper_types, mappers::initial_mappers_of, roles::taken,
+};
 
 /// Longest name of a client scope.
 const MAX_NAME: usize = 255;
@@ -101,6 +103,7 @@ impl Administration<'_> {
     ) -> Result<ClientScope, Error> {
         actor.require(realm, Permission::ManageClients, AdminResource::AllClients)?;
         let protocol_mappers = initial_mappers_of(input.protocol_mappers.as_deref().unwrap_or_default())?;
+        require_mapper_types(actor, realm, &[], &protocol_mappers)?;
         for mapper in &protocol_mappers {
             self.check_mapper(realm, mapper, actor).await?;
         }

@@ -54,6 +54,7 @@ use self::{
 };
 use super::{
     Administration,
+    admin_protections::require_mapper_types,
     client_scopes::{ScopeList, assign},
     roles::taken,
 };
@@ -213,6 +214,10 @@ impl Administration<'_> {
     ) -> Result<Client, Error> {
         let now = self.now().await?;
         let mut client = requested_client(realm, representation, now)?;
+        // Client registration has checked the mappers that its caller chose.
+        if source != UrlSource::Registration {
+            require_mapper_types(actor, realm, &[], &client.protocol_mappers)?;
+        }
         // Marks the client for `UrlSource::of_client` before any URL is fetched. No token has this id.
         client.registration_access_token = (source == UrlSource::Registration).then(random::uuid);
         protocol_defaults::apply(&mut client, representation);
@@ -351,6 +356,9 @@ impl Administration<'_> {
             || changed.protocol_mappers != current.protocol_mappers;
         if changes_tokens && actor.has_grants() {
             actor.require(realm, Permission::ManageClients, AdminResource::Client(&current.id))?;
+        }
+        if !matches!(kind, UpdateKind::Registration(_)) {
+            require_mapper_types(actor, realm, &current.protocol_mappers, &changed.protocol_mappers)?;
         }
         build::check_change(realm, current, &changed)?;
         own_settings::check_client(Some(current), &changed)?;

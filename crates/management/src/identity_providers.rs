@@ -13,7 +13,6 @@ mod saml;
 
 use keyraft_core::{
     Error, RealmView,
-    broker::organizations::{ANY, DOMAIN},
     identity::{
         actor::{Actor, AdminResource},
         audit::Audit,
@@ -24,13 +23,14 @@ use keyraft_crypto::random;
 use keyraft_model::{
     Attributes, Conflict, EntityKind, IdentityProvider, IdentityProviderMapper, JsonObject, ListKey,
     OperationType, Organization, OrganizationId, ProviderEntries, Realm, ResourceType,
+    organization_links::{ANY, DOMAIN},
     secrets::{is_placeholder, mask, names_vault},
     setting::broker_config,
 };
 use keyraft_realm::{
     admin_roles::Permission,
     own_settings,
-    representation::{input::Input as _, merge::invalid},
+    representation::{input::Input as _, merge::invalid, organization::LinkRepresentation},
 };
 use serde_json::{Value, json};
 
@@ -47,8 +47,9 @@ pub use self::{
 /// The admin API's path of a realm's identity providers.
 const PATH: &str = "identity-provider/instances";
 
-/// The fields of a representation that are derived or obsolete.
-const NOT_STORED: [&str; 3] = ["types", "updateProfileFirstLogin", "updateProfileFirstLoginMode"];
+/// The fields of a representation that are derived or obsolete, or that only an organization's operations change.
+const NOT_STORED: [&str; 4] =
+    ["types", "updateProfileFirstLogin", "updateProfileFirstLoginMode", LinkRepresentation::LIST];
 
 /// Configuration keys that determine where the client secret is sent.
 const SECRET_DESTINATIONS: [&str; 5] =
@@ -104,14 +105,27 @@ pub fn shown(idp: &IdentityProvider, brief: bool) -> JsonObject {
             post_broker_login_flow_alias: flow_alias(idp.post_broker_login_flow_alias.as_deref()),
             hide_on_login: if kind == "kubernetes" { Some(true) } else { idp.hide_on_login },
             config: Some(config),
+            organization_links: Vec::new(),
             extra: provider(kind)
                 .map(|provider| ("types".to_owned(), json!(provider.types)))
                 .into_iter()
                 .collect(),
             ..idp.clone()
         };
+        if idp.organization_id.is_some() {
+            shown.extra.insert(LinkRepresentation::LIST.to_owned(), json!(LinkRepresentation::all_of(idp)));
+        }
     }
     if let Value::Object(fields) = json!(shown) { fields } else { JsonObject::new() }
+}
+
+/// The full representation of a provider, without its links to other organizations than this one.
+pub fn shown_in(organization: &OrganizationId, idp: &IdentityProvider) -> JsonObject {
+    let mut own = idp.clone();
+    for other in idp.organizations().filter(|other| *other != organization) {
+        own.unlink(other);
+    }
+    shown(&own, false)
 }
 
 /// An empty alias names no flow.
@@ -155,6 +169,7 @@ fn stored(input: &IdentityProviderInput, was: Option<&IdentityProvider>) -> Iden
         organization_id: was
             .and_then(|was| was.organization_id.clone())
             .or_else(|| input.organization_id.clone()),
+        organization_links: was.map(|was| was.stated_links().to_vec()).unwrap_or_default(),
         config: Some(config),
         extra,
     }
@@ -255,10 +270,17 @@ pub fn assign_ids(realm: &mut Realm) {
 
 /// Adds identity providers and mappers to a realm, replacing those with the same alias or name.
 pub fn put(realm: &mut Realm, identity_providers: &[IdentityProvider], mappers: &[IdentityProviderMapper]) {
+    let before = realm.identity_providers.clone();
     let list = &mut realm.identity_providers;
     list.remove(|old| identity_providers.iter().any(|new| old.alias == new.alias));
     for idp in identity_providers {
-        list.push(idp);
+        let mut idp = idp.clone();
+        // A partial import cannot state the rules of a link, and the form of Keycloak 26.7 would admit more users.
+        let links = before.find(ListKey::Alias, &idp.alias).map(IdentityProvider::stated_links);
+        if let Some(links) = links.filter(|links| !links.is_empty()) {
+            idp.set_links(links.to_vec());
+        }
+        list.push(&idp);
     }
     let list = &mut realm.identity_provider_mappers;
     list.remove(|old| {

@@ -4,6 +4,7 @@
 
 pub mod access_warnings;
 mod account_control;
+pub mod admin_protections;
 pub mod authorization;
 pub mod branding_images;
 mod change_times;

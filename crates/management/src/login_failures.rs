@@ -8,7 +8,10 @@ use keyraft_core::{
 };
 use keyraft_model::{EntityKind, OperationType, ResourceType, UserId};
 use keyraft_realm::admin_roles::Permission;
-use keyraft_store::users::search::{SearchBase, SearchRestriction};
+use keyraft_store::{
+    realms,
+    users::search::{SearchBase, SearchRestriction},
+};
 
 use super::Administration;
 
@@ -55,7 +58,7 @@ impl Administration<'_> {
         self.require_view_users(actor, realm, users).await?;
         let view = self.sessions.view().await?;
         let status = |user| {
-            let failures = view.failures(&realm.id, user).unwrap_or_default();
+            let failures = attempts::failures(&view, realm, user).unwrap_or_default();
             BruteForceStatus { is_locked_out: view.now() < failures.not_before, failures }
         };
         Ok(users.iter().map(status).collect())
@@ -66,12 +69,12 @@ impl Administration<'_> {
         actor.require(realm, Permission::QueryUsers, AdminResource::AllUsers)?;
         let view = self.sessions.view().await?;
         let if_locked = |user: UserId| {
-            let failures = view.failures(&realm.id, &user)?;
+            let failures = attempts::failures(&view, realm, &user)?;
             (realm.brute_force_protected && view.now() < failures.not_before)
                 .then_some((failures.last_failure, user))
         };
         let mut locked: Vec<_> =
-            view.users_with_failures(&realm.id).into_iter().filter_map(if_locked).collect();
+            attempts::users_with_failures(&view, realm).into_iter().filter_map(if_locked).collect();
         locked.sort_unstable();
         let ids = locked.iter().rev().take(MAX_LOCKED_OUT).map(|(_, user)| user.to_string()).collect();
         let restriction = Box::new(SearchRestriction {
@@ -97,7 +100,7 @@ impl Administration<'_> {
             if !self.check_clear_failures(actor, realm, user).await? {
                 return Ok(());
             }
-            attempts::clear(&self.sessions, &realm.id, Some(user)).await?;
+            self.clear_failures(realm, Some(user)).await?;
             path = format!("{path}/{user}");
         } else {
             actor.require(realm, Permission::ManageUsers, AdminResource::AllUsers)?;
@@ -115,7 +118,7 @@ impl Administration<'_> {
         user: &UserId,
     ) -> Result<bool, Error> {
         self.require_user(actor, realm, Permission::ManageUsers, user).await?;
-        if self.sessions.view().await?.failures(&realm.id, user).is_none() {
+        if attempts::failures(&self.sessions.view().await?, realm, user).is_none() {
             return Ok(false);
         }
         if !self.may_clear_failures_of(actor, realm, user).await? {
@@ -138,18 +141,37 @@ impl Administration<'_> {
                 .is_none_or(|record| actor.has_all_permissions_of_user(realm, &record)))
     }
 
+    /// Clears the failures of one user or all, and the lockouts that they had on Keycloak.
+    pub(crate) async fn clear_failures(&self, realm: &RealmView, user: Option<&UserId>) -> Result<(), Error> {
+        attempts::clear(&self.sessions, &realm.id, user).await?;
+        let now = self.sessions.local_now();
+        let is_cleared = |id: &UserId| user.is_none_or(|user| user == id);
+        if !realm.migrated_lockouts(now).iter().any(|(id, _)| is_cleared(id)) {
+            return Ok(());
+        }
+        Box::pin(self.write(async |tx| {
+            let mut found = realms::find(&tx, &realm.id).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
+            let mut lockouts = found.value.migrated_lockouts(now);
+            lockouts.retain(|(id, _)| !is_cleared(id));
+            found.value.set_migrated_lockouts(&lockouts);
+            realms::update(&tx, &found.value, found.ver).await?;
+            Ok::<_, Error>(())
+        }))
+        .await
+    }
+
     /// Uses one command for the realm, unless a more privileged user may have failures.
     async fn clear_all_failures(&self, actor: &Actor, realm: &RealmView) -> Result<(), Error> {
         let view = self.sessions.view().await?;
-        let has_failures = |record: &UserRecord| view.failures(&realm.id, &record.user.id).is_some();
+        let has_failures = |record: &UserRecord| attempts::failures(&view, realm, &record.user.id).is_some();
         match self.require_control_of(actor, realm, &has_failures).await {
-            Ok(()) => return attempts::clear(&self.sessions, &realm.id, None).await,
+            Ok(()) => return self.clear_failures(realm, None).await,
             Err(Error::Denied(_)) => {}
             Err(error) => return Err(error),
         }
-        for user in view.users_with_failures(&realm.id) {
+        for user in attempts::users_with_failures(&view, realm) {
             if self.may_clear_failures_of(actor, realm, &user).await? {
-                attempts::clear(&self.sessions, &realm.id, Some(&user)).await?;
+                self.clear_failures(realm, Some(&user)).await?;
             }
         }
         Ok(())

@@ -30,7 +30,7 @@ use keyraft_realm::{
     settings::mappers::{MAPPERS, available, is_hook},
 };
 
-use super::Administration;
+use super::{Administration, admin_protections::require_mapper_types};
 
 /// The mapper types that a client registration policy can allow: all but hooks and scripts.
 pub fn registrable_types() -> BTreeSet<&'static str> {
@@ -333,6 +333,7 @@ impl Administration<'_> {
         let before = self.mappers(realm, owner).await?;
         let mut after = before.clone();
         change(&mut after)?;
+        require_mapper_types(actor, realm, &before, &after)?;
         own_settings::check_mappers(&before, &after)?;
         Box::pin(self.require_control_of_mappers(actor, realm, owner, &before, &after)).await?;
         match owner {

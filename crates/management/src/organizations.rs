@@ -2,7 +2,9 @@
 
 mod check;
 mod deletion;
+mod domains;
 mod invitations;
+mod links;
 mod representation;
 mod routing;
 
@@ -17,21 +19,27 @@ use keyraft_core::{
     },
 };
 use keyraft_model::{
-    Conflict, EntityKind, IdentityProvider, OperationType, Organization, OrganizationId, ResourceType, User,
-    UserId,
+    Conflict, EntityKind, Membership, OperationType, Organization, OrganizationId, ResourceType, User, UserId,
 };
 use keyraft_realm::{
     admin_roles::Permission,
     organization_index::groups_of,
-    representation::{input::Input, merge::invalid, organization::OrganizationRepresentation},
+    representation::{
+        input::Input,
+        merge::invalid,
+        organization::{MembershipType, OrganizationRepresentation},
+    },
 };
 use keyraft_store::{
     organizations::{self, MemberQuery},
     users::{self, search::SearchBase},
 };
 
-use super::{Administration, identity_providers, roles::taken};
+use serde_json::json;
+
+use super::{Administration, roles::taken};
 pub use keyraft_store::{invitations::InvitationQuery as Invitations, organizations::MemberQuery as Members};
+pub use links::LinkSettings;
 pub use representation::representation;
 pub use routing::{HomeProvider, Routing};
 
@@ -56,7 +64,8 @@ impl Administration<'_> {
         Ok(organization)
     }
 
-    /// Replaces an organization. Absent attributes are kept; every other absent field is reset.
+    /// Replaces an organization. Absent attributes are kept, and so is the provider of a domain that says nothing about one.
+    /// Every other absent field is reset.
     ///
     /// # Errors
     /// [`Error::Conflict`] if the name is taken; [`Error::Invalid`]; [`Error::NotFound`]; [`Error::Denied`], also if it
@@ -82,6 +91,7 @@ impl Administration<'_> {
             return Err(invalid("alias", "Cannot change the alias"));
         }
         let renewed = check::filled(view, input, organization)?;
+        let rerouted = &domains::rerouted(actor, view, &renewed, input)?;
         if renewed.enabled != organization.enabled {
             self.require_managed_members(view, &organization.id, actor).await?;
             Box::pin(self.require_control_of_organization(actor, view, &organization.id)).await?;
@@ -102,7 +112,7 @@ impl Administration<'_> {
                 }
                 renewed.extra = found.value.extra;
                 organizations::update(&tx, realm, &renewed, found.ver).await?;
-                Ok::<_, Error>(())
+                domains::write(&tx, realm, id, rerouted).await
             })
             .await;
         written.map_err(|error| taken(error, Conflict::Organization, name))
@@ -237,85 +247,57 @@ impl Administration<'_> {
         Ok(organizations::count_members(&self.store, &view.id, id).await?)
     }
 
-    /// Links an identity provider, given by its alias or `internalId`, to an organization.
+    /// Makes a member managed or unmanaged.
     ///
     /// # Errors
-    /// [`Error::Denied`]; [`Error::Conflict`] if it is linked to this organization already; [`Error::Invalid`] if it does
-    /// not exist or is linked to another organization.
-    pub async fn link_organization_identity_provider(
+    /// [`Error::NotFound`]; [`Error::Invalid`] if another organization manages the user; [`Error::Denied`], also if the user
+    /// has permissions that the caller lacks.
+    pub async fn set_membership_type(
         &self,
         actor: &Actor,
         view: &RealmView,
-        id: &OrganizationId,
-        alias_or_id: &str,
+        organization: &Organization,
+        user: &UserId,
+        kind: MembershipType,
     ) -> Result<(), Error> {
-        actor.require(
-            view,
-            Permission::ManageOrganizationIdentityProviders,
-            AdminResource::Organization(id),
-        )?;
-        let provider = identity_providers::find_by_alias_or_id(&view.settings, alias_or_id);
-        let provider =
-            provider.ok_or_else(|| invalid("alias", "Identity provider not found with the given alias"))?;
-        require_unlinked(&provider, id)?;
-        self.edit_link(actor, view, &provider.alias, Some(id), &|stored| require_unlinked(stored, id)).await
-    }
-
-    /// Unlinks an identity provider, given by its alias or `internalId`, from an organization.
-    ///
-    /// # Errors
-    /// [`Error::Denied`]; [`Error::NotFound`] unless it is linked to this organization.
-    pub async fn unlink_organization_identity_provider(
-        &self,
-        actor: &Actor,
-        view: &RealmView,
-        id: &OrganizationId,
-        alias_or_id: &str,
-    ) -> Result<(), Error> {
-        actor.require(
-            view,
-            Permission::ManageOrganizationIdentityProviders,
-            AdminResource::Organization(id),
-        )?;
-        let provider = identity_providers::find_by_alias_or_id(&view.settings, alias_or_id);
-        let missing = || Error::NotFound(EntityKind::IdentityProvider);
-        let provider = provider.filter(|provider| provider.belongs_to(id)).ok_or_else(missing)?;
-        let is_own = &|stored: &IdentityProvider| stored.belongs_to(id).then_some(()).ok_or_else(missing);
-        self.edit_link(actor, view, &provider.alias, None, is_own).await
-    }
-
-    /// Sets or removes an identity provider's organization, if the stored provider passes `check`. As in Keycloak, it causes no
-    /// admin event.
-    async fn edit_link(
-        &self,
-        actor: &Actor,
-        view: &RealmView,
-        alias: &str,
-        organization: Option<&OrganizationId>,
-        check: &(dyn Fn(&IdentityProvider) -> Result<(), Error> + Sync),
-    ) -> Result<(), Error> {
-        // Prevents locking out a more privileged user: a provider signs nobody in while its organization is disabled.
-        Box::pin(self.require_control_of_linked_users(actor, view, alias)).await?;
-        self.change_provider_of(organization, &Audit::default(), view, alias, &|entries| {
-            check(entries.providers.iter().next().ok_or(Error::NotFound(EntityKind::IdentityProvider))?)?;
-            entries.providers.edit(|idp| idp.organization_id = organization.cloned());
+        let realm = &view.id;
+        let id = &organization.id;
+        actor.require(view, Permission::ManageMembers, AdminResource::Organization(id))?;
+        self.require_user(actor, view, Permission::ManageUsers, user).await?;
+        let record = self.user(view, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
+        record.user.membership(id).ok_or(Error::NotFound(EntityKind::Member))?;
+        if MembershipType::of_member(&record.user, id) == kind {
+            return Ok(());
+        }
+        // Prevents privilege escalation: an organization and its SCIM tokens control the accounts of its managed members.
+        actor.require_permissions_of_user(view, &record)?;
+        let path = format!("organizations/{id}/members/{user}/membership-type");
+        let recorded = || json!({"id": user, "username": record.user.username, "membershipType": kind});
+        let audit = actor
+            .audit(view, OperationType::Update, ResourceType::OrganizationMembership, path)
+            .representation("MemberRepresentation", recorded);
+        let wanted = &Membership { id: id.clone(), managed: kind == MembershipType::Managed };
+        let is_other_manager =
+            |one: &Membership| one.managed && one.id != *id && view.organizations.find(&one.id).is_some();
+        self.write_audited(&audit, async |tx| {
+            // Reading it makes this transaction conflict with its deletion, which would miss a new managed member.
+            organizations::find(&tx, realm, id).await?.ok_or(Error::NotFound(EntityKind::Organization))?;
+            let found = users::find(&tx, realm, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
+            if wanted.managed && found.value.organizations.iter().any(is_other_manager) {
+                return Err(invalid(
+                    "membershipType",
+                    "User is already a managed member of another organization",
+                ));
+            }
+            let mut changed = found.value.clone();
+            let own = changed.organizations.iter_mut().find(|membership| membership.id == *id);
+            own.ok_or(Error::NotFound(EntityKind::Member))?.managed = wanted.managed;
+            organizations::leave(&tx, realm, id, user).await?;
+            organizations::join(&tx, realm, user, wanted).await?;
+            users::update(&tx, realm, &found, &changed, !view.duplicate_emails_allowed).await?;
             Ok(())
         })
         .await
-    }
-}
-
-/// Checks that a provider can be linked to the organization `id`.
-fn require_unlinked(provider: &IdentityProvider, id: &OrganizationId) -> Result<(), Error> {
-    match &provider.organization_id {
-        None => Ok(()),
-        Some(linked) if linked == id => Err(Error::Conflict {
-            what: Conflict::OrganizationIdentityProvider,
-            name: provider.alias.clone(),
-        }),
-        Some(_) => {
-            Err(invalid("alias", "Identity provider already associated with a different organization"))
-        }
     }
 }
 
@@ -336,6 +318,8 @@ fn check_new(
     if view.organizations.find_by_alias(&organization.alias).is_some() {
         return Err(Error::Conflict { what: Conflict::OrganizationAlias, name: organization.alias });
     }
+    // It has no provider yet, so this refuses a domain that names one.
+    domains::rerouted(actor, view, &organization, input)?;
     let audit = actor
         .audit(view, OperationType::Create, ResourceType::Organization, "organizations")
         .created(&organization.id)
@@ -354,5 +338,5 @@ fn audit_membership(
     let path = format!("organizations/{}/{subpath}", organization.id);
     actor
         .audit(view, operation, ResourceType::OrganizationMembership, path)
-        .representation(OrganizationRepresentation::CLASS, || representation(organization, true))
+        .representation(OrganizationRepresentation::CLASS, || representation(view, organization, true))
 }

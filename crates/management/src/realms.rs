@@ -22,6 +22,7 @@ use keyraft_core::{
 };
 use keyraft_model::{Client, Conflict, EntityKind, GroupId, OperationType, Realm, ResourceType, UnixMs};
 use keyraft_realm::{
+    admin_protections,
     admin_roles::{MASTER, Permission},
     branding, own_settings,
     policies::password::PasswordPolicy,
@@ -169,6 +170,9 @@ impl Administration<'_> {
                     changed.default_groups.clone_from(groups);
                 }
                 realms::update(&tx, &changed, found.ver).await?;
+                if admin_protections::are_on(&changed) && !admin_protections::are_on(&found.value) {
+                    Box::pin(super::admin_protections::add_scope(&tx, view)).await?;
+                }
                 if changed.name != found.value.name {
                     rename_clients(&tx, master.as_deref(), &found.value, &changed).await?;
                 }

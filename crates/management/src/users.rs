@@ -162,7 +162,7 @@ impl Administration<'_> {
             && attempts::policy(&realm.settings).is_some()
             && self.may_clear_failures_of(actor, realm, id).await?
         {
-            attempts::clear(&self.sessions, &realm.id, Some(id)).await?;
+            self.clear_failures(realm, Some(id)).await?;
         }
         if representation.enabled == Some(false) {
             Box::pin(self.finish_disabling(actor, realm, id, disabling)).await?;

@@ -160,6 +160,14 @@ declare!(
         Setting::text("oauth2.jwt.authorization.grant.idp", "Identity providers of assertions")
             .help("Their aliases. Separate several with ##.")
             .depends_on(OAUTH2_JWT_AUTHORIZATION_GRANT_ENABLED);
+    pub const EXTERNAL_TOKEN_ENABLED: Setting<bool> =
+        Setting::flag("external.token.enabled", "Retrieve tokens of identity providers").help(
+            "With version 2 of the brokering API, a confidential client gets a user's token of a provider.",
+        );
+    pub const EXTERNAL_TOKEN_PROVIDERS: Setting =
+        Setting::text("external.token.idp", "Providers of those tokens")
+            .help("Their aliases. Separate several with ##.")
+            .depends_on(EXTERNAL_TOKEN_ENABLED);
     pub const OFFLINE_SESSION_IDLE_TIMEOUT: Number =
         Setting::seconds("client.offline.session.idle.timeout", "Offline session idle timeout")
             .help("If empty, the realm's setting applies.");

@@ -1,8 +1,11 @@
 //! Identity providers and their mappers, which are stored inside their realm.
 
+pub mod organizations;
+
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use self::organizations::OrganizationLink;
 use crate::{
     Attributes, JsonList, JsonObject, ListKey, Listed, OrganizationId, Realm, Secrets,
     json_fields::{lenient, lenient_map},
@@ -42,6 +45,9 @@ pub struct IdentityProvider {
     pub post_broker_login_flow_alias: Option<String>,
     #[serde(deserialize_with = "lenient", skip_serializing_if = "Option::is_none")]
     pub organization_id: Option<OrganizationId>,
+    /// Read it through [`Self::stated_links`]. The name is internal, because release 0.2.0 stored `organizationLinks` unchecked.
+    #[serde(rename = "_links", deserialize_with = "lenient", skip_serializing_if = "Vec::is_empty")]
+    pub organization_links: Vec<OrganizationLink>,
     #[serde(deserialize_with = "lenient_map", skip_serializing_if = "Option::is_none")]
     pub config: Option<Attributes>,
     /// The fields that Keyraft stores but does not read.
@@ -71,11 +77,6 @@ impl IdentityProvider {
         self.config.as_ref()?.get(key.as_ref()).map(String::as_str)
     }
 
-    /// Whether the provider is linked to that organization.
-    pub fn belongs_to(&self, organization: &OrganizationId) -> bool {
-        self.organization_id.as_ref() == Some(organization)
-    }
-
     /// The alias of its first broker login flow: its own, or else the realm's.
     pub fn first_login_flow<'a>(&'a self, realm: &'a Realm) -> &'a str {
         let own = self.first_broker_login_flow_alias.as_deref().filter(|alias| !alias.is_empty());
@@ -94,7 +95,7 @@ impl Listed for IdentityProvider {
     fn keys(&self) -> Vec<(ListKey, &str)> {
         let mut keys = vec![(ListKey::Alias, self.alias.as_str())];
         keys.extend(self.internal_id.as_deref().map(|id| (ListKey::Id, id)));
-        keys.extend(self.organization_id.as_ref().map(|id| (ListKey::Organization, id.as_str())));
+        keys.extend(self.organizations().map(|id| (ListKey::Organization, id.as_str())));
         if self.is_enabled() {
             let listed = self
                 .config(broker_config::FORWARD_PARAMETERS.key)

@@ -22,7 +22,7 @@ pub enum ListKey {
     Alias,
     /// The alias of a provider that is enabled and not hidden on the login page.
     VisibleAlias,
-    /// The id of a provider's organization.
+    /// The id of one of a provider's organizations.
     Organization,
     /// The name of a request parameter that an enabled provider forwards.
     ForwardedParameter,

@@ -38,6 +38,7 @@ mod json_list;
 pub mod levels;
 pub mod locale;
 mod localization;
+mod migrated_lockout;
 mod names;
 pub mod organization;
 mod page_error;
@@ -83,9 +84,12 @@ pub use id::{
     AuthzScopeId, ClientUuid, ComponentId, CredentialId, FlowId, GroupId, InvitationId, OrganizationId,
     PolicyId, RealmId, ResourceId, RoleId, ScopeId, TicketId, UserId,
 };
-pub use identity_provider::{IdentityProvider, IdentityProviderMapper, ProviderEntries};
+pub use identity_provider::{
+    IdentityProvider, IdentityProviderMapper, ProviderEntries, organizations as organization_links,
+};
 pub use initial_access::InitialAccess;
 pub use json_list::{JsonList, ListKey, Listed};
+pub use migrated_lockout::MigratedLockout;
 pub use organization::{Domain, Invitation, Membership, Organization};
 pub use page_error::PageError;
 pub use provider::{ProviderDescriptor, Support};

@@ -92,6 +92,9 @@ pub struct Invitation {
     /// The invitee's last name, if known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_name: Option<String>,
+    /// The `clientId` of the application that its link leads to, if that is not the account pages.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub client: Option<String>,
     /// The time at which it was sent.
     pub sent: UnixMs,
     /// The time at which it expires.

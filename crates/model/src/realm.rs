@@ -177,6 +177,12 @@ impl Realm {
         self.is_on("userManagedAccessAllowed")
     }
 
+    /// Whether the realm behaves as Keycloak 26.8 where that release contradicts 26.7.
+    pub fn follows_keycloak_26_8(&self) -> bool {
+        let release = self.attributes.get(crate::realm_attribute::KEYCLOAK_RELEASE.key);
+        release.is_some_and(|release| release == crate::realm_attribute::KEYCLOAK_26_8)
+    }
+
     /// Whether a field of `rest` is `true`.
     pub(crate) fn is_on(&self, field: &str) -> bool {
         self.extra.get(field).and_then(Value::as_bool) == Some(true)

@@ -37,6 +37,8 @@ pub const SCIM_API_ENABLED: &str = "scimApiEnabled";
 pub const ABUSE_LIMITS_PREFIX: &str = "keyraft.abuseLimits.";
 /// The aliases of the identity providers whose logins count as having a second factor, separated by `##`.
 pub const SECOND_FACTOR_PROVIDERS: &str = "keyraft.second-factor.providers";
+/// The value of [`KEYCLOAK_RELEASE`] in a realm that comes from that release or a newer one.
+pub const KEYCLOAK_26_8: &str = "26.8";
 
 const fn link_lifespan(key: &'static str, label: &'static str) -> Number {
     Setting::seconds(key, label)
@@ -55,6 +57,16 @@ declare!(
     pub const ACR_URI_MAP: Setting = Setting::text("acr.uri.map", "ACR to authentication context class")
         .kind(SettingKind::Json)
         .help(r#"Gives ACR values their URIs in SAML, such as {"gold": "https://refeds.org/profile/mfa"}."#);
+    pub const ADMIN_MAPPER_TYPES: Setting = Setting::text(
+        "allowedProtocolMapperTypesForClientAdministrators",
+        "Mapper types for client administrators",
+    )
+    .help("Without manage-realm, an administrator can add, change and delete only mappers of these types.");
+    pub const ADMIN_PROTECTIONS: Setting<bool> =
+        Setting::flag("keyraft.admin-protections", "Protect administration").help(
+            "The admin API takes only tokens with the client scope kc-admin-api, client administrators are limited \
+             to some mapper types, and viewing a client does not show its secrets.",
+        );
     pub const ADMIN_EVENTS_EXPIRATION: Number =
         Setting::seconds("adminEventsExpiration", "Keep admin events for").at_least(1);
     pub const CIBA_EXPIRES_IN: Setting<i64> = Setting::seconds("cibaExpiresIn", "Request lifespan")
@@ -73,6 +85,9 @@ declare!(
         "Replaces the server's URL in the issuer and in links, such as https://id.example.com. \
          Changing it makes issued tokens fail, and a wrong one stops every sign-in.",
     );
+    pub const KEYCLOAK_RELEASE: Setting = Setting::choice("keyraft.keycloak-release", "Behave as Keycloak")
+        .options(&["26.7", KEYCLOAK_26_8])
+        .help("Decides the few cases in which these releases contradict each other.");
     pub const LOGIN_HOOK: Setting = Setting::text("keyraft.login.hook", "Ask this hook at every login")
         .refers_to(ReferenceTarget::Hook(HookKind::Login), ReferenceEffect::Restricts)
         .help(

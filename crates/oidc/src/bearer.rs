@@ -10,7 +10,10 @@ use keyraft_cluster::session::UserSession;
 use keyraft_core::{ClientView, Error, RealmView, UserRecord, auth::admission::SecondFactor};
 use keyraft_crypto::jose;
 use keyraft_model::RefusalReason;
-use keyraft_realm::admin_roles::{MASTER, Principal, REALM_MANAGEMENT};
+use keyraft_realm::{
+    admin_protections,
+    admin_roles::{MASTER, Principal, REALM_MANAGEMENT},
+};
 use keyraft_web::RequestOrigin;
 
 use crate::{
@@ -89,6 +92,17 @@ impl Bearer {
             return Err(Error::Denied("the token was narrowed to another audience"));
         }
         self.require_second_factor_of(oidc, ADMIN_CONSOLE).await
+    }
+
+    /// Whether the admin API takes the token: its realm has no admin protections, or it has their scope and audience.
+    ///
+    /// Prevents token replay: an application that an administrator signs in to must not gain their permissions.
+    pub fn is_for_admin_api(&self, oidc: &Oidc) -> bool {
+        let audience = || admin_protections::audience(self.token.text("iss").unwrap_or_default());
+        !admin_protections::are_on(&self.realm)
+            || (self.scopes.iter().any(|scope| scope == admin_protections::SCOPE)
+                && self.has_audience(&audience()))
+            || oidc.core.operator_settings().skips_admin_audience
     }
 
     /// Whether the token's `aud` claim has this value.

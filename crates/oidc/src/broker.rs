@@ -2,6 +2,7 @@
 
 pub(crate) mod link;
 pub(crate) mod token;
+pub(crate) mod token_v2;
 
 use serde::Deserialize;
 

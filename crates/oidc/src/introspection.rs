@@ -35,7 +35,7 @@ use crate::{
     notes,
     realm_request::RealmRequest,
     tokens::{
-        GrantedScopes, RequestValues, Subject, Use,
+        GrantedScopes, RequestValues, Subject, TokenContext, Use,
         restrictions::has_requested_audience,
         sign,
         verify::{Token, TokenKind},
@@ -222,6 +222,15 @@ async fn answer(
     Ok(body)
 }
 
+/// Returns `act`. Before 26.8, Keycloak has the impersonator's username as its `sub`.
+fn actor<'a>(context: &TokenContext<'a>) -> Option<Claim<'a>> {
+    if context.realm.follows_keycloak_26_8() {
+        return context.actor();
+    }
+    let username = context.session_notes.get("IMPERSONATOR_USERNAME")?;
+    Some(Claim::Json(serde_json::json!({"sub": username})))
+}
+
 struct Introspection<'a> {
     oidc: &'a Oidc,
     req: &'a RealmRequest,
@@ -271,7 +280,12 @@ impl Introspection<'_> {
         });
         let mapped = mappers::apply(&context, Target::Introspection, self.claims());
         let is_resource = self.is_resource_server(&mapped);
-        let mapped = mapped.adjust(|claims| self.restrict_audience(claims));
+        let mapped = mapped.adjust(|claims| {
+            self.restrict_audience(claims);
+            if let Some(actor) = actor(&context) {
+                claims.other.put("act", actor);
+            }
+        });
         let is_addressed = is_refresh_token
             || is_resource
             || self.client.client.setting(client_attribute::INTROSPECTION_WITHOUT_AUDIENCE_CHECK)

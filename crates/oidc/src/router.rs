@@ -43,7 +43,7 @@ pub fn router(oidc: Oidc) -> Router {
         .route("/realms/{realm}/clients/{client_id}/redirect/", get(boxed(client_home::redirect)))
         .route(
             "/realms/{realm}/broker/{alias}/token",
-            public(get(boxed(broker::token::get)).post(boxed(broker::token::post)), cors::GET),
+            public(get(boxed(broker::token::get)).post(boxed(broker::token_v2::post)), cors::GET),
         )
         .route("/realms/{realm}/broker/{alias}/link", get(boxed(broker::link::get)))
         .route("/realms/{realm}/broker/{alias}/endpoint/logout_response", get(boxed(logout::logout_response)))

@@ -47,6 +47,8 @@ pub struct Features {
     pub admin: bool,
     /// `device-flow`: the device authorization grant.
     pub device_flow: bool,
+    /// `identity-brokering-api:v2`, which replaces version 1.
+    pub brokering_api_v2: bool,
     /// `impersonation`: signing in as another user.
     pub impersonation: bool,
     /// `scim-api`: the SCIM server.
@@ -78,6 +80,7 @@ impl Default for Features {
             account_api: true,
             admin: true,
             device_flow: true,
+            brokering_api_v2: false,
             impersonation: true,
             scim_api: true,
             workflows: true,

@@ -1,5 +1,6 @@
 //! A realm's loaded state and the rules that follow from its settings: indexes, keys, policies and the user profile.
 
+pub mod admin_protections;
 pub mod admin_roles;
 pub mod authz;
 pub mod branding;

@@ -3,6 +3,7 @@
 use keyraft_model::{
     ClientScope, Group, GroupId, IdentityProvider, ListKey, Organization, OrganizationId, User,
     organization::{is_in_domain, specificity},
+    organization_links::DomainRoute,
 };
 use keyraft_store::realm_journal::JournalDelta;
 use rpds::HashTrieMapSync;
@@ -167,6 +168,37 @@ pub fn identity_providers_of<'a>(
     let mut all: Vec<_> = view.identity_providers.with(ListKey::Organization, id.as_str()).cloned().collect();
     all.sort_by(|a, b| a.alias.cmp(&b.alias));
     all.into_iter()
+}
+
+/// A domain of an organization with the provider that serves it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RoutedDomain {
+    /// The provider's alias.
+    pub alias: String,
+    /// The domain, and whether it redirects.
+    pub route: DomainRoute,
+}
+
+/// Returns the domains of an organization that one of these providers serves, by name.
+///
+/// In the form of Keycloak 26.7, several can serve one domain. Then it is the first by alias that redirects.
+pub fn routing<'a>(
+    organization: &Organization,
+    providers: impl Iterator<Item = &'a IdentityProvider>,
+) -> Vec<RoutedDomain> {
+    let mut all = Vec::new();
+    for provider in providers {
+        let routes = provider.routes(organization).into_iter();
+        all.extend(routes.map(|route| RoutedDomain { alias: provider.alias.clone(), route }));
+    }
+    all.sort_by_cached_key(|one| (one.route.domain.clone(), !one.route.redirects, one.alias.clone()));
+    all.dedup_by(|later, first| later.route.domain == first.route.domain);
+    all
+}
+
+/// Like [`routing`], for all of an organization's providers.
+pub fn routing_of(view: &RealmView, organization: &Organization) -> Vec<RoutedDomain> {
+    routing(organization, view.identity_providers.with(ListKey::Organization, organization.id.as_str()))
 }
 
 #[cfg(test)]

@@ -91,9 +91,7 @@ pub async fn unlink_all(tx: &Tx, realm: &RealmId, organization: &OrganizationId)
     let aliases: Vec<_> = linked.map(|provider| provider.alias.as_str()).collect();
     for alias in aliases {
         change::<Error>(tx, realm, alias, &|entries| {
-            entries
-                .providers
-                .edit(|provider| drop(provider.organization_id.take_if(|id| id == organization)));
+            entries.providers.edit(|provider| provider.unlink(organization));
             Ok(())
         })
         .await?;

@@ -221,13 +221,9 @@ fn client(master: &RealmParts, client_id: &str, secret: &Secret) -> Client {
         list.iter().filter(is_oidc).cloned().collect()
     };
     let mut default_client_scopes = of(&master.default_scopes);
-    default_client_scopes.extend(
-        master
-            .client_scopes
-            .iter()
-            .find(|scope| scope.name == "service_account")
-            .map(|scope| scope.id.clone()),
-    );
+    let further = ["service_account", keyraft_realm::admin_protections::SCOPE];
+    let further = master.client_scopes.iter().filter(|scope| further.contains(&scope.name.as_str()));
+    default_client_scopes.extend(further.map(|scope| scope.id.clone()));
     let mut client = Client {
         id: random::uuid().into(),
         client_id: client_id.to_owned(),

@@ -27,13 +27,14 @@ mod labels;
 mod pages;
 mod parts;
 mod protections;
+pub mod release;
 pub mod rollback;
 mod users;
 
 pub use pages::ExportPages;
 pub use protections::ignored_by_keycloak;
 
-/// The Keycloak version whose export format is written.
+/// The Keycloak version that an export states, unless its realm follows 26.8.
 pub const VERSION: &str = "26.7.3";
 
 /// The field order of Keycloak's files. Other fields follow in their stored order.
@@ -248,7 +249,7 @@ pub fn representation(data: &RealmData, options: ExportOptions) -> Result<Repres
     if !people.is_empty() {
         members.insert("users".into(), Value::Array(people));
     }
-    members.insert("keycloakVersion".into(), json!(VERSION));
+    release::state_version(&data.parts, &mut members);
     Ok(ordered(members))
 }
 

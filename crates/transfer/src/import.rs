@@ -23,6 +23,7 @@ use super::realm_data::{RealmData, Representation, UserData};
 
 mod batch;
 mod build;
+pub mod called_urls;
 mod clients;
 pub mod complete;
 mod components;
@@ -47,6 +48,7 @@ mod scopes;
 mod shape;
 pub(crate) mod staged;
 mod stream;
+mod unknown_fields;
 mod users;
 mod vault;
 

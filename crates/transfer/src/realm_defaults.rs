@@ -7,7 +7,7 @@
 use std::sync::LazyLock;
 
 use keyraft_model::component::{KEY_PROVIDER, USER_PROFILE_PROVIDER};
-use keyraft_realm::{admin_roles::MASTER, settings::realm::default_settings};
+use keyraft_realm::{admin_protections, admin_roles::MASTER, settings::realm::default_settings};
 use serde_json::{Value, json};
 
 use self::edit::{list, object};
@@ -37,12 +37,17 @@ macro_rules! data {
 
 data!(CLIENTS, "clients.json");
 data!(CLIENT_ROLES, "client_roles.json");
-data!(CLIENT_SCOPES, "client_scopes.json");
+data!(OLDER_CLIENT_SCOPES, "client_scopes.json");
 data!(FLOWS, "flows.json");
 data!(CONFIGS, "configs.json");
 data!(REQUIRED_ACTIONS, "required_actions.json");
 data!(REGISTRATION_POLICIES, "registration_policies.json");
 data!(MASTER_USER_PROFILE, "master_user_profile.json");
+
+static CLIENT_SCOPES: LazyLock<Value> = LazyLock::new(|| {
+    let older = OLDER_CLIENT_SCOPES.as_array().into_iter().flatten().cloned();
+    older.chain([admin_protections::client_scope()]).collect()
+});
 
 /// The representation of the realm `master` on a first start.
 pub fn master() -> Representation {
@@ -64,9 +69,12 @@ pub fn complete(representation: &mut Representation) {
         master::complete(representation);
     }
     // Before the settings, whose lists of client scopes apply only to the built-in ones.
-    scopes::complete(representation);
+    let is_admin_scope_new = scopes::complete(representation);
     complete_settings(representation);
     clients::complete(representation, &name);
+    if is_admin_scope_new {
+        scopes::assign_admin_scope(representation);
+    }
     scopes::assign_to_service_accounts(representation);
     flows::complete(representation, is_master);
     // Keycloak takes an empty list literally, and then does not enforce a temporary password.

@@ -38,7 +38,8 @@ const watch = (resource, name) => {
   }
 }
 for (const [name, resource] of Object.entries(admin)) {
-  if (typeof resource?.makeRequest === 'function') watch(resource, name)
+  // Shared Signals are an experimental feature of Keycloak.
+  if (typeof resource?.makeRequest === 'function' && name !== 'ssf') watch(resource, name)
 }
 
 // From nothing: a realm, a client, roles, groups, a mapper, somebody who then signs in.

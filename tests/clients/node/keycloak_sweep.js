@@ -371,6 +371,11 @@ const organizations = async (admin, { realm, alice }) => {
   await org.addMember(member)
   has(await org.listMembers({ orgId: id }), 'alice', 'username')
   assert.equal((await org.getMember(member)).membershipType, 'UNMANAGED')
+  for (const type of ['MANAGED', 'UNMANAGED']) {
+    await org.updateMembershipType(member, type)
+    assert.equal((await org.getMember(member)).membershipType, type)
+  }
+  assert.equal(await org.count(), 1)
   has(await org.memberOrganizations({ userId: alice }), 'acme')
   await org.delMember(member)
   assert.deepEqual(await org.listMembers({ orgId: id }), [])
@@ -378,6 +383,9 @@ const organizations = async (admin, { realm, alice }) => {
   await admin.identityProviders.create({ alias: 'partner', providerId: 'oidc', config })
   await org.linkIdp({ orgId: id, alias: 'partner' })
   has(await org.listIdentityProviders({ orgId: id }), 'partner', 'alias')
+  await org.updateIdentityProviderLink({ orgId: id, alias: 'partner' }, { autoMembership: false })
+  const [link] = (await admin.identityProviders.findOne({ alias: 'partner' })).organizationLinks
+  assert.deepEqual(link, { organizationId: id, autoMembership: false, membershipType: 'UNMANAGED' })
   await org.unLinkIdp({ orgId: id, alias: 'partner' })
   assert.deepEqual(await org.listIdentityProviders({ orgId: id }), [])
   await invitations(org, { id, alice })

@@ -89,6 +89,11 @@ async fn browser_logout_visits_the_provider_after_ending_the_session() -> Result
     assert_eq!(submit(&mut agent, &page, &[]).await?.status, 200);
     assert!(!broker.is_signed_in(&tokens).await?);
     assert_eq!(broker.provider.requests("/logout").len(), 2);
+
+    realm.change(json!({ "attributes": { "keyraft.keycloak-release": "26.8" } })).await?;
+    let (mut agent, tokens) = broker.session("four", &[]).await?;
+    agent.open(&broker.logout_url(&tokens, &[("initiating_idp", ALIAS)])?).await?;
+    assert_eq!(broker.provider.requests("/logout").len(), 3, "Keycloak 26.8 ignores the parameter");
     Ok(())
 }
 

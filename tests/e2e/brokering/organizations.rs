@@ -17,12 +17,12 @@ use crate::{
     keyraft,
 };
 
-async fn organization(realm: &Realm<'_>, alias: &str, domain: &str) -> Result<String> {
+pub(super) async fn organization(realm: &Realm<'_>, alias: &str, domain: &str) -> Result<String> {
     let organization = json!({ "name": alias, "alias": alias, "domains": [{ "name": domain }] });
     realm.create("/organizations", organization).await
 }
 
-async fn add(realm: &Realm<'_>, organization: &str, list: &str, id: &str) -> Result<()> {
+pub(super) async fn add(realm: &Realm<'_>, organization: &str, list: &str, id: &str) -> Result<()> {
     let path = realm.path(&format!("/organizations/{organization}/{list}"));
     realm.keyraft().admin(Method::POST, &path, Some(json!(id))).await.map(drop)
 }
@@ -37,7 +37,7 @@ pub(crate) async fn give_to_organization(realm: &Realm<'_>, aliases: &[&str]) ->
     Ok(realm.path(&format!("/organizations/{acme}")))
 }
 
-async fn enter(broker: &Broker<'_>, name: &str) -> Result<Answer> {
+pub(super) async fn enter(broker: &Broker<'_>, name: &str) -> Result<Answer> {
     let mut agent = broker.agent();
     let page = agent.open(&broker.shop.authorize(&[])?).await?;
     assert!(!page.form()?.has("password"), "the first page asks for the name alone");

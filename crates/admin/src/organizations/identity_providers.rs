@@ -1,9 +1,11 @@
 //! `organizations/{org-id}/identity-providers`: the identity providers that an organization's members sign in with.
 
 use http::StatusCode;
-use keyraft_management::{AdministrationExt as _, identity_providers};
+use keyraft_management::{AdministrationExt as _, identity_providers, organizations::LinkSettings};
 use keyraft_model::IdentityProvider;
-use keyraft_realm::organization_index::identity_providers_of;
+use keyraft_realm::{
+    organization_index::identity_providers_of, representation::organization::LinkRepresentation,
+};
 use serde_json::Value;
 
 use super::find_organization;
@@ -31,8 +33,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let organization = find_organization(&cx)?;
     let own = identity_providers_of(&cx.realm, &organization.id);
     Ok(Reply::Json(
-        own.map(|identity_provider| Value::from(identity_providers::shown(&identity_provider, false)))
-            .collect(),
+        own.map(|one| Value::from(identity_providers::shown_in(&organization.id, &one))).collect(),
     ))
 }
 
@@ -50,7 +51,20 @@ pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
 /// `GET …/{alias}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let identity_provider = find_linked(&cx, NOT_ASSOCIATED)?;
-    Ok(Reply::Json(identity_providers::shown(&identity_provider, false).into()))
+    Ok(Reply::Json(identity_providers::shown_in(&find_organization(&cx)?.id, &identity_provider).into()))
+}
+
+/// `PUT …/{alias}`: an absent field takes its default.
+pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
+    let identity_provider = find_linked(&cx, NOT_ASSOCIATED)?;
+    let membership = cx.input::<LinkRepresentation>()?.membership().map_err(Error::message)?;
+    let settings = LinkSettings { membership, routes: None };
+    let organization = find_organization(&cx)?;
+    cx.core
+        .admin()
+        .update_organization_link(&cx.actor, &cx.realm, organization, &identity_provider.alias, &settings)
+        .await?;
+    Ok(Reply::NoContent)
 }
 
 /// `DELETE …/{alias}`.

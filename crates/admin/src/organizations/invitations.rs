@@ -1,7 +1,6 @@
 //! `organizations/{org-id}/invitations`, and the two operations that send them.
 //!
-//! An invitation is stored once its email has been sent. The `client_id` parameter in the specification is ignored, as
-//! in Keycloak.
+//! An invitation is stored once its email has been sent.
 
 use http::StatusCode;
 use keyraft_core::{Error as CoreError, Field, services::mail::MailError};
@@ -121,6 +120,7 @@ pub(crate) async fn invite(cx: Context) -> Result<Reply, Error> {
         email: field(&cx, "email"),
         first_name: field(&cx, "firstName"),
         last_name: field(&cx, "lastName"),
+        client_id: cx.query.filled("client_id").map(str::to_owned),
     };
     reply(cx.core.admin().invite(&cx.actor, &cx.realm, find_organization(&cx)?, &input, &cx.email()).await)
 }

@@ -125,6 +125,23 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::NoContent)
 }
 
+/// `PUT …/{member-id}/membership-type`: the body is `MANAGED` or `UNMANAGED`, with quotes or without.
+pub(crate) async fn set_membership_type(cx: Context) -> Result<Reply, Error> {
+    cx.require_media_type("application/json")?;
+    let organization = find_organization(&cx)?;
+    let kind = match super::identity_providers::string_body(&cx.body).as_str() {
+        "" | "null" => return Err(Error::message("membershipType cannot be null")),
+        name => MembershipType::parse(name).map_err(Error::message)?,
+    };
+    let id = UserId::from(cx.parameter("member-id"));
+    let changed = cx.core.admin().set_membership_type(&cx.actor, &cx.realm, organization, &id, kind).await;
+    changed.map_err(|error| match error {
+        CoreError::NotFound(_) => Error::no_path(),
+        other => other.into(),
+    })?;
+    Ok(Reply::NoContent)
+}
+
 /// `GET …/{member-id}/organizations`: a member's organizations.
 pub(crate) async fn of_member(cx: Context) -> Result<Reply, Error> {
     let record = member(&cx).await?;

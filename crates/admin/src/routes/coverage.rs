@@ -24,7 +24,7 @@ const VERIFIED: [&str; 3] = [
 ];
 
 /// The implemented operations that none of those libraries can verify.
-const UNVERIFIABLE: [&str; 9] = [
+const UNVERIFIABLE: [&str; 7] = [
     // No library sends the body that they expect.
     "POST ~/client-description-converter",
     "POST ~/clients/{client-uuid}/authz/resource-server/permission",
@@ -36,9 +36,6 @@ const UNVERIFIABLE: [&str; 9] = [
     "GET ~/identity-provider/instances/{alias}/export",
     "GET ~/users/{user-id}/configured-user-storage-credential-types",
     "PUT ~/users/{user-id}/disable-credential-types",
-    // The specification is from a later Keycloak release than the one followed here; both servers return 405.
-    "PUT ~/organizations/{org-id}/identity-providers/{alias}",
-    "PUT ~/organizations/{org-id}/members/{member-id}/membership-type",
 ];
 
 /// The number of operations in each category.

@@ -1,7 +1,7 @@
 //! Operations on organizations.
 
 use super::{Route, routes};
-use crate::{newer_keycloak, organizations, role_mappings};
+use crate::{organizations, role_mappings};
 
 routes! {
     GET "~/organizations" QueryOrganizations => organizations::list;
@@ -37,7 +37,7 @@ routes! {
     GET "~/organizations/{org-id}/identity-providers" ViewOrganizationIdentityProviders => organizations::list_providers;
     POST "~/organizations/{org-id}/identity-providers" ManageOrganizationIdentityProviders => organizations::add_provider, grants Nothing;
     GET "~/organizations/{org-id}/identity-providers/{alias}" ViewOrganizationIdentityProviders => organizations::read_provider;
-    PUT "~/organizations/{org-id}/identity-providers/{alias}" ManageOrganizationIdentityProviders => newer_keycloak::refuse, grants Nothing;
+    PUT "~/organizations/{org-id}/identity-providers/{alias}" ManageOrganizationIdentityProviders => organizations::update_provider, grants Nothing;
     DELETE "~/organizations/{org-id}/identity-providers/{alias}" ManageOrganizationIdentityProviders => organizations::remove_provider;
     GET "~/organizations/{org-id}/identity-providers/{alias}/groups" ViewOrganizationIdentityProviders => organizations::provider_groups;
     GET "~/organizations/{org-id}/invitations" ManageOrganizations => organizations::list_invitations;
@@ -53,6 +53,6 @@ routes! {
     GET "~/organizations/{org-id}/members/{member-id}" ViewMembers => organizations::read_member;
     DELETE "~/organizations/{org-id}/members/{member-id}" ManageMembers => organizations::remove_member;
     GET "~/organizations/{org-id}/members/{member-id}/groups" ViewMembers => organizations::member_groups;
-    PUT "~/organizations/{org-id}/members/{member-id}/membership-type" ManageOrganizations => newer_keycloak::refuse, grants Nothing;
+    PUT "~/organizations/{org-id}/members/{member-id}/membership-type" ManageMembers => organizations::set_membership_type, grants Nothing;
     GET "~/organizations/{org-id}/members/{member-id}/organizations" ViewMembers => organizations::of_member;
 }

@@ -201,6 +201,7 @@ impl Core {
             return Ok(false);
         }
         let view = self.sessions.view().await?;
-        Ok(view.failures(&realm.id, user).is_some_and(|failures| view.now() < failures.not_before))
+        Ok(super::attempts::failures(&view, realm, user)
+            .is_some_and(|failures| view.now() < failures.not_before))
     }
 }

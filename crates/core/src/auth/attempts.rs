@@ -4,11 +4,14 @@
 //! attempt is therefore reserved first; if none is left, later ones wait for those in flight. Realms without
 //! brute-force detection reserve nothing, and an unknown username only spends the same time.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
-use keyraft_cluster::command::{
-    AfterStep, AttemptOutcome, AttemptPolicy, AttemptReservation, Command, CommandOutcome, Lockout, OnceKey,
-    SessionStep, SignIn, TakeStep,
+use keyraft_cluster::{
+    ClusterView,
+    command::{
+        AfterStep, AttemptOutcome, AttemptPolicy, AttemptReservation, Command, CommandOutcome, Lockout,
+        LoginFailures, OnceKey, SessionStep, SignIn, TakeStep,
+    },
 };
 use keyraft_crypto::random;
 use keyraft_model::{DurationMs, Realm, RealmId, UserId};
@@ -215,6 +218,12 @@ pub async fn reserve(sessions: &Sessions, realm: &Realm, user: Option<&UserId>) 
         simulate_command(sessions).await?;
         return Ok(Admission::Allowed(Some(Reservation(ReservedFor::UnknownUser, ReleaseOnDrop(None)))));
     };
+    if realm.migrated_lockout(user, sessions.local_now()).is_some() {
+        // As long as the two commands of any other attempt.
+        simulate_command(sessions).await?;
+        simulate_command(sessions).await?;
+        return Ok(Admission::Locked);
+    }
     let attempt = u64::from_be_bytes(random::bytes());
     let whose = ReservedFor::User { realm: realm.id.clone(), user: user.clone(), attempt, policy };
     let mut reservation = Reservation(whose, ReleaseOnDrop(None));
@@ -284,7 +293,25 @@ pub async fn has_failed_second_factor(
             .is_some_and(|failures| failures.secondary_failures > 0))
 }
 
-/// Clears the login failures of one user, or of all users of a realm.
+/// Returns a user's login failures, with the lockout that they had on Keycloak.
+pub fn failures(view: &ClusterView, realm: &Realm, user: &UserId) -> Option<LoginFailures> {
+    let counted = view.failures(&realm.id, user);
+    let Some(lockout) = realm.migrated_lockout(user, view.now()) else { return counted };
+    let counted = counted.unwrap_or_default();
+    Some(LoginFailures {
+        not_before: counted.not_before.max(lockout.until),
+        last_failure: counted.last_failure.max(lockout.last_failure),
+        ..counted
+    })
+}
+
+/// Returns the users for whom [`failures`] finds something.
+pub fn users_with_failures(view: &ClusterView, realm: &Realm) -> BTreeSet<UserId> {
+    let migrated = realm.migrated_lockouts(view.now()).into_iter().map(|(user, _)| user);
+    view.users_with_failures(&realm.id).into_iter().chain(migrated).collect()
+}
+
+/// Clears the counted login failures of one user, or of all users of a realm.
 pub async fn clear(sessions: &Sessions, realm: &RealmId, user: Option<&UserId>) -> Result<(), Error> {
     let command = Command::ClearFailures { realm: realm.clone(), user: user.cloned() };
     sessions.write(command).await.map(|_| ())

@@ -1,8 +1,8 @@
 //! Authenticates a user by a client certificate, for `auth-x509-client-username-form` and
 //! `direct-grant-auth-x509-username`.
 //!
-//! The order is Keycloak's: trust, validity, key usages, policies, revocation, identity, user. Nothing is fetched for a
-//! certificate before its path to a trusted CA is verified, and nothing is written to the Raft log.
+//! The order is Keycloak's: trust, CA, validity, key usages, policies, revocation, identity, user. Nothing is fetched
+//! for a certificate before its path to a trusted CA is verified, and nothing is written to the Raft log.
 
 mod crl_cache;
 mod identity;
@@ -11,7 +11,10 @@ mod settings;
 
 use std::sync::Arc;
 
-use keyraft_crypto::{client_certificate::ClientCertificate, pkix::certificate::Certificate};
+use keyraft_crypto::{
+    client_certificate::{ClientCertificate, DistinguishedName},
+    pkix::certificate::Certificate,
+};
 use keyraft_model::{EventError, HasSettings as _, setting::x509_config};
 use keyraft_realm::flows::providers::ExecutionConfig;
 
@@ -144,13 +147,21 @@ impl Core {
         let now_secs = self.cluster.local_view().now().secs();
         let checks_revocation = config.setting(x509_config::CRL) || config.setting(x509_config::OCSP);
         // A CA certificate that the client merely presents must not vouch for a CRL or an OCSP response.
-        let verified = if checks_revocation || config.setting(x509_config::REVALIDATE) {
-            presented.trusted_path(now_secs)
-        } else {
-            presented.is_verified(now_secs).then(|| presented.chain()[..1].to_vec())
-        };
+        let authorities = settings::authorities(config);
+        let verified =
+            if checks_revocation || !authorities.is_empty() || config.setting(x509_config::REVALIDATE) {
+                presented.trusted_path(now_secs)
+            } else {
+                presented.is_verified(now_secs).then(|| presented.chain()[..1].to_vec())
+            };
         let verified =
             verified.ok_or_else(|| invalid("The certificate has no valid path to a trusted CA."))?;
+        // Only the trust anchor counts: any trusted CA could give such a name to an intermediate.
+        let anchor = verified.last().and_then(|der| DistinguishedName::subject_of(der));
+        let is_anchor = |name: &&str| anchor.is_some() && DistinguishedName::parse(name) == anchor;
+        if !authorities.is_empty() && !authorities.iter().any(is_anchor) {
+            return Err(invalid("The certificate is issued by another CA."));
+        }
         let path = verified.iter().map(|der| Certificate::read(der)).collect::<Option<Vec<_>>>();
         let path = path.ok_or_else(|| invalid("A certificate of the chain is malformed."))?;
         let is_current = |der: &[u8]| Certificate::read(der).is_some_and(|one| one.is_valid_at(now_secs));

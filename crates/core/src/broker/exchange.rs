@@ -103,7 +103,9 @@ impl Core {
             mappers::preprocess(&realm.settings, provider, identity).map_err(UpstreamError::Misconfigured)?;
         let Some(user) = self.brokered_user(realm, &provider.alias, &identity.subject).await? else {
             let mut proposed = mappers::propose_user(realm, provider, &identity)?;
-            super::organizations::manage_new_user(realm, provider, &mut proposed)?;
+            proposed.email_verified =
+                super::users::is_vouched_for(provider, &identity, proposed.email.as_deref());
+            super::organizations::joining::for_new_user(realm, provider, &mut proposed)?;
             let user = self.create_brokered_user(realm, provider, &identity, proposed).await?;
             return Ok(ExternalUser { identity, user, is_new: true });
         };

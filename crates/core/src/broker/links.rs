@@ -67,10 +67,10 @@ pub fn may_sign_in(realm: &RealmView, provider: &IdentityProvider) -> bool {
     is_active(realm, provider) && provider.link_only != Some(true)
 }
 
-/// Whether a provider is enabled. One of an organization also needs that organization, and organizations, enabled.
+/// Whether a provider is enabled. One that is linked to organizations also needs them switched on, and one of its own enabled.
 pub fn is_active(realm: &RealmView, provider: &IdentityProvider) -> bool {
-    let owner = provider.organization_id.as_ref().and_then(|id| realm.organizations.find(id));
-    provider.is_enabled() && (owner.is_none() || of_provider(realm, provider).is_some())
+    let is_linked = provider.organizations().any(|id| realm.organizations.find(id).is_some());
+    provider.is_enabled() && (!is_linked || !of_provider(realm, provider).is_empty())
 }
 
 /// Whether the user is a managed member who is linked to their organization's provider. They can link no other.
@@ -82,8 +82,10 @@ pub fn is_bound_to_organization(realm: &RealmView, user: &User) -> bool {
 
 /// Whether a provider belongs to an enabled organization that manages the user.
 fn manages(realm: &RealmView, provider: &IdentityProvider, user: &User) -> bool {
-    let membership = of_provider(realm, provider).and_then(|organization| user.membership(&organization.id));
-    membership.is_some_and(|membership| membership.managed)
+    of_provider(realm, provider)
+        .iter()
+        .filter_map(|own| user.membership(&own.id))
+        .any(|membership| membership.managed)
 }
 
 /// Lists the providers that a user is linked to or may link, by `guiOrder` and alias.

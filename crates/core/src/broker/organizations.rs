@@ -1,47 +1,39 @@
 //! Routes users to the identity providers of their organizations.
 
-use keyraft_model::{
-    HasSettings as _, IdentityProvider, Membership, Organization, User, organization::is_in_domain,
-    setting::broker_config,
-};
-use keyraft_realm::{organization_index::identity_providers_of, representation::merge::invalid};
+pub mod joining;
 
-use crate::{Error, RealmView};
+use keyraft_model::{IdentityProvider, Organization, User, organization::specificity};
+use keyraft_realm::organization_index::identity_providers_of;
 
-/// The key of the organization's domain whose users a provider serves.
-pub const DOMAIN: &str = "kc.org.domain";
-/// The value of [`DOMAIN`] for all of the organization's domains.
-pub const ANY: &str = "ANY";
+use crate::RealmView;
 
-/// Returns the organization of a provider, if it and organizations are enabled.
-pub fn of_provider<'a>(realm: &'a RealmView, provider: &IdentityProvider) -> Option<&'a Organization> {
-    let organization = realm.organizations.find(provider.organization_id.as_ref()?)?;
-    (organization.enabled && realm.organizations_enabled()).then_some(organization)
+/// Returns the enabled organizations of a provider; none while the realm has organizations disabled.
+pub fn of_provider<'a>(realm: &'a RealmView, provider: &IdentityProvider) -> Vec<&'a Organization> {
+    let all = provider.organizations().filter_map(|id| realm.organizations.find(id));
+    all.filter(|organization| organization.enabled && realm.organizations_enabled()).collect()
 }
 
-/// Whether a provider that serves a domain of its organization may create a user with this address.
-pub fn fits_organization(realm: &RealmView, provider: &IdentityProvider, email: Option<&str>) -> bool {
-    let has_domain = provider.config(DOMAIN).is_some_and(|domain| !domain.is_empty());
-    let organization = of_provider(realm, provider).filter(|own| has_domain && !own.domains.is_empty());
-    organization.is_none_or(|own| email.is_some_and(|email| serves(own, provider, email)))
-}
-
-/// Makes a user who is created without a first login a managed member of the provider's organization, if it has one.
-pub(super) fn manage_new_user(
-    realm: &RealmView,
+/// Returns the organization in which a login takes place: the provider's that has the address's domain, or its only one.
+fn of_login<'a>(
+    realm: &'a RealmView,
     provider: &IdentityProvider,
-    user: &mut User,
-) -> Result<(), Error> {
-    // Prevents any account of a public provider, such as Google, from becoming a member.
-    if !fits_organization(realm, provider, user.email.as_deref()) {
-        return Err(invalid(
-            "email",
-            "the email address is not in the domain of the provider's organization",
-        ));
-    }
-    let organization = of_provider(realm, provider);
-    user.organizations.extend(organization.map(|own| Membership { id: own.id.clone(), managed: true }));
-    Ok(())
+    email: Option<&str>,
+) -> Option<&'a Organization> {
+    let all = of_provider(realm, provider);
+    let ranked = all.iter().filter_map(|own| Some((own.domain_of(email?).map(specificity)?, *own)));
+    let by_domain = ranked.max_by_key(|(rank, _)| *rank).map(|(_, own)| own);
+    by_domain.or_else(|| all.first().copied().filter(|_| provider.organizations().count() == 1))
+}
+
+/// Whether a provider that serves some domains of an organization may create a user with this address.
+pub fn fits_organization(realm: &RealmView, provider: &IdentityProvider, email: Option<&str>) -> bool {
+    let Some(own) = of_login(realm, provider, email).filter(|own| !own.domains.is_empty()) else {
+        return true;
+    };
+    let routes = provider.routes(own);
+    let domain = email.and_then(|email| own.domain_of(email));
+    (routes.is_empty() && provider.configured_domain(&own.id).is_none())
+        || routes.iter().any(|route| Some(route.domain.as_str()) == domain)
 }
 
 /// Returns the enabled organization with the most specific domain for an address.
@@ -84,16 +76,10 @@ pub fn home_provider(
     usable(organization).into_iter().find(|provider| redirects(organization, provider, email))
 }
 
-/// Whether an address is in the domain that a provider serves.
-fn serves(organization: &Organization, provider: &IdentityProvider, email: &str) -> bool {
-    let served = provider.config(DOMAIN);
-    organization.domain_of(email).is_some_and(|domain| served == Some(ANY) || served == Some(domain))
-}
-
-/// Whether a provider redirects the users with this address.
+/// Whether a provider redirects the users with this address. Only the most specific domain counts.
 fn redirects(organization: &Organization, provider: &IdentityProvider, email: &str) -> bool {
-    let mut excluded = provider.config("kc.org.excluded.domains").unwrap_or_default().split(',');
-    provider.setting(broker_config::ORG_BROKER_REDIRECT_MODE_EMAIL_MATCHES)
-        && serves(organization, provider, email)
-        && !excluded.any(|domain| is_in_domain(email, domain.trim()))
+    let domain = organization.domain_of(email);
+    let routes = provider.routes(organization);
+    routes.iter().any(|route| route.redirects && Some(route.domain.as_str()) == domain)
+        && !provider.excludes(email)
 }

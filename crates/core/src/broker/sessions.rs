@@ -35,6 +35,11 @@ pub fn is_brokered(session: &UserSession) -> bool {
     session.notes.contains_key(PROVIDER_NOTE)
 }
 
+/// Whether a provider's tokens stay with the session, under version 2 of the brokering API. A SAML response stays only on request.
+pub fn keeps_tokens_in_session(provider: &IdentityProvider) -> bool {
+    provider.setting(broker_config::STORE_TOKEN_IN_SESSION.optional()).unwrap_or(!is_saml(provider))
+}
+
 impl Core {
     /// Records a brokered login once its session exists, and stores the tokens if the provider's `storeToken` says so.
     pub async fn record_brokered_login(
@@ -44,7 +49,14 @@ impl Core {
         identity: &BrokeredIdentity,
         session: &UserSession,
     ) -> Result<(), Error> {
-        let keeps_tokens = self.features().legacy_token_exchange && provider.store_token != Some(true);
+        let features = self.features();
+        let is_wanted = if features.brokering_api_v2 {
+            keeps_tokens_in_session(provider)
+        } else {
+            features.legacy_token_exchange
+        };
+        // Two copies of a rotating refresh token would invalidate each other.
+        let keeps_tokens = is_wanted && provider.store_token != Some(true);
         self.index_session(provider, identity, session, keeps_tokens).await?;
         self.store_broker_tokens(realm, provider, identity, &session.user).await
     }

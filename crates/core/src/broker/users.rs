@@ -20,10 +20,11 @@ use super::{
 };
 use crate::{
     Core, Error, RealmView, RolesOf, UserRecord, auth::new_user::UserOrigin, directory::ReadPurpose,
-    identity::memberships::join, storage::read::is_unstorable,
+    storage::read::is_unstorable,
 };
 
 pub use super::organizations::fits_organization;
+use super::organizations::joining::may_have_groups;
 
 /// The maximum length of a username, a name, an email address and an id at a provider, in characters.
 const MAX_NAME: usize = 255;
@@ -121,7 +122,8 @@ impl Core {
         user.add_federated_identity(&link(provider, identity)?);
         check_names(&user)?;
         let mappers = Mappers::of(&realm.settings, provider)?;
-        let mut grants = self.mapped_grants(realm, provider, mappers.grants(&identity.claims, true)).await?;
+        let named = mappers.grants(&identity.claims, true);
+        let mut grants = self.mapped_grants(realm, provider, &user, named).await?;
 
         grants.roles.push(self.read_token_role(realm, provider).await?, true);
 
@@ -188,7 +190,8 @@ impl Core {
         let mappers = Mappers::of(&realm.settings, provider)?;
         let stored = self.reload_user(realm, user).await?;
         // Roles and groups come first, so that a conflict in the profile does not keep a revoked one.
-        let mut grants = self.mapped_grants(realm, provider, mappers.grants(&identity.claims, false)).await?;
+        let named = mappers.grants(&identity.claims, false);
+        let mut grants = self.mapped_grants(realm, provider, &stored.user, named).await?;
         let changed = [grants.roles.reduce(&stored.roles), grants.groups.reduce(&stored.groups)];
         if changed.contains(&true) {
             self.write(async |tx| grants.write(&tx, realm, user).await).await?;
@@ -206,26 +209,6 @@ impl Core {
         self.reload_user(realm, user).await
     }
 
-    /// Makes a user a member of the provider's organization. Only a new user is managed, because a managed member is
-    /// deleted with their membership.
-    pub async fn add_brokered_member(
-        &self,
-        realm: &RealmView,
-        provider: &IdentityProvider,
-        user: &UserId,
-        is_new: bool,
-    ) -> Result<(), Error> {
-        let Some(organization) = super::organizations::of_provider(realm, provider) else { return Ok(()) };
-        self.write(async |tx| {
-            let found = users::find(&tx, &realm.id, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
-            if found.value.membership(&organization.id).is_some() {
-                return Ok(());
-            }
-            join(&tx, realm, &organization.id, found, is_new).await
-        })
-        .await
-    }
-
     async fn reload_user(&self, realm: &RealmView, id: &UserId) -> Result<Arc<UserRecord>, Error> {
         self.user(realm, id).await?.ok_or(Error::NotFound(EntityKind::User))
     }
@@ -235,6 +218,7 @@ impl Core {
         &self,
         realm: &RealmView,
         provider: &IdentityProvider,
+        user: &User,
         named: Vec<(&Granted, bool)>,
     ) -> Result<Grants, Error> {
         let mut grants = Grants::default();
@@ -242,9 +226,14 @@ impl Core {
             let (role, group) = match granted {
                 Granted::Role(name) => (self.role_by_qualified_name(realm, name).await?, None),
                 Granted::Group(path) => (None, realm.groups.find_by_path(path)),
-                Granted::OrganizationGroup(path) => {
+                Granted::OrganizationGroup { organization, path } => {
+                    let id = organization.as_ref().or(provider.organization_id.as_ref());
+                    let id = id.filter(|id| provider.belongs_to(id));
+                    if is_added && id.is_some_and(|id| !may_have_groups(realm, provider, user, id)) {
+                        continue;
+                    }
                     let path = format!("/{}", path.trim_start_matches('/'));
-                    let mut groups = provider.organization_id.iter().flat_map(|id| groups_of(realm, id));
+                    let mut groups = id.into_iter().flat_map(|id| groups_of(realm, id));
                     (None, groups.find(|group| realm.organization_groups.path(&group.id) == path))
                 }
             };
@@ -309,7 +298,11 @@ fn update_profile(
 }
 
 /// Whether `email` is the address that a trusted provider sent, and the provider did not call it unverified.
-fn is_vouched_for(provider: &IdentityProvider, identity: &BrokeredIdentity, email: Option<&str>) -> bool {
+pub(super) fn is_vouched_for(
+    provider: &IdentityProvider,
+    identity: &BrokeredIdentity,
+    email: Option<&str>,
+) -> bool {
     let sent = identity.email.as_deref().map(str::trim);
     let is_same = email.is_some_and(|email| existing::is_same(sent, sent, &text::lower(email)));
     is_same && provider.trust_email == Some(true) && identity.email_verified != Some(false)

@@ -99,8 +99,12 @@ impl Rename<'_> {
                 let organization =
                     |group: &Group| all.with_ancestors(&group.id).last().and_then(|top| top.parent.clone());
                 let own = all.iter().find(|group| is_own(group.id.as_str())).and_then(organization);
-                let fits = |group: &&Group| {
-                    if kind == Kind::GroupName { group.name == name } else { all.path(&group.id) == name }
+                let fits = |group: &&Group| match (kind, &own) {
+                    (Kind::GroupName, _) => group.name == name,
+                    (Kind::OrganizationGroup, Some(id)) => {
+                        super::names::in_organization(id.as_str(), &all.path(&group.id)) == name
+                    }
+                    _ => all.path(&group.id) == name,
                 };
                 Ok(all
                     .iter()

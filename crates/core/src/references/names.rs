@@ -1,11 +1,11 @@
 //! The names by which documents refer to an entity.
 
-use keyraft_model::{ClientUuid, EntityKind, Group, ListKey, RealmId, Role};
+use keyraft_model::{ClientUuid, EntityKind, Group, RealmId, Role};
 use keyraft_realm::{group_index::MAX_DEPTH, hooks::Hook};
 use keyraft_store::{ReadSource, clients, groups};
 
 use super::{
-    Kind, ReferenceOwner, Site,
+    Kind, Site,
     user_stores::{StoreKind, StoreName},
 };
 use crate::{
@@ -20,8 +20,6 @@ pub struct EntityNames {
     pub(super) all: Vec<(Kind, Option<String>)>,
     /// The names in user stores, which several entities can share.
     pub(super) in_stores: Vec<StoreName>,
-    /// For an organization's group, the aliases of the providers whose mappers can name it.
-    providers: Vec<String>,
     /// The ids of the entity and of what is deleted with it.
     pub(super) ids: Vec<String>,
 }
@@ -95,11 +93,8 @@ impl EntityNames {
         let path: String = line.iter().rev().flat_map(|group| ["/", &group.name]).collect();
         let subtree = realm.tree_of(&group.id).subtree(&group.id);
         if let Some(organization) = above {
-            let own = realm.identity_providers.with(ListKey::Organization, organization.as_str());
-            return Ok(Self {
-                providers: own.map(|provider| provider.alias.clone()).collect(),
-                ..Self::of([(Kind::OrganizationGroup, path)]).with_ids(subtree)
-            });
+            let name = in_organization(organization.as_str(), &path);
+            return Ok(Self::of([(Kind::OrganizationGroup, name)]).with_ids(subtree));
         }
 
         let all = vec![
@@ -122,11 +117,6 @@ impl EntityNames {
 
     /// Returns the position of the name that a reference uses, and the rest of its path below a group.
     pub(super) fn find<'a>(&self, site: Site<'_>, reference: &'a str) -> Option<(usize, &'a str)> {
-        if site.kind == Kind::OrganizationGroup
-            && !matches!(site.owner, ReferenceOwner::ProviderMapper(alias) if self.providers.contains(alias))
-        {
-            return None;
-        }
         let is_path =
             matches!(site.kind, Kind::Group | Kind::OrganizationGroup | Kind::Listed(AccessList::Groups));
         self.all.iter().enumerate().find_map(|(at, (kind, name))| {
@@ -178,4 +168,9 @@ fn role_names(client_id: Option<&str>, role: &Role) -> [(Kind, String); 3] {
     let in_workflows =
         client_id.map_or_else(|| role.name.clone(), |client_id| format!("{client_id}/{}", role.name));
     [(Kind::Role, name.clone()), (Kind::Listed(list), name), (Kind::WorkflowRole, in_workflows)]
+}
+
+/// Returns the name of an organization's group in the index. Two organizations that share a provider can have the same path.
+pub(super) fn in_organization(organization: &str, path: &str) -> String {
+    format!("/{organization}/{}", path.trim_start_matches('/'))
 }

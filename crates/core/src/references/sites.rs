@@ -1,7 +1,7 @@
 //! Visits every place where a stored document names a role, group, client, client scope, flow, hook or user attribute.
 
 use keyraft_model::{
-    Attributes, AuthenticatorConfig, Client, ClientScope, Component, JsonObject, ProtocolMapper,
+    Attributes, AuthenticatorConfig, Client, ClientScope, Component, JsonObject, ListKey, ProtocolMapper,
     ProviderDescriptor, Realm, RequiredAction, Setting, client_attribute,
     component::USER_PROFILE_PROVIDER,
     realm_attribute,
@@ -21,6 +21,7 @@ use super::{
     Kind,
     ReferenceEffect::{self, Admits, Describes, Grants, Restricts},
     ReferenceOwner, Site,
+    names::in_organization,
 };
 use crate::auth::{
     client_access::{AccessList, SEPARATOR},
@@ -34,6 +35,18 @@ pub(super) type Visit<'a> = dyn FnMut(Site<'_>, &mut String) + Send + 'a;
 /// A stored document that can name other entities.
 pub(super) trait Document: Clone + PartialEq {
     fn visit(&mut self, visit: &mut Visit<'_>);
+}
+
+/// Visits the path of an organization's group.
+fn in_group_of(organization: &str, site: Site<'_>, path: &mut String, visit: &mut Visit<'_>) {
+    let before = in_organization(organization, path);
+    let mut name = before.clone();
+    visit(Site { kind: Kind::OrganizationGroup, ..site }, &mut name);
+    if name != before
+        && let Some(renamed) = name.strip_prefix(&in_organization(organization, ""))
+    {
+        *path = if path.starts_with('/') { format!("/{renamed}") } else { renamed.to_owned() };
+    }
 }
 
 impl Document for Realm {
@@ -61,15 +74,21 @@ impl Document for Realm {
                 visit(Site { owner, kind: Kind::Flow, effect: Describes }, alias);
             }
         });
+        let providers = &self.identity_providers;
         self.identity_provider_mappers.edit(|mapper| {
-            let owner =
-                ReferenceOwner::ProviderMapper(mapper.identity_provider_alias.clone().unwrap_or_default());
-            let of_organization = mapper.config(broker_mapper_config::GROUP_TYPE) == Some("ORGANIZATION");
+            let alias = mapper.identity_provider_alias.clone().unwrap_or_default();
+            let organization = (mapper.config(broker_mapper_config::GROUP_TYPE) == Some("ORGANIZATION"))
+                .then(|| {
+                    let stated =
+                        mapper.config(broker_mapper_config::ORGANIZATION_ID).filter(|id| !id.is_empty());
+                    let first =
+                        || Some(providers.find(ListKey::Alias, &alias)?.organization_id.as_ref()?.as_str());
+                    stated.or_else(first).unwrap_or_default().to_owned()
+                });
+            let owner = ReferenceOwner::ProviderMapper(alias);
             if let Some(config) = &mut mapper.config {
-                in_config(&owner, broker_mapper_config::ALL, config, &mut |site, name| match site.kind {
-                    Kind::Group if of_organization => {
-                        visit(Site { kind: Kind::OrganizationGroup, ..site }, name);
-                    }
+                in_config(&owner, broker_mapper_config::ALL, config, &mut |site, name| match &organization {
+                    Some(id) if site.kind == Kind::Group => in_group_of(id, site, name, visit),
                     _ => visit(site, name),
                 });
             }

@@ -81,9 +81,23 @@ pub(crate) struct Export {
     /// Number of users per file with `different_files`.
     #[arg(long, default_value_t = 50)]
     pub(crate) users_per_file: usize,
+    /// Write the export for this release of Keycloak, and warn of each rule that it cannot hold.
+    #[arg(long, value_name = "RELEASE")]
+    pub(crate) keycloak_version: Option<ExportRelease>,
     /// The settings.
     #[command(flatten)]
     pub(crate) settings: Settings,
+}
+
+/// The release of Keycloak that is to read an export.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum ExportRelease {
+    /// Link each identity provider to one organization at most.
+    #[value(name = "26.7")]
+    Keycloak26_7,
+    /// Write everything as it is stored.
+    #[value(name = "26.8")]
+    Keycloak26_8,
 }
 
 /// The destination of users in an export, with Keycloak's names.

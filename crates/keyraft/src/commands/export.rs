@@ -20,7 +20,7 @@ use keyraft_transfer::import::{TransferProgress, files};
 use self::{output::Staged, writer::Writer};
 use super::{import::terminal, offline};
 use crate::{
-    cli::{Export, Users, print_error, print_line},
+    cli::{Export, ExportRelease, Users, print_error, print_line},
     config::Target,
     dev,
     shutdown::Signals,
@@ -29,7 +29,8 @@ use crate::{
 /// Runs `keyraft export`.
 pub(super) fn run(options: Export) -> anyhow::Result<()> {
     let destination = Destination::from_options(&options)?;
-    let Export { settings, realm, users, users_per_file, .. } = options;
+    let Export { settings, realm, users, users_per_file, keycloak_version, .. } = options;
+    let form = Form { users, users_per_file, release: keycloak_version };
     let config = offline::load(settings)?;
     if let Ok(Target::Sqlite(file)) = config.database_target() {
         // Opening would create an empty database, whose export could be mistaken for a backup.
@@ -39,8 +40,7 @@ pub(super) fn run(options: Export) -> anyhow::Result<()> {
         super::runtime(&config)?.block_on(async {
             let (store, _) = offline::open(&config).await?;
             let mut signals = Signals::listen()?;
-            let writing =
-                Box::pin(write(&store, &destination, realm.as_deref(), users, users_per_file, progress));
+            let writing = Box::pin(write(&store, &destination, realm.as_deref(), form, progress));
             // Dropping the export removes its partial files, which hold secrets.
             let written = tokio::select! {
                 written = writing => written,
@@ -68,6 +68,14 @@ pub(super) fn run(options: Export) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// The options that shape the files.
+#[derive(Clone, Copy)]
+struct Form {
+    users: Option<Users>,
+    users_per_file: usize,
+    release: Option<ExportRelease>,
+}
+
 /// An export whose files are not published yet.
 struct Written {
     /// The names of its realms.
@@ -81,14 +89,13 @@ async fn write(
     store: &Db,
     destination: &Destination,
     only: Option<&str>,
-    layout: Option<Users>,
-    per_file: usize,
+    form: Form,
     progress: &TransferProgress,
 ) -> anyhow::Result<Written> {
     let mut names = Vec::new();
     for (id, name) in realms::names(store).await? {
         if only.is_none_or(|only| only == name) {
-            if layout != Some(Users::Skip) {
+            if form.users != Some(Users::Skip) {
                 let count = users::count(store, &id, &users::UserQuery::default()).await?;
                 progress.expect_users(usize::try_from(count).unwrap_or(0));
             }
@@ -103,8 +110,13 @@ async fn write(
     let staged = store.read(async |tx| {
         progress.begin_writing();
         let warnings = Mutex::default();
-        let writer =
-            |usual| Writer { tx: &tx, progress, users: layout.unwrap_or(usual), warnings: &warnings };
+        let writer = |usual| Writer {
+            tx: &tx,
+            progress,
+            users: form.users.unwrap_or(usual),
+            release: form.release,
+            warnings: &warnings,
+        };
         let mut staged = Vec::new();
         match destination {
             Destination::File(path) => {
@@ -115,7 +127,9 @@ async fn write(
             Destination::Folder(folder) => {
                 dev::create_private_folder(folder)?;
                 for name in &names {
-                    staged.extend(writer(Users::DifferentFiles).in_folder(folder, name, per_file).await?);
+                    staged.extend(
+                        writer(Users::DifferentFiles).in_folder(folder, name, form.users_per_file).await?,
+                    );
                 }
             }
         }

@@ -1,4 +1,4 @@
-//! Settings for a node's files and for the key that seals its secrets.
+//! Settings that belong to no table: a node's files, the key that seals its secrets, and switches for all realms.
 
 use std::path::PathBuf;
 
@@ -7,8 +7,8 @@ use keyraft_crypto::secret::Secret;
 use super::section::section;
 
 section! {
-    /// Data folder, master key, threads and import options. In the TOML file they come before the first
-    /// table.
+    /// Data folder, master key, threads, import options and switches for all realms. In the TOML file they come
+    /// before the first table.
     pub General in "" {
         /// Folder for the node's local data: the Raft log, the disk cache, the SQLite database and files to
         /// import.
@@ -86,6 +86,27 @@ section! {
         ///
         /// Default `false`. Env `KEYRAFT_IMPORT_LITERALLY`.
         import_literally: bool = "IMPORT_LITERALLY", "false";
+
+        /// Require the client scope `kc-admin-api` of tokens for the admin API, in realms with admin protections.
+        ///
+        /// Switch it off for a moment if the protections have shut every administrator out.
+        ///
+        /// Default `true`. Env `KEYRAFT_ADMIN_AUDIENCE_CHECK`, Keycloak's `KC_SPI_ADMIN__AUDIENCE_CHECK_ENABLED` and
+        /// `KC_SPI_ADMIN_AUDIENCE_CHECK_ENABLED`.
+        admin_audience_check: bool = "ADMIN_AUDIENCE_CHECK"
+            / "KC_SPI_ADMIN__AUDIENCE_CHECK_ENABLED"
+            / "KC_SPI_ADMIN_AUDIENCE_CHECK_ENABLED", "true";
+
+        /// Accept the logout parameter `initiating_idp` also in realms that behave as Keycloak 26.8.
+        ///
+        /// Whoever writes a logout link can then keep the user signed in at that identity provider.
+        ///
+        /// Default `false`. Env `KEYRAFT_ALLOW_INITIATING_IDP`, Keycloak's
+        /// `KC_SPI_LOGIN_PROTOCOL__OPENID_CONNECT__ALLOW_INITIATING_IDP_LOGOUT_PARAM` and
+        /// `KC_SPI_LOGIN_PROTOCOL_OPENID_CONNECT_ALLOW_INITIATING_IDP_LOGOUT_PARAM`.
+        allow_initiating_idp: bool = "ALLOW_INITIATING_IDP"
+            / "KC_SPI_LOGIN_PROTOCOL__OPENID_CONNECT__ALLOW_INITIATING_IDP_LOGOUT_PARAM"
+            / "KC_SPI_LOGIN_PROTOCOL_OPENID_CONNECT_ALLOW_INITIATING_IDP_LOGOUT_PARAM", "false";
     }
 }
 

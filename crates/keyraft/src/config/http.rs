@@ -111,13 +111,20 @@ section! {
         /// No default. Env `KEYRAFT_HTTPS_CERTIFICATE_FILE`, Keycloak's `KC_HTTPS_CERTIFICATE_FILE`.
         certificate_file: Option<PathBuf> = "HTTPS_CERTIFICATE_FILE" / "KC_HTTPS_CERTIFICATE_FILE", "";
 
-        /// PEM file with the unencrypted private key of the server certificate.
+        /// PEM file with the private key of the server certificate.
         ///
         /// Startup fails if the key does not match the certificate.
         ///
         /// No default. Env `KEYRAFT_HTTPS_CERTIFICATE_KEY_FILE`, Keycloak's `KC_HTTPS_CERTIFICATE_KEY_FILE`.
         certificate_key_file: Option<PathBuf> =
             "HTTPS_CERTIFICATE_KEY_FILE" / "KC_HTTPS_CERTIFICATE_KEY_FILE", "";
+
+        /// Password of that key, if it is encrypted (PKCS #8).
+        ///
+        /// No default. Env `KEYRAFT_HTTPS_CERTIFICATE_KEY_FILE_PASSWORD` (`_FILE`), Keycloak's
+        /// `KC_HTTPS_CERTIFICATE_KEY_FILE_PASSWORD`.
+        certificate_key_file_password: Option<Secret> =
+            "HTTPS_CERTIFICATE_KEY_FILE_PASSWORD" / "KC_HTTPS_CERTIFICATE_KEY_FILE_PASSWORD", "";
 
         /// PKCS #12 or JKS file with the server certificate and its key, used if no PEM files are set.
         ///
@@ -166,7 +173,11 @@ impl Https {
 
     /// Returns the TLS settings of the HTTPS port, if it is enabled.
     pub(crate) fn tls(&self) -> Option<Tls<'_>> {
-        let pem = KeyFiles::pem(self.certificate_file.as_ref(), self.certificate_key_file.as_ref());
+        let pem = KeyFiles::pem(
+            self.certificate_file.as_ref(),
+            self.certificate_key_file.as_ref(),
+            self.certificate_key_file_password.as_ref(),
+        );
         Some(Tls {
             files: pem.or_else(|| {
                 KeyFiles::keystore(self.key_store_file.as_ref(), self.key_store_password.as_ref())

@@ -78,6 +78,13 @@ section! {
         certificate_key_file: Option<PathBuf> =
             "HTTPS_MANAGEMENT_CERTIFICATE_KEY_FILE" / "KC_HTTPS_MANAGEMENT_CERTIFICATE_KEY_FILE", "";
 
+        /// Password of that key, if it is encrypted (PKCS #8).
+        ///
+        /// Default: same as `https.certificate_key_file_password`. Env `KEYRAFT_HTTPS_MANAGEMENT_CERTIFICATE_KEY_FILE_PASSWORD`
+        /// (`_FILE`), Keycloak's `KC_HTTPS_MANAGEMENT_CERTIFICATE_KEY_FILE_PASSWORD`.
+        certificate_key_file_password: Option<Secret> =
+            "HTTPS_MANAGEMENT_CERTIFICATE_KEY_FILE_PASSWORD" / "KC_HTTPS_MANAGEMENT_CERTIFICATE_KEY_FILE_PASSWORD", "";
+
         /// PKCS #12 or JKS file with the certificate and key of the management port, used if
         /// `management.certificate_file` is not set.
         ///
@@ -173,6 +180,7 @@ impl Config {
         let pem = KeyFiles::pem(
             own.certificate_file.as_ref().or(https.certificate_file.as_ref()),
             own.certificate_key_file.as_ref().or(https.certificate_key_file.as_ref()),
+            own.certificate_key_file_password.as_ref().or(https.certificate_key_file_password.as_ref()),
         );
         let keystore = KeyFiles::keystore(
             own.key_store_file.as_ref().or(https.key_store_file.as_ref()),

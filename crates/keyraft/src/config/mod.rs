@@ -211,6 +211,8 @@ impl Config {
             keystores_folder: self.general.keystores_folder(),
             trusts_any_certificate_header: self.mtls.reads_header()
                 && self.proxy.trusted_addresses.is_empty(),
+            skips_admin_audience: !self.general.admin_audience_check,
+            allows_initiating_idp: self.general.allow_initiating_idp,
         }
     }
 

@@ -109,6 +109,14 @@ impl KeystoreDecoder for DatabaseKeystores {
     }
 }
 
+/// Returns the PKCS #8 key in a PEM file; `None` if it is not encrypted.
+pub(super) fn decrypted_pem(path: &Path, password: Option<&Secret>) -> anyhow::Result<Option<Vec<u8>>> {
+    let Some(encrypted) = encrypted_pem(&read_file(path)?) else { return Ok(None) };
+    let password = password.context("the key is encrypted; set https.certificate_key_file_password")?;
+    let key = decrypt_pkcs8(&encrypted, password).context("the key cannot be decrypted with its password")?;
+    Ok(Some(key.to_vec()))
+}
+
 fn encrypted_pem(file: &[u8]) -> Option<Vec<u8>> {
     let (_, rest) = std::str::from_utf8(file).ok()?.split_once("-----BEGIN ENCRYPTED PRIVATE KEY-----")?;
     encoding::from_base64(&rest.split_once("-----END")?.0.split_whitespace().collect::<String>())

@@ -175,3 +175,28 @@ fn the_config_keystore_has_the_lowest_precedence_and_its_values_are_hidden() {
     assert!(database.password.unwrap().matches("own"));
     assert_says(&read(&[file]), Some("password is wrong"), None);
 }
+
+#[test]
+fn encrypted_pem_key_needs_its_password() {
+    let folder = std::env::temp_dir().join(format!("keyraft-pem-{}", keyraft_crypto::random::uuid()));
+    std::fs::create_dir(&folder).expect("is created");
+    let write = |name: &str, label: &str| {
+        let text = keyraft_crypto::encoding::base64(&fixture(name));
+        let path = folder.join(name);
+        std::fs::write(&path, format!("-----BEGIN {label}-----\n{text}\n-----END {label}-----\n"))
+            .expect(name);
+        path
+    };
+    let certificate = write("leaf.der", "CERTIFICATE");
+    let key = write("des3.pk8", "ENCRYPTED PRIVATE KEY");
+    let error = |password: Option<&str>| {
+        read_pem(&certificate, &key, password.map(Secret::new).as_ref())
+            .err()
+            .map(|error| format!("{error:#}"))
+    };
+
+    assert_eq!(error(Some("password")), None);
+    assert!(error(Some("wrong")).is_some_and(|error| error.contains("cannot be decrypted")));
+    assert!(error(None).is_some_and(|error| error.contains("certificate_key_file_password")));
+    std::fs::remove_dir_all(folder).expect("is removed");
+}

@@ -1,4 +1,4 @@
-//! `idp-add-organization-member`: adds the user to the identity provider's organization when the flow has succeeded.
+//! `idp-add-organization-member`: adds the user to the identity provider's organizations when the flow has succeeded.
 //!
 //! The step is set up only if the provider belongs to an enabled organization, which the interpreter has checked.
 

@@ -68,7 +68,7 @@ fn is_offered(
     let Some(user) = signed_in else {
         return is_public || (!has_organizations && provider.organization_id.is_none());
     };
-    let is_member = provider.organization_id.as_ref().is_some_and(|id| user.membership(id).is_some());
+    let is_member = provider.organizations().any(|id| user.membership(id).is_some());
     user.federated_identities().any(|link| link.identity_provider == provider.alias)
         || (is_member
             && is_public

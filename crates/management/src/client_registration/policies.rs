@@ -2,7 +2,7 @@
 //!
 //! An unknown policy rejects every request that it applies to.
 
-use std::net::IpAddr;
+use std::{collections::BTreeSet, net::IpAddr};
 
 use keyraft_core::{
     Core, RealmView,
@@ -11,16 +11,24 @@ use keyraft_core::{
 use keyraft_model::{
     Attributes, Client, Component, HasSettings as _, saml_attribute, setting::registration_config,
 };
-use keyraft_realm::representation::{
-    client::ClientRepresentation,
-    input::{AttributesInput, List},
-    mapper::MapperRepresentation,
+use keyraft_realm::{
+    admin_protections,
+    mappers::pairwise,
+    representation::{
+        client::ClientRepresentation,
+        input::{AttributesInput, List},
+        mapper::MapperRepresentation,
+    },
 };
+use serde_json::Value;
 
 use super::RegistrationError;
-use crate::{AdministrationExt as _, clients::saml};
+use crate::{
+    AdministrationExt as _, admin_protections::require_mapper_types, clients::saml, mappers::replaced_mappers,
+};
 
 const POLICY: &str = "org.keycloak.services.clientregistration.policy.ClientRegistrationPolicy";
+const FORBIDDEN_MAPPER: &str = "ProtocolMapper type not allowed";
 
 fn of(realm: &RealmView, introduced: RegistrationAuth) -> impl Iterator<Item = &Component> {
     realm.components.iter().filter(move |component| {
@@ -88,6 +96,7 @@ pub(super) async fn check(
             "max-clients" | "registration-web-origins" => Ok(()),
             "consent-required" => consent(client, current),
             "scope" => full_scope(client, current),
+            "default-roles" => default_roles(realm, client, current),
             "client-disabled" => disabled(client, current),
             "allowed-client-templates" => scopes(realm, policy, client, current),
             "allowed-protocol-mappers" => mappers(policy, client, current),
@@ -101,7 +110,27 @@ pub(super) async fn check(
             return Err(RegistrationError::Forbidden(message));
         }
     }
+    check_mapper_types(actor, realm, client, current)?;
     check_url_name(core, realm, client, current).await
+}
+
+/// Applies the realm's admin protections to the mappers, whichever policies it has.
+fn check_mapper_types(
+    actor: &Actor,
+    realm: &RealmView,
+    client: &ClientRepresentation,
+    current: Option<&Client>,
+) -> Result<(), RegistrationError> {
+    let inputs = client.protocol_mappers.as_deref().filter(|_| admin_protections::are_on(realm));
+    let Some(inputs) = inputs else { return Ok(()) };
+    let mut before = current.map(|current| current.protocol_mappers.clone()).unwrap_or_default();
+    let mut after = replaced_mappers(&before, inputs)?;
+    // It stands for `subject_type`, and hides the user's id from the client.
+    for mappers in [&mut before, &mut after] {
+        mappers.retain(|mapper| mapper.protocol_mapper != pairwise::KIND);
+    }
+    require_mapper_types(actor, realm, &before, &after)
+        .map_err(|_| RegistrationError::Forbidden(FORBIDDEN_MAPPER.to_owned()))
 }
 
 /// Refuses the URL name of another client, whose IdP-initiated logins could otherwise go to the registrant.
@@ -157,6 +186,22 @@ fn full_scope(client: &mut ClientRepresentation, current: Option<&Client>) -> Ve
         }
         _ => Ok(()),
     }
+}
+
+/// Refuses to set or change which of the client's roles are default roles of the realm.
+fn default_roles(realm: &RealmView, client: &ClientRepresentation, current: Option<&Client>) -> Verdict {
+    let Some(Value::Array(names)) = client.extra.get("defaultRoles") else { return Ok(()) };
+    let wanted: Option<BTreeSet<_>> = names.iter().map(Value::as_str).collect();
+    let wanted = wanted.ok_or("Not permitted to set null defaultRoles")?;
+    let included = realm.roles.find(&realm.default_role).map_or(&[][..], |role| &role.composites);
+    let own = current.into_iter().flat_map(|current| realm.roles.of(Some(&current.id)));
+    let stored: BTreeSet<_> =
+        own.filter(|role| included.contains(&role.id)).map(|role| role.name.as_str()).collect();
+    // A response lists none, and a registrant sends that back. Registration never changes them.
+    if wanted.is_empty() || wanted == stored {
+        return Ok(());
+    }
+    Err(format!("Not permitted to {} defaultRoles", if current.is_some() { "modify" } else { "set" }))
 }
 
 /// Disables a new client until an administrator enables it.
@@ -217,7 +262,7 @@ fn mappers(policy: &Component, client: &ClientRepresentation, current: Option<&C
 
 /// Requires an existing mapper to be unchanged: the administrator approved its configuration, not its type.
 pub(super) fn unchanged(mapper: &MapperRepresentation, current: Option<&Client>) -> Verdict {
-    let forbidden = || "ProtocolMapper type not allowed".to_owned();
+    let forbidden = || FORBIDDEN_MAPPER.to_owned();
     let current = current.ok_or_else(forbidden)?;
     let name = mapper.name.as_deref().unwrap_or("null");
     let id = mapper.id.as_deref().ok_or_else(|| format!("Missing id for mapper named '{name}'"))?;

@@ -121,7 +121,7 @@ impl Administration<'_> {
         prefix: &str,
     ) -> Result<ClientKeys, Error> {
         actor.require(realm, Permission::ViewClients, AdminResource::Client(&client.id))?;
-        let may_read_secrets = self.has_all_permissions_of_client(realm, client, actor).await?;
+        let may_read_secrets = self.may_read_client_secrets(actor, realm, client).await?;
         let part = |suffix: &str| client.attribute(format!("{prefix}.{suffix}")).map(str::to_owned);
         Ok(ClientKeys {
             private_key: part(PRIVATE_KEY).map(|key| if may_read_secrets { key } else { MASKED.to_owned() }),

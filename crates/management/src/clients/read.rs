@@ -1,7 +1,7 @@
 //! Reads clients for an administrator.
 //!
 //! A client's credentials grant the permissions of its service account. To prevent privilege escalation, they are masked
-//! for a caller who lacks one of those permissions.
+//! for a caller who lacks one of those permissions and, with admin protections, for one who may only view the client.
 
 use std::sync::Arc;
 
@@ -88,7 +88,7 @@ impl Administration<'_> {
         client: &Client,
     ) -> Result<VisibleClient, Error> {
         actor.require(realm, Permission::ViewClients, AdminResource::Client(&client.id))?;
-        let may_read_secrets = self.has_all_permissions_of_client(realm, client, actor).await?;
+        let may_read_secrets = self.may_read_client_secrets(actor, realm, client).await?;
         let is_management = self.is_management(realm, &client.id).await?
             || keyraft_core::identity::fine_grained::schema::is_admin_permissions_client(realm, &client.id);
         Ok(VisibleClient { client: masked(client, may_read_secrets), is_management })

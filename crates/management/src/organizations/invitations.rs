@@ -16,14 +16,15 @@ use keyraft_core::{
     },
 };
 use keyraft_model::{
-    Conflict, DurationMs, EntityKind, Invitation, InvitationId, OperationType, Organization, OrganizationId,
-    ResourceType, User, UserId, text,
+    Client, Conflict, DurationMs, EntityKind, Invitation, InvitationId, OperationType, Organization,
+    OrganizationId, ResourceType, User, UserId, text,
 };
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid, user_profile::is_email};
 use keyraft_store::{
     invitations::{self, InvitationQuery},
     organizations, users,
 };
+use keyraft_wire::oauth::redirect_uri;
 use serde_json::json;
 
 use crate::{
@@ -41,6 +42,8 @@ pub struct InvitationInput {
     pub first_name: Option<String>,
     /// The last name.
     pub last_name: Option<String>,
+    /// The `clientId` of the application whose home URL the invitee arrives at (default: the account pages).
+    pub client_id: Option<String>,
 }
 
 /// An invitation that is not stored yet.
@@ -76,7 +79,8 @@ impl Administration<'_> {
         let first_name = input.first_name.as_deref();
         let last_name = input.last_name.as_deref();
         let email = input.email.as_deref().unwrap_or_default();
-        let draft = self.invitation_for(view, organization, email, first_name, last_name, None).await?;
+        let mut draft = self.invitation_for(view, organization, email, first_name, last_name, None).await?;
+        draft.invitation.client = input.client_id.clone().filter(|id| id != ACCOUNT);
         self.send_invitation(actor, view, organization, draft, Origin::Address, context).await
     }
 
@@ -132,8 +136,9 @@ impl Administration<'_> {
         let former = self.find_invitation(actor, view, &organization.id, id).await?;
         let first_name = former.first_name.as_deref();
         let last_name = former.last_name.as_deref();
-        let draft =
+        let mut draft =
             self.invitation_for(view, organization, &former.email, first_name, last_name, Some(id)).await?;
+        draft.invitation.client = former.client;
         self.send_invitation(actor, view, organization, draft, Origin::Resend(id), context).await
     }
 
@@ -196,6 +201,7 @@ impl Administration<'_> {
             email,
             first_name: trimmed(first_name),
             last_name: trimmed(last_name),
+            client: None,
             sent: now,
             expires: now.plus(lifespan),
         };
@@ -214,15 +220,21 @@ impl Administration<'_> {
     ) -> Result<Result<(), MailError>, Error> {
         let InvitationDraft { invitation, user } = draft;
         let issuer = issuer_of(actor)?;
-        let account = format!("{issuer}/account/");
-        let target = organization.redirect_url.as_deref().filter(|url| !url.is_empty()).unwrap_or(&account);
-        let token = ActionToken::invitation(issuer, &invitation, user.as_ref(), ACCOUNT, target);
+        let client_id = invitation.client.as_deref().unwrap_or(ACCOUNT);
+        let target = if invitation.client.is_some() {
+            self.home_url(view, client_id, issuer).await?
+        } else {
+            let own = organization.redirect_url.clone().filter(|url| !url.is_empty());
+            own.unwrap_or_else(|| format!("{issuer}/account/"))
+        };
+        let token = ActionToken::invitation(issuer, &invitation, user.as_ref(), client_id, &target);
         let key = token.sign(self, view).await?;
         let href = if user.is_some() {
             action_url(issuer, &key)
         } else {
             let registrations = format!("{issuer}/protocol/openid-connect/registrations");
-            format!("{registrations}?response_type=code&client_id={ACCOUNT}&token={key}")
+            let client_id = url::form_urlencoded::byte_serialize(client_id.as_bytes()).collect::<String>();
+            format!("{registrations}?response_type=code&client_id={client_id}&token={key}")
         };
         let link = EmailLink { href: &href, lifespan: invitation.expires.since(invitation.sent) };
         let content = EmailContent::Invitation(link, organization);
@@ -237,6 +249,19 @@ impl Administration<'_> {
         };
         let audit = audit_invitation(actor, view, OperationType::Action, &invitation, &subpath);
         self.save_invitation(&audit, view, &invitation, former).await.map(Ok)
+    }
+
+    /// Returns the home URL of the client that an invitation leads to.
+    async fn home_url(&self, view: &RealmView, client_id: &str, issuer: &str) -> Result<String, Error> {
+        let refused = |rule: &str| invalid("client_id", rule);
+        let found = self.client(view, client_id).await?.ok_or_else(|| refused("Client doesn't exist"))?;
+        if !found.client.enabled {
+            return Err(refused("Client is not enabled"));
+        }
+        let base = issuer.rsplit_once("/realms/").map_or(issuer, |(base, _)| base);
+        let Client { root_url, base_url, .. } = &found.client;
+        redirect_uri::home(root_url.as_deref(), base_url.as_deref(), base)
+            .ok_or_else(|| refused("Client has no home URL"))
     }
 
     /// Stores an invitation, and deletes the one that it replaces.

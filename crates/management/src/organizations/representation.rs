@@ -1,11 +1,20 @@
 //! Builds Keycloak's `OrganizationRepresentation`, for the admin API and for admin events.
 
+use keyraft_core::RealmView;
 use keyraft_model::Organization;
-use keyraft_realm::representation::organization::OrganizationRepresentation;
+use keyraft_realm::{
+    organization_index::routing_of, representation::organization::OrganizationRepresentation,
+};
 use serde_json::{Value, json};
 
 /// One organization, with its attributes unless `brief` is set.
-pub fn representation(organization: &Organization, brief: bool) -> Value {
+pub fn representation(view: &RealmView, organization: &Organization, brief: bool) -> Value {
     let form = if brief { OrganizationRepresentation::brief } else { OrganizationRepresentation::full };
-    json!(form(organization))
+    let mut shown = form(organization).with_routing(&routing_of(view, organization));
+    if view.follows_keycloak_26_8() {
+        for domain in shown.domains.iter_mut().flat_map(|domains| &mut domains.0) {
+            domain.auto_redirect.get_or_insert(false);
+        }
+    }
+    json!(shown)
 }

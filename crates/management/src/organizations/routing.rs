@@ -2,7 +2,6 @@
 
 use keyraft_core::{
     Error, RealmView,
-    broker::organizations::DOMAIN,
     identity::{
         actor::{Actor, AdminResource},
         audit::Audit,
@@ -10,14 +9,18 @@ use keyraft_core::{
 };
 use keyraft_model::{
     Conflict, EntityKind, IdentityProvider, OperationType, Organization, ProviderEntries,
+    organization_links::{ANY, AutoMembership, DOMAIN, DomainRoute, OrganizationLink},
     setting::broker_config::ORG_BROKER_REDIRECT_MODE_EMAIL_MATCHES as REDIRECT,
 };
 use keyraft_realm::{
     admin_roles::Permission,
-    representation::{input::Input as _, merge::invalid, organization::OrganizationRepresentation},
+    representation::{input::Input as _, organization::OrganizationRepresentation},
 };
 
-use super::check_new;
+use super::{
+    check_new,
+    links::{check_routes, needs_stated_link, require_linkable, require_linking},
+};
 use crate::{
     Administration,
     identity_providers::{self, IdentityProviderInput},
@@ -27,7 +30,7 @@ use crate::{
 /// The users of an organization whom its provider serves.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Routing<'a> {
-    /// One of the organization's domains, or [`keyraft_core::broker::organizations::ANY`].
+    /// One of the organization's domains, or [`ANY`].
     pub domain: Option<&'a str>,
     /// Whether an email address in that domain leads straight to the provider.
     pub redirects: bool,
@@ -38,38 +41,58 @@ pub struct Routing<'a> {
 pub enum HomeProvider<'a> {
     /// A provider to create.
     New(&'a IdentityProviderInput),
-    /// The alias of a provider that belongs to no organization.
+    /// The alias of one of the realm's providers.
     Stored(&'a str),
 }
 
 impl Routing<'_> {
-    /// Returns a provider as it is once linked.
+    /// Returns a provider as it is once linked. Its first organization manages the users whom it creates.
     fn linked(
         self,
+        actor: &Actor,
+        view: &RealmView,
         organization: &Organization,
         provider: &IdentityProvider,
     ) -> Result<IdentityProvider, Error> {
-        if provider.organization_id.is_some() {
-            return Err(invalid("", "The identity provider belongs to an organization already."));
-        }
+        let id = &organization.id;
+        require_linkable(actor, view, provider, id)?;
         identity_providers::check_domain(organization, self.domain)?;
-        let mut config = provider.config.clone().unwrap_or_default();
-        config.retain(|key, _| key != DOMAIN && key != REDIRECT.key);
+        let is_first = provider.organization_id.is_none();
+        let mut linked = provider.clone();
+        if is_first {
+            linked.forget_configured_domain();
+        }
+        if needs_stated_link(view, provider) {
+            let routes = self.routes(organization);
+            check_routes(view, organization, &provider.alias, &routes)?;
+            let membership = if is_first { AutoMembership::Managed } else { AutoMembership::Unmanaged };
+            linked.put_link(OrganizationLink { organization: id.clone(), membership, routes });
+            return Ok(linked);
+        }
+        let config = linked.config.get_or_insert_default();
         if let Some(domain) = self.domain {
             config.insert(DOMAIN.to_owned(), domain.to_owned());
             config.insert(REDIRECT.key.to_owned(), self.redirects.to_string());
         }
-        Ok(IdentityProvider {
-            organization_id: Some(organization.id.clone()),
-            config: Some(config),
-            ..provider.clone()
-        })
+        Ok(IdentityProvider { organization_id: Some(id.clone()), organization_links: Vec::new(), ..linked })
+    }
+
+    fn routes(self, organization: &Organization) -> Vec<DomainRoute> {
+        let names = organization.domains.iter().map(|domain| domain.name.as_str());
+        let served = names.filter(|name| self.domain.is_some_and(|domain| domain == ANY || domain == *name));
+        served.map(|name| DomainRoute { domain: name.to_owned(), redirects: self.redirects }).collect()
     }
 
     /// Links the provider as the transaction has read it, so that concurrent changes to it are kept.
-    fn apply(self, organization: &Organization, entries: &mut ProviderEntries) -> Result<(), Error> {
+    fn apply(
+        self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &Organization,
+        entries: &mut ProviderEntries,
+    ) -> Result<(), Error> {
         let stored = entries.providers.iter().next().ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
-        let linked = self.linked(organization, stored)?;
+        let linked = self.linked(actor, view, organization, stored)?;
         entries.providers.replace(|_| true, &linked);
         Ok(())
     }
@@ -79,7 +102,7 @@ impl Administration<'_> {
     /// Links a provider to an organization, and replaces its domain and redirect switch.
     ///
     /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`]; [`Error::Invalid`] if it is linked already, or for a foreign domain.
+    /// [`Error::Denied`], [`Error::NotFound`]; [`Error::Conflict`] if it is linked already; [`Error::Invalid`] for a foreign domain.
     pub async fn route_organization(
         &self,
         actor: &Actor,
@@ -88,9 +111,9 @@ impl Administration<'_> {
         alias: &str,
         routing: Routing<'_>,
     ) -> Result<(), Error> {
-        require_linking(actor, view, organization)?;
+        require_linking(actor, view, &organization.id)?;
         let audit = Box::pin(self.check_routing(actor, view, organization, alias, routing)).await?;
-        let link = &|entries: &mut ProviderEntries| routing.apply(organization, entries);
+        let link = &|entries: &mut ProviderEntries| routing.apply(actor, view, organization, entries);
         self.change_provider_of(Some(&organization.id), &audit, view, alias, link).await
     }
 
@@ -107,11 +130,11 @@ impl Administration<'_> {
         routing: Routing<'_>,
     ) -> Result<Organization, Error> {
         let (organization, audit) = check_new(actor, view, input)?;
-        require_linking(actor, view, &organization)?;
+        require_linking(actor, view, &organization.id)?;
         let (alias, new, of_provider) = match provider {
             HomeProvider::New(input) => {
                 let new = Box::pin(self.check_new_provider(actor, view, input)).await?;
-                let recorded = masked(&routing.linked(&organization, &new)?)?;
+                let recorded = masked(&routing.linked(actor, view, &organization, &new)?)?;
                 let audit = identity_providers::audit_creation(actor, view, &new.alias, &recorded);
                 (new.alias.clone(), Some(new), audit)
             }
@@ -127,7 +150,7 @@ impl Administration<'_> {
             if let Some(new) = &new {
                 identity_providers::insert(entries, new)?;
             }
-            routing.apply(stored, entries)
+            routing.apply(actor, view, stored, entries)
         };
         let audit = audit.and(of_provider);
         let written = self.write_audited(&audit, async |tx| {
@@ -153,24 +176,19 @@ impl Administration<'_> {
         routing: Routing<'_>,
     ) -> Result<Audit, Error> {
         let before = view.identity_provider(alias).ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
-        let after = routing.linked(organization, &before)?;
+        let after = routing.linked(actor, view, organization, &before)?;
         // Prevents locking out a more privileged user: a provider signs nobody in while its organization is disabled.
         self.require_control_of_linked_users(actor, view, alias).await?;
-        if [DOMAIN, REDIRECT.key].into_iter().all(|key| before.config(key) == after.config(key)) {
+        let has_routes = after.stated_link(&organization.id).is_some_and(|link| !link.routes.is_empty());
+        if !has_routes
+            && [DOMAIN, REDIRECT.key].into_iter().all(|key| before.config(key) == after.config(key))
+        {
             return Ok(Audit::default());
         }
         actor.require(view, Permission::ManageIdentityProviders, AdminResource::Realm)?;
         self.require_control_of_logins(actor, view, &after).await?;
         Ok(identity_providers::audit(actor, view, OperationType::Update, alias).input(&masked(&after)?))
     }
-}
-
-fn require_linking(actor: &Actor, view: &RealmView, organization: &Organization) -> Result<(), Error> {
-    actor.require(
-        view,
-        Permission::ManageOrganizationIdentityProviders,
-        AdminResource::Organization(&organization.id),
-    )
 }
 
 /// The representation of a provider for its admin event.

@@ -85,6 +85,10 @@ const DEFAULT_ATTRIBUTES: [(&str, &str); 7] = [
     (realm_attribute::CIBA_INTERVAL.key, "5"),
 ];
 
+/// The attributes that an update keeps if it omits them: Keycloak has no such switches, so its tools do not send them.
+pub(super) const KEPT_ATTRIBUTES: [&str; 2] =
+    [realm_attribute::ADMIN_PROTECTIONS.key, realm_attribute::KEYCLOAK_RELEASE.key];
+
 /// Applies an update to a stored realm.
 ///
 /// # Errors
@@ -215,7 +219,10 @@ fn normalize_policies(fields: &mut JsonObject, input: &RealmInput) {
 /// that are backed by attributes follow them.
 fn update_attributes(realm: &mut Realm, input: &RealmInput) -> Result<(), Error> {
     if let Some(attributes) = &input.attributes {
-        realm.attributes = attributes.to_attributes();
+        let before = std::mem::replace(&mut realm.attributes, attributes.to_attributes());
+        for name in KEPT_ATTRIBUTES.into_iter().filter(|name| !attributes.0.contains_key(*name)) {
+            realm.attributes.extend(before.get(name).map(|value| (name.to_owned(), value.clone())));
+        }
         // Tools replay exports as updates. These would put the secrets of endpoints into the realm's representation.
         realm.attributes.retain(|name, _| keyraft_realm::endpoints::attributes::prefix_of(name).is_none());
         realm.attributes.retain(|name, _| !name.starts_with(keyraft_model::ScimToken::ATTRIBUTE_PREFIX));

@@ -243,8 +243,12 @@ declare!(
             .within(0, 65_535);
     pub const DO_NOT_STORE_USERS: Setting<bool> =
         Setting::flag("doNotStoreUsers", "Do not store users").trimmed();
-    pub const STORE_TOKEN_IN_SESSION: Setting<bool> =
-        Setting::flag("storeTokenInSession", "Store tokens in the session").trimmed();
+    pub const STORE_TOKEN_IN_SESSION: Setting<bool> = Setting::flag(
+        "storeTokenInSession",
+        "Store tokens in the session",
+    )
+    .help("Token exchange and the brokering API v2 find them there. By default, only SAML's are not stored.")
+    .trimmed();
     pub const EXCHANGE_AUDIENCES: Setting =
         Setting::text("keyraft.exchangeAudiences", "Audiences of exchanged tokens")
             .help("Token exchange then accepts only JWTs for one of these. Separate them with commas.")

@@ -20,6 +20,8 @@ declare!(
         .kind(SettingKind::Group)
         .refers_to(ReferenceTarget::Group, ReferenceEffect::Grants);
     pub const GROUP_TYPE: Setting = Setting::text("groupType", "Group Type");
+    pub const ORGANIZATION_ID: Setting = Setting::text("orgId", "Organization id")
+        .help("The organization whose group is meant. If it is empty, that is the provider's first.");
     pub const CLAIM: Setting = Setting::text("claim", "Claim");
     pub const CLAIM_VALUE: Setting = Setting::text("claim.value", "Claim Value");
     pub const USER_ATTRIBUTE: Setting =

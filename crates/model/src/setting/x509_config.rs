@@ -156,6 +156,9 @@ declare!(
              truststore. This is useful when behind a non-validating proxy or when the number of allowed \
              certificate chains would be too large for mutual SSL negotiation.",
         );
+    pub const CA_SUBJECTS: Setting = Setting::text("x509-cert-auth.casubjectdn", "Subjects of the root CAs")
+        .help("The certificate's path must end at a trusted CA with one of these names. If empty, any trusted CA will do.")
+        .kind(SettingKind::MultivaluedString);
     pub const POLICIES: Setting =
         Setting::text("x509-cert-auth.certificate-policy", "Validate Certificate Policy").help(
             "Validates the certificate policies of the certificate's key using certificate's Policy \

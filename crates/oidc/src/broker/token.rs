@@ -1,4 +1,4 @@
-//! `/realms/{realm}/broker/{alias}/token`: returns the stored tokens of an identity provider to the user's client.
+//! `GET /realms/{realm}/broker/{alias}/token`, version 1 of the brokering API: returns the stored tokens of an identity provider to the user's client.
 
 use axum::{
     extract::{Path, State},
@@ -8,7 +8,6 @@ use http::{Method, StatusCode, Uri, header};
 use keyraft_core::broker::{BrokerTokenError, exchange::Tokens, links, saml};
 use keyraft_model::{Event, EventError, EventType, PageError};
 use keyraft_web::Query;
-use keyraft_wire::oauth::ErrorCode;
 use serde_json::{Value, json};
 
 use super::ProviderPath;
@@ -49,6 +48,9 @@ pub(crate) async fn get(
         return ErrorResponse::https_required().into_response();
     }
     let cors = Cors::public(&req);
+    if oidc.core.features().brokering_api_v2 {
+        return cors.open(message(StatusCode::BAD_REQUEST, super::token_v2::NOT_ENABLED));
+    }
     let bearer = match bearer::bearer_or_holder(&oidc, &req.origin, &req.headers, &method, uri.path()).await {
         Ok(bearer) if bearer.realm.id == req.realm.id && bearer.restrictions.allows(BROKER) => bearer,
         Ok(_) | Err(BearerError::Unauthorized) => {
@@ -96,13 +98,6 @@ pub(crate) async fn get(
         }
     };
     cors.open(no_store(response))
-}
-
-/// `POST`: refuses version 2 of the API, as Keycloak does unless that feature is enabled.
-pub(crate) async fn post(req: RealmRequest) -> Response {
-    let refusal =
-        ErrorResponse::bad_request(ErrorCode::InvalidRequest, "Identity Brokering API feature not enabled");
-    Cors::new(&req).open(refusal.into_response())
 }
 
 async fn retrieve(oidc: &Oidc, bearer: &Bearer, alias: &str) -> Result<Tokens, TokenError> {

@@ -137,11 +137,22 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     };
     // The scope of an offline token is not narrowed, as in Keycloak.
     restrictions.scope = narrowed.filter(|_| kind == SessionKind::Online).map(str::to_owned);
+    // Keycloak's refresh token of an RPT omits `openid`, although its client session has it.
+    let held =
+        session.clients.get(&cx.client.client.id).filter(|_| token.claims.contains_key("authorization"));
+    let scope =
+        if held.is_some_and(|held| scope::is_openid(Some(&held.scope))) && !scope::is_openid(Some(scope)) {
+            format!("openid {scope}")
+        } else {
+            scope.to_owned()
+        };
     Ok(Authorization {
+        // A refresh token has one only through the mapper for older adapters, which expect it in every token.
+        nonce: token.text("nonce").map(str::to_owned),
         rotation,
         pending_rotation,
         restrictions,
-        ..Authorization::new(GrantType::RefreshToken, user, scope.to_owned(), Some(session), now)
+        ..Authorization::new(GrantType::RefreshToken, user, scope, Some(session), now)
     })
 }
 

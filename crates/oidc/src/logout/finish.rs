@@ -30,10 +30,12 @@ impl LogoutContext<'_> {
                 .with_some("state", request.state.as_deref())
                 .to_url(uri, ResponseMode::Query)
         });
+        let allows_initiating_idp = !self.req.realm.settings.follows_keycloak_26_8()
+            || self.oidc.core.operator_settings().allows_initiating_idp;
         let mut sequence = Sequence::new(LogoutInitiator::Link {
             client_id: request.client.as_ref().map(|client| client.client.client_id.clone()),
             next,
-            initiating_idp: request.initiating_idp.clone(),
+            initiating_idp: request.initiating_idp.clone().filter(|_| allows_initiating_idp),
         });
         let session = match &sid {
             Some(sid) => self.oidc.core.sessions.find(&self.req.realm, sid, SessionKind::Online).await?,

@@ -1,7 +1,8 @@
 //! The mappers that name the recipients of a token: its audience and its web origins.
 
 use keyraft_model::ProtocolMapper;
-use keyraft_wire::oidc::claims::Claims;
+use keyraft_realm::admin_protections;
+use keyraft_wire::oidc::claims::{ClaimText, Claims};
 
 use super::{Draft, Phase, Rule, Targets};
 
@@ -9,11 +10,20 @@ pub(super) struct Audience(pub(super) String);
 
 impl Rule for Audience {
     fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
-        add(token.claims, &self.0);
+        add(token.claims, self.0.as_str());
     }
 
     fn audience(&self) -> Option<&str> {
         Some(&self.0)
+    }
+}
+
+/// Adds the audience that the admin API requires in a realm with admin protections.
+pub(super) struct AdminApi;
+
+impl Rule for AdminApi {
+    fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
+        add(token.claims, admin_protections::audience(token.context.issuer));
     }
 }
 
@@ -51,8 +61,9 @@ impl Rule for AllowedOrigins {
     }
 }
 
-fn add<'a>(claims: &mut Claims<'a>, audience: &'a str) {
-    if !claims.aud.iter().any(|known| known == audience) {
-        claims.aud.push(audience.into());
+fn add<'a>(claims: &mut Claims<'a>, audience: impl Into<ClaimText<'a>>) {
+    let audience = audience.into();
+    if !claims.aud.contains(&audience) {
+        claims.aud.push(audience);
     }
 }

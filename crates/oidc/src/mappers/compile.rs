@@ -21,6 +21,7 @@ pub(super) fn rule(stored: &ProtocolMapper) -> Option<Box<dyn Rule>> {
     Some(match kind {
         M::Acr => Box::new(session::Acr),
         M::Address => Box::new(user::Address::read(stored)),
+        M::AdminApiAudience => Box::new(audience::AdminApi),
         M::AllowedOrigins => Box::new(audience::AllowedOrigins),
         M::Amr => Box::new(session::Amr),
         M::Audience => Box::new(audience::Audience(

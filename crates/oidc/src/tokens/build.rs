@@ -100,12 +100,21 @@ impl<'a> TokenBuilder<'a> {
             if claims.sid.is_none() && crate::grants::is_exchange(kind.grant) {
                 claims.sub = Some(self.context.user.user.id.as_str().into());
             }
+            self.add_actor(claims);
         })
+    }
+
+    /// Runs after the mappers, so that none can hide an impersonation.
+    fn add_actor(&self, claims: &mut Claims<'a>) {
+        if let Some(actor) = self.context.actor() {
+            claims.other.put("act", actor);
+        }
     }
 
     /// Builds an ID token that is bound to the accompanying values.
     pub fn id_token(&self, id: String, hashes: Hashes, end: UnixMs) -> Mapped<'a> {
-        mappers::apply(&self.context, Target::IdToken, self.detached_signature(id, hashes, end))
+        let claims = self.detached_signature(id, hashes, end);
+        mappers::apply(&self.context, Target::IdToken, claims).adjust(|claims| self.add_actor(claims))
     }
 
     /// Builds an ID token as a detached signature, with no user claims except `sub` (Financial-grade API part 2 section

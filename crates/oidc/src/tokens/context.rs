@@ -5,7 +5,7 @@ use keyraft_core::{ClientView, RealmView, UserRecord};
 use keyraft_model::{Organization, UnixMs};
 use keyraft_wire::oauth::{RedirectUris, redirect_uri};
 use keyraft_wire::oidc::claim_order;
-use keyraft_wire::oidc::claims::ClaimText;
+use keyraft_wire::oidc::claims::{Claim, ClaimObject, ClaimText};
 
 use super::GrantedScopes;
 use crate::mappers::{Access, Mapper};
@@ -37,7 +37,7 @@ pub struct TokenContext<'a> {
     pub session_notes: &'a SessionNotes,
     /// The level of authentication at this client.
     pub acr: Option<&'a str>,
-    /// `nonce` of the authorization request; only the first tokens after it carry it.
+    /// `nonce` of the authorization request; later tokens carry it only if the refresh token does.
     pub nonce: Option<&'a str>,
     /// The client session's note of the `claims` parameter.
     pub requested_claims: Option<&'a str>,
@@ -46,6 +46,17 @@ pub struct TokenContext<'a> {
 }
 
 impl<'a> TokenContext<'a> {
+    /// The `act` claim of an impersonated session, which names the administrator (RFC 8693 section 4.1).
+    pub(crate) fn actor(&self) -> Option<Claim<'a>> {
+        let note = |name: &str| self.session_notes.get(name).map(|text| Claim::Text(text.as_str().into()));
+        let mut actor = ClaimObject::default();
+        actor.put("sub", note("IMPERSONATOR_ID")?);
+        if let Some(username) = note("IMPERSONATOR_USERNAME") {
+            actor.put("preferred_username", username);
+        }
+        Some(Claim::Object(actor))
+    }
+
     /// The origins whose scripts may call the client's endpoints.
     pub fn web_origins(&self) -> Vec<ClaimText<'a>> {
         web_origins(self.client, self.base_url)

@@ -1,6 +1,9 @@
 //! Keycloak's `OrganizationRepresentation`.
 
-use keyraft_model::{Domain, IdentityProvider, JsonObject, Organization, OrganizationId, User};
+use keyraft_model::{
+    Domain, IdentityProvider, JsonObject, Organization, OrganizationId, User,
+    organization_links::AutoMembership,
+};
 use serde::{Serialize, Serializer};
 
 use super::{
@@ -8,6 +11,7 @@ use super::{
     input::{Input, List, MultiAttributesInput},
     without_internal_fields,
 };
+use crate::organization_index::RoutedDomain;
 
 /// The fields that list other entities. The admin API changes them through endpoints of their own.
 ///
@@ -68,6 +72,18 @@ impl OrganizationRepresentation {
         Self { attributes: Some(organization.attributes.clone().into()), ..Self::brief(organization) }
     }
 
+    /// Names the provider of each domain that has one.
+    #[must_use]
+    pub fn with_routing(mut self, routing: &[RoutedDomain]) -> Self {
+        for domain in self.domains.iter_mut().flat_map(|domains| &mut domains.0) {
+            if let Some(routed) = routing.iter().find(|one| domain.name.as_ref() == Some(&one.route.domain)) {
+                domain.identity_provider_alias = Some(routed.alias.clone());
+                domain.auto_redirect = Some(routed.route.redirects);
+            }
+        }
+        self
+    }
+
     /// Returns the form of a realm file, without its [`RELATIONS`].
     pub fn exported(organization: &Organization) -> Self {
         Self { extra: without_internal_fields(organization.extra.clone()), ..Self::full(organization) }
@@ -82,12 +98,94 @@ crate::representation! {
         pub name: Option<String>,
         /// Whether its ownership is verified (default: false).
         pub verified: Option<bool>,
+        /// The alias of the organization's provider that serves it.
+        pub identity_provider_alias: Option<String>,
+        /// Whether an email address in it leads straight to that provider (default: false).
+        pub auto_redirect: Option<bool>,
     }
 }
 
 impl From<&Domain> for DomainRepresentation {
     fn from(domain: &Domain) -> Self {
-        Self { name: Some(domain.name.clone()), verified: Some(domain.verified) }
+        Self { name: Some(domain.name.clone()), verified: Some(domain.verified), ..Self::default() }
+    }
+}
+
+impl DomainRepresentation {
+    /// Whether it has the form of Keycloak 26.8. In that of 26.7, it says nothing about a provider.
+    pub fn states_routing(&self) -> bool {
+        self.identity_provider_alias.is_some() || self.auto_redirect.is_some()
+    }
+}
+
+crate::representation! {
+    /// The link between an identity provider and an organization.
+    #[derive(Debug)]
+    pub struct LinkRepresentation {
+        /// The organization's id.
+        pub organization_id: Option<String>,
+        /// Whether a first login makes the user a member (default: true).
+        pub auto_membership: Option<bool>,
+        /// The name of that member's [`MembershipType`] (default: `UNMANAGED`).
+        pub membership_type: Option<String>,
+    }
+}
+
+impl Input for LinkRepresentation {
+    const CLASS: &'static str = "OrganizationIdentityProviderLinkRepresentation";
+}
+
+impl LinkRepresentation {
+    /// The field of a provider's representation that lists its links.
+    pub const LIST: &str = "organizationLinks";
+
+    /// Represents a link.
+    pub fn new(organization: &OrganizationId, membership: AutoMembership) -> Self {
+        let kind = if membership == AutoMembership::Managed {
+            MembershipType::Managed
+        } else {
+            MembershipType::Unmanaged
+        };
+        Self {
+            organization_id: Some(organization.to_string()),
+            auto_membership: Some(membership != AutoMembership::Off),
+            membership_type: Some(kind.as_str().to_owned()),
+        }
+    }
+
+    /// Represents all links of a provider.
+    pub fn all_of(provider: &IdentityProvider) -> Vec<Self> {
+        provider.organizations().map(|id| Self::new(id, provider.auto_membership(id))).collect()
+    }
+
+    /// Returns what a realm file states about a link: in the organization's list of providers, or else in the provider.
+    pub fn in_file(
+        organization: &str,
+        nested: Option<&LinkedProvider>,
+        of_provider: Option<&Self>,
+    ) -> Option<Self> {
+        let links = nested.and_then(|nested| nested.organization_links.as_deref()).unwrap_or_default();
+        // A copy of a realm may have given the organization another id.
+        let own =
+            links.iter().find(|link| link.organization_id.as_deref() == Some(organization)).or(links.first());
+        let has_rules = |link: &&Self| link.auto_membership.is_some() || link.membership_type.is_some();
+        own.filter(has_rules).or(of_provider).or(own).cloned()
+    }
+
+    /// Returns the membership that the link gives.
+    ///
+    /// # Errors
+    /// Keycloak's message for an unknown type, or for one that contradicts `autoMembership`.
+    pub fn membership(&self) -> Result<AutoMembership, String> {
+        let kind = self.membership_type.as_deref().map(MembershipType::parse).transpose()?;
+        match (self.auto_membership.unwrap_or(true), kind == Some(MembershipType::Managed)) {
+            (true, true) => Ok(AutoMembership::Managed),
+            (true, false) => Ok(AutoMembership::Unmanaged),
+            (false, false) => Ok(AutoMembership::Off),
+            (false, true) => {
+                Err("Auto-membership must be enabled when membership type is MANAGED".to_owned())
+            }
+        }
     }
 }
 
@@ -121,6 +219,8 @@ crate::representation! {
         pub alias: Option<String>,
         /// Whether the provider is enabled.
         pub enabled: Option<bool>,
+        /// The link to this organization, in the form of Keycloak 26.8.
+        pub organization_links: Option<List<LinkRepresentation>>,
         /// Empty in an export, and ignored: the configuration is in the realm's list of providers.
         pub config: Option<JsonObject>,
         ..extra,
@@ -152,6 +252,15 @@ pub enum MembershipType {
 impl MembershipType {
     /// Both types.
     pub const ALL: [Self; 2] = [Self::Managed, Self::Unmanaged];
+
+    /// Reads Keycloak's name.
+    ///
+    /// # Errors
+    /// Keycloak's message.
+    pub fn parse(name: &str) -> Result<Self, String> {
+        let known = Self::ALL.into_iter().find(|known| known.as_str() == name);
+        known.ok_or_else(|| format!("Invalid membership type: {name}"))
+    }
 
     /// Returns the type of a member's membership.
     pub fn of_member(user: &User, organization_id: &OrganizationId) -> Self {

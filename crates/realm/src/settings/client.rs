@@ -7,11 +7,6 @@ use super::{
 
 /// Those that do not run. An attribute that Keycloak does not read is stored and has no effect, as in Keycloak.
 pub const ATTRIBUTES: &[UnsupportedSettings] = &[
-    UnsupportedSettings::refuses(
-        &["external.token.enabled"],
-        IfTrue,
-        "it gets no tokens of identity providers",
-    ),
     UnsupportedSettings::refuses(&["oid4vci.enabled"], IfTrue, "it gets no verifiable credentials"),
     UnsupportedSettings::refuses(
         &["allow.oidc.params.in.redirect.uris"],
@@ -24,7 +19,7 @@ pub const ATTRIBUTES: &[UnsupportedSettings] = &[
         "the client policy decides about rotation, and an expired secret is refused",
     ),
     UnsupportedSettings::harmless(
-        &["external.token.idp", "oid4vci.attester_trust_idps"],
+        &["oid4vci.attester_trust_idps"],
         Never,
         "applies only to a grant or an endpoint that is refused",
     ),

@@ -25,6 +25,7 @@ pub type MapperType = ProviderDescriptor<MapperProtocol>;
 pub enum OidcMapper {
     Acr,
     Address,
+    AdminApiAudience,
     AllowedOrigins,
     Amr,
     Audience,
@@ -316,6 +317,9 @@ pub const MAPPERS: &[MapperType] = &[
     oidc("oidc-audience-resolve-mapper", O::AudienceResolve, ACCESS_TOKENS)
         .name("Audience resolve")
         .help("Adds each client whose roles the token has to the aud claim."),
+    oidc(crate::admin_protections::MAPPER, O::AdminApiAudience, ACCESS_TOKENS)
+        .name("Admin API audience")
+        .help("Adds the URL of the realm's admin API to the aud claim."),
     oidc("oidc-allowed-origins-mapper", O::AllowedOrigins, ACCESS_TOKENS)
         .name("Allowed web origins")
         .help("Writes the client's web origins."),

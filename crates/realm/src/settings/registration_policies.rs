@@ -33,4 +33,6 @@ pub const POLICIES: &[ProviderDescriptor] = &[
             registration_config::CLIENT_URIS_MUST_MATCH
         ]),
     ProviderDescriptor::new("consent-required").help("A new client asks people for their consent"),
+    ProviderDescriptor::new("default-roles")
+        .help("A client may not make its roles default roles of the realm"),
 ];

@@ -8,15 +8,19 @@ use std::{
 use keyraft_core::Error;
 use keyraft_management::identity_providers;
 use keyraft_model::{
-    Component, Group, GroupId, JsonObject, ListKey, Organization, OrganizationId, Role, Secrets as _, User,
-    component::KEY_PROVIDER, secrets::mask,
+    Component, Group, GroupId, IdentityProvider, JsonObject, ListKey, Organization, OrganizationId, Role,
+    Secrets as _, User, component::KEY_PROVIDER, secrets::mask,
 };
 use keyraft_realm::{
     key_providers::java_keystore,
+    organization_index::routing,
     representation::{
         group::GroupRepresentation,
         input::List,
-        organization::{MemberRepresentation, MembershipType, OrganizationRepresentation},
+        organization::{
+            LinkRepresentation, LinkedProvider, MemberRepresentation, MembershipType,
+            OrganizationRepresentation,
+        },
         role::RoleRepresentation,
     },
 };
@@ -50,8 +54,12 @@ pub(super) fn settings(data: &RealmData, options: ExportOptions) -> Result<JsonO
         realm.visit_secrets(&mut |_, text| mask(text));
     }
     realm.identity_providers.edit(|idp| {
-        // An export lists the link under the organization.
-        idp.organization_id = None;
+        // A partial export has no organizations.
+        if !is_masked && !idp.stated_links().is_empty() {
+            idp.extra.insert(LinkRepresentation::LIST.to_owned(), json!(LinkRepresentation::all_of(idp)));
+        }
+        // The form of Keycloak 26.7 has the link only under the organization.
+        idp.set_links(Vec::new());
         let types = json!(identity_providers::types(idp));
         idp.extra.entry("types").or_insert(types);
     });
@@ -91,7 +99,16 @@ pub(super) fn organizations(data: &RealmData, labels: &Labels<'_>, with_members:
         let mut providers: Vec<_> =
             data.parts.realm.identity_providers.with(ListKey::Organization, id.as_str()).collect();
         providers.sort_by_key(|provider| &provider.alias);
-        shown.identity_providers = List::from_iter(providers).non_empty();
+        let linked = |provider: &&IdentityProvider| LinkedProvider {
+            organization_links: provider
+                .stated_link(id)
+                .map(|link| List(vec![LinkRepresentation::new(id, link.membership)])),
+            ..LinkedProvider::from(*provider)
+        };
+        shown.identity_providers = providers.iter().map(linked).collect::<List<_>>().non_empty();
+        // A domain in a provider's configuration is exported there.
+        let stated = providers.into_iter().filter(|provider| provider.configured_domain(id).is_none());
+        shown = shown.with_routing(&routing(organization, stated));
         shown.groups = children(&tree, labels, Some(id.as_str()), 0).non_empty();
         json!(shown)
     };

@@ -23,13 +23,14 @@ const OWN_KEYS: &str = "keyraft.";
 const OWN_PROVIDERS: &str = "keyraft-";
 
 /// The starts of the keys whose loss admits nobody.
-const HARMLESS: [&str; 17] = [
+const HARMLESS: [&str; 18] = [
     keyraft_model::ScimToken::ATTRIBUTE_PREFIX,
     branding::PREFIX,
     broker_config::APP_IDS.key,
     broker_config::TRUST_USERNAME.key,
     client_attribute::INITIATE_LOGIN_URI,
     key_config::PASSIVE_SINCE.key,
+    realm_attribute::KEYCLOAK_RELEASE.key,
     realm_attribute::OFFER_PASSKEY.key,
     realm_attribute::SECOND_FACTOR_PROVIDERS,
     saml_attribute::CONSUMER_SERVICES.key,
@@ -45,13 +46,17 @@ const HARMLESS: [&str; 17] = [
 ];
 
 /// The effect of losing the keys that start alike. A key that lacks [`OWN_KEYS`] is reported only if it is here.
-const EFFECTS: [(&str, &str); 11] = [
+const EFFECTS: [(&str, &str); 12] = [
     ("keyraft.access.", "it admits every user"),
     (client_attribute::SECOND_FACTOR, "it requires no second factor"),
     (client_attribute::DEFAULT_MAX_AGE.key, "it accepts a sign-in of any age"),
     (client_attribute::FORWARD_AUTH_ENABLED.key, "it has no forward authentication"),
     (directory_config::REFERRAL_URLS.key, "it follows referrals to any server"),
     (realm_attribute::ABUSE_LIMITS_PREFIX, "it has no abuse limits"),
+    (
+        realm_attribute::ADMIN_PROTECTIONS.key,
+        "before 26.8.2, its admin API takes the tokens of any application",
+    ),
     (realm_attribute::ROTATE_SIGNING_KEYS_AFTER_DAYS.key, "it rotates no keys"),
     (saml_attribute::VERIFY_SIGNATURES.key, "it verifies no optional signature"),
     (

@@ -126,7 +126,13 @@ fn without_a_new_key(data: &RealmData) -> Vec<String> {
     // Release 0.2.0 reads this key only in a flow's step.
     let hook =
         data.parts.realm.attributes.get(realm_attribute::LOGIN_HOOK.key).filter(|name| !name.is_empty());
-    let losses: [(&str, Vec<String>); 3] = [
+    let providers = data.parts.realm.identity_providers.iter();
+    let linked = providers.filter(|provider| !provider.stated_links().is_empty());
+    let losses: [(&str, Vec<String>); 4] = [
+        (
+            "makes every new user of a provider a managed member of its first organization, and redirects no domain to it",
+            linked.map(|provider| provider.alias.clone()).collect(),
+        ),
         (
             "does not guard a workflow whose roles or groups give admin access",
             guarded.map(|it| it.name.clone()).collect(),

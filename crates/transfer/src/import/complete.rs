@@ -5,8 +5,12 @@
 //! `registration-profile-action`.
 
 use keyraft_core::Error;
-use keyraft_model::JsonObject;
+use keyraft_model::{
+    JsonObject,
+    realm_attribute::{ADMIN_PROTECTIONS, KEYCLOAK_26_8, KEYCLOAK_RELEASE},
+};
 use keyraft_realm::settings::aliases;
+use keyraft_store::keycloak::KeycloakRelease;
 use serde_json::Value;
 
 use crate::{
@@ -29,6 +33,8 @@ pub use version::{KeycloakVersion, NotAVersion};
 pub struct Completion {
     /// Whether the realm has no key providers, so that keys must be generated.
     pub(super) lacks_keys: bool,
+    /// Whether the realm gets admin protections, although its file lacks their client scope.
+    pub(super) gains_admin_scope: bool,
     /// Realm attributes that contradict the field that they stand for.
     pub(super) contradicting: Vec<String>,
     /// Values that were replaced or have no effect.
@@ -50,6 +56,16 @@ pub fn realm(representation: &mut Representation) -> Result<Completion, Error> {
     let version = stated.and_then(|stated| stated.parse::<KeycloakVersion>().ok());
     if let (Some(stated), None) = (stated, version) {
         completion.ignored.push(format!("keycloakVersion {stated:?} is not a version; nothing was migrated"));
+    }
+    if let Some(version) = version.filter(|version| version.is_unknown()) {
+        completion.ignored.push(format!(
+            "keycloakVersion {version} is newer than {}, the last release that Keyraft knows; a protection that it \
+             added may be missing, so review every unknown field",
+            KeycloakRelease::NEWEST
+        ));
+    }
+    if version.is_some_and(|version| version >= KeycloakVersion::V26_8) {
+        completion.gains_admin_scope = follow_26_8(representation);
     }
     legacy::convert(representation);
     completion.migrated = convert_stored(representation);
@@ -74,6 +90,16 @@ pub fn realm(representation: &mut Representation) -> Result<Completion, Error> {
         edit::set(representation, "keycloakVersion", crate::export::VERSION);
     }
     Ok(completion)
+}
+
+/// Switches on what a realm had in Keycloak 26.8, unless the file has these attributes. Returns whether that requires a
+/// client scope that the file lacks, as those of 26.8.0 and 26.8.1 do.
+fn follow_26_8(representation: &mut Representation) -> bool {
+    let mut scopes = representation.get("clientScopes").and_then(Value::as_array).into_iter().flatten();
+    let has_scope = scopes.any(|scope| scope["name"] == keyraft_realm::admin_protections::SCOPE);
+    let attributes = edit::object(representation, "attributes");
+    attributes.entry(KEYCLOAK_RELEASE.key).or_insert_with(|| KEYCLOAK_26_8.into());
+    *attributes.entry(ADMIN_PROTECTIONS.key).or_insert_with(|| "true".into()) == "true" && !has_scope
 }
 
 /// Migrates the export of a realm that was stored unmigrated, and returns a line for each change.

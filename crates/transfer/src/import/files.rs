@@ -112,6 +112,7 @@ fn sources(
         let realm = sources.iter_mut().find(|realm| realm.name() == Some(name));
         let realm = realm
             .ok_or_else(|| of_file(&path, &format!("there is no file of the realm {name:?} beside it")))?;
+        realm.users_files.push(path.clone());
         for document in documents(&path, progress)? {
             realm.append_users(&Arc::new(document), placeholders.as_ref())?;
         }

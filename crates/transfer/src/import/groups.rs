@@ -27,7 +27,7 @@ pub(super) fn tree(
     organization_id: Option<&OrganizationId>,
     names: &mut Names,
 ) -> Result<Vec<Group>, Error> {
-    let mut groups = Vec::new();
+    let mut groups = Vec::<Group>::new();
     let root = organization_id.map(|id| (GroupId::from(id.as_str()), String::new()));
     let mut open = numbered(top, path, root.as_ref(), 0);
     open.reverse();
@@ -55,8 +55,15 @@ pub(super) fn tree(
         let known_as = declared_path
             .filter(|declared_path| declared_path.replace("~/", "/") == place)
             .unwrap_or_else(|| place.clone());
-        if organization_id.is_none() && names.groups.insert(known_as, group.id.clone()).is_some() {
-            return Err(invalid_at(&path, &format!("the group {place:?} is duplicated")));
+        if organization_id.is_none()
+            && let Some(other) = names.groups.insert(known_as.clone(), group.id.clone())
+        {
+            // `a/b` has the path of `b` below `a`.
+            let is_twin = |one: &Group| one.parent == group.parent && one.name == group.name;
+            if groups.iter().any(is_twin) || groups.iter().all(|one| one.id != other) {
+                return Err(invalid_at(&path, &format!("the group {place:?} is duplicated")));
+            }
+            names.ambiguous_groups.insert(known_as);
         }
         let below = (group.id.clone(), place);
         open.extend(

@@ -44,11 +44,13 @@ pub(super) struct MaskedLine {
     /// The top-level list and the name of the entity that has the secret.
     pub(super) owner: Option<(&'static str, String)>,
     pub(super) text: String,
+    /// Whether nothing signs in with the secret.
+    pub(super) is_idle: bool,
 }
 
 /// Handles the masked secrets of a realm or a partial import, and returns a line about each.
 pub(super) fn in_realm(realm: &mut JsonObject, treatment: MaskedSecrets) -> Vec<MaskedLine> {
-    let mut found = Found { treatment, owner: None, lines: Vec::new() };
+    let mut found = Found { treatment, owner: None, is_idle: false, lines: Vec::new() };
     found.in_map(realm, "smtpServer", "$", |name| Realm::SMTP_SECRETS.contains(&name));
     if realm.get("privateKey").and_then(Value::as_str).is_some_and(is_placeholder) {
         realm.shift_remove("privateKey");
@@ -57,7 +59,10 @@ pub(super) fn in_realm(realm: &mut JsonObject, treatment: MaskedSecrets) -> Vec<
     for (list, key) in [("clients", "clientId"), ("applications", "name"), ("oauthClients", "name")] {
         for (path, client) in named(realm.get_mut(list), &format!("$.{list}"), key) {
             found.enter(list, client, key);
-            found.in_fields(client, &path, |name| matches!(name, "secret" | "registrationAccessToken"));
+            found.is_idle = !signs_in_with_secret(client);
+            found.in_fields(client, &path, |name| name == "secret");
+            found.is_idle = client.get("enabled") == Some(&Value::Bool(false));
+            found.in_fields(client, &path, |name| name == "registrationAccessToken");
             found.in_map(client, "attributes", &path, Client::is_secret_attribute);
         }
     }
@@ -69,10 +74,11 @@ pub(super) fn in_realm(realm: &mut JsonObject, treatment: MaskedSecrets) -> Vec<
     ] {
         for (path, provider) in named(realm.get_mut(list), &format!("$.{list}"), key) {
             found.enter(list, provider, key);
+            found.is_idle = provider.get("enabled") == Some(&Value::Bool(false));
             found.in_map(provider, "config", &path, |_| true);
         }
     }
-    found.owner = None;
+    (found.owner, found.is_idle) = (None, false);
     found.in_components(realm.get_mut("components"), "$.components");
     for (name, value) in realm.get("attributes").and_then(Value::as_object).into_iter().flatten() {
         // A mask cannot sign, so an endpoint's import generates a secret even in development.
@@ -96,6 +102,19 @@ pub(super) fn in_realm(realm: &mut JsonObject, treatment: MaskedSecrets) -> Vec<
         }
     }
     found.lines
+}
+
+/// Whether an application may authenticate with a client's secret. Keycloak's own clients have secrets that none uses.
+fn signs_in_with_secret(client: &JsonObject) -> bool {
+    let is = |name: &str, value: bool| client.get(name) == Some(&Value::Bool(value));
+    let text = |name: &str| client.get(name).and_then(Value::as_str);
+    let is_built_in = matches!(text("clientId"), Some("account" | "broker" | "realm-management"));
+    !(is("enabled", false)
+        || is("publicClient", true)
+        || is("bearerOnly", true)
+        || text("protocol") == Some("saml"))
+        && (!is_built_in || is("serviceAccountsEnabled", true))
+        && text("clientAuthenticatorType").is_none_or(|kind| kind.starts_with("client-secret"))
 }
 
 /// Removes the credentials of a user that are placeholders, or unsupported hashes in a password's place.
@@ -142,6 +161,8 @@ struct Found {
     treatment: MaskedSecrets,
     /// The [`MaskedLine::owner`] of the next lines.
     owner: Option<(&'static str, String)>,
+    /// The [`MaskedLine::is_idle`] of the next lines.
+    is_idle: bool,
     lines: Vec<MaskedLine>,
 }
 
@@ -152,7 +173,7 @@ impl Found {
     }
 
     fn report(&mut self, text: String) {
-        self.lines.push(MaskedLine { owner: self.owner.clone(), text });
+        self.lines.push(MaskedLine { owner: self.owner.clone(), text, is_idle: self.is_idle });
     }
 
     fn in_map(&mut self, object: &mut JsonObject, field: &str, path: &str, is_secret: impl Fn(&str) -> bool) {

@@ -37,6 +37,7 @@ impl Members {
     ) -> Result<(), Error> {
         let Some((_, own)) = self.organizations.get(organization) else { return Ok(()) };
         let path = format!("$.organizations[{organization}].members");
+        findings.unknown.extend(super::unknown_fields::in_entry(&fields, "MemberRepresentation", &path));
         let member: MemberRepresentation = parse(fields, &path)?;
         let mut groups = Vec::new();
         for id in member.groups.as_deref().unwrap_or_default() {

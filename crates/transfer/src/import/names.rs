@@ -1,6 +1,6 @@
 //! Resolves names to ids: representations refer to each other by name, rows by id.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use keyraft_core::Error;
 use keyraft_model::{ClientUuid, FlowId, GroupId, Role, RoleId, ScopeId};
@@ -16,6 +16,8 @@ pub(super) struct Names {
     pub(super) scopes: HashMap<String, ScopeId>,
     /// By path.
     pub(super) groups: HashMap<String, GroupId>,
+    /// The paths that several groups have.
+    pub(super) ambiguous_groups: HashSet<String>,
     pub(super) flows: HashMap<String, FlowId>,
     pub(super) configs: HashMap<String, FlowId>,
     /// Roles that are mapped but not defined. Keycloak creates them.
@@ -31,6 +33,7 @@ impl Names {
             roles: self.roles.clone(),
             scopes: self.scopes.clone(),
             groups: self.groups.clone(),
+            ambiguous_groups: self.ambiguous_groups.clone(),
             flows: self.flows.clone(),
             configs: self.configs.clone(),
             ..Self::default()
@@ -78,6 +81,11 @@ impl Names {
     /// The group at a path, with or without its leading `/`.
     pub(super) fn group(&self, place: &str, path: &str) -> Result<GroupId, Error> {
         let with_slash = if place.starts_with('/') { place.to_owned() } else { format!("/{place}") };
+        // A guess could give a user the roles of the other group.
+        if self.ambiguous_groups.contains(&with_slash) {
+            let remedy = "rename the one with a slash in its name, or migrate with --keycloak-db";
+            return Err(invalid_at(path, &format!("two groups have the path {place:?}; {remedy}")));
+        }
         let found = self.groups.get(&with_slash).cloned();
         found.ok_or_else(|| invalid_at(path, &format!("there is no group {place:?}")))
     }

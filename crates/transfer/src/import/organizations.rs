@@ -1,12 +1,15 @@
 //! Imports organizations, which list their members.
 
+mod links;
+
 use std::collections::HashSet;
 
 use keyraft_core::Error;
-use keyraft_model::{Domain, Group, IdentityProvider, JsonList, ListKey, Organization};
+use keyraft_model::{Domain, Group, Organization};
 use keyraft_realm::representation::organization::OrganizationRepresentation;
-use serde_json::{Value, json};
+use serde_json::Value;
 
+use self::links::Links;
 use super::{
     groups,
     members::Members,
@@ -24,8 +27,7 @@ pub(super) fn build(
 ) -> Result<Vec<Organization>, Error> {
     let values = take_list(representation, "organizations", "$")?;
     let mut organizations: Vec<Organization> = Vec::with_capacity(values.len());
-    let listed = representation.get(IdentityProvider::LIST).filter(|_| !values.is_empty());
-    let mut providers = JsonList::<IdentityProvider>::from(listed.cloned().unwrap_or_default());
+    let mut links = Links::of(representation)?;
     let mut seen_names = HashSet::new();
     let mut seen_aliases = HashSet::new();
     for (place, value) in values.into_iter().enumerate() {
@@ -36,6 +38,7 @@ pub(super) fn build(
         coerce_to_lists(&mut fields, "attributes");
         let mut representation = read::<OrganizationRepresentation, Organization>(fields, &[], &path)?;
         let linked_providers = representation.identity_providers.take().unwrap_or_default();
+        let domains = representation.domains.clone().unwrap_or_default();
         let organization = organization(representation, &path)?;
         let name = &organization.name;
         if !seen_names.insert(name.clone()) || !seen_aliases.insert(organization.alias.clone()) {
@@ -49,19 +52,11 @@ pub(super) fn build(
                 all_members.add(place, member, &mut names.findings)?;
             }
         }
-        for alias in linked_providers.iter().filter_map(|provider| provider.alias.as_deref()) {
-            if !providers
-                .edit_first(ListKey::Alias, alias, |idp| idp.organization_id = Some(organization.id.clone()))
-            {
-                names.findings.dropped.push(format!("{path}.identityProviders: {alias:?}"));
-            }
-        }
+        links.add(&organization, &linked_providers, &domains, &path, &mut names.findings)?;
         all_groups.extend(own);
         organizations.push(organization);
     }
-    if !providers.is_absent() {
-        representation.insert(IdentityProvider::LIST.to_owned(), json!(providers));
-    }
+    links.store_in(representation, &mut names.findings);
     Ok(organizations)
 }
 

@@ -24,6 +24,7 @@ use super::{
     members::Members,
     report::{Findings, remedy},
     stream::UserStream,
+    unknown_fields,
 };
 use crate::{realm_data::RealmData, realm_defaults};
 
@@ -82,6 +83,7 @@ pub(super) async fn prepare(
     if sections.iter().any(Section::has_uma_role) {
         realm_defaults::roles::add_mapped_uma_role(&mut representation);
     }
+    let unknown_fields = unknown_fields::in_realm(&representation);
     let completion = complete::realm(&mut representation)?;
     let (mut data, mut names, members) = build::realm(representation, now)?;
     data.scripts = source.scripts;
@@ -125,7 +127,9 @@ pub(super) async fn prepare(
     hash_passwords(hasher, policy.as_deref(), &mut data.users, now, progress).await?;
 
     findings.literals.extend(literals);
+    findings.unknown.extend(unknown_fields);
     let mut report = ImportReport::of(&data, findings, completion);
+    report.idle_masked = masked.iter().filter(|line| line.is_idle).map(|line| line.text.clone()).collect();
     report.masked = masked.into_iter().map(|line| line.text).collect();
     report.unknown_settings = unknown_settings;
     // In an export, such text is more likely a stored value.

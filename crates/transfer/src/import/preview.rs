@@ -20,7 +20,11 @@ use keyraft_realm::{
 use serde_json::{Value, json};
 
 use super::{
-    ImportReport, MaskedSecrets, Prepared, TransferProgress, files::ImportSource, prepare, report::remedy,
+    ImportReport, MaskedSecrets, Prepared, TransferProgress,
+    called_urls::{self, CalledUrl},
+    files::ImportSource,
+    prepare,
+    report::remedy,
 };
 use crate::{realm_data::Representation, realm_defaults};
 
@@ -28,6 +32,8 @@ use crate::{realm_data::Representation, realm_defaults};
 pub struct ImportPreview {
     /// The report that the import would print.
     pub report: ImportReport,
+    /// The URLs that the server would call.
+    pub called_urls: Vec<CalledUrl>,
     pub(crate) view: RealmView,
 }
 
@@ -46,9 +52,10 @@ impl ImportPreview {
         let source = ImportSource { masked_secrets: MaskedSecrets::Keep, scripts, ..representation.into() };
         let Prepared { data, report, .. } =
             Box::pin(prepare(hasher, source, now, &TransferProgress::default())).await?;
+        let called_urls = called_urls::of(&data);
         let mut view = RealmView::of(data.parts);
         view.scripts = scripts;
-        Ok(Self { report, view })
+        Ok(Self { report, called_urls, view })
     }
 
     /// Builds the realm of an export, whose report also covers resource servers and the users that are still in files.
@@ -62,11 +69,12 @@ impl ImportPreview {
         if let Some(stream) = stream {
             report.add_streamed(&data, stream.findings().await?);
         }
+        let called_urls = called_urls::of(&data);
         let mut view = RealmView::of(data.parts);
         view.scripts = data.scripts;
         report.add_unbuilt(preview_imported(&view, &data.clients)?);
         report.advise(remedy::AUTHORIZATION);
-        Ok(Self { report, view })
+        Ok(Self { report, called_urls, view })
     }
 
     /// Returns the realm without its clients and users.

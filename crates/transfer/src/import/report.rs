@@ -1,6 +1,7 @@
 //! The import report. It first lists what is configured but not supported, then what is stored without being read.
 
 mod actions;
+mod admin_clients;
 mod clients;
 mod flows;
 mod integrations;
@@ -60,6 +61,8 @@ pub(super) struct Findings {
     pub(super) unbuilt: Lines,
     /// Kept and exported again, but not read.
     pub(super) kept: Lines,
+    /// Fields that no class has.
+    pub(super) unknown: Lines,
     /// Placeholders that were not substituted, by path.
     pub(super) literals: Lines,
     /// The masked credentials of streamed users.
@@ -102,6 +105,8 @@ pub struct ImportReport {
     pub migrated: Vec<String>,
     /// The secrets that were `**********`, by path, each with what became of it.
     pub masked: Vec<String>,
+    /// Those of them with which nothing signs in.
+    pub idle_masked: Vec<String>,
     /// Placeholders that were not substituted and were imported literally, by path.
     pub literals: Vec<String>,
     /// Whether the remedy for [`Self::literals`] is to set variables.
@@ -116,6 +121,8 @@ pub struct ImportReport {
     pub clients: usize,
     /// The number of users.
     pub users: usize,
+    /// The number of those who are neither service accounts nor among `federatedUsers`.
+    pub people: usize,
     /// Whether the file has keys, so that [`Self::CUT_OFF`] applies.
     pub has_cut_off: bool,
     /// A sentence about each application that the realm starts to provision.
@@ -145,6 +152,10 @@ impl ImportReport {
         clients::clients(data, &mut report.unbuilt);
         clients::access(data, &mut report.unbuilt);
         report.advise(remedy::CLIENT);
+        if completion.gains_admin_scope {
+            admin_clients::refused(data, &mut report.unbuilt);
+            report.advise(remedy::ADMIN_SCOPE);
+        }
         integrations::providers(data, &mut report.unbuilt);
         integrations::unverified_providers(data, &mut report.ignored);
         report.advise(remedy::PROVIDER);
@@ -177,6 +188,12 @@ impl ImportReport {
         self.unbuilt.iter().map(String::as_str).zip(remedies)
     }
 
+    /// Returns the paths of the masked secrets that something signs in with.
+    pub fn masked_in_use(&self) -> impl Iterator<Item = &str> {
+        let in_use = self.masked.iter().filter(|line| !self.idle_masked.contains(line));
+        in_use.map(|line| line.rsplit_once(": ").map_or(line.as_str(), |(path, _)| path))
+    }
+
     /// Adds the findings about the users that were streamed.
     pub(super) fn add_streamed(&mut self, data: &RealmData, findings: Findings) {
         findings.users.report_linked(data, self);
@@ -194,6 +211,7 @@ impl ImportReport {
         findings.unbuilt.append_to(&mut self.unbuilt);
         self.advise(remedy::ENTRY);
         findings.kept.append_to(&mut self.kept);
+        findings.unknown.append_to(&mut self.ignored);
         findings.literals.append_to(&mut self.literals);
         findings.masked.append_to(&mut self.masked);
         findings.dropped.append_to(&mut self.dropped);
@@ -219,6 +237,7 @@ impl ImportReport {
             unknown_settings: Vec::new(),
             migrated: Vec::new(),
             masked: Vec::new(),
+            idle_masked: Vec::new(),
             literals: Vec::new(),
             expects_variables: false,
             dropped: Vec::new(),
@@ -226,6 +245,7 @@ impl ImportReport {
             kept: Vec::new(),
             clients: 0,
             users: 0,
+            people: 0,
             has_cut_off: false,
             provisioned: Vec::new(),
         }

@@ -171,6 +171,7 @@ fn build_user(mut fields: JsonObject, path: &str, names: &mut Names, now: UnixMs
     super::complete::user(&mut fields);
     coerce_to_lists(&mut fields, "attributes");
     fields.shift_remove("socialLinks");
+    names.findings.unknown.extend(super::unknown_fields::in_entry(&fields, "UserRepresentation", path));
     // Credentials are converted from their older formats first.
     let listed_credentials = take_list(&mut fields, "credentials", path)?;
     let mut representation = read::<UserRepresentation, User>(fields, DERIVED, path)?;

@@ -1,7 +1,15 @@
 //! The built-in client scopes.
 
-use keyraft_model::{realm_attribute, text::lower};
-use keyraft_realm::settings::realm::default_settings;
+use keyraft_model::{
+    realm_attribute::{self, ADMIN_PROTECTIONS},
+    text::lower,
+    user_attribute::TEMPORARY_ADMIN,
+};
+use keyraft_realm::{
+    admin_protections::{self, SCOPE as ADMIN_SCOPE},
+    admin_roles::MASTER,
+    settings::realm::default_settings,
+};
 use serde_json::{Value, json};
 
 use super::{
@@ -24,16 +32,19 @@ const LISTS: [(&str, &str); 2] = [
     ("optionalClientScopes", "defaultOptionalClientScopes"),
 ];
 
-/// Adds all built-in client scopes to a representation without any, and `offline_access` to every other.
-pub(super) fn complete(representation: &mut Representation) {
+/// Adds all built-in client scopes to a representation without any, and `offline_access` to every other. Returns whether
+/// it added that of the admin API, which a realm with admin protections always gets.
+pub(super) fn complete(representation: &mut Representation) -> bool {
     let attributes = representation.get_mut("attributes").and_then(Value::as_object_mut);
     let requested = attributes.and_then(|attributes| attributes.shift_remove(WITH_BUILT_IN_SCOPES));
     let wants_all =
         edit::is_true(requested.as_ref()) || !representation.get("clientScopes").is_some_and(Value::is_array);
+    let is_protected =
+        edit::is_true(representation.get("attributes").and_then(|all| all.get(ADMIN_PROTECTIONS.key)));
     let mut added = Vec::new();
     for scope in CLIENT_SCOPES.as_array().into_iter().flatten() {
         let name = &scope["name"];
-        if (wants_all || name == OFFLINE_ACCESS)
+        if (wants_all || name == OFFLINE_ACCESS || (is_protected && name == ADMIN_SCOPE))
             && edit::add(list(representation, "clientScopes"), "name", scope.clone())
         {
             added.push(name);
@@ -48,6 +59,22 @@ pub(super) fn complete(representation: &mut Representation) {
     if added.iter().any(|name| *name == OFFLINE_ACCESS) {
         let mapping = json!({"clientScope": OFFLINE_ACCESS, "roles": [OFFLINE_ACCESS]});
         edit::add(list(representation, "scopeMappings"), "clientScope", mapping);
+    }
+    added.iter().any(|name| *name == ADMIN_SCOPE)
+}
+
+/// Makes the client scope of the admin API a default of the built-in admin clients, and of the temporary ones in `master`.
+pub(super) fn assign_admin_scope(representation: &mut Representation) {
+    spell_out_assignments(representation);
+    let is_master = edit::text(representation, "realm") == Some(MASTER);
+    for client in each(representation, "clients") {
+        let is_temporary = edit::is_true(client.get("attributes").and_then(|all| all.get(TEMPORARY_ADMIN)));
+        let is_built_in =
+            admin_protections::CLIENTS.contains(&edit::text(client, "clientId").unwrap_or_default());
+        let is_optional = edit::strings(client.get(LISTS[1].0)).iter().any(|name| name == ADMIN_SCOPE);
+        if (is_built_in || (is_master && is_temporary)) && !is_optional {
+            edit::add_name(list(client, LISTS[0].0), ADMIN_SCOPE);
+        }
     }
 }
 

@@ -126,7 +126,6 @@ async fn import_reports_the_identity_providers_that_sign_nobody_in() {
             r#"identity provider "c" (github) signs nobody in: clientAuthMethod "other" is not supported"#,
             r#"identity provider "e" (github) signs nobody in: mapper "m" cannot run: the type "acme" is not available in this release"#,
             r#"identity provider "e" (github): doNotStoreUsers is not supported; its users are stored"#,
-            r#"identity provider "e" (github): storeTokenInSession is not supported; its tokens can be read only with storeToken"#,
             r#"identity provider "f" (saml) signs nobody in: singleSignOnServiceUrl is not an HTTP URL"#,
         ]
     );

@@ -2,6 +2,7 @@
 
 mod identity_providers;
 mod invitations;
+mod link_rules;
 mod members;
 mod of_user;
 pub(super) mod routing;

@@ -7,7 +7,10 @@ use keyraft_core::{
 use keyraft_model::{
     HasSettings as _, Realm, WebAuthnPolicyKind,
     credential_type::WEBAUTHN,
-    realm_attribute::{ADMIN_EVENTS_EXPIRATION, SECOND_FACTOR_KEY_IN_PASSWORD_GRANT, SECOND_FACTOR_ON_RESET},
+    realm_attribute::{
+        ADMIN_EVENTS_EXPIRATION, ADMIN_PROTECTIONS, SECOND_FACTOR_KEY_IN_PASSWORD_GRANT,
+        SECOND_FACTOR_ON_RESET,
+    },
 };
 use keyraft_realm::policies::password;
 
@@ -32,7 +35,7 @@ struct Recommendation {
     check: fn(&RealmView) -> Option<Finding>,
 }
 
-const ALL: [Recommendation; 7] = [
+const ALL: [Recommendation; 8] = [
     Recommendation {
         key: "passwordPolicy",
         label: "Refuse weak passwords",
@@ -48,6 +51,14 @@ const ALL: [Recommendation; 7] = [
         apply: |realm| realm["bruteForceProtected"] = true.into(),
         view: Permission::ViewRealm,
         check: no_brute_force_detection,
+    },
+    Recommendation {
+        key: "adminProtections",
+        label: ADMIN_PROTECTIONS.label,
+        hint: "Only clients with the client scope kc-admin-api can call the admin API.",
+        apply: |realm| realm["attributes"][ADMIN_PROTECTIONS.key] = "true".into(),
+        view: Permission::ViewRealm,
+        check: super::settings::admin_protections::finding,
     },
     Recommendation {
         key: "secondFactorOnReset",

@@ -2,6 +2,7 @@
 //!
 //! A form sends only its changes, as a JSON Merge Patch: `PUT` would reset the attributes that it omits.
 
+pub(super) mod admin_protections;
 mod branding;
 mod email;
 mod events;
@@ -52,6 +53,9 @@ pub(super) fn routes() -> Vec<Route> {
         Route::edit("settings/tokens", ViewRealm, ManageRealm, tokens::edit).fresh().api(API),
         Route::edit("settings/sessions", ViewRealm, ManageRealm, sessions::edit).fresh().api(API),
         Route::edit("settings/security", ViewRealm, ManageRealm, security::edit).fresh().api(API),
+        Route::edit(admin_protections::PAGE, ViewRealm, ManageRealm, admin_protections::edit)
+            .fresh()
+            .api(API),
         Route::edit("settings/localization", ViewRealm, ManageRealm, localization::edit).api(API),
         Route::edit("settings/events", ViewEvents, ManageEvents, events::edit)
             .fresh()
@@ -73,6 +77,7 @@ pub(super) fn index() -> Vec<(&'static str, Vec<Field>)> {
         ("settings/tokens", tokens::fields()),
         ("settings/sessions", sessions::fields()),
         ("settings/security", security::fields()),
+        (admin_protections::PAGE, admin_protections::fields()),
         ("settings/localization", localization::fields()),
         ("settings/events", events::fields()),
     ];
@@ -98,6 +103,7 @@ pub(super) fn frame(cx: &Context, lede: impl Into<String>) -> Page {
         .tab_group(
             "More",
             [
+                tab("Admin protections", admin_protections::PAGE),
                 tab("User profile", "settings/user-profile"),
                 tab("Localization", "settings/localization"),
                 tab("Events", "settings/events"),

@@ -26,6 +26,11 @@ impl Sessions {
         Ok(self.cluster.view().await?)
     }
 
+    /// Returns the cluster's time as this node knows it, without asking the leader.
+    pub fn local_now(&self) -> keyraft_model::UnixMs {
+        self.cluster.local_view().now()
+    }
+
     /// As [`Sessions::view`], after loading that session from the database if necessary. If the view lacks it, it does
     /// not exist.
     ///

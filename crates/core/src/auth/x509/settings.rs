@@ -25,6 +25,12 @@ fn listed<'a>(config: ExecutionConfig<'a>, key: &str) -> Vec<&'a str> {
     items.map(str::trim).filter(|item| !item.is_empty()).collect()
 }
 
+/// Returns the names of the CAs at which a certificate's path may end; none for any trusted CA.
+pub(super) fn authorities(config: ExecutionConfig<'_>) -> Vec<&str> {
+    let names = config.get(x509_config::CA_SUBJECTS.key).unwrap_or_default().split(SEPARATOR);
+    names.map(str::trim).filter(|name| !name.is_empty()).collect()
+}
+
 /// Checks the required key usages, extended key usages and policies. The error is the reason for a refusal.
 ///
 /// Keycloak only logs a missing usage unless the extension is critical, which makes the requirement ineffective.

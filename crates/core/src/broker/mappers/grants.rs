@@ -1,6 +1,7 @@
 //! The mappers that grant a role or a group while a condition holds.
 
 use keyraft_federation::identity::Claims;
+use keyraft_model::OrganizationId;
 use keyraft_wire::saml::assertion::Attribute;
 
 use super::{Rule, SyncMode, attributes::Selector, claims, claims::Expected};
@@ -15,7 +16,7 @@ impl Rule for Grant {
             _ if is_new => holds,
             (SyncMode::Force, ..)
             | (SyncMode::Legacy, _, Condition::Attributes(_))
-            | (SyncMode::Legacy, Granted::Group(_) | Granted::OrganizationGroup(_), _) => true,
+            | (SyncMode::Legacy, Granted::Group(_) | Granted::OrganizationGroup { .. }, _) => true,
             // Keycloak's legacy role mappers for claims only take away.
             (SyncMode::Legacy, _, Condition::Claims(_)) => !holds,
             _ => false,
@@ -34,8 +35,11 @@ impl Rule for Grant {
 pub(crate) enum Granted {
     Role(String),
     Group(String),
-    /// A group of the provider's organization.
-    OrganizationGroup(String),
+    /// A group of one of the provider's organizations, by default of its first.
+    OrganizationGroup {
+        organization: Option<OrganizationId>,
+        path: String,
+    },
 }
 
 pub(super) enum Condition {

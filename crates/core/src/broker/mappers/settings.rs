@@ -91,9 +91,13 @@ fn rule(kind: BrokerMapper, mapper: &IdentityProviderMapper, alias: &str) -> Res
     let importer = |to, source| Box::new(Importer { name: text(to).trim().to_owned(), source, clears });
     let role = |condition| Box::new(Grant(Granted::Role(text(config::ROLE)), condition));
     let group = |condition| {
-        let of_organization = text(config::GROUP_TYPE) == "ORGANIZATION";
-        let granted = if of_organization { Granted::OrganizationGroup } else { Granted::Group };
-        Box::new(Grant(granted(text(config::GROUP)), condition))
+        let path = text(config::GROUP);
+        let granted = if text(config::GROUP_TYPE) == "ORGANIZATION" {
+            Granted::OrganizationGroup { organization: filled(config::ORGANIZATION_ID).map(Into::into), path }
+        } else {
+            Granted::Group(path)
+        };
+        Box::new(Grant(granted, condition))
     };
     Ok(match kind {
         M::AttributeImporter => {

@@ -28,10 +28,11 @@ pub const SWITCH_FIELD: &str = "adminPermissionsEnabled";
 const MAX_TARGETS: usize = 1000;
 
 /// The scopes on a user, each with the scope on a group that grants it for the group's members.
-pub(super) const MEMBER_SCOPES: [(&str, &str); 4] = [
+pub(super) const MEMBER_SCOPES: [(&str, &str); 5] = [
     ("view", "view-members"),
     ("manage", "manage-members"),
     ("impersonate", "impersonate-members"),
+    ("delegate", "delegate-members"),
     ("manage-group-membership", "manage-membership-of-members"),
 ];
 
@@ -80,12 +81,19 @@ impl EntityType {
                 "impersonate-members",
                 "manage-membership",
                 "manage-membership-of-members",
+                "delegate-members",
             ],
             Self::Organizations => &["view", "manage"],
             Self::Roles => &["map-role", "map-role-client-scope", "map-role-composite"],
-            Self::Users => {
-                &["view", "manage", "impersonate", "map-roles", "manage-group-membership", "reset-password"]
-            }
+            Self::Users => &[
+                "view",
+                "manage",
+                "impersonate",
+                "map-roles",
+                "manage-group-membership",
+                "reset-password",
+                "delegate",
+            ],
         }
     }
 }

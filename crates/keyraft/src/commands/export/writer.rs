@@ -19,7 +19,7 @@ use keyraft_transfer::{
 use serde_json::Value;
 
 use super::output::{Output, Staged};
-use crate::cli::Users;
+use crate::cli::{ExportRelease, Users};
 
 const OBJECT: [char; 2] = ['{', '}'];
 const ARRAY: [char; 2] = ['[', ']'];
@@ -29,6 +29,7 @@ pub(super) struct Writer<'a> {
     pub(super) tx: &'a Tx,
     pub(super) progress: &'a TransferProgress,
     pub(super) users: Users,
+    pub(super) release: Option<ExportRelease>,
     /// The warnings about the realms written so far.
     pub(super) warnings: &'a Mutex<Vec<String>>,
 }
@@ -104,14 +105,18 @@ impl Writer<'_> {
     }
 
     async fn read(&self, name: &str) -> anyhow::Result<(RealmData, Representation)> {
-        let image =
+        let mut image =
             export::read_in(self.tx, name).await?.with_context(|| format!("there is no realm {name}"))?;
+        let mut warnings = Vec::new();
+        if self.release == Some(ExportRelease::Keycloak26_7) {
+            warnings = export::release::for_26_7(&mut image);
+        }
         let realm = if self.users == Users::Skip {
             export::representation(&image, ExportOptions { users: false, ..ExportOptions::BACKUP })?
         } else {
             export::outline(&image)?
         };
-        let mut warnings = export::ignored_by_keycloak(&realm);
+        warnings.extend(export::ignored_by_keycloak(&realm));
         if image.parts.migration == Some(MigrationPhase::Writing) {
             warnings.push("its migration has not finished, so the export may be incomplete".to_owned());
         }

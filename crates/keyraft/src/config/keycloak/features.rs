@@ -10,7 +10,7 @@ use super::{
 use crate::features::Feature;
 
 /// The advice for feature options that have no effect.
-pub(super) const ADVICE: &str = "built-in features are on; only account, account-api, admin, admin-api, admin-fine-grained-authz, authorization, ciba, cimd, client-auth-federated, device-flow, impersonation, jwt-authorization-grant, kubernetes-service-accounts, parameterized-scopes, resource-indicators, scim-api, scripts, spiffe, token-exchange, token-exchange-standard and workflows can be switched";
+pub(super) const ADVICE: &str = "built-in features are on; only account, account-api, admin, admin-api, admin-fine-grained-authz, authorization, ciba, cimd, client-auth-federated, device-flow, identity-brokering-api, impersonation, jwt-authorization-grant, kubernetes-service-accounts, parameterized-scopes, resource-indicators, scim-api, scripts, spiffe, token-exchange, token-exchange-standard and workflows can be switched";
 
 const ENABLED: &str = "KC_FEATURES";
 const DISABLED: &str = "KC_FEATURES_DISABLED";
@@ -22,6 +22,7 @@ const ADMIN_PERMISSIONS: &str = "admin-fine-grained-authz";
 const LEGACY_EXCHANGE: &str = "token-exchange";
 const STANDARD_EXCHANGE: &str = "token-exchange-standard";
 const RESOURCE_INDICATORS: &str = "resource-indicators";
+const BROKERING_API: &str = "identity-brokering-api";
 const CIMD: &str = "cimd";
 const PARAMETERIZED_SCOPES: &str = "parameterized-scopes";
 const JWT_GRANT: &str = "jwt-authorization-grant";
@@ -31,7 +32,8 @@ const KUBERNETES: &str = "kubernetes-service-accounts";
 const SCRIPTS: &str = "scripts";
 const SPIFFE: &str = "spiffe";
 /// The features that change what operations do, as opposed to those that only have endpoints.
-const OF_CORE: [&str; 13] = [
+const OF_CORE: [&str; 14] = [
+    BROKERING_API,
     SCRIPTS,
     JWT_GRANT,
     CIBA,
@@ -71,7 +73,7 @@ pub(crate) fn of_core(options: &[Ignored]) -> Features {
         effective(options, ENABLED).is_some_and(|option| names(option).any(|name| name == PREVIEW));
     let admin_permissions = match switch(options, ADMIN_PERMISSIONS) {
         Some((_, false)) => None,
-        Some((option, true)) if selects_version_1(option) => Some(AdminPermissions::V1),
+        Some((option, true)) if selects(option, ADMIN_PERMISSIONS, "v1") => Some(AdminPermissions::V1),
         _ => Some(AdminPermissions::V2),
     };
     let legacy_token_exchange = match switch(options, LEGACY_EXCHANGE) {
@@ -96,6 +98,8 @@ pub(crate) fn of_core(options: &[Ignored]) -> Features {
         account_api: serves(Feature::AccountApi),
         admin: serves(Feature::Admin),
         device_flow: serves(Feature::DeviceFlow),
+        brokering_api_v2: switch(options, BROKERING_API)
+            .is_some_and(|(option, is_on)| is_on && selects(option, BROKERING_API, "v2")),
         impersonation: serves(Feature::Impersonation),
         scim_api: serves(Feature::ScimApi),
         workflows: serves(Feature::Workflows),
@@ -117,6 +121,7 @@ pub(crate) fn options_of(features: Features) -> Vec<String> {
         (CIMD, "enabled", features.client_id_metadata_documents),
         (PARAMETERIZED_SCOPES, "enabled", features.parameterized_scopes),
         (JWT_GRANT, "disabled", !features.jwt_authorization_grant),
+        (BROKERING_API, "v2", features.brokering_api_v2),
         (CIBA, "disabled", !features.ciba),
         (FEDERATED_CLIENTS, "disabled", !features.federated_client_authentication),
         (KUBERNETES, "disabled", !features.kubernetes_service_accounts),
@@ -127,8 +132,8 @@ pub(crate) fn options_of(features: Features) -> Vec<String> {
     set.map(|(name, value, _)| format!("--feature-{name}={value}")).collect()
 }
 
-fn selects_version_1(option: &Ignored) -> bool {
-    entries(option).any(|entry| entry == "v1" || entry.split_once(':') == Some((ADMIN_PERMISSIONS, "v1")))
+fn selects(option: &Ignored, feature: &str, version: &str) -> bool {
+    entries(option).any(|entry| entry == version || entry.split_once(':') == Some((feature, version)))
 }
 
 /// Whether an option of this feature has a value that Keycloak accepts. `false` or `:v2` must not switch it on.

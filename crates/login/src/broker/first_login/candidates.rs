@@ -72,7 +72,7 @@ impl AuthContext {
             names_other_user,
             has_other_link: self.other_link().is_some()
                 && login.first.overridden.as_ref() != self.user.as_ref().map(|user| &user.user.id),
-            has_organization: organizations::of_provider(&realm, &provider).is_some(),
+            has_organization: !organizations::of_provider(&realm, &provider).is_empty(),
         };
         let roles = vec![realm.default_role.clone()];
         let groups = realm.default_groups.clone();

@@ -2,6 +2,8 @@
 
 use std::{fmt, str::FromStr};
 
+use keyraft_store::keycloak::KeycloakRelease;
+
 /// The Keycloak releases behind Red Hat Single Sign-On 7.0 to 7.4, whose exports state a version like `7.3.1.GA`.
 const RED_HAT_SSO: [KeycloakVersion; 5] = [
     KeycloakVersion::new(1, 9, 8),
@@ -24,11 +26,24 @@ pub struct KeycloakVersion {
 pub struct NotAVersion;
 
 impl KeycloakVersion {
+    /// The first release with organization links and admin protections.
+    pub(crate) const V26_8: Self = Self::new(26, 8, 0);
+
+    /// The version that a realm's representation states.
+    pub(crate) fn of(realm: &keyraft_model::JsonObject) -> Option<Self> {
+        realm.get("keycloakVersion")?.as_str()?.parse().ok()
+    }
+
+    /// Whether its minor release is newer than any that Keyraft knows.
+    pub(crate) fn is_unknown(self) -> bool {
+        KeycloakRelease(self.numbers[0], self.numbers[1]) > KeycloakRelease::NEWEST
+    }
+
     pub(super) const fn new(major: u32, minor: u32, micro: u32) -> Self {
         Self { numbers: [major, minor, micro], is_unqualified: true }
     }
 
-    /// The version that Keyraft's exports state.
+    /// The version that Keyraft's exports state for a realm that does not follow 26.8. No migration is newer.
     pub(super) fn current() -> Self {
         crate::export::VERSION.parse().expect("the constant is a version")
     }

@@ -1,6 +1,6 @@
 //! A realm to import, whose users may still be in their files.
 
-use std::{cell::LazyCell, sync::Arc};
+use std::{cell::LazyCell, collections::HashSet, sync::Arc};
 
 use keyraft_core::Error;
 use keyraft_model::{JsonObject, Realm, script::ScriptCatalog};
@@ -30,6 +30,8 @@ pub struct ImportSource {
     pub(in crate::import) origin: Option<Origin>,
     /// The users that are still in files.
     pub(in crate::import) users: Vec<Section>,
+    /// The numbered files with its users.
+    pub(in crate::import) users_files: Vec<std::path::PathBuf>,
     /// The members that are still in files, each list with the index of its organization.
     pub(in crate::import) members: Vec<(usize, Section)>,
     /// Whether its placeholders were substituted.
@@ -113,6 +115,18 @@ impl ImportSource {
     /// The realm's name, if it has one.
     pub fn name(&self) -> Option<&str> {
         self.representation.get("realm")?.as_str()
+    }
+
+    /// Describes the first gap in the numbers of its users files, which Keycloak counts from 0.
+    pub fn missing_users_file(&self) -> Option<String> {
+        let stems: HashSet<_> =
+            self.users_files.iter().filter_map(|path| path.file_stem()?.to_str()).collect();
+        let before = |stem: &&str| {
+            let (series, number) = stem.rsplit_once('-')?;
+            Some(format!("{series}-{}", number.parse::<u64>().ok()?.checked_sub(1)?))
+        };
+        let missing = stems.iter().filter_map(before).filter(|stem| !stems.contains(stem.as_str())).min()?;
+        Some(format!("the file {missing}.json is missing"))
     }
 
     /// Adds the users of a users file.

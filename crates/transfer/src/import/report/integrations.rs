@@ -30,10 +30,8 @@ use crate::realm_data::RealmData;
 const DIRECTORY: &str = "its users sign in only with a password stored here, and get no password reset email";
 
 /// The options of an identity provider that are not supported, with their effects.
-const PROVIDER_OPTIONS: [(Setting<bool>, &str); 2] = [
-    (broker_config::DO_NOT_STORE_USERS, "its users are stored"),
-    (broker_config::STORE_TOKEN_IN_SESSION, "its tokens can be read only with storeToken"),
-];
+const PROVIDER_OPTIONS: [(Setting<bool>, &str); 1] =
+    [(broker_config::DO_NOT_STORE_USERS, "its users are stored")];
 
 pub(super) fn providers(data: &RealmData, unbuilt: &mut Vec<String>) {
     for idp in data.parts.realm.identity_providers.iter() {

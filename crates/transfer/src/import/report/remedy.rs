@@ -9,6 +9,7 @@ pub(in crate::import) const KEYSTORE: &str =
     "Put a valid keystore into the realm's folder of keystores on Keyraft.";
 pub(super) const ACTION: &str =
     "Have the users complete the action on Keycloak or remove it from them, and make it no default.";
+pub(super) const ADMIN_SCOPE: &str = "Upgrade Keycloak to 26.8.2 and give the client the scope kc-admin-api, or set the realm attribute keyraft.admin-protections to false.";
 pub(super) const CLIENT: &str = "Change that setting of the client, or keep the client on Keycloak.";
 pub(super) const CREDENTIAL: &str =
     "Have these users set up a password, an OTP or a passkey, and delete the other credential.";

@@ -42,6 +42,8 @@ pub(super) type Samples = BTreeMap<String, Sample>;
 #[derive(Debug, Default)]
 pub(in crate::import) struct Tally {
     total: usize,
+    /// Those of them whom Keycloak counts.
+    people: usize,
     /// By federation provider.
     linked: Samples,
     /// Those of `linked` who have a password.
@@ -64,6 +66,8 @@ impl Tally {
             sample.count += 1;
         };
         self.total += 1;
+        self.people +=
+            usize::from(data.user.service_account_client.is_none() && data.user.external_name().is_none());
         if let Some(link) = federation::link(user) {
             add(&mut self.linked, link);
             if data.password.is_some()
@@ -105,6 +109,7 @@ impl Tally {
     /// Reports everything else.
     pub(super) fn report(&self, data: &RealmData, report: &mut ImportReport) {
         report.users += self.total;
+        report.people += self.people;
         for (kind, owners) in &self.credentials {
             if let Some(effect) = spare_credential(kind) {
                 report.ignored.push(format!("credentials of kind {kind:?} {effect}: {owners}"));

@@ -145,6 +145,8 @@ fn tokens() -> Vec<Field> {
         Field::attribute(names::USE_REFRESH_TOKENS),
         Field::attribute(names::CLIENT_CREDENTIALS_USE_REFRESH_TOKEN),
         Field::attribute(names::STANDARD_TOKEN_EXCHANGE_REFRESH).choices(exchange),
+        Field::attribute(names::EXTERNAL_TOKEN_ENABLED),
+        Field::attribute(names::EXTERNAL_TOKEN_PROVIDERS),
         Field::attribute(names::DPOP_BOUND_ACCESS_TOKENS),
         Field::attribute(names::TLS_CLIENT_CERTIFICATE_BOUND_ACCESS_TOKENS),
         Field::attribute(names::ACCESS_TOKEN_HEADER_TYPE_RFC9068),

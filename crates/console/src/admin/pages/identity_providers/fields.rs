@@ -193,7 +193,11 @@ pub(super) fn edit<'a>(cx: &'a Context, idp: &IdentityProvider, current: &Value)
     let mut groups =
         providers::provider(&idp.provider_id).map(|kind| groups(kind, false)).unwrap_or_default();
     if let Some(organization) = idp.organization_id.as_ref().and_then(|id| cx.realm.organizations.find(id)) {
-        let mut fields = Vec::from(routing::fields(cx, organization));
+        let mut fields = Vec::new();
+        // The organization's page has the domains of any other link.
+        if idp.stated_links().is_empty() {
+            fields.extend(routing::fields(cx, organization));
+        }
         let visibility = [
             config::ORG_BROKER_LOGIN_HIDE_WHEN_ORG_UNKNOWN,
             config::ORG_BROKER_LOGIN_SHOW_WHEN_LINKED_ELSEWHERE,
@@ -206,7 +210,8 @@ pub(super) fn edit<'a>(cx: &'a Context, idp: &IdentityProvider, current: &Value)
 
 /// Adds the fields of a provider to a form. `config` is the masked configuration that the form starts with.
 fn with_fields<'a>(cx: &'a Context, form: Form<'a>, groups: Groups, config: &Value) -> Form<'a> {
-    let known: Vec<_> = groups.iter().flat_map(|(_, fields)| fields).cloned().collect();
+    let in_session = described(&config::STORE_TOKEN_IN_SESSION.untyped()).three_way(["Default", "On", "Off"]);
+    let known: Vec<_> = groups.iter().flat_map(|(_, fields)| fields).chain([&in_session]).cloned().collect();
     let other = undescribed(config, &known);
     let flows = FLOWS.map(|(key, label)| {
         let flows = keyraft_management::flows::top_level(&cx.realm.flows).into_iter();
@@ -228,6 +233,7 @@ fn with_fields<'a>(cx: &'a Context, form: Form<'a>, groups: Groups, config: &Val
             Field::toggle("linkOnly", "Account linking only"),
             Field::toggle("hideOnLogin", "Hide on the sign-in page"),
             Field::toggle("storeToken", "Store tokens"),
+            in_session,
             Field::toggle("addReadTokenRoleOnCreate", "New users can read stored tokens"),
         ])
         .fields(flows)

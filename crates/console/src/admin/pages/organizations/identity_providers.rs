@@ -4,7 +4,7 @@ use keyraft_management::{AdministrationExt as _, identity_providers};
 use keyraft_model::{EntityKind, IdentityProvider, Organization, text};
 use keyraft_realm::organization_index::identity_providers_of;
 
-use super::{find, frame, page_of, question, routing};
+use super::{find, frame, link_rules, page_of, question, routing};
 use crate::admin::{
     pages::{groups::more_hint, identity_providers::alias_path},
     prelude::*,
@@ -15,7 +15,7 @@ const ALIAS_FIELD: &str = "alias";
 /// The maximum number of identity providers that the form offers at once.
 pub(super) const MAX_OFFERED: usize = 100;
 
-pub(super) fn routes() -> [Route; 3] {
+pub(super) fn routes() -> [Route; 4] {
     use Permission::{
         ManageOrganizationIdentityProviders as Manage, ViewOrganizationIdentityProviders as View,
     };
@@ -27,6 +27,9 @@ pub(super) fn routes() -> [Route; 3] {
         Route::action("organizations/{org-id}/identity-providers/link", Manage, link)
             .fresh()
             .api(["POST organizations/{org-id}/identity-providers"]),
+        Route::action("organizations/{org-id}/identity-providers/{alias}/rules", Manage, link_rules::edit)
+            .fresh()
+            .api(["PUT organizations/{org-id}/identity-providers/{alias}"]),
         Route::action("organizations/{org-id}/identity-providers/{alias}/unlink", Manage, unlink)
             .fresh()
             .api(["DELETE organizations/{org-id}/identity-providers/{alias}"]),
@@ -57,7 +60,8 @@ async fn list(cx: Context) -> Result<Page, Error> {
     let base = list_of(organization);
     let link = cx.link("Link identity provider", &format!("{base}/link"));
     if providers.is_empty() {
-        let purpose = "An identity provider of the realm can belong to one organization.";
+        let purpose =
+            "Members can sign in at an identity provider of the realm. Several organizations can share one.";
         return Ok(page.with(Empty::new(purpose, link, link_call(organization, "ALIAS").command(&cx))));
     }
     let (providers, pager) = Paging::of(&cx).slice(&cx, providers);
@@ -66,12 +70,19 @@ async fn list(cx: Context) -> Result<Page, Error> {
         let name = Text::from(cx.link(alias, &alias_path(&cx, alias)));
         Row::new(name + provider.display_name.as_ref().map(Text::meta))
             .cell(&provider.provider_id)
-            .cell(routing::describe(provider))
+            .cell(routing::describe(organization, provider))
+            .cell(link_rules::describe(provider.auto_membership(&organization.id)))
             .cell(Text::enabled(provider.is_enabled()))
+            .action(cx.link("Rules…", &(base.clone() + &path!("/{}/rules", alias))).about(alias))
             .action(cx.link("Unlink…", &(base.clone() + &path!("/{}/unlink", alias))).about(alias).dialog())
     };
-    let columns =
-        [Column::new("Alias"), Column::tertiary("Type"), Column::secondary("Domain"), Column::new("State")];
+    let columns = [
+        Column::new("Alias"),
+        Column::tertiary("Type"),
+        Column::secondary("Domain"),
+        Column::secondary("New users"),
+        Column::new("State"),
+    ];
     let table = Table::new("Identity providers", columns).rows(providers.iter().map(row)).pager(pager);
     Ok(page.action(link.primary()).with(table))
 }
@@ -80,7 +91,7 @@ async fn link(cx: Context) -> Result<Reply, Error> {
     let organization = find(&cx)?;
     let mut free = identity_providers::all(&cx.realm.settings);
     free.retain(|provider| {
-        provider.organization_id.is_none()
+        !provider.belongs_to(&organization.id)
             && cx.search().is_none_or(|search| text::holds(&provider.alias, search))
     });
     let choices: Vec<_> = free.iter().take(MAX_OFFERED).map(|provider| provider.alias.clone()).collect();
@@ -105,9 +116,12 @@ async fn link(cx: Context) -> Result<Reply, Error> {
             [link_call(organization, alias)].into_iter().chain(update).collect()
         })
         .cancel(cx.link("Cancel", &list_of(organization)));
-    let page =
-        question(&cx, organization, "Choose an identity provider that belongs to no organization yet.")
-            .with(Filters::new(&cx).search("Alias"));
+    let page = question(
+        &cx,
+        organization,
+        "Choose an identity provider. Other organizations keep their links to it.",
+    )
+    .with(Filters::new(&cx).search("Alias"));
     form.serve(&cx, page, async |submission| {
         let alias = submission.text(ALIAS_FIELD);
         cx.core

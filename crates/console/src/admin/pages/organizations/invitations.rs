@@ -178,6 +178,7 @@ async fn invite(cx: Context) -> Result<Reply, Error> {
             email: text("email"),
             first_name: text("firstName"),
             last_name: text("lastName"),
+            client_id: None,
         };
         sent(
             &cx,

@@ -1,8 +1,11 @@
 //! The members of an organization. A managed member's account exists only for it, and is deleted when they leave.
 
+use std::sync::Arc;
+
+use keyraft_core::UserRecord;
 use keyraft_management::{AdministrationExt as _, organizations::Members};
 use keyraft_model::{EntityKind, Organization, User};
-use keyraft_realm::organization_index::of_group;
+use keyraft_realm::{organization_index::of_group, representation::organization::MembershipType};
 
 use super::{find, frame, page_of, question};
 use crate::admin::{
@@ -12,7 +15,7 @@ use crate::admin::{
 
 const USERS_FIELD: &str = "users";
 
-pub(super) fn routes() -> [Route; 4] {
+pub(super) fn routes() -> [Route; 5] {
     [
         Route::page("organizations/{org-id}/members", Permission::QueryMembers, list)
             .api(["GET organizations/{org-id}/members", "GET organizations/{org-id}/members/count"]),
@@ -27,6 +30,13 @@ pub(super) fn routes() -> [Route; 4] {
             "GET organizations/{org-id}/members/{member-id}/groups",
             "GET organizations/{org-id}/members/{member-id}/organizations",
         ]),
+        Route::action(
+            "organizations/{org-id}/members/{member-id}/type",
+            Permission::ManageMembers,
+            change_type,
+        )
+        .fresh()
+        .api(["PUT organizations/{org-id}/members/{member-id}/membership-type"]),
     ]
 }
 
@@ -102,12 +112,42 @@ async fn list(cx: Context) -> Result<Page, Error> {
     Ok(page.action(add.primary()).with(filters).with(table.pager(pager)))
 }
 
-async fn show(cx: Context) -> Result<Page, Error> {
-    let organization = find(&cx)?;
+/// Returns the member in the path.
+async fn member(cx: &Context, organization: &Organization) -> Result<Arc<UserRecord>, Error> {
     let record = cx.core.user(&cx.realm, &cx.parameter("member-id").into()).await?;
     let record = record.filter(|record| cx.may_view(record));
     let record = record.filter(|record| record.user.membership(&organization.id).is_some());
-    let record = record.ok_or(Error::NotFound(EntityKind::Member))?;
+    record.ok_or(Error::NotFound(EntityKind::Member))
+}
+
+async fn change_type(cx: Context) -> Result<Reply, Error> {
+    let organization = find(&cx)?;
+    let record = member(&cx, organization).await?;
+    let user = &record.user;
+    let choices = [
+        Choice::new(MembershipType::Managed.as_str(), "Managed")
+            .hint("The account is disabled with the organization, and deleted when it leaves."),
+        Choice::new(MembershipType::Unmanaged.as_str(), "Unmanaged")
+            .hint("The account does not depend on it."),
+    ];
+    let own = list_of(organization) + &path!("/{}", user.id);
+    let form = Form::action("Change membership")
+        .initial(json!({"type": MembershipType::of_member(user, &organization.id)}))
+        .field(Field::radios("type", "Membership", choices).required())
+        .api_calls(|body| vec![ApiCall::new("PUT", format!("{own}/membership-type")).json(&body["type"])])
+        .cancel(cx.link("Cancel", &own));
+    let page = question(&cx, organization, format!("Does {} manage {}?", organization.name, user.username));
+    form.serve(&cx, page, async |submission| {
+        let kind = MembershipType::parse(submission.text("type")).map_err(|rule| invalid("type", rule))?;
+        cx.core.admin().set_membership_type(&cx.actor, &cx.realm, organization, &user.id, kind).await?;
+        Ok(cx.done(&own, "The membership is saved."))
+    })
+    .await
+}
+
+async fn show(cx: Context) -> Result<Page, Error> {
+    let organization = find(&cx)?;
+    let record = member(&cx, organization).await?;
     let user = &record.user;
     let name = &organization.name;
     let lede = if is_managed(organization, user) {
@@ -134,6 +174,11 @@ async fn show(cx: Context) -> Result<Page, Error> {
     Ok(Page::new(&user.username, lede)
         .crumb(cx.link("Organizations", "organizations"))
         .crumb(cx.link(name, &list_of(organization)))
+        .action(
+            cx.link("Change membership…", &(list_of(organization) + &path!("/{}/type", user.id)))
+                .button()
+                .dialog(),
+        )
         .action(remove_link(&cx, organization, user).button())
         .with(facts)
         .with(Section::new("Groups").with(table.pager(pager))))

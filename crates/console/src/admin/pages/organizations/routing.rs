@@ -1,9 +1,9 @@
 //! The fields that route an organization's email domain to an identity provider.
 
-use keyraft_core::broker::organizations::{ANY, DOMAIN};
 use keyraft_management::organizations::Routing;
 use keyraft_model::{
     HasSettings as _, IdentityProvider, Organization,
+    organization_links::{ANY, DOMAIN, DomainRoute},
     setting::broker_config::ORG_BROKER_REDIRECT_MODE_EMAIL_MATCHES as REDIRECT,
 };
 
@@ -40,9 +40,14 @@ pub(super) fn of(body: &Value) -> Routing<'_> {
     Routing { domain: config[DOMAIN].as_str(), redirects: REDIRECT.parse(config[REDIRECT.key].as_str()) }
 }
 
-/// Describes the domain that a provider serves.
-pub(super) fn describe(provider: &IdentityProvider) -> Text {
-    let Some(domain) = provider.config(DOMAIN) else { return "None".into() };
-    Text::from(if domain == ANY { ALL_DOMAINS } else { domain })
-        + provider.setting(REDIRECT).then_some(", with redirect")
+/// Describes the domains that a provider serves.
+pub(super) fn describe(organization: &Organization, provider: &IdentityProvider) -> Text {
+    let with_redirect = |redirects: bool| if redirects { ", with redirect" } else { "" };
+    if let Some(domain) = provider.configured_domain(&organization.id) {
+        return Text::from(if domain == ANY { ALL_DOMAINS } else { domain })
+            + with_redirect(provider.setting(REDIRECT));
+    }
+    let route = |DomainRoute { domain, redirects }| domain + with_redirect(redirects);
+    let routes: Vec<_> = provider.routes(organization).into_iter().map(route).collect();
+    if routes.is_empty() { "None".into() } else { routes.join("; ").into() }
 }

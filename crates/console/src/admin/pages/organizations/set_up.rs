@@ -37,15 +37,14 @@ pub(super) fn route() -> Route {
 
 fn provider_fields(cx: &Context) -> Vec<Field> {
     let all = cx.realm.identity_providers.sorted_by(ListKey::Alias);
-    let free = all
-        .filter(|provider| provider.organization_id.is_none() && cx.has(Permission::ViewIdentityProviders));
-    let free: Vec<_> = free.map(|provider| provider.alias.as_str()).take(MAX_OFFERED + 1).collect();
+    let offered = all.filter(|_| cx.has(Permission::ViewIdentityProviders));
+    let offered: Vec<_> = offered.map(|provider| provider.alias.as_str()).take(MAX_OFFERED + 1).collect();
     let mut sources = vec![(OIDC, "OpenID Connect"), (SAML, "SAML")];
-    sources.extend((!free.is_empty()).then_some((STORED, "A provider that this realm has already")));
-    let stored = if free.len() > MAX_OFFERED {
+    sources.extend((!offered.is_empty()).then_some((STORED, "A provider that this realm has already")));
+    let stored = if offered.len() > MAX_OFFERED {
         Field::text(STORED, "Provider alias")
     } else {
-        Field::select(STORED, "Provider alias", free)
+        Field::select(STORED, "Provider alias", offered)
     };
     let of = |source, field: Field| field.required().only_if(SOURCE, &[source]);
     vec![

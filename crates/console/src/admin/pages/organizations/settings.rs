@@ -100,7 +100,7 @@ pub(super) async fn create(cx: Context) -> Result<Reply, Error> {
 
 pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     let organization = find(&cx)?;
-    let mut current = representation(organization, false);
+    let mut current = representation(&cx.realm, organization, false);
     let domains = &organization.domains;
     current[DOMAINS] = domains.iter().map(|domain| domain.name.as_str()).collect();
     current[VERIFIED] =

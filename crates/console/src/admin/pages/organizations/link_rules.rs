@@ -1,0 +1,94 @@
+//! The rules of the link between an organization and an identity provider: who joins, and which domains it serves.
+
+use keyraft_management::{AdministrationExt as _, organizations::LinkSettings};
+use keyraft_model::{
+    EntityKind,
+    organization_links::{AutoMembership, DomainRoute},
+};
+use keyraft_realm::representation::organization::LinkRepresentation;
+
+use super::{find, identity_providers::list_of, page_of, question};
+use crate::admin::prelude::*;
+
+const MEMBERSHIP: &str = "membership";
+const SERVED: &str = "domains";
+const REDIRECTED: &str = "redirects";
+
+/// Describes what becomes of a new user.
+pub(super) fn describe(membership: AutoMembership) -> &'static str {
+    match membership {
+        AutoMembership::Off => "Join only by invitation",
+        AutoMembership::Unmanaged => "Join as unmanaged members",
+        AutoMembership::Managed => "Join as managed members",
+    }
+}
+
+fn membership_field() -> Field {
+    let choice =
+        |membership| Choice::new(json!(membership).as_str().unwrap_or_default(), describe(membership));
+    let choices = [
+        choice(AutoMembership::Managed)
+            .hint("Their accounts are disabled and deleted with the organization."),
+        choice(AutoMembership::Unmanaged).hint("Their accounts do not depend on the organization."),
+        choice(AutoMembership::Off),
+    ];
+    Field::radios(MEMBERSHIP, "New users of the provider", choices)
+        .hint("If the organization has domains, only a user with a verified email address in one of them joins.")
+        .required()
+}
+
+fn membership(body: &Value) -> AutoMembership {
+    serde_json::from_value(body[MEMBERSHIP].clone()).unwrap_or(AutoMembership::Off)
+}
+
+/// A domain that redirects is also served.
+fn routes(body: &Value) -> Vec<DomainRoute> {
+    let redirected: Vec<_> = strings(&body[REDIRECTED]).collect();
+    let others = strings(&body[SERVED]).filter(|name| !redirected.contains(name));
+    let route = |name: &str| DomainRoute { domain: name.to_owned(), redirects: redirected.contains(&name) };
+    redirected.iter().copied().chain(others).map(route).collect()
+}
+
+pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
+    let organization = find(&cx)?;
+    let id = &organization.id;
+    let alias = cx.parameter("alias");
+    let provider = cx.realm.identity_provider(alias).filter(|provider| provider.belongs_to(id));
+    let provider = provider.ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
+    let current = provider.routes(organization);
+    let served: Vec<_> = current.iter().map(|route| &route.domain).collect();
+    let redirected: Vec<_> =
+        current.iter().filter(|route| route.redirects).map(|route| &route.domain).collect();
+    let domains = || organization.domains.iter().map(|domain| domain.name.as_str());
+    let of_domains = [
+        Field::checkboxes(SERVED, "Domains that it serves", domains())
+            .hint("If you choose some, the provider creates only users with an email address in them."),
+        Field::checkboxes(REDIRECTED, "Domains that redirect to it", domains())
+            .hint("Users who have no password or passkey here go straight to the provider."),
+    ];
+    let list = list_of(organization);
+    let form = Form::action("Save rules")
+        .initial(json!({MEMBERSHIP: provider.auto_membership(id), SERVED: served, REDIRECTED: redirected}))
+        .field(membership_field())
+        .fields(of_domains.into_iter().filter(|_| !organization.domains.is_empty()))
+        .api_calls(|body| {
+            let link = json!(LinkRepresentation::new(id, membership(body)));
+            vec![
+                ApiCall::new("PUT", list.clone() + &path!("/{}", alias)).json(&link),
+                ApiCall::new("PUT", page_of(organization)).body("application/json", "@organization.json"),
+            ]
+        })
+        .cancel(cx.link("Cancel", &list));
+    let page =
+        question(&cx, organization, format!("Decide who joins {} through {alias}.", organization.name));
+    form.serve(&cx, page, async |submission| {
+        let body = &submission.body;
+        let settings = LinkSettings { membership: membership(body), routes: Some(routes(body)) };
+        cx.core
+            .admin()
+            .update_organization_link(&cx.actor, &cx.realm, organization, alias, &settings)
+            .await?;
+        Ok(cx.done(&list, format!("The rules for {alias} are saved.")))
+    })
+    .await
+}

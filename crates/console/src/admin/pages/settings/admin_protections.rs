@@ -1,0 +1,105 @@
+//! The switch of the admin protections, with the clients that they refuse and the mapper types that they allow.
+
+use keyraft_management::{AdministrationExt as _, admin_protections::RefusedClient, realms::RealmPatch};
+use keyraft_model::{
+    ClientUuid,
+    realm_attribute::{ADMIN_MAPPER_TYPES, ADMIN_PROTECTIONS},
+};
+use keyraft_realm::{admin_protections, settings::mappers::available};
+
+use super::{Groups, attribute, form, frame, stored};
+use crate::admin::{pages::home::Finding, prelude::*};
+
+pub(super) const PAGE: &str = "settings/admin-protections";
+
+/// The key of the field for the clients that get the scope. It is not part of the representation.
+const ADMITTED: &str = "admittedClients";
+
+/// The most clients that the form offers at once. The list below it has all.
+const MAX_OFFERED: usize = 50;
+
+fn mapper_types(choices: impl IntoIterator<Item = &'static str>) -> Field {
+    Field::checkboxes(attribute(ADMIN_MAPPER_TYPES.key), ADMIN_MAPPER_TYPES.label, choices)
+        .joined_by(",")
+        .hint(ADMIN_MAPPER_TYPES.help)
+        .advanced()
+}
+
+pub(super) fn fields() -> Groups {
+    vec![("", vec![Field::attribute(ADMIN_PROTECTIONS)]), ("Mapper types", vec![mapper_types([])])]
+}
+
+/// The home page's warning about a realm without the protections.
+pub(in crate::admin::pages) fn finding(realm: &keyraft_core::RealmView) -> Option<Finding> {
+    (!admin_protections::are_on(realm)).then(|| {
+        Finding::new(
+            "Any application that an administrator signs in to can call the admin API.",
+            "Client administrators can also add any mapper, and those who view clients see their secrets.",
+            "Protect administration",
+            PAGE,
+        )
+    })
+}
+
+fn reason(client: &RefusedClient) -> &'static str {
+    if client.is_administrator {
+        "Its service account has admin roles."
+    } else {
+        "Its tokens have the admin roles of the users who sign in."
+    }
+}
+
+fn refused_clients(cx: &Context, refused: Vec<RefusedClient>) -> Section {
+    let (refused, pager) = Paging::of(cx).slice(cx, refused);
+    let row = |client: &RefusedClient| {
+        Row::new(cx.link(&client.client_id, &path!("clients/{}", client.id))).cell(reason(client))
+    };
+    let title = if admin_protections::are_on(&cx.realm) {
+        "Clients that the admin API refuses"
+    } else {
+        "Clients that the admin API would refuse"
+    };
+    let table = Table::new(title, [Column::new("Client"), Column::secondary("Why it is listed")])
+        .rows(refused.iter().map(row))
+        .empty("Every client whose tokens can have admin roles has the client scope kc-admin-api.");
+    Section::new(title).with(table.pager(pager))
+}
+
+pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
+    let admin = cx.core.admin();
+    let refused = if cx.has(Permission::ViewClients) {
+        Some(admin.list_refused_admin_clients(&cx.actor, &cx.realm).await?)
+    } else {
+        None
+    };
+    let mut first = vec![Field::attribute(ADMIN_PROTECTIONS)];
+    let offered = refused.iter().flatten().filter(|_| cx.has(Permission::ManageClients)).take(MAX_OFFERED);
+    let choices: Vec<_> = offered
+        .map(|client| Choice::new(client.id.as_str(), &client.client_id).hint(reason(client)))
+        .collect();
+    first.extend((!choices.is_empty()).then(|| {
+        Field::checkboxes(ADMITTED, "Let these clients call the admin API", choices)
+            .hint("They get the client scope kc-admin-api. Choose only the tools that administer this realm.")
+    }));
+    let types = mapper_types(available(cx.realm.scripts).map(|kind| kind.id));
+    let lede = if admin_protections::are_on(&cx.realm) {
+        "Administration is protected."
+    } else {
+        "The admin API takes an administrator's token from any client."
+    };
+    let form = form(stored(&cx), vec![("", first), ("Mapper types", vec![types])], |_| Ok(()));
+    let reply = form.serve(&cx, frame(&cx, lede), async |submission| {
+        let mut patch = submission.body.clone();
+        let admitted = take(&mut patch, ADMITTED).unwrap_or_default();
+        let ids: Vec<_> = strings(&admitted).map(ClientUuid::from).collect();
+        // They come first, so that none of their requests is refused in between.
+        admin.admit_admin_clients(&cx.actor, &cx.realm, &ids).await?;
+        let patch = RealmPatch(patch.as_object().cloned().unwrap_or_default());
+        admin.patch_realm(&cx.actor, &cx.realm, &patch).await?;
+        Ok(cx.saved())
+    });
+    Ok(match reply.await? {
+        Reply::Page(page) => page.with_all(refused.map(|refused| refused_clients(&cx, refused))).into(),
+        other => other,
+    })
+}

@@ -1,0 +1,204 @@
+//! Applies a realm's [admin protections](keyraft_realm::admin_protections), and prepares a realm for them.
+
+use std::collections::{BTreeMap, HashSet};
+
+use keyraft_core::{
+    Error, RealmView, UserRecord,
+    identity::actor::{Actor, AdminResource},
+};
+use keyraft_model::{
+    Client, ClientScope, ClientUuid, ComponentId, OperationType, ProtocolMapper, RealmId, ResourceType,
+    ScopeId, user_attribute::TEMPORARY_ADMIN,
+};
+use keyraft_realm::{
+    admin_protections::{self, CLIENTS, MAPPER, SCOPE, allows_mapper_type, changed_mapper_types},
+    admin_roles::{MASTER, Permission},
+    authz,
+};
+use keyraft_store::{Tx, client_scopes, clients};
+
+use super::{
+    Administration,
+    client_scopes::{ScopeList, assign},
+    clients::scopes_of,
+    holders::stand_ins,
+};
+
+/// The most holders of admin roles among whom service accounts are sought.
+const MAX_ADMINISTRATORS: u16 = 5_000;
+
+/// A client whose tokens can have admin roles, and that lacks the client scope of the admin API.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RefusedClient {
+    /// Its id.
+    pub id: ClientUuid,
+    /// Its `clientId`.
+    pub client_id: String,
+    /// Whether its service account has an admin role. Otherwise it calls the API only for a user who has one, if at all.
+    pub is_administrator: bool,
+}
+
+/// Checks that the actor may turn one list of mappers into another.
+///
+/// Prevents privilege escalation: a mapper can put any role or audience into the tokens of a client.
+pub(crate) fn require_mapper_types(
+    actor: &Actor,
+    realm: &RealmView,
+    before: &[ProtocolMapper],
+    after: &[ProtocolMapper],
+) -> Result<(), Error> {
+    if !admin_protections::are_on(realm)
+        || actor.has(Permission::ManageRealm)
+        || changed_mapper_types(before, after).into_iter().all(|kind| allows_mapper_type(realm, kind))
+    {
+        return Ok(());
+    }
+    Err(Error::Denied("the realm allows mappers of this type only to administrators with manage-realm"))
+}
+
+/// Adds the client scope of the admin API, or its mapper, and gives it to the built-in and the temporary admin clients.
+/// Without it, switching the protections on would refuse every token of the realm.
+pub(crate) async fn add_scope(tx: &Tx, realm: &RealmView) -> Result<ClientScope, Error> {
+    let id = &realm.id;
+    let scope = stored_scope(tx, id).await?;
+    let mut names: Vec<_> = CLIENTS.map(str::to_owned).into();
+    if realm.name == MASTER {
+        let temporary = clients::containing(tx, id, TEMPORARY_ADMIN).await?.into_iter();
+        let temporary = temporary.filter(|client| client.attribute(TEMPORARY_ADMIN) == Some("true"));
+        names.extend(temporary.map(|client| client.client_id));
+    }
+    for name in &names {
+        let Some(mut found) = clients::find_by_client_id(tx, id, name).await? else { continue };
+        if !found.value.default_client_scopes.contains(&scope.id) {
+            found.value.optional_client_scopes.retain(|other| *other != scope.id);
+            found.value.default_client_scopes.push(scope.id.clone());
+            clients::update(tx, id, &found.value, found.ver).await?;
+        }
+    }
+    Ok(scope)
+}
+
+async fn stored_scope(tx: &Tx, realm: &RealmId) -> Result<ClientScope, Error> {
+    let mut built_in: ClientScope = serde_json::from_value(admin_protections::client_scope())
+        .map_err(|error| Error::Internal(format!("the built-in client scope is invalid: {error}")))?;
+    built_in.id = ScopeId::random();
+    for mapper in &mut built_in.protocol_mappers {
+        mapper.id = ComponentId::random().to_string();
+    }
+    let all = client_scopes::list(tx, realm).await?;
+    let Some(mut found) = all.into_iter().find(|found| found.value.name == SCOPE) else {
+        client_scopes::insert(tx, realm, &built_in).await?;
+        return Ok(built_in);
+    };
+    if found.value.protocol_mappers.iter().all(|mapper| mapper.protocol_mapper != MAPPER) {
+        found.value.protocol_mappers.append(&mut built_in.protocol_mappers);
+        client_scopes::update(tx, realm, &found.value, found.ver).await?;
+    }
+    Ok(found.value)
+}
+
+/// Whether a client gets tokens for users.
+fn signs_users_in(client: &Client) -> bool {
+    let has_grant =
+        |name: &String| name.ends_with(".grant.enabled") || name.ends_with("token.exchange.enabled");
+    client.standard_flow_enabled
+        || client.implicit_flow_enabled
+        || client.direct_access_grants_enabled
+        || client.attributes.iter().any(|(name, value)| has_grant(name) && value == "true")
+}
+
+impl Administration<'_> {
+    /// Whether the actor may read a client's secrets and private keys.
+    pub(crate) async fn may_read_client_secrets(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &Client,
+    ) -> Result<bool, Error> {
+        Ok(!hides_secrets(actor, realm, client)
+            && self.has_all_permissions_of_client(realm, client, actor).await?)
+    }
+
+    /// Lists the clients whose tokens the admin API refuses while the realm has admin protections: first those with a
+    /// service account that has an admin role, then by `clientId`.
+    pub async fn list_refused_admin_clients(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+    ) -> Result<Vec<RefusedClient>, Error> {
+        actor.require(realm, Permission::ViewClients, AdminResource::Realm)?;
+        let is_admin_role = |role: &keyraft_model::Role| actor.is_admin_role(&role.id);
+        let mut holders = stand_ins(realm);
+        holders.retain(|holder| authz::held_roles(realm, holder).into_iter().any(is_admin_role));
+        let administrators = self.users_like(realm, &holders, MAX_ADMINISTRATORS).await?;
+        let is_complete = administrators.len() < MAX_ADMINISTRATORS.into();
+        let accounts: HashSet<_> =
+            administrators.into_iter().filter_map(|user| user.service_account_client).collect();
+        let mut mapped = BTreeMap::<_, UserRecord>::new();
+        for (client, role) in clients::all_scope_mappings(&self.store, &realm.id).await? {
+            mapped.entry(client).or_default().roles.push(role);
+        }
+        let scope = realm.scope_by_name(SCOPE).map(|scope| &scope.id);
+        let mut refused = Vec::new();
+        for client in self.list_clients(realm, None, 0, None).await? {
+            let mut in_scope = mapped.remove(&client.id).unwrap_or_default();
+            let scopes = scopes_of(&client).filter_map(|id| realm.scopes.get(id));
+            in_scope.roles.extend(scopes.flat_map(|scope| scope.scope_mappings.iter().cloned()));
+            let is_administrator =
+                client.service_accounts_enabled && (accounts.contains(&client.id) || !is_complete);
+            let is_exempt = !client.enabled
+                || client.bearer_only
+                || client.is_saml()
+                || CLIENTS.contains(&client.client_id.as_str())
+                || client.attribute(TEMPORARY_ADMIN) == Some("true")
+                || scopes_of(&client).any(|id| Some(id) == scope);
+            if !is_exempt
+                && (is_administrator || signs_users_in(&client))
+                && (client.full_scope_allowed
+                    || authz::held_roles(realm, &in_scope).into_iter().any(is_admin_role))
+            {
+                refused.push(RefusedClient { id: client.id, client_id: client.client_id, is_administrator });
+            }
+        }
+        refused.sort_by_key(|client| !client.is_administrator);
+        Ok(refused)
+    }
+
+    /// Gives clients the client scope of the admin API as a default scope, and creates that scope if the realm lacks it.
+    ///
+    /// # Errors
+    /// [`Error::Denied`] without `manage-realm` and `manage-clients`; [`Error::NotFound`].
+    pub async fn admit_admin_clients(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        ids: &[ClientUuid],
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
+        for id in ids {
+            self.require_manage_client(actor, realm, id).await?;
+        }
+        if ids.is_empty() {
+            return Ok(());
+        }
+        let scope = &self.write(async |tx| add_scope(&tx, realm).await).await?;
+        for id in ids {
+            let path = format!("clients/{id}/default-client-scopes/{}", scope.id);
+            let audit =
+                actor.audit(realm, OperationType::Create, ResourceType::ClientScopeClientMapping, path);
+            self.change_client(&audit, realm, id, |client| {
+                assign(client, scope, ScopeList::Default);
+                Ok(())
+            })
+            .await?;
+        }
+        Ok(())
+    }
+}
+
+/// Whether the protections hide a client's secrets from an administrator who may only view it.
+pub fn hides_secrets(actor: &Actor, realm: &RealmView, client: &Client) -> bool {
+    admin_protections::are_on(realm)
+        && actor.auth_details().is_some()
+        && !actor.may(realm, Permission::ManageClients, AdminResource::Client(&client.id))
+}

@@ -1,0 +1,212 @@
+//! Links identity providers to organizations, and changes the rules of a link.
+
+use keyraft_core::{
+    Error, RealmView,
+    identity::{
+        actor::{Actor, AdminResource},
+        audit::Audit,
+    },
+};
+use keyraft_model::{
+    Conflict, EntityKind, IdentityProvider, OperationType, Organization, OrganizationId, ResourceType,
+    organization_links::{AutoMembership, DomainRoute, OrganizationLink},
+};
+use keyraft_realm::{
+    admin_roles::Permission,
+    organization_index::routing_of,
+    representation::{merge::invalid, organization::LinkRepresentation},
+};
+
+use crate::{Administration, identity_providers};
+
+/// The most organizations that share a provider. Its row holds all their links.
+const MAX_LINKS: usize = 5_000;
+
+const NO_PROVIDER: Error = Error::NotFound(EntityKind::IdentityProvider);
+
+/// The rules of a link.
+#[derive(Clone, Debug, Default)]
+pub struct LinkSettings {
+    /// The membership that a first login gives.
+    pub membership: AutoMembership,
+    /// The domains that the provider serves; `None` keeps them.
+    pub routes: Option<Vec<DomainRoute>>,
+}
+
+impl Administration<'_> {
+    /// Links an identity provider, given by its alias or `internalId`, to an organization.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Conflict`] if it is linked to this organization already; [`Error::Invalid`] if it does
+    /// not exist.
+    pub async fn link_organization_identity_provider(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        id: &OrganizationId,
+        alias_or_id: &str,
+    ) -> Result<(), Error> {
+        require_linking(actor, view, id)?;
+        let provider = identity_providers::find_by_alias_or_id(&view.settings, alias_or_id);
+        let provider =
+            provider.ok_or_else(|| invalid("alias", "Identity provider not found with the given alias"))?;
+        require_linkable(actor, view, &provider, id)?;
+        // As in Keycloak, there is no admin event.
+        self.edit_link(actor, view, &provider.alias, Some(id), &Audit::default(), &|stored| {
+            require_linkable(actor, view, stored, id)?;
+            if needs_stated_link(view, stored) {
+                stored.put_link(OrganizationLink { organization: id.clone(), ..OrganizationLink::default() });
+            } else {
+                stored.organization_links.clear();
+                stored.organization_id = Some(id.clone());
+            }
+            Ok(())
+        })
+        .await
+    }
+
+    /// Replaces the rules of the link to an identity provider, given by its alias or `internalId`. Members keep their type.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::NotFound`] unless it is linked to this organization; [`Error::Invalid`].
+    pub async fn update_organization_link(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &Organization,
+        alias_or_id: &str,
+        settings: &LinkSettings,
+    ) -> Result<(), Error> {
+        let id = &organization.id;
+        let alias = &find_linked(actor, view, id, alias_or_id)?.alias;
+        check_routes(view, organization, alias, settings.routes.as_deref().unwrap_or_default())?;
+        let path = format!("organizations/{id}/identity-providers/{alias}");
+        let audit = actor
+            .audit(view, OperationType::Update, ResourceType::Organization, path)
+            .input(&LinkRepresentation::new(id, settings.membership));
+        self.edit_link(actor, view, alias, Some(id), &audit, &|stored| {
+            if !stored.belongs_to(id) {
+                return Err(NO_PROVIDER);
+            }
+            let is_managing = |other| other != id && stored.auto_membership(other) == AutoMembership::Managed;
+            if settings.membership == AutoMembership::Managed && stored.organizations().any(is_managing) {
+                let rule =
+                    "Another organization already has MANAGED membership type for this identity provider";
+                return Err(invalid("membershipType", rule));
+            }
+            let routes = stored.stated_link(id).map(|link| link.routes.clone()).unwrap_or_default();
+            stored.put_link(OrganizationLink {
+                organization: id.clone(),
+                membership: settings.membership,
+                routes,
+            });
+            if let Some(routes) = &settings.routes {
+                stored.set_routes(id, routes.clone());
+            }
+            Ok(())
+        })
+        .await
+    }
+
+    /// Unlinks an identity provider, given by its alias or `internalId`, from an organization.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::NotFound`] unless it is linked to this organization.
+    pub async fn unlink_organization_identity_provider(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        id: &OrganizationId,
+        alias_or_id: &str,
+    ) -> Result<(), Error> {
+        let alias = &find_linked(actor, view, id, alias_or_id)?.alias;
+        // As in Keycloak, there is no admin event.
+        self.edit_link(actor, view, alias, None, &Audit::default(), &|stored| {
+            if !stored.belongs_to(id) {
+                return Err(NO_PROVIDER);
+            }
+            stored.unlink(id);
+            Ok(())
+        })
+        .await
+    }
+
+    /// Changes the links of a provider as it is stored. `organization` must still exist then.
+    async fn edit_link(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        alias: &str,
+        organization: Option<&OrganizationId>,
+        audit: &Audit,
+        change: &(dyn Fn(&mut IdentityProvider) -> Result<(), Error> + Sync),
+    ) -> Result<(), Error> {
+        // Prevents locking out a more privileged user: a provider signs nobody in while its organizations are disabled.
+        Box::pin(self.require_control_of_linked_users(actor, view, alias)).await?;
+        self.change_provider_of(organization, audit, view, alias, &|entries| {
+            let mut result = Err(NO_PROVIDER);
+            entries.providers.edit(|stored| result = change(stored));
+            result
+        })
+        .await
+    }
+}
+
+pub(super) fn require_linking(actor: &Actor, view: &RealmView, id: &OrganizationId) -> Result<(), Error> {
+    actor.require(view, Permission::ManageOrganizationIdentityProviders, AdminResource::Organization(id))
+}
+
+fn find_linked(
+    actor: &Actor,
+    view: &RealmView,
+    id: &OrganizationId,
+    alias_or_id: &str,
+) -> Result<IdentityProvider, Error> {
+    require_linking(actor, view, id)?;
+    let provider = identity_providers::find_by_alias_or_id(&view.settings, alias_or_id);
+    provider.filter(|provider| provider.belongs_to(id)).ok_or(NO_PROVIDER)
+}
+
+/// Whether a new link of this provider has the form of Keycloak 26.8.
+pub(super) fn needs_stated_link(view: &RealmView, provider: &IdentityProvider) -> bool {
+    provider.organization_id.is_some() || view.follows_keycloak_26_8()
+}
+
+/// Checks that a provider can be linked to the organization `id`.
+pub(super) fn require_linkable(
+    actor: &Actor,
+    view: &RealmView,
+    provider: &IdentityProvider,
+    id: &OrganizationId,
+) -> Result<(), Error> {
+    if provider.belongs_to(id) {
+        return Err(Error::Conflict {
+            what: Conflict::OrganizationIdentityProvider,
+            name: provider.alias.clone(),
+        });
+    }
+    if provider.organizations().count() >= MAX_LINKS {
+        return Err(invalid("alias", format!("An identity provider has at most {MAX_LINKS} organizations")));
+    }
+    // Sharing decides who joins the organization that has had the provider to itself, and keeps it active without that one.
+    provider.organization_id.iter().try_for_each(|first| require_linking(actor, view, first))
+}
+
+/// Checks that each route is for a domain of the organization that no other provider serves.
+pub(super) fn check_routes(
+    view: &RealmView,
+    organization: &Organization,
+    alias: &str,
+    routes: &[DomainRoute],
+) -> Result<(), Error> {
+    let current = routing_of(view, organization);
+    for DomainRoute { domain, .. } in routes {
+        if organization.domains.iter().all(|own| own.name != *domain) {
+            return Err(invalid("domains", format!("The organization has no domain {domain}.")));
+        }
+        if let Some(other) = current.iter().find(|one| one.route.domain == *domain && one.alias != alias) {
+            return Err(invalid("domains", format!("The provider {} serves {domain} already.", other.alias)));
+        }
+    }
+    Ok(())
+}
