@@ -2,6 +2,7 @@
 
 mod admin_api;
 mod check;
+mod directory;
 
 use anyhow::Result;
 use serde_json::{Value, json};

@@ -2,6 +2,7 @@
 
 mod beside_export;
 mod guards;
+mod releases;
 mod users;
 
 use std::fs;
@@ -26,11 +27,13 @@ use serde_json::Value;
 const NOW: UnixMs = UnixMs(1_737_072_000_000);
 
 /// The recorded Keycloak and an empty Keyraft database, with the options of the next run.
+#[expect(clippy::struct_excessive_bools, reason = "they are the flags of the command")]
 struct Move {
     recording: KeycloakRecording,
     keycloak: Option<Database>,
     keycloak_db: Option<DbSettings>,
     realm: &'static str,
+    newer_keycloak: bool,
     events: bool,
     is_final: bool,
     replace: bool,
@@ -52,6 +55,7 @@ impl Move {
             keycloak: None,
             keycloak_db: None,
             realm: "shop",
+            newer_keycloak: false,
             events: false,
             is_final: false,
             replace: false,
@@ -86,6 +90,7 @@ impl Move {
             features: Features::default(),
             issuer: &|realm| Some(format!("{}/realms/{}", KeycloakRecording::URL, realm.name)),
             keycloak_db: self.keycloak_db.as_ref(),
+            newer_keycloak: self.newer_keycloak,
             admin_api: None,
             realms: &[self.realm.to_owned()],
             events: self.events,

@@ -218,6 +218,10 @@ impl Error {
     }
 
     pub(crate) fn from_driver(statement: &'static str, error: sqlx::Error) -> Self {
+        /// PostgreSQL's `invalid_schema_name`.
+        const NO_SCHEMA: &str = "3F000";
+
+        let code = error.as_database_error().and_then(|error| Some(error.code()?.into_owned()));
         match Failure::of(&error) {
             Failure::Duplicate => Self::Conflict { statement, stale: false },
             Failure::InvalidValue => {
@@ -226,6 +230,10 @@ impl Error {
             Failure::Other if matches!(error, sqlx::Error::Configuration(_)) => {
                 Self::Refused(error.to_string())
             }
+            Failure::Other if code.as_deref() == Some(NO_SCHEMA) => Self::Refused(
+                "the database lacks the configured schema; create it with CREATE SCHEMA, or unset db.schema"
+                    .into(),
+            ),
             Failure::Other => Self::Corrupt { statement, source: Box::new(error) },
             Failure::Retry
             | Failure::Lost

@@ -20,10 +20,12 @@ use crate::{
 pub mod events;
 pub mod invitations;
 pub mod left_behind;
+pub mod lockouts;
 pub mod provider_tokens;
 pub mod registration;
 pub mod resource_servers;
 pub mod revocations;
+mod schema;
 pub mod server;
 pub mod sessions;
 pub mod settings;
@@ -49,6 +51,7 @@ pub fn statements() -> Vec<Sql> {
         invitations::ALL,
         workflows::ALL,
         left_behind::ALL,
+        lockouts::ALL,
         provider_tokens::ALL,
         registration::ALL,
         resource_servers::ALL,
@@ -67,7 +70,8 @@ pub struct KeycloakSnapshot {
 }
 
 impl KeycloakSnapshot {
-    /// Connects to the first host of a `postgres://` or JDBC URL that is not a standby, and checks the schema version.
+    /// Connects to the first host of a `postgres://` or JDBC URL that is not a standby, and checks the schema. That of a
+    /// release after [`KeycloakRelease::NEWEST`] is accepted if it has all that is read.
     ///
     /// # Errors
     /// [`Error::Refused`] with a message that contains no secret.
@@ -83,6 +87,7 @@ impl KeycloakSnapshot {
             let connection = connected.map_err(|error| refused(format!("failed to connect: {error}")))?;
             let mut snapshot = Self { connection: Mutex::new(connection), version: KeycloakRelease::OLDEST };
             snapshot.version = server::version(&snapshot).await?;
+            schema::check(&snapshot).await?;
             Ok(snapshot)
         })
     }

@@ -3,12 +3,14 @@
 //! A run first checks every realm, and then closes and writes them. Each step makes its part equal to Keycloak's,
 //! whatever it finds, so an interrupted run is simply repeated. See `docs/internals/decisions/0055-migrate-command.md`.
 
+mod completeness;
 mod context;
 mod events;
 mod finish;
 mod guards;
 mod invitations;
 mod left_behind;
+mod lockouts;
 mod plan;
 mod progress;
 mod provider_tokens;
@@ -45,6 +47,7 @@ use super::{
 };
 
 pub use self::{
+    completeness::missing_users,
     context::{Counts, MigrationContext},
     finish::EVENT_PATH,
     guards::check_export,
@@ -58,6 +61,9 @@ pub trait AdminApi: Sync {
     /// if the sessions cannot be listed.
     fn issuer<'a>(&'a self, cx: &'a MigrationContext<'_>) -> BoxFuture<'a, Result<Option<String>, Error>>;
 
+    /// Counts the realm's users other than service accounts; `None` if Keycloak does not tell.
+    fn user_count<'a>(&'a self, cx: &'a MigrationContext<'_>) -> BoxFuture<'a, Result<Option<usize>, Error>>;
+
     /// Lists the realm's sessions in pages.
     fn sessions<'a>(
         &'a self,
@@ -66,6 +72,7 @@ pub trait AdminApi: Sync {
 }
 
 /// The options of one run.
+#[expect(clippy::struct_excessive_bools, reason = "they are the flags of the command")]
 pub struct MigrationOptions<'a> {
     /// Keyraft's database.
     pub db: &'a Db,
@@ -81,6 +88,8 @@ pub struct MigrationOptions<'a> {
     pub issuer: &'a (dyn Fn(&Realm) -> Option<String> + Sync),
     /// Keycloak's database. Without it, the users come from the export.
     pub keycloak_db: Option<&'a DbSettings>,
+    /// Whether to read the database of a Keycloak that is newer than any that Keyraft knows.
+    pub newer_keycloak: bool,
     /// Keycloak's admin API.
     pub admin_api: Option<&'a dyn AdminApi>,
     /// The names of the realms to move; empty for all in the export.
@@ -202,6 +211,7 @@ async fn begin_report(
         return Ok(report);
     };
     report.keycloak_version = Some(snapshot.version().to_string());
+    report.notes.extend(guards::check_release(snapshot.version(), options.newer_keycloak)?);
     let mut left = server::realms(snapshot).await?;
     left.retain(|name| sources.iter().all(|source| source.name() != Some(name.as_str())));
     if !left.is_empty() {

@@ -13,7 +13,7 @@ use crate::{
     starting::{Folder, Server, client},
 };
 
-const SETTINGS: [(&str, &str); 5] = [
+pub(super) const SETTINGS: [(&str, &str); 5] = [
     ("KC_HOSTNAME", "https://sso.example.test"),
     ("KC_BOOTSTRAP_ADMIN_USERNAME", "admin"),
     ("KC_BOOTSTRAP_ADMIN_PASSWORD", "admin"),
@@ -103,5 +103,40 @@ async fn a_final_run_fails_while_sessions_are_used_and_can_be_repeated() -> Resu
     failed.assert_refused(1, "answers 503 until a run finishes");
     shop.post("logout", &[("refresh_token", tokens.text("refresh_token")?)]).await?;
     assert_eq!(command(&folder, &line, &SETTINGS).await?.report(0)?["final"], true);
+    Ok(())
+}
+
+#[tokio::test]
+async fn incomplete_export_blocks_the_check_and_the_final_run_and_removes_nobody() -> Result<()> {
+    let folder = Folder::new()?;
+    let keycloak = in_process(&[]).await?;
+    let realm = keycloak.realm("shop", json!({})).await?;
+    let name = realm.name();
+    let mut export = exported(name);
+    export["id"] = keycloak.read(&realm.path("")).await?["id"].take();
+    let files = folder.path().join("export");
+    std::fs::create_dir(&files)?;
+    std::fs::write(files.join(format!("{name}-realm.json")), export.to_string())?;
+    let file = |number: usize| files.join(format!("{name}-users-{number}.json"));
+    for (number, username) in ["ann", "bob", "eve"].into_iter().enumerate() {
+        let user = json!({"id": realm.person(username).await?.id, "username": username});
+        std::fs::write(file(number), json!({"realm": name, "users": [user]}).to_string())?;
+    }
+    let migrate = async |verb: &str| {
+        let line = format!("migrate {verb} --export export --keycloak-url {} --format json", keycloak.url());
+        command(&folder, &line, &SETTINGS).await
+    };
+    assert_eq!(migrate("run").await?.report(0)?["realms"][0]["steps"]["users"]["written"], 3);
+
+    for (number, problem) in
+        [(1, "-users-1.json is missing"), (2, "the export has 1 users, and Keycloak has 3")]
+    {
+        std::fs::remove_file(file(number))?;
+        assert!(migrate("check").await?.report(3)?["realms"][0]["blocks"].to_string().contains(problem));
+        migrate("run --final").await?.assert_refused(1, problem);
+    }
+
+    let users = migrate("run").await?.report(0)?["realms"][0]["steps"]["users"].take();
+    assert_eq!([&users["unchanged"], &users["removed"]], [1, 0], "{users}");
     Ok(())
 }

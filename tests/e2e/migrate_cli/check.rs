@@ -110,3 +110,44 @@ async fn a_running_server_is_compared_with_the_settings_and_keeps_no_session() -
     command(&folder, &line, &[(PASSWORD.0, "wrong")]).await?.assert_refused(1, "admin cannot sign in");
     Ok(())
 }
+
+#[tokio::test]
+async fn check_names_refused_addresses_secrets_in_use_and_unknown_fields() -> Result<()> {
+    let folder = Folder::new()?;
+    let mut realm = exported("shop");
+    realm["keycloakVersion"] = json!("27.0.0");
+    realm["clients"] = json!([
+        {"clientId": "realm-management", "bearerOnly": true, "secret": "**********"},
+        {"clientId": "web", "secret": "**********", "rootUrl": "http://127.0.0.1:9",
+         "attributes": {"backchannel.logout.url": "/logout"}},
+        {"clientId": "robot", "secret": "known", "serviceAccountsEnabled": true},
+    ]);
+    realm["users"] = json!([{"username": "service-account-robot", "serviceAccountClientId": "robot",
+                             "clientRoles": {"realm-management": ["view-users"]}}]);
+    realm["identityProviders"] = json!([{"alias": "corp", "providerId": "oidc", "enabled": true, "staffOnly": true,
+                                         "config": {"tokenUrl": "http://[::1]:9/token"}}]);
+    realm["groups"] = json!([{"name": "a/b"}, {"name": "a", "subGroups": [{"name": "b"}]}]);
+    std::fs::write(folder.path().join("shop.json"), realm.to_string())?;
+    let line = "migrate check --export shop.json --format json";
+
+    let refusing = command(&folder, line, &[("KC_DB", "mariadb")]).await?.report(3)?;
+    let allowing = command(&folder, line, &[("KEYRAFT_OUTBOUND_ALLOWED_NETWORKS", "127.0.0.0/8,::1")])
+        .await?
+        .report(3)?;
+
+    let findings = &refusing["realms"][0];
+    for (subject, advice) in [
+        ("backchannel.logout.url", "outbound.allowed_networks"),
+        ("tokenUrl", "outbound.allowed_networks"),
+        ("].secret", "Set a real secret"),
+        ("robot", "kc-admin-api"),
+    ] {
+        assert!(remedy(findings, subject)?.contains(advice), "{subject}: {findings:#}");
+    }
+    let blockers = |report: &Value| report["realms"][0]["blocks"].as_array().map(Vec::len);
+    assert_eq!((blockers(&refusing), blockers(&allowing)), (Some(4), Some(2)), "{findings:#}");
+    for subject in ["staffOnly: unknown field", "keycloakVersion 27.0.0 is newer", "unused secret"] {
+        assert!(findings["differs"].to_string().contains(subject), "{subject}: {findings:#}");
+    }
+    Ok(())
+}

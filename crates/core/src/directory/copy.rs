@@ -156,6 +156,11 @@ fn drop_oversized(before: &User, user: &mut User) {
     }
 }
 
+/// Whether this server has ever copied the user's entry.
+pub(super) fn is_seen(user: &User) -> bool {
+    user.extra.contains_key(SEEN_UNDER)
+}
+
 /// Whether a user whose id contains the username has outlived that name. As in Keycloak, the entry is then a new user.
 pub(super) fn has_outlived_id(user: &User, entry: &UserEntry) -> bool {
     user.external_name().is_some_and(|name| lower(name) != lower(&entry.username))

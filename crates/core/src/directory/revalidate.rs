@@ -15,7 +15,7 @@ use keyraft_store::users;
 
 use super::{
     LdapProvider,
-    copy::{Source, has_outlived_id},
+    copy::{Source, has_outlived_id, is_seen},
     freshness::{Check, Freshness, configured_max_age},
     providers::log_failure,
 };
@@ -96,7 +96,9 @@ impl Core {
     ) -> Result<bool, Error> {
         let link = federation::link(&record.user).unwrap_or_default();
         let component = realm.components.iter().find(|component| component.id.as_str() == link);
-        if purpose == ReadPurpose::Token && component.and_then(configured_max_age).is_none() {
+        // Keycloak issued the token of a migrated user whose entry this server has never read.
+        let is_unread = realm.is_migrated() && !is_seen(&record.user);
+        if purpose == ReadPurpose::Token && !is_unread && component.and_then(configured_max_age).is_none() {
             return Ok(false);
         }
         let provider = match self.ldap_provider_of(realm, &record.user) {

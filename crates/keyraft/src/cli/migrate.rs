@@ -29,6 +29,7 @@ pub(crate) struct MigrateCheck {
 
 /// Options of `migrate run`.
 #[derive(Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub(crate) struct MigrateRun {
     /// File or directory that `kc.sh export` wrote. Without --keycloak-db, it must include the users.
     #[arg(long, value_name = "PATH")]
@@ -39,6 +40,9 @@ pub(crate) struct MigrateRun {
     /// User of that database, with the password in `KEYRAFT_MIGRATE_KEYCLOAK_DB_PASSWORD`.
     #[arg(long, value_name = "NAME")]
     pub(crate) keycloak_db_username: Option<String>,
+    /// Read the database of a Keycloak that is newer than any that Keyraft knows, if it has all that is read.
+    #[arg(long)]
+    pub(crate) newer_keycloak: bool,
     /// Also copy the stored user and admin events.
     #[arg(long)]
     pub(crate) events: bool,

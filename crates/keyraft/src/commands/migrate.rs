@@ -5,6 +5,7 @@
 mod check;
 mod findings;
 mod issuer;
+mod outbound;
 mod run;
 mod server_info;
 mod sessions;

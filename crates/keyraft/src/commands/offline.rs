@@ -9,7 +9,7 @@ use keyraft_transfer::bootstrap::BootstrapAdmin;
 use crate::{
     assemble,
     cli::{Settings, print_warning},
-    config::{Config, Mode, Problem, Problems},
+    config::{Config, Loaded, Mode, Problem, Problems, Sources},
     dev, telemetry,
 };
 
@@ -18,7 +18,25 @@ use crate::{
 /// The production checks are skipped. A master key that `start-dev` left in the data folder is used, so that these
 /// commands work on its data without any settings.
 pub(super) fn load(settings: Settings) -> anyhow::Result<Config> {
-    let mut loaded = Config::load(Mode::Dev, &settings.sources())?;
+    prepare(Config::load(Mode::Dev, &settings.sources())?)
+}
+
+/// As [`load`], for a command that opens no database. A problem of its settings is only a warning.
+pub(super) fn load_without_database(sources: &Sources) -> anyhow::Result<Config> {
+    let mut loaded = Config::read(Mode::Dev, sources);
+    let problems = std::mem::take(&mut loaded.problems).into_iter();
+    let (of_database, others): (Vec<_>, Vec<_>) =
+        problems.partition(|problem| problem.setting.starts_with("db."));
+    if !others.is_empty() {
+        return Err(Problems(others).into());
+    }
+    let warning =
+        |problem: Problem| format!("the server will not start with {}: {}", problem.setting, problem.message);
+    loaded.warnings.extend(of_database.into_iter().map(warning));
+    prepare(loaded)
+}
+
+fn prepare(mut loaded: Loaded) -> anyhow::Result<Config> {
     telemetry::start_logging(&loaded.config.log, None);
     loaded.config.use_blacklists_folder();
     for warning in &loaded.warnings {

@@ -25,7 +25,7 @@ section! {
         /// Database type: `postgres` (PostgreSQL and CockroachDB) or `sqlite`.
         ///
         /// Keycloak's `dev-file` means `sqlite`, and `dev-mem` keeps all data in a temporary folder that is
-        /// removed on exit. Its other vendors are rejected; move their data by export and import.
+        /// removed on exit. Its other vendors are rejected; `keyraft migrate` moves their data.
         ///
         /// Default: taken from `db.url` or `db.host`, otherwise `sqlite`. Env `KEYRAFT_DB`, Keycloak's
         /// `KC_DB`.
@@ -152,7 +152,8 @@ choices!(TlsMode, "disabled or verify-server": "disabled" => Disabled, "verify-s
 pub(crate) const ALLOW_PLAIN: &str = "KC_DB_TLS_MODE: disabled  # if the database has no TLS, as in the stock postgres image, and its network is private";
 
 impl Setting for Kind {
-    const EXPECTS: &'static str = "postgres or sqlite; migrate data from another vendor by export and import";
+    const EXPECTS: &'static str =
+        "postgres or sqlite; `keyraft migrate` moves data from another vendor into a new database";
 
     fn parse(text: &str) -> Option<Self> {
         match text {

@@ -64,6 +64,8 @@ impl Parameters {
 /// The values of a URL while its query is read. A later value replaces an earlier one, and an empty one is unset.
 #[derive(Default)]
 pub(super) struct RawParts {
+    /// Whether `currentSchema` counts in libpq's syntax too.
+    pub(super) reads_current_schema: bool,
     pub(super) user: String,
     pub(super) password: String,
     pub(super) host: String,
@@ -122,7 +124,9 @@ impl RawParts {
                 parameters.application_name = parameters.application_name.take().or(present);
             }
             "options" => append(&mut parameters.options, value),
-            "currentSchema" if syntax == Syntax::Jdbc => parameters.search_path = present,
+            "currentSchema" if syntax == Syntax::Jdbc || self.reads_current_schema => {
+                parameters.search_path = present;
+            }
             "prepareThreshold" => parameters.unprepared |= value == "0",
             "pgbouncer" => parameters.unprepared |= is(&["true"]),
             "statement-cache-capacity" => match value.parse() {

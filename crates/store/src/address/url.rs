@@ -63,6 +63,21 @@ impl PostgresUrl {
     /// # Errors
     /// The rest of a sentence that starts with "the URL". It repeats no value, because any may be part of a password.
     pub fn parse(text: &str) -> Result<Self, String> {
+        Self::parse_into(text, parameters::RawParts::default())
+    }
+
+    /// As [`Self::parse`], but a `postgres://` URL may have `currentSchema` too. In the URL of Keyraft's own database that
+    /// parameter stays unused, because the tables of an installation that has it are in the default schema.
+    ///
+    /// # Errors
+    /// As [`Self::parse`].
+    pub fn parse_keycloaks(text: &str) -> Result<Self, String> {
+        let mut raw = parameters::RawParts::default();
+        raw.reads_current_schema = true;
+        Self::parse_into(text, raw)
+    }
+
+    fn parse_into(text: &str, mut raw: parameters::RawParts) -> Result<Self, String> {
         if text.len() > MAX_BYTES {
             return Err("is longer than 16 KiB".into());
         }
@@ -77,7 +92,6 @@ impl PostgresUrl {
         let (user, password) = credentials.split_once(':').unwrap_or((credentials, ""));
         let (names, ports): (Vec<_>, Vec<_>) = authority.split(',').map(split_port).unzip();
 
-        let mut raw = parameters::RawParts::default();
         (raw.user, raw.password) = (decode(user, false)?, decode(password, false)?);
         (raw.host, raw.port) = (decode(&names.join(","), false)?, ports.join(","));
         raw.database = decode(path, syntax == Syntax::Jdbc)?;

@@ -2,11 +2,10 @@
 
 use keyraft_model::RealmId;
 
-use super::KeycloakSnapshot;
+use super::{KeycloakSnapshot, server::has_table};
 use crate::{Error, Sql, source::args, sql::statements};
 
 statements! {
-    HAS_TABLE = "SELECT to_regclass($1) IS NOT NULL";
     LOGIN_FAILURES = "SELECT count(*) FROM login_failure WHERE realm_id = $1";
     OUTBOX = "SELECT count(*) FROM outbox_entry WHERE realm_id = $1";
     GRANTED = "SELECT count(*) FROM user_ver_credential v JOIN user_entity u ON u.id = v.user_id WHERE u.realm_id = $1";
@@ -32,8 +31,7 @@ pub async fn count(
 ) -> Result<Vec<(&'static str, usize)>, Error> {
     let mut counts = Vec::new();
     for (table, sql, what) in TABLES {
-        if let Some(row) = snapshot.rows(HAS_TABLE, args![table]).await?.pop()
-            && row.bool(HAS_TABLE, 0)?
+        if has_table(snapshot, table).await?
             && let Some(row) = snapshot.rows(sql, args![realm.as_str()]).await?.pop()
         {
             counts.push((what, usize::try_from(row.int(sql, 0)?).unwrap_or_default()));

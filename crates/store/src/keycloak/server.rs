@@ -6,7 +6,7 @@ use super::{KeycloakSnapshot, refused};
 use crate::{Error, source::args, sql::statements};
 
 statements! {
-    HAS_TABLES = "SELECT to_regclass('migration_model') IS NOT NULL";
+    HAS_TABLE = "SELECT to_regclass($1) IS NOT NULL";
     VERSIONS = "SELECT COALESCE(version, '') FROM migration_model";
     REALMS = "SELECT COALESCE(name, '') FROM realm ORDER BY name";
     /// Every user may read these columns. Other Java applications in the same database cannot write Keycloak's tables.
@@ -22,15 +22,11 @@ pub struct KeycloakRelease(pub u32, pub u32);
 impl KeycloakRelease {
     /// The oldest release whose schema is read.
     pub const OLDEST: Self = Self(26, 0);
-    /// The newest release whose schema is read.
-    pub const NEWEST: Self = Self(26, 7);
+    /// The newest release that Keyraft knows.
+    pub const NEWEST: Self = Self(26, 8);
 
-    /// Whether the schema of a release, such as `26.7.3`, is read.
-    pub fn is_supported(release: &str) -> bool {
-        supported(std::iter::once(release)).is_ok()
-    }
-
-    fn parse(text: &str) -> Option<Self> {
+    /// Reads a version such as `26.7.3`.
+    pub fn parse(text: &str) -> Option<Self> {
         let mut numbers = text.split('.').map(str::parse::<u32>);
         Some(Self(numbers.next()?.ok()?, numbers.next()?.ok()?))
     }
@@ -42,10 +38,15 @@ impl fmt::Display for KeycloakRelease {
     }
 }
 
-/// Returns the version of the schema, and refuses one that is not supported.
+/// Whether the schema has this table.
+pub(super) async fn has_table(snapshot: &KeycloakSnapshot, name: &str) -> Result<bool, Error> {
+    let found = snapshot.rows(HAS_TABLE, args![name]).await?;
+    found.first().map_or(Ok(false), |row| row.bool(HAS_TABLE, 0))
+}
+
+/// Returns the version of the schema, and refuses one that is too old.
 pub(super) async fn version(snapshot: &KeycloakSnapshot) -> Result<KeycloakRelease, Error> {
-    let found = snapshot.rows(HAS_TABLES, args![]).await?;
-    if !found.first().map_or(Ok(false), |row| row.bool(HAS_TABLES, 0))? {
+    if !has_table(snapshot, "migration_model").await? {
         return Err(refused(
             "there is no table migration_model; check the database's name, and name its schema with currentSchema",
         ));
@@ -60,14 +61,12 @@ fn supported<'a>(history: impl Iterator<Item = &'a str>) -> Result<KeycloakRelea
     let newest = history.filter_map(|text| Some((KeycloakRelease::parse(text)?, text))).max();
     let (version, text) = newest.ok_or("the table migration_model names no schema version")?;
     let oldest = KeycloakRelease::OLDEST;
-    let newest = KeycloakRelease::NEWEST;
-    if (oldest..=newest).contains(&version) {
+    if version >= oldest {
         return Ok(version);
     }
     Err(format!(
-        "the schema version {text:?} is not supported, only {oldest} to {newest}; upgrade {}, or use \
-         --keycloak-url with an export that has the users",
-        if version < oldest { "Keycloak" } else { "Keyraft" }
+        "the schema version {text:?} is older than {oldest}; upgrade Keycloak, or use --keycloak-url with an export \
+         that has the users"
     ))
 }
 
@@ -93,8 +92,7 @@ mod tests {
             ("26.7.3", Some(KeycloakRelease(26, 7))),
             ("9.0.3 26.0.10.redhat-00001 25.0.6", Some(KeycloakRelease(26, 0))),
             ("25.0.6", None),
-            ("26.7.3 26.10.0", None),
-            ("26.7.3 999.0.0", None),
+            ("26.7.3 26.10.0", Some(KeycloakRelease(26, 10))),
             ("nightly", None),
             ("", None),
         ] {

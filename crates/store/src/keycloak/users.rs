@@ -85,6 +85,8 @@ statements! {
 
 /// The release that added a scope's parameter to consents.
 const SCOPE_PARAMETERS: KeycloakRelease = KeycloakRelease(26, 7);
+/// The statements that only releases before that need.
+pub(super) const OF_OLDER_RELEASES: [Sql; 2] = [OLDER_CONSENTS, OLDER_FEDERATED_CONSENTS];
 /// The attribute in which the federated storage keeps a user's not-before time.
 const FEDERATED_NOT_BEFORE: &str = "fedNotBefore";
 

@@ -7,13 +7,16 @@ use keyraft_model::{Client, Realm, User, component::KEY_PROVIDER, secrets::MASKE
 use keyraft_realm::{admin_roles::MASTER, representation::merge::invalid};
 use keyraft_store::{
     Db, clients,
-    keycloak::{KeycloakSnapshot, server},
+    keycloak::{KeycloakRelease, KeycloakSnapshot, server},
     realms, users,
 };
 use serde_json::Value;
 
 use super::{MigrationContext, context::refusal};
-use crate::{import::files::ImportSource, realm_defaults};
+use crate::{
+    import::{ImportReport, files::ImportSource},
+    realm_defaults,
+};
 
 /// A `master` with this many users is in use, even if all are temporary administrators.
 const MANY_ADMINS: u8 = 10;
@@ -39,6 +42,12 @@ pub(super) fn select(
     let mut ids = HashSet::new();
     for source in &sources {
         check_export(source)?;
+        if let Some(gap) = source.missing_users_file().filter(|_| needs_users) {
+            return Err(refusal(
+                source.name().unwrap_or_default(),
+                format!("{gap}; copy every file of the export"),
+            ));
+        }
         if !ids.insert(source.as_exported().get("id").and_then(Value::as_str)) {
             let reason = "another realm in the export has its id; export into an empty folder";
             return Err(refusal(source.name().unwrap_or_default(), reason));
@@ -74,13 +83,32 @@ pub fn check_export(source: &ImportSource) -> Result<(), Error> {
     Ok(())
 }
 
-/// Refuses an export for whose secrets the import report has these lines.
-pub(super) fn check_unmasked(cx: &MigrationContext<'_>, masked: &[String]) -> Result<(), Error> {
-    let Some(line) = masked.first() else { return Ok(()) };
-    let path = line.rsplit_once(": ").map_or(line.as_str(), |(path, _)| path);
+/// Refuses an export with a placeholder for a secret that is in use.
+pub(super) fn check_unmasked(cx: &MigrationContext<'_>, report: &ImportReport) -> Result<(), Error> {
+    let Some(path) = report.masked_in_use().next() else { return Ok(()) };
     Err(cx.refusal(format!(
-        "the export has masked secrets, such as {path}; use kc.sh export, and replace a secret that really is {MASKED}"
+        "the export has masked secrets, such as {path}; use kc.sh export, and in Keycloak replace a secret that \
+         really is {MASKED}"
     )))
+}
+
+/// Refuses the database of a release that Keyraft does not know, unless it is allowed. Returns the note for the report.
+pub(super) fn check_release(release: KeycloakRelease, is_allowed: bool) -> Result<Option<String>, Error> {
+    if release <= KeycloakRelease::NEWEST {
+        return Ok(None);
+    }
+    let risk = format!(
+        "Keycloak {release} is newer than {}. Its database has every table and column that is read, but what it \
+         stores elsewhere does not move",
+        KeycloakRelease::NEWEST
+    );
+    if is_allowed {
+        return Ok(Some(format!("{risk}.")));
+    }
+    Err(invalid(
+        "--keycloak-db",
+        format!("{risk}; upgrade Keyraft, or read Keycloak's upgrade notes and add --newer-keycloak"),
+    ))
 }
 
 /// Refuses a final run while Keycloak is connected, because a later logout or password change would be undone.

@@ -8,9 +8,9 @@ use keyraft_core::{Error, RealmView, authorization::resource_servers::settings::
 use keyraft_store::keycloak::KeycloakSnapshot;
 
 use super::{
-    Counts, MigrationContext, MigrationOptions, RealmReport, events, guards, invitations, left_behind,
-    provider_tokens, registration, resource_servers, revocations, sessions, settings, staleness, users,
-    workflows,
+    Counts, MigrationContext, MigrationOptions, RealmReport, completeness, events, guards, invitations,
+    left_behind, lockouts, provider_tokens, registration, resource_servers, revocations, sessions, settings,
+    staleness, users, workflows,
 };
 use crate::import::{files::ImportSource, staged::Staged};
 
@@ -26,6 +26,8 @@ pub(super) struct Plan<'a> {
     pub(super) version: String,
     staged: Staged,
     users: users::Origin<'a>,
+    /// Whether a user whom `users` lacks is known to be deleted.
+    removes_users: bool,
 }
 
 impl<'a> Plan<'a> {
@@ -75,8 +77,10 @@ impl<'a> Plan<'a> {
             sessions::check_issuer(&cx, &issuer)?;
         }
         let users = users::Origin::open(&cx, &mut staged).await?;
-        guards::check_unmasked(&cx, &staged.report().masked)?;
-        Ok(Self { cx, overwrites, version, staged, users })
+        guards::check_unmasked(&cx, staged.report())?;
+        let removes_users = snapshot.is_some()
+            || completeness::check(&cx, options, staged.report().people, overwrites).await?;
+        Ok(Self { cx, overwrites, version, staged, users, removes_users })
     }
 
     /// Writes the realm, which must be closed.
@@ -85,8 +89,8 @@ impl<'a> Plan<'a> {
         let staged = &mut self.staged;
         cx.progress.begin(&cx.realm.name, "settings");
         settings::replace(cx, staged).await?;
-        let mut steps =
-            IndexMap::from([("users", users::sync(cx, &self.users, staged, options.hasher).await?)]);
+        let users = users::sync(cx, &self.users, self.removes_users, staged, options.hasher).await?;
+        let mut steps = IndexMap::from([("users", users)]);
         if cx.snapshot.is_none() {
             settings::install_resource_servers(cx, staged).await?;
         }
@@ -99,7 +103,7 @@ impl<'a> Plan<'a> {
             realm: imported.realm,
             steps,
             unsupported: imported.unbuilt,
-            ignored: [imported.ignored, imported.dropped].concat(),
+            ignored: [imported.ignored, imported.dropped, imported.masked].concat(),
             notes: self.cx.notes.into_inner().unwrap_or_else(PoisonError::into_inner),
         })
     }
@@ -110,6 +114,7 @@ fn steps_after_users<'a>(cx: &'a MigrationContext<'_>, options: &'a MigrationOpt
     let mut steps: Vec<Step<'a>> = vec![
         ("sessions", Box::pin(sessions::sync(cx, listed))),
         ("revocations", Box::pin(revocations::sync(cx))),
+        ("lockouts", Box::pin(lockouts::copy(cx))),
         ("authorization", Box::pin(resource_servers::sync(cx))),
         ("registration tokens", Box::pin(registration::sync_tokens(cx))),
         ("initial access tokens", Box::pin(registration::sync_initial_access(cx))),

@@ -57,11 +57,12 @@ pub fn sync<'a>(
             Some(pages) => move_listed(cx, pages, &mut writer).await?,
             None => false,
         };
+        let mut is_persistent = false;
         if let Some(snapshot) = cx.snapshot {
-            let is_volatile = lacks_rows || !keycloak::has_online(snapshot).await?;
-            move_stored(cx, snapshot, is_listed, is_volatile, &mut writer).await?;
+            is_persistent = !lacks_rows && keycloak::has_online(snapshot).await?;
+            move_stored(cx, snapshot, is_listed, !is_persistent, &mut writer).await?;
         }
-        if !writer.has_read_online {
+        if !writer.has_read_online && !is_persistent {
             cx.note(if is_listed {
                 "No online session was found."
             } else {
@@ -128,7 +129,7 @@ async fn move_listed(
             };
             let others: Vec<_> = batch.iter().filter(|one| rows.iter().all(|row| row.id != one.id)).collect();
             without_row += others.len();
-            rows.extend(others.into_iter().map(ListedSession::to_row));
+            rows.extend(others.into_iter().map(|one| one.to_row(cx)));
             writer.write(&rows).await?;
         }
     }

@@ -5,6 +5,7 @@
 //! and each database is paged in its own order.
 
 mod database;
+pub(super) mod directory;
 mod export;
 mod writer;
 
@@ -81,15 +82,16 @@ impl<'a> Origin<'a> {
     }
 }
 
-/// Runs both passes.
+/// Runs both passes. Users whom the origin lacks stay unless it `removes` them.
 pub(super) async fn sync(
     cx: &MigrationContext<'_>,
     origin: &Origin<'_>,
+    removes: bool,
     staged: &mut Staged,
     hasher: &Hasher,
 ) -> Result<Counts, Error> {
     cx.progress.begin(&cx.realm.name, "comparing users");
-    let mut counts = delete_outdated(cx, origin).await?;
+    let mut counts = delete_outdated(cx, origin, removes).await?;
     cx.progress.begin(&cx.realm.name, "writing users");
     let mut writer = Writer::new(cx, counts.unchanged > 0);
     match origin {
@@ -102,7 +104,11 @@ pub(super) async fn sync(
     Ok(counts)
 }
 
-async fn delete_outdated(cx: &MigrationContext<'_>, origin: &Origin<'_>) -> Result<Counts, Error> {
+async fn delete_outdated(
+    cx: &MigrationContext<'_>,
+    origin: &Origin<'_>,
+    removes: bool,
+) -> Result<Counts, Error> {
     let realm = &cx.realm.id;
     let mut counts = Counts::default();
     let mut page = migrated::page(cx.db, realm, "", PAGE).await?;
@@ -116,7 +122,10 @@ async fn delete_outdated(cx: &MigrationContext<'_>, origin: &Origin<'_>) -> Resu
         let mut ended = Vec::new();
         for user in std::mem::replace(&mut page, next?) {
             match digests.get(&user.id).map(|digest| encoding::base64url(digest)) {
-                None => ended.push(user.id),
+                // The sessions' step writes them again.
+                None if user.digest.as_deref() == Some(directory::DIGEST) => changed.push(user.id),
+                None if removes => ended.push(user.id),
+                None => counts.skip("not in the export, and kept"),
                 digest if digest == user.digest => counts.unchanged += 1,
                 Some(_) => changed.push(user.id),
             }

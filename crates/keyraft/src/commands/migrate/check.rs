@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, bail, ensure};
 use keyraft_apply::admin_client::AdminClient;
-use keyraft_core::Error;
+use keyraft_core::{Error, services::outbound::OutboundGuard};
 use keyraft_crypto::password::Hasher;
 use keyraft_model::component::KEY_PROVIDER;
 use keyraft_transfer::{
@@ -15,18 +15,22 @@ use serde_json::Value;
 
 use super::{
     findings::{Findings, Report},
-    issuer,
+    issuer, outbound,
     server_info::ServerInfo,
-    sources,
+    sessions, sources,
 };
 use crate::{
     cli::migrate::{Common, MigrateCheck},
     commands::{import::terminal, offline, runtime},
-    config::Config,
+    config::{Config, Mode},
 };
 
 const EXPORT_REMEDY: &str =
     "Run `kc.sh export --dir DIR`; the admin console's export lacks keys and secrets.";
+
+const SECRET_REMEDY: &str =
+    "Keycloak stores this placeholder itself. Set a real secret there, and export again.";
+const USERS_REMEDY: &str = "Export again, and copy every file. For --keycloak-db, which reads the users itself, export with --users skip.";
 
 /// The result of a check that found a blocker.
 #[derive(Debug, thiserror::Error)]
@@ -35,6 +39,8 @@ pub(crate) struct Blocked;
 
 struct Check<'a> {
     config: &'a Config,
+    /// The outbound rules of `keyraft start`.
+    guard: OutboundGuard,
     hasher: Hasher,
     server: Option<AdminClient>,
     progress: &'a MigrationProgress,
@@ -43,7 +49,9 @@ struct Check<'a> {
 /// Runs `keyraft migrate check`.
 pub(super) fn run(options: MigrateCheck) -> anyhow::Result<()> {
     let Common { api, realms, format, settings } = options.common;
-    let config = offline::load(settings)?;
+    let settings = settings.sources();
+    let config = offline::load_without_database(&settings)?;
+    let guard = Config::read(Mode::Production, &settings).config.outbound.guard(Mode::Production);
     let server = sources::admin_api(api, &config)?;
     if server.is_none() && options.export.is_none() {
         return Err(sources::invalid("--export, --keycloak-url", "neither is set", "Specify one or both."));
@@ -51,7 +59,7 @@ pub(super) fn run(options: MigrateCheck) -> anyhow::Result<()> {
     let exported = options.export.as_deref().map(migrate::open_export).transpose()?;
     let progress = MigrationProgress::default();
     let runtime = runtime(&config)?;
-    let mut check = Check { config: &config, hasher: Hasher::start()?, server, progress: &progress };
+    let mut check = Check { config: &config, guard, hasher: Hasher::start()?, server, progress: &progress };
     let report =
         terminal::with_line(|| progress.line(), || runtime.block_on(Box::pin(check.all(exported, &realms))));
     if let Some(server) = &mut check.server {
@@ -129,9 +137,12 @@ impl Check<'_> {
             }
         }
         let source = with_files(source.context("no source")?);
+        let mut is_full = is_export;
         if is_export && let Err(Error::Invalid { rule, .. }) = migrate::check_export(&source) {
             findings.block(rule, EXPORT_REMEDY);
+            is_full = false;
         }
+        let missing_file = source.missing_users_file();
         let preview = match ImportPreview::of_export(&self.hasher, source, offline::now()).await {
             Ok(preview) => preview,
             Err(error @ Error::Invalid { .. }) => {
@@ -144,6 +155,33 @@ impl Check<'_> {
             Err(error) => return Err(error.into()),
         };
         sort(&preview, is_export, &mut findings);
+        if is_full {
+            for path in preview.report.masked_in_use() {
+                findings
+                    .block(format!("{path} is a placeholder, which Keyraft would replace"), SECRET_REMEDY);
+            }
+        } else if is_export && !preview.report.masked.is_empty() {
+            findings.block(
+                format!("the export has masked secrets ({})", preview.report.masked.len()),
+                EXPORT_REMEDY,
+            );
+        }
+        outbound::check(&self.guard, &preview.called_urls, &mut findings).await;
+        let mut missing = missing_file;
+        if let Some(server) =
+            self.server.as_mut().filter(|_| missing.is_none() && preview.report.people > 0 && is_export)
+        {
+            let count = sessions::count_users(server).await?;
+            missing = count.and_then(|count| migrate::missing_users(preview.report.people, count));
+        }
+        if let Some(problem) = missing {
+            findings.block(problem, USERS_REMEDY);
+        }
+        if is_full && preview.report.people == 0 {
+            findings.differs.push(
+                "the export has no users; if the realm has any, only --keycloak-db moves them".to_owned(),
+            );
+        }
         if let Some(server) = &mut self.server {
             let ours = issuer::of(self.config, preview.realm());
             let theirs = issuer::on_keycloak(server, name, ours.as_deref()).await?;
@@ -183,8 +221,8 @@ fn sort(preview: &ImportPreview, is_export: bool, findings: &mut Findings) {
     for (problem, remedy) in report.unbuilt_with_remedies() {
         findings.block(problem, remedy);
     }
-    if is_export && !report.masked.is_empty() {
-        findings.block(format!("the export has masked secrets ({})", report.masked.len()), EXPORT_REMEDY);
+    if is_export {
+        findings.differs.extend(report.idle_masked.iter().map(|line| format!("unused secret: {line}")));
     }
     for (prefix, lines) in [
         ("", &report.ignored),

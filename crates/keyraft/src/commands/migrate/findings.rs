@@ -71,6 +71,14 @@ impl Report {
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let blocked: Vec<_> =
+            self.realms.iter().filter(|one| !one.ready).map(|one| format!("{:?}", one.realm)).collect();
+        let state = if self.ready { "Ready" } else { "Blocked" };
+        write!(f, "{state}: {} of {} realms can move", self.realms.len() - blocked.len(), self.realms.len())?;
+        if !blocked.is_empty() {
+            write!(f, "; resolve what blocks {}", blocked.join(", "))?;
+        }
+        writeln!(f, ".\n")?;
         match &self.server {
             Some(ServerFindings { version, findings, .. }) => {
                 write!(f, "Keycloak {}: {findings}", version.as_deref().unwrap_or("of an unknown version"))?;

@@ -41,6 +41,7 @@ pub(super) fn run(options: MigrateRun) -> anyhow::Result<()> {
         first_admin: &assemble::first_admin(&config),
         features: config.features,
         realms: &realms,
+        newer_keycloak: options.newer_keycloak,
         events: options.events,
         is_final: options.is_final,
         replace: options.replace,

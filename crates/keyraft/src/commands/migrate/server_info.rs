@@ -88,6 +88,13 @@ impl ServerInfo {
         let persistent_sessions =
             self.has("PERSISTENT_USER_SESSIONS") || (self.has("MULTI_SITE") && !self.has("CLUSTERLESS"));
         let mut findings = Findings::default();
+        if version.as_deref().and_then(KeycloakRelease::parse) > Some(KeycloakRelease::NEWEST) {
+            findings.differs.push(format!(
+                "Keyraft knows the releases up to {}: read Keycloak's upgrade notes since then; --keycloak-db needs \
+                 --newer-keycloak",
+                KeycloakRelease::NEWEST
+            ));
+        }
         match self.unreadable_database(version.as_deref()) {
             None if persistent_sessions => {
                 findings.works.push("sessions are persistent: run with --keycloak-db".to_owned());
@@ -122,7 +129,9 @@ impl ServerInfo {
         if let Some(product) = product.filter(|name| !name.starts_with("PostgreSQL")) {
             return Some(format!("the database is {product}, not PostgreSQL"));
         }
-        let version = version.filter(|text| !KeycloakRelease::is_supported(text))?;
+        let version = version.filter(|text| {
+            KeycloakRelease::parse(text).is_none_or(|release| release < KeycloakRelease::OLDEST)
+        })?;
         Some(format!("the database schema of Keycloak {version} cannot be read"))
     }
 

@@ -6,7 +6,8 @@ use futures::{
     future::BoxFuture,
     stream::{self, BoxStream},
 };
-use keyraft_apply::admin_client::{AdminClient, segment};
+use http::StatusCode;
+use keyraft_apply::admin_client::{AdminClient, has_status, segment};
 use keyraft_cluster::session::SessionKind;
 use keyraft_core::Error;
 use keyraft_model::{JsonObject, UnixMs};
@@ -42,8 +43,7 @@ struct Session {
     user_id: String,
     start: i64,
     last_access: i64,
-    #[serde(default)]
-    remember_me: bool,
+    remember_me: Option<bool>,
     ip_address: Option<String>,
     clients: JsonObject,
 }
@@ -115,6 +115,14 @@ impl AdminApi for Keycloak {
         Box::pin(async move { self.verify(cx).await.map_err(|error| refusal(cx, &error)) })
     }
 
+    fn user_count<'a>(&'a self, cx: &'a MigrationContext<'_>) -> BoxFuture<'a, Result<Option<usize>, Error>> {
+        Box::pin(async move {
+            let mut server = self.0.lock().await;
+            server.select(&cx.realm.name);
+            count_users(&mut server).await.map_err(|error| refusal(cx, &error))
+        })
+    }
+
     fn sessions<'a>(
         &'a self,
         cx: &'a MigrationContext<'_>,
@@ -125,6 +133,15 @@ impl AdminApi for Keycloak {
             .map_err(move |error| refusal(cx, &error))
             .boxed()
     }
+}
+
+/// Counts the selected realm's users other than service accounts; `None` without the permission.
+pub(super) async fn count_users(server: &mut AdminClient) -> anyhow::Result<Option<usize>> {
+    let count = server.get("users/count").await;
+    if has_status(&count, StatusCode::FORBIDDEN) {
+        return Ok(None);
+    }
+    count.map(Some)
 }
 
 fn refusal(cx: &MigrationContext<'_>, error: &anyhow::Error) -> Error {

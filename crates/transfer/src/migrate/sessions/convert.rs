@@ -6,12 +6,10 @@ use keyraft_cluster::{
     session::{SessionKind, UserSession},
 };
 use keyraft_core::{
-    RealmView,
     auth::migrated::{SID_NOTE, internal_sid, is_keycloak_sid},
     broker::sessions::PROVIDER_NOTE,
 };
-use keyraft_model::UserId;
-use keyraft_realm::{federation, limits};
+use keyraft_realm::limits;
 use keyraft_store::keycloak::sessions::KeycloakSession;
 use serde::Deserialize;
 
@@ -49,7 +47,7 @@ pub(super) struct Converted {
     pub(super) unreadable_clients: usize,
 }
 
-/// Converts a session, or returns the reason for skipping it. `not_before` is the user's, if Keyraft stores that user.
+/// Converts a session, or returns the reason for skipping it. `not_before` is the user's; `None` for an unknown user.
 pub(super) fn convert(
     cx: &MigrationContext<'_>,
     executions: &Executions,
@@ -72,8 +70,7 @@ pub(super) fn convert(
     }
     row.loadable(cx.now)
         .map_err(|_| if source.started > cx.now { "started in the future" } else { "invalid times" })?;
-    // The provider's row refers to the stored user.
-    let upstream = not_before.and_then(|_| Upstream::of(&cx.realm, &session, &data));
+    let upstream = Upstream::of(&cx.realm, &session, &data);
     Ok(Converted { row, upstream, withheld, unreadable_clients })
 }
 
@@ -102,7 +99,7 @@ fn live_session(
     if data.notes.get(PROVIDER_NOTE).is_some_and(|alias| cx.realm.identity_provider(alias).is_none()) {
         return Err("identity provider deleted");
     }
-    if not_before.is_none() && !is_in_directory(&cx.realm, user) {
+    if not_before.is_none() {
         return Err("unknown user");
     }
     // A session that started earlier but was used since has tokens that are still valid.
@@ -123,10 +120,4 @@ fn live_session(
         notes: SmallMap::default(),
         clients: SmallMap::default(),
     })
-}
-
-/// Whether an id names an LDAP user who is not imported, and so is looked up at the session's first use.
-fn is_in_directory(realm: &RealmView, user: &UserId) -> bool {
-    let provider = user.split_external().and_then(|(link, _)| federation::component(realm, link));
-    provider.is_some_and(|provider| federation::is_ldap(&provider))
 }

@@ -1,11 +1,15 @@
 //! Sessions as Keycloak's admin API lists them.
 
 use keyraft_cluster::session::SessionKind;
-use keyraft_model::{ClientUuid, UnixMs, UserId};
+use keyraft_model::{ClientUuid, DurationMs, UnixMs, UserId};
+use keyraft_realm::limits;
 use keyraft_store::keycloak::sessions::{ClientSession, KeycloakSession, KeycloakSessionData};
 use serde_json::json;
 
 use super::{MigrationContext, clients::LEVEL};
+
+/// The time for which Keycloak may list an expired session. It removes them every 15 minutes, after 3 minutes of grace.
+const CLEANUP: DurationMs = DurationMs::from_secs(20 * 60);
 
 /// A session from Keycloak's admin API, which shows no notes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,8 +24,8 @@ pub struct ListedSession {
     pub started: UnixMs,
     /// The time of the last use.
     pub last_use: UnixMs,
-    /// Whether the user asked to stay signed in.
-    pub remember_me: bool,
+    /// Whether the user asked to stay signed in. Keycloak shows that from release 20.
+    pub remember_me: Option<bool>,
     /// The IP address that it started from.
     pub ip_address: String,
     /// The internal ids of all its clients.
@@ -32,7 +36,7 @@ impl ListedSession {
     /// Returns the row that Keycloak would store, with the weakest value of all that is unknown.
     ///
     /// That includes `AUTH_TIME`: the start of an impersonation must not count as an authentication.
-    pub(super) fn to_row(&self) -> KeycloakSession {
+    pub(super) fn to_row(&self, cx: &MigrationContext<'_>) -> KeycloakSession {
         let data = KeycloakSessionData(json!({"notes": {LEVEL: "0"}}).to_string());
         let client = |id: &ClientUuid| ClientSession {
             client: id.clone(),
@@ -46,10 +50,23 @@ impl ListedSession {
             started: self.started,
             last_use: self.last_use,
             data: KeycloakSessionData(
-                json!({"rememberMe": self.remember_me, "ipAddress": self.ip_address}).to_string(),
+                json!({"rememberMe": self.is_remembered(cx), "ipAddress": self.ip_address}).to_string(),
             ),
             clients: self.clients.iter().map(client).collect(),
         }
+    }
+
+    /// Where Keycloak does not say so, a session counts as remembered only if it would not exist otherwise.
+    fn is_remembered(&self, cx: &MigrationContext<'_>) -> bool {
+        if self.remember_me.is_some() || self.kind == SessionKind::Offline || !cx.realm.remember_me {
+            return self.remember_me == Some(true);
+        }
+        cx.note(
+            "This Keycloak does not show who chose remember-me. Sessions that have outlived the ordinary timeouts keep \
+             it. The others, including those used recently, end with the ordinary timeouts.",
+        );
+        let ordinary = limits::of_session(&cx.realm, self.kind, false);
+        ordinary.end(self.started, self.last_use).plus(CLEANUP) < cx.now
     }
 }
 

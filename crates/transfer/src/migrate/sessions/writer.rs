@@ -19,6 +19,7 @@ use keyraft_store::{
 use super::{
     Counts, MigrationContext, convert::convert, factors::Executions, leftovers::Moved, upstream::Upstream,
 };
+use crate::migrate::users::directory;
 
 /// The number of sessions from which the planner's statistics matter.
 const MANY: usize = 2_000;
@@ -70,10 +71,14 @@ impl<'a> Writer<'a> {
         let users = rows::not_before(cx.db, &cx.realm.id, &users).await?;
         let mut batch = FlushBatch::default();
         let mut origins = Vec::new();
+        let mut new_users = BTreeSet::new();
         for source in page {
             self.has_read_online |= !source.offline;
-            match convert(cx, &self.executions, source, users.get(&source.user).copied()) {
+            let stored = users.get(&source.user).copied();
+            let not_before = stored.or_else(|| directory::has_user(&cx.realm, &source.user).then_some(0));
+            match convert(cx, &self.executions, source, not_before) {
                 Ok(converted) => {
+                    new_users.extend(stored.is_none().then_some(&source.user));
                     database_backing::put(&mut batch, converted.row);
                     // The online and the offline session share one row, which the first of them decides.
                     let upstream =
@@ -86,6 +91,7 @@ impl<'a> Writer<'a> {
                 Err(reason) => self.counts.skip(reason),
             }
         }
+        directory::insert(cx, new_users).await?;
         let changes = &self.compare(batch.sessions, origins).await?;
         if !changes.sessions.is_empty() {
             cx.db.write(async |tx| changes.store(cx, &tx).await).await?;

@@ -89,8 +89,6 @@ async fn ended_and_malformed_sessions_are_skipped_with_their_reason() {
             Some(0),
             "identity provider deleted",
         ),
-        (KeycloakSession { user: "f:dir:carol".into(), ..live() }, None, ""),
-        (KeycloakSession { user: "f:custom:carol".into(), ..live() }, None, "unknown user"),
         (session("s", &json!({"state": "LOGGING_OUT"})), Some(0), "logging out"),
         (session("s", &json!({"state": "LOGGED_OUT_UNCONFIRMED"})), Some(0), "logging out"),
         (session("a b", &json!({})), Some(0), "malformed id"),

@@ -39,7 +39,7 @@ fn listed(id: &str, user: &str) -> ListedSession {
         user: user.into(),
         started: ago(500),
         last_use: ago(50),
-        remember_me: false,
+        remember_me: Some(false),
         ip_address: String::new(),
         clients: vec!["app".into()],
     }
@@ -211,4 +211,39 @@ async fn a_failed_listing_removes_nothing_and_an_empty_one_is_reported() {
     let counts = sync(&cx, Some(stream::empty().boxed())).await.unwrap();
 
     assert_eq!((counts.removed, report(&cx).as_str()), (1, "No online session was found."));
+}
+
+#[tokio::test]
+async fn only_a_directory_user_gets_a_row_for_their_session() {
+    let fixture = Fixture::new().await;
+    let cx = fixture.cx();
+    let of = |id: &str, user: &str| KeycloakSession { user: user.into(), ..session(id, &json!({})) };
+    let page = [of("s", "f:dir:carol"), of("t", "f:dir:carol"), of("u", "f:custom:carol")];
+
+    assert_eq!(run(&cx, &page).await, [2, 0, 0]);
+
+    let carol =
+        keyraft_store::users::find(cx.db, &cx.realm.id, &"f:dir:carol".into()).await.unwrap().unwrap();
+    assert_eq!((carol.value.not_before, carol.value.federation_link.as_deref()), (0, Some("dir")));
+}
+
+#[tokio::test]
+async fn session_of_an_old_keycloak_is_remembered_only_if_it_has_outlived_the_ordinary_timeout() {
+    let fixture = Fixture::new().await;
+    let mut parts = super::parts();
+    parts.realm.not_before = 0;
+    let cx = MigrationContext { realm: keyraft_core::RealmView::of(parts), ..fixture.cx() };
+    let idle = |id: &str, secs, remember_me| ListedSession {
+        started: ago(secs),
+        last_use: ago(secs),
+        remember_me,
+        ..listed(id, "alice")
+    };
+    let page = vec![idle("old", 3_600, None), idle("unswept", 2_000, None), idle("told", 3_600, Some(false))];
+
+    let counts = sync(&cx, Some(stream::iter([Ok(page)]).boxed())).await.unwrap();
+
+    assert_eq!((counts.written, json!(counts.skipped)), (1, json!({"expired": 2})));
+    assert!(sessions::find(cx.db, &sid("old"), false).await.unwrap().is_some());
+    assert!(report(&cx).contains("remember-me"));
 }

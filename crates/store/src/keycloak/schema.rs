@@ -1,0 +1,72 @@
+//! Checks that Keycloak's database has the tables and columns that are read, before a run writes anything.
+
+use std::collections::BTreeSet;
+
+use sqlx::AssertSqlSafe;
+
+use super::{
+    KeycloakRelease, KeycloakSnapshot, STATEMENT_TIMEOUT, left_behind, lockouts, refused, statements, users,
+    within,
+};
+use crate::{Error, Sql};
+
+/// The first release that has every table and column that is read. The statements for older ones depend on the version.
+const COMPLETE: KeycloakRelease = KeycloakRelease(26, 7);
+/// The SQLSTATEs of an undefined table and an undefined column.
+const UNDEFINED: [&str; 2] = ["42P01", "42703"];
+
+/// Refuses a schema in which a statement would not find a table or column, and names each.
+pub(super) async fn check(snapshot: &KeycloakSnapshot) -> Result<(), Error> {
+    if snapshot.version() < COMPLETE {
+        return Ok(());
+    }
+    let optional = [left_behind::ALL, lockouts::ALL, &users::OF_OLDER_RELEASES].concat();
+    let mut missing = BTreeSet::new();
+    for sql in statements().into_iter().filter(|sql| optional.iter().all(|other| other.name != sql.name)) {
+        missing.extend(plan(snapshot, sql).await.map_err(|error| refused(format!("{}: {error}", sql.name)))?);
+    }
+    if missing.is_empty() {
+        return Ok(());
+    }
+    Err(refused(format!(
+        "the schema of Keycloak {} lacks what Keyraft reads ({}); upgrade Keyraft, or use --keycloak-url with an \
+         export that has the users",
+        snapshot.version(),
+        Vec::from_iter(missing).join("; ")
+    )))
+}
+
+/// Lets the database plan a statement, and returns its message if a table or column is undefined.
+async fn plan(snapshot: &KeycloakSnapshot, sql: Sql) -> Result<Option<String>, sqlx::Error> {
+    let mut connection = snapshot.connection.lock().await;
+    let explain = format!("SAVEPOINT probe; EXPLAIN {}", with_nulls(sql.text));
+    let planned =
+        within(STATEMENT_TIMEOUT, sqlx::raw_sql(AssertSqlSafe(explain)).execute(&mut *connection)).await;
+    let undo = sqlx::raw_sql("ROLLBACK TO SAVEPOINT probe; RELEASE SAVEPOINT probe");
+    within(STATEMENT_TIMEOUT, undo.execute(&mut *connection)).await?;
+    // Any other failure may be due to the nulls, and shows again when the statement runs.
+    let error = planned.as_ref().err().and_then(sqlx::Error::as_database_error);
+    let undefined = error.filter(|error| error.code().is_some_and(|code| UNDEFINED.contains(&code.as_ref())));
+    Ok(undefined.map(|error| error.message().to_owned()))
+}
+
+/// Replaces every parameter by `NULL`.
+fn with_nulls(text: &str) -> String {
+    let mut parts = text.split('$');
+    let mut replaced = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let rest = part.trim_start_matches(|c: char| c.is_ascii_digit());
+        replaced.extend([if rest.len() < part.len() { "NULL" } else { "$" }, rest]);
+    }
+    replaced
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_parameters_become_null() {
+        assert_eq!(with_nulls("a = $1 AND b ~ 'x$' LIMIT $12"), "a = NULL AND b ~ 'x$' LIMIT NULL");
+    }
+}

@@ -1,0 +1,35 @@
+//! Decides whether an export has all users. A run that takes users from it removes those whom it lacks.
+
+use keyraft_core::Error;
+
+use super::{MigrationContext, MigrationOptions};
+
+/// Describes the users that an export lacks, if Keycloak counts more than it has.
+pub fn missing_users(exported: usize, on_keycloak: usize) -> Option<String> {
+    (on_keycloak > exported)
+        .then(|| format!("the export has {exported} users, and Keycloak has {on_keycloak}"))
+}
+
+/// Returns whether the run may remove users. It refuses a final run that would lose some.
+pub(super) async fn check(
+    cx: &MigrationContext<'_>,
+    options: &MigrationOptions<'_>,
+    exported: usize,
+    overwrites: bool,
+) -> Result<bool, Error> {
+    let Some(api) = options.admin_api else { return Ok(true) };
+    let (problem, remedy, loses_users) = match api.user_count(cx).await? {
+        Some(count) => match missing_users(exported, count) {
+            Some(problem) => (problem, "export again, and copy every file", true),
+            None => return Ok(true),
+        },
+        None => {
+            ("Keycloak does not count its users".to_owned(), "give the administrator view-users", overwrites)
+        }
+    };
+    if cx.is_final && loses_users {
+        return Err(cx.refusal(format!("{problem}; {remedy}")));
+    }
+    cx.note(format!("This run removes no user, because {problem}; {remedy}."));
+    Ok(false)
+}

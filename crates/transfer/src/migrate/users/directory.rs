@@ -1,0 +1,53 @@
+//! Writes the directory users who have a session, and of whom Keycloak stores nothing because it does not import them.
+//!
+//! Their rows hold only the id, and the directory fills them at the first use. A row that the server itself creates from an
+//! entry voids the tokens that were issued to its id before.
+
+use std::collections::BTreeSet;
+
+use keyraft_core::{Error, RealmView};
+use keyraft_model::{User, UserId, text::lower};
+use keyraft_realm::federation;
+use keyraft_store::{Isolation, users::migrated};
+
+use super::{MigrationContext, UserData};
+
+/// The digest of such a user, who is not among Keycloak's.
+pub(super) const DIGEST: &str = "session";
+
+/// Whether an id names a user of one of the realm's LDAP providers who is not imported.
+pub(in crate::migrate) fn has_user(realm: &RealmView, user: &UserId) -> bool {
+    let provider = user.split_external().and_then(|(link, _)| federation::component(realm, link));
+    provider.is_some_and(|provider| federation::is_ldap(&provider))
+}
+
+/// Inserts such users. As for `federatedUsers`, the id stands in for the username.
+pub(in crate::migrate) async fn insert(
+    cx: &MigrationContext<'_>,
+    ids: BTreeSet<&UserId>,
+) -> Result<(), Error> {
+    if ids.is_empty() {
+        return Ok(());
+    }
+    let build = |id: &UserId| {
+        let user = User {
+            id: id.clone(),
+            username: lower(id.as_str()),
+            enabled: true,
+            created_timestamp: cx.now.0,
+            federation_link: id.split_external().map(|(link, _)| link.to_owned()),
+            ..User::default()
+        };
+        UserData { user, ..UserData::default() }
+    };
+    let users: Vec<_> = ids.into_iter().map(build).collect();
+    let new = &users.iter().map(|data| (data.as_new(), DIGEST)).collect::<Vec<_>>();
+    let realm = &cx.realm.id;
+    Ok(cx
+        .db
+        .write_long(
+            Isolation::ReadCommitted,
+            |tx| async move { migrated::insert(&tx, realm, new, false).await },
+        )
+        .await?)
+}
