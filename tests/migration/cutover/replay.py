@@ -87,18 +87,35 @@ def refusals(verdicts: Verdicts, binary: Path) -> None:
                 message = keyraft.refusal(*source.arguments, *arguments, **settings)
                 assert reason in message, message
 
+        def set_version(version: str) -> None:
+            source.database.execute(f"UPDATE migration_model SET version = '{version}'")
+
         expect_refusal("another issuer", f"{HOSTNAME}/auth/realms/", KC_HOSTNAME=f"{HOSTNAME}/auth")
         expect_refusal("a realm that the export lacks", "absent", "--realm=absent")
         (version,) = source.database.column("SELECT version FROM migration_model")
-        for unknown in ["12.0.4", "99.0.0"]:
-            source.database.execute(f"UPDATE migration_model SET version = '{unknown}'")
-            expect_refusal(f"schema {unknown}", unknown)
-        source.database.execute(f"UPDATE migration_model SET version = '{version}'")
+        for unknown, reason, arguments in [
+            ("12.0.4", '"12.0.4" is older than 26.0', []),
+            ("25.0.6", '"25.0.6" is older than 26.0', ["--newer-keycloak"]),
+            ("26.9.0", "add --newer-keycloak", []),
+            ("99.0.0", "Keycloak 99.0 is newer than 26.8", []),
+        ]:
+            set_version(unknown)
+            expect_refusal(f"schema {unknown}", reason, *arguments)
+        set_version(version)
         source.database.execute("UPDATE client SET enabled = false WHERE client_id = 'blog'")
         expect_refusal("an outdated export", "blog")
         source.database.execute("UPDATE client SET enabled = true WHERE client_id = 'blog'")
         with verdicts.check("the refused runs wrote no realm and closed none"):
             expect([keyraft.statuses(realm) for realm in realms.NAMES], [{200}, {404}, {404}, {404}])
+
+        with verdicts.check("accepts schema 26.8"):
+            set_version("26.8.2")
+            keyraft.migrate(*source.arguments, "--realm=upstream")
+        with verdicts.check("--newer-keycloak accepts a later schema, with a note"):
+            set_version("26.9.0")
+            notes = keyraft.migrate(*source.arguments, "--realm=upstream", "--newer-keycloak")["notes"]
+            assert any("Keycloak 26.9 is newer than 26.8" in note for note in notes), notes
+        set_version(version)
 
         keyraft.migrate(*source.arguments, "--final", "--realm=master", "--realm=shop")
         keyraft.migrate(*source.arguments, "--realm=strict")
