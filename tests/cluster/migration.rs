@@ -30,7 +30,17 @@ fn live(arguments: &[&str]) -> Result<()> {
         return Ok(());
     }
     let mellon = "/usr/lib/apache2/modules/mod_auth_mellon.so";
-    if skip_without(&["python3", "psql", "java", "mvn", "npm", "chromedriver", mellon]) {
+    if skip_without(&[
+        "python3",
+        "psql",
+        "java",
+        "mvn",
+        "npm",
+        "chromedriver",
+        "/usr/sbin/slapd",
+        "ldapmodify",
+        mellon,
+    ]) {
         return Ok(());
     }
     let python = python_with("saml", &folder().join("clients/saml/requirements.txt"))?;

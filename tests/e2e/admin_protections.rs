@@ -49,6 +49,13 @@ async fn status(realm: &Realm<'_>, token: &str) -> Result<u16> {
     Ok(call(realm, token, Method::GET, "/users", Value::Null).await?.status)
 }
 
+/// Returns the id of the client scope `kc-admin-api`.
+async fn admin_scope(realm: &Realm<'_>) -> Result<String> {
+    let scopes = realm.keyraft().read(&realm.path("/client-scopes")).await?;
+    let scope = scopes.as_array().into_iter().flatten().find(|scope| scope["name"] == "kc-admin-api");
+    Ok(scope.and_then(|scope| scope["id"].as_str()).unwrap_or_default().to_owned())
+}
+
 async fn protected(keyraft: &Keyraft, attributes: Value) -> Result<Realm<'_>> {
     keyraft.realm("protected", json!({"keycloakVersion": "26.8.2", "attributes": attributes})).await
 }
@@ -58,7 +65,7 @@ async fn token_of_an_application_opens_the_admin_api_only_without_the_protection
 -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("switched", json!({})).await?;
-    let alice = administrator(&realm, "alice", &["view-users"]).await?;
+    let alice = administrator(&realm, "alice", &["view-users", "view-clients"]).await?;
     let shop = Shop::open(&realm, "shop").await?;
     let of_shop = async || anyhow::Ok(shop.sign_in(&alice).await?.text("access_token")?.to_owned());
     assert_eq!(status(&realm, &of_shop().await?).await?, 200);
@@ -68,10 +75,10 @@ async fn token_of_an_application_opens_the_admin_api_only_without_the_protection
     realm.change(json!({"attributes": {"other": "value"}})).await?;
 
     assert_eq!(status(&realm, &of_shop().await?).await?, 401);
+    let registered = keyraft.http().get(format!("{}/clients-registrations/default/shop", realm.issuer()));
+    assert_eq!(reply(registered.bearer_auth(of_shop().await?)).await?.status, 401);
     assert_eq!(status(&realm, &cli_token(&realm, &alice).await?).await?, 200);
-    let scopes = keyraft.read(&realm.path("/client-scopes")).await?;
-    let scope = scopes.as_array().into_iter().flatten().find(|scope| scope["name"] == "kc-admin-api");
-    let scope = scope.and_then(|scope| scope["id"].as_str()).unwrap_or_default();
+    let scope = admin_scope(&realm).await?;
     keyraft
         .admin(
             Method::PUT,
@@ -114,6 +121,12 @@ async fn client_administrator_changes_only_mappers_of_listed_types_on_every_rout
 
     for (method, path, body, expected) in [
         (Method::PUT, client.clone(), unchanged, 204),
+        (
+            Method::PUT,
+            format!("/client-scopes/{}", admin_scope(&realm).await?),
+            json!({"name": "other"}),
+            403,
+        ),
         (Method::POST, models.clone(), mapper("oidc-full-name-mapper"), 201),
         (Method::POST, models.clone(), forbidden.clone(), 403),
         (Method::POST, format!("{client}/protocol-mappers/add-models"), json!([forbidden]), 403),

@@ -1,5 +1,6 @@
 //! The admin console without scripts: each test uses its pages, and checks the result through the admin API.
 
+mod admin_protections;
 pub(crate) mod agent;
 mod authentication;
 mod authorization;

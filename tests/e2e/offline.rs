@@ -128,7 +128,7 @@ async fn admin_revocation_applies_to_codes_and_introspection() -> Result<()> {
 async fn realm_with_custom_scopes_has_offline_access_and_defaults_on_request() -> Result<()> {
     let keyraft = keyraft().await?;
     let own = json!([{ "name": "mine", "protocol": "openid-connect" }]);
-    for (asks, scopes, default) in [("false", 2, 1), ("true", 16, 10)] {
+    for (asks, scopes, default) in [("false", 2, 1), ("true", 17, 10)] {
         let contents = json!({
             "clientScopes": own, "defaultDefaultClientScopes": ["mine"],
             "attributes": { "CreateDefaultClientScopes": asks },

@@ -56,6 +56,22 @@ pub(crate) fn require_mapper_types(
     Err(Error::Denied("the realm allows mappers of this type only to administrators with manage-realm"))
 }
 
+/// Refuses an actor without `manage-realm` a change that could take the admin API's client scope from every administrator.
+pub(crate) fn require_control_of_scope(
+    actor: &Actor,
+    realm: &RealmView,
+    scope: &ScopeId,
+) -> Result<(), Error> {
+    let is_required =
+        admin_protections::are_on(realm) && realm.scopes.get(scope).is_some_and(|scope| scope.name == SCOPE);
+    if is_required && !actor.has(Permission::ManageRealm) {
+        return Err(Error::Denied(
+            "the admin API requires this client scope; changing it needs manage-realm",
+        ));
+    }
+    Ok(())
+}
+
 /// Adds the client scope of the admin API, or its mapper, and gives it to the built-in and the temporary admin clients.
 /// Without it, switching the protections on would refuse every token of the realm.
 pub(crate) async fn add_scope(tx: &Tx, realm: &RealmView) -> Result<ClientScope, Error> {

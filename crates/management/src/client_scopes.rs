@@ -26,7 +26,10 @@ use keyraft_store::client_scopes;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Administration, admin_protections::require_mapper_types, mappers::initial_mappers_of, roles::taken,
+    Administration,
+    admin_protections::{require_control_of_scope, require_mapper_types},
+    mappers::initial_mappers_of,
+    roles::taken,
 };
 
 /// Longest name of a client scope.
@@ -143,6 +146,7 @@ impl Administration<'_> {
         input: &ClientScopeInput,
     ) -> Result<(), Error> {
         actor.require(realm, Permission::ManageClients, AdminResource::ClientScope(id))?;
+        require_control_of_scope(actor, realm, id)?;
         let current = realm.scopes.get(id).ok_or(Error::NotFound(EntityKind::ClientScope))?;
         let name = input.name.as_deref().unwrap_or(&current.name);
         if realm.scope_by_name(name).is_some_and(|other| other.id != *id) {
@@ -316,6 +320,7 @@ impl Administration<'_> {
         self.require_manage_client(actor, realm, client).await?;
         actor.require(realm, Permission::ManageClients, AdminResource::ClientScope(scope))?;
         actor.require_unguarded_scopes(realm, [scope])?;
+        require_control_of_scope(actor, realm, scope)?;
         let detach = |client: &mut Client| unassign(client, scope);
         Box::pin(self.require_control_of_change(actor, realm, client, &detach)).await?;
         let path = format!("clients/{client}/{}/{scope}", list.segment());

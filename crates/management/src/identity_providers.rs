@@ -23,7 +23,7 @@ use keyraft_crypto::random;
 use keyraft_model::{
     Attributes, Conflict, EntityKind, IdentityProvider, IdentityProviderMapper, JsonObject, ListKey,
     OperationType, Organization, OrganizationId, ProviderEntries, Realm, ResourceType,
-    organization_links::{ANY, DOMAIN},
+    organization_links::{ANY, AutoMembership, DOMAIN, OrganizationLink},
     secrets::{is_placeholder, mask, names_vault},
     setting::broker_config,
 };
@@ -128,6 +128,16 @@ pub fn shown_in(organization: &OrganizationId, idp: &IdentityProvider) -> JsonOb
     shown(&own, false)
 }
 
+/// The rules that an input states for the link that its `organizationId` makes. Invalid ones admit nobody.
+fn first_link(input: &IdentityProviderInput) -> Option<OrganizationLink> {
+    let organization = input.organization_id.clone()?;
+    let mut links = input.extra.get(LinkRepresentation::LIST)?.as_array()?.iter();
+    let stated = links.find(|link| link["organizationId"] == organization.as_str())?;
+    let rules = serde_json::from_value::<LinkRepresentation>(stated.clone()).ok();
+    let membership = rules.and_then(|rules| rules.membership().ok()).unwrap_or(AutoMembership::Off);
+    Some(OrganizationLink { organization, membership, routes: Vec::new() })
+}
+
 /// An empty alias names no flow.
 fn flow_alias(alias: Option<&str>) -> Option<String> {
     alias.filter(|alias| !alias.is_empty()).map(str::to_owned)
@@ -169,7 +179,10 @@ fn stored(input: &IdentityProviderInput, was: Option<&IdentityProvider>) -> Iden
         organization_id: was
             .and_then(|was| was.organization_id.clone())
             .or_else(|| input.organization_id.clone()),
-        organization_links: was.map(|was| was.stated_links().to_vec()).unwrap_or_default(),
+        organization_links: match was.filter(|was| was.organization_id.is_some()) {
+            Some(was) => was.stated_links().to_vec(),
+            None => first_link(input).filter(|_| !config.contains_key(DOMAIN)).into_iter().collect(),
+        },
         config: Some(config),
         extra,
     }
@@ -275,7 +288,7 @@ pub fn put(realm: &mut Realm, identity_providers: &[IdentityProvider], mappers: 
     list.remove(|old| identity_providers.iter().any(|new| old.alias == new.alias));
     for idp in identity_providers {
         let mut idp = idp.clone();
-        // A partial import cannot state the rules of a link, and the form of Keycloak 26.7 would admit more users.
+        // As in an update, the links stay: a partial import names no domains, and at most one organization.
         let links = before.find(ListKey::Alias, &idp.alias).map(IdentityProvider::stated_links);
         if let Some(links) = links.filter(|links| !links.is_empty()) {
             idp.set_links(links.to_vec());

@@ -51,7 +51,7 @@ async fn built_in_protocol_mappers_can_be_added_as_they_are() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("admin-built-in", json!({})).await?;
     let mappers = keyraft.read("/admin/serverinfo").await?["builtinProtocolMappers"]["openid-connect"].take();
-    assert_eq!(mappers.as_array().map(Vec::len), Some(31));
+    assert_eq!(mappers.as_array().map(Vec::len), Some(32));
 
     let path = format!("/clients/{}/protocol-mappers/add-models", realm.client("app", json!({})).await?);
     super::write(&realm, http::Method::POST, &path, mappers).await

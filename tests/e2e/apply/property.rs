@@ -11,7 +11,9 @@ const MASTER_KEY: (&str, &str) =
     ("KEYRAFT_MASTER_KEY", "5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed5eed");
 
 /// Fields whose values a server generates.
-const GENERATED: [&str; 7] = [
+const GENERATED: [&str; 8] = [
+    // Only an update records who disabled a user.
+    "keyraft.disabled-by",
     "id",
     "internalId",
     "containerId",

@@ -90,6 +90,7 @@ async fn shared_provider_gives_membership_only_within_an_organizations_domains()
         let found = keyraft.read(&realm.path(&format!("/organizations?identityProvider={alias}"))).await?;
         anyhow::Ok(found.as_array().map(Vec::len))
     };
+    broker.add("another", json!({})).await?;
     assert_eq!((count(ALIAS).await?, count("another").await?), (Some(2), Some(0)));
     Ok(())
 }
@@ -133,9 +134,21 @@ async fn unverified_address_gives_membership_only_once_it_is_verified() -> Resul
     broker.configure(json!({"trustEmail": false})).await?;
     broker.provider.sign_in_as(overridden(person("ann"), &json!({"email": "ann@acme.test"})));
 
+    let acme = path_of(&realm, "acme").await?;
+    let staff = realm
+        .create(&format!("{}/groups", acme.replace(&realm.path(""), "")), json!({"name": "staff"}))
+        .await?;
+    let mapper = json!({
+        "name": "staff", "identityProviderAlias": ALIAS, "identityProviderMapper": "oidc-hardcoded-group-idp-mapper",
+        "config": {"group": "/staff", "groupType": "ORGANIZATION", "syncMode": "FORCE"},
+    });
+    realm.create(&format!("/identity-provider/instances/{ALIAS}/mappers"), mapper).await?;
+    let in_group =
+        async || anyhow::Ok(keyraft.read(&format!("{acme}/groups/{staff}/members")).await? != json!([]));
+
     let waiting = broker.sign_in(&mut broker.agent(), &[]).await?;
 
-    assert!(!has_code(&waiting));
+    assert!(!has_code(&waiting) && !in_group().await?);
     assert_eq!(members(&realm, "acme").await?, json!([]));
     let ann = keyraft.read(&realm.path("/users?username=ann")).await?[0].take();
     assert_eq!(ann["requiredActions"], json!(["VERIFY_EMAIL"]));
@@ -149,6 +162,7 @@ async fn unverified_address_gives_membership_only_once_it_is_verified() -> Resul
         .await?;
     sign_in(&broker, "ann", "acme.test").await?;
     assert_eq!(members(&realm, "acme").await?, json!([["ann", "MANAGED"]]));
+    assert!(in_group().await?);
     Ok(())
 }
 
@@ -178,5 +192,19 @@ async fn domains_show_and_change_the_routing_of_a_link_in_the_older_form() -> Re
     assert_eq!([&domain["identityProviderAlias"], &domain["autoRedirect"]], [&json!(ALIAS), &json!(true)]);
     assert!(has_code(&enter(&broker, "ann@acme.test").await?));
     assert_eq!(members(&realm, "acme").await?, json!([["ann", "MANAGED"]]));
+    Ok(())
+}
+
+#[tokio::test]
+async fn copy_of_a_provider_keeps_the_rules_of_its_link() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("copy", json!({"organizationsEnabled": true})).await?;
+    let acme = organization(&realm, "acme", "acme.test").await?;
+    let links = json!([{"organizationId": acme, "autoMembership": false, "membershipType": "UNMANAGED"}]);
+
+    Broker::open(&realm, json!({"organizationId": acme, "organizationLinks": links})).await?;
+
+    let stored = keyraft.read(&realm.path(&format!("/identity-provider/instances/{ALIAS}"))).await?;
+    assert_eq!(stored["organizationLinks"], links);
     Ok(())
 }

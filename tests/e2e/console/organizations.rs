@@ -90,7 +90,8 @@ async fn members_and_identity_providers_leave_as_the_confirmation_says() -> Resu
     let link = [("alias", "corporate")];
     let list = console.submit("organizations/acme/identity-providers/link", &link).await?;
     assert_eq!(listed(&realm, providers, "alias").await?, ["corporate"]);
-    assert!(!console.open("organizations/other/identity-providers/link").await?.has("[name=alias]"));
+    assert!(!console.open("organizations/acme/identity-providers/link").await?.has("[name=alias]"));
+    assert!(console.open("organizations/other/identity-providers/link").await?.has("[name=alias]"));
     assert_eq!(console.get("organizations/other/identity-providers/corporate/unlink").await?.status(), 404);
     let question = console.follow(&list, "Unlink… corporate").await?;
     console.post(&question, &[]).await?.ok()?;
@@ -168,5 +169,25 @@ async fn invitations_are_sent_resent_and_deleted() -> Result<()> {
     let question = console.follow(&list, "Delete… nina@example.com").await?;
     console.post(&question, &[]).await?.ok()?;
     assert_eq!(listed(&realm, api, "email").await?, ["alice@example.com"]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn rules_of_a_link_and_the_type_of_a_member_are_changed() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let mut settings = settings();
+    settings["organizations"][0]["domains"] = json!([{"name": "acme.test"}]);
+    settings["organizations"][0]["identityProviders"] = json!([{"alias": "corporate"}]);
+    let realm = keyraft.realm("console-rules", settings).await?;
+    let mut console = Console::of(&realm).await?;
+
+    let rules = [("membership", "off"), ("domains", "acme.test"), ("redirects", "acme.test")];
+    console.submit("organizations/acme/identity-providers/corporate/rules", &rules).await?;
+    console.submit("organizations/acme/members/mia/type", &[("type", "UNMANAGED")]).await?;
+
+    let read = async |path: &str| keyraft.read(&realm.path(&format!("/organizations/acme{path}"))).await;
+    assert_eq!(read("/identity-providers/corporate").await?["organizationLinks"][0]["autoMembership"], false);
+    assert_eq!(read("").await?["domains"][0]["autoRedirect"], true);
+    assert_eq!(read("/members/mia").await?["membershipType"], "UNMANAGED");
     Ok(())
 }

@@ -125,7 +125,8 @@ async fn check_names_refused_addresses_secrets_in_use_and_unknown_fields() -> Re
     realm["users"] = json!([{"username": "service-account-robot", "serviceAccountClientId": "robot",
                              "clientRoles": {"realm-management": ["view-users"]}}]);
     realm["identityProviders"] = json!([{"alias": "corp", "providerId": "oidc", "enabled": true, "staffOnly": true,
-                                         "config": {"tokenUrl": "http://[::1]:9/token"}}]);
+                                         "config": {"clientId": "c", "authorizationUrl": "https://corp.test",
+                                                    "tokenUrl": "http://[::1]:9/token"}}]);
     realm["groups"] = json!([{"name": "a/b"}, {"name": "a", "subGroups": [{"name": "b"}]}]);
     std::fs::write(folder.path().join("shop.json"), realm.to_string())?;
     let line = "migrate check --export shop.json --format json";

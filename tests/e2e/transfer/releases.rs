@@ -9,7 +9,7 @@ use super::site::Site;
 fn realm() -> Value {
     let domain = |name: &str| json!({"name": name, "verified": false, "identityProviderAlias": "corp", "autoRedirect": true});
     let link = |id: &str, joins: bool, kind: &str| json!({"organizationId": id, "autoMembership": joins, "membershipType": kind});
-    let provider = |alias: &str, links: Value| json!({"alias": alias, "providerId": "github", "organizationLinks": links});
+    let provider = |alias: &str, links: Value| json!({"alias": alias, "providerId": "github", "config": {"clientId": "c"}, "organizationLinks": links});
     json!({
         "realm": "shop", "keycloakVersion": "26.8.2", "organizationsEnabled": true,
         "organizations": [
@@ -58,11 +58,12 @@ fn export_for_26_7_has_none_of_the_newer_fields_and_names_what_is_lost() -> Resu
         assert!(!text.contains(field), "{field}");
     }
     let export: Value = serde_json::from_str(&text)?;
-    let [corp, guests] = [0, 1].map(|index| &export["identityProviders"][index]);
-    assert_eq!([&export["keycloakVersion"], &corp["organizationId"]], ["26.7.3", "acme"]);
+    let corp = &export["identityProviders"][0];
+    let [acme, zeta] = [0, 1].map(|index| &export["organizations"][index]["identityProviders"]);
+    assert_eq!([&export["keycloakVersion"], &acme[0]["alias"]], ["26.7.3", "corp"]);
     assert_eq!(corp["config"]["kc.org.domain"], "acme.test");
     assert_eq!(corp["config"]["kc.org.broker.redirect.mode.email-matches"], "true");
-    assert_eq!(guests["organizationId"], Value::Null, "26.7 would make its users members");
+    assert_eq!(*zeta, Value::Null, "26.7 would make the guests members");
     assert!(
         warnings.contains("only to its first organization") && warnings.contains("only by invitation"),
         "{warnings}"

@@ -68,6 +68,10 @@ async fn administrator(oidc: &Oidc, realm_request: &RealmRequest) -> Result<Acto
     if found.realm.id != realm_request.realm.id {
         return Err(undecodable());
     }
+    // Keycloak requires the scope of nobody here, so the service accounts that register clients lack it.
+    if !found.is_for_admin_api(oidc) && found.user.user.service_account_client.is_none() {
+        return Err(invalid_token("The token lacks the client scope kc-admin-api"));
+    }
     found.require_administration_of(oidc, &found.realm).await?;
     let principal = found.principal(oidc).await?;
     Ok(oidc.core.administrator(&principal, &realm_request.realm).await?)

@@ -96,8 +96,9 @@ impl Core {
     ) -> Result<bool, Error> {
         let link = federation::link(&record.user).unwrap_or_default();
         let component = realm.components.iter().find(|component| component.id.as_str() == link);
-        // Keycloak issued the token of a migrated user whose entry this server has never read.
-        let is_unread = realm.is_migrated() && !is_seen(&record.user);
+        // Keycloak issued the tokens of such a user, and an answer from a rehearsal was copied to a row that is gone.
+        let is_unread =
+            realm.is_migrated() && !is_seen(&record.user) && !federation::is_entry_missing(&record.user);
         if purpose == ReadPurpose::Token && !is_unread && component.and_then(configured_max_age).is_none() {
             return Ok(false);
         }
@@ -112,7 +113,8 @@ impl Core {
         };
         let checks = &self.directories.checks;
         let key = (realm.id.clone(), record.user.id.clone());
-        let always_asks = purpose == ReadPurpose::SignIn
+        let always_asks = is_unread
+            || purpose == ReadPurpose::SignIn
             || (purpose == ReadPurpose::Administration && record.user.external_name().is_some());
         let last = checks.get(&key).filter(|_| !always_asks);
         let freshness = last.as_ref().map_or(Freshness::Expired, |last| last.freshness(&provider));

@@ -31,7 +31,7 @@ pub(super) fn rerouted(
     let id = &renewed.id;
     let current = routing_of(view, renewed);
     let wanted = wanted(view, renewed, input, &current)?;
-    if wanted != current {
+    if wanted != current || changes_admission(view, renewed) {
         actor.require(
             view,
             Permission::ManageOrganizationIdentityProviders,
@@ -54,6 +54,25 @@ pub(super) fn rerouted(
         }
     }
     Ok(changes)
+}
+
+/// Whether the new list of domains changes whom a provider with a link in the form of 26.8 serves or admits.
+///
+/// Prevents capturing another organization's users: on a shared provider, the most specific domain decides who joins.
+fn changes_admission(view: &RealmView, renewed: &Organization) -> bool {
+    let id = &renewed.id;
+    let Some(stored) = view.organizations.find(id) else { return false };
+    let has =
+        |organization: &Organization, name: &str| organization.domains.iter().any(|own| own.name == name);
+    let is_added = renewed.domains.iter().any(|domain| !has(stored, &domain.name));
+    // Without domains, every user of the provider joins.
+    let is_emptied = renewed.domains.is_empty() && !stored.domains.is_empty();
+    view.identity_providers.with(ListKey::Organization, id.as_str()).any(|provider| {
+        provider.stated_link(id).is_some()
+            && (is_emptied
+                || (is_added && provider.organizations().count() > 1)
+                || provider.routes(stored).iter().any(|route| !has(renewed, &route.domain)))
+    })
 }
 
 fn wanted(

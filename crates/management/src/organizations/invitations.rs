@@ -81,6 +81,12 @@ impl Administration<'_> {
         let email = input.email.as_deref().unwrap_or_default();
         let mut draft = self.invitation_for(view, organization, email, first_name, last_name, None).await?;
         draft.invitation.client = input.client_id.clone().filter(|id| id != ACCOUNT);
+        // Keycloak 26.7 ignores the parameter, so its callers may name a client that has no home URL.
+        if let Some(client_id) = draft.invitation.client.as_deref().filter(|_| !view.follows_keycloak_26_8())
+            && let Err(Error::Invalid { .. }) = self.home_url(view, client_id, issuer_of(actor)?).await
+        {
+            draft.invitation.client = None;
+        }
         self.send_invitation(actor, view, organization, draft, Origin::Address, context).await
     }
 

@@ -41,6 +41,8 @@ const WITHOUT_REFERENCE: &[&str] = &[
     "parameterized.scope.type",
     "usermodel.clientRoleMapping.rolePrefix",
     "usermodel.realmRoleMapping.rolePrefix",
+    // It qualifies the mapper's group, whose reference has it.
+    "orgId",
     // Every client that has a role of this name is subject to the rule, so the rename of one role must not change it.
     "keyraft.clientRoleName",
     "roles",

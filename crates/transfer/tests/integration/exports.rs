@@ -147,7 +147,8 @@ async fn new_realm_export_matches_keycloak() {
                 && ["kid", "secret", "privateKey", "certificate"]
                     .iter()
                     .any(|name| path.contains(&format!(".config.{name}[")));
-            left.contains("{{") || is_key
+            // The recorded Keycloak is older than this client scope.
+            left.contains("{{") || is_key || path.contains(r#"["kc-admin-api"]"#)
         };
         let found = differences(&fixture(file), &server.export(realm, ExportOptions::BACKUP).await, &random);
         assert!(found.is_empty(), "{realm}:\n{}", found.join("\n"));

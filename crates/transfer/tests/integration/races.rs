@@ -195,7 +195,7 @@ async fn concurrent_group_moves_never_create_a_cycle() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn provider_is_linked_to_one_existing_organization() {
+async fn provider_is_linked_only_to_existing_organizations() {
     each_database(async |core| {
         let admin = core.admin();
         let by = Actor::system();
@@ -229,12 +229,13 @@ async fn provider_is_linked_to_one_existing_organization() {
 
         let seen = latest().await;
         admin.link_organization_identity_provider(&by, &seen, &first, "hub").await.expect("links");
+        admin.link_organization_identity_provider(&by, &seen, &second, "hub").await.expect("is shared");
         let again = admin.link_organization_identity_provider(&by, &seen, &second, "hub").await;
         let mut stray = provider("stray");
         stray["organizationId"] = json!("unknown");
         let unknown = admin.create_identity_provider(&by, &seen, &parsed(&stray)).await;
 
-        assert!(matches!(again, Err(Error::Invalid { .. })), "{again:?}");
+        assert!(matches!(again, Err(Error::Conflict { .. })), "{again:?}");
         assert!(matches!(unknown, Err(Error::Invalid { .. })), "{unknown:?}");
         assert_eq!(link_of().await, Some(first));
     })

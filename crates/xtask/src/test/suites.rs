@@ -146,7 +146,7 @@ impl Part {
             (Suite::Cluster, _) => [&[&POSTGRES, &OPENLDAP, &CHROMIUM, &PYTHON, &XMLSEC], &[], &[]],
             (Suite::Upgrade, _) => [&[&POSTGRES], &[], &[]],
             (Suite::Migration, _) => {
-                [&[&POSTGRES, &PYTHON, &DATEFUDGE], &[], &[&JAVA, &NODE, &CHROMIUM, &SAML_SERVERS]]
+                [&[&POSTGRES, &PYTHON, &DATEFUDGE], &[], &[&JAVA, &NODE, &CHROMIUM, &SAML_SERVERS, &OPENLDAP]]
             }
             (Suite::Parity, None) => [&[&OPENLDAP], &[], &[]],
             (Suite::Parity, Some(_)) => [&[&POSTGRES, &OPENLDAP], &[], &[]],

@@ -12,9 +12,10 @@ pub(super) const REALMS: &str = "/admin/realms";
 /// The last segments of routes that are described with a JSON body and need no case.
 ///
 /// `user-jobs` refuses a `null` condition, which would select every user.
-const EXEMPT: [&str; 13] = [
+const EXEMPT: [&str; 14] = [
     "user-jobs",
-    // They read a form, a list of strings or nothing.
+    // They read a form, strings or nothing.
+    "membership-type",
     "invite-user",
     "invite-existing-user",
     "disable-credential-types",
@@ -67,7 +68,7 @@ pub(super) fn realm() -> Value {
         },
         "identityProviders": [identity_provider("probe")],
         "identityProviderMappers": [identity_provider_mapper("probe")],
-        "organizations": [{"id": "org", "name": "probe", "alias": "probe"}],
+        "organizations": [{"id": "org", "name": "probe", "alias": "probe", "identityProviders": [{"alias": "probe"}]}],
     })
 }
 
@@ -138,6 +139,9 @@ fn representation(class: &str, name: &str) -> Option<Value> {
         "IdentityProviderRepresentation" => identity_provider(name),
         "KeyStoreConfig" => {
             json!({"format": "JKS", "keyAlias": "k", "keyPassword": "secret", "storePassword": "secret"})
+        }
+        "OrganizationIdentityProviderLinkRepresentation" => {
+            json!({"autoMembership": true, "membershipType": "MANAGED"})
         }
         "OrganizationRepresentation" => {
             json!({"name": name, "alias": name, "description": "$N", "domains": [{"name": "d$N.example"}]})
@@ -319,8 +323,7 @@ pub(super) fn all(description: &Value) -> Result<Vec<Case>> {
         let last = template.rsplit('/').find(|segment| !segment.starts_with('{')).unwrap_or_default();
         for (method, operation) in operations.as_object().context("no operations")? {
             let schema = &operation["requestBody"]["content"]["application/json"]["schema"];
-            let is_served =
-                operation["x-keyraft-built"] == true && operation["responses"].get("405").is_none();
+            let is_served = operation["x-keyraft-built"] == true;
             if is_served && !EXEMPT.contains(&last) && (schema.is_object() || last == "partialImport") {
                 let found = case(method.to_uppercase().parse()?, template, last, schema);
                 cases.push(found.with_context(|| format!("no case for {method} {template}"))?);

@@ -86,7 +86,7 @@ pub(in crate::broker) fn for_new_user(
     Ok(())
 }
 
-/// Whether a provider's mappers may put a user into the groups of an organization: that of a member, or of one to be.
+/// Whether a provider's mappers may put a user into the groups of an organization: that of a member, or of one who joins now.
 pub(in crate::broker) fn may_have_groups(
     realm: &RealmView,
     provider: &IdentityProvider,
@@ -95,7 +95,9 @@ pub(in crate::broker) fn may_have_groups(
 ) -> bool {
     provider.stated_link(organization).is_none()
         || user.membership(organization).is_some()
-        || claims(realm, provider, user, false).iter().any(|claim| claim.membership.id == *organization)
+        || claims(realm, provider, user, false).iter().any(|claim| {
+            claim.membership.id == *organization && (user.email_verified || !claim.needs_verified_email)
+        })
 }
 
 impl Core {

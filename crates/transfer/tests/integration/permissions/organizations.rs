@@ -3,10 +3,10 @@
 use keyraft_core::Error;
 use keyraft_management::{
     AdministrationExt as _,
-    organizations::{HomeProvider, InvitationInput, Invitations, Members, Routing},
+    organizations::{HomeProvider, InvitationInput, Invitations, LinkSettings, Members, Routing},
 };
 use keyraft_model::{Conflict, Invitation, Organization};
-use keyraft_realm::representation::organization::OrganizationRepresentation;
+use keyraft_realm::representation::organization::{MembershipType, OrganizationRepresentation};
 use serde_json::json;
 
 use super::{
@@ -55,6 +55,10 @@ async fn organization_operations_deny_unprivileged_actors() {
         write leave_group(realm, alice, group);
         write link_organization_identity_provider(realm, &acme.id, "idp");
         write unlink_organization_identity_provider(realm, &acme.id, "idp");
+        write update_organization_link(realm, acme, "idp", &LinkSettings::default());
+        write set_membership_type(realm, acme, &alice.user.id, MembershipType::Managed);
+        read list_refused_admin_clients(realm);
+        write admit_admin_clients(realm, &[]);
         write route_organization(realm, acme, "idp", Routing::default());
         write set_up_organization(realm, input, HomeProvider::Stored("idp"), Routing::default());
         write invite(realm, acme, &InvitationInput::default(), &Emails);
@@ -112,7 +116,7 @@ async fn invitations_need_an_enabled_organization_and_reveal_no_user_ids() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn identity_providers_belong_to_one_organization() {
+async fn identity_provider_is_linked_once_to_each_organization() {
     let lab = lab().await;
     let core = &lab.core;
     let actor = &operator();
@@ -123,8 +127,42 @@ async fn identity_providers_belong_to_one_organization() {
 
     let again = core.admin().link_organization_identity_provider(actor, &realm, acme, "idp").await;
     assert!(matches!(again, Err(Error::Conflict { .. })), "{again:?}");
-    let second = core.admin().link_organization_identity_provider(actor, &realm, closed, "idp").await;
-    assert_eq!(rule(second), "Identity provider already associated with a different organization");
     let foreign = core.admin().unlink_organization_identity_provider(actor, &realm, closed, "idp").await;
     assert!(matches!(foreign, Err(Error::NotFound(_))), "{foreign:?}");
+    core.admin().link_organization_identity_provider(actor, &realm, closed, "idp").await.expect("is shared");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn domains_that_decide_whom_a_provider_admits_need_the_permission_to_link_it() {
+    let domain = |name: &str| json!({"name": name, "identityProviderAlias": "idp", "autoRedirect": true});
+    let lab = Lab::with(json!({
+        "organizationsEnabled": true,
+        "organizations": [
+            {"id": "acme", "name": "acme", "alias": "acme", "domains": [domain("*.acme.test")]},
+            {"id": "zeta", "name": "zeta", "alias": "zeta", "domains": [domain("zeta.test"), {"name": "old.test"}]},
+        ],
+        "identityProviders": [{"alias": "idp", "providerId": "oidc",
+                               "organizationLinks": [{"organizationId": "acme"}, {"organizationId": "zeta"}]}],
+        "groups": [{"name": "managers", "clientRoles": {"realm-management": ["manage-organizations"]}}],
+    }))
+    .await;
+    let manager = lab.user_in_group("managers").await;
+
+    for (domains, is_allowed) in [
+        (&["zeta.test", "old.test", "eu.acme.test"][..], false),
+        (&[], false),
+        (&["old.test"], false),
+        (&["zeta.test"], true),
+    ] {
+        let domains: Vec<_> = domains.iter().map(|name| json!({"name": name})).collect();
+        let input = serde_json::from_value(json!({"name": "zeta", "domains": domains})).expect("parses");
+
+        let updated = lab
+            .core
+            .admin()
+            .update_organization(&manager, &lab.realm, organization(&lab, "zeta"), &input)
+            .await;
+
+        assert_eq!(!matches!(updated, Err(Error::Denied(_))), is_allowed, "{domains:?}: {updated:?}");
+    }
 }
