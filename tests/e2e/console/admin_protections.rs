@@ -23,7 +23,7 @@ async fn refused_clients_are_listed_until_they_are_given_the_scope() -> Result<(
     assert_eq!(console.open(page).await?.texts("tbody th a"), ["robot", "full"]);
 
     console
-        .submit(page, &[("attributes/keyraft.admin-protections", "on"), ("admittedClients", "robot")])
+        .submit(page, &[("attributes/keyraft.admin-protections", "true"), ("admittedClients", "robot")])
         .await?;
 
     assert_eq!(console.open(page).await?.texts("tbody th a"), ["full"]);

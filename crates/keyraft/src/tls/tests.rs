@@ -177,6 +177,7 @@ fn the_config_keystore_has_the_lowest_precedence_and_its_values_are_hidden() {
 }
 
 #[test]
+#[expect(clippy::disallowed_methods, reason = "the test writes files of its own")]
 fn encrypted_pem_key_needs_its_password() {
     let folder = std::env::temp_dir().join(format!("keyraft-pem-{}", keyraft_crypto::random::uuid()));
     std::fs::create_dir(&folder).expect("is created");

@@ -10,14 +10,14 @@ use super::{
 };
 use crate::{Error, Sql};
 
-/// The first release that has every table and column that is read. The statements for older ones depend on the version.
-const COMPLETE: KeycloakRelease = KeycloakRelease(26, 7);
+/// The first release whose schema is checked. The statements were run on those of the earlier ones, and depend on their version.
+const CHECKED_SINCE: KeycloakRelease = KeycloakRelease(26, 8);
 /// The SQLSTATEs of an undefined table and an undefined column.
 const UNDEFINED: [&str; 2] = ["42P01", "42703"];
 
 /// Refuses a schema in which a statement would not find a table or column, and names each.
 pub(super) async fn check(snapshot: &KeycloakSnapshot) -> Result<(), Error> {
-    if snapshot.version() < COMPLETE {
+    if snapshot.version() < CHECKED_SINCE {
         return Ok(());
     }
     let optional = [left_behind::ALL, lockouts::ALL, &users::OF_OLDER_RELEASES].concat();
