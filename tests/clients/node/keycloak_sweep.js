@@ -377,6 +377,7 @@ const organizations = async (admin, { realm, alice }) => {
   }
   assert.equal(await org.count(), 1)
   has(await org.memberOrganizations({ userId: alice }), 'acme')
+  has(await org.listMembers({ orgId: id }), 'alice', 'username')
   await org.delMember(member)
   assert.deepEqual(await org.listMembers({ orgId: id }), [])
   const config = { clientId: 'x', authorizationUrl: 'https://partner.example/a', tokenUrl: 'https://partner.example/t' }
@@ -384,7 +385,7 @@ const organizations = async (admin, { realm, alice }) => {
   await org.linkIdp({ orgId: id, alias: 'partner' })
   has(await org.listIdentityProviders({ orgId: id }), 'partner', 'alias')
   await org.updateIdentityProviderLink({ orgId: id, alias: 'partner' }, { autoMembership: false })
-  const [link] = (await admin.identityProviders.findOne({ alias: 'partner' })).organizationLinks
+  const [link] = (await org.listIdentityProviders({ orgId: id }))[0].organizationLinks
   assert.deepEqual(link, { organizationId: id, autoMembership: false, membershipType: 'UNMANAGED' })
   await org.unLinkIdp({ orgId: id, alias: 'partner' })
   assert.deepEqual(await org.listIdentityProviders({ orgId: id }), [])

@@ -209,6 +209,7 @@ async fn rpt_is_upgraded_refreshed_and_introspected_until_its_session_ends() -> 
     assert_eq!(token["sid"], session.body["session_state"]);
     assert_eq!([&first.body["upgraded"], &second.body["upgraded"]], [false, true]);
     assert_eq!([names_in(&second)?, names_in(&refreshed)?], ["report#view status#"; 2]);
+    assert_eq!(claims(refreshed.text("id_token")?)?["sid"], token["sid"]);
     assert_eq!(names(&seen["permissions"]), "report#view");
     assert_eq!(seen["permissions"][0]["resource_scopes"], json!(["view"]));
     assert_eq!(introspect(&realm, "web", rpt).await?, json!({ "active": false }));

@@ -90,6 +90,18 @@ async fn two_groups_of_one_path_keep_their_own_members() -> Result<()> {
     Ok(())
 }
 
+#[test]
+fn path_that_two_groups_have_is_refused_only_where_a_user_names_it() -> Result<()> {
+    let site = Site::new()?;
+    let groups = json!([{ "name": "a/b" }, { "name": "a", "subGroups": [{ "name": "b" }] }]);
+    let users = json!([{ "username": "bob", "groups": ["/a/b"] }]);
+    site.import(&json!({ "realm": "shop", "groups": groups }))?;
+    site.write("named.json", &json!({ "realm": "shop", "groups": groups, "users": users }))?;
+
+    assert!(site.ends(1, "import --file named.json", &[])?.contains("two groups have the path"));
+    Ok(())
+}
+
 #[tokio::test]
 async fn steps_keep_their_own_configurations_of_one_alias() -> Result<()> {
     let config =

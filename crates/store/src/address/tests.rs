@@ -240,3 +240,11 @@ fn invalid_urls_and_unenforceable_restrictions_are_refused_without_their_values(
         assert!(reason.contains(expected) && !reason.contains("hunter2"), "{url}: {reason}");
     }
 }
+
+#[test]
+fn keycloaks_url_may_name_its_schema_in_either_syntax() {
+    let url = PostgresUrl::parse_keycloaks("postgres://localhost/k?currentSchema=sso").expect("is valid");
+
+    assert_eq!(url.warnings(), [""; 0]);
+    assert_eq!(address(&url.expose()).schemas, ["sso"]);
+}
