@@ -1,0 +1,216 @@
+//! Validates a change of a user's attributes against the user profile.
+
+use keyraft_model::{
+    MultiAttributes,
+    user_attribute::{EMAIL, USERNAME},
+};
+
+use super::{
+    MAX_VALUE, ProfileChange, ProfileEditor, ProfileFault, ROOT, UserProfile,
+    reserved::{is_of_directory, is_persistent_name, is_provisioned, is_read_only, is_reserved},
+    validators,
+};
+
+impl UserProfile {
+    /// Validates a change and returns the attributes to store.
+    ///
+    /// # Errors
+    /// Every violation, in Keycloak's order.
+    pub fn check(&self, change: &ProfileChange<'_>) -> Result<MultiAttributes, Vec<ProfileFault>> {
+        self.check_attributes(change, &|_| true, false)
+    }
+
+    /// As [`Self::check`], but a stored value that does not change passes even if it violates a rule.
+    pub fn check_changed(&self, change: &ProfileChange<'_>) -> Result<MultiAttributes, Vec<ProfileFault>> {
+        self.check_differences(change, false)
+    }
+
+    /// As [`Self::check_changed`], for a user from a directory or another product, whose username nobody here has chosen.
+    pub fn check_imported(&self, change: &ProfileChange<'_>) -> Result<MultiAttributes, Vec<ProfileFault>> {
+        self.check_differences(change, true)
+    }
+
+    fn check_differences(
+        &self,
+        change: &ProfileChange<'_>,
+        is_imported: bool,
+    ) -> Result<MultiAttributes, Vec<ProfileFault>> {
+        let submitted = normalize(change.submitted, change.email_as_username);
+        let differs = |name: &str| change.stored.is_none_or(|stored| stored.get(name) != submitted.get(name));
+        self.check_attributes(change, &differs, is_imported)
+    }
+
+    fn check_attributes(
+        &self,
+        change: &ProfileChange<'_>,
+        is_validated: &dyn Fn(&str) -> bool,
+        is_imported: bool,
+    ) -> Result<MultiAttributes, Vec<ProfileFault>> {
+        if self.defect.is_some() {
+            return Err(vec![ProfileFault::new(USERNAME, "error-user-profile-unreadable", vec![])]);
+        }
+        let mut faults = Vec::new();
+        let submitted = normalize(change.submitted, change.email_as_username);
+        let is_blank = |values: &Vec<String>| values.iter().all(|value| value.trim().is_empty());
+        if submitted.get(USERNAME).is_none_or(is_blank)
+            && !(change.email_as_username && self.attribute(EMAIL).is_some())
+        {
+            return Err(vec![ProfileFault::new("", "User name is missing", vec![])]);
+        }
+        let mut kept = MultiAttributes::default();
+        for name in names(self, &submitted, change.stored) {
+            let stored = change.stored.and_then(|stored| stored.get(name));
+            let value = submitted.get(name).cloned().or_else(|| self.default_value(name, change));
+            // Losing a persistent name loses the user's account at a service provider, so only an empty value removes it.
+            // The same holds for a provisioned attribute. A declared attribute of a directory cannot be removed at all.
+            let stays = is_persistent_name(name)
+                || is_provisioned(name)
+                || (is_of_directory(name) && self.attribute(name).is_some());
+            let is_left_out = stays && !change.submitted.contains_key(name);
+            let value = stored.filter(|_| is_left_out).cloned().or(value);
+            let is_selected = self
+                .attribute(name)
+                .is_none_or(|attribute| attribute.is_selected(change.editor, change.scopes));
+            let of_value =
+                || self.faults_of(name, stored, value.as_deref().unwrap_or_default(), change, is_imported);
+            if !is_selected || !self.may_edit(name, change) {
+                if is_selected && let Some(fault) = self.read_only_fault(name, stored, value.as_ref(), change)
+                {
+                    faults.push(fault);
+                    // Violations of the value itself are reported too.
+                    faults.extend(of_value());
+                }
+                kept.extend(stored.map(|stored| (name.to_owned(), stored.clone())));
+                continue;
+            }
+            faults.extend(of_value());
+            kept.extend(value.filter(|value| !value.is_empty()).map(|value| (name.to_owned(), value)));
+        }
+        faults.retain(|fault| is_validated(&fault.field));
+        if faults.is_empty() { Ok(kept) } else { Err(ordered(faults)) }
+    }
+
+    /// Returns the fault for changing an attribute that the editor may not edit. A change to a hidden one is silently
+    /// dropped.
+    fn read_only_fault(
+        &self,
+        name: &str,
+        stored: Option<&Vec<String>>,
+        value: Option<&Vec<String>>,
+        change: &ProfileChange<'_>,
+    ) -> Option<ProfileFault> {
+        let changed = value.is_some_and(|value| !value.is_empty()) && value != stored;
+        if self.attribute(name).is_none() && !ROOT.contains(&name) {
+            let is_guarded = if change.editor == ProfileEditor::User { is_reserved } else { is_read_only };
+            let guarded = changed && self.unmanaged_attribute_policy.is_some() && is_guarded(name);
+            return guarded
+                .then(|| ProfileFault::new(name, "updateReadOnlyAttributesRejectedMessage", vec![]));
+        }
+        // An error for a wrong value and none for the right one would let a user guess a hidden attribute.
+        if change.editor == ProfileEditor::User
+            && name != USERNAME
+            && !self.may_view(name, ProfileEditor::User)
+        {
+            return None;
+        }
+        let by_email =
+            change.email_as_username && (name == USERNAME || (name == EMAIL && !change.username_editable));
+        (changed && change.stored.is_some() && !by_email)
+            .then(|| ProfileFault::new(name, "error-user-attribute-read-only", vec![]))
+    }
+
+    pub(super) fn faults_of(
+        &self,
+        name: &str,
+        stored: Option<&Vec<String>>,
+        value: &[String],
+        change: &ProfileChange<'_>,
+        is_imported: bool,
+    ) -> Vec<ProfileFault> {
+        if name == EMAIL && change.email_as_username && value.is_empty() {
+            return vec![ProfileFault::new(name, ProfileFault::REQUIRED, vec![])];
+        }
+        let Some(attribute) = self.attribute(name) else {
+            let is_for_admin = change.editor == ProfileEditor::Admin && is_persistent_name(name);
+            if is_read_only(name) && !is_for_admin && stored.map(Vec::as_slice) != Some(value) {
+                return vec![ProfileFault::new(name, "updateReadOnlyAttributesRejectedMessage", vec![])];
+            }
+            return too_long(name, value);
+        };
+        let is_changed = stored.into_iter().flatten().filter(|stored| !stored.is_empty()).ne(value);
+        // Prevents account takeover: another `LDAP_ID` would tie the user to another entry and its password.
+        if is_changed && is_of_directory(name) && self.may_edit(name, change) {
+            return vec![ProfileFault::new(name, "updateReadOnlyAttributesRejectedMessage", vec![])];
+        }
+        let required = attribute.is_required(change.editor, change.scopes);
+        if required && value.is_empty() {
+            return vec![ProfileFault::new(name, ProfileFault::REQUIRED, vec![])];
+        }
+        // An imported username must also pass later, or its user could not save their profile.
+        let username = match name {
+            USERNAME if is_imported || !is_changed => validators::UsernameOrigin::Imported,
+            USERNAME if change.email_as_username => validators::UsernameOrigin::Email,
+            _ => validators::UsernameOrigin::Chosen,
+        };
+        let mut faults = validators::faults(attribute, required, value, username);
+        if faults.is_empty() && is_changed {
+            let unusable = attribute.unusable_validators();
+            faults.extend(
+                unusable.map(|id| ProfileFault::new(name, "error-validator-unavailable", vec![id.into()])),
+            );
+        }
+        if !attribute.validations.contains_key("length") {
+            faults.extend(too_long(name, value));
+        }
+        faults
+    }
+
+    fn default_value(&self, name: &str, change: &ProfileChange<'_>) -> Option<Vec<String>> {
+        let default = self.attribute(name)?.default_value.clone()?;
+        (change.stored.is_none() && !default.is_empty()).then(|| vec![default])
+    }
+}
+
+/// Lower-cases username and email address, drops empty values, and applies email as username.
+fn normalize(submitted: &MultiAttributes, email_as_username: bool) -> MultiAttributes {
+    let mut normalize = MultiAttributes::default();
+    for (name, values) in submitted {
+        let lower = name == USERNAME || name == EMAIL;
+        let values = values.iter().filter(|value| !value.is_empty());
+        let values: Vec<_> = values
+            .map(|value| if lower { keyraft_model::text::lower(value) } else { value.clone() })
+            .collect();
+        if !values.is_empty() {
+            normalize.insert(name.clone(), values);
+        }
+    }
+    if email_as_username && let Some(email) = normalize.get(EMAIL).cloned() {
+        normalize.insert(USERNAME.to_owned(), email);
+    }
+    normalize
+}
+
+/// Every attribute that a change may touch, each once.
+fn names<'a>(
+    profile: &'a UserProfile,
+    submitted: &'a MultiAttributes,
+    stored: Option<&'a MultiAttributes>,
+) -> indexmap::IndexSet<&'a str> {
+    let managed = profile.attributes().map(|attribute| attribute.name.as_str());
+    let submitted = submitted.keys().map(String::as_str);
+    let stored = stored.into_iter().flat_map(|stored| stored.keys().map(String::as_str));
+    managed.chain(submitted).chain(stored).collect()
+}
+
+fn too_long(name: &str, value: &[String]) -> Vec<ProfileFault> {
+    let long = value.iter().any(|value| value.chars().count() > MAX_VALUE);
+    long.then(|| ProfileFault::new(name, "error-invalid-length", vec![0.into(), MAX_VALUE.into()]))
+        .into_iter()
+        .collect()
+}
+
+/// Sorts faults like Keycloak's hash map by message, whose order scripts see.
+fn ordered(mut faults: Vec<ProfileFault>) -> Vec<ProfileFault> {
+    faults.sort_by_key(|fault| crate::representation::java_order::bucket(&fault.message, 16));
+    faults
+}
