@@ -33,8 +33,8 @@ pub(super) async fn check_admin_answers(fixture: &Fixture) -> Result<()> {
             }
         }
         // Formats up to 11 sent users without a default `displayName`, so these are sent once more.
-        if path.ends_with("/provisioning/preview") {
-            recorded["users"]["update"] = json!({});
+        if path.ends_with("/provisioning/preview") && fixture.number <= 11 {
+            recorded["users"]["update"]["count"] = json!(1);
         }
         differences.extend(difference(&recorded, &current, lists).map(|found| format!("GET {path} {found}")));
     }

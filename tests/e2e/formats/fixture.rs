@@ -27,6 +27,8 @@ pub(super) enum Disk {
 pub(super) struct Fixture {
     pub(super) keyraft: Keyraft,
     pub(super) manifest: Manifest,
+    /// The number of the format.
+    pub(super) number: u32,
     pub(super) disk: Disk,
     /// Unix seconds just before the server was started.
     pub(super) started: u64,
@@ -85,7 +87,8 @@ impl Fixture {
             started = Keyraft::start_with(BINARY, &["start"], &pairs) => started?,
             never = reform(&settings), if needs_reform => match never {},
         };
-        let fixture = Self { keyraft, manifest, disk, started, settings, work, _database: database };
+        let number = format.to_string_lossy().rsplit('-').next().unwrap_or_default().parse()?;
+        let fixture = Self { keyraft, manifest, number, disk, started, settings, work, _database: database };
         fixture.wait_until_ready().await?;
         Ok(fixture)
     }
