@@ -4,6 +4,7 @@ mod groups;
 mod identity_providers;
 mod invitations;
 mod members;
+pub(crate) mod self_service;
 
 use std::collections::HashSet;
 

@@ -37,7 +37,7 @@ mod versions;
 mod view;
 
 pub use cluster::{Cluster, ClusterSettings, MapUsage, Metrics, RaftGroup, RaftTiming};
-pub use discovery::{DnsNames, PeerDiscovery};
+pub use discovery::{DnsNames, PeerDiscovery, dns::resolver as dns_resolver};
 pub use engine::peer_queries::{CacheSource, RefusalSource};
 pub use engine::types::Member;
 pub use error::Error;

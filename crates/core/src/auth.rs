@@ -24,6 +24,7 @@ pub mod logout;
 pub mod migrated;
 pub mod new_user;
 pub mod notes;
+pub mod organization_rules;
 pub mod passwords;
 pub mod persistent_names;
 mod policy_names;

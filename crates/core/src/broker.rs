@@ -1,6 +1,7 @@
 //! Identity brokering: signing in through an upstream identity provider.
 
 pub mod assertions;
+pub mod customer;
 pub mod defects;
 pub mod exchange;
 pub mod existing;

@@ -1,6 +1,9 @@
 //! The server's settings that bind or concern every realm.
 
-use std::path::{Path, PathBuf};
+use std::{
+    net::SocketAddr,
+    path::{Path, PathBuf},
+};
 
 use keyraft_model::branding::ThemeLookup;
 use keyraft_realm::features::Features;
@@ -20,6 +23,8 @@ pub struct OperatorSettings {
     pub skips_admin_audience: bool,
     /// Whether a logout request's `initiating_idp` also counts in a realm that follows Keycloak 26.8.
     pub allows_initiating_idp: bool,
+    /// The DNS server for the proof of domains; `None` for the system's.
+    pub dns_server: Option<SocketAddr>,
     /// The installed themes.
     pub themes: Option<ThemeLookup>,
 }

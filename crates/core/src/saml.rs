@@ -9,7 +9,7 @@ use keyraft_crypto::{
     digest,
     keys::{Algorithm, KeyMaterial},
 };
-use keyraft_model::{Client, DurationMs, RealmId, UnixMs};
+use keyraft_model::{Client, DurationMs, IdentityProvider, RealmId, UnixMs};
 use keyraft_wire::saml::signature::{KeyName, SamlSigner, SignatureMethod};
 
 pub(crate) use self::metadata::MetadataCache;
@@ -54,12 +54,17 @@ pub fn decryption_keys<'a>(realm: &'a RealmView, algorithm: Option<&str>) -> Vec
 }
 
 impl Core {
-    /// Sends a SOAP envelope to a URL that an administrator has configured, and returns the response's body.
+    /// Sends a SOAP envelope to a URL of an identity provider, and returns the response's body.
     ///
     /// # Errors
     /// The URL is forbidden or unreachable, or the status is not 200.
-    pub async fn saml_soap_call(&self, url: &str, envelope: String) -> Result<Vec<u8>, Error> {
-        self.soap_call(url, UrlSource::Administrator, envelope).await
+    pub async fn saml_soap_call(
+        &self,
+        provider: &IdentityProvider,
+        url: &str,
+        envelope: String,
+    ) -> Result<Vec<u8>, Error> {
+        self.soap_call(url, UrlSource::of_provider(provider), envelope).await
     }
 
     /// Like [`Self::saml_soap_call`], for a client's URL, which a registered client has chosen itself.

@@ -2,6 +2,7 @@
 
 pub(crate) mod access_tokens;
 pub mod admin_urls;
+mod dns;
 pub mod events;
 pub mod external_mappers;
 pub mod fallback_keys;

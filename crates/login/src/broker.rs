@@ -16,6 +16,7 @@ pub(crate) mod request;
 pub(crate) mod saml;
 pub(crate) mod saml_logout;
 mod stored;
+pub(crate) mod test_login;
 
 use keyraft_federation::identity::BrokeredIdentity;
 use keyraft_model::{IdentityProvider, UserId};

@@ -66,6 +66,7 @@ impl AuthContext {
             return Ok(self.with_cookies(view::error(self, StatusCode::BAD_REQUEST, key)));
         }
         match self.step().await? {
+            Err(FlowFailure::ProviderRequired) => Box::pin(self.leave_for_required_provider()).await,
             Err(failure) => Ok(self.refuse(&failure).await),
             Ok(NextStep::Redirect(alias)) => Ok(Box::pin(self.follow_redirector(&alias)).await),
             Ok(NextStep::Ask(prompt)) => self.ask(&prompt, notice).await,

@@ -112,6 +112,9 @@ pub enum FlowFailure {
     /// The user is not a member of the organization with this name, or of any.
     #[error("{}", RefusalReason::NotMember)]
     NotMember(Option<String>),
+    /// The user's organization requires its identity provider, and this login cannot go there.
+    #[error("{}", RefusalReason::ProviderRequired)]
+    ProviderRequired,
     /// `user-session-limits` denies a new session. Holds the configured message or message key.
     #[error("{}", RefusalReason::SessionLimit)]
     TooManySessions(Option<String>),
@@ -140,6 +143,7 @@ impl From<AdmissionRefusal> for FlowFailure {
             AdmissionRefusal::Level => Self::LevelNotReached,
             AdmissionRefusal::SecondFactor => Self::NoSecondFactor,
             AdmissionRefusal::NotMember => Self::NotMember(None),
+            AdmissionRefusal::RequiredProvider => Self::ProviderRequired,
             AdmissionRefusal::NoUser
             | AdmissionRefusal::LoginHook
             | AdmissionRefusal::Provider

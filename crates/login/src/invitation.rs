@@ -11,6 +11,7 @@ use http::{HeaderMap, StatusCode};
 use keyraft_core::{
     Error, RealmView,
     auth::action_tokens::{ActionToken, ActionTokenError, ActionTokenPurpose},
+    broker::organizations::joining::provider_of_invitee,
 };
 use keyraft_model::{EventError, EventType, PageError};
 use keyraft_web::{Fields, RequestOrigin, page::redirect};
@@ -67,10 +68,19 @@ pub(crate) async fn join(cx: AuthContext, verified_link: VerifiedLink) -> Result
             return Ok(view::error(&cx, StatusCode::BAD_REQUEST, key));
         }
     };
+    // Prevents account pre-hijacking: another user may have entered the invitee's address, and would get the roles.
+    let is_signed_in = cx.identity.as_ref().is_some_and(|identity| identity.session.user == user.user.id);
+    if !invited.invitation.roles.is_empty()
+        && !is_signed_in
+        && !core.is_mailbox_proof(&realm, &user.user).await?
+    {
+        refused(EventError::NotAllowed);
+        return Ok(view::error(&cx, StatusCode::FORBIDDEN, PageError::OrgInviteSignInFirst));
+    }
     if !verified_link.is_own {
         return confirm(&cx, &verified_link, Confirmation::Membership(&invited.organization)).await;
     }
-    match core.accept_invitation(&realm, &invited.invitation, &user.user.id).await {
+    match core.accept_invitation(&realm, &invited.invitation, &user.user).await {
         Ok(()) => {}
         // A concurrent request won, or the link was opened twice at once.
         Err(Error::NotFound(_) | Error::Conflict { .. }) => {
@@ -116,6 +126,11 @@ async fn handle(login: &Login, req: &BrowserRequest) -> Result<Response, Error> 
     }
     let browser = req.browser(client);
     let mut request = login.protocol_of(&browser).default_request(&browser, token.reduri.as_deref());
+    if let Some(provider) = provider_of_invitee(realm, &invited.invitation) {
+        request.idp_hint = Some(provider.alias);
+        request.login_hint = Some(invited.invitation.email);
+        return Ok(login.begin_at(FlowBinding::SignIn, browser, request).await);
+    }
     request.invitation = Some(invited.invitation.id);
     Ok(login.begin_at(FlowBinding::Registration, browser, request).await)
 }

@@ -46,6 +46,7 @@ pub fn router(login: Login) -> Router {
             "/realms/{realm}/broker/{alias}/login",
             get(boxed(broker::request::start)).post(boxed(broker::request::start)),
         )
+        .route("/realms/{realm}/broker/{alias}/test", get(boxed(broker::test_login::start)))
         .route(
             "/realms/{realm}/broker/{alias}/endpoint",
             get(boxed(broker::callback::get)).post(boxed(broker::callback::post)),

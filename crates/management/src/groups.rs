@@ -137,6 +137,7 @@ impl Administration<'_> {
                 .unwrap_or_default(),
             ..Group::default()
         };
+        self.check_roles_of_group(actor, realm, tree, &Group::default(), &group)?;
         let audit =
             tree.audit_insertion(actor, realm, parent).input_with_id(input, &group.id, IdPosition::First);
         let audit = if parent.is_none() { audit.created(&group.id) } else { audit };
@@ -216,12 +217,30 @@ impl Administration<'_> {
                 if let Some(attributes) = &input.attributes {
                     found.value.attributes = attributes.to_attributes();
                 }
+                self.check_roles_of_group(actor, realm, tree, &before, &found.value)?;
                 groups::update(&tx, realm_id, &found.value, found.ver).await?;
                 MembershipChange::write_all(&tx, realm, memberships).await?;
                 follow(&tx, actor, realm, Some(&before), &found.value).await
             })
             .await;
         written.map_err(|error| taken(error, Conflict::SiblingGroup, name))
+    }
+
+    /// Checks a change of the attribute that holds the organization roles of an organization's group.
+    fn check_roles_of_group(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        tree: Tree<'_>,
+        before: &Group,
+        after: &Group,
+    ) -> Result<(), Error> {
+        let Tree::Organization(id) = tree else { return Ok(()) };
+        let [before, after] = [before, after].map(keyraft_realm::organization_roles::of_organization_group);
+        if before != after && actor.is_provisioner() {
+            return Err(Error::Denied("a SCIM token cannot give organization roles"));
+        }
+        self.check_organization_roles(actor, realm, &id.into(), before, after).map(drop)
     }
 
     /// Moves a group under `parent`, or to the top level. Its members then inherit the roles of its new ancestors.

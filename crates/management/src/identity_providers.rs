@@ -478,6 +478,7 @@ impl Administration<'_> {
         actor.require(view, Permission::ManageIdentityProviders, AdminResource::Realm)?;
         find(&view.settings, alias).ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
         actor.require_no_workflow_on_provider(alias)?;
+        crate::organizations::require_unneeded(view.organizations.iter(), alias)?;
         Box::pin(self.require_control_of_linked_users(actor, view, alias)).await?;
         // Delete federated identities first: after a failure, none may be left for a later provider with the same
         // alias.

@@ -1,13 +1,24 @@
 //! Creates, updates and deletes organizations, and manages their members and identity providers.
 
+mod access;
 mod check;
+mod claims;
+mod customer_provider;
 mod deletion;
 mod domains;
+mod events;
 mod invitations;
 mod links;
 mod representation;
+mod roles;
 mod routing;
+mod rules;
+mod set_up_link;
 
+pub(crate) use access::require_customer_or;
+pub use claims::TxtRecord;
+pub use customer_provider::{ProviderSettings, SingleSignOn};
+pub use events::MAX_EVENTS;
 pub use invitations::InvitationInput;
 use keyraft_core::{
     Error, RealmView,
@@ -19,7 +30,12 @@ use keyraft_core::{
     },
 };
 use keyraft_model::{
-    Conflict, EntityKind, Membership, OperationType, Organization, OrganizationId, ResourceType, User, UserId,
+    Conflict, EntityKind, Membership, OperationType, Organization, OrganizationId, ResourceType, User,
+    UserId,
+    organization::{
+        event::OrganizationEventType,
+        self_service::{SelfServiceFault, SelfServicePart},
+    },
 };
 use keyraft_realm::{
     admin_roles::Permission,
@@ -34,6 +50,9 @@ use keyraft_store::{
     organizations::{self, MemberQuery},
     users::{self, search::SearchBase},
 };
+pub use rules::SignInRulesInput;
+pub(crate) use rules::require_unneeded;
+pub use set_up_link::SetUpLinkInput;
 
 use serde_json::json;
 
@@ -55,7 +74,7 @@ impl Administration<'_> {
         view: &RealmView,
         input: &OrganizationRepresentation,
     ) -> Result<Organization, Error> {
-        let (organization, audit) = check_new(actor, view, input)?;
+        let (organization, audit) = Box::pin(self.check_new(actor, view, input)).await?;
         let realm = &view.id;
         let stored = &organization;
         let inserted =
@@ -64,7 +83,7 @@ impl Administration<'_> {
         Ok(organization)
     }
 
-    /// Replaces an organization. Absent attributes are kept, and so is the provider of a domain that says nothing about one.
+    /// Replaces an organization. Absent attributes and settings are kept, and so is the provider of a domain that says nothing about one.
     /// Every other absent field is reset.
     ///
     /// # Errors
@@ -90,7 +109,9 @@ impl Administration<'_> {
         if input.alias.as_deref().is_some_and(|alias| alias != organization.alias) {
             return Err(invalid("alias", "Cannot change the alias"));
         }
-        let renewed = check::filled(view, input, organization)?;
+        let mut renewed = check::filled(view, input, organization)?;
+        claims::hold_back_unapproved(actor, view, organization, &mut renewed)?;
+        Box::pin(self.check_rules(actor, view, organization, &renewed)).await?;
         let rerouted = &domains::rerouted(actor, view, &renewed, input)?;
         if renewed.enabled != organization.enabled {
             self.require_managed_members(view, &organization.id, actor).await?;
@@ -100,17 +121,17 @@ impl Administration<'_> {
         let id = &organization.id;
         let renewed = &renewed;
         let path = format!("organizations/{id}");
-        let audit = actor.audit(view, OperationType::Update, ResourceType::Organization, path).input(input);
+        let mut audit =
+            actor.audit(view, OperationType::Update, ResourceType::Organization, path).input(input);
+        if renewed.sign_in_rules() != organization.sign_in_rules() {
+            audit = audit.in_organization(actor, view, id, OrganizationEventType::RulesChanged, "");
+        }
         let written = self
             .write_audited(&audit, async |tx| {
                 let found = organizations::find(&tx, realm, id)
                     .await?
                     .ok_or(Error::NotFound(EntityKind::Organization))?;
-                let mut renewed = renewed.clone();
-                if input.attributes.is_none() {
-                    renewed.attributes = found.value.attributes;
-                }
-                renewed.extra = found.value.extra;
+                let renewed = check::rebased(renewed, organization, found.value, input.attributes.is_some());
                 organizations::update(&tx, realm, &renewed, found.ver).await?;
                 domains::write(&tx, realm, id, rerouted).await
             })
@@ -157,10 +178,13 @@ impl Administration<'_> {
         let id = &organization.id;
         actor.require(view, Permission::ManageMembers, AdminResource::Organization(id))?;
         self.require_user(actor, view, Permission::ManageUsers, user).await?;
-        let audit = audit_membership(actor, view, OperationType::Create, organization, "members");
+        let record = self.user(view, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
+        rules::require_control_of_member(actor, view, organization, &record)?;
+        let audit = audit_membership(actor, view, OperationType::Create, organization, "members")
+            .in_organization(actor, view, id, OrganizationEventType::MemberJoined, &record.user.username);
         self.write_audited(&audit, async |tx| {
             let found = users::find(&tx, realm, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
-            join(&tx, view, id, found, false).await
+            join(&tx, view, Membership::new(id.clone(), false), found).await
         })
         .await
     }
@@ -177,10 +201,25 @@ impl Administration<'_> {
         user: &UserId,
     ) -> Result<(), Error> {
         let id = &organization.id;
-        actor.require(view, Permission::ManageMembers, AdminResource::Organization(id))?;
-        self.require_user(actor, view, Permission::ManageUsers, user).await?;
+        let record = self.member_to_change(actor, view, id, SelfServicePart::Members, user).await?;
+        if actor.is_customer_user(user) {
+            return Err(access::refused(
+                SelfServiceFault::OwnAccess,
+                "An administrator cannot remove themselves",
+            ));
+        }
+        if !actor.is_customer() {
+            rules::require_control_of_member(actor, view, organization, &record)?;
+        }
         let audit =
-            audit_membership(actor, view, OperationType::Delete, organization, &format!("members/{user}"));
+            audit_membership(actor, view, OperationType::Delete, organization, &format!("members/{user}"))
+                .in_organization(
+                    actor,
+                    view,
+                    id,
+                    OrganizationEventType::MemberRemoved,
+                    &record.user.username,
+                );
         let realm = &view.id;
         let unique_email = !view.duplicate_emails_allowed;
         let now = self.now().await?;
@@ -192,6 +231,13 @@ impl Administration<'_> {
                     let record =
                         users::load(&tx, realm, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
                     actor.require_permissions_of_user(view, &record.value)?;
+                    // Prevents a customer from lifting the operator's block by creating the user again.
+                    if actor.is_customer() && record.value.user.is_blocked_outside_organization() {
+                        return Err(access::refused(
+                            SelfServiceFault::Locked,
+                            "The user was blocked outside the organization",
+                        ));
+                    }
                     RemovalReason::Final.delete(&tx, view, user, now).await?;
                     return Ok(true);
                 }
@@ -223,8 +269,13 @@ impl Administration<'_> {
         first: i64,
         max: Option<i64>,
     ) -> Result<Vec<User>, Error> {
-        actor.require(view, Permission::QueryMembers, AdminResource::Organization(id))?;
-        if !actor.has(Permission::ViewUsers) {
+        let is_own = [SelfServicePart::Members, SelfServicePart::Roles]
+            .into_iter()
+            .any(|part| actor.may_use(view, id, part));
+        if !is_own {
+            actor.require(view, Permission::QueryMembers, AdminResource::Organization(id))?;
+        }
+        if !is_own && !actor.has(Permission::ViewUsers) {
             let among = SearchBase::Organization(id.clone(), query.clone());
             return self.list_visible(actor, view, among, first, max).await;
         }
@@ -276,7 +327,7 @@ impl Administration<'_> {
         let audit = actor
             .audit(view, OperationType::Update, ResourceType::OrganizationMembership, path)
             .representation("MemberRepresentation", recorded);
-        let wanted = &Membership { id: id.clone(), managed: kind == MembershipType::Managed };
+        let wanted = &Membership::new(id.clone(), kind == MembershipType::Managed);
         let is_other_manager =
             |one: &Membership| one.managed && one.id != *id && view.organizations.find(&one.id).is_some();
         self.write_audited(&audit, async |tx| {
@@ -299,32 +350,34 @@ impl Administration<'_> {
         })
         .await
     }
-}
 
-/// Checks the permission and the input for a new organization, and returns it with its admin event.
-fn check_new(
-    actor: &Actor,
-    view: &RealmView,
-    input: &OrganizationRepresentation,
-) -> Result<(Organization, Audit), Error> {
-    actor.require(view, Permission::ManageOrganizations, AdminResource::AllOrganizations)?;
-    if !view.organizations_enabled() {
-        return Err(invalid("organizationsEnabled", "Organizations not enabled for this realm."));
+    /// Checks the permission and the input for a new organization, and returns it with its admin event.
+    async fn check_new(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        input: &OrganizationRepresentation,
+    ) -> Result<(Organization, Audit), Error> {
+        actor.require(view, Permission::ManageOrganizations, AdminResource::AllOrganizations)?;
+        if !view.organizations_enabled() {
+            return Err(invalid("organizationsEnabled", "Organizations not enabled for this realm."));
+        }
+        let organization = check::created(view, input)?;
+        if view.organizations.find_by_name(&organization.name).is_some() {
+            return Err(Error::Conflict { what: Conflict::Organization, name: organization.name });
+        }
+        if view.organizations.find_by_alias(&organization.alias).is_some() {
+            return Err(Error::Conflict { what: Conflict::OrganizationAlias, name: organization.alias });
+        }
+        // It has no provider yet, so this refuses a domain that names one.
+        domains::rerouted(actor, view, &organization, input)?;
+        self.check_rules(actor, view, &Organization::default(), &organization).await?;
+        let audit = actor
+            .audit(view, OperationType::Create, ResourceType::Organization, "organizations")
+            .created(&organization.id)
+            .input_with_id(input, &organization.id, IdPosition::First);
+        Ok((organization, audit))
     }
-    let organization = check::created(view, input)?;
-    if view.organizations.find_by_name(&organization.name).is_some() {
-        return Err(Error::Conflict { what: Conflict::Organization, name: organization.name });
-    }
-    if view.organizations.find_by_alias(&organization.alias).is_some() {
-        return Err(Error::Conflict { what: Conflict::OrganizationAlias, name: organization.alias });
-    }
-    // It has no provider yet, so this refuses a domain that names one.
-    domains::rerouted(actor, view, &organization, input)?;
-    let audit = actor
-        .audit(view, OperationType::Create, ResourceType::Organization, "organizations")
-        .created(&organization.id)
-        .input_with_id(input, &organization.id, IdPosition::First);
-    Ok((organization, audit))
 }
 
 /// Describes a membership change. The event records the organization.

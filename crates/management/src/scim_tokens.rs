@@ -11,7 +11,13 @@ use keyraft_core::{
     references,
 };
 use keyraft_crypto::{Secret, digest::sha256_base64url, random};
-use keyraft_model::{DurationMs, EntityKind, OperationType, OrganizationId, ResourceType, ScimToken, UnixMs};
+use keyraft_model::{
+    DurationMs, EntityKind, OperationType, OrganizationId, ResourceType, ScimToken, UnixMs,
+    organization::{
+        event::OrganizationEventType::{TokenCreated, TokenRevoked},
+        self_service::{SelfServiceFault, SelfServicePart},
+    },
+};
 use keyraft_realm::{
     admin_roles::Permission,
     representation::{
@@ -23,7 +29,7 @@ use keyraft_store::scim_tokens;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::Administration;
+use super::{Administration, organizations::require_customer_or};
 
 /// The start of every token, by which the server and secret scanners recognize one.
 pub const PREFIX: &str = "krscim_";
@@ -31,6 +37,8 @@ pub const PREFIX: &str = "krscim_";
 const RANDOM_LENGTH: usize = 43;
 /// The most tokens of a realm, expired ones included.
 pub const MAX_TOKENS: u16 = 10_000;
+/// The most tokens of an organization up to which its own administrators can issue another.
+const MAX_OF_CUSTOMER: usize = 5;
 const MAX_NAME: usize = 100;
 const MAX_LIFESPAN_SECS: i64 = 3_650 * 86_400;
 /// The least time between two recorded uses of a token.
@@ -81,10 +89,15 @@ pub fn check_name(name: &str) -> Result<(), Error> {
 
 /// Starts an admin event that names the token even if the realm records no representations.
 fn audit(actor: &Actor, realm: &RealmView, operation: OperationType, path: &str, token: &ScimToken) -> Audit {
-    actor
+    let audit = actor
         .audit(realm, operation, ResourceType::Custom, path)
         .detail("name", &token.name)
-        .verbatim(|| representation(token))
+        .verbatim(|| representation(token));
+    let kind = if operation == OperationType::Create { TokenCreated } else { TokenRevoked };
+    match &token.organization_id {
+        Some(id) => audit.in_organization(actor, realm, id, kind, &token.name),
+        None => audit,
+    }
 }
 
 impl Administration<'_> {
@@ -99,11 +112,15 @@ impl Administration<'_> {
         realm: &RealmView,
         input: &ScimTokenInput,
     ) -> Result<(ScimToken, Secret), Error> {
-        actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
-        // Prevents privilege escalation. A fine-grained permission is not enough: its exceptions would not bind the token.
-        actor.require(realm, Permission::ManageUsers, AdminResource::Realm)?;
+        if let Some(id) = input.organization_id.as_ref().filter(|_| actor.is_customer()) {
+            self.require_change(actor, realm, id, SelfServicePart::Scim, Permission::ManageRealm).await?;
+        } else {
+            actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
+            // Prevents privilege escalation. A fine-grained permission is not enough: its exceptions would not bind the token.
+            actor.require(realm, Permission::ManageUsers, AdminResource::Realm)?;
+        }
         let may_deactivate_administrators = input.may_deactivate_administrators == Some(true);
-        if may_deactivate_administrators && !actor.has_every_permission() {
+        if may_deactivate_administrators && (actor.is_customer() || !actor.has_every_permission()) {
             return Err(Error::Denied(
                 "the token could deactivate users who have permissions that the caller lacks",
             ));
@@ -122,6 +139,7 @@ impl Administration<'_> {
             digest: sha256_base64url(secret.expose().as_bytes()),
             organization_id: input.organization_id.clone(),
             may_deactivate_administrators,
+            is_from_customer: actor.is_customer(),
             created_at: now,
             expires_at: (lifespan > 0).then(|| now.plus(DurationMs::from_secs(lifespan))),
             last_used_at: None,
@@ -139,6 +157,12 @@ impl Administration<'_> {
                     format!("A realm has at most {MAX_TOKENS} SCIM tokens: revoke some"),
                 ));
             }
+            if let Some(id) = new.organization_id.as_ref().filter(|_| new.is_from_customer)
+                && scim_tokens::list_of(&tx, realm_id, id).await?.len() >= MAX_OF_CUSTOMER
+            {
+                let rule = format!("An organization has at most {MAX_OF_CUSTOMER} SCIM tokens: revoke some");
+                return Err(invalid(SelfServiceFault::LimitReached.as_str(), rule));
+            }
             Ok(scim_tokens::insert(&tx, realm_id, new).await?)
         })
         .await?;
@@ -153,6 +177,33 @@ impl Administration<'_> {
         Ok(tokens)
     }
 
+    /// Lists the tokens of a customer's organization, newest first.
+    pub async fn list_organization_scim_tokens(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &OrganizationId,
+    ) -> Result<Vec<ScimToken>, Error> {
+        require_customer_or(actor, realm, id, SelfServicePart::Scim, Permission::ViewRealm)?;
+        let mut tokens = scim_tokens::list_of(&self.store, &realm.id, id).await?;
+        tokens.sort_by_key(|token| Reverse(token.created_at));
+        Ok(tokens)
+    }
+
+    /// Revokes one of an organization's tokens. Any other does not exist for its customer.
+    pub async fn revoke_organization_scim_token(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        organization: &OrganizationId,
+        id: &str,
+    ) -> Result<(), Error> {
+        require_customer_or(actor, realm, organization, SelfServicePart::Scim, Permission::ManageRealm)?;
+        let own = scim_tokens::list_of(&self.store, &realm.id, organization).await?;
+        let token = own.iter().find(|token| token.id == id).ok_or(Error::NotFound(EntityKind::ScimToken))?;
+        self.delete_scim_token(actor, realm, token).await
+    }
+
     /// Returns the token with that id.
     pub async fn scim_token(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<ScimToken, Error> {
         actor.require(realm, Permission::ViewRealm, AdminResource::Realm)?;
@@ -162,9 +213,18 @@ impl Administration<'_> {
     /// Revokes a token. No node accepts it in a request that starts afterwards.
     pub async fn revoke_scim_token(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<(), Error> {
         actor.require(realm, Permission::ManageRealm, AdminResource::Realm)?;
+        self.delete_scim_token(actor, realm, &self.scim_token(actor, realm, id).await?).await
+    }
+
+    async fn delete_scim_token(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        token: &ScimToken,
+    ) -> Result<(), Error> {
         let realm_id = &realm.id;
-        let token = self.scim_token(actor, realm, id).await?;
-        let audit = audit(actor, realm, OperationType::Delete, &format!("scim-tokens/{id}"), &token);
+        let id = &token.id;
+        let audit = audit(actor, realm, OperationType::Delete, &format!("scim-tokens/{id}"), token);
         self.write_audited(&audit, async |tx| {
             if scim_tokens::delete(&tx, realm_id, id).await? {
                 Ok(())

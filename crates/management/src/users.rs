@@ -321,6 +321,7 @@ async fn validate_update(
     let values = if representation.keeps_profile || representation.only_disables() {
         stored.clone()
     } else {
+        actor.require_own_names(realm, &attributes, Some(&record.user))?;
         names::are_free_for_admin(on, realm, &attributes, Some(&record.user.id)).await?;
         check(realm, &attributes, Some((&record.user, &stored)), representation)?
     };

@@ -19,6 +19,7 @@ named_enum! {
         Consent = "consent",
         Credential = "credential",
         DefaultGroup = "default group",
+        DomainClaim = "domain claim",
         Event = "event",
         Execution = "execution",
         Executor = "executor",

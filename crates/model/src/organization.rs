@@ -1,5 +1,9 @@
 //! An organization: the users of one company or team within a realm.
 
+pub mod event;
+pub mod self_service;
+pub mod settings;
+
 use serde::{Deserialize, Serialize};
 
 use crate::{InvitationId, JsonObject, MultiAttributes, OrganizationId, UnixMs};
@@ -74,6 +78,16 @@ pub struct Membership {
     /// Whether the user is managed: their account is deleted when they leave the organization or it is deleted.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub managed: bool,
+    /// The organization roles that were given directly, sorted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub roles: Vec<String>,
+}
+
+impl Membership {
+    /// A membership without roles.
+    pub fn new(id: OrganizationId, managed: bool) -> Self {
+        Self { id, managed, roles: Vec::new() }
+    }
 }
 
 /// A pending invitation to an organization.
@@ -95,6 +109,12 @@ pub struct Invitation {
     /// The `clientId` of the application that its link leads to, if that is not the account pages.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client: Option<String>,
+    /// The organization roles that the invitee gets.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub roles: Vec<String>,
+    /// Whether an account that it creates is unmanaged, because a customer has invited an address that is not theirs.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_guest: bool,
     /// The time at which it was sent.
     pub sent: UnixMs,
     /// The time at which it expires.
@@ -102,6 +122,15 @@ pub struct Invitation {
 }
 
 impl Invitation {
+    /// The membership of the user who accepts it. `is_new` is whether they register with it.
+    pub fn membership(&self, is_new: bool) -> Membership {
+        Membership {
+            id: self.organization.clone(),
+            managed: is_new && !self.is_guest,
+            roles: self.roles.clone(),
+        }
+    }
+
     /// Whether it is too late to accept it.
     pub fn is_expired(&self, now: UnixMs) -> bool {
         now >= self.expires

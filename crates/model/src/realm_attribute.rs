@@ -98,6 +98,13 @@ declare!(
         "Users without a passkey are offered one after they sign in with a password. Passkeys must be \
          enabled in the passwordless WebAuthn policy.",
     );
+    pub const ORGANIZATION_MAX_MEMBERS: Setting<i64> =
+        Setting::number("keyraft.organizations.max-members", "Members per organization")
+            .help("Beyond it, a customer's invitations, provider and SCIM tokens add nobody.")
+            .within(1, 1_000_000)
+            .or(10_000);
+    pub const ORGANIZATION_ROLES: Setting = Setting::text("keyraft.organizations.roles", "Organization roles")
+        .help("Names separated by commas, such as billing, editor. The roles admin and emergency-access always exist.");
     pub const PAR_REQUEST_URI_LIFESPAN: Setting<i64> =
         Setting::seconds("parRequestUriLifespan", "Pushed authorization request lifespan").at_least(1).or(60);
     pub const RESET_LINK_LIFESPAN: Number =
@@ -128,6 +135,32 @@ declare!(
         "A user who has a second factor gives it after the emailed link, so that a mailbox alone cannot \
              take over the account.",
     );
+    pub const SELF_SERVICE_DOMAINS: Setting<bool> =
+        Setting::flag("keyraft.organizations.self-service.domains", "Domains")
+            .help("They claim email domains, and prove them with a DNS record.");
+    pub const SELF_SERVICE_EVENTS: Setting<bool> = Setting::flag(
+        "keyraft.organizations.self-service.events",
+        "Events",
+    )
+    .help("They read the changes and single sign-ons of their organization, which are recorded from now on.");
+    pub const SELF_SERVICE_INVITATIONS: Setting<bool> =
+        Setting::flag("keyraft.organizations.self-service.invitations", "Invitations")
+            .help("They invite any email address, also where registration is off.");
+    pub const SELF_SERVICE_MEMBERS: Setting<bool> =
+        Setting::flag("keyraft.organizations.self-service.members", "Members")
+            .help("They list and remove members. That deletes the account of a managed member.");
+    pub const SELF_SERVICE_ROLES: Setting<bool> =
+        Setting::flag("keyraft.organizations.self-service.roles", "Roles")
+            .help("They give organization roles to members and groups, and with invitations.");
+    pub const SELF_SERVICE_RULES: Setting<bool> =
+        Setting::flag("keyraft.organizations.self-service.rules", "Sign-in rules")
+            .help("They require their own provider, or a second factor, of their members.");
+    pub const SELF_SERVICE_SCIM: Setting<bool> =
+        Setting::flag("keyraft.organizations.self-service.scim", "SCIM tokens")
+            .help("They create tokens that provision their managed members. The SCIM API must be on.");
+    pub const SELF_SERVICE_SSO: Setting<bool> =
+        Setting::flag("keyraft.organizations.self-service.sso", "Single sign-on")
+            .help("They connect their own identity provider, which creates users in their domains.");
     pub const SHORT_VERIFICATION_URI: Setting =
         Setting::text("shortVerificationUri", "Short verification URI")
             .help("Devices show this URL instead of the realm's device page. You must redirect it there.");

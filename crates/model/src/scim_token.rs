@@ -20,6 +20,9 @@ pub struct ScimToken {
     /// Whether it may deactivate administrators, except the last, and remove them from ordinary groups.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_deactivate_administrators: bool,
+    /// Whether its organization's own administrator has issued it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_from_customer: bool,
     /// The time at which it was issued.
     pub created_at: UnixMs,
     /// The time from which it is refused.

@@ -80,6 +80,9 @@ fn render(
         EmailContent::Invitation(link, organization) => {
             RenderedEmail::invitation(&head, &organization.name, mailed(link))
         }
+        EmailContent::SetUpLink(link, organization) => {
+            RenderedEmail::set_up_link(&head, &organization.name, mailed(link))
+        }
         EmailContent::Workflow(notification) => RenderedEmail::workflow(&head, notification),
         EmailContent::Test => RenderedEmail::test(&head),
     };

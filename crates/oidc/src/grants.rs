@@ -117,6 +117,8 @@ pub enum GrantError {
     NotAdmitted(String, NotAdmitted),
     #[error("{reason} '{0}'", reason = RefusalReason::SecondFactorForClient)]
     SecondFactor(String),
+    #[error("{}", RefusalReason::ProviderRequired)]
+    ProviderRequired,
     #[error("Requested audience not available: {0}")]
     AudienceGone(String),
     #[error("Missing parameter: username")]
@@ -235,6 +237,7 @@ impl GrantError {
             | Self::UserDisabled
             | Self::NotAdmitted(..)
             | Self::SecondFactor(_)
+            | Self::ProviderRequired
             | Self::AudienceGone(_)
             | Self::Credentials
             | Self::CredentialsOfDisabled
@@ -341,7 +344,12 @@ impl<'a> GrantContext<'a> {
         user: &UserId,
         refusal: AdmissionRefusal,
     ) -> GrantError {
-        if matches!(refusal, AdmissionRefusal::ClientAccess(_) | AdmissionRefusal::SecondFactor) {
+        if matches!(
+            refusal,
+            AdmissionRefusal::ClientAccess(_)
+                | AdmissionRefusal::SecondFactor
+                | AdmissionRefusal::RequiredProvider
+        ) {
             self.about.get_or_init(|| user.clone());
         }
         let client_id = client.client.client_id.clone();
@@ -349,6 +357,7 @@ impl<'a> GrantContext<'a> {
             AdmissionRefusal::ClientAccess(cause) => GrantError::NotAdmitted(client_id, cause),
             AdmissionRefusal::SecondFactor => GrantError::SecondFactor(client_id),
             AdmissionRefusal::NotMember | AdmissionRefusal::LoginHook => GrantError::Credentials,
+            AdmissionRefusal::RequiredProvider => GrantError::ProviderRequired,
             AdmissionRefusal::Level => CibaGrantError::Level.into(),
             AdmissionRefusal::Provider => JwtGrantError::UnknownIssuer.into(),
             AdmissionRefusal::RequiredAction if path == AdmissionPath::JwtGrant => {

@@ -19,6 +19,7 @@ use keyraft_core::{
         cut_off::{CutOffReason, SignedItem},
         eligibility::{self, Ineligible},
         migrated::{self, NamedSession},
+        organization_rules::LoginProvider,
         sessions::{self, ChainedToken},
     },
 };
@@ -176,6 +177,7 @@ pub(crate) async fn check(
         None => AdmissionEvidence {
             issued: Some(issued),
             second_factor: SecondFactor::AsRequired,
+            login_provider: LoginProvider::AsRequired,
             ..AdmissionEvidence::default()
         },
     };

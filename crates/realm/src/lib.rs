@@ -22,6 +22,7 @@ pub mod level_names;
 pub mod limits;
 pub mod mappers;
 pub mod organization_index;
+pub mod organization_roles;
 pub mod own_settings;
 pub mod pattern_settings;
 pub mod policies;

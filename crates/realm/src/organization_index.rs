@@ -121,7 +121,8 @@ impl OrganizationIndex {
             && self.with_domain_of(email).into_iter().all(|other| other.id == *id || rank(other) < own)
     }
 
-    fn with_domain_of(&self, email: &str) -> Vec<&Organization> {
+    /// Returns the organizations, enabled or not, that have a domain for an email address.
+    pub fn with_domain_of(&self, email: &str) -> Vec<&Organization> {
         let Some((_, host)) = email.rsplit_once('@') else { return Vec::new() };
         let host = host.to_lowercase();
         let parents = host.rmatch_indices('.').take(MAX_LABELS).map(|(dot, _)| format!("*{}", &host[dot..]));

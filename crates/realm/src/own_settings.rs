@@ -10,7 +10,7 @@ use std::{collections::BTreeSet, sync::LazyLock};
 use indexmap::IndexMap;
 use keyraft_model::{
     Attributes, Client, Hashing, ProtocolMapper, ScimToken, Setting, branding, client_attribute,
-    realm_attribute, saml_attribute, scope_attribute, setting, spelling::nearest, workflow,
+    organization, realm_attribute, saml_attribute, scope_attribute, setting, spelling::nearest, workflow,
 };
 
 use super::{endpoints::SignedEndpoint as _, hooks::Hook, provisioning, webhooks::Webhook};
@@ -74,8 +74,10 @@ pub enum SettingHolder {
 }
 
 impl SettingHolder {
-    /// Those that have settings. The attributes of the others are data for applications.
-    const WITH_SETTINGS: [Self; 10] = [
+    /// Those that have settings. The attributes of a role are data for applications.
+    const WITH_SETTINGS: [Self; 12] = [
+        Self::Group,
+        Self::Organization,
         Self::Realm,
         Self::Client,
         Self::ClientMapper,
@@ -116,6 +118,8 @@ impl SettingHolder {
                 &[client_attribute::KEYS, saml_attribute::KEYS, &branding::STYLE_KEYS, &branding::IMAGE_KEYS]
             }
             Self::Component => &[&[workflow::LENDS_ADMIN_ACCESS.key]],
+            Self::Group => &[&[organization::settings::ROLES]],
+            Self::Organization => &[&organization::settings::KEYS],
             _ => &[],
         };
         settings

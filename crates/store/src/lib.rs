@@ -60,6 +60,7 @@ pub mod leases;
 pub mod migrate;
 pub mod migrated_revocations;
 pub mod migrated_sessions;
+pub mod organization_events;
 pub mod organizations;
 pub mod provisioning;
 pub mod realm_journal;
@@ -127,6 +128,7 @@ pub fn statements() -> Vec<Sql> {
         migrated_sessions::rows::ALL,
         change_set::ALL,
         migrated_revocations::ALL,
+        organization_events::ALL,
         organizations::ALL,
         organizations::sweep::ALL,
         provisioning::ALL,

@@ -55,6 +55,7 @@ statements! {
     UNDOOM = "DELETE FROM doomed_realm WHERE id = $1";
     SWEEP_USER = sweep!("usr", "id");
     SWEEP_REMOVED_USER = sweep!("removed_usr", "id");
+    SWEEP_ORGANIZATION_EVENT = sweep!("org_event", "id");
     SWEEP_SHORTLIST = sweep!("usr_shortlist", "prefix");
     SWEEP_NAMING = sweep!("usr_naming", "username", "id");
     SWEEP_CLIENT = sweep!("client", "id");
@@ -123,6 +124,7 @@ const SWEEPS: &[Sql] = &[
     SWEEP_CLIENT_ROLE,
     SWEEP_CLIENT_USES,
     SWEEP_REMOVED_USER,
+    SWEEP_ORGANIZATION_EVENT,
     SWEEP_SCOPE,
     SWEEP_SCOPE_ROLE,
     SWEEP_REALM_SCOPE,

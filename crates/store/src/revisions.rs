@@ -181,13 +181,18 @@ pub(crate) async fn delete_of_user(tx: &Tx, realm: &RealmId, user: &UserId) -> R
 /// # Errors
 /// [`Error::Unavailable`]; the next call deletes the remaining rows.
 pub async fn delete_before(db: &Db, before: UnixMs) -> Result<u64, Error> {
+    delete_by_age(db, DELETE_BEFORE, before).await
+}
+
+/// Repeats a statement that deletes a batch of the rows between two times, and returns their times.
+pub(crate) async fn delete_by_age(db: &Db, sql: crate::Sql, before: UnixMs) -> Result<u64, Error> {
     let mut deleted = 0;
     let mut from = i64::MIN;
     loop {
         let args = args![from, before.0, i64::from(BATCH)];
-        let rows = db.rows_autocommit(DELETE_BEFORE.uncached(), args).await?;
+        let rows = db.rows_autocommit(sql.uncached(), args).await?;
         for row in &rows {
-            (deleted, from) = (deleted + 1, from.max(row.int(DELETE_BEFORE, 0)?));
+            (deleted, from) = (deleted + 1, from.max(row.int(sql, 0)?));
         }
         if rows.len() < usize::from(BATCH) {
             return Ok(deleted);

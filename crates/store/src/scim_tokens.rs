@@ -12,6 +12,7 @@ statements! {
     FIND = "SELECT doc, used_ms FROM scim_token WHERE realm_id = $1 AND id = $2";
     FIND_BY_DIGEST = "SELECT doc, used_ms FROM scim_token WHERE realm_id = $1 AND digest = $2";
     LIST = "SELECT doc, used_ms FROM scim_token WHERE realm_id = $1 ORDER BY id";
+    LIST_OF_ORGANIZATION = "SELECT doc, used_ms FROM scim_token WHERE realm_id = $1 AND org_id = $2";
     COUNT = "SELECT count(*) FROM scim_token WHERE realm_id = $1";
     INSERT = "INSERT INTO scim_token (realm_id, id, digest, org_id, used_ms, doc) VALUES ($1, $2, $3, $4, 0, $5)";
     RECORD_USE = "UPDATE scim_token SET used_ms = $3 WHERE realm_id = $1 AND id = $2 AND used_ms = $4";
@@ -42,6 +43,16 @@ pub async fn find_by_digest(
 /// Returns a realm's tokens, ordered by id.
 pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<ScimToken>, Error> {
     on.rows(LIST, args![realm.as_str()]).await?.iter().map(|row| read(LIST, row)).collect()
+}
+
+/// Returns the tokens that are confined to an organization.
+pub async fn list_of(
+    on: &impl ReadSource,
+    realm: &RealmId,
+    organization: &OrganizationId,
+) -> Result<Vec<ScimToken>, Error> {
+    let rows = on.rows(LIST_OF_ORGANIZATION, args![realm.as_str(), organization.as_str()]).await?;
+    rows.iter().map(|row| read(LIST_OF_ORGANIZATION, row)).collect()
 }
 
 /// Counts a realm's tokens.

@@ -21,6 +21,8 @@ pub use self::{event::credential_type_key, letterhead::Letterhead, samples::rend
 use crate::layout::Link;
 use crate::messages::Messages;
 
+const SET_UP_SUBJECT: &str = "orgSetUpSubject";
+
 /// An email's subject and its two equivalent bodies.
 #[derive(Clone, PartialEq, Eq)]
 pub struct RenderedEmail {
@@ -158,6 +160,17 @@ impl RenderedEmail {
         )
     }
 
+    /// Renders the email with a link that sets up the single sign-on of `organization`.
+    pub fn set_up_link(head: &Letterhead, organization: &str, link: MailedLink<'_>) -> Self {
+        let keys = MessageKeys {
+            subject: SET_UP_SUBJECT,
+            lead: "mailSetUpLead",
+            link: "mailSetUpLink",
+            ignore: "mailActionsIgnore",
+        };
+        Self::write(head, &keys, organization, &[], Some(link))
+    }
+
     /// Renders the email that confirms a link to the account `username` at the identity provider called `provider`.
     pub fn link_identity(head: &Letterhead, provider: &str, username: &str, link: MailedLink<'_>) -> Self {
         let keys = MessageKeys {
@@ -241,7 +254,9 @@ impl RenderedEmail {
         let lead = t.with(keys.lead, &[sender]);
         let text = t.get(keys.link);
         let ignore = t.get(keys.ignore);
-        let expires = mailed.map(|mailed| t.with("mailExpires", &[&span(t, mailed.lifespan)]).into_owned());
+        // Every other link works once.
+        let expiry = if keys.subject == SET_UP_SUBJECT { "mailSetUpExpires" } else { "mailExpires" };
+        let expires = mailed.map(|mailed| t.with(expiry, &[&span(t, mailed.lifespan)]).into_owned());
         let of_code =
             code.map(|(_, lifespan)| t.with("mailSignInCodeExpires", &[&span(t, lifespan)]).into_owned());
         let expires = expires.or(of_code).unwrap_or_default();

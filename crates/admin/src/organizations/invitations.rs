@@ -121,6 +121,13 @@ pub(crate) async fn invite(cx: Context) -> Result<Reply, Error> {
         first_name: field(&cx, "firstName"),
         last_name: field(&cx, "lastName"),
         client_id: cx.query.filled("client_id").map(str::to_owned),
+        roles: field(&cx, "roles")
+            .iter()
+            .flat_map(|names| names.split(','))
+            .map(str::trim)
+            .filter(|name| !name.is_empty())
+            .map(str::to_owned)
+            .collect(),
     };
     reply(cx.core.admin().invite(&cx.actor, &cx.realm, find_organization(&cx)?, &input, &cx.email()).await)
 }

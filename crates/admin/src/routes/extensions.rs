@@ -1,9 +1,10 @@
 //! Operations for Keycloak's admin console, user storage and workflows, and for Keyraft's branding,
-//! SCIM tokens, user jobs, provisioning, hooks and webhooks.
+//! SCIM tokens, organizations' self-service, user jobs, provisioning, hooks and webhooks.
 
 use super::{Route, routes};
 use crate::{
-    branding, hooks, provisioning, scim_tokens, ui_ext, user_jobs, user_storage, webhooks, workflows,
+    branding, hooks, organizations::self_service, provisioning, scim_tokens, ui_ext, user_jobs, user_storage,
+    webhooks, workflows,
 };
 
 routes! {
@@ -12,6 +13,19 @@ routes! {
     POST "~/branding/images" ManageBrandingImages => branding::upload, grants Nothing;
     GET "~/branding/images/{id}" AnyAdmin => branding::read;
     DELETE "~/branding/images/{id}" ManageBrandingImages => branding::remove;
+    GET "~/organizations/{org-id}/domain-claims" ViewOrganizations => self_service::list_claims;
+    DELETE "~/organizations/{org-id}/domain-claims/{name}" ManageOrganizations => self_service::withdraw_claim;
+    POST "~/organizations/{org-id}/domain-claims/{name}/approve" ManageOrganizations => self_service::approve_claim, grants Nothing;
+    POST "~/organizations/{org-id}/domain-claims/{name}/verify" ManageOrganizations => self_service::verify_claim, grants Nothing;
+    // A customer reaches only users without admin permissions, and appointing one needs manage-users.
+    PUT "~/organizations/{org-id}/groups/{group-id}/roles" ManageOrganizations => self_service::set_group_roles, grants Nothing;
+    GET "~/organizations/{org-id}/members/{member-id}/roles" ViewMembers => self_service::member_roles;
+    PUT "~/organizations/{org-id}/members/{member-id}/roles" ManageMembers => self_service::set_member_roles, grants Nothing;
+    GET "~/organizations/{org-id}/set-up-link" ViewOrganizations => self_service::read_link;
+    POST "~/organizations/{org-id}/set-up-link" ManageOrganizations => self_service::send_link, grants Nothing;
+    DELETE "~/organizations/{org-id}/set-up-link" ManageOrganizations => self_service::revoke_link;
+    GET "~/organizations/{org-id}/sign-in-rules" ViewOrganizations => self_service::read_rules;
+    PUT "~/organizations/{org-id}/sign-in-rules" ManageOrganizations => self_service::set_rules, grants Nothing;
     GET "~/removed-users" ViewUsers => user_storage::removed_users;
     DELETE "~/removed-users/{id}" ManageUsers => user_storage::forget_removed_user;
     GET "~/scim-tokens" ViewRealm => scim_tokens::list;

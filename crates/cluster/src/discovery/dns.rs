@@ -20,7 +20,7 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Resolves all names to addresses.
 pub(super) async fn look_up(names: &DnsNames) -> BTreeSet<String> {
-    let resolver = match resolver(names.resolver) {
+    let resolver = match resolver(names.resolver, TIMEOUT / 2) {
         Ok(resolver) => resolver,
         Err(error) => {
             tracing::warn!(%error, "discovery: failed to create a DNS resolver");
@@ -39,8 +39,11 @@ pub(super) async fn look_up(names: &DnsNames) -> BTreeSet<String> {
     found
 }
 
-/// Creates a resolver without a cache, because repeated lookups exist to detect changes.
-fn resolver(server: Option<SocketAddr>) -> Result<TokioResolver, NetError> {
+/// Creates a resolver that asks `server`, or else the system's. It has no cache, because repeated lookups exist to detect changes.
+///
+/// # Errors
+/// The system's configuration cannot be read.
+pub fn resolver(server: Option<SocketAddr>, timeout: Duration) -> Result<TokioResolver, NetError> {
     let mut builder = match server {
         None => Resolver::builder_tokio()?,
         Some(server) => {
@@ -52,7 +55,7 @@ fn resolver(server: Option<SocketAddr>) -> Result<TokioResolver, NetError> {
         }
     };
     let options = builder.options_mut();
-    options.timeout = TIMEOUT / 2;
+    options.timeout = timeout;
     options.attempts = 1;
     options.cache_size = 0;
     builder.build()

@@ -4,7 +4,7 @@
 //! because a name no longer resolves to it. A stale, partial, empty, late or failed lookup is therefore harmless:
 //! earlier results stay proposed for a while, and the lookup is repeated.
 
-mod dns;
+pub(crate) mod dns;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

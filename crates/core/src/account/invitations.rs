@@ -1,9 +1,13 @@
 //! Accepts invitations to organizations. An invitation is accepted at most once, and only by its recipient.
 
-use keyraft_model::{EntityKind, Invitation, InvitationId, User, UserId};
+use keyraft_model::{EntityKind, Invitation, InvitationId, User, organization::event::OrganizationEventType};
 use keyraft_store::{Versioned, invitations, users};
 
-use crate::{Core, Error, RealmView, identity::memberships::join, storage::read::is_unstorable};
+use crate::{
+    Core, Error, RealmView,
+    identity::{audit::Audit, memberships::join},
+    storage::read::is_unstorable,
+};
 
 impl Core {
     /// An invitation to any organization of the realm, expired or not.
@@ -23,18 +27,26 @@ impl Core {
         &self,
         view: &RealmView,
         invitation: &Invitation,
-        user: &UserId,
+        user: &User,
     ) -> Result<(), Error> {
         let realm = &view.id;
         let organization = &invitation.organization;
-        self.write(async |tx| {
+        let audit = Audit::default().by_member(view, organization, OrganizationEventType::MemberJoined, user);
+        let user = &user.id;
+        self.write_audited(&audit, async |tx| {
             if !invitations::delete(&tx, realm, organization, &invitation.id).await? {
                 return Err(Error::NotFound(EntityKind::Invitation));
             }
             let found: Option<Versioned<User>> = users::find(&tx, realm, user).await?;
             // An invitation is valid only for the user with the invited email address.
             let found = found.filter(|found| found.value.email.as_ref() == Some(&invitation.email));
-            join(&tx, view, organization, found.ok_or(Error::NotFound(EntityKind::Invitation))?, false).await
+            join(
+                &tx,
+                view,
+                invitation.membership(false),
+                found.ok_or(Error::NotFound(EntityKind::Invitation))?,
+            )
+            .await
         })
         .await
     }

@@ -8,6 +8,7 @@ mod counters;
 mod email_sign_in;
 mod logins;
 mod network;
+mod organizations;
 mod settings;
 mod sms;
 mod wrong_codes;
@@ -38,6 +39,8 @@ enum Action {
     Sms(SmsPurpose),
     /// An email of the event listener about this type of event.
     EventMail(EventType),
+    /// A request by an organization's own administrator.
+    SelfService,
 }
 
 impl Action {
@@ -51,6 +54,7 @@ impl Action {
             Self::VerificationMail | Self::SignInMail => EventType::SendVerifyEmailError,
             Self::Sms(_) => EventType::CustomRequiredActionError,
             Self::EventMail(kind) => kind.error(),
+            Self::SelfService => EventType::InviteOrgError,
         }
     }
 

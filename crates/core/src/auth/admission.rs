@@ -19,7 +19,11 @@ pub use self::{
     decision::{AdmissionRefusal, missing_membership, not_before},
     table::{AdmissionPath, Rule, Treatment},
 };
-use super::{account_setup::FlowLogin, second_factor};
+use super::{
+    account_setup::FlowLogin,
+    organization_rules::{self, LoginProvider},
+    second_factor,
+};
 use crate::{ClientView, Core, Error, RealmView, UserRecord, directory::ReadPurpose};
 
 /// The things that a request has established about its user. A rule that is checked without its evidence refuses.
@@ -27,6 +31,8 @@ use crate::{ClientView, Core, Error, RealmView, UserRecord, directory::ReadPurpo
 pub struct AdmissionEvidence<'a> {
     /// The identity provider that vouches for the user.
     pub provider: Option<&'a IdentityProvider>,
+    /// The identity provider at which the user has signed in, now or earlier in the session.
+    pub login_provider: LoginProvider<'a>,
     /// The time at which the presented code, approval, token or cookie was issued.
     pub issued: Option<UnixMs>,
     /// The level of authentication.
@@ -75,14 +81,21 @@ impl From<bool> for SecondFactor {
 
 impl<'a> AdmissionEvidence<'a> {
     /// Returns the evidence of something that was issued at this time in a session with these notes.
-    pub fn of_session(notes: &SessionNotes, issued: UnixMs) -> Self {
-        Self { issued: Some(issued), second_factor: second_factor::is_noted(notes).into(), ..Self::default() }
+    pub fn of_session(notes: &'a SessionNotes, issued: UnixMs) -> Self {
+        let login_provider = LoginProvider::of_session(notes);
+        Self {
+            issued: Some(issued),
+            login_provider,
+            second_factor: second_factor::is_noted(notes).into(),
+            ..Self::default()
+        }
     }
 
     /// Returns the evidence of an identity provider's assertion.
     pub fn of_provider(realm: &RealmView, provider: &'a IdentityProvider) -> Self {
         let second_factor = second_factor::trusts_provider(realm, &provider.alias).into();
-        Self { provider: Some(provider), second_factor, ..Self::default() }
+        let login_provider = LoginProvider::Alias(&provider.alias);
+        Self { provider: Some(provider), login_provider, second_factor, ..Self::default() }
     }
 }
 
@@ -92,15 +105,23 @@ pub struct Admitted {
     realm: RealmId,
     record: Arc<UserRecord>,
     has_second_factor: bool,
+    /// The alias of the provider that the user's organization requires, if this admission has met the requirement.
+    required_provider: Option<String>,
 }
 
 impl Admitted {
     /// Returns the evidence for admitting the same authentication to another client or path.
-    pub fn evidence(&self) -> AdmissionEvidence<'static> {
-        AdmissionEvidence { second_factor: self.has_second_factor.into(), ..AdmissionEvidence::default() }
+    pub fn evidence(&self) -> AdmissionEvidence<'_> {
+        let login_provider =
+            self.required_provider.as_deref().map_or(LoginProvider::Missing, LoginProvider::Alias);
+        AdmissionEvidence {
+            login_provider,
+            second_factor: self.has_second_factor.into(),
+            ..AdmissionEvidence::default()
+        }
     }
 
-    /// Checks that a session command is about this user, and records the second factor in its notes.
+    /// Checks that a session command is about this user, and records the second factor and the required provider in its notes.
     pub(super) fn stamp(
         &self,
         realm: &RealmId,
@@ -112,6 +133,9 @@ impl Admitted {
         }
         if self.has_second_factor {
             notes.insert(second_factor::NOTE.to_owned(), "true".to_owned());
+        }
+        if let Some(alias) = &self.required_provider {
+            notes.insert(organization_rules::NOTE.to_owned(), alias.clone());
         }
         Ok(())
     }
@@ -167,6 +191,11 @@ impl Core {
                 Some(client) => self.check_client_access(realm, client, &record).await?,
                 None => Ok(()),
             },
+            is_beyond_provider: match evidence.provider {
+                Some(provider) => !self.is_in_reach_of(realm, provider, &record).await?,
+                None => false,
+            },
+            lacks_provider: self.missing_provider(realm, &record, evidence.login_provider).await?.is_some(),
             needs_second_factor: evidence.second_factor != SecondFactor::Verified
                 && self.requires_second_factor(realm, settings, &record).await?,
         };
@@ -179,7 +208,11 @@ impl Core {
             SecondFactor::Verified => true,
             SecondFactor::AsRequired => facts.needs_second_factor,
         };
-        Ok(Ok(Admitted { realm: realm.id.clone(), record, has_second_factor }))
+        let is_met =
+            |alias: &&str| evidence.login_provider.meets(alias) || !path.checks(Rule::RequiredProvider);
+        let required_provider =
+            organization_rules::provider_of(realm, &record).filter(is_met).map(str::to_owned);
+        Ok(Ok(Admitted { realm: realm.id.clone(), record, has_second_factor, required_provider }))
     }
 
     /// Checks that an admitted user's tokens may be meant for another client.

@@ -7,8 +7,8 @@
 use keyraft_crypto::Secret;
 use keyraft_federation::identity::BrokeredIdentity;
 use keyraft_model::{
-    Conflict, Credential, EntityKind, IdentityProvider, Invitation, User, credential_type::PASSWORD,
-    workflow::EventKind,
+    Conflict, Credential, EntityKind, IdentityProvider, Invitation, Membership, User,
+    credential_type::PASSWORD, organization::event::OrganizationEventType, workflow::EventKind,
 };
 use keyraft_realm::{federation, representation::merge::invalid, user_profile};
 use keyraft_store::{Tx, invitations, organizations, users, workflows};
@@ -16,8 +16,8 @@ use keyraft_store::{Tx, invitations, organizations, users, workflows};
 use crate::{
     Core, Error, RealmView, UserRecord,
     auth::removal::was_removed,
-    broker::users::require_unlinked,
-    identity::{actor::Actor, audit::Audit},
+    broker::{customer, users::require_unlinked},
+    identity::{actor::Actor, audit::Audit, memberships::require_room},
 };
 
 /// The source of a new user.
@@ -65,6 +65,9 @@ impl UserOrigin<'_> {
                 if was_open { Ok(()) } else { Err(Error::NotFound(EntityKind::Invitation)) }
             }
             Self::Broker(provider, identity) => {
+                if let Some(own) = customer::owner(realm, provider) {
+                    require_room(tx, realm, &own.id).await?;
+                }
                 require_unlinked(tx, realm, provider, identity, &user.id).await
             }
             Self::Administrator(actor, _) => {
@@ -73,6 +76,9 @@ impl UserOrigin<'_> {
                     organizations::find(tx, &realm.id, id)
                         .await?
                         .ok_or(Error::NotFound(EntityKind::Organization))?;
+                    if actor.is_customers_token() {
+                        require_room(tx, realm, id).await?;
+                    }
                 }
                 Ok(())
             }
@@ -87,6 +93,14 @@ impl UserOrigin<'_> {
             Self::Registration(None) => Ok(()),
         }
     }
+}
+
+/// The events of a user who has joined all of their organizations just now.
+pub(crate) fn joining(realm: &RealmView, user: &User) -> Audit {
+    let joined = |audit: Audit, own: &Membership| {
+        audit.by_member(realm, &own.id, OrganizationEventType::MemberJoined, user)
+    };
+    user.organizations.iter().fold(Audit::default(), joined)
 }
 
 fn prepend<T: PartialEq>(own: &mut Vec<T>, defaults: Vec<T>) {
@@ -148,7 +162,7 @@ impl Core {
         UserOrigin::apply_defaults(realm, &mut record);
         let (actor, audit) = match origin {
             UserOrigin::Administrator(actor, audit) => (actor, audit),
-            _ => (&Actor::user(&realm.id, &record.user.id), &Audit::default()),
+            _ => (&Actor::user(&realm.id, &record.user.id), &joining(realm, &record.user)),
         };
         let mut new = NewUser::checked(actor, realm, record)?;
         let entry = match origin {

@@ -3,9 +3,7 @@
 use std::net::IpAddr;
 
 use keyraft_crypto::Secret;
-use keyraft_model::{
-    Conflict, EntityKind, Invitation, Membership, MultiAttributes, User, UserId, text, user_attribute,
-};
+use keyraft_model::{Conflict, EntityKind, Invitation, MultiAttributes, User, UserId, text, user_attribute};
 use keyraft_realm::{
     policies::password::{PasswordPolicy, PasswordViolation},
     required_actions::BuiltInAction,
@@ -129,10 +127,7 @@ impl Core {
             enabled: true,
             created_timestamp: now.0,
 
-            organizations: invitation
-                .map(|accepted| Membership { id: accepted.organization.clone(), managed: true })
-                .into_iter()
-                .collect(),
+            organizations: invitation.map(|accepted| accepted.membership(true)).into_iter().collect(),
             ..User::default()
         };
         user_profile::set_values(&mut user, values);

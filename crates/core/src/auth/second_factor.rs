@@ -110,7 +110,7 @@ pub fn are_two(realm: &Realm, verified: &[&str]) -> bool {
 }
 
 impl Core {
-    /// Whether the realm or the client requires a second factor of a user.
+    /// Whether the realm, the client or one of their organizations requires a second factor of a user.
     pub async fn requires_second_factor(
         &self,
         realm: &RealmView,
@@ -127,7 +127,7 @@ impl Core {
                 return Ok(true);
             }
         }
-        Ok(false)
+        Ok(super::organization_rules::requires_second_factor(realm, user))
     }
 
     /// Whether the realm or any of its clients requires a second factor of a user. It may read the database.

@@ -20,6 +20,7 @@ impl Core {
         let has_kubernetes = self.features().kubernetes_service_accounts;
         let mut found = realm.identity_providers.iter().filter(|provider| {
             links::is_active(realm, provider)
+                && !provider.is_from_customer()
                 && usage.is_allowed_by(provider)
                 && (assertion_issuer(provider) == Some(issuer) || is_social_issuer(provider, issuer))
                 && (has_kubernetes || provider.provider_id != KUBERNETES)

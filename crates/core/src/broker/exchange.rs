@@ -64,7 +64,9 @@ impl From<Error> for ExternalError {
 /// Returns the provider whose tokens can be exchanged and whose alias or issuer is `issuer`.
 pub fn provider_of_issuer(realm: &RealmView, issuer: &str) -> Option<IdentityProvider> {
     let is_usable = |provider: &IdentityProvider| {
-        links::may_sign_in(realm, provider) && accepts_external_tokens(provider)
+        !provider.is_from_customer()
+            && links::may_sign_in(realm, provider)
+            && accepts_external_tokens(provider)
     };
     let lists_issuer = |provider: &IdentityProvider| {
         provider

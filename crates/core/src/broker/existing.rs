@@ -87,7 +87,7 @@ enum Proof {
 }
 
 fn proof(realm: &Realm, answer: ProviderAnswer<'_>, account: &User) -> Proof {
-    if account.service_account_client.is_some() {
+    if account.service_account_client.is_some() || answer.provider.is_from_customer() {
         return Proof::No;
     }
     let address = account.email.as_deref().filter(|address| !address.is_empty());

@@ -2,8 +2,8 @@
 
 use keyraft_federation::upstream::{default_display_name, signs_in};
 use keyraft_model::{
-    FederatedIdentity, HasSettings as _, IdentityProvider, User, UserId, WebAuthnPolicyKind, credential_type,
-    setting::broker_config,
+    FederatedIdentity, HasSettings as _, IdentityProvider, Organization, User, UserId, WebAuthnPolicyKind,
+    credential_type, setting::broker_config,
 };
 use keyraft_realm::{admin_roles::Principal, federation};
 use keyraft_store::users;
@@ -21,7 +21,7 @@ pub enum UnlinkRefusal {
     UnknownProvider,
     /// The user is not linked to it.
     NotLinked,
-    /// It is the provider of the organization that manages the user.
+    /// It is the provider of the organization that manages the user, or one that their organization requires.
     Managed,
     /// The user would have no way left to sign in.
     LastWayToSignIn,
@@ -121,7 +121,9 @@ pub fn removable(
     let (named, others): (Vec<_>, Vec<_>) =
         user.federated_identities().partition(|link| link.identity_provider == alias);
     let link = named.into_iter().next().ok_or(UnlinkRefusal::NotLinked)?;
-    if manages(realm, &provider, user) {
+    // Prevents evading the requirement, which binds a linked member whatever their address.
+    let is_required = |own: &&Organization| own.sign_in_rules().provider == Some(alias);
+    if manages(realm, &provider, user) || realm.organizations.of_user(user).iter().any(is_required) {
         return Err(UnlinkRefusal::Managed);
     }
     let mut others = others.iter().filter_map(|other| linkable(realm, &other.identity_provider));

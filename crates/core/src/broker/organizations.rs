@@ -2,10 +2,13 @@
 
 pub mod joining;
 
-use keyraft_model::{IdentityProvider, Organization, User, organization::specificity};
+use keyraft_model::{
+    IdentityProvider, Organization, User,
+    organization::{event::OrganizationEventType, specificity},
+};
 use keyraft_realm::organization_index::identity_providers_of;
 
-use crate::RealmView;
+use crate::{Core, RealmView, identity::audit::Audit};
 
 /// Returns the enabled organizations of a provider; none while the realm has organizations disabled.
 pub fn of_provider<'a>(realm: &'a RealmView, provider: &IdentityProvider) -> Vec<&'a Organization> {
@@ -82,4 +85,17 @@ fn redirects(organization: &Organization, provider: &IdentityProvider, email: &s
     let routes = provider.routes(organization);
     routes.iter().any(|route| route.redirects && Some(route.domain.as_str()) == domain)
         && !provider.excludes(email)
+}
+
+impl Core {
+    /// Records a login through a provider for the user's organizations that it belongs to. A failure stops no login.
+    pub async fn record_member_login(&self, realm: &RealmView, provider: &IdentityProvider, user: &User) {
+        let own = user.organizations.iter().filter(|membership| provider.belongs_to(&membership.id));
+        let audit = own.fold(Audit::default(), |audit, membership| {
+            audit.by_member(realm, &membership.id, OrganizationEventType::MemberSignedIn, user)
+        });
+        if let Err(error) = self.write_audit(&audit).await {
+            tracing::warn!(%error, provider = provider.alias, "failed to record a login for an organization");
+        }
+    }
 }

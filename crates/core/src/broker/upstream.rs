@@ -69,7 +69,9 @@ impl<'a> UpstreamConnection<'a> {
     ) -> Self {
         let mut provider = Cow::Borrowed(provider);
         let name = IdentityProvider::CLIENT_SECRET;
-        if let Some(secret) = core.vault.entry(&realm.name, provider.config(name)) {
+        if !provider.is_from_customer()
+            && let Some(secret) = core.vault.entry(&realm.name, provider.config(name))
+        {
             provider
                 .to_mut()
                 .config
@@ -98,7 +100,7 @@ impl BrokerHost for UpstreamConnection<'_> {
     ) -> BoxFuture<'_, Result<HttpResponse, UpstreamError>> {
         // The URLs of an imported discovery document count as the administrator's, who has saved them.
         let source = match origin {
-            UrlOrigin::Settings => UrlSource::Administrator,
+            UrlOrigin::Settings => UrlSource::of_provider(&self.provider),
             UrlOrigin::Metadata => UrlSource::UpstreamMetadata,
         };
         Box::pin(async move {

@@ -15,7 +15,7 @@ use keyraft_realm::{
 use keyraft_store::{Tx, role_lists, users};
 
 use super::{
-    existing,
+    customer, existing,
     mappers::{Granted, Mappers, SyncMode},
 };
 use crate::{
@@ -121,6 +121,7 @@ impl Core {
 
         user.add_federated_identity(&link(provider, identity)?);
         check_names(&user)?;
+        customer::check_user(realm, provider, None, &user)?;
         let mappers = Mappers::of(&realm.settings, provider)?;
         let named = mappers.grants(&identity.claims, true);
         let mut grants = self.mapped_grants(realm, provider, &user, named).await?;
@@ -150,6 +151,9 @@ impl Core {
         replaces: bool,
     ) -> Result<Arc<UserRecord>, Error> {
         Mappers::of(&realm.settings, provider)?;
+        if provider.is_from_customer() {
+            self.check_link(realm, provider, identity, &*self.reload_user(realm, user).await?).await?;
+        }
         let link = &link(provider, identity)?;
         let read_token = &Vec::from_iter(self.read_token_role(realm, provider).await?);
         self.write(async |tx| {
@@ -201,6 +205,7 @@ impl Core {
         update(&mut updated);
         if updated != stored.user && !federation::is_read_only(realm, &stored.user) {
             check_names(&updated)?;
+            customer::check_user(realm, provider, Some(&stored.user), &updated)?;
             if (&updated.username, &updated.email) != (&stored.user.username, &stored.user.email) {
                 self.is_free(realm, &user_profile::values_of(&updated), Some(user)).await?;
             }
@@ -224,6 +229,14 @@ impl Core {
         let mut grants = Grants::default();
         for (granted, is_added) in named {
             let (role, group) = match granted {
+                Granted::Role(_) | Granted::Group(_) if provider.is_from_customer() => {
+                    tracing::warn!(
+                        provider = provider.alias,
+                        ?granted,
+                        "a customer's provider grants no role or realm group"
+                    );
+                    continue;
+                }
                 Granted::Role(name) => (self.role_by_qualified_name(realm, name).await?, None),
                 Granted::Group(path) => (None, realm.groups.find_by_path(path)),
                 Granted::OrganizationGroup { organization, path } => {

@@ -16,6 +16,7 @@
 //! `manage-realm` is exempt: its holder decides how users authenticate, and so can act as any user of the realm
 //! (`docs/internals/decisions/0020-manage-realm-is-full-control.md`).
 
+mod customer;
 mod delegation;
 mod guarded;
 mod management;
@@ -38,6 +39,7 @@ use self::delegation::Delegation;
 use super::audit::stage::Stage;
 use crate::{Core, Error, RealmView, UserRecord};
 
+pub use self::customer::CustomerAccess;
 pub use self::registration::RegistrationCaller;
 pub use self::target::{EntityCollection, PermissionTarget};
 
@@ -72,6 +74,8 @@ enum Kind {
     Registrant(Option<self::registration::RegistrationToken>),
     /// A directory that presented a SCIM token.
     Provisioner(Arc<self::provisioner::Provisioner>),
+    /// An administrator of one organization, or the holder of its set-up link.
+    Customer(Arc<self::customer::Customer>),
     /// The server itself or its operator.
     System,
 }
@@ -158,6 +162,11 @@ impl Actor {
             Kind::Provisioner(own) => AuthDetails {
                 realm_id: self.realm.clone(),
                 user_id: own.token.id.as_str().into(),
+                ..AuthDetails::default()
+            },
+            Kind::Customer(own) => AuthDetails {
+                realm_id: self.realm.clone(),
+                user_id: own.user.clone(),
                 ..AuthDetails::default()
             },
             _ => return None,

@@ -3,8 +3,9 @@
 //! An operation describes its event with `Actor::audit` and passes it to `Core::write_audited`, so that no change is
 //! stored without its event, and no event without its change. An operation that changes no row calls `Core::write_audit` after
 //! it has succeeded. The same transaction writes the revision that the console staged on the actor, and
-//! the event's webhook messages.
+//! the event's webhook messages, and the events that an organization's own administrators read.
 
+mod organizations;
 mod representation;
 pub mod stage;
 
@@ -15,9 +16,12 @@ use std::{
 
 use keyraft_model::{
     AdminEvent, Attributes, JsonObject, OperationType, Realm, RealmId, ResourceType, ScimToken, UserId,
+    organization::event::OrganizationEvent,
 };
 use keyraft_realm::{endpoints::attributes, representation::input::Input};
-use keyraft_store::{Error as StoreError, Tx, admin_events, revisions, webhook_messages};
+use keyraft_store::{
+    Error as StoreError, Tx, admin_events, organization_events, revisions, webhook_messages,
+};
 use serde_json::Value;
 
 use self::stage::{AuditCompanion, Stage};
@@ -33,6 +37,7 @@ use crate::{
 #[must_use = "an audit does nothing until it is written"]
 pub struct Audit {
     events: Vec<AdminEvent>,
+    organization_events: Vec<OrganizationEvent>,
     /// Whether the realm stores representations, or a webhook receives them.
     with_representation: bool,
     /// The parts of the events that the realm stores.
@@ -41,6 +46,13 @@ pub struct Audit {
     is_written: AtomicBool,
     /// The realm of the operation, and the revision of its actor.
     stage: Option<(RealmId, Stage)>,
+}
+
+/// The events that the next transaction writes.
+#[derive(Default)]
+struct PendingEvents {
+    admin: Vec<AdminEvent>,
+    organization: Vec<OrganizationEvent>,
 }
 
 /// The position of a generated `id` among the fields of a recorded representation.
@@ -240,6 +252,7 @@ impl Audit {
         });
         Self {
             events: self.events.iter().cloned().chain(second).collect(),
+            organization_events: self.organization_events.clone(),
             with_representation: self.with_representation,
             stored: self.stored,
             receivers: self.receivers.clone(),
@@ -251,6 +264,7 @@ impl Audit {
     /// Adds the events of another operation by the same actor in the same realm and transaction.
     pub fn and(mut self, other: Self) -> Self {
         self.events.extend(other.events);
+        self.organization_events.extend(other.organization_events);
         self
     }
 
@@ -266,7 +280,8 @@ impl Audit {
     }
 
     fn is_pending(&self) -> bool {
-        !self.events.is_empty() && !self.is_written.load(Ordering::Relaxed)
+        !(self.events.is_empty() && self.organization_events.is_empty())
+            && !self.is_written.load(Ordering::Relaxed)
     }
 }
 
@@ -298,18 +313,22 @@ impl Core {
     }
 
     /// The events that are not written yet, with the cluster's current time.
-    async fn pending_events(&self, audit: &Audit) -> Result<Vec<AdminEvent>, Error> {
+    async fn pending_events(&self, audit: &Audit) -> Result<PendingEvents, Error> {
         if !audit.is_pending() {
-            return Ok(Vec::new());
+            return Ok(PendingEvents::default());
         }
         let time = self.now().await?;
-        Ok(audit.events.iter().map(|event| AdminEvent { time, ..event.clone() }).collect())
+        let of_organizations = audit.organization_events.iter();
+        Ok(PendingEvents {
+            admin: audit.events.iter().map(|event| AdminEvent { time, ..event.clone() }).collect(),
+            organization: of_organizations.map(|event| OrganizationEvent { time, ..event.clone() }).collect(),
+        })
     }
 
     async fn write_with_events<T, E, F, R>(
         &self,
         audit: &Audit,
-        events: &[AdminEvent],
+        pending: &PendingEvents,
         body: F,
     ) -> Result<T, E>
     where
@@ -318,6 +337,7 @@ impl Core {
         T: Send + 'static,
         E: From<StoreError> + Send + 'static,
     {
+        let events = &pending.admin;
         let messages: Vec<_> = events.iter().flat_map(|event| audit.receivers.messages(event)).collect();
         let stored = audit.to_store(events);
         let events = stored.as_slice();
@@ -338,6 +358,9 @@ impl Core {
                 }
                 for event in events {
                     admin_events::insert(&tx, event).await?;
+                }
+                for event in &pending.organization {
+                    organization_events::insert(&tx, event).await?;
                 }
                 webhook_messages::insert(&tx, messages).await?;
                 if let Some((realm, revision)) = revision {

@@ -1,26 +1,34 @@
 //! The rules for joining a group or an organization.
 
-use keyraft_model::{Conflict, EntityKind, GroupId, Membership, OrganizationId, User};
-use keyraft_store::{Tx, Versioned, organizations, users};
+use keyraft_model::{
+    Conflict, EntityKind, Group, GroupId, HasSettings as _, Membership, OrganizationId, User,
+    organization::self_service::{SelfServiceFault, SelfServicePart},
+    realm_attribute,
+};
+use keyraft_realm::{
+    admin_roles::Permission,
+    organization_index::of_group,
+    organization_roles::{has_built_in, of_organization_group},
+    representation::merge::invalid,
+};
+use keyraft_store::{ReadSource, Tx, Versioned, organizations, users};
 
 use super::actor::Actor;
 use crate::{Error, RealmView};
 
-/// Adds a user who is not yet a member as an unmanaged member, whose account outlives the organization.
+/// Adds a user who is not yet a member to an organization.
 pub async fn join(
     tx: &Tx,
     view: &RealmView,
-    id: &OrganizationId,
+    membership: Membership,
     found: Versioned<User>,
-    managed: bool,
 ) -> Result<(), Error> {
     let realm = &view.id;
     let unique_email = !view.duplicate_emails_allowed;
-    organizations::find(tx, realm, id).await?.ok_or(Error::NotFound(EntityKind::Organization))?;
-    if found.value.membership(id).is_some() {
+    organizations::find(tx, realm, &membership.id).await?.ok_or(Error::NotFound(EntityKind::Organization))?;
+    if found.value.membership(&membership.id).is_some() {
         return Err(Error::Conflict { what: Conflict::Member, name: found.value.username });
     }
-    let membership = Membership { id: id.clone(), managed };
     organizations::join(tx, realm, &found.value.id, &membership).await?;
     let mut member = found.value.clone();
     member.organizations.push(membership);
@@ -28,9 +36,38 @@ pub async fn join(
     Ok(())
 }
 
+/// Checks that a customer may add one more member to their organization.
+pub async fn require_room(on: &impl ReadSource, realm: &RealmView, id: &OrganizationId) -> Result<(), Error> {
+    let max = realm.settings.setting(realm_attribute::ORGANIZATION_MAX_MEMBERS);
+    if organizations::count_members(on, &realm.id, id).await? < max {
+        return Ok(());
+    }
+    Err(invalid(
+        SelfServiceFault::LimitReached.as_str(),
+        format!("An organization has at most {max} members"),
+    ))
+}
+
 /// Whether the caller may add users to a group, which requires every permission that it and its ancestors grant.
 pub fn may_join(realm: &RealmView, group: &GroupId, actor: &Actor) -> bool {
     let line = realm.tree_of(group).with_ancestors(group);
     actor.has_all_permissions_of(realm, line.into_iter().flat_map(|group| &group.roles))
         && !actor.is_guarded_group(realm, group)
+        && realm.organization_groups.find(group).is_none_or(|group| may_give_roles_of(realm, group, actor))
+}
+
+fn may_give_roles_of(realm: &RealmView, group: &Group, actor: &Actor) -> bool {
+    let organization = OrganizationId::from(of_group(realm, &group.id).unwrap_or_default());
+    !has_built_in(of_organization_group(group))
+        || actor.organization() == Some(&organization)
+        || may_appoint(realm, &organization, actor)
+}
+
+/// Whether the caller may give an organization's built-in roles.
+///
+/// Prevents privilege escalation: an organization's administrator can sign in as its managed members.
+pub fn may_appoint(realm: &RealmView, organization: &OrganizationId, actor: &Actor) -> bool {
+    actor.may_use(realm, organization, SelfServicePart::Roles)
+        || actor.has(Permission::ManageUsers)
+        || actor.has(Permission::ManageRealm)
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use keyraft_model::{Client, DurationMs, RealmId, UnixMs};
+use keyraft_model::{Client, DurationMs, IdentityProvider, RealmId, UnixMs};
 use keyraft_wire::saml::metadata::{self, EntityDescriptor};
 use quick_cache::sync::Cache;
 use tokio::sync::Mutex;
@@ -87,17 +87,18 @@ pub enum MetadataFreshness {
 }
 
 impl Core {
-    /// Returns the entities in the metadata at a URL that an administrator has configured. Expired ones are left out.
+    /// Returns the entities in the metadata at a URL of an identity provider. Expired ones are left out.
     ///
     /// # Errors
     /// The URL is forbidden or unreachable, or its document is no metadata.
     pub async fn saml_metadata(
         &self,
         realm: &RealmId,
+        provider: &IdentityProvider,
         url: &str,
         freshness: MetadataFreshness,
     ) -> Result<Arc<[EntityDescriptor]>, Error> {
-        self.cached_metadata(realm, url, UrlSource::Administrator, freshness).await
+        self.cached_metadata(realm, url, UrlSource::of_provider(provider), freshness).await
     }
 
     /// Like [`Self::saml_metadata`], for a client's URL, which a registered client has chosen itself.

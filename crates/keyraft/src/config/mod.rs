@@ -213,6 +213,7 @@ impl Config {
                 && self.proxy.trusted_addresses.is_empty(),
             skips_admin_audience: !self.general.admin_audience_check,
             allows_initiating_idp: self.general.allow_initiating_idp,
+            dns_server: self.outbound.dns_server,
             themes: Some(keyraft_web::theme::support),
         }
     }

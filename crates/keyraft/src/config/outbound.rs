@@ -1,5 +1,7 @@
 //! Settings for the connections that the server opens.
 
+use std::net::SocketAddr;
+
 use keyraft_core::services::outbound::{MailProxy, OutboundGuard, Proxies, RecaptchaUrls};
 use keyraft_crypto::Secret;
 use url::Url;
@@ -21,6 +23,11 @@ section! {
         ///
         /// Default: none (`start-dev`: `127.0.0.0/8,::1`). Env `KEYRAFT_OUTBOUND_ALLOWED_NETWORKS`.
         allowed_networks: Vec<Network> = "OUTBOUND_ALLOWED_NETWORKS", "" dev "127.0.0.0/8,::1";
+
+        /// DNS server that is asked for the TXT records with which customers prove their domains, as `ip:port`.
+        ///
+        /// Default: the system's. Env `KEYRAFT_OUTBOUND_DNS_SERVER`.
+        dns_server: Option<SocketAddr> = "OUTBOUND_DNS_SERVER", "";
 
         /// Proxy for outbound HTTP requests and mail, as `http://[user:password@]host:port` or `https://…`.
         ///

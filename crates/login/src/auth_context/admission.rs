@@ -1,14 +1,27 @@
 //! Asks for the admission of a login's user.
 
+use std::sync::Arc;
+
+use axum::response::Response;
 use keyraft_core::{
     Error, UserRecord,
-    auth::admission::{
-        AdmissionEvidence, AdmissionPath, AdmissionRefusal, Admitted, AuthenticationLevel, missing_membership,
+    auth::{
+        admission::{
+            AdmissionEvidence, AdmissionPath, AdmissionRefusal, Admitted, AuthenticationLevel,
+            missing_membership,
+        },
+        organization_rules::LoginProvider,
     },
+    broker::links::{linkable, may_sign_in},
 };
 
 use super::AuthContext;
-use crate::{auth_session::FlowBinding, authenticators::organization, flow::FlowFailure};
+use crate::{
+    auth_session::FlowBinding,
+    authenticators::organization,
+    broker::{Purpose, failure::DECLINED},
+    flow::FlowFailure,
+};
 
 impl AuthContext {
     /// The path by which a login whose flow has succeeded gets its session.
@@ -18,6 +31,42 @@ impl AuthContext {
             _ if self.is_fresh() => AdmissionPath::Login,
             _ => AdmissionPath::SingleSignOn,
         }
+    }
+
+    /// The identity provider through which this login, or the session that it continues, has passed.
+    pub(crate) fn login_provider(&self) -> LoginProvider<'_> {
+        let of_session = self
+            .continued()
+            .map_or(LoginProvider::Missing, |identity| LoginProvider::of_session(&identity.session.notes));
+        match self.brokered.as_ref().filter(|_| self.is_user_brokered() || self.is_first_login()) {
+            Some(login) => LoginProvider::Alias(&login.alias),
+            // An emailed link that ends without a session performs only the actions that it was sent for.
+            None if self.auth_session.binding == FlowBinding::Link
+                && self.auth_session.link.as_ref().is_some_and(|link| link.ends_here) =>
+            {
+                LoginProvider::AsRequired
+            }
+            None => of_session,
+        }
+    }
+
+    /// Sends a user who has signed in another way to the provider that their organization requires, or refuses the login.
+    pub(crate) async fn leave_for_required_provider(&mut self) -> Result<Response, Error> {
+        let realm = Arc::clone(&self.browser.realm);
+        let user = self.user.clone().unwrap_or_default();
+        let missing = self.core().missing_provider(&realm, &user, self.login_provider()).await?;
+        let may_leave = !self.request.silent && !self.auth_session.notes.contains_key(DECLINED);
+        let is_usable =
+            |alias: &&str| linkable(&realm, alias).is_some_and(|provider| may_sign_in(&realm, &provider));
+        let Some(alias) = missing.filter(|_| may_leave).filter(is_usable) else {
+            return Ok(self.refuse(&FlowFailure::ProviderRequired).await);
+        };
+        // An OTP is verified only once the Raft log has consumed it.
+        self.attempt.settle(&self.login.services().core.sessions).await?;
+        self.discard_brokered().await;
+        self.enter(FlowBinding::SignIn);
+        self.auth_session.attempted = user.user.email.clone().unwrap_or_default();
+        Ok(self.redirect_to_provider(alias, Purpose::SignIn))
     }
 
     /// Admits the user of a login whose flow has succeeded.
@@ -42,6 +91,7 @@ impl AuthContext {
             required_memberships: aliases.as_deref(),
             allowed_by: self.allowing_hooks(&user.user.id),
             provider: provider.as_ref(),
+            login_provider: self.login_provider(),
             level: Some(level),
             second_factor: self.has_second_factor().into(),
             ..AdmissionEvidence::default()

@@ -11,7 +11,11 @@ use axum::response::Response;
 use futures::future::BoxFuture;
 use keyraft_core::{
     Error, RealmView, UserRecord,
-    broker::organizations::{home_provider, of_email},
+    auth::organization_rules::LoginProvider,
+    broker::{
+        links::linkable,
+        organizations::{home_provider, of_email},
+    },
 };
 use keyraft_model::{HasSettings as _, Organization, credential_type, setting::flow_config};
 use keyraft_realm::flows::providers::{Authenticator, ExecutionConfig};
@@ -112,6 +116,12 @@ async fn route(
         return Ok(None);
     }
     let realm = Arc::clone(&cx.browser.realm);
+    if let Some(user) = user
+        && let Some(alias) = cx.core().missing_provider(&realm, user, LoginProvider::Missing).await?
+        && linkable(&realm, alias).is_some()
+    {
+        return Ok(Some(cx.redirect_to_provider(alias, Purpose::SignIn)));
+    }
     let Some(provider) = home_provider(&realm, user.map(|user| &user.user), typed, requested(cx, &realm))
     else {
         return Ok(None);

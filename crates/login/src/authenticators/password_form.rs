@@ -17,6 +17,7 @@ use super::{Authenticate, Form, Property, webauthn::passkey};
 use crate::{
     actions::webauthn_register::offer,
     auth_context::AuthContext,
+    broker::providers::{added_buttons, buttons},
     flow::{Context, FlowFailure, Outcome, Prompt, tree::NodeId},
     pages::PasswordPage,
     view::{self, Notice, StepForm},
@@ -66,8 +67,8 @@ impl Form for PasswordForm {
 }
 
 pub(super) fn challenge(cx: &AuthContext, form: StepForm<'_>, hides_username: bool) -> Response {
-    // After a typed username, the page before this one has offered the providers.
-    let providers = cx.continued().map(|_| crate::broker::providers::buttons(cx, form.t)).unwrap_or_default();
+    // After a typed username, the page before this one has offered the public providers.
+    let providers = if cx.continued().is_some() { buttons(cx, form.t) } else { added_buttons(cx, form.t) };
     let page = PasswordPage {
         t: form.t,
         frame: form.frame,

@@ -5,19 +5,22 @@ use axum::{
     response::Response,
 };
 use http::StatusCode;
-use keyraft_core::Error;
+use keyraft_core::{Error, broker::customer};
 use keyraft_federation::{
     identity::BrokeredIdentity,
+    saml::is_saml,
     upstream::{AuthorizationExchange, Callback, UpstreamError},
 };
 use keyraft_model::{EventType, IdentityProvider, PageError};
 use keyraft_web::{Fields, Form, extract::segment, page::redirect};
+use keyraft_wire::saml::binding::ReceivedMessage;
 use url::form_urlencoded::Serializer;
 
 use super::{
     failure, forwarding,
     pending::{self, Pending},
     providers, request, saml,
+    test_login::OpenTest,
 };
 use crate::{
     auth_context::AuthContext, browser_request::BrowserRequest, login::Login, protocol::AbortReason,
@@ -46,6 +49,21 @@ pub(super) struct Declined {
     pub(super) description: String,
 }
 
+impl Declined {
+    /// Reads the error of an OAuth provider's answer, if it has one.
+    pub(super) fn of(answer: &Fields) -> Option<Self> {
+        let error = answer.filled("error")?;
+        let error = if CANCELLED.contains(&error) { "access_denied" } else { error };
+        let code: String = error.chars().take(MAX_ERROR).collect();
+        let description = answer.get("error_description").unwrap_or_default().chars();
+        let description = description
+            .map(|letter| if letter.is_control() { ' ' } else { letter })
+            .take(MAX_DESCRIPTION)
+            .collect();
+        Some(Self { reason: format!("the identity provider answered {code:?}"), code, description })
+    }
+}
+
 /// `GET`: an answer in the query.
 pub(crate) async fn get(
     State(login): State<Login>,
@@ -53,6 +71,10 @@ pub(crate) async fn get(
     RawQuery(raw_query): RawQuery,
     req: BrowserRequest,
 ) -> Response {
+    if let Some(test) = OpenTest::find(&req, &alias, &req.query) {
+        let message = ReceivedMessage::from_query(raw_query.as_deref().unwrap_or_default());
+        return Box::pin(test.conclude(&login, &req, &req.query, message)).await;
+    }
     if let Some(provider) = saml::provider(&req, &alias) {
         return Box::pin(saml::by_query(&login, req, &provider, None, raw_query)).await;
     }
@@ -67,13 +89,25 @@ pub(crate) async fn post(
     req: BrowserRequest,
     request: Request,
 ) -> Response {
-    if let Some(provider) = saml::provider(&req, &alias) {
-        return Box::pin(saml::by_form(&login, req, &provider, None, request)).await;
-    }
-    let answer = match Form::from_request(request, &()).await {
+    let provider = saml::provider(&req, &alias);
+    let form = if provider.is_some()
+        || customer::draft_of(&req.realm, &alias).is_some_and(|draft| is_saml(&draft))
+    {
+        Form::read_up_to(request, saml::MAX_FORM).await
+    } else {
+        Form::from_request(request, &()).await
+    };
+    let answer = match form {
         Ok(Form(answer)) => answer,
         Err(response) => return response,
     };
+    if let Some(test) = OpenTest::find(&req, &alias, &answer) {
+        return Box::pin(test.conclude(&login, &req, &answer, ReceivedMessage::from_form(answer.iter())))
+            .await;
+    }
+    if let Some(provider) = provider {
+        return Box::pin(saml::by_form(&login, req, &provider, None, &answer)).await;
+    }
     if answer.filled("state").is_some_and(|state| !pending::is_present(&req.cookies(), state)) {
         // A browser withholds `SameSite=Lax` cookies from a cross-site POST, and sends them with the GET that follows.
         let known = answer.iter().filter(|(name, _)| PARAMETERS.contains(name));
@@ -150,17 +184,8 @@ async fn accept(
         return Ok(retry(cx, provider, pending).await);
     }
     pending::retire(cx);
-    let outcome = match answer.filled("error") {
-        Some(error) => {
-            let error = if CANCELLED.contains(&error) { "access_denied" } else { error };
-            let code: String = error.chars().take(MAX_ERROR).collect();
-            let description = answer.get("error_description").unwrap_or_default().chars();
-            let description = description
-                .map(|letter| if letter.is_control() { ' ' } else { letter })
-                .take(MAX_DESCRIPTION)
-                .collect();
-            Err(Declined { reason: format!("the identity provider answered {code:?}"), code, description })
-        }
+    let outcome = match Declined::of(answer) {
+        Some(declined) => Err(declined),
         None => match redeem(cx, provider, pending, answer).await {
             Ok(identity) => Ok(identity),
             Err(error) => return Ok(failure::upstream(cx, provider, &error).await),

@@ -4,7 +4,7 @@ use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::{Error, broker::links::display_name};
 use keyraft_federation::upstream::UpstreamError;
-use keyraft_model::{Event, EventError, EventType, IdentityProvider, PageError};
+use keyraft_model::{Event, EventError, EventType, IdentityProvider, PageError, RefusalReason};
 
 use super::callback::Declined;
 use crate::{
@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// The note of an authentication session whose provider has answered with an error. The redirector then stands aside.
-pub(super) const DECLINED: &str = "broker-declined";
+pub(crate) const DECLINED: &str = "broker-declined";
 
 /// Emits `IDENTITY_PROVIDER_LOGIN_ERROR`.
 pub(super) fn emit(cx: &AuthContext, alias: &str, error: EventError, reason: &str) {
@@ -36,6 +36,12 @@ pub(super) fn page(
 ) -> Response {
     emit(cx, alias, EventError::Page(key), reason);
     cx.with_cookies(view::error(cx, status, key))
+}
+
+/// Renders the page for a user whom a customer's provider may not sign in.
+pub(super) fn outside_organization(cx: &AuthContext, alias: &str, cause: &str) -> Response {
+    let reason = format!("{}: {cause}", RefusalReason::OutsideOrganization);
+    page(cx, alias, StatusCode::FORBIDDEN, PageError::EmailOutsideOrganization, &reason)
 }
 
 /// Renders the page for a request to link an account whose user or session has changed.

@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use axum::response::Response;
 use http::StatusCode;
-use keyraft_core::{Error, UserRecord, broker::links};
+use keyraft_core::{
+    Error, UserRecord,
+    broker::{customer, links},
+};
 use keyraft_federation::identity::BrokeredIdentity;
 use keyraft_model::{EventError, EventType, IdentityProvider, PageError};
 use keyraft_realm::required_actions::BuiltInAction;
@@ -74,6 +77,9 @@ impl AuthContext {
         let core = self.core();
         let realm = &self.browser.realm;
         let id = &user.user.id;
+        let Ok(identity) = &customer::confine(realm, provider, identity.clone()) else {
+            return Ok(Err(PageError::EmailOutsideOrganization));
+        };
         let is_new = core.brokered_user(realm, &provider.alias, &identity.subject).await?.is_none();
         if is_new {
             // As in Keycloak, only a first login grants `read-token`, which also opens the tokens of other providers.
@@ -81,6 +87,9 @@ impl AuthContext {
             match Box::pin(core.link_brokered_user(realm, &without_role, identity, id, false)).await {
                 // The lookup below decides: the link stands if only the provider's email address is taken.
                 Ok(_) | Err(Error::Conflict { .. }) => {}
+                Err(Error::Invalid { .. }) if provider.is_from_customer() => {
+                    return Ok(Err(PageError::EmailOutsideOrganization));
+                }
                 Err(error) => return Err(error),
             }
         }

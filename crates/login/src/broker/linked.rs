@@ -5,7 +5,11 @@ use std::sync::Arc;
 use axum::response::Response;
 use http::StatusCode;
 use keyraft_cluster::session::UserSession;
-use keyraft_core::{Error, UserRecord, auth::eligibility, broker::mappers};
+use keyraft_core::{
+    Error, UserRecord,
+    auth::eligibility,
+    broker::{customer, mappers},
+};
 use keyraft_crypto::jose::numeric_date;
 use keyraft_federation::{identity::BrokeredIdentity, upstream::has_group_overage};
 use keyraft_model::{
@@ -30,7 +34,23 @@ impl AuthContext {
         identity: BrokeredIdentity,
     ) -> Result<Response, Error> {
         let realm = Arc::clone(&self.browser.realm);
-        let linked = self.core().brokered_user(&realm, &provider.alias, &identity.subject).await?;
+        let identity = match customer::confine(&realm, provider, identity) {
+            Ok(identity) => identity,
+            Err(cause) => {
+                return Ok(failure::outside_organization(self, &provider.alias, &cause.to_string()));
+            }
+        };
+        let linked = match self.core().brokered_user(&realm, &provider.alias, &identity.subject).await? {
+            None => Box::pin(self.core().link_managed_member(&realm, provider, &identity)).await?,
+            linked => linked,
+        };
+        // Admission refuses too, but only after the user's required actions.
+        if let Some(user) = &linked
+            && !self.core().is_in_reach_of(&realm, provider, user).await?
+        {
+            let cause = "the account has admin permissions, or an address outside the organization's domains";
+            return Ok(failure::outside_organization(self, &provider.alias, cause));
+        }
         self.discard_brokered().await;
         self.enter(FlowBinding::SignIn);
         self.brokered = Some(Box::new(BrokerLogin::new(provider, identity.clone())));
@@ -212,6 +232,9 @@ impl AuthContext {
     pub(crate) async fn finish_brokered(&self, session: &UserSession) -> Result<(), Error> {
         let (Some(login), Some(provider)) = (&self.brokered, self.broker_provider()) else { return Ok(()) };
         self.discard_brokered().await;
+        if let Some(user) = &self.user {
+            Box::pin(self.core().record_member_login(&self.browser.realm, &provider, &user.user)).await;
+        }
         Box::pin(self.core().record_brokered_login(&self.browser.realm, &provider, &login.identity, session))
             .await
     }

@@ -6,7 +6,7 @@
 
 use keyraft_cluster::command::{OnceKey, OnceKind};
 use keyraft_crypto::{digest, encoding, random};
-use keyraft_model::{DurationMs, IdentityProvider, RealmId, UnixMs};
+use keyraft_model::{DurationMs, IdentityProvider, RealmId, UnixMs, organization::self_service::TestLogin};
 use keyraft_web::{
     CookieJar, Fields,
     cookies::{Cookie, CookieLifetime, SameSite},
@@ -60,6 +60,19 @@ impl Pending {
         let client_id = cx.request.client_id.clone();
         let seed = random::bytes();
         Self { client_id, issued_at: cx.now, linker, login_hint, is_retry: false, seed }
+    }
+
+    /// The request of a test login, which belongs to no client and is stored with the provider.
+    pub(super) fn of_test(test: &TestLogin) -> Self {
+        let client_id = String::new();
+        Self {
+            client_id,
+            issued_at: UnixMs::default(),
+            linker: None,
+            login_hint: None,
+            is_retry: false,
+            seed: test.seed,
+        }
     }
 
     pub(super) fn nonce(&self) -> String {

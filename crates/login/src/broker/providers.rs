@@ -2,7 +2,10 @@
 
 use keyraft_core::{
     RealmView,
-    broker::links::{display_name, is_usable, linkable},
+    broker::{
+        customer,
+        links::{display_name, is_usable, linkable},
+    },
 };
 use keyraft_model::{
     HasSettings as _, IdentityProvider, ListKey, Organization, User, setting::broker_config,
@@ -29,13 +32,31 @@ pub(super) fn is_link_only(provider: &IdentityProvider) -> bool {
 ///
 /// Prevents user enumeration: of a typed name, only the email domain changes the buttons.
 pub(crate) fn buttons(cx: &AuthContext, t: &Messages) -> Vec<ProviderButton> {
+    buttons_of(cx, t, cx.browser.realm.identity_providers.sorted_by(ListKey::VisibleAlias).collect())
+}
+
+/// Returns the button that a typed name adds to those of [`buttons`]: that of its organization's own provider.
+pub(crate) fn added_buttons(cx: &AuthContext, t: &Messages) -> Vec<ProviderButton> {
+    buttons_of(cx, t, Vec::new())
+}
+
+fn buttons_of<'a>(
+    cx: &'a AuthContext,
+    t: &Messages,
+    mut offered: Vec<&'a IdentityProvider>,
+) -> Vec<ProviderButton> {
     let realm = &cx.browser.realm;
     // A brokered login would accept no invitation.
     let is_entry = matches!(cx.auth_session.binding, FlowBinding::SignIn | FlowBinding::Registration)
         && cx.request.invitation.is_none();
     let signed_in = cx.continued().and(cx.user.as_deref()).map(|user| &user.user);
     let known = organization::known(cx);
-    let mut offered: Vec<_> = realm.identity_providers.sorted_by(ListKey::VisibleAlias).collect();
+    // A customer's provider is hidden, so that the page does not cost more with every organization.
+    offered.extend(
+        known
+            .and_then(|known| customer::provider_of(realm, &known.id))
+            .filter(|own| own.hide_on_login == Some(true)),
+    );
     offered.retain(|provider| is_entry && is_offered(realm, provider, signed_in, known));
     if offered.is_empty() {
         return Vec::new();

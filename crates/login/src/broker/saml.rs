@@ -26,7 +26,7 @@ use crate::{
 };
 
 /// The maximum size of a form, in bytes. An assertion with a thousand groups fits.
-const MAX_FORM: usize = 1024 * 1024;
+pub(super) const MAX_FORM: usize = 1024 * 1024;
 /// The fields of a form that are read.
 const FIELDS: [&str; 4] = ["SAMLRequest", "SAMLResponse", "SAMLart", "RelayState"];
 /// The field that marks a form which this server's own page has posted.
@@ -56,7 +56,10 @@ pub(crate) async fn post_for_client(
     request: Request,
 ) -> Response {
     let Some(provider) = provider(&req, &alias) else { return not_found(&req) };
-    Box::pin(by_form(&login, req, &provider, Some(&url_name), request)).await
+    match Form::read_up_to(request, MAX_FORM).await {
+        Ok(Form(form)) => Box::pin(by_form(&login, req, &provider, Some(&url_name), &form)).await,
+        Err(response) => response,
+    }
 }
 
 fn not_found(req: &BrowserRequest) -> Response {
@@ -83,17 +86,13 @@ pub(super) async fn by_form(
     req: BrowserRequest,
     provider: &IdentityProvider,
     url_name: Option<&str>,
-    request: Request,
+    form: &Fields,
 ) -> Response {
-    let form = match Form::read_up_to(request, MAX_FORM).await {
-        Ok(Form(form)) => form,
-        Err(response) => return response,
-    };
-    if may_lack_cookies(&req, &form) {
-        return repost(&req, &endpoint(&req, &provider.alias, url_name), &form);
+    if may_lack_cookies(&req, form) {
+        return repost(&req, &endpoint(&req, &provider.alias, url_name), form);
     }
     let decoded = ReceivedMessage::from_form(form.iter()).map_err(FailedSamlCheck::from);
-    dispatch(login, req, provider, url_name, &form, decoded).await
+    dispatch(login, req, provider, url_name, form, decoded).await
 }
 
 async fn dispatch(
@@ -140,7 +139,7 @@ async fn dispatch(
 }
 
 /// Returns the URL at which a provider's messages arrive.
-fn endpoint(req: &BrowserRequest, alias: &str, url_name: Option<&str>) -> String {
+pub(super) fn endpoint(req: &BrowserRequest, alias: &str, url_name: Option<&str>) -> String {
     let client = url_name.map(|name| format!("/clients/{}", segment(name))).unwrap_or_default();
     format!("{}/broker/{}/endpoint{client}", req.origin.issuer(&req.realm.settings), segment(alias))
 }

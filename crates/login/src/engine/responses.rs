@@ -106,7 +106,9 @@ impl AuthContext {
             FlowFailure::NoAccount(why) => return self.with_cookies(self.refuse_first_login(*why)),
             FlowFailure::Rejected(rejection) => return self.reject(rejection).await,
             FlowFailure::NotBuilt(_) => EventError::AuthenticatorNotSupported,
-            FlowFailure::Denied(_) | FlowFailure::NotAdmitted(_) => EventError::AccessDenied,
+            FlowFailure::Denied(_) | FlowFailure::NotAdmitted(_) | FlowFailure::ProviderRequired => {
+                EventError::AccessDenied
+            }
             FlowFailure::Ineligible(_) | FlowFailure::Refused(_) => EventError::UserDisabled,
             FlowFailure::LevelNotReached | FlowFailure::NotMember(_) | FlowFailure::TooManySessions(_) => {
                 EventError::GenericAuthenticationError
@@ -138,6 +140,7 @@ impl AuthContext {
             }
             FlowFailure::NotAdmitted(_) => switch_user::page(self),
             FlowFailure::LevelNotReached => page(StatusCode::BAD_REQUEST, PageError::AcrNotFulfilled),
+            FlowFailure::ProviderRequired => page(StatusCode::FORBIDDEN, PageError::OrgProviderRequired),
             FlowFailure::NotMember(organization) => view::not_member(self, organization.as_deref()),
             FlowFailure::TooManySessions(message) => {
                 let key = message.as_deref().unwrap_or(PageError::SessionLimitExceeded.as_str());

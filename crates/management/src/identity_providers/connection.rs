@@ -89,7 +89,10 @@ impl Administration<'_> {
             let settings = SamlProviderSettings(&provider);
             let is_used = provider.is_enabled() && settings.uses_metadata_url();
             let Some(url) = settings.metadata_url().filter(|_| is_used) else { return Ok(false) };
-            return Ok(self.saml_metadata(&view.id, url, MetadataFreshness::Reloaded).await.is_ok());
+            return Ok(self
+                .saml_metadata(&view.id, &provider, url, MetadataFreshness::Reloaded)
+                .await
+                .is_ok());
         }
         if !provider.is_enabled() {
             return Ok(false);

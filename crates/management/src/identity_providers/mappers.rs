@@ -15,6 +15,8 @@ use keyraft_model::{
 };
 use keyraft_realm::{
     admin_roles::Permission,
+    organization_index::groups_of,
+    organization_roles::{has_built_in, of_organization_group},
     own_settings,
     pattern_settings::HasPatterns as _,
     representation::{input::Input as _, merge::fits},
@@ -230,9 +232,19 @@ impl Administration<'_> {
                 "a mapper sets an attribute that grants permissions that the caller lacks",
             ));
         }
+        let provider =
+            mapper.identity_provider_alias.as_deref().and_then(|alias| view.identity_provider(alias));
+        let of_organizations =
+            provider.iter().flat_map(IdentityProvider::organizations).flat_map(|id| groups_of(view, id));
         if let Some(path) = named("group")
-            && let Some(group) = view.groups.find_by_path(path)
-            && !may_join(view, &group.id, actor)
+            && of_organizations
+                .filter(|group| {
+                    view.organization_groups.path(&group.id).trim_start_matches('/')
+                        == path.trim_start_matches('/')
+                })
+                .filter(|group| has_built_in(of_organization_group(group)))
+                .chain(view.groups.find_by_path(path))
+                .any(|group| !may_join(view, &group.id, actor))
         {
             return Err(Error::Denied("a mapper gives a group with permissions that the caller lacks"));
         }

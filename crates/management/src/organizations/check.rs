@@ -1,11 +1,14 @@
 //! Validates organizations, with Keycloak's error messages.
 
 use keyraft_core::{Error, Field, RealmView};
-use keyraft_model::{Domain, JsonObject, Organization, OrganizationId};
-use keyraft_realm::representation::{
-    input::MultiAttributesInput,
-    merge::{fits, invalid},
-    organization::OrganizationRepresentation,
+use keyraft_model::{Domain, JsonObject, Organization, OrganizationId, organization::settings::KEYS};
+use keyraft_realm::{
+    own_settings,
+    representation::{
+        input::MultiAttributesInput,
+        merge::{fits, invalid},
+        organization::OrganizationRepresentation,
+    },
 };
 
 use crate::identity_providers::alias_error;
@@ -47,7 +50,7 @@ pub(super) fn filled(
     representation: &OrganizationRepresentation,
     was: &Organization,
 ) -> Result<Organization, Error> {
-    let organization = Organization {
+    let mut organization = Organization {
         id: was.id.clone(),
         alias: was.alias.clone(),
         name: representation.name.clone().unwrap_or_default(),
@@ -62,9 +65,36 @@ pub(super) fn filled(
         domains: domains(view, representation, was)?,
         extra: JsonObject::new(),
     };
+    own_settings::check(Some(&was.attributes), &organization.attributes)?;
+    for key in KEYS {
+        if let Some(kept) = was.attributes.get(key).filter(|_| !organization.attributes.contains_key(key)) {
+            organization.attributes.insert(key.to_owned(), kept.clone());
+        }
+    }
+    organization.set_domain_claims(organization.domain_claims().to_vec());
     fits("name", &organization.name, MAX_NAME)?;
     fits("description", organization.description.as_deref().unwrap_or_default(), MAX_DESCRIPTION)?;
     Ok(organization)
+}
+
+/// Returns `renewed`, which was made from `read`, with what a concurrent change has made of it in `stored`.
+///
+/// A setting that the request does not change must keep its stored value, or a stale copy would lift a customer's new rule.
+pub(super) fn rebased(
+    renewed: &Organization,
+    read: &Organization,
+    stored: Organization,
+    has_attributes: bool,
+) -> Organization {
+    let mut attributes = if has_attributes { &renewed.attributes } else { &stored.attributes }.clone();
+    for key in KEYS {
+        let source = if renewed.attributes.get(key) == read.attributes.get(key) { &stored } else { renewed };
+        match source.attributes.get(key) {
+            Some(values) => attributes.insert(key.to_owned(), values.clone()),
+            None => attributes.shift_remove(key),
+        };
+    }
+    Organization { attributes, extra: stored.extra, ..renewed.clone() }
 }
 
 /// Returns the validated redirect URL of a representation.
@@ -122,7 +152,7 @@ fn is_http_url(url: &str) -> bool {
 
 /// Whether a name consists of labels of letters and digits in any script, with inner hyphens. A leading `*.` matches
 /// any subdomain.
-fn is_domain(name: &str) -> bool {
+pub(super) fn is_domain(name: &str) -> bool {
     let is_label = |label: &str| {
         let fits = !label.is_empty() && label.chars().count() <= MAX_LABEL;
         let inner = label.chars().all(|character| character.is_alphanumeric() || character == '-');

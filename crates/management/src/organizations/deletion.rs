@@ -5,6 +5,7 @@ use keyraft_core::{
     auth::removal::RemovalReason,
     identity::{
         actor::{Actor, AdminResource},
+        audit::Audit,
         fine_grained::{DeletedEntities, schema::EntityType},
     },
 };
@@ -28,7 +29,7 @@ enum Step {
 
 impl Administration<'_> {
     /// Deletes an organization with its managed members. Other members keep their accounts, and its identity providers
-    /// are unlinked. A large one takes several transactions; after a failure, calling it again continues the work.
+    /// are unlinked, except that a customer's is deleted. A large one takes several transactions; after a failure, calling it again continues the work.
     ///
     /// # Errors
     /// [`Error::NotFound`]; [`Error::Denied`], also if a managed member or a user of its providers has permissions that the caller lacks.
@@ -47,6 +48,7 @@ impl Administration<'_> {
             ResourceType::Organization,
             format_args!("organizations/{id}"),
         );
+        Box::pin(self.delete_customer_provider(&Audit::default(), view, id)).await?;
         let now = self.now().await?;
         let mut next = Some(Step::Dependents(DependentsCursor::default()));
         while let Some(step) = next.take() {

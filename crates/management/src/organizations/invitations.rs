@@ -9,6 +9,7 @@ use keyraft_core::{
     identity::{
         actor::{Actor, AdminResource},
         audit::Audit,
+        memberships::require_room,
     },
     services::mail::{
         MailError,
@@ -17,7 +18,12 @@ use keyraft_core::{
 };
 use keyraft_model::{
     Client, Conflict, DurationMs, EntityKind, Invitation, InvitationId, OperationType, Organization,
-    OrganizationId, ResourceType, User, UserId, text,
+    OrganizationId, ResourceType, User, UserId,
+    organization::{
+        event::OrganizationEventType,
+        self_service::{SelfServiceFault, SelfServicePart},
+    },
+    text,
 };
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid, user_profile::is_email};
 use keyraft_store::{
@@ -27,11 +33,15 @@ use keyraft_store::{
 use keyraft_wire::oauth::redirect_uri;
 use serde_json::json;
 
+use super::access::{refused, require_customer_or};
 use crate::{
     Administration,
     emails::{ACCOUNT, action_url, issuer_of},
     roles::taken,
 };
+
+/// The most stored invitations up to which a customer can send another.
+const MAX_OF_CUSTOMER: i64 = 200;
 
 /// The input for inviting an email address.
 #[derive(Clone, Debug, Default)]
@@ -44,6 +54,8 @@ pub struct InvitationInput {
     pub last_name: Option<String>,
     /// The `clientId` of the application whose home URL the invitee arrives at (default: the account pages).
     pub client_id: Option<String>,
+    /// The organization roles that the invitee gets.
+    pub roles: Vec<String>,
 }
 
 /// An invitation that is not stored yet.
@@ -76,10 +88,12 @@ impl Administration<'_> {
         context: &dyn EmailContext,
     ) -> Result<Result<(), MailError>, Error> {
         require_inviter(actor, view, organization)?;
+        let roles = self.check_organization_roles(actor, view, &organization.id, &[], &input.roles)?;
         let first_name = input.first_name.as_deref();
         let last_name = input.last_name.as_deref();
         let email = input.email.as_deref().unwrap_or_default();
         let mut draft = self.invitation_for(view, organization, email, first_name, last_name, None).await?;
+        draft.invitation.roles = roles;
         draft.invitation.client = input.client_id.clone().filter(|id| id != ACCOUNT);
         // Keycloak 26.7 ignores the parameter, so its callers may name a client that has no home URL.
         if let Some(client_id) = draft.invitation.client.as_deref().filter(|_| !view.follows_keycloak_26_8())
@@ -103,6 +117,12 @@ impl Administration<'_> {
         id: &UserId,
         context: &dyn EmailContext,
     ) -> Result<Result<(), MailError>, Error> {
+        // A customer cannot name a user by id.
+        actor.require(
+            view,
+            Permission::ManageOrganizations,
+            AdminResource::Organization(&organization.id),
+        )?;
         require_inviter(actor, view, organization)?;
         if id.as_str().trim().is_empty() {
             return Err(invalid(Field::Id, "To invite a member you need to provide the user id"));
@@ -145,6 +165,10 @@ impl Administration<'_> {
         let mut draft =
             self.invitation_for(view, organization, &former.email, first_name, last_name, Some(id)).await?;
         draft.invitation.client = former.client;
+        // Prevents a weaker caller from extending an offer of roles that they could not make.
+        draft.invitation.roles =
+            self.check_organization_roles(actor, view, &organization.id, &[], &former.roles)?;
+        draft.invitation.is_guest = former.is_guest;
         self.send_invitation(actor, view, organization, draft, Origin::Resend(id), context).await
     }
 
@@ -207,9 +231,9 @@ impl Administration<'_> {
             email,
             first_name: trimmed(first_name),
             last_name: trimmed(last_name),
-            client: None,
             sent: now,
             expires: now.plus(lifespan),
+            ..Invitation::default()
         };
         Ok(InvitationDraft { invitation, user })
     }
@@ -224,7 +248,16 @@ impl Administration<'_> {
         origin: Origin<'_>,
         context: &dyn EmailContext,
     ) -> Result<Result<(), MailError>, Error> {
-        let InvitationDraft { invitation, user } = draft;
+        let InvitationDraft { mut invitation, user } = draft;
+        if actor.is_customer() {
+            let is_new = !matches!(origin, Origin::Resend(_));
+            self.admit_invitation(view, &organization.id, is_new).await?;
+            // Prevents account enumeration: only an existing user has names here.
+            (invitation.first_name, invitation.last_name) = (None, None);
+            // Prevents a customer from gaining control of the account of an address that is not theirs.
+            invitation.is_guest |=
+                is_new && !view.organizations.owns_address(&organization.id, &invitation.email);
+        }
         let issuer = issuer_of(actor)?;
         let client_id = invitation.client.as_deref().unwrap_or(ACCOUNT);
         let target = if invitation.client.is_some() {
@@ -253,21 +286,47 @@ impl Administration<'_> {
             Origin::User => ("members/invite-existing-user".to_owned(), None),
             Origin::Resend(former) => (format!("invitations/{former}/resend"), Some(former)),
         };
-        let audit = audit_invitation(actor, view, OperationType::Action, &invitation, &subpath);
+        let audit = audit_invitation(actor, view, OperationType::Action, &invitation, &subpath)
+            .in_organization(
+                actor,
+                view,
+                &organization.id,
+                OrganizationEventType::InvitationSent,
+                &invitation.email,
+            );
         self.save_invitation(&audit, view, &invitation, former).await.map(Ok)
+    }
+
+    /// Applies the limits of a customer's invitations.
+    async fn admit_invitation(
+        &self,
+        view: &RealmView,
+        id: &OrganizationId,
+        is_new: bool,
+    ) -> Result<(), Error> {
+        self.require_finalized()?;
+        require_room(&self.store, view, id).await?;
+        let last =
+            invitations::list(&self.store, &view.id, id, &InvitationQuery::default(), MAX_OF_CUSTOMER - 1, 1)
+                .await?;
+        if is_new && !last.is_empty() {
+            let rule = format!("An organization has at most {MAX_OF_CUSTOMER} invitations: remove some");
+            return Err(refused(SelfServiceFault::LimitReached, rule));
+        }
+        self.admit_customer_invitation(view, id).await
     }
 
     /// Returns the home URL of the client that an invitation leads to.
     async fn home_url(&self, view: &RealmView, client_id: &str, issuer: &str) -> Result<String, Error> {
-        let refused = |rule: &str| invalid("client_id", rule);
-        let found = self.client(view, client_id).await?.ok_or_else(|| refused("Client doesn't exist"))?;
+        let unusable = |rule: &str| invalid("client_id", rule);
+        let found = self.client(view, client_id).await?.ok_or_else(|| unusable("Client doesn't exist"))?;
         if !found.client.enabled {
-            return Err(refused("Client is not enabled"));
+            return Err(unusable("Client is not enabled"));
         }
         let base = issuer.rsplit_once("/realms/").map_or(issuer, |(base, _)| base);
         let Client { root_url, base_url, .. } = &found.client;
         redirect_uri::home(root_url.as_deref(), base_url.as_deref(), base)
-            .ok_or_else(|| refused("Client has no home URL"))
+            .ok_or_else(|| unusable("Client has no home URL"))
     }
 
     /// Stores an invitation, and deletes the one that it replaces.
@@ -308,7 +367,7 @@ impl Administration<'_> {
         organization: &OrganizationId,
         id: &InvitationId,
     ) -> Result<Invitation, Error> {
-        actor.require(view, Permission::ManageOrganizations, AdminResource::Organization(organization))?;
+        require_manager(actor, view, organization)?;
         let found = self.invitation(view, id).await?;
         found
             .filter(|found| found.organization == *organization)
@@ -325,7 +384,7 @@ impl Administration<'_> {
         first: i64,
         max: Option<i64>,
     ) -> Result<Vec<Invitation>, Error> {
-        actor.require(view, Permission::ManageOrganizations, AdminResource::Organization(id))?;
+        require_manager(actor, view, id)?;
         Ok(invitations::list(&self.store, &view.id, id, query, first, max.unwrap_or(i64::MAX)).await?)
     }
 
@@ -339,9 +398,16 @@ impl Administration<'_> {
         let realm = &view.id;
         let organization = &invitation.organization;
         let id = &invitation.id;
-        actor.require(view, Permission::ManageOrganizations, AdminResource::Organization(organization))?;
+        require_manager(actor, view, organization)?;
         let audit =
-            audit_invitation(actor, view, OperationType::Delete, invitation, &format!("invitations/{id}"));
+            audit_invitation(actor, view, OperationType::Delete, invitation, &format!("invitations/{id}"))
+                .in_organization(
+                    actor,
+                    view,
+                    organization,
+                    OrganizationEventType::InvitationRevoked,
+                    &invitation.email,
+                );
         let deleted = self
             .write_audited(&audit, async |tx| invitations::delete(&tx, realm, organization, id).await)
             .await?;
@@ -349,9 +415,13 @@ impl Administration<'_> {
     }
 }
 
+fn require_manager(actor: &Actor, view: &RealmView, id: &OrganizationId) -> Result<(), Error> {
+    require_customer_or(actor, view, id, SelfServicePart::Invitations, Permission::ManageOrganizations)
+}
+
 /// Checks that the caller may invite, and that the organization accepts new members.
 fn require_inviter(actor: &Actor, view: &RealmView, organization: &Organization) -> Result<(), Error> {
-    actor.require(view, Permission::ManageOrganizations, AdminResource::Organization(&organization.id))?;
+    require_manager(actor, view, &organization.id)?;
     if organization.enabled { Ok(()) } else { Err(invalid("organization", "Organization is disabled")) }
 }
 

@@ -120,6 +120,7 @@ impl Administration<'_> {
         alias_or_id: &str,
     ) -> Result<(), Error> {
         let alias = &find_linked(actor, view, id, alias_or_id)?.alias;
+        super::require_unneeded(view.organizations.find(id).into_iter(), alias)?;
         // As in Keycloak, there is no admin event.
         self.edit_link(actor, view, alias, None, &Audit::default(), &|stored| {
             if !stored.belongs_to(id) {
@@ -184,6 +185,9 @@ pub(super) fn require_linkable(
             what: Conflict::OrganizationIdentityProvider,
             name: provider.alias.clone(),
         });
+    }
+    if provider.is_from_customer() {
+        return Err(invalid("alias", "A provider that a customer has set up serves only their organization"));
     }
     if provider.organizations().count() >= MAX_LINKS {
         return Err(invalid("alias", format!("An identity provider has at most {MAX_LINKS} organizations")));

@@ -17,10 +17,7 @@ use keyraft_realm::{
     representation::{input::Input as _, organization::OrganizationRepresentation},
 };
 
-use super::{
-    check_new,
-    links::{check_routes, needs_stated_link, require_linkable, require_linking},
-};
+use super::links::{check_routes, needs_stated_link, require_linkable, require_linking};
 use crate::{
     Administration,
     identity_providers::{self, IdentityProviderInput},
@@ -129,7 +126,7 @@ impl Administration<'_> {
         provider: HomeProvider<'_>,
         routing: Routing<'_>,
     ) -> Result<Organization, Error> {
-        let (organization, audit) = check_new(actor, view, input)?;
+        let (organization, audit) = Box::pin(self.check_new(actor, view, input)).await?;
         require_linking(actor, view, &organization.id)?;
         let (alias, new, of_provider) = match provider {
             HomeProvider::New(input) => {

@@ -72,6 +72,7 @@ pub(super) fn check_login_hook(realm: &Realm, view: &RealmView) -> Result<(), Er
 pub fn check_own_attributes(realm: &Realm) -> Result<(), Error> {
     key_rotation::period(realm)?;
     abuse_limits::check_settings(realm)?;
+    keyraft_realm::organization_roles::check_definition(realm)?;
     SecondFactorRequirement::parse(&realm.attributes)?;
     keyraft_realm::branding::check(&realm.attributes)
 }

@@ -7,7 +7,8 @@ use keyraft_core::{
 };
 use keyraft_crypto::Secret;
 use keyraft_model::{
-    Credential, GroupId, Membership, OperationType, ResourceType, UnixMs, User, UserId, user_attribute,
+    Credential, GroupId, Membership, OperationType, ResourceType, UnixMs, User, UserId,
+    organization::event::OrganizationEventType, user_attribute,
 };
 use keyraft_realm::{policies::password::PasswordPolicy, user_profile};
 
@@ -59,7 +60,9 @@ impl Administration<'_> {
         id: &UserId,
     ) -> Result<(), Error> {
         require_creator(actor, realm, input)?;
-        names::are_free_for_admin(&self.store, realm, &requested_attributes(input, None), Some(id)).await
+        let attributes = requested_attributes(input, None);
+        actor.require_own_names(realm, &attributes, None)?;
+        names::are_free_for_admin(&self.store, realm, &attributes, Some(id)).await
     }
 
     /// Checks a new user whose names are free, without hashing or writing. Returns them with the realm's defaults.
@@ -101,8 +104,7 @@ impl Administration<'_> {
             required_actions: known_actions(realm, input.required_actions.as_deref().unwrap_or_default()),
             ..User::default()
         };
-        user.organizations
-            .extend(actor.organization().map(|id| Membership { id: id.clone(), managed: true }));
+        user.organizations.extend(actor.organization().map(|id| Membership::new(id.clone(), true)));
         user_profile::set_values(&mut user, values);
         let identities = input.federated_identities.as_deref().unwrap_or_default();
         for identity in identities.iter().filter_map(FederatedIdentityInput::to_identity) {
@@ -143,7 +145,8 @@ impl Administration<'_> {
         let audit = actor
             .audit(realm, OperationType::Create, ResourceType::User, "users")
             .created(&user.id)
-            .input(input);
+            .input(input)
+            .about_member(actor, realm, OrganizationEventType::MemberJoined, &user);
         let record = UserRecord { user, groups, ..UserRecord::default() };
         Ok(PlannedUser { record, credentials, audit, password })
     }

@@ -8,7 +8,8 @@ use keyraft_core::{
     identity::actor::{Actor, AdminResource},
 };
 use keyraft_model::{
-    EntityKind, OperationType, User, UserId, user::Blocker, user_attribute::OFFBOARDING_REFUSED,
+    EntityKind, OperationType, User, UserId, organization::event::OrganizationEventType, user::Blocker,
+    user_attribute::OFFBOARDING_REFUSED,
 };
 use keyraft_realm::admin_roles::Permission;
 use keyraft_store::users;
@@ -79,7 +80,12 @@ impl Administration<'_> {
                 return in_directory;
             }
             let input = UserInput { enabled: Some(false), ..UserInput::default() };
-            let audit = actor.audit_user(realm, OperationType::Update, id, "").input(&input);
+            let audit = actor.audit_user(realm, OperationType::Update, id, "").input(&input).about_member(
+                actor,
+                realm,
+                OrganizationEventType::MemberDeactivated,
+                &record.user,
+            );
             self.write_audited(&audit, async |tx| {
                 let found =
                     users::load(&tx, &realm.id, id).await?.ok_or(Error::NotFound(EntityKind::User))?;

@@ -4,7 +4,7 @@ use keyraft_core::{
     Error, RealmView, UserRecord,
     identity::actor::{Actor, AdminResource},
 };
-use keyraft_model::{JsonObject, OperationType, User};
+use keyraft_model::{JsonObject, OperationType, User, organization::event::OrganizationEventType};
 use keyraft_realm::{
     admin_roles::Permission,
     representation::{
@@ -62,7 +62,16 @@ impl Administration<'_> {
         if let Some(attributes) = input.attributes.as_mut().filter(|_| input.is_authoritative) {
             attributes.0.retain(|name, _| realm.profile().may_view(name, ProfileEditor::Admin));
         }
-        let audit = actor.audit_user(realm, OperationType::Update, &record.user.id, "").input(&input);
+        let is_deactivated = record.user.enabled && input.enabled == Some(false);
+        let kind = if is_deactivated {
+            OrganizationEventType::MemberDeactivated
+        } else {
+            OrganizationEventType::MemberChanged
+        };
+        let audit = actor
+            .audit_user(realm, OperationType::Update, &record.user.id, "")
+            .input(&input)
+            .about_member(actor, realm, kind, &record.user);
         let audit = self.check_memberships(actor, realm, Some(audit), memberships).await?;
         Box::pin(self.update_user_with(actor, &audit, realm, record, memberships, edit)).await
     }

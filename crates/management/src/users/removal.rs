@@ -6,7 +6,10 @@ use keyraft_core::{
     identity::actor::{Actor, AdminResource},
     storage::read::is_unstorable,
 };
-use keyraft_model::{EntityKind, OperationType, ResourceType, User, UserId, text::lower, user::RemovedUser};
+use keyraft_model::{
+    EntityKind, OperationType, ResourceType, User, UserId, organization::event::OrganizationEventType,
+    text::lower, user::RemovedUser,
+};
 use keyraft_realm::{admin_roles::Permission, representation::input::Input as _};
 use keyraft_store::removed_users;
 use serde_json::json;
@@ -26,7 +29,8 @@ impl Administration<'_> {
         self.require_user(actor, realm, Permission::ManageUsers, &user.id).await?;
         let audit = actor
             .audit_user(realm, OperationType::Delete, &user.id, "")
-            .representation(UserInput::CLASS, || json!({"id": user.id, "username": user.username}));
+            .representation(UserInput::CLASS, || json!({"id": user.id, "username": user.username}))
+            .about_member(actor, realm, OrganizationEventType::MemberRemoved, user);
         Box::pin(self.delete_entry_as(actor, realm, &user.id)).await?;
         self.remove_user(actor, &audit, realm, &user.id, RemovalReason::Final).await
     }

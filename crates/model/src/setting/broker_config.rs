@@ -124,6 +124,13 @@ declare!(
         .depends_on(FILTERED_BY_CLAIM);
     pub const CASE_SENSITIVE_ORIGINAL_USERNAME: Setting<bool> =
         Setting::flag("caseSensitiveOriginalUsername", "Keep the case of usernames").trimmed().advanced();
+    pub const SET_UP_BY_CUSTOMER: Setting<bool> = Setting::flag("keyraft.customer", "Set up by a customer")
+        .trimmed()
+        .help(
+            "It signs in only ordinary users in its organization's domains, grants no role and reaches no \
+             private network.",
+        )
+        .advanced();
     pub const TRUST_USERNAME: Setting<bool> = Setting::flag("keyraft.trustUsername", "Trust usernames")
         .trimmed()
         .help(

@@ -79,6 +79,9 @@ declare!(
     pub const ADD_ORGANIZATION_DOMAIN: Setting<bool> =
         Setting::flag("addOrganizationDomain", "Include the domain")
             .help("The domain that matches the user's email address.");
+    pub const ADD_ORGANIZATION_ROLES: Setting<bool> =
+        Setting::flag("keyraft.addOrganizationRoles", "Include the organization roles")
+            .help("The member's roles in each organization, as organization.ALIAS.roles.");
     pub const ADD_GROUP_ROLE_MAPPINGS: Setting<bool> =
         Setting::flag("addGroupRoleMappings", "Include the groups' roles");
     pub const USER_SESSION_NOTE: Setting = Setting::text("user.session.note", "Session note")

@@ -1,8 +1,11 @@
 //! The claims for a user's organizations and organization groups.
 
 use keyraft_core::{RealmView, UserRecord};
-use keyraft_model::{HasSettings as _, Organization, ProtocolMapper, Role, setting::mapper_config};
-use keyraft_realm::user_values;
+use keyraft_model::{
+    HasSettings as _, Organization, ProtocolMapper, Role, organization::settings::KEYS,
+    setting::mapper_config,
+};
+use keyraft_realm::{organization_roles, user_values};
 use keyraft_wire::oidc::claims::{Claim, ClaimObject};
 
 use super::{Draft, Mapper, Phase, Reserved, Rule, list};
@@ -16,16 +19,27 @@ pub(super) struct Memberships {
     id: bool,
     attributes: bool,
     domain: bool,
+    roles: bool,
 }
 
 impl Memberships {
     pub(super) fn read(mapper: &ProtocolMapper) -> Self {
         let id = mapper.setting(mapper_config::ADD_ORGANIZATION_ID);
         let attributes = mapper.setting(mapper_config::ADD_ORGANIZATION_ATTRIBUTES);
+        let roles = mapper.setting(mapper_config::ADD_ORGANIZATION_ROLES);
         let is_single = !mapper.setting(mapper_config::MULTIVALUED.on_by_default());
         let as_objects = !is_single
-            && (id || attributes || mapper.config(mapper_config::JSON_TYPE_LABEL.key) == Some("JSON"));
-        Self { as_objects, id, attributes, domain: mapper.setting(mapper_config::ADD_ORGANIZATION_DOMAIN) }
+            && (id
+                || attributes
+                || roles
+                || mapper.config(mapper_config::JSON_TYPE_LABEL.key) == Some("JSON"));
+        Self {
+            as_objects,
+            id,
+            attributes,
+            roles,
+            domain: mapper.setting(mapper_config::ADD_ORGANIZATION_DOMAIN),
+        }
     }
 }
 
@@ -34,23 +48,27 @@ impl Rule for Memberships {
         let context = token.context;
         let memberships = context.scopes.organizations(context.realm, context.user);
         if self.as_objects {
-            return token.put(described(&memberships, *self, context.user.user.email.as_deref()));
+            return token.put(described(context.realm, context.user, &memberships, *self));
         }
         let mut aliases = memberships.iter().map(|one| Claim::Text(one.alias.as_str().into()));
         token.put(if token.mapper.multivalued { list(aliases) } else { aliases.next() });
     }
 }
 
-/// Organizations by their aliases, each with the configured details. `email` is the user's email address.
+/// Organizations by their aliases, each with the configured details.
 fn described<'a>(
+    realm: &'a RealmView,
+    user: &UserRecord,
     memberships: &[&'a Organization],
     details: Memberships,
-    email: Option<&str>,
 ) -> Option<Claim<'a>> {
+    let email = user.user.email.as_deref();
     let mut all = ClaimObject::default();
     for one in memberships {
         let mut members = ClaimObject::default();
-        for (name, values) in one.attributes.iter().filter(|_| details.attributes) {
+        for (name, values) in
+            one.attributes.iter().filter(|(name, _)| details.attributes && !KEYS.contains(&name.as_str()))
+        {
             let values = values.iter().map(|value| Claim::Text(value.as_str().into()));
             members.put(name.as_str(), Claim::List(values.collect()));
         }
@@ -59,6 +77,10 @@ fn described<'a>(
         }
         if let Some(domain) = email.filter(|_| details.domain).and_then(|email| one.domain_of(email)) {
             members.put("domain", Claim::Text(domain.into()));
+        }
+        if details.roles {
+            let roles = organization_roles::of_member(realm, user, &one.id).into_iter();
+            members.put("roles", Claim::List(roles.map(|role| Claim::Text(role.into())).collect()));
         }
         all.put(one.alias.as_str(), Claim::Object(members));
     }

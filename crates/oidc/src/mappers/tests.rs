@@ -312,6 +312,7 @@ fn organizations(of: &[&str], config: &Value, requested: &str) -> Result<(String
     realm.scopes.insert(scope.id.clone(), scope);
     let mut user = alice();
     let membership = |alias: &&str| keyraft_model::Membership {
+        roles: Vec::new(),
         id: format!("id-{alias}").as_str().into(),
         managed: false,
     };

@@ -212,6 +212,7 @@ fn has_reason(error: &TokenError) -> bool {
                     | GrantError::AccountIncomplete
                     | GrantError::DirectGrantOff
                     | GrantError::SecondFactor(_)
+                    | GrantError::ProviderRequired
                     | GrantError::AudienceGone(_)
                     | GrantError::ConsentRequired
                     | GrantError::Scope(_)
@@ -278,6 +279,7 @@ fn event_error(error: &TokenError, knows_user: bool) -> String {
         GrantError::DeviceDenied
         | GrantError::NotAdmitted(..)
         | GrantError::SecondFactor(_)
+        | GrantError::ProviderRequired
         | GrantError::AudienceGone(_) => EventError::AccessDenied,
         GrantError::UserDisabled
         | GrantError::ServiceAccountDisabled(_)

@@ -1,10 +1,11 @@
 //! Keycloak's `OrganizationRepresentation`.
 
 use keyraft_model::{
-    Domain, IdentityProvider, JsonObject, Organization, OrganizationId, User,
+    Domain, IdentityProvider, JsonObject, Organization, OrganizationId, User, organization::settings::ROLES,
     organization_links::AutoMembership,
 };
 use serde::{Serialize, Serializer};
+use serde_json::json;
 
 use super::{
     group::GroupRepresentation,
@@ -206,6 +207,22 @@ crate::representation! {
 keyraft_model::redacted_debug!(MemberRepresentation: username);
 
 impl MemberRepresentation {
+    /// Adds the member's organization roles. They are an attribute, because Keycloak refuses an unknown field.
+    #[must_use]
+    pub fn with_roles(mut self, roles: &[String]) -> Self {
+        if !roles.is_empty() {
+            self.extra.insert("attributes".to_owned(), json!({ ROLES: roles }));
+        }
+        self
+    }
+
+    /// Returns the member's organization roles.
+    pub fn roles(&self) -> Vec<String> {
+        let listed = self.extra.get("attributes").and_then(|attributes| attributes.get(ROLES));
+        let listed = listed.map(|value| value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice));
+        listed.into_iter().flatten().filter_map(|name| Some(name.as_str()?.to_owned())).collect()
+    }
+
     /// Whether the organization manages the user.
     pub fn is_managed(&self) -> bool {
         self.membership_type.as_deref() == Some(MembershipType::Managed.as_str())

@@ -107,6 +107,7 @@ const LOGIN: &[Setting] = settings![
     config::CLAIM_FILTER_VALUE,
     config::CASE_SENSITIVE_ORIGINAL_USERNAME,
     config::TRUST_USERNAME,
+    config::SET_UP_BY_CUSTOMER,
     config::SHOW_IN_ACCOUNT_CONSOLE,
     config::MIN_VALIDITY_TOKEN,
     config::GUI_ORDER

@@ -304,7 +304,8 @@ pub const MAPPERS: &[MapperType] = &[
             config::MULTIVALUED.initial("true").on_by_default(),
             config::ADD_ORGANIZATION_ID,
             config::ADD_ORGANIZATION_ATTRIBUTES,
-            config::ADD_ORGANIZATION_DOMAIN
+            config::ADD_ORGANIZATION_DOMAIN,
+            config::ADD_ORGANIZATION_ROLES
         ]),
     oidc("oidc-organization-group-membership-mapper", O::OrganizationGroups, ALL_TOKENS)
         .name("Organization group membership")
@@ -453,7 +454,8 @@ pub const MAPPERS: &[MapperType] = &[
         .help("Adds the SAML clients of the user's roles as audiences."),
     saml("saml-organization-membership-mapper", S::Organizations, "Organization Membership", STATEMENT)
         .name("Organization membership")
-        .help("Writes the user's organizations."),
+        .help("Writes the user's organizations.")
+        .settings(settings![config::ADD_ORGANIZATION_ROLES]),
     saml(
         "saml-organization-group-membership-mapper",
         S::OrganizationGroups,

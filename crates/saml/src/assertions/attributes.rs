@@ -41,9 +41,21 @@ pub(super) fn groups(mapper: &ProtocolMapper, draft: &mut Draft<'_>) {
     draft.attributes.extend(listed(mapper, names.map(std::borrow::Cow::into_owned).collect()));
 }
 
-pub(super) fn organizations(_: &ProtocolMapper, draft: &mut Draft<'_>) {
+pub(super) fn organizations(mapper: &ProtocolMapper, draft: &mut Draft<'_>) {
     let aliases = draft.subject.organizations.iter().map(|(one, _)| one.alias.clone()).collect();
     draft.attributes.extend(basic("organization".to_owned(), "organization", aliases));
+    for (one, _) in
+        draft.subject.organizations.iter().filter(|_| mapper.setting(config::ADD_ORGANIZATION_ROLES))
+    {
+        let roles =
+            keyraft_realm::organization_roles::of_member(draft.login.realm, draft.login.user, &one.id);
+        let roles = roles.into_iter().map(str::to_owned).collect();
+        draft.attributes.extend(basic(
+            format!("organization.{}.roles", one.alias),
+            "Organization Roles",
+            roles,
+        ));
+    }
 }
 
 /// As in Keycloak, only the last role list applies.

@@ -163,7 +163,8 @@ async fn managed_members_are_found_across_pages() {
 }
 
 /// Tables and their rows. In `role_composite`, more than a batch share the first key column.
-const OF_REALM: [(&str, &str); 18] = [
+const OF_REALM: [(&str, &str); 19] = [
+    ("org_event", "'o', n, n, u, '{}'"),
     ("removed_usr", "u, u, '', n"),
     ("user_job", "u, 'finished', '', n, n, '', 0, '', ''"),
     ("user_job_input", "'x', n, ''"),

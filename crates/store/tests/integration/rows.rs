@@ -330,7 +330,7 @@ async fn organization_stores_names_domains_and_members() {
             assert!(is_taken(&insert(taken).await));
         }
         for (name, managed) in [("bert", true), ("anna", false)] {
-            let membership = Membership { id: "1".into(), managed };
+            let membership = Membership::new("1".into(), managed);
             add(db, id, &User { organizations: vec![membership], ..user(name, name) }).await;
         }
 

@@ -60,6 +60,7 @@ pub(super) fn settings(data: &RealmData, options: ExportOptions) -> Result<JsonO
         }
         // The form of Keycloak 26.7 has the link only under the organization.
         idp.set_links(Vec::new());
+        idp.put_test_login(None);
         let types = json!(identity_providers::types(idp));
         idp.extra.entry("types").or_insert(types);
     });
@@ -129,6 +130,7 @@ pub(super) fn member(
         groups: groups.iter().filter(is_own).map(GroupId::as_str).collect::<List<_>>().non_empty(),
         ..MemberRepresentation::default()
     }
+    .with_roles(user.membership(organization_id).map_or(&[], |membership| &membership.roles))
 }
 
 pub(super) fn values<T: Serialize>(entities: &[T]) -> Result<Value, Error> {

@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use keyraft_model::{
-    JsonObject, Realm, branding, client_attribute, realm_attribute, saml_attribute,
-    setting::{broker_config, directory_config, key_config},
+    JsonObject, Realm, branding, client_attribute, organization, realm_attribute, saml_attribute,
+    setting::{broker_config, directory_config, key_config, mapper_config},
 };
 use keyraft_realm::{
     endpoints::{SignedEndpoint as _, attributes::prefix_of},
@@ -23,7 +23,7 @@ const OWN_KEYS: &str = "keyraft.";
 const OWN_PROVIDERS: &str = "keyraft-";
 
 /// The starts of the keys whose loss admits nobody.
-const HARMLESS: [&str; 18] = [
+const HARMLESS: [&str; 22] = [
     keyraft_model::ScimToken::ATTRIBUTE_PREFIX,
     branding::PREFIX,
     broker_config::APP_IDS.key,
@@ -35,6 +35,10 @@ const HARMLESS: [&str; 18] = [
     realm_attribute::SECOND_FACTOR_PROVIDERS,
     saml_attribute::CONSUMER_SERVICES.key,
     saml_attribute::ROLLOVER_CERTIFICATES.key,
+    mapper_config::ADD_ORGANIZATION_ROLES.key,
+    organization::settings::DOMAIN_CLAIMS,
+    organization::settings::ROLES,
+    "keyraft.organizations.",
     // Details of something that is reported itself.
     client_attribute::FORWARD_AUTH_PATH.key,
     client_attribute::FORWARD_AUTH_PREFLIGHTS.key,
@@ -46,7 +50,19 @@ const HARMLESS: [&str; 18] = [
 ];
 
 /// The effect of losing the keys that start alike. A key that lacks [`OWN_KEYS`] is reported only if it is here.
-const EFFECTS: [(&str, &str); 12] = [
+const EFFECTS: [(&str, &str); 15] = [
+    (
+        broker_config::SET_UP_BY_CUSTOMER.key,
+        "it lets a customer's provider assert any address and reach any network",
+    ),
+    (
+        organization::settings::REQUIRED_PROVIDER,
+        "it lets members sign in without their organization's provider",
+    ),
+    (
+        organization::settings::REQUIRES_SECOND_FACTOR,
+        "it requires no second factor of an organization's members",
+    ),
     ("keyraft.access.", "it admits every user"),
     (client_attribute::SECOND_FACTOR, "it requires no second factor"),
     (client_attribute::DEFAULT_MAX_AGE.key, "it accepts a sign-in of any age"),

@@ -13,8 +13,8 @@ use crate::realm_data::UserData;
 pub(super) struct Members {
     /// Each organization with its own groups, in the order of the representation.
     organizations: Vec<(OrganizationId, Vec<GroupId>)>,
-    /// The distinct memberships: the index of the organization, whether it is managed, and the groups.
-    kinds: IndexSet<(usize, bool, Vec<GroupId>)>,
+    /// The distinct memberships: the index of the organization, whether it is managed, the groups and the roles.
+    kinds: IndexSet<(usize, bool, Vec<GroupId>, Vec<String>)>,
     /// Usernames, each with an index into `kinds`.
     entries: Vec<(Box<str>, usize)>,
 }
@@ -46,7 +46,7 @@ impl Members {
                 None => findings.dropped.push(format!("{path}: the group {id:?}")),
             }
         }
-        let (kind, _) = self.kinds.insert_full((organization, member.is_managed(), groups));
+        let (kind, _) = self.kinds.insert_full((organization, member.is_managed(), groups, member.roles()));
         self.entries.push((lower(member.username.as_deref().unwrap_or_default()).into(), kind));
         Ok(())
     }
@@ -66,10 +66,14 @@ impl Members {
                 break;
             }
             *is_matched = true;
-            let (organization, managed, groups) = &self.kinds[*kind];
+            let (organization, managed, groups, roles) = &self.kinds[*kind];
             let id = &self.organizations[*organization].0;
             if user.membership(id).is_none() {
-                user.organizations.push(Membership { id: id.clone(), managed: *managed });
+                user.organizations.push(Membership {
+                    id: id.clone(),
+                    managed: *managed,
+                    roles: roles.clone(),
+                });
             }
             data.groups.extend_from_slice(groups);
         }

@@ -26,7 +26,7 @@ async fn add_users(core: &Core, realm: &RealmId) {
     let user = |number: usize| User {
         id: format!("u{number:05}").into(),
         username: format!("u{number}"),
-        organizations: vec![Membership { id: "org".into(), managed: number >= USERS - MANAGED - 10 }],
+        organizations: vec![Membership::new("org".into(), number >= USERS - MANAGED - 10)],
         ..User::default()
     };
     let all: Vec<_> = (0..USERS).map(user).collect();

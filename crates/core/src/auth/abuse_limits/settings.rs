@@ -47,10 +47,14 @@ pub(super) enum Limit {
     /// Bounds the cost of SMS pumping with many accounts.
     RealmSms,
     WrongSmsCodes,
+    /// Bounds the emails that one customer can have sent to any address.
+    OrganizationInvitations,
+    /// Bounds one customer's writes, DNS queries and requests to providers.
+    OrganizationChanges,
 }
 
 impl Limit {
-    const ALL: [Self; 15] = [
+    const ALL: [Self; 17] = [
         Self::WrongClientSecrets,
         Self::FailedLogins,
         Self::Registrations,
@@ -66,6 +70,8 @@ impl Limit {
         Self::AddressSms,
         Self::RealmSms,
         Self::WrongSmsCodes,
+        Self::OrganizationInvitations,
+        Self::OrganizationChanges,
     ];
 
     /// Its name in attributes, events and metrics.
@@ -86,6 +92,8 @@ impl Limit {
             Self::AddressSms => "smsPerAddress",
             Self::RealmSms => "smsPerRealm",
             Self::WrongSmsCodes => "wrongSmsCodesPerUser",
+            Self::OrganizationInvitations => "invitationsPerOrganization",
+            Self::OrganizationChanges => "changesPerOrganization",
         }
     }
 
@@ -103,7 +111,8 @@ impl Limit {
             | Self::UserSms
             | Self::NumberSms => (10, 60),
             Self::AddressSms => (50, 60),
-            Self::RealmSms => (500, 60),
+            Self::RealmSms | Self::OrganizationChanges => (500, 60),
+            Self::OrganizationInvitations => (100, 60),
             Self::UserFailureMails => (1, 60),
             Self::RealmFailureMails => (200, 60),
         };
@@ -116,8 +125,13 @@ impl Limit {
     }
 
     fn applies_on_every_network(self) -> bool {
-        matches!(self, Self::WrongEmailCodes | Self::UserChangeMails)
-            || self.is_for_failure_mails()
+        matches!(
+            self,
+            Self::WrongEmailCodes
+                | Self::UserChangeMails
+                | Self::OrganizationInvitations
+                | Self::OrganizationChanges
+        ) || self.is_for_failure_mails()
             || (self.is_for_sms() && self != Self::AddressSms)
     }
 

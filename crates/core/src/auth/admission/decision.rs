@@ -23,6 +23,8 @@ pub enum AdmissionRefusal {
     Ineligible(#[from] Ineligible),
     #[error("the identity provider may not sign users in")]
     Provider,
+    #[error("{}", RefusalReason::ProviderRequired)]
+    RequiredProvider,
     #[error("{}", RefusalReason::LockedOut)]
     LockedOut,
     #[error("a required action is due")]
@@ -42,6 +44,7 @@ pub enum AdmissionRefusal {
     LoginHook,
 }
 
+#[expect(clippy::struct_excessive_bools, reason = "each is the fact of another rule")]
 pub(super) struct Facts<'a> {
     pub(super) realm: &'a RealmView,
     pub(super) client: Option<&'a ClientView>,
@@ -51,6 +54,10 @@ pub(super) struct Facts<'a> {
     /// Whether the user was signed out everywhere after [`AdmissionEvidence::issued`].
     pub(super) is_signed_out: bool,
     pub(super) access: Result<(), NotAdmitted>,
+    /// Whether the provider is a customer's that may not sign in this user.
+    pub(super) is_beyond_provider: bool,
+    /// Whether the user's organization requires a provider that the evidence does not show.
+    pub(super) lacks_provider: bool,
     pub(super) needs_second_factor: bool,
 }
 
@@ -70,9 +77,11 @@ impl Facts<'_> {
             Rule::Directory => Ok(eligibility::check_directory(realm, &user.user)?),
             Rule::Organization => Ok(eligibility::check_organization(realm, &user.user)?),
             Rule::Provider => require(
-                evidence.provider.is_some_and(|provider| links::may_sign_in(realm, provider)),
+                evidence.provider.is_some_and(|provider| links::may_sign_in(realm, provider))
+                    && !self.is_beyond_provider,
                 AdmissionRefusal::Provider,
             ),
+            Rule::RequiredProvider => require(!self.lacks_provider, AdmissionRefusal::RequiredProvider),
             Rule::Lockout => require(!self.is_locked_out, AdmissionRefusal::LockedOut),
             Rule::RequiredActions => require(
                 account_setup::due(realm, &user.user, evidence.login).is_empty(),

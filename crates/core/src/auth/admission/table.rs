@@ -66,8 +66,10 @@ pub enum Rule {
     Directory,
     /// The organization that manages the user is enabled.
     Organization,
-    /// The identity provider may sign users in.
+    /// The identity provider may sign this user in.
     Provider,
+    /// The user has signed in at the provider that their organization requires.
+    RequiredProvider,
     /// Brute-force detection has not locked the user out.
     Lockout,
     /// No required action is due.
@@ -78,7 +80,7 @@ pub enum Rule {
     NotBefore,
     /// The level of authentication is at least the required one.
     Level,
-    /// A second factor was verified, if the realm or the client requires one.
+    /// A second factor was verified, if the realm, the client or an organization requires one.
     SecondFactor,
     /// The user is a member of an organization, if the flow requires it.
     Membership,
@@ -99,13 +101,14 @@ pub enum Treatment {
 
 impl Rule {
     /// Every rule, in the order of checking.
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 15] = [
         Self::Realm,
         Self::Client,
         Self::User,
         Self::Directory,
         Self::Organization,
         Self::Provider,
+        Self::RequiredProvider,
         Self::Lockout,
         Self::RequiredActions,
         Self::ClientAccess,
@@ -150,6 +153,7 @@ impl AdmissionPath {
             Rule::Realm | Rule::User | Rule::Directory | Rule::Organization => Checked,
             Rule::Client => self.client(),
             Rule::Provider => self.provider(),
+            Rule::RequiredProvider => self.required_provider(),
             Rule::Lockout => self.lockout(),
             Rule::RequiredActions => self.required_actions(),
             Rule::ClientAccess => self.client_access(),
@@ -216,6 +220,33 @@ impl AdmissionPath {
             | Self::AccountPages => {
                 Exempt("no provider takes part, and a session outlives the provider that started it")
             }
+        }
+    }
+
+    const fn required_provider(self) -> Treatment {
+        match self {
+            Self::Impersonation | Self::ImpersonationExchange | Self::ClientCredentials => {
+                Exempt("none of the user's credentials is involved")
+            }
+            Self::Login
+            | Self::BrokeredLogin
+            | Self::SingleSignOn
+            | Self::RequiredAction
+            | Self::CodeGrant
+            | Self::DeviceGrant
+            | Self::PasswordGrant
+            | Self::CibaRequest
+            | Self::CibaGrant
+            | Self::JwtGrant
+            | Self::Refresh
+            | Self::TokenExchange
+            | Self::ExternalExchange
+            | Self::UmaGrant
+            | Self::AccessToken
+            | Self::Audience
+            | Self::ForwardAuth
+            | Self::AdminConsole
+            | Self::AccountPages => Checked,
         }
     }
 

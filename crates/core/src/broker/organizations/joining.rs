@@ -4,16 +4,16 @@
 //! address in the organization's domains, if it has any. Until the address is verified, the user's record notes the claim.
 
 use keyraft_model::{
-    EntityKind, IdentityProvider, Membership, OrganizationId, User, UserId, action_id,
+    EntityKind, IdentityProvider, Invitation, Membership, OrganizationId, User, UserId, action_id,
     organization_links::AutoMembership,
 };
 use keyraft_realm::representation::merge::invalid;
-use keyraft_store::{organizations, users};
+use keyraft_store::{invitations, organizations, users};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::{fits_organization, of_login, of_provider};
-use crate::{Core, Error, RealmView};
+use crate::{Core, Error, RealmView, auth::new_user::joining};
 
 /// The internal field of a user that holds a [`Pending`].
 const PENDING: &str = "_pendingMembership";
@@ -45,7 +45,7 @@ fn claims(realm: &RealmView, provider: &IdentityProvider, user: &User, is_new: b
         let is_outsider = is_by_domain && email.and_then(|email| own.domain_of(email)).is_none();
         if kind != AutoMembership::Off && !is_outsider && user.membership(&own.id).is_none() {
             let managed = kind == AutoMembership::Managed && std::mem::take(&mut may_manage);
-            let membership = Membership { id: own.id.clone(), managed };
+            let membership = Membership::new(own.id.clone(), managed);
             claims.push(Claim { membership, needs_verified_email: is_by_domain });
         }
     }
@@ -84,6 +84,14 @@ pub(in crate::broker) fn for_new_user(
     }
     add_memberships(realm, provider, user, true);
     Ok(())
+}
+
+/// Returns the provider at which an invitee without an account joins, instead of registering with a password.
+pub fn provider_of_invitee(realm: &RealmView, invitation: &Invitation) -> Option<IdentityProvider> {
+    let own = realm.organizations.find(&invitation.organization)?;
+    let provider = super::home_provider(realm, None, &invitation.email, Some(own))?;
+    let is_meant = provider.is_from_customer() || own.sign_in_rules().provider == Some(&provider.alias);
+    (is_meant && provider.auto_membership(&own.id) != AutoMembership::Off).then_some(provider)
 }
 
 /// Whether a provider's mappers may put a user into the groups of an organization: that of a member, or of one who joins now.
@@ -137,27 +145,39 @@ impl Core {
         self.change_memberships(realm, &user.id, &change).await.map(|()| true)
     }
 
-    /// Stores a change of a user that may append memberships.
+    /// Stores a change of a user that may append memberships. These take over the roles of a pending invitation.
     async fn change_memberships(
         &self,
         realm: &RealmView,
         id: &UserId,
         change: &(dyn Fn(&mut User) + Sync),
     ) -> Result<(), Error> {
-        self.write(async |tx| {
+        let now = self.now().await?;
+        let joined = self.write(async |tx| {
             let found = users::find(&tx, &realm.id, id).await?.ok_or(Error::NotFound(EntityKind::User))?;
             let mut changed = found.value.clone();
             change(&mut changed);
-            for membership in changed.organizations.iter().skip(found.value.organizations.len()) {
+            let known = found.value.organizations.len();
+            let verified = changed.email.clone().filter(|_| changed.email_verified);
+            for membership in changed.organizations.iter_mut().skip(known) {
                 let organization = organizations::find(&tx, &realm.id, &membership.id).await?;
                 organization.ok_or(Error::NotFound(EntityKind::Organization))?;
                 organizations::join(&tx, &realm.id, id, membership).await?;
+                if let Some(email) = &verified
+                    && let Some(invitation) =
+                        invitations::find_by_email(&tx, &realm.id, &membership.id, email).await?
+                    && !invitation.is_expired(now)
+                {
+                    invitations::delete(&tx, &realm.id, &membership.id, &invitation.id).await?;
+                    membership.roles = invitation.roles;
+                }
             }
             if changed != found.value {
                 users::update(&tx, &realm.id, &found, &changed, !realm.duplicate_emails_allowed).await?;
             }
-            Ok(())
-        })
-        .await
+            changed.organizations.drain(..known);
+            Ok::<_, Error>(changed)
+        });
+        self.write_audit(&joining(realm, &joined.await?)).await
     }
 }

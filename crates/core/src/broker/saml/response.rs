@@ -22,7 +22,11 @@ use keyraft_wire::saml::{
 };
 
 use super::{decryption_keys, signer};
-use crate::{Core, Error, RealmView, auth::cut_off, broker::mappers};
+use crate::{
+    Core, Error, RealmView,
+    auth::cut_off,
+    broker::{customer, mappers},
+};
 
 /// A provider's answer as the browser brings it.
 #[derive(Clone, Copy, Debug)]
@@ -73,6 +77,9 @@ impl Core {
             Ok(identity) => identity,
             Err(refusal) => return Ok(SamlVerdict::Refused(refusal)),
         };
+        if provider.is_from_customer() {
+            customer::read_usual_attributes(&mut identity);
+        }
         mappers::drop_unread_attributes(&realm.settings, provider, &mut identity.claims);
         if provider.store_token == Some(true) {
             identity.tokens = tokens_of(&encoded);
@@ -146,7 +153,7 @@ impl Core {
             None => Ok(request.to_element()),
         });
         let message = message.map_err(|error| SamlCheck::Settings.failed(error.to_string()))?;
-        let body = Box::pin(self.saml_soap_call(url, soap::envelope(message))).await;
+        let body = Box::pin(self.saml_soap_call(settings.0, url, soap::envelope(message))).await;
         let body = body
             .map_err(|error| SamlCheck::Connection.failed(format!("artifact resolution failed: {error}")))?;
         let outer = soap::open(&body)?;

@@ -112,7 +112,7 @@ impl Core {
         let state = keyraft_crypto::random::base64url(16);
         let request = LogoutRequest { state: &state, id_token: Some(&id_token), redirect_uri: None };
         let Some(url) = logout_url(provider, request) else { return };
-        match self.outbound.get(&url, UrlSource::Administrator).await {
+        match self.outbound.get(&url, UrlSource::of_provider(provider)).await {
             Ok(_) | Err(OutboundError::Status(300..400)) => {}
             Err(error) => {
                 tracing::warn!(%error, provider = provider.alias, "logout at the identity provider failed");

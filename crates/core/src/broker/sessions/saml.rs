@@ -110,7 +110,7 @@ impl Core {
         let fields = form(realm, settings, &upstream.logout_request(header))
             .map_err(|error| Error::Internal(error.to_string()))?;
         let fields: Vec<_> = fields.iter().map(|(name, value)| (*name, value.as_str())).collect();
-        match self.outbound.post_form(url, UrlSource::Administrator, &fields).await {
+        match self.outbound.post_form(url, UrlSource::of_provider(provider), &fields).await {
             Ok(()) | Err(OutboundError::Status(300..400)) => Ok(()),
             Err(error) => Err(Error::Internal(error.to_string())),
         }

@@ -197,7 +197,7 @@ impl Account {
             let found = realm.organizations.find_by_alias(&named.org_alias);
             let found = found.ok_or_else(|| unusable("one of its organizations does not exist"))?;
             if all.iter().all(|other| other.id != found.id) {
-                all.push(Membership { id: found.id.clone(), managed: true });
+                all.push(Membership::new(found.id.clone(), true));
             }
         }
         Ok(all)

@@ -139,8 +139,8 @@ impl Core {
 impl Actor {
     /// `None` without fine-grained permissions, and for `manage-realm`, which may rewrite the policies.
     fn guarded(&self, realm: &RealmView) -> Option<&Guarded> {
-        if let Some(own) = self.as_provisioner() {
-            return own.delegates.as_ref().map(|delegates| &delegates.guarded);
+        if self.is_external() {
+            return self.delegates().map(|delegates| &delegates.guarded);
         }
         let delegation = self.delegation.as_ref().filter(|_| !self.has(Permission::ManageRealm))?;
         let set = delegation.grants.policies();
@@ -170,8 +170,8 @@ impl Actor {
         if self.may_be_promoted(realm, record) {
             return true;
         }
-        if let Some(own) = self.as_provisioner() {
-            return own.delegates.as_ref().is_some_and(|delegates| delegates.include(realm, record));
+        if self.is_external() {
+            return self.delegates().is_some_and(|delegates| delegates.include(realm, record));
         }
         let (Some(Guarded { admitted, .. }), Some(delegation)) = (self.guarded(realm), &self.delegation)
         else {

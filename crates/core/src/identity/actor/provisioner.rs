@@ -5,7 +5,9 @@
 
 use std::sync::Arc;
 
-use keyraft_model::{GroupId, OrganizationId, ScimToken, UnixMs, User, user_attribute};
+use keyraft_model::{
+    GroupId, MultiAttributes, OrganizationId, ScimToken, UnixMs, User, text, user_attribute,
+};
 use keyraft_realm::{
     admin_roles::{AdminRole, Permission},
     organization_index::of_group,
@@ -64,6 +66,35 @@ impl Actor {
         self.acts_in(realm)
             && self.as_provisioner().is_some_and(|own| own.token.may_deactivate_administrators)
             && self.reaches_user(user)
+    }
+
+    /// Whether the actor is a SCIM token that a customer has issued.
+    pub(crate) fn is_customers_token(&self) -> bool {
+        self.as_provisioner().is_some_and(|own| own.token.is_from_customer)
+    }
+
+    /// Prevents account enumeration: a customer's token is refused an outsider's name before a conflict can show that it
+    /// is taken.
+    pub fn require_own_names(
+        &self,
+        realm: &RealmView,
+        submitted: &MultiAttributes,
+        stored: Option<&User>,
+    ) -> Result<(), Error> {
+        let Some(own) = self.as_provisioner().filter(|own| own.token.is_from_customer) else { return Ok(()) };
+        let kept = [
+            (user_attribute::EMAIL, stored.and_then(|user| user.email.as_deref())),
+            (user_attribute::USERNAME, stored.map(|user| user.username.as_str())),
+        ];
+        kept.into_iter().try_for_each(|(field, kept)| {
+            let name =
+                submitted.get(field).and_then(|values| values.first()).map(|name| text::lower(name.trim()));
+            own.check_name(
+                realm,
+                field,
+                name.as_deref().filter(|name| !name.is_empty() && Some(*name) != kept),
+            )
+        })
     }
 
     /// The name of the actor's SCIM token.
@@ -174,18 +205,24 @@ impl Provisioner {
         if before.username != after.username && after.username.starts_with(SERVICE_ACCOUNT) {
             return Err(invalid(user_attribute::USERNAME, "The username is reserved for a service account"));
         }
-        self.token.organization_id.as_ref().map_or(Ok(()), |id| self.check_member(realm, id, before, after))
+        if self.token.organization_id.is_some() { self.check_member(realm, before, after) } else { Ok(()) }
+    }
+
+    /// Checks that a new username or email address is in a domain of the token's organization. A token that the realm's
+    /// administrator has issued may also give usernames that are no address.
+    fn check_name(&self, realm: &RealmView, field: &'static str, name: Option<&str>) -> Result<(), Error> {
+        let Some((id, name)) = self.token.organization_id.as_ref().zip(name) else { return Ok(()) };
+        let is_exempt =
+            field == user_attribute::USERNAME && !name.contains('@') && !self.token.is_from_customer;
+        if is_exempt || realm.organizations.owns_address(id, name) {
+            return Ok(());
+        }
+        Err(invalid(field, format!("The {field} is not in a domain of the organization")))
     }
 
     /// Prevents account pre-hijacking: an outsider's logins and invitations would lead to a member who has their address,
     /// their identity at a provider or the attribute that identifies them.
-    fn check_member(
-        &self,
-        realm: &RealmView,
-        id: &OrganizationId,
-        before: &User,
-        after: &User,
-    ) -> Result<(), Error> {
+    fn check_member(&self, realm: &RealmView, before: &User, after: &User) -> Result<(), Error> {
         // Prevents a customer from lifting the operator's block by giving the names to a new user.
         if before.is_blocked_outside_organization() && is_renamed(realm, before, after) {
             return Err(invalid(
@@ -193,13 +230,11 @@ impl Provisioner {
                 "The user was blocked outside the organization, so their username, email address and externalId cannot change",
             ));
         }
-        let username = Some(&after.username).filter(|name| name.contains('@') && **name != before.username);
-        let claims_email = after.email != before.email || (after.email_verified && !before.email_verified);
-        let email = after.email.as_ref().filter(|_| claims_email);
-        for (field, address) in [(user_attribute::EMAIL, email), (user_attribute::USERNAME, username)] {
-            if address.is_some_and(|address| !realm.organizations.owns_address(id, address)) {
-                return Err(invalid(field, format!("The {field} is not in a domain of the organization")));
-            }
+        if after.email != before.email || (after.email_verified && !before.email_verified) {
+            self.check_name(realm, user_attribute::EMAIL, after.email.as_deref())?;
+        }
+        if after.username != before.username {
+            self.check_name(realm, user_attribute::USERNAME, Some(&after.username))?;
         }
         if after.federated_identities().count() > before.federated_identities().count() {
             return Err(Error::Denied("an organization's token cannot link identity providers"));

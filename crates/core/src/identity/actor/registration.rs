@@ -55,7 +55,7 @@ impl Actor {
             }
             Kind::Administrator(_) | Kind::System => Ok(RegistrationCaller::Bearer),
             Kind::Provisioner(_) => Err(Error::Denied("a SCIM token cannot register clients")),
-            Kind::User(_) => Err(Error::Denied("self-service cannot register clients")),
+            Kind::User(_) | Kind::Customer(_) => Err(Error::Denied("self-service cannot register clients")),
         }
     }
 }

@@ -146,7 +146,7 @@ fn admin_expiration(realm: &Realm) -> Option<i64> {
 /// Deletes expired events and revisions.
 pub(crate) async fn prune(core: Core) -> Result<(), Error> {
     let now = core.now().await?;
-    let mut outcome = prune_revisions(&core, now).await;
+    let mut outcome = prune_history(&core, now).await;
     // Both `eventsExpiration` and `adminEventsExpiration`.
     for realm in core.list_realms_mentioning("ventsExpiration").await? {
         // A realm that fails in every round must not block the realms after it.
@@ -171,13 +171,15 @@ async fn prune_realm(core: &Core, realm: &Realm, now: UnixMs) -> Result<(), Erro
     Ok(())
 }
 
-/// The number of days for which a revision is kept.
+/// The number of days for which a revision or an organization's event is kept.
 pub const RETENTION_DAYS: i64 = 90;
 
-/// Deletes the expired revisions of all realms, including any that an earlier release left behind a deleted realm.
-async fn prune_revisions(core: &Core, now: UnixMs) -> Result<(), Error> {
+/// Deletes the expired revisions and organization events of all realms, including any that an earlier release left behind a deleted realm.
+async fn prune_history(core: &Core, now: UnixMs) -> Result<(), Error> {
     let retention = DurationMs::from_secs(RETENTION_DAYS * 24 * 3_600);
-    revisions::delete_before(&core.store, UnixMs(now.0.saturating_sub(retention.0))).await?;
+    let before = UnixMs(now.0.saturating_sub(retention.0));
+    revisions::delete_before(&core.store, before).await?;
+    keyraft_store::organization_events::delete_before(&core.store, before).await?;
     Ok(())
 }
 

@@ -28,8 +28,10 @@ pub enum EmailContent<'a> {
     VerifyEmail(EmailLink<'a>),
     /// A request to perform these required actions.
     ExecuteActions(EmailLink<'a>, &'a [String]),
-    /// An organization invitation's id.
+    /// An invitation to an organization.
     Invitation(EmailLink<'a>, &'a Organization),
+    /// A link that sets up an organization's single sign-on.
+    SetUpLink(EmailLink<'a>, &'a Organization),
     /// The email of a workflow's step.
     Workflow(&'a Notification<'a>),
     /// A test of SMTP settings.

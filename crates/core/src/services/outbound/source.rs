@@ -1,6 +1,6 @@
 //! Identifies the party that chose the destination of an outbound connection.
 
-use keyraft_model::{Client, client_attribute};
+use keyraft_model::{Client, IdentityProvider, client_attribute};
 
 /// The party that chose a URL or host. It determines which networks the connection may reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -15,7 +15,7 @@ pub enum UrlSource {
     Administrator,
     /// The holder of a client's registration access token (RFC 7591, RFC 7592).
     Registration,
-    /// A parameter of a request by anyone but an administrator.
+    /// A parameter of a request by anyone but an administrator, or a customer's setting.
     Request,
     /// A document from another server, such as an identity provider's discovery document.
     UpstreamMetadata,
@@ -35,6 +35,11 @@ impl UrlSource {
         } else {
             Self::Administrator
         }
+    }
+
+    /// The source of the URLs in an identity provider's settings.
+    pub fn of_provider(provider: &IdentityProvider) -> Self {
+        if provider.is_from_customer() { Self::Request } else { Self::Administrator }
     }
 
     /// The source of a `request_uri` that matches one of the client's `request.uris`.

@@ -6,11 +6,12 @@ use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::{Error, UserRecord};
 use keyraft_federation::identity::BrokeredIdentity;
-use keyraft_model::{Conflict, EventError, EventType, IdentityProvider, PageError, User};
+use keyraft_model::{Conflict, EventError, EventType, IdentityProvider, PageError, RefusalReason, User};
 use keyraft_realm::required_actions::BuiltInAction;
 
 use crate::{
     auth_context::AuthContext,
+    broker::failure,
     flow::{FlowFailure, first_login::NoAccount},
     view,
 };
@@ -37,7 +38,7 @@ impl AuthContext {
             Ok(user) => user.user.id.clone(),
             Err(page) => return Ok(self.with_cookies(*page)),
         };
-        if result.joins_organization {
+        if result.joins_organization || provider.is_from_customer() {
             self.core().add_brokered_member(&realm, &provider, &id, result.creates_user).await?;
         }
         self.user = self.core().user(&realm, &id).await?;
@@ -125,6 +126,15 @@ impl AuthContext {
 
     /// Returns the page for an answer that cannot be stored, such as one with a name that is too long.
     fn not_stored(&self, error: &Error) -> Response {
+        if let (Error::Invalid { rule, .. }, Some(login)) = (error, &self.brokered)
+            && RefusalReason::parse(rule) == Some(RefusalReason::OutsideOrganization)
+        {
+            return failure::outside_organization(
+                self,
+                &login.alias,
+                "the account has another address, or admin permissions",
+            );
+        }
         self.event(
             EventType::LoginError,
             Some(EventError::IdentityProviderError),

@@ -47,6 +47,13 @@ impl AuthContext {
         let mut values = proposed.clone();
         values.retain(|name, _| !is_cleared(name));
         values.extend(edited);
+        // Prevents account enumeration by a customer: the next page would say whether a typed name is taken.
+        if self.broker_provider().is_some_and(|provider| provider.is_from_customer())
+            && let Some(name) =
+                [USERNAME, EMAIL].into_iter().find(|name| values.get(*name) != proposed.get(*name))
+        {
+            return Err(vec![fault(name, "error-user-attribute-read-only")]);
+        }
         let email = values.get(EMAIL).and_then(|values| values.first()).map(String::as_str);
         if self.broker_provider().is_some_and(|provider| !fits_organization(realm, &provider, email)) {
             let message = if email.is_some() { "emailOutsideOrganization" } else { "missingEmailMessage" };

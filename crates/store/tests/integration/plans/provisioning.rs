@@ -26,7 +26,7 @@ async fn provision(db: &Db, realm: &RealmId, name: &str) {
         username: name.into(),
         email: Some(email.clone()),
         attributes: [("department".to_owned(), vec![name.to_owned()])].into_iter().collect(),
-        organizations: vec![Membership { id: "org".into(), managed: true }],
+        organizations: vec![Membership::new("org".into(), true)],
         ..User::default()
     };
     assert!(users::find_by_username(db, realm, name).await.expect("reads").is_none());

@@ -134,6 +134,7 @@ async fn populate(db: &Db, realm: &RealmId, runner: &mut TestRunner) -> Vec<Pers
             created_timestamp: number % 5,
             service_account_client: (number == 4).then(|| "client".into()),
             organizations: vec![Membership {
+                roles: Vec::new(),
                 id: format!("org{}", number % 2).into(),
                 managed: number % 3 > 0,
             }],

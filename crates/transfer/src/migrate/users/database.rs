@@ -147,7 +147,7 @@ fn with_references(cx: &MigrationContext<'_>, mut data: UserData, user: rows::Ke
     data.groups = user.groups.into_iter().collect();
     data.groups.retain(|id| realm.groups.find(id).is_some() || realm.organization_groups.find(id).is_some());
     data.user.organizations =
-        user.organizations.into_iter().map(|(id, managed)| Membership { id, managed }).collect();
+        user.organizations.into_iter().map(|(id, managed)| Membership::new(id, managed)).collect();
     let time = |ms| if ms == 0 { cx.now } else { UnixMs(ms) };
     for (client, consent) in user.consents.into_iter().filter(|(client, _)| cx.clients.contains_key(client)) {
         let scopes = consent

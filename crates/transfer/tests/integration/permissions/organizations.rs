@@ -3,9 +3,12 @@
 use keyraft_core::Error;
 use keyraft_management::{
     AdministrationExt as _,
-    organizations::{HomeProvider, InvitationInput, Invitations, LinkSettings, Members, Routing},
+    organizations::{
+        HomeProvider, InvitationInput, Invitations, LinkSettings, Members, ProviderSettings, Routing,
+        SetUpLinkInput,
+    },
 };
-use keyraft_model::{Conflict, Invitation, Organization};
+use keyraft_model::{Conflict, Invitation, Organization, organization::settings::SignInRules};
 use keyraft_realm::representation::organization::{MembershipType, OrganizationRepresentation};
 use serde_json::json;
 
@@ -67,6 +70,22 @@ async fn organization_operations_deny_unprivileged_actors() {
         write find_invitation(realm, &acme.id, &invitation.id);
         write list_invitations(realm, &acme.id, &Invitations::default(), 0, None);
         write delete_invitation(realm, invitation);
+        write set_member_roles(realm, &acme.id, &alice.user.id, &[]);
+        write set_organization_group_roles(realm, &acme.id, &group.id, &[]);
+        write claim_domain(realm, acme, "acme.test");
+        write withdraw_domain_claim(realm, acme, "acme.test");
+        write prove_domain(realm, acme, "acme.test");
+        write approve_domain(realm, acme, "acme.test");
+        write set_sign_in_rules(realm, acme, SignInRules::default());
+        write send_set_up_link(realm, acme, &SetUpLinkInput::default(), &Emails);
+        write revoke_set_up_link(realm, acme);
+        write save_customer_provider(realm, acme, &ProviderSettings::default());
+        write start_test_login(realm, acme);
+        write activate_customer_provider(realm, acme);
+        write remove_customer_provider(realm, acme);
+        read list_organization_events(realm, &acme.id, 0, 1);
+        read list_organization_scim_tokens(realm, &acme.id);
+        write revoke_organization_scim_token(realm, &acme.id, "id");
     }
 }
 

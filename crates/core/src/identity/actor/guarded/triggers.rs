@@ -63,7 +63,7 @@ impl Core {
         actor: Actor,
         realm: &RealmView,
     ) -> Result<Actor, Error> {
-        if realm.workflows.is_empty() || (!actor.is_provisioner() && actor.has_every_permission()) {
+        if realm.workflows.is_empty() || (!actor.is_external() && actor.has_every_permission()) {
             return Ok(actor);
         }
         let all = Box::pin(self.workflow_footprints(realm)).await?;

@@ -1,0 +1,122 @@
+//! Keyraft's additions below `organizations/{org-id}`: roles, domain claims, sign-in rules and the set-up link.
+
+use keyraft_core::identity::actor::AdminResource;
+use keyraft_management::{
+    AdministrationExt as _,
+    organizations::{SignInRulesInput, TxtRecord},
+};
+use keyraft_model::Organization;
+use keyraft_realm::{admin_roles::Permission, organization_roles};
+use serde_json::json;
+
+use super::{find_organization, members};
+use crate::{context::Context, emails::failed, error::Error, reply::Reply};
+
+/// Returns the organization in the path, if the caller may view it.
+fn viewed(cx: &Context) -> Result<&Organization, Error> {
+    let organization = find_organization(cx)?;
+    cx.actor.require(
+        &cx.realm,
+        Permission::ViewOrganizations,
+        AdminResource::Organization(&organization.id),
+    )?;
+    Ok(organization)
+}
+
+fn role_names(cx: &Context) -> Result<Vec<String>, Error> {
+    Ok(cx.list("t")?.iter().map(|name| name.as_str().unwrap_or_default().to_owned()).collect())
+}
+
+/// `GET members/{member-id}/roles`: the roles that were given directly, and those that are in effect.
+pub(crate) async fn member_roles(cx: Context) -> Result<Reply, Error> {
+    let id = &viewed(&cx)?.id;
+    let record = members::member(&cx).await?;
+    let direct = record.user.membership(id).map(|membership| &membership.roles);
+    Ok(Reply::Json(
+        json!({"direct": direct, "effective": organization_roles::of_member(&cx.realm, &record, id)}),
+    ))
+}
+
+/// `PUT members/{member-id}/roles`: the body lists the direct roles.
+pub(crate) async fn set_member_roles(cx: Context) -> Result<Reply, Error> {
+    let id = &find_organization(&cx)?.id;
+    cx.core
+        .admin()
+        .set_member_roles(&cx.actor, &cx.realm, id, &cx.parameter("member-id").into(), &role_names(&cx)?)
+        .await?;
+    Ok(Reply::NoContent)
+}
+
+/// `PUT groups/{group-id}/roles`.
+pub(crate) async fn set_group_roles(cx: Context) -> Result<Reply, Error> {
+    let id = &find_organization(&cx)?.id;
+    let group = &cx.parameter("group-id").into();
+    cx.core.admin().set_organization_group_roles(&cx.actor, &cx.realm, id, group, &role_names(&cx)?).await?;
+    Ok(Reply::NoContent)
+}
+
+/// `GET domain-claims`: each with the record that would prove it.
+pub(crate) async fn list_claims(cx: Context) -> Result<Reply, Error> {
+    let organization = viewed(&cx)?;
+    let claim = |name: &String| json!({"name": name, "record": TxtRecord::of(&cx.realm, organization, name)});
+    Ok(Reply::Json(organization.domain_claims().iter().map(claim).collect()))
+}
+
+/// `DELETE domain-claims/{name}`.
+pub(crate) async fn withdraw_claim(cx: Context) -> Result<Reply, Error> {
+    cx.core
+        .admin()
+        .withdraw_domain_claim(&cx.actor, &cx.realm, find_organization(&cx)?, cx.parameter("name"))
+        .await?;
+    Ok(Reply::NoContent)
+}
+
+/// `POST domain-claims/{name}/approve`.
+pub(crate) async fn approve_claim(cx: Context) -> Result<Reply, Error> {
+    cx.core
+        .admin()
+        .approve_domain(&cx.actor, &cx.realm, find_organization(&cx)?, cx.parameter("name"))
+        .await?;
+    Ok(Reply::NoContent)
+}
+
+/// `POST domain-claims/{name}/verify`.
+pub(crate) async fn verify_claim(cx: Context) -> Result<Reply, Error> {
+    cx.core.admin().prove_domain(&cx.actor, &cx.realm, find_organization(&cx)?, cx.parameter("name")).await?;
+    Ok(Reply::NoContent)
+}
+
+/// `GET sign-in-rules`.
+pub(crate) async fn read_rules(cx: Context) -> Result<Reply, Error> {
+    Ok(Reply::Json(json!(SignInRulesInput::from(viewed(&cx)?.sign_in_rules()))))
+}
+
+/// `PUT sign-in-rules`.
+pub(crate) async fn set_rules(cx: Context) -> Result<Reply, Error> {
+    let input: SignInRulesInput = cx.input()?;
+    cx.core.admin().set_sign_in_rules(&cx.actor, &cx.realm, find_organization(&cx)?, input.rules()).await?;
+    Ok(Reply::NoContent)
+}
+
+/// `GET set-up-link`: its recipient and expiry, but not the link.
+pub(crate) async fn read_link(cx: Context) -> Result<Reply, Error> {
+    let link = viewed(&cx)?.set_up_link().ok_or_else(Error::no_path)?;
+    Ok(Reply::Json(json!({"email": link.email, "expiresAt": link.expires})))
+}
+
+/// `POST set-up-link`.
+pub(crate) async fn send_link(cx: Context) -> Result<Reply, Error> {
+    let organization = find_organization(&cx)?;
+    let sent = cx
+        .core
+        .admin()
+        .send_set_up_link(&cx.actor, &cx.realm, organization, &cx.input()?, &cx.email())
+        .await?;
+    sent.map(|()| Reply::NoContent).map_err(|_| failed("Failed to send the set-up link".to_owned()))
+}
+
+/// `DELETE set-up-link`.
+pub(crate) async fn revoke_link(cx: Context) -> Result<Reply, Error> {
+    cx.core.admin().revoke_set_up_link(&cx.actor, &cx.realm, find_organization(&cx)?).await?;
+    Ok(Reply::NoContent)
+}

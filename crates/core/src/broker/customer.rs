@@ -1,0 +1,240 @@
+//! Confines an identity provider that a customer has set up to the ordinary users in their organization's domains.
+//!
+//! `docs/reference/organization-rules.md` lists the rules.
+
+use std::sync::Arc;
+
+use keyraft_federation::identity::BrokeredIdentity;
+use keyraft_model::{
+    IdentityProvider, ListKey, Organization, OrganizationId, RefusalReason, User,
+    organization::self_service::TestLogin, text,
+};
+use keyraft_realm::{representation::merge::invalid, user_profile::is_email};
+use keyraft_store::{identity_providers, users};
+use serde_json::Value;
+
+use crate::{Core, Error, RealmView, UserRecord};
+
+const GOOGLE: &str = "https://accounts.google.com";
+/// The start of the names of Entra ID's and AD FS's SAML attributes.
+const MICROSOFT_CLAIMS: &str = "http://schemas.xmlsoap.org/ws/2005/05/identity/claims/";
+/// The usual names of SAML attributes, in lower case. A customer cannot add mappers.
+const EMAIL: [&str; 3] = ["email", "emailaddress", "mail"];
+const FIRST_NAME: [&str; 3] = ["firstname", "givenname", "first_name"];
+const LAST_NAME: [&str; 4] = ["lastname", "surname", "sn", "last_name"];
+
+/// The reason why a customer's provider may not assert an identity. The customer sees it after a test login.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages document the variants")]
+pub enum Unconfined {
+    #[error("the provider sent no email address")]
+    NoAddress,
+    #[error("the address {0} is not in a verified domain of the organization")]
+    OutsideDomains(String),
+    #[error("the provider marks the address {0} as not verified")]
+    Unverified(String),
+    #[error("the Google account {0} does not belong to a Google Workspace")]
+    PrivateAccount(String),
+}
+
+/// Returns the organization of a customer's provider.
+pub fn owner<'a>(realm: &'a RealmView, provider: &IdentityProvider) -> Option<&'a Organization> {
+    realm.organizations.find(provider.organization_id.as_ref().filter(|_| provider.is_from_customer())?)
+}
+
+/// Returns the provider that an organization's administrators have activated.
+pub fn provider_of<'a>(
+    realm: &'a RealmView,
+    organization: &'a OrganizationId,
+) -> Option<&'a IdentityProvider> {
+    let mut linked = realm.identity_providers.with(ListKey::Organization, organization.as_str());
+    linked.find(|provider| {
+        provider.is_from_customer() && provider.organization_id.as_ref() == Some(organization)
+    })
+}
+
+/// Returns the alias that an organization's own provider has, or will have.
+pub fn alias_of(realm: &RealmView, organization: &OrganizationId) -> String {
+    provider_of(realm, organization)
+        .map_or_else(|| format!("org-{organization}"), |active| active.alias.clone())
+}
+
+/// Returns the alias of the disabled provider that holds a customer's new settings until they are activated.
+pub fn draft_alias(alias: &str) -> String {
+    format!("{alias}-draft")
+}
+
+/// Returns the settings that wait to replace those of the provider with this alias.
+pub fn draft_of(realm: &RealmView, alias: &str) -> Option<IdentityProvider> {
+    realm
+        .identity_provider(&draft_alias(alias))
+        .filter(|draft| draft.is_from_customer() && !draft.is_enabled())
+}
+
+/// Returns an identity with its address as its username, if an organization's own provider may assert it.
+pub fn confine_to(
+    realm: &RealmView,
+    organization: &OrganizationId,
+    identity: BrokeredIdentity,
+) -> Result<BrokeredIdentity, Unconfined> {
+    let sent = [identity.email.clone(), Some(identity.username.clone())];
+    let mut addresses = sent.into_iter().flatten().map(|sent| text::lower(sent.trim()));
+    // A second `@` in a quoted local part would let applications misread the domain.
+    let email = addresses
+        .find(|sent| is_email(sent) && sent.matches('@').count() == 1)
+        .ok_or(Unconfined::NoAddress)?;
+    let claim = |name| identity.claims.id_token.get(name).and_then(Value::as_str);
+    if !realm.organizations.owns_address(organization, &email) {
+        return Err(Unconfined::OutsideDomains(email));
+    }
+    if identity.email_verified == Some(false) {
+        return Err(Unconfined::Unverified(email));
+    }
+    if claim("iss") == Some(GOOGLE) && claim("hd").is_none() {
+        return Err(Unconfined::PrivateAccount(email));
+    }
+    Ok(BrokeredIdentity { username: email.clone(), email: Some(email), ..identity })
+}
+
+/// Like [`confine_to`], for the answer of any provider. That of an administrator's is returned as it is.
+pub fn confine(
+    realm: &RealmView,
+    provider: &IdentityProvider,
+    identity: BrokeredIdentity,
+) -> Result<BrokeredIdentity, Unconfined> {
+    if !provider.is_from_customer() {
+        return Ok(identity);
+    }
+    confine_to(realm, &provider.organization_id.clone().unwrap_or_default(), identity)
+}
+
+/// Fills the address and the names that a SAML identity lacks from the attributes with the usual names.
+pub(super) fn read_usual_attributes(identity: &mut BrokeredIdentity) {
+    identity.email = identity.email.take().or_else(|| attribute(identity, &EMAIL));
+    identity.first_name = identity.first_name.take().or_else(|| attribute(identity, &FIRST_NAME));
+    identity.last_name = identity.last_name.take().or_else(|| attribute(identity, &LAST_NAME));
+}
+
+fn attribute(identity: &BrokeredIdentity, names: &[&str]) -> Option<String> {
+    let is_listed = |name: &str| {
+        names.contains(&text::lower(name.strip_prefix(MICROSOFT_CLAIMS).unwrap_or(name)).as_str())
+    };
+    let mut all = identity.claims.saml.as_ref()?.attributes.iter();
+    let found =
+        all.find(|one| is_listed(&one.name) || one.friendly_name.as_deref().is_some_and(is_listed))?;
+    found.values.first().cloned()
+}
+
+/// Whether a provider may create a user like this, or give a user these names.
+fn covers(realm: &RealmView, provider: &IdentityProvider, user: &User) -> bool {
+    !provider.is_from_customer()
+        || owner(realm, provider)
+            .zip(user.email.as_deref())
+            .is_some_and(|(own, email)| realm.organizations.owns_address(&own.id, email))
+}
+
+/// Checks a user whom a provider creates or updates, after its mappers and the profile review.
+pub(super) fn check_user(
+    realm: &RealmView,
+    provider: &IdentityProvider,
+    before: Option<&User>,
+    after: &User,
+) -> Result<(), Error> {
+    let is_allowed = match before {
+        _ if !provider.is_from_customer() => true,
+        None => after.email.as_ref() == Some(&after.username),
+        Some(before) => before.username == after.username && before.email == after.email,
+    };
+    if is_allowed && covers(realm, provider, after) { Ok(()) } else { Err(outside()) }
+}
+
+fn outside() -> Error {
+    invalid("email", RefusalReason::OutsideOrganization.as_str())
+}
+
+impl Core {
+    /// Whether a provider may sign in a user. An administrator's provider may sign in anyone.
+    pub async fn is_in_reach_of(
+        &self,
+        realm: &RealmView,
+        provider: &IdentityProvider,
+        record: &UserRecord,
+    ) -> Result<bool, Error> {
+        Ok(!provider.is_from_customer()
+            || (covers(realm, provider, &record.user) && !self.is_beyond_customers(realm, record).await?))
+    }
+
+    /// Checks that a customer's provider links an identity only to the account with the same address.
+    pub(super) async fn check_link(
+        &self,
+        realm: &RealmView,
+        provider: &IdentityProvider,
+        identity: &BrokeredIdentity,
+        record: &UserRecord,
+    ) -> Result<(), Error> {
+        if identity.email == record.user.email && self.is_in_reach_of(realm, provider, record).await? {
+            Ok(())
+        } else {
+            Err(outside())
+        }
+    }
+
+    /// Links a [confined](confine) identity to the managed member who has its address, such as one that SCIM has created.
+    /// The organization controls that account already, so no flow asks for proof. Returns the member.
+    pub async fn link_managed_member(
+        &self,
+        realm: &RealmView,
+        provider: &IdentityProvider,
+        identity: &BrokeredIdentity,
+    ) -> Result<Option<Arc<UserRecord>>, Error> {
+        let Some((own, email)) = owner(realm, provider).zip(identity.email.as_deref()) else {
+            return Ok(None);
+        };
+        let Some(user) = users::find_by_email(&self.store, &realm.id, email).await?.map(|found| found.value)
+        else {
+            return Ok(None);
+        };
+        // A member who has typed a colleague's address must not receive that colleague's logins.
+        if user.membership(&own.id).is_none_or(|own| !own.managed)
+            || realm.duplicate_emails_allowed
+            || !self.is_mailbox_proof(realm, &user).await?
+        {
+            return Ok(None);
+        }
+        match Box::pin(self.link_brokered_user(realm, provider, identity, &user.id, false)).await {
+            Ok(_) => {}
+            Err(Error::Conflict { .. } | Error::Invalid { .. }) => return Ok(None),
+            Err(error) => return Err(error),
+        }
+        // The owner of the domain has vouched for the address, which keeps the account linkable to their next provider.
+        self.change_user(realm, &user.id, |user| user.email_verified |= user.email.as_deref() == Some(email))
+            .await?;
+        self.user(realm, &user.id).await
+    }
+
+    /// Stores the outcome of a test login, unless the settings or the test have been replaced, or it has one already.
+    pub async fn finish_test_login(
+        &self,
+        realm: &RealmView,
+        alias: &str,
+        test: &TestLogin,
+        outcome: &Result<String, String>,
+    ) -> Result<(), Error> {
+        let finished = &TestLogin { outcome: Some(outcome.clone()), ..test.clone() };
+        let draft = &draft_alias(alias);
+        let finish = |stored: &mut IdentityProvider| {
+            if stored.test_login().as_ref() == Some(test) {
+                stored.put_test_login(Some(finished));
+            }
+        };
+        self.write(async |tx| {
+            identity_providers::change::<Error>(&tx, &realm.id, draft, &|entries| {
+                entries.providers.edit(finish);
+                Ok(())
+            })
+            .await
+        })
+        .await
+        .map(drop)
+    }
+}

@@ -1,0 +1,185 @@
+//! Runs a customer's test login at a provider whose settings are not in use yet.
+//!
+//! It uses the endpoint of the provider's real logins, because that is the one which the customer registers. The answer is
+//! verified as any other, but only its outcome is stored: no session starts, and no user is created, linked or changed.
+
+use axum::{
+    extract::{Path, State},
+    response::Response,
+};
+use http::StatusCode;
+use keyraft_core::{
+    Error,
+    broker::{
+        customer,
+        saml::{SamlAnswer, SamlVerdict},
+        upstream::UpstreamConnection,
+    },
+};
+use keyraft_crypto::digest::sha256;
+use keyraft_federation::{
+    identity::BrokeredIdentity,
+    saml::{LoginParameters, ResponseExpectations, SamlProviderSettings, is_saml},
+    upstream::{AuthorizationExchange, AuthorizationRequest, Callback, UpstreamError},
+};
+use keyraft_model::{IdentityProvider, PageError, organization::self_service::TestLogin};
+use keyraft_web::{Fields, Locales, Messages, extract::query_value, page::redirect};
+use keyraft_wire::saml::{Error as SamlError, binding::ReceivedMessage};
+
+use super::{callback::Declined, pending::Pending, saml};
+use crate::{browser_request::BrowserRequest, login::Login, view};
+
+/// The maximum characters of a failure's reason that are stored.
+const MAX_REASON: usize = 500;
+
+/// A test login that awaits the provider's answer.
+pub(super) struct OpenTest {
+    /// The new settings, under the alias that they will have.
+    provider: IdentityProvider,
+    test: TestLogin,
+}
+
+/// `GET /broker/{alias}/test`: sends the browser to the provider.
+pub(crate) async fn start(
+    State(login): State<Login>,
+    Path((_, alias)): Path<(String, String)>,
+    req: BrowserRequest,
+) -> Response {
+    let Some(open) = OpenTest::find(&req, &alias, &req.query) else {
+        return view::error_at(&req, StatusCode::BAD_REQUEST, PageError::ExpiredActionTokenNoSession);
+    };
+    match Box::pin(open.depart(&login, &req)).await {
+        Ok(response) => response,
+        Err(reason) => open.finish(&login, &req, Err(reason)).await,
+    }
+}
+
+impl OpenTest {
+    /// Returns the test that a request's `state` or `RelayState` names.
+    pub(super) fn find(req: &BrowserRequest, alias: &str, fields: &Fields) -> Option<Self> {
+        let draft = customer::draft_of(&req.realm, alias)?;
+        let test =
+            draft.test_login().filter(|test| test.outcome.is_none() && req.origin.at < test.expires)?;
+        let state = fields.filled("state").or(fields.filled("RelayState"))?;
+        // The comparison's timing depends on the digests, which reveal nothing about the state.
+        let is_named = sha256(state.as_bytes()) == sha256(test.state.as_bytes());
+        is_named.then(|| Self { provider: IdentityProvider { alias: alias.to_owned(), ..draft }, test })
+    }
+
+    async fn depart(&self, login: &Login, req: &BrowserRequest) -> Result<Response, String> {
+        let pending = Pending::of_test(&self.test);
+        let endpoint = &saml::endpoint(req, &self.provider.alias, None);
+        let state = &self.test.state;
+        let t = &Messages::for_locale(&req.realm.settings, &Locales::read(&req.headers, &req.query));
+        if is_saml(&self.provider) {
+            let departure =
+                saml::request::Departure { realm: &req.realm, origin: &req.origin, t, now: req.origin.at };
+            let parameters = LoginParameters { endpoint, is_forced: false, hint: None };
+            return departure
+                .to_provider(&self.provider, &pending, state, parameters)
+                .map_err(|check| check.reason);
+        }
+        let exchange = AuthorizationExchange {
+            redirect_uri: endpoint,
+            nonce: &pending.nonce(),
+            code_verifier: &pending.code_verifier(),
+        };
+        let request = AuthorizationRequest { exchange, state, parameters: &[], locale: t.lang() };
+        let connection = UpstreamConnection::isolated(&login.services().core, &req.realm, &self.provider);
+        let url = async { connection.client()?.authorization_url(request).await };
+        Ok(redirect(StatusCode::SEE_OTHER, &url.await.map_err(|error: UpstreamError| error.to_string())?))
+    }
+
+    /// Verifies the provider's answer, and stores the outcome. `message` is the answer as a SAML message.
+    pub(super) async fn conclude(
+        &self,
+        login: &Login,
+        req: &BrowserRequest,
+        answer: &Fields,
+        message: Result<Option<ReceivedMessage>, SamlError>,
+    ) -> Response {
+        let identity = if is_saml(&self.provider) {
+            match Box::pin(self.verify_saml(login, req, answer, message)).await {
+                Ok(identity) => identity,
+                Err(error) => return view::unavailable_without_realm(&req.headers, req.origin.at, &error),
+            }
+        } else {
+            Box::pin(self.redeem(login, req, answer)).await
+        };
+        let confined = identity.and_then(|identity| {
+            customer::confine_to(&req.realm, &self.test.organization, identity)
+                .map_err(|cause| cause.to_string())
+        });
+        self.finish(login, req, confined.map(|identity| identity.username)).await
+    }
+
+    async fn redeem(
+        &self,
+        login: &Login,
+        req: &BrowserRequest,
+        answer: &Fields,
+    ) -> Result<BrokeredIdentity, String> {
+        if let Some(Declined { reason, description, .. }) = Declined::of(answer) {
+            return Err(format!("{reason} {description}").trim_end().to_owned());
+        }
+        let pending = Pending::of_test(&self.test);
+        let exchange = AuthorizationExchange {
+            redirect_uri: &saml::endpoint(req, &self.provider.alias, None),
+            nonce: &pending.nonce(),
+            code_verifier: &pending.code_verifier(),
+        };
+        let callback = Callback { exchange, parameters: &[], response: &answer.clone().into_pairs() };
+        let connection = UpstreamConnection::isolated(&login.services().core, &req.realm, &self.provider);
+        let identity = async { connection.client()?.redeem(callback).await };
+        identity.await.map_err(|error: UpstreamError| error.to_string())
+    }
+
+    async fn verify_saml(
+        &self,
+        login: &Login,
+        req: &BrowserRequest,
+        answer: &Fields,
+        message: Result<Option<ReceivedMessage>, SamlError>,
+    ) -> Result<Result<BrokeredIdentity, String>, Error> {
+        let (received, encoded) = match (message, answer.get("SAMLResponse")) {
+            (Ok(Some(received)), Some(encoded)) => (received, encoded),
+            (Err(error), _) => return Ok(Err(error.to_string())),
+            _ => return Ok(Err("the answer has no SAMLResponse".to_owned())),
+        };
+        let expected = ResponseExpectations {
+            entity_id: &SamlProviderSettings(&self.provider)
+                .entity_id(&req.origin.issuer(&req.realm.settings)),
+            endpoint: &saml::endpoint(req, &self.provider.alias, None),
+            request_id: Some(&Pending::of_test(&self.test).saml_request_id()),
+            now: req.origin.at,
+        };
+        let answer = SamlAnswer::Response(&received, encoded);
+        Ok(
+            match login
+                .services()
+                .core
+                .accept_saml_answer(&req.realm, &self.provider, answer, expected)
+                .await?
+            {
+                SamlVerdict::Accepted(identity) => Ok(*identity),
+                SamlVerdict::Declined(_, check) | SamlVerdict::Refused(check) => Err(check.reason),
+            },
+        )
+    }
+
+    /// Stores the outcome, and returns the browser to the page that shows it.
+    async fn finish(&self, login: &Login, req: &BrowserRequest, outcome: Result<String, String>) -> Response {
+        let outcome = outcome.map_err(|reason| {
+            reason.chars().filter(|letter| !letter.is_control()).take(MAX_REASON).collect()
+        });
+        let stored =
+            login.services().core.finish_test_login(&req.realm, &self.provider.alias, &self.test, &outcome);
+        if let Err(error) = stored.await {
+            return view::unavailable_without_realm(&req.headers, req.origin.at, &error);
+        }
+        let organization = req.realm.organizations.find(&self.test.organization);
+        let alias = query_value(organization.map_or("", |organization| &organization.alias));
+        let issuer = req.origin.issuer(&req.realm.settings);
+        redirect(StatusCode::SEE_OTHER, &format!("{issuer}/account/organization?org={alias}&view=sso#test"))
+    }
+}

@@ -1,0 +1,145 @@
+//! The checks that the operations share which both customers and the realm's administrators perform.
+
+use std::sync::Arc;
+
+use keyraft_core::{
+    Error, RealmView, UserRecord,
+    identity::{
+        actor::{Actor, AdminResource},
+        audit::Audit,
+        memberships::may_appoint,
+    },
+};
+use keyraft_model::{
+    EntityKind, OperationType, Organization, OrganizationId, ResourceType, UserId,
+    organization::self_service::{SelfServiceFault, SelfServicePart},
+};
+use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
+use keyraft_store::{layout::Layout, organizations};
+
+use crate::Administration;
+
+pub(super) fn refused(fault: SelfServiceFault, rule: impl Into<String>) -> Error {
+    invalid(fault.as_str(), rule)
+}
+
+/// Checks that the actor is a customer who may use `part`, or else has `permission` for the organization.
+pub(crate) fn require_customer_or(
+    actor: &Actor,
+    view: &RealmView,
+    id: &OrganizationId,
+    part: SelfServicePart,
+    permission: Permission,
+) -> Result<(), Error> {
+    if actor.may_use(view, id, part) {
+        Ok(())
+    } else {
+        actor.require(view, permission, AdminResource::Organization(id))
+    }
+}
+
+/// Checks that the actor is a customer who may use `part`.
+pub(super) fn require_customer(
+    actor: &Actor,
+    view: &RealmView,
+    id: &OrganizationId,
+    part: SelfServicePart,
+) -> Result<(), Error> {
+    if actor.may_use(view, id, part) {
+        Ok(())
+    } else {
+        Err(Error::Denied("the caller may not use this part of self-service"))
+    }
+}
+
+/// Checks that the actor may decide who administers an organization.
+pub(super) fn require_appointer(actor: &Actor, view: &RealmView, id: &OrganizationId) -> Result<(), Error> {
+    if may_appoint(view, id, actor) {
+        return Ok(());
+    }
+    Err(Error::Denied("the change decides who controls the organization's members, so it needs manage-users"))
+}
+
+/// Starts the admin event of a change below an organization.
+pub(super) fn audit(
+    actor: &Actor,
+    view: &RealmView,
+    operation: OperationType,
+    id: &OrganizationId,
+    subpath: &str,
+) -> Audit {
+    actor.audit(view, operation, ResourceType::Organization, format_args!("organizations/{id}/{subpath}"))
+}
+
+impl Administration<'_> {
+    /// Refuses while nodes of release 0.2.0 may run: they drop a member's roles, ignore sign-in rules and trust a customer's provider.
+    pub(crate) fn require_finalized(&self) -> Result<(), Error> {
+        if self.store.layout() >= Layout::V2 {
+            return Ok(());
+        }
+        let rule = "Organization roles, sign-in rules and self-service need a finalized upgrade: run keyraft db finalize";
+        Err(refused(SelfServiceFault::Locked, rule))
+    }
+
+    /// Like [`require_customer_or`], for a change. A customer's counts against their limit.
+    pub(crate) async fn require_change(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        id: &OrganizationId,
+        part: SelfServicePart,
+        permission: Permission,
+    ) -> Result<(), Error> {
+        require_customer_or(actor, view, id, part, permission)?;
+        if actor.is_customer() {
+            self.require_finalized()?;
+            self.admit_customer_change(view, id).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns a member whom the actor may change. To a customer, any other user does not exist.
+    pub(super) async fn member_to_change(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        id: &OrganizationId,
+        part: SelfServicePart,
+        user: &UserId,
+    ) -> Result<Arc<UserRecord>, Error> {
+        self.require_change(actor, view, id, part, Permission::ManageMembers).await?;
+        if !actor.is_customer() {
+            self.require_user(actor, view, Permission::ManageUsers, user).await?;
+        }
+        let found = self.user(view, user).await?;
+        found.filter(|record| record.user.membership(id).is_some()).ok_or(Error::NotFound(EntityKind::Member))
+    }
+
+    /// Reads, changes and writes an organization in one transaction.
+    pub(super) async fn change_organization(
+        &self,
+        audit: &Audit,
+        view: &RealmView,
+        id: &OrganizationId,
+        change: &(dyn Fn(&mut Organization) -> Result<(), Error> + Sync),
+    ) -> Result<(), Error> {
+        self.write_audited(audit, async |tx| change_in(&tx, view, id, change).await).await
+    }
+}
+
+/// Changes an organization as a transaction reads it.
+pub(super) async fn change_in(
+    tx: &keyraft_store::Tx,
+    view: &RealmView,
+    id: &OrganizationId,
+    change: &(dyn Fn(&mut Organization) -> Result<(), Error> + Sync),
+) -> Result<(), Error> {
+    let found =
+        organizations::find(tx, &view.id, id).await?.ok_or(Error::NotFound(EntityKind::Organization))?;
+    let mut changed = found.value.clone();
+    change(&mut changed)?;
+    if changed != found.value {
+        organizations::update(tx, &view.id, &changed, found.ver).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,292 @@
+//! Claims email domains for an organization, and turns a claim into a domain by a DNS record or an approval.
+
+use keyraft_core::{
+    Error, RealmView,
+    identity::actor::{Actor, AdminResource},
+};
+use keyraft_crypto::{digest::sha256, encoding::hex};
+use keyraft_model::{
+    Conflict, Domain, EntityKind, OperationType, Organization,
+    organization::{
+        event::OrganizationEventType,
+        self_service::{SelfServiceFault, SelfServicePart},
+    },
+};
+use keyraft_realm::admin_roles::Permission;
+use serde::Serialize;
+use url::Host;
+
+use super::{
+    access::{audit, refused},
+    check::is_domain,
+};
+use crate::Administration;
+
+/// The most domains and claims up to which an organization can claim another.
+const MAX_DOMAINS: usize = 50;
+/// The label below which the record lies, so that it does not compete with the domain's own TXT records (RFC 8552).
+const LABEL: &str = "_keyraft-challenge";
+/// The longest name that DNS can hold (RFC 1035, section 2.3.4).
+const MAX_DNS_NAME: usize = 253;
+const NO_CLAIM: Error = Error::NotFound(EntityKind::DomainClaim);
+
+/// The DNS record that proves a claim.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct TxtRecord {
+    /// Its fully qualified name.
+    pub name: String,
+    /// Its text.
+    pub value: String,
+}
+
+impl TxtRecord {
+    /// Returns the record for a domain. It is public once published, so it need only differ between organizations.
+    pub fn of(view: &RealmView, organization: &Organization, domain: &str) -> Self {
+        let digest = sha256(serde_json::json!([view.id, organization.id, domain]).to_string().as_bytes());
+        Self {
+            name: format!("{LABEL}.{domain}"),
+            value: format!("keyraft-domain-verification={}", hex(&digest[..16])),
+        }
+    }
+}
+
+/// Returns a domain in the form in which DNS and email carry it. A wildcard or an IP address cannot be proved.
+fn provable(name: &str) -> Option<String> {
+    let Ok(Host::Domain(name)) = Host::parse(name.trim().trim_end_matches('.')) else { return None };
+    let is_exact = name.contains('.') && !name.starts_with('*');
+    (is_exact && is_domain(&name) && LABEL.len() + name.len() < MAX_DNS_NAME).then_some(name)
+}
+
+/// Whether the actor's word is enough for a domain. One who manages only some organizations could name another's.
+fn may_approve(actor: &Actor, view: &RealmView) -> bool {
+    actor.may(view, Permission::ManageOrganizations, AdminResource::AllOrganizations)
+}
+
+/// Turns the domains that an update adds into claims, unless the actor may approve them.
+pub(super) fn hold_back_unapproved(
+    actor: &Actor,
+    view: &RealmView,
+    before: &Organization,
+    after: &mut Organization,
+) -> Result<(), Error> {
+    if may_approve(actor, view) {
+        return Ok(());
+    }
+    let mut claims = after.domain_claims().to_vec();
+    let mut kept = Vec::new();
+    for domain in std::mem::take(&mut after.domains) {
+        match before.domains.iter().find(|stored| stored.name.to_lowercase() == domain.name) {
+            Some(stored) => kept.push(Domain { verified: stored.verified, ..domain }),
+            None => claims.push(domain.name),
+        }
+    }
+    after.domains = kept;
+    after.set_domain_claims(claims);
+    if after.domain_claims().len() > before.domain_claims().len() { check_count(after) } else { Ok(()) }
+}
+
+fn check_count(organization: &Organization) -> Result<(), Error> {
+    if organization.domains.len() + organization.domain_claims().len() <= MAX_DOMAINS {
+        return Ok(());
+    }
+    Err(refused(
+        SelfServiceFault::LimitReached,
+        format!("An organization can claim at most {MAX_DOMAINS} domains"),
+    ))
+}
+
+fn taken() -> Error {
+    refused(SelfServiceFault::DomainTaken, "Another organization has this domain")
+}
+
+fn require_claim(organization: &Organization, name: &str) -> Result<(), Error> {
+    if organization.domain_claims().iter().any(|claim| claim == name) { Ok(()) } else { Err(NO_CLAIM) }
+}
+
+impl Administration<'_> {
+    async fn require_claimant(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &Organization,
+    ) -> Result<(), Error> {
+        self.require_change(
+            actor,
+            view,
+            &organization.id,
+            SelfServicePart::Domains,
+            Permission::ManageOrganizations,
+        )
+        .await
+    }
+
+    /// Claims a domain, and returns its name as it is stored. It makes no difference whether another organization has it.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Invalid`].
+    pub async fn claim_domain(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &Organization,
+        name: &str,
+    ) -> Result<String, Error> {
+        self.require_claimant(actor, view, organization).await?;
+        let name = provable(name).ok_or_else(|| {
+            refused(SelfServiceFault::InvalidDomain, "A domain has a name such as example.com")
+        })?;
+        let id = &organization.id;
+        let audit = audit(actor, view, OperationType::Create, id, &format!("domain-claims/{name}"))
+            .in_organization(actor, view, id, OrganizationEventType::DomainClaimed, &name);
+        self.change_organization(&audit, view, id, &|stored| {
+            stored.set_domain_claims([stored.domain_claims(), std::slice::from_ref(&name)].concat());
+            check_count(stored)
+        })
+        .await?;
+        Ok(name)
+    }
+
+    /// Removes a claim.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::NotFound`].
+    pub async fn withdraw_domain_claim(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &Organization,
+        name: &str,
+    ) -> Result<(), Error> {
+        self.require_claimant(actor, view, organization).await?;
+        let id = &organization.id;
+        let audit = audit(actor, view, OperationType::Delete, id, &format!("domain-claims/{name}"))
+            .in_organization(actor, view, id, OrganizationEventType::DomainWithdrawn, name);
+        self.change_organization(&audit, view, id, &|stored| {
+            require_claim(stored, name)?;
+            stored.set_domain_claims(
+                stored.domain_claims().iter().filter(|claim| *claim != name).cloned().collect(),
+            );
+            Ok(())
+        })
+        .await
+    }
+
+    /// Looks up the [`TxtRecord`] of a claim, and makes the claim a verified domain.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::NotFound`]; [`Error::Invalid`] without the record, or if another organization has the domain.
+    pub async fn prove_domain(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &Organization,
+        name: &str,
+    ) -> Result<(), Error> {
+        self.require_claimant(actor, view, organization).await?;
+        require_claim(organization, name)?;
+        if provable(name).as_deref() != Some(name) {
+            return Err(refused(
+                SelfServiceFault::InvalidDomain,
+                "This name cannot be proved, but only approved",
+            ));
+        }
+        let record = TxtRecord::of(view, organization, name);
+        let found = self.txt_records(&record.name).await.map_err(|error| {
+            tracing::warn!(error, name = record.name, "failed to look up the TXT record of a domain");
+            refused(SelfServiceFault::RecordNotFound, format!("The DNS lookup of {} failed", record.name))
+        })?;
+        if !found.iter().any(|text| text.trim() == record.value) {
+            return Err(refused(
+                SelfServiceFault::RecordNotFound,
+                format!("{} has no TXT record with this value", record.name),
+            ));
+        }
+        // Only the holder of the domain learns this. A disabled organization keeps its domains.
+        if view
+            .organizations
+            .with_domain_of(&format!("@{name}"))
+            .iter()
+            .any(|other| other.id != organization.id)
+        {
+            return Err(taken());
+        }
+        self.add_claimed_domain(actor, view, organization, name, "verify").await
+    }
+
+    /// Makes a claim a verified domain on the actor's word.
+    ///
+    /// # Errors
+    /// [`Error::Denied`] unless the actor manages all organizations; [`Error::NotFound`]; [`Error::Invalid`] if another
+    /// organization has the domain.
+    pub async fn approve_domain(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &Organization,
+        name: &str,
+    ) -> Result<(), Error> {
+        actor.require(
+            view,
+            Permission::ManageOrganizations,
+            AdminResource::Organization(&organization.id),
+        )?;
+        if !may_approve(actor, view) {
+            return Err(Error::Denied("approving a domain needs the permission to manage all organizations"));
+        }
+        require_claim(organization, name)?;
+        if !is_domain(name) || name.to_lowercase() != name {
+            return Err(refused(SelfServiceFault::InvalidDomain, format!("Invalid domain format: {name}")));
+        }
+        self.add_claimed_domain(actor, view, organization, name, "approve").await
+    }
+
+    async fn add_claimed_domain(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &Organization,
+        name: &str,
+        action: &str,
+    ) -> Result<(), Error> {
+        let id = &organization.id;
+        let audit = audit(actor, view, OperationType::Action, id, &format!("domain-claims/{name}/{action}"))
+            .in_organization(actor, view, id, OrganizationEventType::DomainVerified, name);
+        let add = |stored: &mut Organization| {
+            require_claim(stored, name)?;
+            stored.domains.push(Domain { name: name.to_owned(), verified: true });
+            stored.domains.sort_by(|a, b| a.name.cmp(&b.name));
+            stored.set_domain_claims(stored.domain_claims().to_vec());
+            Ok(())
+        };
+        match self.change_organization(&audit, view, id, &add).await {
+            Err(Error::Conflict { what: Conflict::Row, .. }) => Err(taken()),
+            other => other,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn domain_claim_takes_only_a_name_that_dns_can_prove() {
+        for (typed, stored) in [(" Acme.TEST. ", "acme.test"), ("bücher.test", "xn--bcher-kva.test")] {
+            assert_eq!(provable(typed).as_deref(), Some(stored));
+        }
+        let long = format!("{0}.{0}.{0}.{0}.test", "a".repeat(60));
+        for bad in [
+            "",
+            "test",
+            "*.acme.test",
+            "10.0.0.1",
+            "[::1]",
+            "a@acme.test",
+            "https://acme.test",
+            "a_b.test",
+            &long,
+        ] {
+            assert_eq!(provable(bad), None, "{bad}");
+        }
+    }
+}

@@ -1,0 +1,332 @@
+//! Saves, tests, activates and removes the identity provider that a customer sets up.
+//!
+//! New settings are stored as a second, disabled provider, so that the active one keeps working until they have passed a test login.
+
+mod settings;
+
+use keyraft_core::{
+    Error, RealmView,
+    broker::customer::{alias_of, draft_alias, draft_of, provider_of},
+    identity::{actor::Actor, audit::Audit},
+};
+use keyraft_crypto::random;
+use keyraft_model::{
+    DurationMs, IdentityProvider, OperationType, Organization, OrganizationId, ProviderEntries,
+    organization::{
+        event::OrganizationEventType,
+        self_service::{SelfServiceFault, SelfServicePart, TestLogin},
+        settings::SignInRules,
+    },
+    organization_links::{ANY, AutoMembership, DOMAIN, OrganizationLink},
+    setting::broker_config::{self, ORG_BROKER_REDIRECT_MODE_EMAIL_MATCHES as REDIRECT},
+};
+use keyraft_realm::{admin_roles::Permission, organization_index::routing_of};
+use keyraft_store::identity_providers;
+
+pub use self::settings::ProviderSettings;
+use super::access::{audit, change_in, refused, require_customer};
+use crate::{Administration, emails::issuer_of};
+
+/// The time within which the provider must answer a test login.
+const TEST_LIFESPAN: DurationMs = DurationMs::from_secs(30 * 60);
+
+/// The state of an organization's single sign-on, as its administrators may see it.
+#[derive(Clone, Debug)]
+pub struct SingleSignOn {
+    /// The URL to which the provider returns the browser, for OpenID Connect and for SAML.
+    pub redirect_uri: String,
+    /// The name of this server at a SAML provider.
+    pub entity_id: String,
+    /// The settings in use, without the secret.
+    pub active: Option<ProviderSettings>,
+    /// The settings that are not in use yet, without the secret.
+    pub draft: Option<ProviderSettings>,
+    /// The outcome of their latest test: the address that was signed in, or the reason for the failure.
+    pub test: Option<Result<String, String>>,
+}
+
+/// The URL below which a provider's endpoints lie.
+fn base_url(actor: &Actor, alias: &str) -> Result<String, Error> {
+    let alias: String = url::form_urlencoded::byte_serialize(alias.as_bytes()).collect();
+    Ok(format!("{}/broker/{alias}", issuer_of(actor)?))
+}
+
+/// Returns the `iss` or the entity ID, within which a provider's subjects are unique.
+fn issuer(provider: &IdentityProvider) -> &str {
+    provider
+        .config(broker_config::ISSUER.key)
+        .or(provider.config(broker_config::IDP_ENTITY_ID.key))
+        .unwrap_or_default()
+}
+
+fn locked() -> Error {
+    refused(SelfServiceFault::Locked, "The realm's administrator manages this organization's single sign-on")
+}
+
+/// Replaces the provider of an alias, unless the realm's administrator has given that alias to one of their own.
+fn put(entries: &mut ProviderEntries, provider: &IdentityProvider) -> Result<(), Error> {
+    if entries.providers.iter().any(|stored| !stored.is_from_customer()) {
+        return Err(locked());
+    }
+    entries.providers.remove(|_| true);
+    entries.providers.push(provider);
+    Ok(())
+}
+
+fn remove(entries: &mut ProviderEntries) {
+    if entries.providers.iter().all(IdentityProvider::is_from_customer) {
+        entries.providers.remove(|_| true);
+        entries.mappers.remove(|_| true);
+    }
+}
+
+/// Returns the provider that a tested draft becomes. The realm's administrator keeps what they have chosen for the active one.
+fn activated(
+    draft: &IdentityProvider,
+    active: Option<&IdentityProvider>,
+    alias: &str,
+    id: &OrganizationId,
+) -> IdentityProvider {
+    let mut config = draft.config.clone().unwrap_or_default();
+    config.extend([(DOMAIN.to_owned(), ANY.to_owned()), (REDIRECT.key.to_owned(), "true".to_owned())]);
+    let mut provider = IdentityProvider {
+        alias: alias.to_owned(),
+        provider_id: draft.provider_id.clone(),
+        enabled: Some(true),
+        link_only: None,
+        config: Some(config),
+        ..active.unwrap_or(draft).clone()
+    };
+    provider.put_test_login(None);
+    if active.is_none() {
+        provider.put_link(OrganizationLink {
+            organization: id.clone(),
+            membership: AutoMembership::Managed,
+            routes: Vec::new(),
+        });
+    }
+    // A login that is under way at another issuer must not end here.
+    if active.is_none_or(|active| issuer(active) != issuer(draft)) {
+        provider.internal_id = Some(random::uuid());
+    }
+    provider
+}
+
+impl Administration<'_> {
+    /// Checks that a customer may change their single sign-on, and returns the alias of their provider.
+    async fn require_own_provider(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &Organization,
+    ) -> Result<String, Error> {
+        let id = &organization.id;
+        require_customer(actor, view, id, SelfServicePart::SingleSignOn)?;
+        self.require_change(actor, view, id, SelfServicePart::SingleSignOn, Permission::ManageRealm).await?;
+        let alias = alias_of(view, id);
+        // Prevents a customer from replacing the realm's choice, or from enabling a provider that it has disabled or unlinked.
+        let is_overruled = routing_of(view, organization).iter().any(|routed| routed.alias != alias)
+            || view.identity_provider(&alias).is_some_and(|stored| {
+                !stored.is_enabled() || stored.link_only == Some(true) || provider_of(view, id).is_none()
+            });
+        if is_overruled { Err(locked()) } else { Ok(alias) }
+    }
+
+    /// Returns the state of a customer's single sign-on.
+    pub fn single_sign_on(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        id: &OrganizationId,
+    ) -> Result<SingleSignOn, Error> {
+        require_customer(actor, view, id, SelfServicePart::SingleSignOn)?;
+        let alias = alias_of(view, id);
+        let draft = draft_of(view, &alias);
+        let entity_id = base_url(actor, &alias)?;
+        Ok(SingleSignOn {
+            redirect_uri: format!("{entity_id}/endpoint"),
+            entity_id,
+            active: provider_of(view, id).map(ProviderSettings::of),
+            draft: draft.as_ref().map(ProviderSettings::of),
+            test: draft.and_then(|draft| draft.test_login()?.outcome),
+        })
+    }
+
+    /// Reads a provider's discovery document or metadata, and stores the settings for a test login.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Invalid`].
+    pub async fn save_customer_provider(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &Organization,
+        input: &ProviderSettings,
+    ) -> Result<(), Error> {
+        let id = &organization.id;
+        let alias = self.require_own_provider(actor, view, organization).await?;
+        let draft =
+            Box::pin(self.draft(view, organization, &draft_alias(&alias), &base_url(actor, &alias)?, input))
+                .await?;
+        let audit = audit(actor, view, OperationType::Update, id, "single-sign-on")
+            .verbatim(|| serde_json::json!(ProviderSettings::of(&draft)))
+            .in_organization(actor, view, id, OrganizationEventType::ProviderSaved, issuer(&draft));
+        self.change_provider_of(Some(id), &audit, view, &draft.alias, &|entries| put(entries, &draft)).await
+    }
+
+    /// Starts a test login with the saved settings, and returns the URL to open in a browser.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Invalid`] without saved settings or a domain.
+    pub async fn start_test_login(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &Organization,
+    ) -> Result<String, Error> {
+        let alias = self.require_own_provider(actor, view, organization).await?;
+        if draft_of(view, &alias).is_none() {
+            return Err(refused(SelfServiceFault::InvalidSettings, "Save the provider's settings first"));
+        }
+        if organization.domains.is_empty() {
+            return Err(refused(SelfServiceFault::NoDomain, "The organization has no verified domain"));
+        }
+        let test = TestLogin {
+            organization: organization.id.clone(),
+            state: random::base64url(32),
+            seed: random::bytes(),
+            expires: self.now().await?.plus(TEST_LIFESPAN),
+            outcome: None,
+        };
+        self.change_provider(&Audit::default(), view, &draft_alias(&alias), &|entries| {
+            entries.providers.edit(|stored| stored.put_test_login(Some(&test)));
+            Ok(())
+        })
+        .await?;
+        Ok(format!("{}/test?state={}", base_url(actor, &alias)?, test.state))
+    }
+
+    /// Puts the saved settings into use, and ends the set-up link.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Invalid`] unless their latest test login has passed.
+    pub async fn activate_customer_provider(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &Organization,
+    ) -> Result<(), Error> {
+        let id = &organization.id;
+        let alias = &self.require_own_provider(actor, view, organization).await?;
+        let untested = || refused(SelfServiceFault::Untested, "The settings have not passed a test login");
+        let has_passed = |draft: &IdentityProvider| {
+            draft.test_login().is_some_and(|test| matches!(test.outcome, Some(Ok(_))))
+        };
+        let draft = &draft_of(view, alias).filter(has_passed).ok_or_else(untested)?;
+        let active = provider_of(view, id);
+        let provider = &activated(draft, active, alias, id);
+        // Another issuer can give the same subject to another person.
+        let is_other_issuer = active.is_some_and(|active| issuer(active) != issuer(draft));
+        if is_other_issuer {
+            self.remove_federated_identities(view, alias).await?;
+        }
+        let audit = audit(actor, view, OperationType::Action, id, "single-sign-on/activate")
+            .verbatim(|| serde_json::json!(ProviderSettings::of(provider)))
+            .in_organization(actor, view, id, OrganizationEventType::ProviderActivated, issuer(provider));
+        self.write_audited(&audit, async |tx| {
+            change_in(&tx, view, id, &|stored| {
+                stored.put_set_up_link(None);
+                Ok(())
+            })
+            .await?;
+            identity_providers::change(&tx, &view.id, &draft.alias, &|entries| {
+                if !entries
+                    .providers
+                    .iter()
+                    .any(|stored| stored.internal_id == draft.internal_id && has_passed(stored))
+                {
+                    return Err(untested());
+                }
+                remove(entries);
+                Ok(())
+            })
+            .await?;
+            identity_providers::change(&tx, &view.id, alias, &|entries| {
+                if entries.providers.iter().any(|stored| !stored.is_enabled()) {
+                    Err(locked())
+                } else {
+                    put(entries, provider)
+                }
+            })
+            .await
+        })
+        .await?;
+        // Removes those that were added in the meantime.
+        if is_other_issuer { self.remove_federated_identities(view, alias).await } else { Ok(()) }
+    }
+
+    /// Deletes a customer's provider and their saved settings, and lifts the rule that requires it.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], also for a set-up link; [`Error::Invalid`] if it is required and the customer may not change the rules.
+    pub async fn remove_customer_provider(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &Organization,
+    ) -> Result<(), Error> {
+        let id = &organization.id;
+        let alias = &self.require_own_provider(actor, view, organization).await?;
+        if actor.is_set_up_link() {
+            return Err(Error::Denied("a set-up link cannot remove the provider"));
+        }
+        let rules = organization.sign_in_rules();
+        if rules.provider == Some(alias) {
+            if !actor.may_use(view, id, SelfServicePart::Rules) {
+                return Err(locked());
+            }
+            Box::pin(self.set_sign_in_rules(
+                actor,
+                view,
+                organization,
+                SignInRules { provider: None, ..rules },
+            ))
+            .await?;
+        }
+        let mut audit = audit(actor, view, OperationType::Delete, id, "single-sign-on");
+        if let Some(active) = provider_of(view, id) {
+            audit = audit.in_organization(
+                actor,
+                view,
+                id,
+                OrganizationEventType::ProviderRemoved,
+                issuer(active),
+            );
+        }
+        self.delete_customer_provider(&audit, view, id).await
+    }
+
+    /// Deletes an organization's own provider with its links, and any settings that wait to replace it.
+    pub(super) async fn delete_customer_provider(
+        &self,
+        audit: &Audit,
+        view: &RealmView,
+        id: &OrganizationId,
+    ) -> Result<(), Error> {
+        let alias = &alias_of(view, id);
+        let removal = &|entries: &mut ProviderEntries| {
+            remove(entries);
+            Ok(())
+        };
+        if provider_of(view, id).is_some() {
+            // As for any provider, no link may be left for a later one with the same alias.
+            self.remove_federated_identities(view, alias).await?;
+            self.change_provider(audit, view, alias, removal).await?;
+            self.remove_federated_identities(view, alias).await?;
+        }
+        if draft_of(view, alias).is_some() {
+            self.change_provider(audit, view, &draft_alias(alias), removal).await?;
+        }
+        Ok(())
+    }
+}

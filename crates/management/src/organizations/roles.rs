@@ -1,0 +1,121 @@
+//! Gives organization roles to members and to an organization's groups.
+
+use keyraft_core::{Error, RealmView, identity::actor::Actor};
+use keyraft_model::{
+    EntityKind, GroupId, OperationType, OrganizationId, ResourceType, UserId,
+    organization::{
+        event::OrganizationEventType::RolesChanged,
+        self_service::{SelfServiceFault, SelfServicePart},
+        settings::{ADMIN, BUILT_IN_ROLES, ROLES},
+    },
+};
+use keyraft_realm::{admin_roles::Permission, organization_index::of_group, organization_roles};
+use keyraft_store::{groups, users};
+use serde_json::json;
+
+use super::access::{refused, require_appointer};
+use crate::Administration;
+
+impl Administration<'_> {
+    /// Validates a change of roles, and returns the form to store.
+    pub(crate) fn check_organization_roles(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        id: &OrganizationId,
+        before: &[String],
+        after: &[String],
+    ) -> Result<Vec<String>, Error> {
+        // A role that the realm has dropped may stay, so that the holder can still be saved.
+        if before == after {
+            return Ok(after.to_vec());
+        }
+        if actor.is_customer() && !actor.may_use(view, id, SelfServicePart::Roles) {
+            return Err(Error::Denied("the realm does not let customers give roles"));
+        }
+        let after = organization_roles::checked(view, after)?;
+        let has = |names: &[String], role: &str| names.iter().any(|name| name == role);
+        if BUILT_IN_ROLES.iter().any(|role| has(before, role) != has(&after, role)) {
+            require_appointer(actor, view, id)?;
+        }
+        self.require_finalized()?;
+        Ok(after)
+    }
+
+    /// Replaces the roles that a member has directly.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::NotFound`] unless the user is a member; [`Error::Invalid`] for an unknown role, for a
+    /// customer's own `admin`, and for `admin` of a user whom another organization controls.
+    pub async fn set_member_roles(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        id: &OrganizationId,
+        user: &UserId,
+        roles: &[String],
+    ) -> Result<(), Error> {
+        let record = self.member_to_change(actor, view, id, SelfServicePart::Roles, user).await?;
+        let path = format!("organizations/{id}/members/{user}/roles");
+        let audit = actor
+            .audit(view, OperationType::Update, ResourceType::OrganizationMembership, path)
+            .verbatim(|| json!(roles))
+            .in_organization(actor, view, id, RolesChanged, &record.user.username);
+        self.write_audited(&audit, async |tx| {
+            let found = users::find(&tx, &view.id, user).await?.ok_or(Error::NotFound(EntityKind::Member))?;
+            let mut changed = found.value.clone();
+            let own = changed.organizations.iter_mut().find(|membership| membership.id == *id);
+            let own = own.ok_or(Error::NotFound(EntityKind::Member))?;
+            let [was_admin, is_admin] =
+                [&own.roles[..], roles].map(|names| names.iter().any(|name| name == ADMIN));
+            if was_admin && !is_admin && actor.is_customer_user(user) {
+                return Err(refused(
+                    SelfServiceFault::OwnAccess,
+                    "An administrator cannot give up their own role",
+                ));
+            }
+            if !was_admin && is_admin && organization_roles::is_controlled_elsewhere(view, &found.value, id) {
+                let rule = "Another organization controls this account, so it cannot administer this one";
+                return Err(refused(SelfServiceFault::Locked, rule));
+            }
+            own.roles = self.check_organization_roles(actor, view, id, &own.roles, roles)?;
+            users::update(&tx, &view.id, &found, &changed, !view.duplicate_emails_allowed).await?;
+            Ok(())
+        })
+        .await
+    }
+
+    /// Replaces the roles that one of an organization's groups gives its direct members.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::NotFound`] unless the group is the organization's; [`Error::Invalid`] for an unknown role.
+    pub async fn set_organization_group_roles(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        id: &OrganizationId,
+        group: &GroupId,
+        roles: &[String],
+    ) -> Result<(), Error> {
+        const NO_GROUP: Error = Error::NotFound(EntityKind::Group);
+        self.require_change(actor, view, id, SelfServicePart::Roles, Permission::ManageOrganizations).await?;
+        if of_group(view, group) != Some(id.as_str()) {
+            return Err(NO_GROUP);
+        }
+        let path = format!("organizations/{id}/groups/{group}/roles");
+        let audit = actor
+            .audit(view, OperationType::Update, ResourceType::OrganizationGroup, path)
+            .verbatim(|| json!(roles))
+            .in_organization(actor, view, id, RolesChanged, &view.organization_groups.path(group));
+        self.write_audited(&audit, async |tx| {
+            let mut found = groups::find(&tx, &view.id, group).await?.ok_or(NO_GROUP)?;
+            let before = organization_roles::of_organization_group(&found.value);
+            let roles = self.check_organization_roles(actor, view, id, before, roles)?;
+            found.value.attributes.shift_remove(ROLES);
+            found.value.attributes.extend((!roles.is_empty()).then(|| (ROLES.to_owned(), roles)));
+            groups::update(&tx, &view.id, &found.value, found.ver).await?;
+            Ok::<_, Error>(())
+        })
+        .await
+    }
+}

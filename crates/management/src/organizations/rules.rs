@@ -1,0 +1,158 @@
+//! Changes the rules that an organization sets for its members' logins.
+
+use keyraft_core::{Error, RealmView, UserRecord, broker::customer, identity::actor::Actor};
+use keyraft_model::{
+    OperationType, Organization,
+    organization::{
+        event::OrganizationEventType::RulesChanged,
+        self_service::{SelfServiceFault, SelfServicePart},
+        settings::{REQUIRED_PROVIDER, SignInRules},
+    },
+};
+use keyraft_realm::{
+    admin_roles::Permission,
+    representation::{input::Input, merge::invalid},
+};
+use serde::{Deserialize, Serialize};
+
+use super::access::{audit, refused, require_appointer};
+use crate::Administration;
+
+/// An organization's sign-in rules in the admin API. An absent one is off.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct SignInRulesInput {
+    /// The alias of the provider that members must use.
+    pub required_provider: Option<String>,
+    /// Whether every member needs a second factor.
+    pub require_second_factor: bool,
+}
+
+impl Input for SignInRulesInput {
+    const CLASS: &'static str = "OrganizationSignInRulesRepresentation";
+}
+
+impl From<SignInRules<'_>> for SignInRulesInput {
+    fn from(rules: SignInRules<'_>) -> Self {
+        Self {
+            required_provider: rules.provider.map(str::to_owned),
+            require_second_factor: rules.second_factor,
+        }
+    }
+}
+
+impl SignInRulesInput {
+    /// Returns the rules that it states.
+    pub fn rules(&self) -> SignInRules<'_> {
+        let provider = self.required_provider.as_deref().map(str::trim).filter(|alias| !alias.is_empty());
+        SignInRules { provider, second_factor: self.require_second_factor }
+    }
+}
+
+/// Prevents locking out a more privileged user, or lifting their second factor, by changing their membership.
+pub(super) fn require_control_of_member(
+    actor: &Actor,
+    view: &RealmView,
+    organization: &Organization,
+    record: &UserRecord,
+) -> Result<(), Error> {
+    if organization.sign_in_rules() == SignInRules::default() || actor.has(Permission::ManageRealm) {
+        return Ok(());
+    }
+    actor.require_permissions_of_user(view, record)
+}
+
+/// Refuses to take a provider from an organization that requires it, which would lock its members out.
+pub(crate) fn require_unneeded<'a>(
+    mut organizations: impl Iterator<Item = &'a Organization>,
+    alias: &str,
+) -> Result<(), Error> {
+    organizations.find(|own| own.sign_in_rules().provider == Some(alias)).map_or(Ok(()), |own| {
+        Err(invalid(
+            "alias",
+            format!("The organization {} requires this provider: change its sign-in rules first", own.name),
+        ))
+    })
+}
+
+impl Administration<'_> {
+    /// Checks the change of an organization's rules, if there is one.
+    pub(super) async fn check_rules(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        before: &Organization,
+        after: &Organization,
+    ) -> Result<(), Error> {
+        let id = &after.id;
+        let [old, new] = [before, after].map(Organization::sign_in_rules);
+        if old == new {
+            return Ok(());
+        }
+        self.require_finalized()?;
+        let own = customer::provider_of(view, id);
+        let is_own =
+            |alias: Option<&str>| alias.is_none_or(|alias| own.is_some_and(|own| own.alias == alias));
+        if actor.is_customer() {
+            if old.provider != new.provider && !is_own(old.provider) {
+                return Err(refused(
+                    SelfServiceFault::Locked,
+                    "The realm's administrator has chosen the required provider",
+                ));
+            }
+            if old.provider != new.provider && !is_own(new.provider) {
+                return Err(refused(
+                    SelfServiceFault::NoProvider,
+                    "The organization has no provider of its own",
+                ));
+            }
+            return Ok(());
+        }
+        require_appointer(actor, view, id)?;
+        if let Some(alias) = new.provider.filter(|_| old.provider != new.provider)
+            && view
+                .identity_provider(alias)
+                .is_none_or(|provider| provider.is_from_customer() && !is_own(Some(alias)))
+        {
+            return Err(invalid(
+                REQUIRED_PROVIDER,
+                format!("The organization cannot use an identity provider {alias}"),
+            ));
+        }
+        self.require_control_of(actor, view, &|record| record.user.membership(id).is_some()).await
+    }
+
+    /// Replaces an organization's sign-in rules. They apply to existing sessions too.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], also if a member has permissions that the realm's administrator lacks; [`Error::Invalid`] for a
+    /// provider that the actor may not require or release.
+    pub async fn set_sign_in_rules(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &Organization,
+        rules: SignInRules<'_>,
+    ) -> Result<(), Error> {
+        let id = &organization.id;
+        self.require_change(actor, view, id, SelfServicePart::Rules, Permission::ManageOrganizations).await?;
+        let mut changed = organization.clone();
+        changed.set_sign_in_rules(rules);
+        Box::pin(self.check_rules(actor, view, organization, &changed)).await?;
+        let audit = audit(actor, view, OperationType::Update, id, "sign-in-rules")
+            .input(&SignInRulesInput::from(rules))
+            .in_organization(actor, view, id, RulesChanged, "");
+        self.change_organization(&audit, view, id, &|stored| {
+            // The checks were made against the rules as they were read.
+            if stored.sign_in_rules() != organization.sign_in_rules() {
+                return Err(Error::Conflict {
+                    what: keyraft_model::Conflict::Row,
+                    name: stored.name.clone(),
+                });
+            }
+            stored.set_sign_in_rules(rules);
+            Ok(())
+        })
+        .await
+    }
+}

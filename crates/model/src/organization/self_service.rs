@@ -1,0 +1,123 @@
+//! The parts of an organization that a realm lets its customers manage, and the state that their set-up keeps.
+
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::Organization;
+use crate::{
+    HasSettings as _, IdentityProvider, OrganizationId, Realm, Setting, UnixMs, names::named_enum,
+    realm_attribute as key, setting::broker_config,
+};
+
+named_enum! {
+    /// A part of self-service. Each is off until the realm switches it on.
+    SelfServicePart {
+        Members = "members",
+        Invitations = "invitations",
+        Roles = "roles",
+        Domains = "domains",
+        SingleSignOn = "sso",
+        Rules = "rules",
+        Scim = "scim",
+        Events = "events",
+    }
+}
+
+impl SelfServicePart {
+    /// The realm's switch for it.
+    pub const fn setting(self) -> Setting<bool> {
+        match self {
+            Self::Members => key::SELF_SERVICE_MEMBERS,
+            Self::Invitations => key::SELF_SERVICE_INVITATIONS,
+            Self::Roles => key::SELF_SERVICE_ROLES,
+            Self::Domains => key::SELF_SERVICE_DOMAINS,
+            Self::SingleSignOn => key::SELF_SERVICE_SSO,
+            Self::Rules => key::SELF_SERVICE_RULES,
+            Self::Scim => key::SELF_SERVICE_SCIM,
+            Self::Events => key::SELF_SERVICE_EVENTS,
+        }
+    }
+
+    /// Whether a realm has switched it on.
+    pub fn is_on(self, realm: &Realm) -> bool {
+        realm.setting(self.setting())
+    }
+}
+
+named_enum! {
+    /// The reason why a customer's request is refused. Its name is the field of the error, and the code in the REST API.
+    SelfServiceFault {
+        InvalidDomain = "invalid_domain",
+        RecordNotFound = "record_not_found",
+        DomainTaken = "domain_taken",
+        NoDomain = "no_domain",
+        InvalidSettings = "invalid_settings",
+        Untested = "untested",
+        NoProvider = "no_provider",
+        LimitReached = "limit_reached",
+        OwnAccess = "own_access",
+        Locked = "locked",
+    }
+}
+
+const SET_UP_LINK: &str = "_setUpLink";
+const TEST_LOGIN: &str = "_testLogin";
+
+/// The stored state of a link that lets its holder set up single sign-on.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SetUpLink {
+    /// The SHA-256 digest of its key, in base64url.
+    pub digest: String,
+    /// The address that it was sent to.
+    pub email: String,
+    /// The time from which it is refused.
+    pub expires: UnixMs,
+}
+
+impl Organization {
+    /// Returns its set-up link, expired or not.
+    pub fn set_up_link(&self) -> Option<SetUpLink> {
+        SetUpLink::deserialize(self.extra.get(SET_UP_LINK)?).ok()
+    }
+
+    /// Replaces or removes its set-up link.
+    pub fn put_set_up_link(&mut self, link: Option<&SetUpLink>) {
+        self.extra.shift_remove(SET_UP_LINK);
+        self.extra.extend(link.map(|link| (SET_UP_LINK.to_owned(), json!(link))));
+    }
+}
+
+/// A login at a provider that is not in use yet. It starts no session and changes no user.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TestLogin {
+    /// The organization whose domains the answer is checked against.
+    pub organization: OrganizationId,
+    /// The `state` or `RelayState` of the request.
+    pub state: String,
+    /// The source of the nonce, the PKCE code verifier and the `ID` of a SAML request.
+    pub seed: [u8; 32],
+    /// The time from which no answer is accepted.
+    pub expires: UnixMs,
+    /// The email address that the provider has signed in, or the reason for the failure; `None` until it answers.
+    pub outcome: Option<Result<String, String>>,
+}
+
+crate::redacted_debug!(TestLogin: organization, outcome);
+
+impl IdentityProvider {
+    /// Whether a customer has set it up, and so is not trusted beyond their organization's domains.
+    pub fn is_from_customer(&self) -> bool {
+        self.setting(broker_config::SET_UP_BY_CUSTOMER)
+    }
+
+    /// Returns its latest test login.
+    pub fn test_login(&self) -> Option<TestLogin> {
+        TestLogin::deserialize(self.extra.get(TEST_LOGIN)?).ok()
+    }
+
+    /// Replaces or removes its test login.
+    pub fn put_test_login(&mut self, test: Option<&TestLogin>) {
+        self.extra.shift_remove(TEST_LOGIN);
+        self.extra.extend(test.map(|test| (TEST_LOGIN.to_owned(), json!(test))));
+    }
+}
