@@ -117,7 +117,7 @@ pub(crate) async fn authenticate<'a>(
     );
     let user = match admitted.await.map_err(failed)? {
         Ok(user) => Arc::clone(&user),
-        Err(AdmissionRefusal::SecondFactor) => return Err(sign_in()),
+        Err(AdmissionRefusal::SecondFactor | AdmissionRefusal::RequiredProvider) => return Err(sign_in()),
         Err(refusal) => {
             let user_id = Some(identity.session.user.to_string());
             let cause =

@@ -49,6 +49,8 @@ async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error> {
         Place::Profile => Ok(profile::show(signed_in)),
         Place::Activity => activity::show(signed_in).await,
         Place::Data => data::show(signed_in).await,
+        // It has a handler of its own, because a set-up link opens it without a user.
+        Place::Organization => Ok(signed_in.redirect(None)),
     }
 }
 
@@ -66,7 +68,7 @@ async fn submit(signed_in: &SignedInUser<'_>, form: &Fields) -> Result<Response,
         Place::Applications => applications::revoke(signed_in, form).await,
         Place::Resources => resources::sharing::submit(signed_in, form).await,
         Place::Profile => profile::save(signed_in, form).await,
-        Place::Activity => Ok(signed_in.redirect(None)),
+        Place::Activity | Place::Organization => Ok(signed_in.redirect(None)),
         Place::Data => data::download(signed_in).await,
     }
 }

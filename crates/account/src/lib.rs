@@ -12,6 +12,7 @@ mod data;
 mod devices;
 mod dispatch;
 mod links;
+mod organization;
 mod outcome;
 mod pages;
 mod place;
@@ -63,6 +64,10 @@ pub fn router(oidc: Oidc) -> Router {
         .route("/realms/{realm}/account/devices", both(Place::Devices))
         .route("/realms/{realm}/account/revoke", submit(Place::Applications))
         .route("/realms/{realm}/account/share", submit(Place::Resources))
+        .route(
+            "/realms/{realm}/account/organization",
+            get(boxed(organization::serve)).post(boxed(organization::serve)),
+        )
         .route("/realms/{realm}/account/activity", show(Place::Activity))
         .route("/realms/{realm}/account/data", both(Place::Data))
         .route("/realms/{realm}/account/{*rest}", any(boxed(serve_below)))

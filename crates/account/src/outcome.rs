@@ -21,13 +21,15 @@ impl Outcome {
     pub(crate) const DEVICE_SIGNED_OUT: Self = Self("deviceSignedOut", Tone::Done);
     pub(crate) const OTHERS_SIGNED_OUT: Self = Self("othersSignedOut", Tone::Done);
     pub(crate) const ACCESS_REMOVED: Self = Self("accountAccessRemoved", Tone::Done);
+    pub(crate) const SAVED: Self = Self("orgSaved", Tone::Done);
     pub(crate) const UNCHANGED: Self = Self("accountUnchanged", Tone::Warning);
     pub(crate) const FAILED: Self = Self("accountActionFailed", Tone::Error);
     pub(crate) const OUT_OF_DATE: Self = Self("accountOutOfDate", Tone::Error);
     pub(crate) const LINK_IS_MANAGED: Self = Self("federatedIdentityBoundOrganization", Tone::Error);
     pub(crate) const LINK_IS_LAST: Self = Self("federatedIdentityRemovingLastProviderMessage", Tone::Error);
 
-    const ALL: [Self; 9] = [
+    const ALL: [Self; 10] = [
+        Self::SAVED,
         Self::UPDATED,
         Self::DEVICE_SIGNED_OUT,
         Self::OTHERS_SIGNED_OUT,

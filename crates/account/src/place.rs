@@ -1,6 +1,6 @@
 //! The account pages, with their paths and the roles that open them.
 
-use super::service::{READS_APPLICATIONS, READS_PROFILE, Roles};
+use super::service::{MANAGES, READS_APPLICATIONS, READS_PROFILE, Roles};
 
 /// An account page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -12,11 +12,12 @@ pub(crate) enum Place {
     Profile,
     Activity,
     Data,
+    Organization,
 }
 
 impl Place {
     /// The pages in the order of their tabs.
-    pub(crate) const ALL: [Self; 7] = [
+    pub(crate) const ALL: [Self; 8] = [
         Self::Security,
         Self::Devices,
         Self::Applications,
@@ -24,6 +25,7 @@ impl Place {
         Self::Profile,
         Self::Activity,
         Self::Data,
+        Self::Organization,
     ];
 
     /// Returns the page that replaces a path of Keycloak's account console, current or earlier.
@@ -56,6 +58,7 @@ impl Place {
             Self::Profile => "",
             Self::Activity => "/activity",
             Self::Data => "/data",
+            Self::Organization => "/organization",
         }
     }
 
@@ -69,10 +72,15 @@ impl Place {
             Self::Profile => "tabProfile",
             Self::Activity => "tabActivity",
             Self::Data => "tabData",
+            Self::Organization => "tabOrganization",
         }
     }
 
     pub(crate) fn roles(self) -> Roles {
-        if self == Self::Applications { READS_APPLICATIONS } else { READS_PROFILE }
+        match self {
+            Self::Applications => READS_APPLICATIONS,
+            Self::Organization => MANAGES,
+            _ => READS_PROFILE,
+        }
     }
 }

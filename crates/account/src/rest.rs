@@ -7,6 +7,7 @@
 mod applications;
 mod credentials;
 mod links;
+mod organization;
 mod profile;
 mod resources;
 mod sessions;
@@ -192,6 +193,7 @@ async fn route(cx: &ApiContext) -> Result<Reply, ApiError> {
         ("DELETE", ["linked-accounts", alias]) => links::remove(cx, alias).await,
         ("GET" | "HEAD", ["groups"]) => profile::groups(cx).await,
         ("GET" | "HEAD", ["organizations"]) => profile::organizations(cx),
+        (_, ["organizations", alias, below @ ..]) => Box::pin(organization::route(cx, alias, below)).await,
         ("GET" | "HEAD", ["supportedLocales"]) => Ok(profile::locales(cx)),
         (_, ["resources", below @ ..]) => Box::pin(resources::route(cx, below)).await,
         ("GET" | "HEAD" | "POST" | "PUT" | "DELETE", _) => Err(ApiError::not_found()),

@@ -7,6 +7,7 @@ pub(crate) mod activity;
 pub(crate) mod applications;
 pub(crate) mod credentials;
 mod links;
+pub(crate) mod organization;
 pub(crate) mod profile;
 mod resources;
 
@@ -39,6 +40,11 @@ pub(crate) const DELETES_ACCOUNT: Roles = &["delete-account"];
 /// The session kinds that count as signed in. Offline sessions are included, and last the longest.
 pub(crate) const ALL_KINDS: &[SessionKind] = &[SessionKind::Online, SessionKind::Offline];
 
+fn request_info(realm: &RealmView, origin: &RequestOrigin) -> RequestInfo {
+    let issuer = Some(origin.issuer(&realm.settings));
+    RequestInfo { ip: origin.client_ip.to_string(), issuer, ..RequestInfo::default() }
+}
+
 /// An authenticated user's access to their own account.
 pub(crate) struct Account {
     pub(crate) core: Core,
@@ -57,10 +63,7 @@ impl Account {
         user: Arc<UserRecord>,
         origin: &RequestOrigin,
     ) -> Self {
-        let ip = origin.client_ip.to_string();
-        let issuer = Some(origin.issuer(&realm.settings));
-        let request = RequestInfo { ip, issuer, ..RequestInfo::default() };
-        let actor = Actor::user(&realm.id, &user.user.id).with_request(request);
+        let actor = Actor::user(&realm.id, &user.user.id).with_request(request_info(&realm, origin));
         Self { core: core.clone(), realm, user, origin: origin.clone(), actor, roles: Vec::new() }
     }
 

@@ -159,7 +159,7 @@ impl SignedInUser<'_> {
         self.request.origin.realm_path(&self.account.realm.settings)
     }
 
-    fn bar(&self) -> NavBar {
+    pub(crate) fn bar(&self) -> NavBar {
         let t = &self.t;
         let account = &self.account;
         let tab = |place: Place| NavTab {
@@ -173,7 +173,12 @@ impl SignedInUser<'_> {
             current: false,
         });
         let is_shown = |place: &Place| {
-            account.may(place.roles()) && (*place != Place::Resources || account.has_sharing())
+            account.may(place.roles())
+                && match place {
+                    Place::Resources => account.has_sharing(),
+                    Place::Organization => !account.administered(Some(&self.identity.session)).is_empty(),
+                    _ => true,
+                }
         };
         NavBar {
             person: account.email().unwrap_or(&account.user.user.username).to_owned(),

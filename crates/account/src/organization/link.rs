@@ -1,0 +1,95 @@
+//! Recognizes the holder of a set-up link. Opening the link moves its key into a cookie, so that no later URL has it.
+
+use axum::response::Response;
+use http::StatusCode;
+use keyraft_core::{Core, identity::actor::CustomerAccess};
+use keyraft_crypto::digest::sha256_base64url;
+use keyraft_model::PageError;
+use keyraft_web::{
+    Cookie, CookieJar,
+    cookies::{CookieLifetime, SameSite},
+    extract::query_value,
+    page::redirect,
+    pages::ErrorCause,
+};
+
+use super::Visitor;
+use crate::{
+    authenticate::{PageRequest, unavailable},
+    outcome::Outcome,
+    pages::NavBar,
+    service::organization::Customer,
+    signed_in::{error_page, with_frame},
+};
+
+/// The cookie with a digest of the organization's alias, a dot and the key.
+pub(super) const COOKIE: Cookie =
+    Cookie { name: "keyraft-set-up", scripts: false, same_site: SameSite::Lax, keycloak: false };
+
+/// The length of a key, in characters.
+const KEY_LENGTH: usize = 43;
+
+/// Returns the visitor, if the request has a set-up link's key for the organization that it names. The error is the response to send.
+pub(super) async fn holder<'a>(
+    core: &Core,
+    request: &'a PageRequest,
+) -> Result<Option<Visitor<'a>>, Box<Response>> {
+    let failed = |error| Box::new(unavailable(request, &error));
+    let (Some(alias), Some(realm)) =
+        (request.query.filled("org"), core.realm(&request.realm).await.map_err(failed)?)
+    else {
+        return Ok(None);
+    };
+    let mut cookies = CookieJar::read(&request.headers, &request.origin, &realm.settings);
+    let prefix = format!("{}.", sha256_base64url(alias.as_bytes()));
+    let opened = request.query.get("key");
+    let Some(key) = opened.or_else(|| cookies.get(COOKIE)?.strip_prefix(&prefix)).map(str::to_owned) else {
+        return Ok(None);
+    };
+    let leaves = request.query.has("leave");
+    let customer =
+        match realm.organizations.find_by_alias(alias).filter(|_| !leaves && key.len() == KEY_LENGTH) {
+            Some(own) => Customer::verify(core, &realm, &request.origin, own, CustomerAccess::Link(&key))
+                .await
+                .map_err(failed)?,
+            None => None,
+        };
+    let pages = format!("{}/account/organization", request.origin.realm_path(&realm.settings));
+    let base = format!("{pages}?org={}", query_value(alias));
+    let mut response = match customer {
+        Some(customer) if opened.is_none() => {
+            let person = customer.organization.set_up_link().map(|link| link.email).unwrap_or_default();
+            let bar = NavBar { person, sign_out: format!("{base}&leave"), back: None, tabs: Vec::new() };
+            let t = with_frame(&realm, request, None, |frame| frame.t.clone());
+            let outcome = Outcome::take(&mut cookies);
+            let organizations = Vec::new();
+            return Ok(Some(Visitor {
+                request,
+                customer,
+                user: None,
+                t,
+                bar,
+                base,
+                organizations,
+                secret: key,
+                cookies,
+                outcome,
+            }));
+        }
+        Some(_) => {
+            cookies.set(COOKIE, &format!("{prefix}{key}"), CookieLifetime::Browser);
+            redirect(StatusCode::SEE_OTHER, &base)
+        }
+        None if leaves => {
+            cookies.clear(COOKIE);
+            redirect(StatusCode::SEE_OTHER, &pages)
+        }
+        None => {
+            cookies.clear(COOKIE);
+            let cause = ErrorCause::new(PageError::StaleInviteOrgLink.as_str(), "the set-up link has ended");
+            error_page(&realm, request, None, StatusCode::BAD_REQUEST, &cause)
+        }
+    };
+    cookies.apply(response.headers_mut());
+    Err(Box::new(response))
+}

@@ -1,0 +1,152 @@
+//! The template of the organization's pages, and the data of each.
+
+use askama::Template;
+use axum::response::{IntoResponse as _, Response};
+use keyraft_management::organizations::SingleSignOn;
+use keyraft_web::{Frame, Html, Messages, Notice, Page, csrf, headers::ContentPolicy};
+
+use super::{View, Visitor};
+use crate::{
+    pages::{Button, NavBar, NavTab, Status},
+    signed_in::with_frame,
+};
+
+/// A checkbox for an organization role.
+pub(super) struct RoleChoice {
+    pub(super) name: String,
+    pub(super) label: String,
+    pub(super) checked: bool,
+}
+
+/// A button that submits the form of its row.
+pub(super) struct Action {
+    /// The message key of its text.
+    pub(super) key: &'static str,
+    /// The value of the field `do`.
+    pub(super) value: &'static str,
+}
+
+/// A member, group, invitation, domain, token or event.
+#[derive(Default)]
+pub(super) struct Item {
+    /// The value of the field `id` of its form.
+    pub(super) id: String,
+    pub(super) name: String,
+    pub(super) facts: Vec<Html>,
+    pub(super) status: Option<Status>,
+    /// A question or an instruction below the name.
+    pub(super) note: Option<String>,
+    /// Values to copy, each with the message key of its label.
+    pub(super) values: Vec<(&'static str, String)>,
+    /// The roles, while they are edited.
+    pub(super) choices: Vec<RoleChoice>,
+    pub(super) actions: Vec<Action>,
+    pub(super) links: Vec<Button>,
+}
+
+/// The form that adds an item: one text field, and roles for an invitation.
+pub(super) struct Adding {
+    /// The message key of the field's label.
+    pub(super) label: &'static str,
+    /// The `type` of the field.
+    pub(super) kind: &'static str,
+    pub(super) value: String,
+    pub(super) choices: Vec<RoleChoice>,
+    pub(super) action: Action,
+}
+
+/// A page that lists items.
+#[derive(Default)]
+pub(super) struct List {
+    /// The message key of the first sentence.
+    pub(super) intro: Option<&'static str>,
+    /// Values to copy, each with the message key of its label.
+    pub(super) values: Vec<(&'static str, String)>,
+    /// The text of the search field, if there is one.
+    pub(super) search: Option<String>,
+    pub(super) items: Vec<Item>,
+    pub(super) previous: Option<String>,
+    pub(super) next: Option<String>,
+    pub(super) adding: Option<Adding>,
+}
+
+/// The page that sets up single sign-on.
+pub(super) struct SetUp {
+    pub(super) state: SingleSignOn,
+    /// The provider in use.
+    pub(super) active: Option<Item>,
+    pub(super) protocols: [NavTab; 2],
+    pub(super) is_saml: bool,
+    /// The name of each vendor, with its steps.
+    pub(super) guides: [(&'static str, Html); 3],
+    pub(super) url: String,
+    pub(super) client_id: String,
+    pub(super) metadata: String,
+}
+
+pub(super) enum Content {
+    List(List),
+    SetUp(Box<SetUp>),
+    Rules {
+        provider: bool,
+        second_factor: bool,
+    },
+    /// Only the notice.
+    Nothing,
+}
+
+#[derive(Template)]
+#[template(path = "account/organization.html")]
+struct OrganizationPage<'a> {
+    t: &'a Messages,
+    frame: &'a Frame<'a>,
+    bar: &'a NavBar,
+    notice: Option<Notice<'a>>,
+    name: &'a str,
+    alias: &'a str,
+    title: &'a str,
+    organizations: &'a [NavTab],
+    views: &'a [NavTab],
+    /// The URL that the forms post to.
+    action: &'a str,
+    token: &'a str,
+    content: &'a Content,
+}
+
+impl Visitor<'_> {
+    pub(super) fn render(&self, view: View, notice: Option<Notice<'_>>, content: &Content) -> Response {
+        let t = &self.t;
+        let tab = |(own, _, key): (View, _, &str)| NavTab {
+            text: t.get(key).into_owned(),
+            href: self.url(own),
+            current: own == view,
+        };
+        let views: Vec<_> = self.views().map(tab).collect();
+        let title = views.iter().find(|tab| tab.current).map_or("", |tab| &tab.text);
+        let organization = &self.customer.organization;
+        let page = with_frame(&self.customer.realm, self.request, self.user.as_deref(), |frame| {
+            let page = OrganizationPage {
+                t,
+                frame,
+                bar: &self.bar,
+                notice,
+                name: &organization.name,
+                alias: &organization.alias,
+                title,
+                organizations: &self.organizations,
+                views: if matches!(content, Content::Nothing) { &[] } else { &views },
+                action: &self.url(view),
+                token: &csrf::token(&self.secret),
+                content,
+            };
+            Page::built_in(&page, t)
+        });
+        // Browsers apply `form-action` to redirects: a test login leads to the provider, and so can a new rule.
+        let may_leave = matches!(view, View::SingleSignOn | View::Rules);
+        let mut response = page
+            .policy(if may_leave { ContentPolicy::Page } else { ContentPolicy::SameOriginForms })
+            .into_response();
+        self.cookies.apply(response.headers_mut());
+        response
+    }
+}

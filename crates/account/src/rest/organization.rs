@@ -1,0 +1,265 @@
+//! `/account/organizations/{alias}`: the operations of an organization's own administrator. Keycloak has none of them.
+
+use http::StatusCode;
+use keyraft_core::{Error, services::mail::MailError};
+use keyraft_management::organizations::{ProviderSettings, TxtRecord};
+use keyraft_model::{
+    Conflict, Invitation, ScimToken, User,
+    organization::self_service::{SelfServiceFault, SelfServicePart},
+};
+use keyraft_realm::organization_roles;
+use serde::{Deserialize, de::DeserializeOwned};
+use serde_json::{Value, json};
+
+use super::{ApiContext, ApiError, Reply};
+use crate::service::organization::Customer;
+
+/// The default and the largest size of a page.
+const MAX_PAGE: i64 = 100;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct NewInvitation {
+    email: String,
+    #[serde(default)]
+    roles: Vec<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct NewDomain {
+    name: String,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+struct Rules {
+    require_provider: bool,
+    require_second_factor: bool,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct NewToken {
+    name: String,
+    expiration: Option<i64>,
+}
+
+fn problem(status: StatusCode, code: &str, description: &str) -> ApiError {
+    ApiError::Body(status, json!({"error": code, "error_description": description}))
+}
+
+fn explained(error: ApiError) -> ApiError {
+    match error {
+        ApiError::Failure(Error::Invalid { field, rule }) => {
+            let code = SelfServiceFault::from_name(field.as_str())
+                .map_or("invalid_request", SelfServiceFault::as_str);
+            problem(StatusCode::BAD_REQUEST, code, &rule)
+        }
+        ApiError::Failure(Error::Conflict { what: Conflict::Row, .. }) => {
+            problem(StatusCode::CONFLICT, "conflict", "Another request has changed it: try again")
+        }
+        ApiError::Failure(Error::Conflict { .. }) => problem(
+            StatusCode::CONFLICT,
+            "conflict",
+            "The address is invited already, or belongs to a member",
+        ),
+        ApiError::Failure(Error::NotFound(_)) => ApiError::not_found(),
+        ApiError::Failure(Error::RateLimited) => problem(
+            StatusCode::TOO_MANY_REQUESTS,
+            "rate_limited",
+            "The organization has made too many requests",
+        ),
+        other => other,
+    }
+}
+
+fn body<T: DeserializeOwned>(cx: &ApiContext) -> Result<T, ApiError> {
+    serde_json::from_slice(&cx.request.body).map_err(|error| {
+        // The parser's message may quote the body.
+        let description: String = error.to_string().chars().take(200).collect();
+        problem(StatusCode::BAD_REQUEST, "invalid_request", &description)
+    })
+}
+
+/// Returns the parameters `first` and `max`.
+fn page(cx: &ApiContext) -> Result<(i64, i64), ApiError> {
+    let number = |name: &str, default: i64| match cx.request.query.filled(name).map(str::parse::<u32>) {
+        None => Ok(default),
+        Some(Ok(number)) => Ok(i64::from(number)),
+        Some(Err(_)) => Err(problem(
+            StatusCode::BAD_REQUEST,
+            "invalid_request",
+            &format!("{name} must be a whole number"),
+        )),
+    };
+    Ok((number("first", 0)?, number("max", MAX_PAGE)?.min(MAX_PAGE)))
+}
+
+fn mailed(sent: Result<(), MailError>) -> Result<Reply, ApiError> {
+    let failed = |_| problem(StatusCode::BAD_GATEWAY, "email_failed", "The invitation could not be sent");
+    sent.map(|()| Reply::NoContent).map_err(failed)
+}
+
+pub(super) async fn route(cx: &ApiContext, alias: &str, below: &[&str]) -> Result<Reply, ApiError> {
+    let customer = &cx.account.customer(cx.bearer.session.as_deref(), Some(alias)).await?;
+    let reply = match cx.request.method.as_str() {
+        "GET" | "HEAD" => Box::pin(read(cx, customer, below)).await.map(Reply::UncachedJson),
+        method => Box::pin(write(cx, customer, method, below)).await,
+    };
+    reply.map_err(explained)
+}
+
+async fn read(cx: &ApiContext, customer: &Customer, path: &[&str]) -> Result<Value, ApiError> {
+    let Customer { realm, organization, actor, .. } = customer;
+    let (first, max) = page(cx)?;
+    Ok(match path {
+        [] => {
+            let parts: Vec<_> = SelfServicePart::ALL
+                .iter()
+                .filter(|part| customer.may(**part))
+                .map(|part| part.as_str())
+                .collect();
+            let roles = organization_roles::defined(realm);
+            json!({"id": organization.id, "alias": organization.alias, "name": organization.name, "parts": parts, "roles": roles})
+        }
+        ["members"] => {
+            let search = cx.request.query.get("search").unwrap_or_default();
+            customer.members(search, first, max).await?.iter().map(|user| member(customer, user)).collect()
+        }
+        ["groups"] => {
+            let [first, max] = [first, max].map(|number| usize::try_from(number).unwrap_or_default());
+            let shown = customer.groups()?.into_iter().skip(first).take(max).map(|(path, group)| {
+                let roles = customer.defined_of(organization_roles::of_organization_group(group));
+                json!({"id": group.id, "path": path, "roles": roles})
+            });
+            shown.collect()
+        }
+        ["invitations"] => customer.invitations(first, max).await?.iter().map(invitation).collect(),
+        ["domains"] => {
+            let all = customer.domains()?.into_iter();
+            all.map(|one| json!({"name": one.name, "verified": one.record.is_none(), "record": one.record}))
+                .collect()
+        }
+        ["sso"] => {
+            let state = customer.admin().single_sign_on(actor, realm, &organization.id)?;
+            let test = state.test.map(|outcome| match outcome {
+                Ok(email) => json!({"passed": true, "email": email}),
+                Err(reason) => json!({"passed": false, "reason": reason}),
+            });
+            json!({
+                "redirectUri": state.redirect_uri, "entityId": state.entity_id,
+                "active": state.active, "draft": state.draft, "test": test,
+            })
+        }
+        ["rules"] => {
+            let rules = customer.rules()?;
+            json!({"requireProvider": rules.provider.is_some(), "requireSecondFactor": rules.second_factor})
+        }
+        ["scim-tokens"] => customer.tokens().await?.iter().map(token).collect(),
+        ["events"] => {
+            let events =
+                customer.admin().list_organization_events(actor, realm, &organization.id, first, max).await?;
+            let shown = events.iter().map(|one| json!({"time": one.time, "type": one.kind, "subject": one.subject, "author": one.author}));
+            shown.collect()
+        }
+        _ => return Err(ApiError::not_found()),
+    })
+}
+
+async fn write(cx: &ApiContext, customer: &Customer, method: &str, path: &[&str]) -> Result<Reply, ApiError> {
+    let Customer { realm, organization, actor, .. } = customer;
+    let admin = customer.admin();
+    let id = &organization.id;
+    let headers = &cx.request.headers;
+    match (method, path) {
+        ("DELETE", ["members", user]) => {
+            Box::pin(admin.leave_organization(actor, realm, organization, &(*user).into())).await?
+        }
+        ("PUT", ["members", user, "roles"]) => {
+            admin.set_member_roles(actor, realm, id, &(*user).into(), &body::<Vec<String>>(cx)?).await?;
+        }
+        ("PUT", ["groups", group, "roles"]) => {
+            admin
+                .set_organization_group_roles(actor, realm, id, &(*group).into(), &body::<Vec<String>>(cx)?)
+                .await?;
+        }
+        ("POST", ["invitations"]) => {
+            let NewInvitation { email, roles } = body(cx)?;
+            return mailed(customer.invite(headers, &email, roles).await?);
+        }
+        ("POST", ["invitations", invitation, "resend"]) => {
+            return mailed(customer.resend(headers, invitation).await?);
+        }
+        ("DELETE", ["invitations", invitation]) => customer.withdraw_invitation(invitation).await?,
+        ("POST", ["domains"]) => {
+            let name = admin.claim_domain(actor, realm, organization, &body::<NewDomain>(cx)?.name).await?;
+            let record = (!organization.has_domain(&name)).then(|| TxtRecord::of(realm, organization, &name));
+            return Ok(Reply::UncachedJson(
+                json!({"name": name, "verified": record.is_none(), "record": record}),
+            ));
+        }
+        ("POST", ["domains", name, "verify"]) => {
+            Box::pin(admin.prove_domain(actor, realm, organization, name)).await?
+        }
+        ("DELETE", ["domains", name]) => {
+            admin.withdraw_domain_claim(actor, realm, organization, name).await?
+        }
+        ("PUT", ["sso"]) => {
+            Box::pin(admin.save_customer_provider(
+                actor,
+                realm,
+                organization,
+                &body::<ProviderSettings>(cx)?,
+            ))
+            .await?;
+        }
+        ("POST", ["sso", "test"]) => {
+            return Ok(Reply::UncachedJson(
+                json!({"url": admin.start_test_login(actor, realm, organization).await?}),
+            ));
+        }
+        ("POST", ["sso", "activate"]) => {
+            Box::pin(admin.activate_customer_provider(actor, realm, organization)).await?
+        }
+        ("DELETE", ["sso"]) => Box::pin(admin.remove_customer_provider(actor, realm, organization)).await?,
+        ("PUT", ["rules"]) => {
+            let rules: Rules = body(cx)?;
+            customer.set_rules(rules.require_provider, rules.require_second_factor).await?;
+        }
+        ("POST", ["scim-tokens"]) => {
+            let NewToken { name, expiration } = body(cx)?;
+            let (stored, secret) = customer.create_token(&name, expiration).await?;
+            let mut shown = token(&stored);
+            shown["token"] = secret.expose().into();
+            shown["url"] = customer.scim_url().into();
+            return Ok(Reply::UncachedJson(shown));
+        }
+        ("DELETE", ["scim-tokens", token]) => {
+            admin.revoke_organization_scim_token(actor, realm, id, token).await?
+        }
+        _ => return Err(ApiError::not_found()),
+    }
+    Ok(Reply::NoContent)
+}
+
+fn member(customer: &Customer, user: &User) -> Value {
+    let membership = user.membership(&customer.organization.id).cloned().unwrap_or_default();
+    json!({
+        "id": user.id, "username": user.username, "email": user.email, "firstName": user.first_name,
+        "lastName": user.last_name, "enabled": user.enabled, "managed": membership.managed,
+        "roles": customer.defined_of(&membership.roles),
+    })
+}
+
+/// It has no names: an administrator's invitation has those of an existing account.
+fn invitation(stored: &Invitation) -> Value {
+    json!({"id": stored.id, "email": stored.email, "roles": stored.roles, "sentAt": stored.sent, "expiresAt": stored.expires})
+}
+
+fn token(stored: &ScimToken) -> Value {
+    json!({
+        "id": stored.id, "name": stored.name, "createdAt": stored.created_at, "expiresAt": stored.expires_at,
+        "lastUsedAt": stored.last_used_at,
+    })
+}

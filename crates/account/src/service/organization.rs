@@ -1,0 +1,253 @@
+//! A customer's access to the organization that they administer, shared by the pages and the REST API.
+//!
+//! The operations of `management` check every permission and write the events. Only reads of the loaded realm are checked here.
+
+use std::sync::Arc;
+
+use http::HeaderMap;
+use keyraft_cluster::session::UserSession;
+use keyraft_core::{
+    Core, Error, RealmView,
+    broker::customer,
+    identity::actor::{Actor, CustomerAccess},
+    services::mail::MailError,
+};
+use keyraft_crypto::Secret;
+use keyraft_management::{
+    Administration, AdministrationExt as _,
+    organizations::{InvitationInput, Invitations, Members, TxtRecord},
+    scim_tokens::ScimTokenInput,
+};
+use keyraft_model::{
+    Group, Invitation, Organization, ScimToken, User,
+    organization::{
+        self_service::{SelfServiceFault, SelfServicePart},
+        settings::SignInRules,
+    },
+};
+use keyraft_oidc::emails::EmailRequest;
+use keyraft_realm::{organization_index::groups_of, organization_roles, representation::merge::invalid};
+use keyraft_web::RequestOrigin;
+
+use super::{Account, MANAGES, request_info};
+
+/// The most characters of a search text.
+const MAX_SEARCH: usize = 255;
+
+/// A domain or a claim.
+pub(crate) struct DomainState<'a> {
+    pub(crate) name: &'a str,
+    /// The record that would prove a claim; `None` for a domain that is in use.
+    pub(crate) record: Option<TxtRecord>,
+}
+
+/// A verified customer with their organization.
+pub(crate) struct Customer {
+    pub(crate) core: Core,
+    pub(crate) realm: Arc<RealmView>,
+    pub(crate) organization: Organization,
+    pub(crate) actor: Actor,
+    origin: RequestOrigin,
+}
+
+/// Whether a part is of any use in a realm.
+fn is_available(realm: &RealmView, part: SelfServicePart) -> bool {
+    part.is_on(realm) && (part != SelfServicePart::Scim || realm.is_scim_api_enabled())
+}
+
+impl Account {
+    /// Returns the organizations that the user may administer in this session.
+    pub(crate) fn administered(&self, session: Option<&UserSession>) -> Vec<&Organization> {
+        // An impersonator must not leave a SCIM token or a provider behind.
+        let is_own = session.is_some_and(|session| session.notes.get("IMPERSONATOR_ID").is_none());
+        let has_parts = SelfServicePart::ALL.iter().any(|part| is_available(&self.realm, *part));
+        if is_own && has_parts && self.may(MANAGES) {
+            organization_roles::administered_by(&self.realm, &self.user)
+        } else {
+            Vec::new()
+        }
+    }
+
+    /// Returns the user's access to the organization with this alias, or without one to their first.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], whether or not such an organization exists.
+    pub(crate) async fn customer(
+        &self,
+        session: Option<&UserSession>,
+        alias: Option<&str>,
+    ) -> Result<Customer, Error> {
+        const DENIED: Error = Error::Denied("the user does not administer this organization");
+        let mut own = self.administered(session).into_iter();
+        let organization = own.find(|own| alias.is_none_or(|alias| own.alias == alias)).ok_or(DENIED)?;
+        let access = CustomerAccess::Member(&self.user);
+        Customer::verify(&self.core, &self.realm, &self.origin, organization, access).await?.ok_or(DENIED)
+    }
+}
+
+impl Customer {
+    /// Returns the customer, if `access` shows that they may administer the organization.
+    pub(crate) async fn verify(
+        core: &Core,
+        realm: &Arc<RealmView>,
+        origin: &RequestOrigin,
+        organization: &Organization,
+        access: CustomerAccess<'_>,
+    ) -> Result<Option<Self>, Error> {
+        Ok(Box::pin(core.customer(realm, organization, access)).await?.map(|actor| Self {
+            core: core.clone(),
+            realm: Arc::clone(realm),
+            organization: organization.clone(),
+            actor: actor.with_request(request_info(realm, origin)),
+            origin: origin.clone(),
+        }))
+    }
+
+    pub(crate) fn admin(&self) -> Administration<'_> {
+        self.core.admin()
+    }
+
+    pub(crate) fn may(&self, part: SelfServicePart) -> bool {
+        is_available(&self.realm, part) && self.actor.may_use(&self.realm, &self.organization.id, part)
+    }
+
+    fn require(&self, part: SelfServicePart) -> Result<(), Error> {
+        if self.may(part) {
+            Ok(())
+        } else {
+            Err(Error::Denied("the realm has not switched on this part of self-service"))
+        }
+    }
+
+    pub(crate) async fn members(&self, search: &str, first: i64, max: i64) -> Result<Vec<User>, Error> {
+        let search = search.trim().chars().filter(|letter| !letter.is_control()).take(MAX_SEARCH).collect();
+        let query = Members { search, ..Members::default() };
+        self.admin()
+            .list_organization_members(
+                &self.actor,
+                &self.realm,
+                &self.organization.id,
+                &query,
+                first,
+                Some(max),
+            )
+            .await
+    }
+
+    /// Returns the defined ones among the roles that a member or a group was given.
+    pub(crate) fn defined_of(&self, given: &[String]) -> Vec<&str> {
+        let mut roles = organization_roles::defined(&self.realm);
+        roles.retain(|role| given.iter().any(|name| name == role));
+        roles
+    }
+
+    /// Returns the organization's groups with their paths, by path.
+    pub(crate) fn groups(&self) -> Result<Vec<(String, &Group)>, Error> {
+        self.require(SelfServicePart::Roles)?;
+        let all = groups_of(&self.realm, &self.organization.id);
+        let mut all: Vec<_> =
+            all.map(|group| (self.realm.organization_groups.path(&group.id), group)).collect();
+        all.sort_by(|a, b| a.0.cmp(&b.0));
+        Ok(all)
+    }
+
+    pub(crate) async fn invitations(&self, first: i64, max: i64) -> Result<Vec<Invitation>, Error> {
+        let all = Invitations::default();
+        self.admin()
+            .list_invitations(&self.actor, &self.realm, &self.organization.id, &all, first, Some(max))
+            .await
+    }
+
+    fn mail<'a>(&'a self, headers: &'a HeaderMap) -> EmailRequest<'a> {
+        EmailRequest { realm: &self.realm, origin: &self.origin, headers }
+    }
+
+    pub(crate) async fn invite(
+        &self,
+        headers: &HeaderMap,
+        email: &str,
+        roles: Vec<String>,
+    ) -> Result<Result<(), MailError>, Error> {
+        let input = InvitationInput { email: Some(email.to_owned()), roles, ..InvitationInput::default() };
+        Box::pin(self.admin().invite(
+            &self.actor,
+            &self.realm,
+            &self.organization,
+            &input,
+            &self.mail(headers),
+        ))
+        .await
+    }
+
+    pub(crate) async fn resend(&self, headers: &HeaderMap, id: &str) -> Result<Result<(), MailError>, Error> {
+        let mail = self.mail(headers);
+        Box::pin(self.admin().resend_invitation(
+            &self.actor,
+            &self.realm,
+            &self.organization,
+            &id.into(),
+            &mail,
+        ))
+        .await
+    }
+
+    pub(crate) async fn withdraw_invitation(&self, id: &str) -> Result<(), Error> {
+        let invitation =
+            self.admin().find_invitation(&self.actor, &self.realm, &self.organization.id, &id.into()).await?;
+        self.admin().delete_invitation(&self.actor, &self.realm, &invitation).await
+    }
+
+    /// Returns the domains, and then the claims.
+    pub(crate) fn domains(&self) -> Result<Vec<DomainState<'_>>, Error> {
+        self.require(SelfServicePart::Domains)?;
+        let own =
+            self.organization.domains.iter().map(|domain| DomainState { name: &domain.name, record: None });
+        let claimed = self.organization.domain_claims().iter();
+        let record = |name| Some(TxtRecord::of(&self.realm, &self.organization, name));
+        Ok(own.chain(claimed.map(|name| DomainState { name, record: record(name) })).collect())
+    }
+
+    pub(crate) fn rules(&self) -> Result<SignInRules<'_>, Error> {
+        self.require(SelfServicePart::Rules)?;
+        Ok(self.organization.sign_in_rules())
+    }
+
+    /// Replaces the sign-in rules. The required provider stays, or else is the customer's own.
+    pub(crate) async fn set_rules(&self, requires_provider: bool, second_factor: bool) -> Result<(), Error> {
+        let own = customer::provider_of(&self.realm, &self.organization.id).filter(|own| own.is_enabled());
+        let provider = self.rules()?.provider.or(own.map(|own| own.alias.as_str()));
+        if requires_provider && provider.is_none() {
+            return Err(invalid(
+                SelfServiceFault::NoProvider.as_str(),
+                "The organization has no active provider of its own",
+            ));
+        }
+        let rules = SignInRules { provider: provider.filter(|_| requires_provider), second_factor };
+        Box::pin(self.admin().set_sign_in_rules(&self.actor, &self.realm, &self.organization, rules)).await
+    }
+
+    pub(crate) fn scim_url(&self) -> String {
+        format!("{}/scim/v2", self.origin.issuer(&self.realm.settings))
+    }
+
+    pub(crate) async fn tokens(&self) -> Result<Vec<ScimToken>, Error> {
+        self.admin().list_organization_scim_tokens(&self.actor, &self.realm, &self.organization.id).await
+    }
+
+    /// Issues a SCIM token. `expiration` is its lifespan in seconds.
+    pub(crate) async fn create_token(
+        &self,
+        name: &str,
+        expiration: Option<i64>,
+    ) -> Result<(ScimToken, Secret), Error> {
+        self.require(SelfServicePart::Scim)?;
+        let organization_id = Some(self.organization.id.clone());
+        let input = ScimTokenInput {
+            name: Some(name.to_owned()),
+            organization_id,
+            expiration,
+            ..ScimTokenInput::default()
+        };
+        self.admin().create_scim_token(&self.actor, &self.realm, &input).await
+    }
+}
