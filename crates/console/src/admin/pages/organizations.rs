@@ -5,9 +5,12 @@ mod invitations;
 mod link_rules;
 mod members;
 mod of_user;
+pub(super) mod roles;
 pub(super) mod routing;
+mod self_service;
 mod set_up;
 mod settings;
+mod sign_in_rules;
 
 use http::StatusCode;
 use keyraft_core::identity::actor::AdminResource;
@@ -35,6 +38,9 @@ pub(super) fn routes() -> Vec<Route> {
     routes.extend(invitations::routes());
     routes.extend(identity_providers::routes());
     routes.extend(of_user::routes());
+    routes.extend(roles::routes());
+    routes.extend(self_service::routes());
+    routes.push(sign_in_rules::route());
     routes.extend(groups::routes_of(&Kind {
         base: "organizations/{org-id}/groups",
         lookups: &["GET organizations/{org-id}/groups/group-by-path/{path*}"],
@@ -109,6 +115,8 @@ pub(super) fn frame(cx: &Context, organization: &Organization) -> Page {
             tab("Invitations", "invitations"),
             tab("Groups", "groups"),
             tab("Identity providers", "identity-providers"),
+            tab("Sign-in rules", "sign-in-rules"),
+            tab("Self-service", "self-service"),
             tab("History", "history"),
         ])
 }

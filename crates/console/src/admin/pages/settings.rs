@@ -9,6 +9,7 @@ mod events;
 mod general;
 mod localization;
 mod login;
+pub(super) mod organizations;
 mod security;
 mod sessions;
 mod texts;
@@ -56,6 +57,7 @@ pub(super) fn routes() -> Vec<Route> {
         Route::edit(admin_protections::PAGE, ViewRealm, ManageRealm, admin_protections::edit)
             .fresh()
             .api(API),
+        Route::edit(organizations::PAGE, ViewRealm, ManageRealm, organizations::edit).fresh().api(API),
         Route::edit("settings/localization", ViewRealm, ManageRealm, localization::edit).api(API),
         Route::edit("settings/events", ViewEvents, ManageEvents, events::edit)
             .fresh()
@@ -78,6 +80,7 @@ pub(super) fn index() -> Vec<(&'static str, Vec<Field>)> {
         ("settings/sessions", sessions::fields()),
         ("settings/security", security::fields()),
         (admin_protections::PAGE, admin_protections::fields()),
+        (organizations::PAGE, organizations::fields()),
         ("settings/localization", localization::fields()),
         ("settings/events", events::fields()),
     ];
@@ -104,6 +107,7 @@ pub(super) fn frame(cx: &Context, lede: impl Into<String>) -> Page {
             "More",
             [
                 tab("Admin protections", admin_protections::PAGE),
+                tab("Organizations", organizations::PAGE),
                 tab("User profile", "settings/user-profile"),
                 tab("Localization", "settings/localization"),
                 tab("Events", "settings/events"),

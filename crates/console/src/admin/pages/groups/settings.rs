@@ -54,7 +54,12 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     current["attributes"] = json!(group.attributes);
     let form = Form::edit(current).fields(fields());
     let uses = used_by::sentence(&cx, EntityNames::of_group(&cx.core.store, &cx.realm, group).await).await;
-    form.serve(&cx, tree.frame(group).with_all(uses), async |submission| {
+    let mut page = tree.frame(group).with_all(uses);
+    if let Some(organization) = tree.organization {
+        page =
+            page.action(crate::admin::pages::organizations::roles::link_of_group(&cx, organization, group));
+    }
+    form.serve(&cx, page, async |submission| {
         cx.core.admin().update_group(&cx.actor, &cx.realm, group, &submission.input()?).await?;
         Ok(cx.saved())
     })

@@ -8,7 +8,7 @@ use keyraft_management::{
 use keyraft_model::{Conflict, Invitation, Organization};
 use keyraft_oidc::emails::EmailRequest;
 
-use super::{find, frame, page_of, question};
+use super::{find, frame, page_of, question, roles};
 use crate::admin::{
     form::duration,
     pages::groups::members::{SEARCH, choices},
@@ -40,7 +40,7 @@ fn list_of(organization: &Organization) -> String {
     page_of(organization) + "/invitations"
 }
 
-fn emails(cx: &Context) -> EmailRequest<'_> {
+pub(super) fn emails(cx: &Context) -> EmailRequest<'_> {
     EmailRequest { realm: &cx.realm, origin: &cx.origin, headers: &cx.headers }
 }
 
@@ -52,8 +52,11 @@ async fn invitation(cx: &Context, organization: &Organization) -> Result<Invitat
 /// The admin API's call that sends an invitation. Its body is a URL-encoded form.
 fn api_call(organization: &Organization, operation: &str, body: &Value) -> ApiCall {
     let fields = body.as_object().into_iter().flatten();
-    let fields: Vec<_> =
-        fields.map(|(name, value)| path!("{}={}", name, value.as_str().unwrap_or_default())).collect();
+    let text = |value: &Value| {
+        value.as_str().map_or_else(|| strings(value).collect::<Vec<_>>().join(","), str::to_owned)
+    };
+    let fields = fields.filter(|(_, value)| value.as_array().is_none_or(|list| !list.is_empty()));
+    let fields: Vec<_> = fields.map(|(name, value)| path!("{}={}", name, text(value))).collect();
     ApiCall::new("POST", format!("{}/members/{operation}", page_of(organization)))
         .body("application/x-www-form-urlencoded", fields.join("&"))
 }
@@ -70,6 +73,15 @@ fn lifespan(cx: &Context) -> String {
     }
 }
 
+pub(super) fn not_sent(cx: &Context, reason: &MailError) -> Error {
+    // The reason can quote the realm's email settings.
+    if cx.has(Permission::ManageRealm) {
+        invalid("", format!("The email was not sent. Check the realm's email settings. {reason}"))
+    } else {
+        invalid("", "The email was not sent. The realm's email settings may be wrong.")
+    }
+}
+
 /// Returns to the list, or explains why no invitation was sent.
 fn sent(
     cx: &Context,
@@ -78,11 +90,7 @@ fn sent(
 ) -> Result<Reply, Error> {
     match result {
         Ok(Ok(())) => Ok(cx.done(&list_of(organization), "The invitation is sent.")),
-        // The reason can quote the realm's email settings.
-        Ok(Err(reason)) if cx.has(Permission::ManageRealm) => {
-            Err(invalid("", format!("The email was not sent. Check the realm's email settings. {reason}")))
-        }
-        Ok(Err(_)) => Err(invalid("", "The email was not sent. The realm's email settings may be wrong.")),
+        Ok(Err(reason)) => Err(not_sent(cx, &reason)),
         Err(Error::Conflict { what: Conflict::InvitedMember, .. }) => {
             Err(invalid("email", "The user with this email address is a member already."))
         }
@@ -140,6 +148,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
         let (state, word) =
             if invitation.is_expired(now) { (State::Care, "Expired") } else { (State::On, "Pending") };
         Row::new(Text::from(email) + Text::meta(names.join(" ")))
+            .cell(invitation.roles.join(", "))
             .cell(Text::state(state, word))
             .cell(Text::time(invitation.sent))
             .cell(Text::time(invitation.expires))
@@ -148,6 +157,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
     };
     let columns = [
         Column::new("Email address"),
+        Column::tertiary("Roles"),
         Column::new("State"),
         Column::tertiary("Sent"),
         Column::secondary("Expires"),
@@ -168,6 +178,7 @@ async fn invite(cx: Context) -> Result<Reply, Error> {
             Field::text("email", "Email address").required(),
             Field::text("firstName", "First name").hint("The names are used only if you give both."),
             Field::text("lastName", "Last name"),
+            roles::field(&cx),
         ])
         .api_calls(|body| vec![api_call(organization, "invite-user", body)])
         .cancel(cx.link("Cancel", &list_of(organization)));
@@ -179,6 +190,7 @@ async fn invite(cx: Context) -> Result<Reply, Error> {
             first_name: text("firstName"),
             last_name: text("lastName"),
             client_id: None,
+            roles: roles::chosen(&submission.body),
         };
         sent(
             &cx,

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use keyraft_core::UserRecord;
 use keyraft_management::{AdministrationExt as _, organizations::Members};
 use keyraft_model::{EntityKind, Organization, User};
-use keyraft_realm::{organization_index::of_group, representation::organization::MembershipType};
+use keyraft_realm::{
+    organization_index::of_group, organization_roles, representation::organization::MembershipType,
+};
 
 use super::{find, frame, page_of, question};
 use crate::admin::{
@@ -29,6 +31,7 @@ pub(super) fn routes() -> [Route; 5] {
             "GET organizations/{org-id}/members/{member-id}",
             "GET organizations/{org-id}/members/{member-id}/groups",
             "GET organizations/{org-id}/members/{member-id}/organizations",
+            "GET organizations/{org-id}/members/{member-id}/roles",
         ]),
         Route::action(
             "organizations/{org-id}/members/{member-id}/type",
@@ -113,7 +116,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
 }
 
 /// Returns the member in the path.
-async fn member(cx: &Context, organization: &Organization) -> Result<Arc<UserRecord>, Error> {
+pub(super) async fn member(cx: &Context, organization: &Organization) -> Result<Arc<UserRecord>, Error> {
     let record = cx.core.user(&cx.realm, &cx.parameter("member-id").into()).await?;
     let record = record.filter(|record| cx.may_view(record));
     let record = record.filter(|record| record.user.membership(&organization.id).is_some());
@@ -166,16 +169,23 @@ async fn show(cx: Context) -> Result<Page, Error> {
         .rows(rows)
         .empty("The member is in none of the organization's groups.");
     let organizations = count(cx.realm.organizations.of_user(user).len(), "organization", "organizations");
+    let roles = organization_roles::of_member(&cx.realm, &record, &organization.id);
     let facts = Facts::new()
         .with("User", cx.link(&user.username, &path!("users/{}", user.id)))
         .with("Name", full_name(&cx, user))
         .with("Email address", email(&cx, user))
+        .with("Organization roles", (!roles.is_empty()).then(|| roles.join(", ")))
         .with("Member of", cx.link(organizations, &path!("users/{}/organizations", user.id)));
     Ok(Page::new(&user.username, lede)
         .crumb(cx.link("Organizations", "organizations"))
         .crumb(cx.link(name, &list_of(organization)))
         .action(
             cx.link("Change membership…", &(list_of(organization) + &path!("/{}/type", user.id)))
+                .button()
+                .dialog(),
+        )
+        .action(
+            cx.link("Change roles…", &(list_of(organization) + &path!("/{}/roles", user.id)))
                 .button()
                 .dialog(),
         )

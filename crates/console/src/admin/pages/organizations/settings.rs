@@ -4,7 +4,7 @@ use keyraft_management::{
     AdministrationExt as _,
     organizations::{Members, representation},
 };
-use keyraft_model::Organization;
+use keyraft_model::{Organization, organization::settings::KEYS};
 use keyraft_realm::organization_index::{groups_of, identity_providers_of};
 
 use super::{find, frame, page_of, question};
@@ -52,7 +52,7 @@ fn with_fields<'a>(form: Form<'a>, stored: Option<&Organization>) -> Form<'a> {
     let domains: Vec<_> = domains.map(|domain| domain.name.as_str()).collect();
     let verified = (!domains.is_empty()).then(|| {
         Field::checkboxes(VERIFIED, "Verified domains", domains)
-            .hint("Mark the domains whose ownership you have checked. Keyraft does not check it.")
+            .hint("The mark is for your records: every domain in the list routes sign-ins.")
     });
     form.fields([
         Field::text("name", "Name").required(),
@@ -101,12 +101,22 @@ pub(super) async fn create(cx: Context) -> Result<Reply, Error> {
 pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     let organization = find(&cx)?;
     let mut current = representation(&cx.realm, organization, false);
+    // The settings among the attributes have pages of their own, and an update keeps them.
+    if let Some(attributes) = current["attributes"].as_object_mut() {
+        attributes.retain(|name, _| !KEYS.contains(&name.as_str()));
+    }
     let domains = &organization.domains;
     current[DOMAINS] = domains.iter().map(|domain| domain.name.as_str()).collect();
     current[VERIFIED] =
         domains.iter().filter(|domain| domain.verified).map(|domain| domain.name.as_str()).collect();
     let form = with_fields(Form::edit(current), Some(organization));
-    form.serve(&cx, frame(&cx, organization), async |submission| {
+    let claims = organization.domain_claims();
+    let waiting = (!claims.is_empty()).then(|| {
+        let text = count(claims.len(), "claimed domain routes", "claimed domains route")
+            + " nobody until a proof or an approval. ";
+        Notice::warning(Text::from(text) + cx.link("Show them", &super::self_service::tab_of(organization)))
+    });
+    form.serve(&cx, frame(&cx, organization).with_all(waiting), async |submission| {
         cx.core.admin().update_organization(&cx.actor, &cx.realm, organization, &submission.input()?).await?;
         Ok(cx.saved())
     })
@@ -155,7 +165,7 @@ pub(super) async fn delete(cx: Context) -> Result<Reply, Error> {
         .consequence(Text::strong(managed))
         .consequence(others)
         .consequence(count(groups_of(&cx.realm, id).count(), "group is", "groups are") + " deleted.")
-        .consequence(providers + " unlinked.")
+        .consequence(providers + " unlinked, except that one which the customer has set up is deleted.")
         .consequence("The links in its invitations stop working.")
         .cancel(cx.link("Keep it", &page_of(organization)));
     form.serve(&cx, question(&cx, organization, format!("Delete the organization {name}?")), async |_| {

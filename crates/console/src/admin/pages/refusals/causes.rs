@@ -199,7 +199,10 @@ const fn of_page(page: PageError) -> Cause {
         | P::NotMemberOfOrganization
         | P::SessionLimitExceeded
         | P::TermsAcceptanceRequired
+        | P::OrgInviteSignInFirst
         | P::UserProfileUnreadable => Cause::Unknown,
+        P::OrgProviderRequired => Cause::ProviderRequired,
+        P::EmailOutsideOrganization => Cause::OutsideOrganization,
     }
 }
 
@@ -226,6 +229,8 @@ const fn of_reason(reason: RefusalReason) -> Cause {
         R::LevelNotReached => Cause::LevelNotReached,
         R::SessionLimit => Cause::SessionLimit,
         R::NotMember => Cause::NotMember,
+        R::ProviderRequired => Cause::ProviderRequired,
+        R::OutsideOrganization => Cause::OutsideOrganization,
         R::OrganizationDisabled => Cause::OrganizationDisabled,
         R::FederationProviderDisabled
         | R::FederationProviderMissing

@@ -66,8 +66,10 @@ rate("smsPerNumber", "SMS per phone number", "10/1h"),
 rate("smsPerAddress", "SMS per IP address", "50/1h"),
 rate("smsPerRealm", "SMS in the realm", "500/1h"),
 rate("wrongSmsCodesPerUser", "Wrong SMS codes per user", "10/1h"),
+        rate("invitationsPerOrganization", "Invitations by one organization's administrators", "100/1h"),
+        rate("changesPerOrganization", "Changes by one organization's administrators", "500/1h"),
         field("exemptNetworks", "Exempt networks").hint(
-            "Only wrong codes and SMS are limited for them. Write CIDR ranges with commas between them, or none. \
+            "Only wrong codes, SMS and organizations are limited for them. Write CIDR ranges with commas between them, or none. \
              If it is empty, loopback is exempt.",
         ),
         field("sharedNetworks", "Shared networks").hint(

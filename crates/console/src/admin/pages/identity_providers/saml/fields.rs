@@ -93,6 +93,7 @@ fn users() -> Vec<Field> {
             .only_if(field(broker_config::PRINCIPAL_TYPE).key, &["ATTRIBUTE", "FRIENDLY_ATTRIBUTE"]),
         field(broker_config::CASE_SENSITIVE_ORIGINAL_USERNAME),
         field(broker_config::TRUST_USERNAME),
+        field(broker_config::SET_UP_BY_CUSTOMER),
         field(broker_config::SYNC_MODE),
         field(broker_config::SHOW_IN_ACCOUNT_CONSOLE).default("ALWAYS"),
     ]

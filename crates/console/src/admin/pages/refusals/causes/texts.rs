@@ -130,6 +130,16 @@ causes! {
         remedy: "End one of them, or raise the limit in the flow.",
         fix: fixes::USER_SESSIONS,
     }
+    ProviderRequired {
+        summary: "The user's organization requires its identity provider, and this sign-in did not pass through it.",
+        remedy: "If the provider is broken, send a set-up link, or lift the requirement in the organization's sign-in rules.",
+        fix: fixes::ORGANIZATIONS,
+    }
+    OutsideOrganization {
+        summary: "A customer's provider signs in only users without admin permissions, by a verified address in its organization's domains.",
+        remedy: "Approve the domain, or have the user sign in another way.",
+        fix: fixes::ORGANIZATIONS,
+    }
     NotMember {
         summary: "The user is not a member of the required organization.",
         remedy: "Add or invite them.",

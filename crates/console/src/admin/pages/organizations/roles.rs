@@ -1,0 +1,114 @@
+//! Gives organization roles to a member or to one of the organization's groups.
+
+use keyraft_management::AdministrationExt as _;
+use keyraft_model::{
+    EntityKind, Group, Organization,
+    organization::settings::{ADMIN, EMERGENCY_ACCESS},
+};
+use keyraft_realm::{organization_index::groups_of, organization_roles};
+
+use super::{find, members::member, page_of, question};
+use crate::admin::prelude::*;
+
+pub(super) const FIELD: &str = "roles";
+
+pub(super) fn routes() -> [Route; 2] {
+    [
+        Route::action(
+            "organizations/{org-id}/members/{member-id}/roles",
+            Permission::ManageMembers,
+            of_member,
+        )
+        .fresh()
+        .api(["PUT organizations/{org-id}/members/{member-id}/roles"]),
+        Route::action(
+            "organizations/{org-id}/groups/{group-id}/organization-roles",
+            Permission::ManageOrganizations,
+            of_group,
+        )
+        .fresh()
+        .api(["PUT organizations/{org-id}/groups/{group-id}/roles"]),
+    ]
+}
+
+/// The checkboxes for the roles that the realm defines.
+pub(super) fn field(cx: &Context) -> Field {
+    let choice = |name: &str| match name {
+        ADMIN => Choice::from(name).hint("Manages the organization, as far as self-service is on."),
+        EMERGENCY_ACCESS => {
+            Choice::from(name).hint("Signs in with a second factor instead of the required provider.")
+        }
+        _ => Choice::from(name),
+    };
+    Field::checkboxes(
+        FIELD,
+        "Organization roles",
+        organization_roles::defined(&cx.realm).into_iter().map(choice),
+    )
+}
+
+pub(super) fn chosen(body: &Value) -> Vec<String> {
+    strings(&body[FIELD]).map(str::to_owned).collect()
+}
+
+/// The button on the page of an organization's group.
+pub(in crate::admin::pages) fn link_of_group(
+    cx: &Context,
+    organization: &Organization,
+    group: &Group,
+) -> Link {
+    let path = path!("organizations/{}/groups/{}/organization-roles", organization.id, group.id);
+    cx.link("Organization roles…", &path).button().dialog()
+}
+
+/// The form for the holder with this path.
+fn form<'a>(cx: &Context, holder: &'a str, given: &[String]) -> Form<'a> {
+    Form::action("Save roles")
+        .initial(json!({FIELD: given}))
+        .field(field(cx))
+        .api_calls(move |body| {
+            vec![ApiCall::new("PUT", format!("{holder}/roles")).json(&chosen(body).into())]
+        })
+        .cancel(cx.link("Cancel", holder))
+}
+
+async fn of_member(cx: Context) -> Result<Reply, Error> {
+    let organization = find(&cx)?;
+    let record = member(&cx, organization).await?;
+    let user = &record.user;
+    let own = page_of(organization) + &path!("/members/{}", user.id);
+    let given = user.membership(&organization.id).map_or(&[][..], |membership| &membership.roles);
+    let page = question(
+        &cx,
+        organization,
+        format!("Choose the roles of {} in {}.", user.username, organization.name),
+    );
+    form(&cx, &own, given)
+        .serve(&cx, page, async |submission| {
+            cx.core
+                .admin()
+                .set_member_roles(&cx.actor, &cx.realm, &organization.id, &user.id, &chosen(&submission.body))
+                .await?;
+            Ok(cx.done(&own, "The roles are saved."))
+        })
+        .await
+}
+
+async fn of_group(cx: Context) -> Result<Reply, Error> {
+    let organization = find(&cx)?;
+    let id = &organization.id;
+    let group = groups_of(&cx.realm, id).find(|group| group.id.as_str() == cx.parameter("group-id"));
+    let group = group.ok_or(Error::NotFound(EntityKind::Group))?;
+    let own = page_of(organization) + &path!("/groups/{}", group.id);
+    let page =
+        question(&cx, organization, format!("Choose the roles of the direct members of {}.", group.name));
+    form(&cx, &own, organization_roles::of_organization_group(group))
+        .serve(&cx, page, async |submission| {
+            cx.core
+                .admin()
+                .set_organization_group_roles(&cx.actor, &cx.realm, id, &group.id, &chosen(&submission.body))
+                .await?;
+            Ok(cx.done(&own, "The roles are saved."))
+        })
+        .await
+}

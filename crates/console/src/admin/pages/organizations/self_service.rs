@@ -1,0 +1,187 @@
+//! The realm's side of an organization's self-service: its domain claims and its set-up link.
+
+use keyraft_management::{
+    AdministrationExt as _,
+    organizations::{SetUpLinkInput, TxtRecord},
+};
+use keyraft_model::{EntityKind, Organization};
+
+use super::{
+    find, frame,
+    invitations::{emails, not_sent},
+    page_of, question,
+};
+use crate::admin::{pages::settings::organizations as realm_settings, prelude::*};
+
+pub(super) fn routes() -> [Route; 6] {
+    use Permission::{ManageOrganizations, ViewOrganizations};
+    [
+        Route::page("organizations/{org-id}/self-service", ViewOrganizations, show)
+            .api(["GET organizations/{org-id}/domain-claims", "GET organizations/{org-id}/set-up-link"]),
+        Route::action(
+            "organizations/{org-id}/self-service/claims/{name}/approve",
+            ManageOrganizations,
+            approve,
+        )
+        .fresh()
+        .api(["POST organizations/{org-id}/domain-claims/{name}/approve"]),
+        Route::action(
+            "organizations/{org-id}/self-service/claims/{name}/verify",
+            ManageOrganizations,
+            verify,
+        )
+        .fresh()
+        .api(["POST organizations/{org-id}/domain-claims/{name}/verify"]),
+        Route::action(
+            "organizations/{org-id}/self-service/claims/{name}/delete",
+            ManageOrganizations,
+            withdraw,
+        )
+        .fresh()
+        .api(["DELETE organizations/{org-id}/domain-claims/{name}"]),
+        Route::action("organizations/{org-id}/self-service/link", ManageOrganizations, send_link)
+            .fresh()
+            .api(["POST organizations/{org-id}/set-up-link"]),
+        Route::action("organizations/{org-id}/self-service/link/revoke", ManageOrganizations, revoke_link)
+            .fresh()
+            .api(["DELETE organizations/{org-id}/set-up-link"]),
+    ]
+}
+
+pub(super) fn tab_of(organization: &Organization) -> String {
+    page_of(organization) + "/self-service"
+}
+
+async fn show(cx: Context) -> Result<Page, Error> {
+    let organization = find(&cx)?;
+    let base = tab_of(organization);
+    let row = |name: &String| {
+        let act = |text: &str, action: &str| {
+            cx.link(text, &(base.clone() + &path!("/claims/{}/{}", name, action))).about(name).dialog()
+        };
+        Row::new(name)
+            .action(act("Check DNS…", "verify"))
+            .action(act("Approve…", "approve"))
+            .action(act("Remove…", "delete"))
+    };
+    let claims = Table::new("Claimed domains", [Column::new("Domain")])
+        .rows(organization.domain_claims().iter().map(row))
+        .empty("No domain waits for a proof or an approval.");
+    let send = cx.link("Send set-up link…", &format!("{base}/link")).button().dialog();
+    let link = match organization.set_up_link().filter(|link| cx.now() < link.expires) {
+        Some(link) => Rows::default().with(
+            Text::from(format!("The link that was sent to {} works until ", link.email))
+                + Text::time(link.expires)
+                + ".",
+            [cx.link("Revoke…", &format!("{base}/link/revoke")).button().dialog(), send],
+        ),
+        None => Rows::default().with(
+            "A link lets a customer prove domains and connect their provider without an account.",
+            [send],
+        ),
+    };
+    let pages = format!("{}/account/organization", cx.origin.issuer(&cx.realm.settings));
+    let facts = Facts::new()
+        .with("The customer's pages", Text::code(pages))
+        .with("Switches", cx.link("Realm settings", realm_settings::PAGE));
+    Ok(Page { lede: realm_settings::summary(&cx), ..frame(&cx, organization) }
+        .with(facts)
+        .with(Section::new("Claimed domains").with(claims))
+        .with(Section::new("Set-up link").with(link)))
+}
+
+/// Returns the organization and the claim in the path.
+fn claim(cx: &Context) -> Result<(&Organization, &str), Error> {
+    let organization = find(cx)?;
+    let name = organization.domain_claims().iter().find(|name| *name == cx.parameter("name"));
+    Ok((organization, name.ok_or(Error::NotFound(EntityKind::DomainClaim))?))
+}
+
+async fn approve(cx: Context) -> Result<Reply, Error> {
+    let (organization, name) = claim(&cx)?;
+    let form = Form::action("Approve domain")
+        .consequence("The organization's provider and SCIM tokens can then create and sign in users with these addresses.")
+        .consequence("Approve it only if you know that the domain is theirs.")
+        .cancel(cx.link("Cancel", &tab_of(organization)));
+    form.serve(
+        &cx,
+        question(&cx, organization, format!("Give {name} to {}?", organization.name)),
+        async |_| {
+            cx.core.admin().approve_domain(&cx.actor, &cx.realm, organization, name).await?;
+            Ok(cx.done(&tab_of(organization), format!("The domain {name} is approved.")))
+        },
+    )
+    .await
+}
+
+async fn verify(cx: Context) -> Result<Reply, Error> {
+    let (organization, name) = claim(&cx)?;
+    let record = TxtRecord::of(&cx.realm, organization, name);
+    let form = Form::action("Check DNS")
+        .consequence(
+            Text::from("It needs a TXT record at ")
+                + Text::code(record.name)
+                + " with the value "
+                + Text::code(record.value),
+        )
+        .cancel(cx.link("Cancel", &tab_of(organization)));
+    form.serve(&cx, question(&cx, organization, format!("Look up the proof of {name}.")), async |_| {
+        cx.core.admin().prove_domain(&cx.actor, &cx.realm, organization, name).await?;
+        Ok(cx.done(&tab_of(organization), format!("The domain {name} is proved.")))
+    })
+    .await
+}
+
+async fn withdraw(cx: Context) -> Result<Reply, Error> {
+    let (organization, name) = claim(&cx)?;
+    let form = Form::destructive("Remove claim")
+        .consequence("The organization can claim the domain again.")
+        .cancel(cx.link("Keep it", &tab_of(organization)));
+    form.serve(&cx, question(&cx, organization, format!("Remove the claim to {name}?")), async |_| {
+        cx.core.admin().withdraw_domain_claim(&cx.actor, &cx.realm, organization, name).await?;
+        Ok(cx.done(&tab_of(organization), "The claim is removed."))
+    })
+    .await
+}
+
+async fn send_link(cx: Context) -> Result<Reply, Error> {
+    let organization = find(&cx)?;
+    let form = Form::action("Send set-up link")
+        .consequence("Its holder chooses the provider at which the organization's members sign in.")
+        .consequence("It replaces an earlier link, and ends when the provider is activated.")
+        .fields([
+            Field::text("email", "Email address").required(),
+            Field::duration("lifespan", "Lifespan")
+                .hint("If it is empty, the link works for 7 days.")
+                .when_empty(Value::Null),
+        ])
+        .cancel(cx.link("Cancel", &tab_of(organization)));
+    let page = question(
+        &cx,
+        organization,
+        format!("Let a customer set up single sign-on for {}.", organization.name),
+    );
+    form.serve(&cx, page, async |submission| {
+        let input: SetUpLinkInput = submission.input()?;
+        let sent = cx
+            .core
+            .admin()
+            .send_set_up_link(&cx.actor, &cx.realm, organization, &input, &emails(&cx))
+            .await?;
+        sent.map_err(|reason| not_sent(&cx, &reason))?;
+        Ok(cx.done(&tab_of(organization), "The set-up link is sent."))
+    })
+    .await
+}
+
+async fn revoke_link(cx: Context) -> Result<Reply, Error> {
+    let organization = find(&cx)?;
+    let form = Form::destructive("Revoke link")
+        .consequence("It stops working at once. Domains that were proved with it stay.")
+        .cancel(cx.link("Keep it", &tab_of(organization)));
+    form.serve(&cx, question(&cx, organization, "Revoke the set-up link?"), async |_| {
+        cx.core.admin().revoke_set_up_link(&cx.actor, &cx.realm, organization).await?;
+        Ok(cx.done(&tab_of(organization), "The set-up link is revoked."))
+    })
+    .await
+}
