@@ -111,6 +111,11 @@ async fn violate(site: &Site<'_>, rule: Rule) -> Result<()> {
             put(realm, path, with(read(path).await?, json!({ "linkOnly": true }))).await?;
             site.broker.configure(json!({ "linkOnly": true })).await
         }
+        Rule::RequiredProvider => {
+            let config = json!({ "authorizationUrl": "https://required.example/auth" });
+            site.broker.add("required", json!({ "config": config })).await?;
+            put(realm, "/organizations/acme/sign-in-rules", json!({ "requiredProvider": "required" })).await
+        }
         Rule::Lockout => site
             .neutral
             .token(&[("grant_type", "password"), ("username", "alice"), ("password", "guess")])

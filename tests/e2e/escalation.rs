@@ -8,6 +8,7 @@
 mod automation;
 mod borrowed;
 mod coverage;
+mod customers;
 mod delegated;
 mod further;
 mod gains;

@@ -129,6 +129,7 @@ mod scim_tokens;
 mod scripts;
 mod second_factor;
 mod self_registered;
+mod self_service;
 mod server;
 mod service_accounts;
 mod setting_names;
