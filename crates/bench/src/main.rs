@@ -10,6 +10,7 @@ mod baseline;
 mod browser;
 mod cluster;
 mod compare;
+mod customers;
 mod database;
 mod forward_auth;
 mod growth;
@@ -58,6 +59,8 @@ struct Cli {
 enum Benchmark {
     /// Measure a cluster of three nodes.
     Cluster(cluster::Options),
+    /// Measure a customer's pages with few and with many organizations.
+    Customers(customers::Options),
     /// Measure admin writes, logins and refreshes with a delay to the database and between nodes, which needs `psql`.
     Distance(compare::distance::Options),
     /// Measure the check of forward authentication, beside oauth2-proxy.
@@ -113,6 +116,7 @@ fn main() -> Result<()> {
         }
         Some(Benchmark::Distance(options)) => runtime.block_on(compare::distance::run(&options)),
         Some(Benchmark::ForwardAuth(options)) => runtime.block_on(forward_auth::run(&options)),
+        Some(Benchmark::Customers(options)) => runtime.block_on(customers::run(&options)),
         Some(Benchmark::Growth(options)) => runtime.block_on(growth::run(&options)),
         Some(Benchmark::Import(options)) => runtime.block_on(import::run(&options)),
         Some(Benchmark::LdapSync(options)) => runtime.block_on(ldap_sync::run(&options)),

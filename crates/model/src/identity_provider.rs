@@ -103,6 +103,9 @@ impl Listed for IdentityProvider {
                 .flat_map(|list| list.split(','));
             let names = listed.map(str::trim).chain(["prompt", "acr_values"]);
             keys.extend(names.map(|name| (ListKey::ForwardedParameter, name)));
+            if self.organization_id.is_none() {
+                keys.push((ListKey::RealmWideAlias, &self.alias));
+            }
             if self.hide_on_login != Some(true) {
                 keys.push((ListKey::VisibleAlias, &self.alias));
             }

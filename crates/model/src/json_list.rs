@@ -22,6 +22,8 @@ pub enum ListKey {
     Alias,
     /// The alias of a provider that is enabled and not hidden on the login page.
     VisibleAlias,
+    /// The alias of a provider that is enabled and belongs to no organization.
+    RealmWideAlias,
     /// The id of one of a provider's organizations.
     Organization,
     /// The name of a request parameter that an enabled provider forwards.

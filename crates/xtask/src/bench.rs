@@ -64,7 +64,7 @@ impl<'a> Plan<'a> {
             None | Some("cluster" | "distance" | "migrate" | "overload") => {
                 Some(needs::postgres().map_err(anyhow::Error::msg)?)
             }
-            Some("growth" | "import" | "realms" | "user-jobs") => needs::postgres().ok(),
+            Some("customers" | "growth" | "import" | "realms" | "user-jobs") => needs::postgres().ok(),
             Some(_) => None,
         };
         binaries.map(|binaries| Postgres::start_durable(&binaries)).transpose()

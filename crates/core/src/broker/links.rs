@@ -2,8 +2,8 @@
 
 use keyraft_federation::upstream::{default_display_name, signs_in};
 use keyraft_model::{
-    FederatedIdentity, HasSettings as _, IdentityProvider, Organization, User, UserId, WebAuthnPolicyKind,
-    credential_type, setting::broker_config,
+    FederatedIdentity, HasSettings as _, IdentityProvider, ListKey, Organization, User, UserId,
+    WebAuthnPolicyKind, credential_type, setting::broker_config,
 };
 use keyraft_realm::{admin_roles::Principal, federation};
 use keyraft_store::users;
@@ -91,8 +91,13 @@ fn manages(realm: &RealmView, provider: &IdentityProvider, user: &User) -> bool 
 /// Lists the providers that a user is linked to or may link, by `guiOrder` and alias.
 pub fn linked_accounts(realm: &RealmView, user: &User) -> Vec<LinkedAccount> {
     let is_bound = is_bound_to_organization(realm, user);
+    let providers = &realm.identity_providers;
+    let of_organizations = user
+        .federated_identities()
+        .filter_map(|link| providers.find(ListKey::Alias, &link.identity_provider))
+        .filter(|provider| provider.is_enabled() && provider.organization_id.is_some());
     let accounts =
-        realm.identity_providers.iter().filter(|provider| provider.is_enabled()).filter_map(|provider| {
+        providers.sorted_by(ListKey::RealmWideAlias).chain(of_organizations).filter_map(|provider| {
             let link = user.federated_identities().find(|link| link.identity_provider == provider.alias);
             let is_offered = provider.organization_id.is_none() && !is_bound && is_usable(realm, provider);
             let is_shown = match provider.config(broker_config::SHOW_IN_ACCOUNT_CONSOLE.key) {
@@ -107,6 +112,7 @@ pub fn linked_accounts(realm: &RealmView, user: &User) -> Vec<LinkedAccount> {
         let order = provider.setting(broker_config::GUI_ORDER);
         (order.unwrap_or(i64::MAX), provider.alias.clone())
     });
+    accounts.dedup_by(|one, other| one.provider.alias == other.provider.alias);
     accounts
 }
 
