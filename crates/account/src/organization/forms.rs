@@ -80,13 +80,13 @@ async fn perform(visitor: &Visitor<'_>, view: View, form: &Fields) -> Result<Don
     let roles = || form.all("role").map(str::to_owned).collect::<Vec<_>>();
     match (view, text("do")) {
         (View::Members, "roles") => {
-            admin.set_member_roles(actor, realm, &organization.id, &id.into(), &roles()).await?
+            admin.set_member_roles(actor, realm, &organization.id, &id.into(), &roles()).await?;
         }
         (View::Members, "remove") => {
-            Box::pin(admin.leave_organization(actor, realm, organization, &id.into())).await?
+            Box::pin(admin.leave_organization(actor, realm, organization, &id.into())).await?;
         }
         (View::Groups, "roles") => {
-            admin.set_organization_group_roles(actor, realm, &organization.id, &id.into(), &roles()).await?
+            admin.set_organization_group_roles(actor, realm, &organization.id, &id.into(), &roles()).await?;
         }
         (View::Invitations, "add") => {
             return Ok(customer.invite(headers, text("value"), roles()).await?.into());
@@ -118,12 +118,12 @@ async fn perform(visitor: &Visitor<'_>, view: View, form: &Fields) -> Result<Don
             }
         }
         (View::SingleSignOn, "remove") => {
-            Box::pin(admin.remove_customer_provider(actor, realm, organization)).await?
+            Box::pin(admin.remove_customer_provider(actor, realm, organization)).await?;
         }
         (View::Rules, "save") => customer.set_rules(form.has("provider"), form.has("secondFactor")).await?,
         (View::Scim, "add") => return new_token(visitor, text("value")).await.map(Done::Response),
         (View::Scim, "remove") => {
-            admin.revoke_organization_scim_token(actor, realm, &organization.id, id).await?
+            admin.revoke_organization_scim_token(actor, realm, &organization.id, id).await?;
         }
         _ => return Ok(Done::Unknown),
     }
@@ -148,5 +148,5 @@ async fn new_token(visitor: &Visitor<'_>, name: &str) -> Result<Response, Error>
         item.values = vec![("orgRecordValue", secret.expose().to_owned())];
     }
     let notice = Notice::new(Tone::Warning, visitor.t.get("orgTokenOnce"));
-    Ok(visitor.render(View::Scim, Some(notice), &Content::List(list)))
+    Ok(visitor.render(View::Scim, Some(notice), &Content::List(Box::new(list))))
 }

@@ -85,7 +85,7 @@ pub(super) struct SetUp {
 }
 
 pub(super) enum Content {
-    List(List),
+    List(Box<List>),
     SetUp(Box<SetUp>),
     Rules {
         provider: bool,

@@ -14,12 +14,12 @@ const GOOGLE: &str = "https://accounts.google.com/.well-known/openid-configurati
 
 pub(super) async fn content(visitor: &Visitor<'_>, view: View, typed: &Fields) -> Result<Content, Error> {
     Ok(match view {
-        View::Members => Content::List(visitor.members().await?),
-        View::Invitations => Content::List(visitor.invitations(typed).await?),
-        View::Groups => Content::List(visitor.groups()?),
-        View::Domains => Content::List(visitor.domains(typed)?),
-        View::Scim => Content::List(visitor.tokens(typed).await?),
-        View::Events => Content::List(visitor.events().await?),
+        View::Members => Content::List(Box::new(visitor.members().await?)),
+        View::Invitations => Content::List(Box::new(visitor.invitations(typed).await?)),
+        View::Groups => Content::List(Box::new(visitor.groups()?)),
+        View::Domains => Content::List(Box::new(visitor.domains(typed)?)),
+        View::Scim => Content::List(Box::new(visitor.tokens(typed).await?)),
+        View::Events => Content::List(Box::new(visitor.events().await?)),
         View::SingleSignOn => Content::SetUp(Box::new(set_up(visitor, typed)?)),
         View::Rules => {
             let rules = visitor.customer.rules()?;

@@ -174,7 +174,7 @@ async fn write(cx: &ApiContext, customer: &Customer, method: &str, path: &[&str]
     let headers = &cx.request.headers;
     match (method, path) {
         ("DELETE", ["members", user]) => {
-            Box::pin(admin.leave_organization(actor, realm, organization, &(*user).into())).await?
+            Box::pin(admin.leave_organization(actor, realm, organization, &(*user).into())).await?;
         }
         ("PUT", ["members", user, "roles"]) => {
             admin.set_member_roles(actor, realm, id, &(*user).into(), &body::<Vec<String>>(cx)?).await?;
@@ -200,10 +200,10 @@ async fn write(cx: &ApiContext, customer: &Customer, method: &str, path: &[&str]
             ));
         }
         ("POST", ["domains", name, "verify"]) => {
-            Box::pin(admin.prove_domain(actor, realm, organization, name)).await?
+            Box::pin(admin.prove_domain(actor, realm, organization, name)).await?;
         }
         ("DELETE", ["domains", name]) => {
-            admin.withdraw_domain_claim(actor, realm, organization, name).await?
+            admin.withdraw_domain_claim(actor, realm, organization, name).await?;
         }
         ("PUT", ["sso"]) => {
             Box::pin(admin.save_customer_provider(
@@ -220,7 +220,7 @@ async fn write(cx: &ApiContext, customer: &Customer, method: &str, path: &[&str]
             ));
         }
         ("POST", ["sso", "activate"]) => {
-            Box::pin(admin.activate_customer_provider(actor, realm, organization)).await?
+            Box::pin(admin.activate_customer_provider(actor, realm, organization)).await?;
         }
         ("DELETE", ["sso"]) => Box::pin(admin.remove_customer_provider(actor, realm, organization)).await?,
         ("PUT", ["rules"]) => {
@@ -236,7 +236,7 @@ async fn write(cx: &ApiContext, customer: &Customer, method: &str, path: &[&str]
             return Ok(Reply::UncachedJson(shown));
         }
         ("DELETE", ["scim-tokens", token]) => {
-            admin.revoke_organization_scim_token(actor, realm, id, token).await?
+            admin.revoke_organization_scim_token(actor, realm, id, token).await?;
         }
         _ => return Err(ApiError::not_found()),
     }

@@ -280,8 +280,8 @@ impl Audit {
     }
 
     fn is_pending(&self) -> bool {
-        !(self.events.is_empty() && self.organization_events.is_empty())
-            && !self.is_written.load(Ordering::Relaxed)
+        let has_events = !self.events.is_empty() || !self.organization_events.is_empty();
+        has_events && !self.is_written.load(Ordering::Relaxed)
     }
 }
 

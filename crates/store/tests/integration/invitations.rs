@@ -16,7 +16,18 @@ fn invitation(id: &str, organization: &str, email: &str, expires: i64) -> Invita
     let email = email.into();
     let sent = UnixMs(1);
     let expires = UnixMs(expires);
-    Invitation { id: id.into(), organization, email, first_name, last_name, client: None, sent, expires }
+    Invitation {
+        id: id.into(),
+        organization,
+        email,
+        first_name,
+        last_name,
+        client: None,
+        sent,
+        expires,
+        roles: vec!["billing".to_owned()],
+        is_guest: true,
+    }
 }
 
 async fn insert(db: &Db, realm: &RealmId, invitation: &Invitation) -> Result<(), Error> {
