@@ -28,6 +28,7 @@ mod passkeys;
 mod recovery;
 mod required_actions;
 mod second_factors;
+mod self_service;
 mod session_iframe;
 mod sign_in;
 mod single_sign_on;

@@ -54,6 +54,7 @@ mod saml_libraries;
 mod saml_names;
 mod scim;
 mod scim_tokens;
+mod self_service;
 mod shop;
 mod sms;
 mod upgrade;

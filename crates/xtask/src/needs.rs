@@ -79,6 +79,11 @@ pub(crate) static NGINX: Prerequisite = Prerequisite {
     packages: &["nginx-light"],
     is_installed: || program("nginx") || Path::new("/usr/sbin/nginx").exists(),
 };
+pub(crate) static DNSMASQ: Prerequisite = Prerequisite {
+    description: "dnsmasq",
+    packages: &["dnsmasq-base"],
+    is_installed: || program("dnsmasq") || Path::new("/usr/sbin/dnsmasq").exists(),
+};
 pub(crate) static XMLSEC: Prerequisite =
     Prerequisite { description: "xmlsec1", packages: &["xmlsec1"], is_installed: || program("xmlsec1") };
 pub(crate) static SAML_SERVERS: Prerequisite = Prerequisite {

@@ -133,8 +133,8 @@ impl Part {
     /// Returns the programs that its tests up to `tier` use. A test skips itself if its program is missing.
     pub(super) fn prerequisites(&self, tier: Tier, full: bool) -> Vec<&'static Prerequisite> {
         use needs::{
-            APACHE, CHROMIUM, CURL, DATEFUDGE, DIRECTORY_SERVERS, GO, JAVA, JDK, KERBEROS, NGINX, NODE,
-            OPENLDAP, PGBOUNCER, POSTGRES, PROXIES, PSQL, PYTHON, SAML_SERVERS, XMLSEC,
+            APACHE, CHROMIUM, CURL, DATEFUDGE, DIRECTORY_SERVERS, DNSMASQ, GO, JAVA, JDK, KERBEROS, NGINX,
+            NODE, OPENLDAP, PGBOUNCER, POSTGRES, PROXIES, PSQL, PYTHON, SAML_SERVERS, XMLSEC,
         };
         let [quick, beyond_quick, with_full]: [&[&Prerequisite]; 3] = match (self.suite, self.database) {
             (Suite::Unit, Some("crdb")) => [&[], &[], &[]],
@@ -150,7 +150,7 @@ impl Part {
             }
             (Suite::Parity, None) => [&[&OPENLDAP], &[], &[]],
             (Suite::Parity, Some(_)) => [&[&POSTGRES, &OPENLDAP], &[], &[]],
-            (Suite::Browser, _) => [&[&CHROMIUM, &NODE, &OPENLDAP], &[], &[&JAVA]],
+            (Suite::Browser, _) => [&[&CHROMIUM, &NODE, &OPENLDAP], &[], &[&JAVA, &DNSMASQ]],
             (Suite::Clients, _) => [
                 &[&NODE, &CHROMIUM, &APACHE, &NGINX, &PYTHON, &XMLSEC, &GO, &CURL],
                 &[],
