@@ -12,6 +12,7 @@ mod roles;
 mod rules;
 mod saml;
 mod scim;
+mod sessions;
 mod transfer;
 
 use anyhow::{Context as _, Result, ensure};

@@ -74,7 +74,11 @@ fn row(
 
 /// `POST /realms/{realm}/account/security` with `unlink`: removes a link.
 pub(crate) async fn remove(signed_in: &SignedInUser<'_>, alias: &str) -> Result<Response, Error> {
-    let outcome = signed_in.account.unlink(alias).await?.map_or_else(outcome_of, |()| Outcome::UPDATED);
+    let outcome = signed_in
+        .account
+        .unlink(Some(&signed_in.identity.session), alias)
+        .await?
+        .map_or_else(outcome_of, |()| Outcome::UPDATED);
     Ok(signed_in.redirect(Some(outcome)))
 }
 

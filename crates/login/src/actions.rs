@@ -159,7 +159,7 @@ pub(crate) async fn prepare(
         cx.note_done(action.alias());
         return Ok(Prepared::NotNeeded);
     }
-    if let Some(refusal) = refuse_enrolment(cx, action, user).await? {
+    if let Some(refusal) = refuse_change(cx, action, user).await? {
         return Ok(Prepared::Respond(refusal));
     }
     of(action).prepare(cx, action, user).await
@@ -176,12 +176,16 @@ async fn is_skipped(cx: &mut AuthContext, action: BuiltInAction, user: &UserReco
         && cx.credentials.iter().flatten().any(|held| held.kind == kind))
 }
 
-/// Rejects adding another second factor with only a password, which would bypass another client's step-up.
-async fn refuse_enrolment(
+/// Rejects a change by a customer, and adding another second factor with only a password, which would bypass another
+/// client's step-up.
+async fn refuse_change(
     cx: &mut AuthContext,
     action: BuiltInAction,
     user: &UserRecord,
 ) -> Result<Option<Box<Response>>, Error> {
+    if cx.is_beyond_customer(action, user) {
+        return Ok(Some(Box::new(view::error(cx, StatusCode::FORBIDDEN, PageError::OrgOwnSignInNeeded))));
+    }
     let is_refused = needs_step_up(cx, action, user).await?;
     Ok(is_refused.then(|| Box::new(view::error(cx, StatusCode::FORBIDDEN, PageError::AcrNotFulfilled))))
 }
@@ -214,11 +218,11 @@ pub(crate) async fn due(
     cx.load_credentials().await?;
     let mut names = names_due(cx, user);
     for action in BuiltInAction::ALL {
-        if of(action).awaits_step_up()
-            && names.contains(action.alias())
-            && cx.request.action_name() != Some(action.alias())
-            && needs_step_up(cx, action, user).await?
-        {
+        if !names.contains(action.alias()) || cx.request.action_name() == Some(action.alias()) {
+            continue;
+        }
+        let awaits_owner = !cx.completion.enrolments.contains(&action) && cx.is_beyond_customer(action, user);
+        if awaits_owner || (of(action).awaits_step_up() && needs_step_up(cx, action, user).await?) {
             names.remove(action.alias());
         }
     }
@@ -276,7 +280,7 @@ pub(crate) async fn submit(
         cx.auth_session.action_status = Some("cancelled".to_owned());
         return Ok(ActionOutcome::Completed);
     }
-    if let Some(refusal) = refuse_enrolment(cx, action, user).await? {
+    if let Some(refusal) = refuse_change(cx, action, user).await? {
         return Ok(ActionOutcome::Respond(refusal));
     }
     let done = of(action).submit(cx, action, user, form).await?;

@@ -13,7 +13,7 @@ use keyraft_core::{
     auth::action_tokens::{ActionToken, ActionTokenError, ActionTokenPurpose},
     broker::organizations::joining::provider_of_invitee,
 };
-use keyraft_model::{EventError, EventType, PageError};
+use keyraft_model::{EventError, EventType, PageError, organization::self_service::SelfServicePart};
 use keyraft_web::{Fields, RequestOrigin, page::redirect};
 
 use crate::{
@@ -68,9 +68,10 @@ pub(crate) async fn join(cx: AuthContext, verified_link: VerifiedLink) -> Result
             return Ok(view::error(&cx, StatusCode::BAD_REQUEST, key));
         }
     };
-    // Prevents account pre-hijacking: another user may have entered the invitee's address, and would get the roles.
+    // Prevents account pre-hijacking: another user may have entered the invitee's address, and would get the roles,
+    // or be given them by a customer who takes them for the invitee.
     let is_signed_in = cx.identity.as_ref().is_some_and(|identity| identity.session.user == user.user.id);
-    if !invited.invitation.roles.is_empty()
+    if (!invited.invitation.roles.is_empty() || SelfServicePart::Invitations.is_on(&realm))
         && !is_signed_in
         && !core.is_mailbox_proof(&realm, &user.user).await?
     {

@@ -1,6 +1,7 @@
 //! Tracks the factors that logins and sessions have verified, asks for a required one, and guards changes to them.
 
 mod asked;
+mod customers;
 mod enrolled;
 pub(crate) mod first_enrolment;
 mod guard;
@@ -21,7 +22,9 @@ use crate::{
 };
 
 pub(crate) use self::guard::{login_needs_step_up, needs_step_up_to_enrol};
-pub use self::{guard::needs_step_up, password_grant::password_grant_skips_factor};
+pub use self::{
+    customers::is_customers_session, guard::needs_step_up, password_grant::password_grant_skips_factor,
+};
 
 /// The credential types that a password alone must not be enough to change.
 pub const GUARDED: [&str; 6] = [

@@ -160,6 +160,10 @@ fn stored(input: &IdentityProviderInput, was: Option<&IdentityProvider>) -> Iden
             );
         }
     }
+    // A caller who does not know the key must not lift the limits of a customer's provider.
+    if was.is_some_and(IdentityProvider::is_from_customer) {
+        config.entry(broker_config::SET_UP_BY_CUSTOMER.key.to_owned()).or_insert_with(|| "true".to_owned());
+    }
     let id = was.and_then(|was| was.internal_id.clone()).or_else(|| input.internal_id.clone());
     IdentityProvider {
         alias: was.map(|was| was.alias.clone()).or_else(|| input.alias.clone()).unwrap_or_default(),

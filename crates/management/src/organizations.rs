@@ -23,6 +23,7 @@ pub use invitations::InvitationInput;
 use keyraft_core::{
     Error, RealmView,
     auth::removal::RemovalReason,
+    broker::customer,
     identity::{
         actor::{Actor, AdminResource},
         audit::{Audit, IdPosition},
@@ -243,6 +244,9 @@ impl Administration<'_> {
                 }
                 let mut changed = found.value.clone();
                 changed.organizations.retain(|other| other.id != *id);
+                if let Some(own) = customer::provider_of(view, id) {
+                    changed.remove_federated_identity(&own.alias);
+                }
                 users::update(&tx, realm, &found, &changed, unique_email).await?;
                 for group in users::groups(&tx, realm, user).await? {
                     if groups_of(view, id).any(|own| own.id == group) {

@@ -80,7 +80,7 @@ async fn claim_to_a_rivals_domain_looks_like_any_other_and_cannot_be_proved() ->
             .await?;
     assert_eq!(approval.status, 400);
     assert_eq!(verify(&ann, "unclaimed.test").await?, "404 HTTP 404 Not Found");
-    assert_eq!(ann.call(Method::DELETE, "/domains/acme.test", Value::Null).await?.status, 404);
+    assert_eq!(ann.call(Method::DELETE, "/domains/acme.test", Value::Null).await?.refusal(), (400, "locked"));
     assert_eq!(
         ann.call(Method::POST, "/domains", json!({ "name": "*.test" })).await?.refusal(),
         (400, "invalid_domain")

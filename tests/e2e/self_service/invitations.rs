@@ -94,14 +94,18 @@ async fn invitation_does_not_show_whether_its_address_has_an_account() -> Result
 }
 
 #[tokio::test]
-async fn invitation_with_roles_to_an_unverified_address_needs_the_accounts_session() -> Result<()> {
+async fn invitation_to_an_unverified_address_needs_the_accounts_session() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;
     let shop = Shop::open(&realm, "shop").await?;
     let zed = Customer::of(&shop, "zed", "zeta").await?;
     put(&realm, "/users/uma", json!({ "emailVerified": false })).await?;
-    invite(&zed, "uma@acme.test", json!(["admin"])).await?;
     let mut agent = Agent::new(&site.keyraft);
+    invite(&zed, "uma@acme.test", json!([])).await?;
+    assert_page(&accept(&mut agent, &site.last_link()?).await?, 403, "Sign in to the invited account");
+    let plain = &zed.list("/invitations", "id").await?[0];
+    zed.must(Method::DELETE, &format!("/invitations/{plain}"), Value::Null).await?;
+    invite(&zed, "uma@acme.test", json!(["admin"])).await?;
 
     assert_page(&accept(&mut agent, &site.last_link()?).await?, 403, "Sign in to the invited account");
 

@@ -64,6 +64,7 @@ async fn customers_scim_token_does_not_show_who_else_has_an_account() -> Result<
             directory.create(name, "new@acme.test").await?,
             directory.create(&email, "new@acme.test").await?,
             directory.create("new@acme.test", &email).await?,
+            directory.create("new@acme.test", &format!("\"{email}\"@acme.test")).await?,
             directory.patch(&own, "replace", "userName", json!(name)).await?,
             directory.patch(&own, "replace", "emails", json!([{ "value": email, "primary": true }])).await?,
         ];

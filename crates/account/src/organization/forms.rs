@@ -63,7 +63,7 @@ fn explain<'a>(t: &'a Messages, field: &Field, rule: &str) -> Notice<'a> {
         Some(SelfServiceFault::Untested) => failure(t, "orgErrorUntested"),
         Some(SelfServiceFault::NoProvider) => failure(t, "orgErrorNoProvider"),
         Some(SelfServiceFault::LimitReached) => with_cause("orgErrorLimit"),
-        Some(SelfServiceFault::OwnAccess) => failure(t, "orgErrorOwnAccess"),
+        Some(SelfServiceFault::OwnAccess) => with_cause("orgErrorOwnAccess"),
         Some(SelfServiceFault::Locked) => with_cause("orgErrorLocked"),
         None if field.as_str() == "email" => failure(t, "invalidEmailMessage"),
         None => with_cause("error-invalid-value"),

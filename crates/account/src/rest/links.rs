@@ -36,7 +36,7 @@ pub(super) fn link_uri(cx: &ApiContext) -> Result<Reply, ApiError> {
 
 /// Removes a link. The errors are Keycloak's English texts.
 pub(super) async fn remove(cx: &ApiContext, alias: &str) -> Result<Reply, ApiError> {
-    let text = match cx.account.unlink(alias).await? {
+    let text = match cx.account.unlink(cx.bearer.session.as_deref(), alias).await? {
         Ok(()) => return Ok(Reply::UncachedNothing),
         Err(UnlinkRefusal::UnknownProvider) => "identityProviderNotFoundMessage",
         Err(UnlinkRefusal::NotLinked) => "This identity is not active anymore.",

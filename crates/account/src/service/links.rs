@@ -1,10 +1,12 @@
 //! The user's linked accounts at identity providers.
 
+use keyraft_cluster::session::UserSession;
 use keyraft_core::{
     Error,
     broker::links::{self, LinkedAccount, UnlinkRefusal},
 };
-use keyraft_model::EventType;
+use keyraft_login::second_factor;
+use keyraft_model::{EventType, credential_type};
 
 use super::{Account, MANAGES, READS_PROFILE};
 
@@ -16,8 +18,15 @@ impl Account {
     }
 
     /// Removes the link to a provider.
-    pub(crate) async fn unlink(&self, alias: &str) -> Result<Result<(), UnlinkRefusal>, Error> {
+    pub(crate) async fn unlink(
+        &self,
+        session: Option<&UserSession>,
+        alias: &str,
+    ) -> Result<Result<(), UnlinkRefusal>, Error> {
         self.require(MANAGES)?;
+        if second_factor::is_customers_session(&self.realm, &self.user, session, credential_type::PASSWORD) {
+            return Ok(Err(UnlinkRefusal::Managed));
+        }
         let removed = Box::pin(self.core.remove_own_link(&self.actor, &self.realm, self.id(), alias)).await?;
         Ok(removed.map(|link| {
             let mut details =

@@ -24,7 +24,9 @@ use super::{
     organization_rules::{self, LoginProvider},
     second_factor,
 };
-use crate::{ClientView, Core, Error, RealmView, UserRecord, directory::ReadPurpose};
+use crate::{
+    ClientView, Core, Error, RealmView, UserRecord, broker::sessions::PROVIDER_NOTE, directory::ReadPurpose,
+};
 
 /// The things that a request has established about its user. A rule that is checked without its evidence refuses.
 #[derive(Clone, Copy, Debug, Default)]
@@ -33,6 +35,8 @@ pub struct AdmissionEvidence<'a> {
     pub provider: Option<&'a IdentityProvider>,
     /// The identity provider at which the user has signed in, now or earlier in the session.
     pub login_provider: LoginProvider<'a>,
+    /// The alias of the provider of the session's latest brokered login.
+    pub session_provider: Option<&'a str>,
     /// The time at which the presented code, approval, token or cookie was issued.
     pub issued: Option<UnixMs>,
     /// The level of authentication.
@@ -86,6 +90,7 @@ impl<'a> AdmissionEvidence<'a> {
         Self {
             issued: Some(issued),
             login_provider,
+            session_provider: notes.get(PROVIDER_NOTE).map(String::as_str),
             second_factor: second_factor::is_noted(notes).into(),
             ..Self::default()
         }
@@ -180,12 +185,13 @@ impl Core {
             user: &record,
             evidence,
             is_locked_out: path.checks(Rule::Lockout) && self.is_locked_out(realm, user).await?,
-            // A CIBA approval has no session that a logout would have ended, and not-before times count whole seconds.
-            is_signed_out: match evidence.issued.filter(|_| path == AdmissionPath::CibaGrant) {
-                Some(approved) => {
+            is_signed_out: match (evidence.issued, evidence.session_provider) {
+                // A CIBA approval has no session that a logout would have ended, and not-before times count whole seconds.
+                (Some(approved), _) if path == AdmissionPath::CibaGrant => {
                     self.sessions.view().await?.is_authentication_void(&realm.id, user, approved)
                 }
-                None => false,
+                (_, Some(alias)) => self.is_session_out_of_reach(realm, alias, &record).await?,
+                _ => false,
             },
             access: match settings {
                 Some(client) => self.check_client_access(realm, client, &record).await?,

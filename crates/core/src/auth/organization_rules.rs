@@ -4,12 +4,13 @@ use keyraft_cluster::session::SessionNotes;
 use keyraft_model::{Organization, organization::settings::EMERGENCY_ACCESS};
 use keyraft_realm::organization_roles::of_member;
 
-use crate::{Core, Error, RealmView, UserRecord};
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    broker::{customer, sessions::PROVIDER_NOTE},
+};
 
 /// The note of a session that has met a requirement, with the provider's alias. It outlasts a later login at another one.
 pub(super) const NOTE: &str = "required-provider-given";
-/// Keycloak's note with the provider of a session's latest brokered login.
-const BROKERED: &str = "identity_provider";
 
 /// The evidence of a login at an identity provider.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -26,7 +27,7 @@ pub enum LoginProvider<'a> {
 impl<'a> LoginProvider<'a> {
     /// Reads the notes of a session.
     pub fn of_session(notes: &'a SessionNotes) -> Self {
-        notes.get(NOTE).or_else(|| notes.get(BROKERED)).map_or(Self::Missing, |alias| Self::Alias(alias))
+        notes.get(NOTE).or_else(|| notes.get(PROVIDER_NOTE)).map_or(Self::Missing, |alias| Self::Alias(alias))
     }
 
     /// Whether it meets the requirement of this provider.
@@ -86,7 +87,7 @@ impl Core {
             return Ok(None);
         };
         // A customer's provider signs in no administrator, so its requirement would let the customer lock one out.
-        let is_exempt = realm.identity_provider(alias).is_some_and(|provider| provider.is_from_customer())
+        let is_exempt = customer::provider_named(realm, alias).is_some()
             && self.is_beyond_customers(realm, record).await?;
         Ok((!is_exempt).then_some(alias))
     }

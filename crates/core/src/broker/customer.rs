@@ -42,6 +42,11 @@ pub fn owner<'a>(realm: &'a RealmView, provider: &IdentityProvider) -> Option<&'
     realm.organizations.find(provider.organization_id.as_ref().filter(|_| provider.is_from_customer())?)
 }
 
+/// Returns the provider with this alias, if it is a customer's.
+pub fn provider_named<'a>(realm: &'a RealmView, alias: &str) -> Option<&'a IdentityProvider> {
+    realm.identity_providers.find(ListKey::Alias, alias).filter(|provider| provider.is_from_customer())
+}
+
 /// Returns the provider that an organization's administrators have activated.
 pub fn provider_of<'a>(
     realm: &'a RealmView,
@@ -162,6 +167,19 @@ impl Core {
     ) -> Result<bool, Error> {
         Ok(!provider.is_from_customer()
             || (covers(realm, provider, &record.user) && !self.is_beyond_customers(realm, record).await?))
+    }
+
+    /// Whether a session that came through this provider is void, because the provider is a customer's that could not sign
+    /// its user in again. The customer would otherwise keep the account, with whatever it has gained since.
+    pub async fn is_session_out_of_reach(
+        &self,
+        realm: &RealmView,
+        alias: &str,
+        record: &UserRecord,
+    ) -> Result<bool, Error> {
+        let Some(provider) = provider_named(realm, alias) else { return Ok(false) };
+        let is_linked = record.user.federated_identities().any(|link| link.identity_provider == alias);
+        Ok(!is_linked || !self.is_in_reach_of(realm, provider, record).await?)
     }
 
     /// Checks that a customer's provider links an identity only to the account with the same address.

@@ -21,7 +21,8 @@ pub enum UnlinkRefusal {
     UnknownProvider,
     /// The user is not linked to it.
     NotLinked,
-    /// It is the provider of the organization that manages the user, or one that their organization requires.
+    /// It is the provider of the organization that manages the user, or one that their organization requires, or the
+    /// session is a customer's.
     Managed,
     /// The user would have no way left to sign in.
     LastWayToSignIn,

@@ -100,6 +100,8 @@ pub(crate) async fn refusal(cx: &AuthContext, user: &UserRecord) -> Result<Optio
         (StatusCode::FORBIDDEN, PageError::AccessDenied)
     } else if links::is_bound_to_organization(&cx.browser.realm, &user.user) {
         (StatusCode::BAD_REQUEST, PageError::FederatedIdentityBoundOrganization)
+    } else if cx.is_beyond_customer(BuiltInAction::IdpLink, user) {
+        (StatusCode::FORBIDDEN, PageError::OrgOwnSignInNeeded)
     } else if needs_step_up(cx).await? {
         (StatusCode::FORBIDDEN, PageError::AcrNotFulfilled)
     } else {

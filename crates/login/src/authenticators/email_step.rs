@@ -173,6 +173,9 @@ fn provider_detail(prompt: &Prompt) -> (&'static str, &'static str) {
 ///
 /// A first address is guarded like a first OTP, or a user who must enter one could not sign in at any level.
 pub(crate) async fn address_needs_step_up(cx: &AuthContext) -> Result<bool, Error> {
+    if cx.is_customers_login(EMAIL_FACTOR) {
+        return Ok(true);
+    }
     let address = cx.user.as_ref().and_then(|user| user.user.email.as_deref());
     if address.is_none_or(str::is_empty) {
         return second_factor::needs_step_up_to_enrol(cx, EMAIL_FACTOR).await;

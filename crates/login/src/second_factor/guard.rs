@@ -51,6 +51,9 @@ pub async fn needs_step_up(
     kind: &str,
     now: UnixMs,
 ) -> Result<bool, Error> {
+    if super::is_customers_session(realm, user, session, kind) {
+        return Ok(true);
+    }
     let proofs = proofs_of(session);
     let ages = levels::ages(session, now);
     Guard { core, realm, user, proofs, has_mailbox: false, has_confirmed_owner: false, ages }

@@ -100,6 +100,10 @@ fn taken() -> Error {
 }
 
 fn require_claim(organization: &Organization, name: &str) -> Result<(), Error> {
+    if organization.has_domain(name) {
+        let rule = "The domain is verified already, and only the realm's administrator can remove it";
+        return Err(refused(SelfServiceFault::Locked, rule));
+    }
     if organization.domain_claims().iter().any(|claim| claim == name) { Ok(()) } else { Err(NO_CLAIM) }
 }
 

@@ -1,6 +1,6 @@
 //! Gives organization roles to members and to an organization's groups.
 
-use keyraft_core::{Error, RealmView, identity::actor::Actor};
+use keyraft_core::{Error, RealmView, UserRecord, identity::actor::Actor};
 use keyraft_model::{
     EntityKind, GroupId, OperationType, OrganizationId, ResourceType, UserId,
     organization::{
@@ -15,6 +15,10 @@ use serde_json::json;
 
 use super::access::{refused, require_appointer};
 use crate::Administration;
+
+fn own_role() -> Error {
+    refused(SelfServiceFault::OwnAccess, "An administrator cannot give up their own role")
+}
 
 impl Administration<'_> {
     /// Validates a change of roles, and returns the form to store.
@@ -69,10 +73,7 @@ impl Administration<'_> {
             let [was_admin, is_admin] =
                 [&own.roles[..], roles].map(|names| names.iter().any(|name| name == ADMIN));
             if was_admin && !is_admin && actor.is_customer_user(user) {
-                return Err(refused(
-                    SelfServiceFault::OwnAccess,
-                    "An administrator cannot give up their own role",
-                ));
+                return Err(own_role());
             }
             if !was_admin && is_admin && organization_roles::is_controlled_elsewhere(view, &found.value, id) {
                 let rule = "Another organization controls this account, so it cannot administer this one";
@@ -101,6 +102,13 @@ impl Administration<'_> {
         self.require_change(actor, view, id, SelfServicePart::Roles, Permission::ManageOrganizations).await?;
         if of_group(view, group) != Some(id.as_str()) {
             return Err(NO_GROUP);
+        }
+        if let Some(user) = actor.customer_user().filter(|_| !roles.iter().any(|name| name == ADMIN)) {
+            let mut own = UserRecord::clone(&*self.user(view, user).await?.unwrap_or_default());
+            own.groups.retain(|other| other != group);
+            if !organization_roles::of_member(view, &own, id).contains(&ADMIN) {
+                return Err(own_role());
+            }
         }
         let path = format!("organizations/{id}/groups/{group}/roles");
         let audit = actor

@@ -2,15 +2,16 @@
 
 use keyraft_core::{Error, RealmView, UserRecord, broker::customer, identity::actor::Actor};
 use keyraft_model::{
-    OperationType, Organization,
+    OperationType, Organization, OrganizationId,
     organization::{
         event::OrganizationEventType::RulesChanged,
         self_service::{SelfServiceFault, SelfServicePart},
-        settings::{REQUIRED_PROVIDER, SignInRules},
+        settings::{EMERGENCY_ACCESS, REQUIRED_PROVIDER, SignInRules},
     },
 };
 use keyraft_realm::{
     admin_roles::Permission,
+    organization_roles,
     representation::{input::Input, merge::invalid},
 };
 use serde::{Deserialize, Serialize};
@@ -62,6 +63,19 @@ pub(super) fn require_control_of_member(
     actor.require_permissions_of_user(view, record)
 }
 
+/// Refuses a customer who requires a provider that would bind them, but cannot sign them in.
+fn check_own_login(view: &RealmView, id: &OrganizationId, own: &UserRecord) -> Result<(), Error> {
+    let is_bound = own.user.membership(id).is_some_and(|membership| membership.managed)
+        && !organization_roles::of_member(view, own, id).contains(&EMERGENCY_ACCESS);
+    if !is_bound || own.user.email.as_deref().is_some_and(|email| view.organizations.owns_address(id, email))
+    {
+        return Ok(());
+    }
+    let rule =
+        "Your address is outside the organization's domains: give yourself the role emergency-access first";
+    Err(refused(SelfServiceFault::OwnAccess, rule))
+}
+
 /// Refuses to take a provider from an organization that requires it, which would lock its members out.
 pub(crate) fn require_unneeded<'a>(
     mut organizations: impl Iterator<Item = &'a Organization>,
@@ -105,6 +119,11 @@ impl Administration<'_> {
                     SelfServiceFault::NoProvider,
                     "The organization has no provider of its own",
                 ));
+            }
+            if let Some(user) =
+                actor.customer_user().filter(|_| old.provider.is_none() && new.provider.is_some())
+            {
+                check_own_login(view, id, &*self.user(view, user).await?.unwrap_or_default())?;
             }
             return Ok(());
         }

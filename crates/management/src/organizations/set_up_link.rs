@@ -76,7 +76,7 @@ impl Administration<'_> {
         }
         let secs = input.lifespan.unwrap_or(DEFAULT_DAYS * DAY_SECS);
         if !(1..=MAX_DAYS * DAY_SECS).contains(&secs) {
-            return Err(invalid("lifespan", format!("A set-up link expires within {MAX_DAYS} days")));
+            return Err(invalid("lifespan", format!("A set-up link lasts from 1 second to {MAX_DAYS} days")));
         }
         let lifespan = DurationMs::from_secs(secs);
         let key = random::base64url(32);

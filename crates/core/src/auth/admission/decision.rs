@@ -51,7 +51,8 @@ pub(super) struct Facts<'a> {
     pub(super) user: &'a UserRecord,
     pub(super) evidence: AdmissionEvidence<'a>,
     pub(super) is_locked_out: bool,
-    /// Whether the user was signed out everywhere after [`AdmissionEvidence::issued`].
+    /// Whether the user was signed out everywhere after [`AdmissionEvidence::issued`], or has left the reach of the
+    /// customer's provider that began the session.
     pub(super) is_signed_out: bool,
     pub(super) access: Result<(), NotAdmitted>,
     /// Whether the provider is a customer's that may not sign in this user.

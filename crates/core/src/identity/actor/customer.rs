@@ -114,6 +114,11 @@ impl Actor {
         self.is_customer_user(&UserId::default())
     }
 
+    /// The user as whom a customer is signed in.
+    pub fn customer_user(&self) -> Option<&UserId> {
+        self.as_customer().map(|own| &own.user).filter(|_| !self.is_set_up_link())
+    }
+
     /// Whether the actor is a customer who is signed in as this user.
     pub fn is_customer_user(&self, user: &UserId) -> bool {
         self.as_customer().is_some_and(|own| own.user == *user)

@@ -214,7 +214,9 @@ impl Provisioner {
         let Some((id, name)) = self.token.organization_id.as_ref().zip(name) else { return Ok(()) };
         let is_exempt =
             field == user_attribute::USERNAME && !name.contains('@') && !self.token.is_from_customer;
-        if is_exempt || realm.organizations.owns_address(id, name) {
+        // A second `@` in a quoted local part would let applications misread the domain.
+        let is_plain = !self.token.is_from_customer || name.matches('@').count() == 1;
+        if is_exempt || (is_plain && realm.organizations.owns_address(id, name)) {
             return Ok(());
         }
         Err(invalid(field, format!("The {field} is not in a domain of the organization")))

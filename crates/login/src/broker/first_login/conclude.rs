@@ -6,7 +6,10 @@ use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::{Error, UserRecord};
 use keyraft_federation::identity::BrokeredIdentity;
-use keyraft_model::{Conflict, EventError, EventType, IdentityProvider, PageError, RefusalReason, User};
+use keyraft_model::{
+    Conflict, EventError, EventType, IdentityProvider, PageError, RefusalReason, User,
+    organization::self_service::SelfServiceFault,
+};
 use keyraft_realm::required_actions::BuiltInAction;
 
 use crate::{
@@ -140,6 +143,10 @@ impl AuthContext {
             Some(EventError::IdentityProviderError),
             &[("reason", &error.to_string())],
         );
+        if matches!(error, Error::Invalid { field, .. } if field.as_str() == SelfServiceFault::LimitReached.as_str())
+        {
+            return view::error(self, StatusCode::FORBIDDEN, PageError::OrgLimitReached);
+        }
         view::error(self, StatusCode::INTERNAL_SERVER_ERROR, PageError::IdentityProviderUnexpectedError)
     }
 

@@ -188,7 +188,7 @@ impl Administration<'_> {
         let url = document_url(input)?;
         let document = match &url {
             Some(url) => {
-                check_secure_url(view, url, "url").map_err(as_unusable)?;
+                check_secure_url(view, url, input.url.trim()).map_err(as_unusable)?;
                 let fetched = self.outbound.get(url, UrlSource::Request).await;
                 fetched.map_err(|error| unusable(format!("The document could not be fetched: {error}")))?
             }

@@ -200,6 +200,8 @@ const fn of_page(page: PageError) -> Cause {
         | P::SessionLimitExceeded
         | P::TermsAcceptanceRequired
         | P::OrgInviteSignInFirst
+        | P::OrgLimitReached
+        | P::OrgOwnSignInNeeded
         | P::UserProfileUnreadable => Cause::Unknown,
         P::OrgProviderRequired => Cause::ProviderRequired,
         P::EmailOutsideOrganization => Cause::OutsideOrganization,
