@@ -254,6 +254,7 @@ fn named(path: &str, before: &str, variable: &str) -> Result<Result<&'static str
             return Ok(Err(if path.contains("authentication") { "clients" } else { "users" }));
         }
         (_, "protocol") => return Ok(Err("openid-connect")),
+        ("domain-claims", "name") => return Ok(Err("claimed.example")),
         (_, "attr" | "locale" | "key" | "node" | "providerId" | "provider_id") => return Ok(Err("x")),
         _ => anyhow::bail!("{path}: is {variable} something that realms have?"),
     }))

@@ -53,6 +53,7 @@ fn document() -> Value {
                     _ => Body::None,
                 }
             }
+            None if route.path.starts_with("~/organizations/") => self_service_body(route),
             None if route.path.starts_with("~/user-jobs/") => Body::None,
             None if matches!(route.method, "POST" | "PUT") => Body::Object(""),
             None => Body::None,
@@ -84,6 +85,16 @@ fn endpoint_body(route: &Route) -> Body {
             Body::Object("WebhookRotationRepresentation")
         }
         _ => Body::None,
+    }
+}
+
+fn self_service_body(route: &Route) -> Body {
+    match (route.method, route.path.rsplit('/').next().unwrap_or_default()) {
+        ("PUT", "roles") => Body::Names,
+        ("PUT", "sign-in-rules") => Body::Object("OrganizationSignInRulesRepresentation"),
+        ("POST", "set-up-link") => Body::Object("OrganizationSetUpLinkRepresentation"),
+        ("POST", "approve" | "verify") | ("GET" | "DELETE", _) => Body::None,
+        _ => Body::Object(""),
     }
 }
 
@@ -147,6 +158,7 @@ fn content(body: Body) -> Option<(&'static str, Value)> {
         Body::None => return None,
         Body::Object(class) => ("application/json", object(class)),
         Body::List(class) => ("application/json", json!({ "type": "array", "items": object(class) })),
+        Body::Names => ("application/json", json!({ "type": "array", "items": { "type": "string" } })),
         Body::Text => ("text/plain", json!({ "type": "string" })),
         Body::Binary => ("application/octet-stream", json!({ "type": "string", "format": "binary" })),
         Body::Form => (

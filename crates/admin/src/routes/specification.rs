@@ -13,6 +13,8 @@ pub(crate) enum Body {
     Object(&'static str),
     /// A JSON array of such objects.
     List(&'static str),
+    /// A JSON array of strings.
+    Names,
     /// Text, or a single JSON string.
     Text,
     /// A form with files (`multipart/form-data`).

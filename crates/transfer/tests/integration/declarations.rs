@@ -13,6 +13,8 @@ use regex_lite::Regex;
 
 /// The keys of the settings that speak of an entity and need no entry in the reference index.
 const WITHOUT_REFERENCE: &[&str] = &[
+    // It defines the names.
+    "keyraft.organizations.roles",
     // They name something in a directory.
     "group.name.ldap.attribute",
     "group.object.classes",

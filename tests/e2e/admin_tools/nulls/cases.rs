@@ -165,6 +165,10 @@ fn representation(class: &str, name: &str) -> Option<Value> {
             "username": name, "email": "u$N@example.com", "enabled": true, "attributes": {"a": ["$N"]},
             "credentials": [password],
         }),
+        "OrganizationSetUpLinkRepresentation" => json!({"email": "it@example.com", "lifespan": 60}),
+        "OrganizationSignInRulesRepresentation" => {
+            json!({"requiredProvider": "probe", "requireSecondFactor": true})
+        }
         "ScimTokenRepresentation" => json!({"name": name}),
         "HookRepresentation" => hook(name),
         "ProvisioningRepresentation" => json!({"url": "$SERVER/no-receiver", "secret": "s", "enabled": true}),
@@ -311,7 +315,11 @@ fn case(method: Method, template: &str, last: &str, schema: &Value) -> Option<Ca
     };
     let is_refused = matches!(
         last,
-        "import-config" | "ldap-server-capabilities" | "testLDAPConnection" | "testSMTPConnection"
+        "import-config"
+            | "ldap-server-capabilities"
+            | "set-up-link"
+            | "testLDAPConnection"
+            | "testSMTPConnection"
     );
     Some(Case { method, path, class: class.to_owned(), body, is_list, state, is_refused })
 }
@@ -324,7 +332,8 @@ pub(super) fn all(description: &Value) -> Result<Vec<Case>> {
         for (method, operation) in operations.as_object().context("no operations")? {
             let schema = &operation["requestBody"]["content"]["application/json"]["schema"];
             let is_served = operation["x-keyraft-built"] == true;
-            if is_served && !EXEMPT.contains(&last) && (schema.is_object() || last == "partialImport") {
+            let has_fields = !EXEMPT.contains(&last) && schema["items"]["type"] != "string";
+            if is_served && has_fields && (schema.is_object() || last == "partialImport") {
                 let found = case(method.to_uppercase().parse()?, template, last, schema);
                 cases.push(found.with_context(|| format!("no case for {method} {template}"))?);
             }
