@@ -18,8 +18,8 @@ section! {
         /// Comma-separated private or loopback IP addresses and CIDR ranges that any URL may lead to.
         ///
         /// Other private networks are reachable only by URLs that an administrator set, not by those of a
-        /// client with a registration access token or by a `request_uri` that matches a wildcard. Link-local
-        /// and cloud metadata addresses are refused even if listed.
+        /// customer or of a client with a registration access token, or by a `request_uri` that matches a
+        /// wildcard. Link-local and cloud metadata addresses are refused even if listed.
         ///
         /// Default: none (`start-dev`: `127.0.0.0/8,::1`). Env `KEYRAFT_OUTBOUND_ALLOWED_NETWORKS`.
         allowed_networks: Vec<Network> = "OUTBOUND_ALLOWED_NETWORKS", "" dev "127.0.0.0/8,::1";
