@@ -6,6 +6,7 @@ mod accounts;
 mod answers;
 mod authorization;
 mod brokering;
+mod customers;
 mod fixture;
 mod manifest;
 mod migration;
@@ -58,6 +59,7 @@ async fn use_everything(fixture: &Fixture) -> Result<()> {
     migration::check(fixture).await.context("migrated sessions")?;
     user_jobs::check(fixture).await.context("user jobs")?;
     scim::check(fixture).await.context("a SCIM token and a workflow")?;
+    customers::check(fixture).await.context("an organization that a customer runs")?;
     revisions::check(fixture).await.context("console revisions")?;
     check_writes_survive_restarts(fixture).await
 }

@@ -28,6 +28,8 @@ pub(super) struct Manifest {
     pub(super) dry_runs: BTreeMap<String, Vec<String>>,
     /// `None` before format 9.
     pub(super) scim: Option<Scim>,
+    /// The realm `customers`, with the responses of the account API; `None` before format 12.
+    pub(super) customer: Option<Scim>,
     pub(super) states: Vec<State>,
     /// Response bodies by path.
     pub(super) admin_answers: BTreeMap<String, Value>,
@@ -35,7 +37,7 @@ pub(super) struct Manifest {
     pub(super) exports: BTreeMap<String, Value>,
 }
 
-/// An organization's SCIM token in the realm `joiners`.
+/// An organization's SCIM token, and the responses that were recorded in its realm.
 #[derive(Deserialize)]
 pub(super) struct Scim {
     pub(super) token: String,
