@@ -5,8 +5,8 @@ use std::sync::Arc;
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, StatusCode};
 use keyraft_core::{ClientView, RealmView, UserRecord};
-use keyraft_login::identity::CookieIdentity;
-use keyraft_model::{PageError, user_attribute};
+use keyraft_login::{identity::CookieIdentity, second_factor::is_customers_session};
+use keyraft_model::{PageError, credential_type::PASSWORD, user_attribute};
 use keyraft_realm::required_actions::BuiltInAction;
 use keyraft_web::{
     CookieJar, Frame, Locales, Messages, Notice, Page, csrf,
@@ -142,7 +142,11 @@ impl SignedInUser<'_> {
     /// Returns the URL of a login with one more parameter, which ends at this page.
     pub(crate) fn login_url(&self, name: &str, value: &str) -> String {
         let issuer = self.request.origin.issuer(&self.account.realm.settings);
-        format!("{}&{name}={}", sign_in_url(&issuer, self.place, self.query()), query_value(value))
+        let Account { realm, user, .. } = &self.account;
+        let needs_own_login =
+            name == "kc_action" && is_customers_session(realm, user, Some(&self.identity.session), PASSWORD);
+        let prompt = if needs_own_login { "&prompt=login" } else { "" };
+        format!("{}&{name}={}{prompt}", sign_in_url(&issuer, self.place, self.query()), query_value(value))
     }
 
     /// Returns the URL that runs an action, if it is enabled and the user may manage their account.

@@ -23,7 +23,9 @@ use crate::{
 
 pub(crate) use self::guard::{login_needs_step_up, needs_step_up_to_enrol};
 pub use self::{
-    customers::is_customers_session, guard::needs_step_up, password_grant::password_grant_skips_factor,
+    customers::{is_customers_session, rename_faults},
+    guard::needs_step_up,
+    password_grant::password_grant_skips_factor,
 };
 
 /// The credential types that a password alone must not be enough to change.

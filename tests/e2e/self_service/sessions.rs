@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use http::Method;
-use keyraft_harness::{Agent, Realm, provider::Provider};
+use keyraft_harness::{Agent, Realm, code_now, provider::Provider};
 use serde_json::{Value, json};
 
 use super::{Customer, Site, asserted, browser, redeem, set_attributes, single_sign_on};
@@ -62,9 +62,20 @@ async fn customers_login_changes_no_credential_of_an_unmanaged_member() -> Resul
         }
     }
 
+    let renamed =
+        json!({ "username": "chosen", "email": "uma@acme.test", "firstName": "A", "lastName": "B" });
+    assert_eq!(reply(account(Method::POST, "", &tokens)?.json(&renamed)).await?.body["field"], "username");
+    let page = agent.open(&shop.authorize(&[("kc_action", "UPDATE_PROFILE")])?).await?;
+    assert_page(
+        &submit(&mut agent, &page, &[("username", "chosen")]).await?,
+        200,
+        "instead of single sign-on",
+    );
+
     let change = shop.authorize(&[("kc_action", "UPDATE_PASSWORD")])?;
     assert!(managed.open(&change).await?.form()?.has("password-new"));
-    let page = agent.open(&format!("{change}&prompt=login")).await?;
+    let security = agent.open(&format!("{}/account/security", realm.issuer())).await?;
+    let page = agent.open(&security.link("kc_action=UPDATE_PASSWORD")?).await?;
     assert!(submit(&mut agent, &page, &[("password", SECRET)]).await?.form()?.has("password-new"));
     Ok(())
 }
@@ -158,5 +169,23 @@ async fn customer_cannot_lock_themselves_out_by_a_rule_or_a_group() -> Result<()
     assert_eq!(ann.call(Method::PUT, "/rules", rules).await?.refusal(), (400, "own_access"));
     assert_eq!(uma.call(Method::PUT, "/groups/north/roles", json!([])).await?.refusal(), (400, "own_access"));
     ann.must(Method::PUT, "/groups/north/roles", json!([])).await?;
+
+    let rescuer = realm.person_with_otp("rescuer").await?;
+    let member = format!("/organizations/acme/members/{}", rescuer.id);
+    admin(&realm, Method::POST, "/organizations/acme/members", json!(rescuer.id)).await?;
+    put(&realm, &format!("{member}/membership-type"), json!("MANAGED")).await?;
+    put(&realm, &format!("{member}/roles"), json!(["admin", "emergency-access"])).await?;
+    put(&realm, "/organizations/acme/sign-in-rules", json!({ "requiredProvider": "org-acme" })).await?;
+    let code = code_now(&rescuer.otp_secret);
+    let login = [
+        ("grant_type", "password"),
+        ("username", "rescuer"),
+        ("password", &rescuer.password),
+        ("otp", &code),
+    ];
+    let token = shop.token(&login).await?.text("access_token")?.to_owned();
+    let own = format!("/members/{}/roles", rescuer.id);
+    let dropped = Customer { token, ..uma }.call(Method::PUT, &own, json!(["admin"])).await?;
+    assert_eq!(dropped.refusal(), (400, "own_access"));
     Ok(())
 }

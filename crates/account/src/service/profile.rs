@@ -97,7 +97,11 @@ impl Account {
             stored.get(user_attribute::EMAIL).filter(|values| values.iter().any(|one| !one.is_empty()));
         let changes_address =
             checked.as_ref().is_ok_and(|values| values.get(user_attribute::EMAIL) != address);
-        if changes_address && Box::pin(self.address_needs_step_up(session)).await? {
+        if second_factor::is_customers_session(realm, &self.user, session, EMAIL_FACTOR) {
+            faults.extend(
+                checked.iter().flat_map(|values| second_factor::rename_faults(&self.user.user, values)),
+            );
+        } else if changes_address && Box::pin(self.address_needs_step_up(session)).await? {
             faults.push(fault(user_attribute::EMAIL, "acrNotFulfilled"));
         }
         let conflict = match self.core.is_free(realm, &wanted, Some(self.id())).await {

@@ -7,7 +7,10 @@ use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{Error, UserRecord, account::own_email, auth::account_setup};
 use keyraft_model::{Conflict, EventType, MultiAttributes, PageError, User, action_id, user_attribute};
-use keyraft_realm::user_profile::{self, ProfileChange, ProfileEditor, ProfileFault};
+use keyraft_realm::{
+    flows::providers::EMAIL_FACTOR,
+    user_profile::{self, ProfileChange, ProfileEditor, ProfileFault},
+};
 use keyraft_web::Fields;
 
 use super::{ActionOutcome, BuiltInAction, Prepared, RequiredAction, pages};
@@ -15,6 +18,7 @@ use crate::{
     auth_context::AuthContext,
     authenticators::email_step,
     profile_form,
+    second_factor::rename_faults,
     view::{self, Notice},
 };
 
@@ -87,7 +91,12 @@ impl RequiredAction for UpdateProfile {
             let form = &super::pages::from_theme(cx, form);
             let apply_form = |stored: &MultiAttributes| profile_form::read(realm.profile(), stored, form);
             let shown = apply_form(&user_profile::values_of(&user.user));
-            if let Err(faults) = check(cx, user, &shown) {
+            let faults = match check(cx, user, &shown) {
+                Ok(values) if cx.is_customers_login(EMAIL_FACTOR) => rename_faults(&user.user, &values),
+                Ok(_) => Vec::new(),
+                Err(faults) => faults,
+            };
+            if !faults.is_empty() {
                 return Ok(ActionOutcome::Retry(Notice::Profile(shown, faults)));
             }
             let changes_address =

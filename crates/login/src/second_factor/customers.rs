@@ -5,8 +5,14 @@ use keyraft_core::{
     RealmView, UserRecord,
     broker::{customer, sessions::PROVIDER_NOTE},
 };
-use keyraft_model::credential_type::{PASSWORD, WEBAUTHN_PASSWORDLESS};
-use keyraft_realm::{flows::providers::EMAIL_FACTOR, required_actions::BuiltInAction};
+use keyraft_model::{
+    MultiAttributes, PageError, User,
+    credential_type::{PASSWORD, WEBAUTHN_PASSWORDLESS},
+    user_attribute::{EMAIL, USERNAME},
+};
+use keyraft_realm::{
+    flows::providers::EMAIL_FACTOR, required_actions::BuiltInAction, user_profile::ProfileFault,
+};
 
 use crate::{actions, auth_context::AuthContext};
 
@@ -33,6 +39,21 @@ pub fn is_customers_session(
     kind: &str,
 ) -> bool {
     forbids(realm, user, provider_of(session), kind)
+}
+
+/// Returns a fault for each name that new profile values change, for a customer's session or login.
+pub fn rename_faults(user: &User, values: &MultiAttributes) -> Vec<ProfileFault> {
+    let names = [(USERNAME, Some(&user.username)), (EMAIL, user.email.as_ref())];
+    let changed =
+        names.into_iter().filter(|(field, name)| values.get(*field).and_then(|all| all.first()) != *name);
+    let message = PageError::OrgOwnSignInNeeded.as_str();
+    changed
+        .map(|(field, _)| ProfileFault {
+            field: field.to_owned(),
+            message: message.to_owned(),
+            params: Vec::new(),
+        })
+        .collect()
 }
 
 impl AuthContext {

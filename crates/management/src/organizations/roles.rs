@@ -13,11 +13,27 @@ use keyraft_realm::{admin_roles::Permission, organization_index::of_group, organ
 use keyraft_store::{groups, users};
 use serde_json::json;
 
-use super::access::{refused, require_appointer};
+use super::{
+    access::{refused, require_appointer},
+    rules::check_own_login,
+};
 use crate::Administration;
 
-fn own_role() -> Error {
-    refused(SelfServiceFault::OwnAccess, "An administrator cannot give up their own role")
+/// Refuses a change after which a customer, with these direct roles, could not administer their organization.
+fn check_own_access(
+    view: &RealmView,
+    id: &OrganizationId,
+    mut own: UserRecord,
+    direct: Vec<String>,
+) -> Result<(), Error> {
+    if let Some(membership) = own.user.organizations.iter_mut().find(|membership| membership.id == *id) {
+        membership.roles = direct;
+    }
+    if !organization_roles::of_member(view, &own, id).contains(&ADMIN) {
+        return Err(refused(SelfServiceFault::OwnAccess, "An administrator cannot give up their own role"));
+    }
+    let required = view.organizations.find(id).and_then(|organization| organization.sign_in_rules().provider);
+    if required.is_some() { check_own_login(view, id, &own) } else { Ok(()) }
 }
 
 impl Administration<'_> {
@@ -60,6 +76,9 @@ impl Administration<'_> {
         roles: &[String],
     ) -> Result<(), Error> {
         let record = self.member_to_change(actor, view, id, SelfServicePart::Roles, user).await?;
+        if actor.is_customer_user(user) {
+            check_own_access(view, id, UserRecord::clone(&record), roles.to_vec())?;
+        }
         let path = format!("organizations/{id}/members/{user}/roles");
         let audit = actor
             .audit(view, OperationType::Update, ResourceType::OrganizationMembership, path)
@@ -72,9 +91,6 @@ impl Administration<'_> {
             let own = own.ok_or(Error::NotFound(EntityKind::Member))?;
             let [was_admin, is_admin] =
                 [&own.roles[..], roles].map(|names| names.iter().any(|name| name == ADMIN));
-            if was_admin && !is_admin && actor.is_customer_user(user) {
-                return Err(own_role());
-            }
             if !was_admin && is_admin && organization_roles::is_controlled_elsewhere(view, &found.value, id) {
                 let rule = "Another organization controls this account, so it cannot administer this one";
                 return Err(refused(SelfServiceFault::Locked, rule));
@@ -103,12 +119,14 @@ impl Administration<'_> {
         if of_group(view, group) != Some(id.as_str()) {
             return Err(NO_GROUP);
         }
-        if let Some(user) = actor.customer_user().filter(|_| !roles.iter().any(|name| name == ADMIN)) {
-            let mut own = UserRecord::clone(&*self.user(view, user).await?.unwrap_or_default());
+        if let Some(user) = actor.customer_user()
+            && let Some(own) = self.user(view, user).await?.filter(|own| own.groups.contains(group))
+        {
+            let direct = own.user.membership(id).into_iter().flat_map(|membership| &membership.roles);
+            let direct = direct.chain(roles).cloned().collect();
+            let mut own = UserRecord::clone(&own);
             own.groups.retain(|other| other != group);
-            if !organization_roles::of_member(view, &own, id).contains(&ADMIN) {
-                return Err(own_role());
-            }
+            check_own_access(view, id, own, direct)?;
         }
         let path = format!("organizations/{id}/groups/{group}/roles");
         let audit = actor

@@ -63,16 +63,15 @@ pub(super) fn require_control_of_member(
     actor.require_permissions_of_user(view, record)
 }
 
-/// Refuses a customer who requires a provider that would bind them, but cannot sign them in.
-fn check_own_login(view: &RealmView, id: &OrganizationId, own: &UserRecord) -> Result<(), Error> {
+/// Refuses to leave a customer bound by a required provider that cannot sign them in.
+pub(super) fn check_own_login(view: &RealmView, id: &OrganizationId, own: &UserRecord) -> Result<(), Error> {
     let is_bound = own.user.membership(id).is_some_and(|membership| membership.managed)
         && !organization_roles::of_member(view, own, id).contains(&EMERGENCY_ACCESS);
     if !is_bound || own.user.email.as_deref().is_some_and(|email| view.organizations.owns_address(id, email))
     {
         return Ok(());
     }
-    let rule =
-        "Your address is outside the organization's domains: give yourself the role emergency-access first";
+    let rule = "Your address is outside the organization's domains, so you need the role emergency-access";
     Err(refused(SelfServiceFault::OwnAccess, rule))
 }
 
@@ -123,7 +122,7 @@ impl Administration<'_> {
             if let Some(user) =
                 actor.customer_user().filter(|_| old.provider.is_none() && new.provider.is_some())
             {
-                check_own_login(view, id, &*self.user(view, user).await?.unwrap_or_default())?;
+                check_own_login(view, id, &self.user(view, user).await?.unwrap_or_default())?;
             }
             return Ok(());
         }
