@@ -74,6 +74,7 @@ mod import_users;
 mod imported_hashes;
 mod invitations;
 mod jwt_grant;
+mod kcadm;
 mod keys;
 mod keystore_keys;
 mod large_bodies;

@@ -12,7 +12,9 @@ pub(crate) mod theme;
 pub(crate) mod tools;
 mod transfer;
 
-use clap::{Args, Parser, Subcommand};
+use std::ffi::OsString;
+
+use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 pub(crate) use keyraft_apply::output::{print_error, print_line};
 
 pub(crate) use self::{
@@ -86,6 +88,13 @@ pub(crate) enum Command {
         /// The subcommand.
         #[command(subcommand)]
         verb: BootstrapCommand,
+    },
+    /// Send requests to the admin API, with the commands and options of Keycloak's kcadm.sh.
+    #[command(disable_help_flag = true)]
+    Admin {
+        /// A command with its options; --help lists them.
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        arguments: Vec<OsString>,
     },
     /// Inspect or migrate the database schema, which `start` migrates automatically.
     Db {
@@ -170,7 +179,13 @@ pub(crate) enum DbCommand {
 
 /// Parses the command line. Exits the process for help, version and usage errors.
 pub(crate) fn parse() -> Command {
-    Cli::parse_from(keycloak::rewrite(std::env::args_os().collect())).command
+    let arguments: Vec<_> = std::env::args_os().collect();
+    let mut definition = Cli::command();
+    if arguments.iter().any(|argument| ["--help", "-h", "help"].iter().any(|word| argument == word)) {
+        definition = settings::hidden_from_help(definition);
+    }
+    let matches = definition.get_matches_from(keycloak::rewrite(arguments));
+    Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).command
 }
 
 /// Writes a warning to standard error. Control characters are escaped, because it can quote a setting.
@@ -180,8 +195,6 @@ pub(crate) fn print_warning(text: &str) {
 
 #[cfg(test)]
 mod tests {
-    use clap::CommandFactory as _;
-
     use super::*;
 
     #[test]

@@ -23,9 +23,12 @@ mod shutdown;
 mod telemetry;
 mod tls;
 
-use std::{process::ExitCode, sync::OnceLock};
+use std::{path::Path, process::ExitCode, sync::OnceLock};
 
 use include_dir::Dir;
+
+/// Through a link with this name, the binary is `keyraft admin`.
+const KCADM: &str = "kcadm.sh";
 
 /// The contents of `docs/`, which only the binary has: a server [in process](in_process) serves no manual.
 static MANUAL: OnceLock<&'static Dir<'static>> = OnceLock::new();
@@ -33,8 +36,12 @@ static MANUAL: OnceLock<&'static Dir<'static>> = OnceLock::new();
 /// Runs the command that the arguments of this process name. `manual` holds the contents of `docs/`.
 pub fn run(manual: &'static Dir<'static>) -> ExitCode {
     MANUAL.get_or_init(|| manual);
+    let mut arguments = std::env::args_os();
+    if arguments.next().is_some_and(|program| Path::new(&program).ends_with(KCADM)) {
+        return keyraft_kcadm::run(KCADM, arguments.collect());
+    }
     match commands::run(cli::parse()) {
-        Ok(()) => ExitCode::SUCCESS,
+        Ok(code) => code,
         Err(error) => {
             // Invalid settings have the code of an invalid command line.
             let code = if error.is::<config::Problems>() {

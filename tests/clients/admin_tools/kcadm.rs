@@ -1,9 +1,13 @@
-//! `kcadm.sh`, taken from Keycloak's distribution on Maven Central.
+//! `kcadm.sh`, taken from Keycloak's distribution on Maven Central, and its comparison with `keyraft admin`.
 
-use std::{path::PathBuf, process::Command};
+use std::{
+    path::PathBuf,
+    process::{Command, Output, Stdio},
+    sync::Mutex,
+};
 
 use anyhow::Result;
-use keyraft_harness::{Keyraft, find_program, skip};
+use keyraft_harness::{Child, Keyraft, find_program, skip};
 use serde_json::{Value, json};
 
 use super::{PASSWORD, check_claims, run, sign_in, tool_folder};
@@ -26,17 +30,62 @@ fn install() -> Result<PathBuf> {
     Ok(folder.join(format!("keycloak-{VERSION}/bin/kcadm.sh")))
 }
 
-#[tokio::test]
-async fn kcadm_builds_a_realm_in_which_a_user_signs_in() -> Result<()> {
+/// Returns the script, or reports why the test is skipped.
+fn script() -> Result<Option<PathBuf>> {
+    static INSTALLING: Mutex<()> = Mutex::new(());
     if std::env::var_os("KEYRAFT_TEST_FULL").is_none() {
         skip("slow; `cargo xtask test --full` runs it");
-        return Ok(());
+        return Ok(None);
     }
     if find_program("mvn").is_none() || find_program("java").is_none() {
         skip("Java and Maven are not installed");
-        return Ok(());
+        return Ok(None);
     }
-    let script = install()?;
+    let _turn = INSTALLING.lock();
+    install().map(Some)
+}
+
+#[tokio::test]
+async fn keyraft_admin_prints_and_ends_like_kcadm() -> Result<()> {
+    let Some(script) = script()? else { return Ok(()) };
+    let lines = std::fs::read_to_string(keyraft_harness::folder().join("clients/admin_tools/kcadm.txt"))?;
+    let lines: Vec<_> = lines.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).collect();
+    let mut transcripts = Vec::new();
+    for tool in [format!("bash '{}'", script.display()), format!("'{KEYRAFT}' admin")] {
+        let keyraft = Keyraft::start(KEYRAFT).await?;
+        let folder = Child::folder("kcadm")?;
+        let mut transcript = Vec::new();
+        for line in &lines {
+            let shell =
+                format!(r#"kcadm() {{ {tool} "$@" --config config; }}; plain() {{ {tool} "$@"; }}; {line}"#);
+            let mut command = Command::new("bash");
+            command
+                .args(["-c", &shell])
+                .env("SERVER", keyraft.url())
+                .env("KC_OPTS", "-XX:TieredStopAtLevel=1");
+            let Output { status, stdout, stderr } =
+                command.current_dir(&folder).stdin(Stdio::null()).output()?;
+            // The two parsers describe a wrong command line in their own words.
+            let stderr = if status.code() == Some(2) { Vec::new() } else { stderr };
+            let texts = [stdout, stderr]
+                .map(|bytes| String::from_utf8_lossy(&bytes).replace(keyraft.url(), "$SERVER"));
+            transcript.push((status.code(), texts));
+        }
+        std::fs::remove_dir_all(folder)?;
+        transcripts.push(transcript);
+    }
+
+    let pairs = lines.iter().zip(transcripts[0].iter().zip(&transcripts[1]));
+    let different: Vec<_> = pairs.filter(|(_, (original, own))| original != own).collect();
+    assert!(different.is_empty(), "{different:#?}");
+    let successes = transcripts[0].iter().filter(|(code, _)| *code == Some(0)).count();
+    assert!(successes > lines.len() / 2, "{:#?}", transcripts[0]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn kcadm_builds_a_realm_in_which_a_user_signs_in() -> Result<()> {
+    let Some(script) = script()? else { return Ok(()) };
     let keyraft = Keyraft::start(KEYRAFT).await?;
     let realm = keyraft.realm_to_be("kcadm");
     let name = realm.name();

@@ -136,6 +136,12 @@ impl KeystoreFile {
         trusted.flat_map(|entry| &entry.chain).map(|at| self.certificates[*at].as_slice())
     }
 
+    /// Returns what Java trusts in a file that is named as a trust store: also the certificate of each key, but not its CAs.
+    pub fn anchors(&self) -> impl Iterator<Item = &[u8]> {
+        let own = self.key_aliases().filter_map(|alias| self.chain(alias).first().copied());
+        self.trusted_certificates().chain(own)
+    }
+
     /// Returns the DER of a key's certificates, leaf first, or of a trusted certificate. Any other alias has none.
     pub fn chain(&self, alias: &str) -> Vec<&[u8]> {
         let chain = self.entry(alias).into_iter().flat_map(|entry| &entry.chain);

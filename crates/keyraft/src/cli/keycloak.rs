@@ -42,7 +42,8 @@ pub(super) fn rewrite(original: Vec<OsString>) -> Vec<OsString> {
     let words: Vec<_> = kept.iter().skip(1).map(|word| word.to_str().unwrap_or_default()).collect();
     if matches!(
         words[..],
-        [] | ["apply" | "import-users" | "theme" | "tools" | "help", ..] | ["config", "reference", ..]
+        [] | ["admin" | "apply" | "import-users" | "theme" | "tools" | "help", ..]
+            | ["config", "reference", ..]
     ) {
         // These have no settings.
         return original;

@@ -10,6 +10,8 @@ use clap::{Arg, ArgMatches, Args, FromArgMatches, Parser as _, builder::ValuePar
 use super::{Cli, Command, Start, keycloak};
 use crate::config::{Sources, section::Field, sources::fields};
 
+const HEADING: &str = "Settings";
+
 /// The settings that were given as flags, and the file to read.
 #[derive(Default)]
 pub(crate) struct Settings {
@@ -70,7 +72,7 @@ impl Args for Settings {
                 .value_name("VALUE")
                 .allow_hyphen_values(false)
                 .hide_short_help(true)
-                .help_heading("Settings")
+                .help_heading(HEADING)
                 .help(flag.help.as_str());
             command.arg(arg)
         })
@@ -98,6 +100,18 @@ impl FromArgMatches for Settings {
         *self = Self::from_arg_matches(matches)?;
         Ok(())
     }
+}
+
+/// Leaves the settings out of the help of every command but those that start the server, whose own options they are.
+pub(super) fn hidden_from_help(command: clap::Command) -> clap::Command {
+    let is_setting = |arg: &Arg| arg.get_help_heading() == Some(HEADING);
+    let command = command.mut_subcommands(hidden_from_help);
+    if ["start", "start-dev"].contains(&command.get_name()) || !command.get_arguments().any(is_setting) {
+        return command;
+    }
+    command
+        .mut_args(|arg| if is_setting(&arg) { arg.hide(true) } else { arg })
+        .after_help("Every setting of the server is an option too. --help-all lists them.")
 }
 
 /// Returns the sources of a `start` command line, without the environment.

@@ -24,6 +24,8 @@ pub(crate) use import_users::FailedRows;
 pub(crate) use migrate::Blocked;
 pub(crate) use repair::warn_of_lockout;
 
+use std::process::ExitCode;
+
 use anyhow::Context as _;
 use tokio::runtime::{Builder, Runtime};
 
@@ -36,8 +38,9 @@ use crate::{
 ///
 /// # Errors
 /// [`crate::config::Problems`] for invalid settings; otherwise the command's error.
-pub(crate) fn run(command: Command) -> anyhow::Result<()> {
-    match command {
+pub(crate) fn run(command: Command) -> anyhow::Result<ExitCode> {
+    let result = match command {
+        Command::Admin { arguments } => return Ok(keyraft_kcadm::run("keyraft admin", arguments)),
         Command::StartDev(options) => start::run(Mode::Dev, options),
         Command::Start(options) => start::run(Mode::Production, options),
         Command::Health { settings } => health::run(settings),
@@ -57,7 +60,8 @@ pub(crate) fn run(command: Command) -> anyhow::Result<()> {
         Command::Repair(options) => repair::run(options),
         Command::Theme { verb } => theme::run(verb),
         Command::Tools { verb } => tools::run(verb),
-    }
+    };
+    result.map(|()| ExitCode::SUCCESS)
 }
 
 /// Builds the runtime for commands and requests.

@@ -122,7 +122,7 @@ impl Trusted {
         {
             return extend(
                 &mut self.roots,
-                keystore::anchors(&store).into_iter().map(CertificateDer::from).collect(),
+                store.anchors().map(|der| CertificateDer::from(der.to_vec())).collect(),
             );
         }
         self.try_add(path, 0)

@@ -36,12 +36,6 @@ pub(crate) fn open(bytes: &[u8], password: Option<&Secret>) -> Result<Option<Key
     }
 }
 
-/// Returns what Java trusts in a file that is named as a trust store: also the certificate of each key, but not its CAs.
-pub(crate) fn anchors(store: &KeystoreFile) -> Vec<Vec<u8>> {
-    let own = store.key_aliases().filter_map(|alias| store.chain(alias).first().copied());
-    store.trusted_certificates().chain(own).map(<[u8]>::to_vec).collect()
-}
-
 /// Returns the chain and PKCS #8 key of a listener. Without a password, Keycloak's default and the empty one are tried.
 pub(super) fn server_key(path: &Path, password: Option<&Secret>) -> anyhow::Result<(Vec<Vec<u8>>, Vec<u8>)> {
     let bytes = read_file(path)?;
@@ -91,7 +85,11 @@ impl DatabaseKeystores {
 
 impl KeystoreDecoder for DatabaseKeystores {
     fn roots(&self, file: &[u8]) -> DecodedKeystore<Vec<Vec<u8>>> {
-        self.roots.decode(file, || Ok(open(file, self.trust_password.as_ref())?.as_ref().map(anchors)))
+        self.roots.decode(file, || {
+            Ok(open(file, self.trust_password.as_ref())?
+                .as_ref()
+                .map(|store| store.anchors().map(<[u8]>::to_vec).collect()))
+        })
     }
 
     fn client_key(&self, file: &[u8], password: Option<&str>) -> DecodedKeystore<ClientKey> {

@@ -1,0 +1,134 @@
+//! Reads and writes the config file, which has the format of Keycloak's tool. Either can continue the other's session.
+
+use std::{
+    collections::BTreeMap,
+    fs::{DirBuilder, File},
+    io::{ErrorKind, Read as _, Seek as _, Write as _},
+    os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _},
+    path::{Path, PathBuf},
+};
+
+use anyhow::{Context as _, ensure};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+use crate::{cli::Truststore, input, output};
+
+/// The largest config file, in bytes.
+const MAX_FILE: u64 = 16 * 1024 * 1024;
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct Config {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) server_url: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) realm: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) truststore: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) trustpass: Option<String>,
+    /// The sessions by server and realm.
+    endpoints: BTreeMap<String, BTreeMap<String, Tokens>>,
+    #[serde(flatten)]
+    other: Map<String, Value>,
+}
+
+/// A session. Times are Unix milliseconds.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct Tokens {
+    pub(crate) client_id: Option<String>,
+    pub(crate) token: Option<String>,
+    pub(crate) refresh_token: Option<String>,
+    pub(crate) secret: Option<String>,
+    pub(crate) grant_type_for_authentication: Option<String>,
+    pub(crate) expires_at: Option<i64>,
+    pub(crate) refresh_expires_at: Option<i64>,
+    /// The end of a session whose client has authenticated with a key, which is not stored.
+    pub(crate) sig_expires_at: Option<i64>,
+}
+
+impl Config {
+    pub(crate) fn tokens(&self, server: &str, realm: &str) -> Option<&Tokens> {
+        self.endpoints.get(server)?.get(realm).filter(|tokens| tokens.token.is_some())
+    }
+
+    pub(crate) fn put_tokens(&mut self, server: &str, realm: &str, tokens: Tokens) {
+        self.endpoints.entry(server.to_owned()).or_default().insert(realm.to_owned(), tokens);
+    }
+}
+
+/// The place of a config file.
+pub(crate) struct ConfigFile(PathBuf);
+
+impl ConfigFile {
+    pub(crate) fn at(path: Option<&Path>) -> anyhow::Result<Self> {
+        let default = || Some(std::env::home_dir()?.join(".keycloak/kcadm.config"));
+        path.map(Path::to_owned)
+            .or_else(default)
+            .map(Self)
+            .context("There is no home folder. Use --config or --no-config.")
+    }
+
+    /// Returns its contents, or none if it does not exist.
+    pub(crate) fn load(&self) -> anyhow::Result<Config> {
+        let read = || match File::open(&self.0) {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(Config::default()),
+            opened => {
+                let file = opened?;
+                file.lock_shared()?;
+                parse(&file)
+            }
+        };
+        read().with_context(|| format!("Failed to load {}", self.0.display()))
+    }
+
+    /// Changes it under a lock. A new file and its folder are private, because it holds tokens and secrets.
+    pub(crate) fn change(&self, change: impl FnOnce(&mut Config)) -> anyhow::Result<()> {
+        let write = || {
+            DirBuilder::new().recursive(true).mode(0o700).create(self.0.parent().unwrap_or(Path::new("")))?;
+            let mut file = File::options()
+                .read(true)
+                .write(true)
+                .create(true)
+                .truncate(false)
+                .mode(0o600)
+                .open(&self.0)?;
+            file.lock()?;
+            let mut config = parse(&file)?;
+            change(&mut config);
+            let text = output::pretty(&serde_json::to_value(config)?);
+            file.rewind()?;
+            file.write_all(text.as_bytes())?;
+            anyhow::Ok(file.set_len(text.len() as u64)?)
+        };
+        write().with_context(|| format!("Failed to save {}", self.0.display()))
+    }
+}
+
+fn parse(file: &File) -> anyhow::Result<Config> {
+    let mut content = Vec::new();
+    file.take(MAX_FILE).read_to_end(&mut content)?;
+    // Scripts name a file that `mktemp` has made.
+    if content.trim_ascii().is_empty() {
+        Ok(Config::default())
+    } else {
+        Ok(serde_json::from_slice(&content)?)
+    }
+}
+
+/// `config truststore`.
+pub(crate) fn set_truststore(options: &Truststore) -> anyhow::Result<()> {
+    if let Some(file) = &options.file {
+        ensure!(Path::new(file).is_file(), "Truststore file not found: {file}");
+    }
+    let password = match options.trustpass.as_deref() {
+        Some("-") => Some(input::prompt("truststore password")?),
+        _ => options.trustpass.clone(),
+    };
+    ConfigFile::at(options.config.as_deref())?.change(|config| {
+        config.truststore.clone_from(&options.file);
+        config.trustpass = password;
+    })
+}

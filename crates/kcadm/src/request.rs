@@ -1,0 +1,225 @@
+//! `create`, `get`, `update`, `delete`, `new-object` and `set-password`.
+
+use anyhow::Context as _;
+use reqwest::{
+    Method, StatusCode,
+    header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue},
+};
+use serde_json::{Value, json};
+
+use crate::{
+    Usage,
+    cli::{Content, Create, Edits, Exchange, Format, Get, Listing, NewObject, SetPassword, Update},
+    document,
+    http::{self, Response},
+    input, output,
+    session::Session,
+};
+
+const JSON: &str = "application/json";
+
+/// A resource, with the options for the requests to it.
+pub(crate) struct Resource<'a> {
+    pub(crate) session: &'a Session,
+    pub(crate) uri: &'a str,
+    pub(crate) options: &'a Exchange,
+}
+
+impl Resource<'_> {
+    /// Sends a request with the query and the headers of the options. `more` are further query parameters.
+    async fn send(
+        &self,
+        method: Method,
+        more: &[(String, String)],
+        body: Option<Vec<u8>>,
+    ) -> anyhow::Result<Response> {
+        let mut uri = self.session.url(self.uri);
+        for (name, value) in self.options.query.iter().chain(more) {
+            let separator = if uri.contains('?') { '&' } else { '?' };
+            uri = format!("{uri}{separator}{}={}", http::encoded(name), http::encoded(value));
+        }
+        let mut request = self.session.request(method, &uri)?;
+        if let Some(body) = body {
+            request = request.header(CONTENT_TYPE, JSON).body(body);
+        }
+        let mut headers = HeaderMap::new();
+        for (name, value) in &self.options.header {
+            let header = HeaderName::try_from(name).ok().zip(HeaderValue::try_from(value).ok());
+            let (name, value) = header.ok_or_else(|| Usage(format!("Invalid header: {name}")))?;
+            headers.insert(name, value);
+        }
+        http::send(request.headers(headers)).await
+    }
+
+    /// Fails for a refusal. Before that, it prints the response's head if the options ask for it.
+    fn accept(&self, response: Response) -> anyhow::Result<Response> {
+        if !self.options.print_headers {
+            return response.accepted();
+        }
+        output::line(&format!("HTTP/1.1 {}", response.status));
+        for (name, value) in &response.headers {
+            output::line(&format!(
+                "{}: {}",
+                capitalized(name.as_str()),
+                String::from_utf8_lossy(value.as_bytes())
+            ));
+        }
+        response.accepted().inspect(|_| output::line(""))
+    }
+
+    fn print(&self, response: &Response, listing: &Listing) -> anyhow::Result<()> {
+        let Exchange { fields, compressed, .. } = self.options;
+        let is_json =
+            response.header("content-type").is_some_and(|kind| kind.split(';').next() == Some(JSON));
+        if is_json && !compressed {
+            let mut value = response.json()?;
+            if let Some(filter) = fields {
+                filter.apply(&mut value);
+            }
+            match listing.format {
+                Format::Json => output::body(output::pretty(&value).as_bytes()),
+                Format::Csv => output::csv(&value, fields.as_ref(), !listing.noquotes)
+                    .iter()
+                    .for_each(|row| output::line(row)),
+            }
+        } else if listing.format == Format::Csv || fields.is_some() {
+            let reason = if *compressed { "compressed" } else { "not json" };
+            output::note(&format!(
+                "Cannot create CSV nor filter returned fields because the response is {reason}"
+            ));
+        } else {
+            output::body(&response.body);
+        }
+        Ok(())
+    }
+
+    /// Reads and prints it.
+    pub(crate) async fn show(&self, listing: &Listing) -> anyhow::Result<()> {
+        let paging = [("first", listing.offset), ("max", listing.limit)].into_iter();
+        let paging: Vec<_> =
+            paging.filter_map(|(name, number)| Some((name.to_owned(), number?.to_string()))).collect();
+        self.print(&self.accept(self.send(Method::GET, &paging, None).await?)?, listing)
+    }
+
+    /// Sends a change, and reports its result.
+    async fn change(&self, method: Method, body: Option<Vec<u8>>, report: Report) -> anyhow::Result<()> {
+        let mut response = self.accept(self.send(method.clone(), &[], body).await?)?;
+        let url = self.session.url(self.uri);
+        let id = response.header("location").map(|location| last_segment(location).to_owned());
+        match (report, id) {
+            (Report::Id, Some(id)) => output::line(&id),
+            (Report::Notice, Some(id)) => {
+                let kind = last_segment(&url);
+                output::note(&format!(
+                    "Created new {} with id '{id}'",
+                    kind.strip_suffix('s').unwrap_or(kind)
+                ));
+            }
+            (Report::Resource, id) => {
+                let lacks_resource = id.is_some() || response.status == StatusCode::NO_CONTENT;
+                // An initial access token is only in the response that creates it.
+                if lacks_resource && method != Method::DELETE && self.uri != "clients-initial-access" {
+                    let url = id.map_or_else(|| url.clone(), |id| format!("{url}/{id}"));
+                    response = http::send(self.session.request(Method::GET, &url)?).await?;
+                }
+                self.print(&response, &Listing::default())?;
+            }
+            (_, None) => {}
+        }
+        Ok(())
+    }
+}
+
+/// The output after a change.
+#[derive(Clone, Copy)]
+enum Report {
+    /// A line on standard error, if a resource was created.
+    Notice,
+    Id,
+    Resource,
+}
+
+fn last_segment(url: &str) -> &str {
+    url.trim_end_matches('/').rsplit('/').next().unwrap_or_default()
+}
+
+/// Returns the usual spelling of a header's name, such as `Content-Type`.
+fn capitalized(name: &str) -> String {
+    let word = |word: &str| {
+        word.split_at_checked(1).map(|(first, rest)| first.to_uppercase() + rest).unwrap_or_default()
+    };
+    name.split('-').map(word).collect::<Vec<_>>().join("-")
+}
+
+/// Returns the file or the body of the options.
+fn given(content: &Content, options: &Exchange) -> anyhow::Result<Option<Vec<u8>>> {
+    let Some(file) = &content.file else { return Ok(content.body.clone().map(String::into_bytes)) };
+    let bytes = input::read(file)?;
+    if options.header.iter().any(|(name, value)| name.eq_ignore_ascii_case("content-type") && value != JSON) {
+        return Ok(Some(bytes));
+    }
+    input::json(&bytes)?;
+    Ok(Some(input::trimmed(&bytes).to_vec()))
+}
+
+/// Merges the given document into the stored one, and applies the edits. Without either, the document stays as it is.
+fn composed(stored: Option<Value>, given: Option<Vec<u8>>, edits: &Edits) -> anyhow::Result<Option<Vec<u8>>> {
+    if stored.is_none() && edits.0.is_empty() {
+        return Ok(given);
+    }
+    let mut body = stored.unwrap_or_else(|| json!({}));
+    if let Some(given) = given {
+        document::merge(input::json(&given)?, &mut body)?;
+    }
+    edits.0.iter().try_for_each(|edit| edit.apply(&mut body))?;
+    Ok(Some(body.to_string().into_bytes()))
+}
+
+/// `create`, and `delete`, which has the same options.
+pub(crate) async fn create(program: &str, method: Method, options: &Create) -> anyhow::Result<()> {
+    let Create { uri, content, exchange, connection, .. } = options;
+    let body = composed(None, given(content, exchange)?, &content.edits)?;
+    let session = &Session::open(program, connection).await?;
+    let report = match options {
+        Create { id: true, .. } => Report::Id,
+        Create { output: true, .. } => Report::Resource,
+        _ => Report::Notice,
+    };
+    Resource { session, uri, options: exchange }.change(method, body, report).await
+}
+
+pub(crate) async fn get(program: &str, options: &Get) -> anyhow::Result<()> {
+    let session = &Session::open(program, &options.connection).await?;
+    Resource { session, uri: &options.uri, options: &options.exchange }.show(&options.listing).await
+}
+
+pub(crate) async fn update(program: &str, options: &Update) -> anyhow::Result<()> {
+    let Update { uri, content, exchange, connection, .. } = options;
+    let given = given(content, exchange)?;
+    let session = &Session::open(program, connection).await?;
+    let resource = Resource { session, uri, options: exchange };
+    let mut stored = None;
+    if options.merge || (content.file.is_none() && !content.edits.0.is_empty() && !options.no_merge) {
+        stored = Some(resource.send(Method::GET, &[], None).await?.accepted()?.json()?);
+    }
+    let report = if options.output { Report::Resource } else { Report::Notice };
+    resource.change(Method::PUT, composed(stored, given, &content.edits)?, report).await
+}
+
+pub(crate) fn new_object(options: &NewObject) -> anyhow::Result<()> {
+    let given = options.file.as_deref().map(input::read).transpose()?;
+    let value = input::json(&composed(None, given, &options.edits)?.context("Use --file or --set")?)?;
+    output::body(if options.compressed { value.to_string() } else { output::pretty(&value) }.as_bytes());
+    Ok(())
+}
+
+pub(crate) async fn set_password(program: &str, options: &SetPassword) -> anyhow::Result<()> {
+    let password = input::secret(options.new_password.as_ref(), "KC_CLI_PASSWORD", "password")?;
+    let session = Session::open(program, &options.connection).await?;
+    let id = match &options.username {
+        Some(username) => session.id_of_user(username).await?,
+        None => options.userid.clone().unwrap_or_default(),
+    };
+    let credential = json!({"type": "password", "value": password, "temporary": options.temporary});
+    session.write(Method::PUT, &format!("users/{}/reset-password", http::encoded(&id)), &credential).await
+}

@@ -1,0 +1,108 @@
+//! `add-roles`, `remove-roles` and `get-roles`.
+
+use anyhow::Context as _;
+use reqwest::Method;
+use serde_json::Value;
+
+use crate::{
+    cli::{ChangeRoles, GetRoles, RoleTarget},
+    http::encoded,
+    request::Resource,
+    session::Session,
+};
+
+/// The path below which a holder's roles are.
+enum Holder {
+    /// The role mappings of a user or a group.
+    Mappings(String),
+    Composites(String),
+}
+
+/// Returns the holder that the options name, if any.
+async fn holder(session: &Session, target: &RoleTarget) -> anyhow::Result<Option<Holder>> {
+    let mappings = |kind: &str, id: &str| Holder::Mappings(format!("{kind}/{}/role-mappings", encoded(id)));
+    let composites = |id: &str| Holder::Composites(format!("roles-by-id/{}/composites", encoded(id)));
+    Ok(Some(match target {
+        RoleTarget { uid: Some(id), .. } => mappings("users", id),
+        RoleTarget { gid: Some(id), .. } => mappings("groups", id),
+        RoleTarget { rid: Some(id), .. } => composites(id),
+        RoleTarget { uusername: Some(name), .. } => mappings("users", &session.id_of_user(name).await?),
+        RoleTarget { gname: Some(name), .. } => {
+            let list = format!("groups?search={}&exact=true", encoded(name));
+            mappings("groups", &session.id_of("Group", &list, "name", name).await?)
+        }
+        RoleTarget { gpath: Some(path), .. } => {
+            let segments: Vec<_> = path.split('/').map(encoded).collect();
+            let group = session.read(&format!("group-by-path/{}", segments.join("/"))).await?;
+            mappings(
+                "groups",
+                group["id"].as_str().with_context(|| format!("Group not found for path: {path}"))?,
+            )
+        }
+        RoleTarget { rname: Some(name), .. } => composites(
+            &session.id_of("Role", &format!("roles?search={}", encoded(name)), "name", name).await?,
+        ),
+        _ => return Ok(None),
+    }))
+}
+
+/// Returns the path of the client whose roles are meant; `None` for the realm's.
+async fn client(session: &Session, target: &RoleTarget) -> anyhow::Result<Option<String>> {
+    let id = match &target.cclientid {
+        Some(name) => Some(
+            session.id_of("Client", &format!("clients?clientId={}", encoded(name)), "clientId", name).await?,
+        ),
+        None => target.cid.clone(),
+    };
+    Ok(id.map(|id| format!("clients/{}", encoded(&id))))
+}
+
+fn defined_in(client: Option<&str>) -> String {
+    client.map_or_else(|| "roles".to_owned(), |client| format!("{client}/roles"))
+}
+
+/// Adds roles with `POST`, or removes them with `DELETE`. Nothing changes if one does not exist.
+pub(crate) async fn change(program: &str, method: Method, options: &ChangeRoles) -> anyhow::Result<()> {
+    let session = &Session::open(program, &options.connection).await?;
+    let holder =
+        holder(session, &options.target).await?.context("No user, group or composite role specified")?;
+    let client = client(session, &options.target).await?;
+    let defined = session.read(&defined_in(client.as_deref())).await?;
+    let wanted =
+        options.rolename.iter().map(|name| ("name", name)).chain(options.roleid.iter().map(|id| ("id", id)));
+    let find = |(field, value): (&str, &String)| {
+        let found = defined.as_array().into_iter().flatten().find(|role| role[field] == *value);
+        found.cloned().with_context(|| format!("Role not found for {field}: {value}"))
+    };
+    let roles: Value = wanted.map(find).collect::<anyhow::Result<_>>()?;
+    let uri = match holder {
+        Holder::Mappings(path) => format!("{path}/{}", client.as_deref().unwrap_or("realm")),
+        Holder::Composites(path) => path,
+    };
+    session.write(method, &uri, &roles).await
+}
+
+pub(crate) async fn list(program: &str, options: &GetRoles) -> anyhow::Result<()> {
+    let session = &Session::open(program, &options.connection).await?;
+    let holder = holder(session, &options.target).await?;
+    let client = client(session, &options.target).await?;
+    let uri = match (holder, options) {
+        (Some(Holder::Mappings(path) | Holder::Composites(path)), _) if options.all && client.is_none() => {
+            path
+        }
+        (Some(Holder::Mappings(path) | Holder::Composites(path)), _) => {
+            let kind = match options {
+                GetRoles { available: true, .. } => "/available",
+                GetRoles { effective: true, .. } => "/composite",
+                _ => "",
+            };
+            format!("{path}/{}{kind}", client.as_deref().unwrap_or("realm"))
+        }
+        (None, GetRoles { roleid: Some(id), .. }) => format!("roles-by-id/{}", encoded(id)),
+        (None, GetRoles { rolename: Some(name), .. }) => {
+            format!("{}/{}", defined_in(client.as_deref()), encoded(name))
+        }
+        (None, _) => defined_in(client.as_deref()),
+    };
+    Resource { session, uri: &uri, options: &options.exchange }.show(&options.listing).await
+}

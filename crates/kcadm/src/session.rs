@@ -1,0 +1,159 @@
+//! Finds the server, the realm and the token of a command, from its options and the config file.
+
+use anyhow::{Context as _, bail};
+use reqwest::{Client, Method, RequestBuilder};
+use serde_json::Value;
+
+use crate::{
+    Usage,
+    cli::Connection,
+    config::{Config, ConfigFile},
+    http,
+    login::{Issuer, is_current, now},
+    output,
+};
+
+/// Access to the admin API.
+pub(crate) struct Session {
+    http: Client,
+    admin_root: String,
+    realm: String,
+    /// Without one, the server's refusal is the error.
+    token: Option<String>,
+}
+
+impl Connection {
+    fn has_credentials(&self) -> bool {
+        self.user.is_some() || self.secret.is_some() || self.keystore.is_some()
+    }
+
+    /// Returns `None` for `--no-config`.
+    fn file(&self) -> anyhow::Result<Option<ConfigFile>> {
+        (!self.no_config).then(|| ConfigFile::at(self.config.as_deref())).transpose()
+    }
+}
+
+impl Session {
+    /// Signs in with the credentials in the options, which are not stored, or else continues the stored session.
+    pub(crate) async fn open(program: &str, options: &Connection) -> anyhow::Result<Self> {
+        let file = options.file()?;
+        let config = file.as_ref().map_or_else(|| Ok(Config::default()), ConfigFile::load)?;
+        let remedy = format!("'{program} config credentials'");
+        let Some(server) = options.server.as_deref().or(config.server_url.as_deref()) else {
+            bail!("No server specified. Use --server, or {remedy}.");
+        };
+        let realm = options.realm.as_deref().or(config.realm.as_deref());
+        let Some(realm) = realm.or(options.token.as_ref().map(|_| "master")) else {
+            bail!("No realm or token specified. Use --realm, --token, or {remedy}.");
+        };
+        let http = http::client(server, options, &config)?;
+        let issuer = Issuer { http: &http, server, realm };
+        let token = match (config.tokens(server, realm), &file) {
+            _ if options.token.is_some() => options.token.clone(),
+            _ if options.has_credentials() => issuer.sign_in(options).await?.token,
+            (Some(stored), Some(file)) if !is_current(stored.expires_at) => {
+                let renewed = issuer.renew(stored.clone()).await?;
+                let renewed =
+                    renewed.with_context(|| format!("Session has expired. Login again with {remedy}"))?;
+                file.change(|config| config.put_tokens(server, realm, renewed.clone()))?;
+                renewed.token
+            }
+            (stored, _) => stored.and_then(|stored| stored.token.clone()),
+        };
+        let admin_root =
+            options.admin_root.clone().unwrap_or_else(|| format!("{}/admin", server.trim_end_matches('/')));
+        Ok(Self {
+            http,
+            admin_root,
+            realm: options.target_realm.as_deref().unwrap_or(realm).to_owned(),
+            token,
+        })
+    }
+
+    /// Resolves the URI of a command.
+    pub(crate) fn url(&self, uri: &str) -> String {
+        let root = self.admin_root.trim_end_matches('/');
+        if uri.starts_with("http:") || uri.starts_with("https:") {
+            uri.to_owned()
+        } else if ["realms", "serverinfo"].contains(&uri) || uri.starts_with("realms/") {
+            format!("{root}/{uri}")
+        } else {
+            format!("{root}/realms/{}/{uri}", self.realm)
+        }
+    }
+
+    /// Begins a request with the token.
+    pub(crate) fn request(&self, method: Method, uri: &str) -> anyhow::Result<RequestBuilder> {
+        let request =
+            self.http.request(method, http::url(&self.url(uri))?).header("accept", "application/json");
+        Ok(match &self.token {
+            Some(token) => request.bearer_auth(token),
+            None => request,
+        })
+    }
+
+    pub(crate) async fn read(&self, uri: &str) -> anyhow::Result<Value> {
+        http::send(self.request(Method::GET, uri)?).await?.accepted()?.json()
+    }
+
+    pub(crate) async fn write(&self, method: Method, uri: &str, body: &Value) -> anyhow::Result<()> {
+        http::send(self.request(method, uri)?.json(body)).await?.accepted().map(drop)
+    }
+
+    /// Returns the id of the one item of a list whose field has this value. `kind` names the item in a message.
+    pub(crate) async fn id_of(
+        &self,
+        kind: &str,
+        list: &str,
+        field: &str,
+        value: &str,
+    ) -> anyhow::Result<String> {
+        let items = self.read(list).await?;
+        let found = items.as_array().into_iter().flatten().find(|item| item[field] == value);
+        let id = found.and_then(|item| item["id"].as_str());
+        id.map(str::to_owned).with_context(|| format!("{kind} not found for {field}: {value}"))
+    }
+
+    /// Returns the id of a user. Usernames are stored in lower case.
+    pub(crate) async fn id_of_user(&self, username: &str) -> anyhow::Result<String> {
+        let list = format!("users?username={}&exact=true", http::encoded(username));
+        self.id_of("User", &list, "username", &username.to_lowercase()).await
+    }
+}
+
+/// `config credentials`.
+pub(crate) async fn configure(options: &Connection) -> anyhow::Result<()> {
+    let missing = |option: &str| Usage(format!("Required option not specified: {option}"));
+    let file = options.file()?.ok_or_else(|| Usage("Unsupported option: --no-config".to_owned()))?;
+    let server = options.server.as_deref().ok_or_else(|| missing("--server"))?;
+    http::url(server)?;
+    let realm = options.realm.as_deref().ok_or_else(|| missing("--realm"))?;
+    let mut tokens = None;
+    if options.has_credentials() || options.client.is_some() {
+        let http = &http::client(server, options, &file.load()?)?;
+        tokens = Some(Issuer { http, server, realm }.sign_in(options).await?);
+    }
+    file.change(|config| {
+        config.server_url = Some(server.to_owned());
+        config.realm = Some(realm.to_owned());
+        if let Some(tokens) = tokens {
+            config.put_tokens(server, realm, tokens);
+        }
+    })
+}
+
+/// `config credentials --status`.
+pub(crate) fn status(options: &Connection) -> anyhow::Result<()> {
+    let config = ConfigFile::at(options.config.as_deref())?.load()?;
+    let describe = || {
+        let (server, realm) = config.server_url.as_deref().zip(config.realm.as_deref())?;
+        let expires =
+            config.tokens(server, realm)?.expires_at.filter(|expires| is_current(Some(*expires)))?;
+        let secs = (expires - now()) / 1_000;
+        Some(format!(
+            "Logged in (server: {server}, realm: {realm}, expired: false, timeToExpiry: {secs}s from now)"
+        ))
+    };
+    output::line(describe().as_deref().unwrap_or("You are not logged in"));
+    Ok(())
+}
