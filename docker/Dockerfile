@@ -8,6 +8,7 @@
 # `--build-arg PGO=true` adds profile-guided optimization: a faster server for more than twice the build time.
 # `--build-arg SOURCE_COMMIT=$(git rev-parse HEAD)` gives `keyraft --version` its commit.
 
+# A binary that is built on a later Debian does not start on glibc 2.34.
 FROM rust:1.95-slim-bookworm AS build
 WORKDIR /source
 COPY Cargo.toml Cargo.lock CHANGELOG.md LICENSE ./

@@ -8,7 +8,7 @@ name: keyraft
 
 x-node: &node
   image: keyraft:0.2.0
-  build: {context: .., dockerfile: docker/Dockerfile}
+  pull_policy: never
   command: [start]
   read_only: true
   cap_drop: [ALL]
@@ -32,6 +32,8 @@ x-node: &node
 services:
   id-0:
     <<: *node
+    # Only one service builds: several would export the same tag at once, which fails.
+    build: {context: .., dockerfile: docker/Dockerfile}
     hostname: id-0
     networks: {default: {aliases: [nodes]}}
     volumes: ["id-0:/var/lib/keyraft"]

@@ -1,14 +1,32 @@
-//! Finds the commit that `keyraft --version` names.
+//! Finds the commit that `keyraft --version` names, and keeps the binary usable with glibc 2.34.
 
-use std::{env, path::Path, process::Command};
+#![expect(clippy::disallowed_methods, reason = "a build script serves no requests")]
+
+use std::{env, error::Error, path::Path, process::Command};
 
 /// Names the commit of a source tree that has no Git history, as in the image's build.
 const VARIABLE: &str = "SOURCE_COMMIT";
 
-fn main() {
+fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-env-changed={VARIABLE}");
     let commit = env::var(VARIABLE).ok().filter(|commit| !commit.is_empty()).or_else(checked_out);
     println!("cargo::rustc-env=BUILT_FROM={:.12}", commit.as_deref().unwrap_or("unknown"));
+    if env::var("TARGET")?.contains("-linux-gnu") { link_own_hypot() } else { Ok(()) }
+}
+
+/// glibc 2.35 gave `hypot` a new symbol version, and a binary that is linked with it starts on no earlier one. The script engine
+/// and the standard library call it, so the binary defines its own by `hypotl`, whose version is unchanged.
+fn link_own_hypot() -> Result<(), Box<dyn Error>> {
+    let source = Path::new(&env::var("OUT_DIR")?).join("hypot.c");
+    std::fs::write(
+        &source,
+        "#include <math.h>\ndouble hypot(double x, double y) { return hypotl(x, y); }\n",
+    )?;
+    // An optimizer would otherwise turn the call back into one of `hypot`.
+    for object in cc::Build::new().file(source).flag("-fno-builtin").try_compile_intermediates()? {
+        println!("cargo::rustc-link-arg-bins={}", object.display());
+    }
+    Ok(())
 }
 
 fn checked_out() -> Option<String> {

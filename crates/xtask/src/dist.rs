@@ -5,6 +5,7 @@
 //! (<https://doc.rust-lang.org/rustc/profile-guided-optimization.html>).
 
 mod archive;
+mod glibc;
 
 use std::{
     fs,
@@ -31,7 +32,11 @@ const TRAINING: [&str; 3] = [
 pub(crate) fn run(pgo: bool) -> Result<()> {
     let server = if pgo { profile_guided()? } else { plain("keyraft")? };
     reject_test_switches(&fs::read(&server)?)?;
-    print_line(&archive::pack(&server, &host()?)?.display().to_string());
+    let host = host()?;
+    if host.contains("-linux-gnu") {
+        glibc::check(&server)?;
+    }
+    print_line(&archive::pack(&server, &host)?.display().to_string());
     print_line(&server.display().to_string());
     Ok(())
 }
