@@ -14,7 +14,7 @@ use super::{
     keycloak::{
         ignored::Ignored,
         layers::{Layer, Options},
-        stored,
+        stored, variable_of,
     },
     problem::Problem,
     section::Field,
@@ -23,6 +23,8 @@ use super::{
 
 /// The maximum size of a configuration file or a file with a secret.
 const MAX_FILE: usize = 1 << 20;
+/// The keys of the file that stand for Keycloak's options `--features` and `--features-disabled`.
+const FEATURE_KEYS: [&str; 2] = ["features", "features_disabled"];
 
 /// The sources of a configuration.
 #[derive(Default)]
@@ -144,6 +146,7 @@ fn merge(sources: &Sources, options: &Options<'_>, toml: &Values, problems: &mut
     options.apply(Layer::Keystore, &mut values, problems);
     options.apply(Layer::File, &mut values, problems);
     values.by_key.extend(toml.by_key.clone());
+    values.ignored.extend(toml.ignored.iter().cloned());
     options.apply(Layer::Properties, &mut values, problems);
     options.apply(Layer::Variables, &mut values, problems);
     from_environment(&sources.environment, &mut values, problems);
@@ -243,9 +246,21 @@ impl File<'_> {
         problems: &mut Vec<Problem>,
     ) {
         let origin = Origin::File(self.path.to_owned(), line);
+        if FEATURE_KEYS.contains(&key) {
+            let label = format!("{key} in {origin}");
+            return match text_of(value) {
+                Some(text) => values.ignored.push(Ignored::option(&label, &variable_of(key), text)),
+                None => problems.push(Problem::new(
+                    key,
+                    format!("{origin} is not a list"),
+                    "It expects names of features.",
+                )),
+            };
+        }
         let Some((field, by_file)) = field_of_key(key) else {
             let mut known: Vec<String> = fields().map(Field::key).collect();
             known.extend(sections().iter().map(|section| section.name.to_owned()));
+            known.extend(FEATURE_KEYS.map(str::to_owned));
             let remedy = unknown::nearest(key, &known);
             return problems.push(Problem::new(key, format!("{origin} is not a setting"), remedy));
         };

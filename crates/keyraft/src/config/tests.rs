@@ -56,6 +56,25 @@ fn precedence_is_flag_then_environment_then_file_then_default() {
 }
 
 #[test]
+fn features_are_switched_in_the_file_unless_a_variable_replaces_its_list() {
+    let file = File::new("features", "features = [\"scripts\", \"cimd\"]\nfeatures_disabled = \"ciba\"");
+    let read = |variables: &[(&str, &str)]| {
+        Config::read(Mode::Dev, &Sources { file: Some(file.0.clone()), ..environment(variables) })
+    };
+
+    for (variables, expected) in [(&[][..], true), (&[("KC_FEATURES", "spiffe")][..], false)] {
+        let Loaded { config, problems, warnings, .. } = read(variables);
+        let features = config.features;
+
+        assert!(problems.is_empty() && !warnings.concat().contains("features"), "{problems:?} {warnings:?}");
+        assert_eq!(
+            (features.scripts, features.client_id_metadata_documents, features.ciba),
+            (expected, expected, false)
+        );
+    }
+}
+
+#[test]
 fn empty_variable_counts_as_unset() {
     let loaded = Config::read(Mode::Dev, &environment(&[("KC_HOSTNAME", ""), ("KC_HTTP_PORT", " ")]));
 

@@ -61,6 +61,7 @@ const ADVICE: [(&[&str], &str); 14] = [
 ];
 
 /// An option or file of Keycloak that sets no setting.
+#[derive(Clone)]
 pub(crate) struct Ignored {
     /// The name as it was written.
     pub(super) label: String,
@@ -94,7 +95,7 @@ impl Ignored {
     }
 
     /// Creates an entry for an option that no setting reads.
-    pub(super) fn option(label: &str, variable: &str, text: String) -> Self {
+    pub(crate) fn option(label: &str, variable: &str, text: String) -> Self {
         Self {
             variable: variable.to_owned(),
             text,
