@@ -1,5 +1,6 @@
 //! Keycloak's start-up options. The unit tests of the configuration walk the whole list; these check the effects.
 
+mod commands;
 mod compose;
 mod egress;
 mod listeners;

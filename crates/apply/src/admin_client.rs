@@ -121,7 +121,11 @@ impl AdminClient {
         }
         let roots: Result<Vec<_>, _> =
             roots.iter().map(|root| reqwest::Certificate::from_der(root)).collect();
-        let http = http.redirect(same_origin_redirects()).tls_certs_merge(roots?).build()?;
+        let roots = roots?;
+        let http = http.redirect(same_origin_redirects());
+        // The system's CAs are required only where TLS is used: a container may have none.
+        let is_plain = base.starts_with("http://") && !has_tls_proxy();
+        let http = if is_plain { http.tls_certs_only(roots) } else { http.tls_certs_merge(roots) }.build()?;
         let base = base.trim_end_matches('/').to_owned();
         Ok(Self { base, option, realm: String::new(), http, login, token: None, sessions: HashMap::new() })
     }
@@ -320,6 +324,12 @@ fn same_origin_redirects() -> Policy {
             attempt.error(format!("refused a redirect to another server, {}", target.ascii_serialization()))
         }
     })
+}
+
+/// Whether the environment names a proxy for plain requests that is itself reached by TLS.
+fn has_tls_proxy() -> bool {
+    let variables = ["http_proxy", "HTTP_PROXY", "all_proxy", "ALL_PROXY"];
+    variables.iter().any(|name| std::env::var(name).is_ok_and(|url| url.starts_with("https://")))
 }
 
 async fn accepted(

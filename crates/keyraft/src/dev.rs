@@ -8,6 +8,7 @@ use std::{
     os::unix::fs::DirBuilderExt as _,
     path::{Path, PathBuf},
     sync::Arc,
+    time::Duration,
 };
 
 use anyhow::Context as _;
@@ -119,6 +120,19 @@ fn master_key(folder: &Path) -> anyhow::Result<Secret> {
     let path = folder.join(MASTER_KEY);
     seal::master_keys_in(&path).with_context(|| format!("cannot use {}", path.display()))?;
     existing_master_key(folder)?.context("the master key file disappeared after it was created")
+}
+
+/// Returns the lines that Testcontainers and Quarkus Dev Services wait for, in the words of Keycloak that they match.
+pub(crate) fn ready_lines(took: Duration, listeners: &[String], new_admin: Option<&str>) -> String {
+    let created = new_admin.map(|name| format!("Created temporary admin user with username {name}\n"));
+    format!(
+        "{}Keyraft {} (compatible with Keycloak 26) started in {:.3}s. Listening on: {}\n\
+         Running the server in development mode. DO NOT use this configuration in production.",
+        created.unwrap_or_default(),
+        env!("CARGO_PKG_VERSION"),
+        took.as_secs_f64(),
+        listeners.join(" and ")
+    )
 }
 
 /// Returns the startup message for the terminal: URL, credentials and data folder.

@@ -33,9 +33,10 @@ pub(crate) struct Import {
     /// Directory with `<realm>-realm.json` and `<realm>-users-N.json`.
     #[arg(long)]
     pub(crate) dir: Option<PathBuf>,
-    /// Whether to replace an existing realm, including its users, instead of skipping it.
-    #[arg(long = "override", value_name = "BOOLEAN", default_value_t = true, action = clap::ArgAction::Set)]
-    pub(crate) overwrite: bool,
+    /// Whether to replace an existing realm, including its users, instead of skipping it (default: true, after a
+    /// question at a terminal).
+    #[arg(long = "override", value_name = "BOOLEAN")]
+    pub(crate) overwrite: Option<bool>,
     /// The settings.
     #[command(flatten)]
     pub(crate) settings: Settings,

@@ -4,12 +4,13 @@
 //! come from an environment variable or the terminal, never from the command line, which every process can read.
 
 use anyhow::{Context as _, bail};
+use keyraft_core::Error;
 use keyraft_crypto::Secret;
 use keyraft_transfer::bootstrap::{self, BootstrapAdmin};
 
 use super::offline;
 use crate::{
-    cli::{BootstrapCommand, NewService, NewUser, print_line},
+    cli::{BootstrapCommand, NewService, NewUser, print_line, print_warning},
     config::weakness,
 };
 
@@ -22,7 +23,7 @@ pub(super) fn run(verb: BootstrapCommand) -> anyhow::Result<()> {
         BootstrapCommand::User(NewUser { username, username_env, password_env, no_prompt, settings }) => {
             let name = name(username, username_env)?;
             let password = secret("password", &name, password_env, no_prompt)?;
-            let done = format!("Created the admin user {name} in the master realm.");
+            let done = format!("Created the admin user {name} in the master realm");
             (
                 settings,
                 BootstrapAdmin { username: name, password: Some(password), ..BootstrapAdmin::default() },
@@ -38,7 +39,7 @@ pub(super) fn run(verb: BootstrapCommand) -> anyhow::Result<()> {
         }) => {
             let id = name(client_id, client_id_env)?;
             let secret = secret("client secret", &id, secret_env, no_prompt)?;
-            let done = format!("Created the admin service account {id} in the master realm.");
+            let done = format!("Created the admin service account {id} in the master realm");
             (
                 settings,
                 BootstrapAdmin { client_id: id, client_secret: Some(secret), ..BootstrapAdmin::default() },
@@ -47,18 +48,26 @@ pub(super) fn run(verb: BootstrapCommand) -> anyhow::Result<()> {
         }
     };
     let config = offline::load(settings)?;
+    let database = offline::database_name(&config);
     super::runtime(&config)?.block_on(async {
         let (store, hasher) = offline::open(&config).await?;
-        offline::ensure_master(&store, &hasher, &BootstrapAdmin::default()).await?;
+        if offline::ensure_master(&store, &hasher, &BootstrapAdmin::default()).await? {
+            print_warning(&format!(
+                "{database} had no realm, and was set up now. If the server has run before, give this command its settings."
+            ));
+        }
         let added = async {
             super::repair::unlock_master(&store).await?;
             anyhow::Ok(bootstrap::add_admin(&store, &hasher, &first, offline::now()).await?)
         };
         let added = added.await;
         store.close().await;
+        if added.as_ref().is_err_and(|error| matches!(error.downcast_ref(), Some(Error::Conflict { .. }))) {
+            bail!("that admin exists already in {database}. Create one with another name, and use it to reset the credentials of the first");
+        }
         added.context("failed to create the admin")
     })?;
-    print_line(&done);
+    print_line(&format!("{done}.\nIt is stored in {database}."));
     Ok(())
 }
 

@@ -9,7 +9,7 @@ use anyhow::{Context as _, ensure};
 use keyraft_core::Core;
 use keyraft_crypto::password::Hasher;
 use keyraft_realm::vault::Vault;
-use keyraft_store::Db;
+use keyraft_store::{Db, realms};
 use keyraft_transfer::{
     Transfer, bootstrap,
     import::{
@@ -30,7 +30,7 @@ pub(super) fn run(options: Import) -> anyhow::Result<()> {
     let Import { file, dir, overwrite, settings } = options;
     let path = file.or(dir).context("neither --file nor --dir")?;
     let config = offline::with_checked_scripts(offline::load(settings)?);
-    let if_exists = if overwrite { IfRealmExists::Replace } else { IfRealmExists::Skip };
+    let if_exists = if overwrite == Some(false) { IfRealmExists::Skip } else { IfRealmExists::Replace };
     let first = assemble::first_admin(&config);
     let vault = Vault::default();
     // An import may run where the vault is not mounted.
@@ -38,15 +38,20 @@ pub(super) fn run(options: Import) -> anyhow::Result<()> {
         print_line(&error.to_string());
     }
     let themes = config.themes_for_report();
-    let ImportedBatch { reports, has_first_admin } = terminal::with_progress(|progress| {
-        let mut sources = files::open(&path, placeholders(&config).as_ref(), progress)?;
-        ensure!(!sources.is_empty(), "there is no realm in {}", path.display());
-        for source in &mut sources {
-            source.scripts = config.features.deployed_scripts;
-            source.themes = Some(themes);
-            source.vault = Some(vault.clone());
-            source.keystores_folder = config.general.keystores_folder();
-        }
+    let progress = &TransferProgress::default();
+    let mut sources =
+        terminal::showing(progress, || files::open(&path, placeholders(&config).as_ref(), progress))?;
+    ensure!(!sources.is_empty(), "there is no realm in {}", path.display());
+    for source in &mut sources {
+        source.scripts = config.features.deployed_scripts;
+        source.themes = Some(themes);
+        source.vault = Some(vault.clone());
+        source.keystores_folder = config.general.keystores_folder();
+    }
+    if overwrite.is_none() && terminal::can_ask() {
+        confirm_replacement(&config, &sources)?;
+    }
+    let ImportedBatch { reports, has_first_admin } = terminal::showing(progress, || {
         super::runtime(&config)?.block_on(async {
             let (store, hasher) = offline::open(&config).await?;
             let now = offline::now();
@@ -67,6 +72,29 @@ pub(super) fn run(options: Import) -> anyhow::Result<()> {
     if has_first_admin && first.is_empty() {
         print_line(assemble::NO_ADMIN_HINT);
     }
+    Ok(())
+}
+
+/// Asks before realms that exist are replaced, and fails unless the answer is yes.
+fn confirm_replacement(config: &Config, sources: &[ImportSource]) -> anyhow::Result<()> {
+    let existing = super::runtime(config)?.block_on(async {
+        let (store, _) = offline::open_with_keys(config).await?;
+        let mut existing = Vec::new();
+        for name in sources.iter().filter_map(ImportSource::name) {
+            existing.extend(realms::find_by_name(&store, name).await?.map(|_| format!("{name:?}")));
+        }
+        store.close().await;
+        anyhow::Ok(existing)
+    })?;
+    let question = format!(
+        "Replace {} in {}, with all users and sessions?",
+        existing.join(", "),
+        offline::database_name(config)
+    );
+    ensure!(
+        existing.is_empty() || terminal::ask(&question)?,
+        "nothing was imported. --override=false skips the realms that exist, and `keyraft apply` updates one"
+    );
     Ok(())
 }
 

@@ -5,11 +5,12 @@ use keyraft_crypto::{password::Hasher, seal::DataKeys};
 use keyraft_model::UnixMs;
 use keyraft_store::Db;
 use keyraft_transfer::bootstrap::BootstrapAdmin;
+use url::{Position, Url};
 
 use crate::{
     assemble,
     cli::{Settings, print_warning},
-    config::{Config, Loaded, Mode, Problem, Problems, Sources},
+    config::{Config, Loaded, Mode, Problem, Problems, Sources, Target},
     dev, telemetry,
 };
 
@@ -75,6 +76,19 @@ pub(super) async fn open_with_keys(config: &Config) -> anyhow::Result<(Db, DataK
 pub(super) async fn open_unchanged(config: &Config) -> anyhow::Result<Db> {
     require_master_key(config)?;
     Ok(seal::open_unchanged(&assemble::store_settings(config)?, &assemble::master_keys(config)?).await?)
+}
+
+/// Names the configured database for a message, without its credentials.
+pub(super) fn database_name(config: &Config) -> String {
+    let place = match config.database_target() {
+        Ok(Target::Sqlite(file)) => std::path::absolute(file).ok().map(|file| file.display().to_string()),
+        Ok(Target::Postgres(url)) => Url::parse(url.expose())
+            .ok()
+            .filter(Url::has_host)
+            .map(|url| url[Position::BeforeHost..Position::AfterPath].to_owned()),
+        Err(_) => None,
+    };
+    place.map_or_else(|| "the configured database".to_owned(), |place| format!("the database {place}"))
 }
 
 fn require_master_key(config: &Config) -> anyhow::Result<()> {

@@ -135,7 +135,7 @@ async fn serve(
         Some(address) => Some(Published::new(data_dir, address).await),
         None => None,
     };
-    announce(config, &listeners.main, &app, &admin_password);
+    announce(config, &listeners.main, &app, &admin_password, began.elapsed());
     readiness.serving(app.probe());
     tracing::info!("ready after {} ms", began.elapsed().as_millis());
     tokio::spawn({
@@ -255,11 +255,19 @@ async fn run_metrics_upkeep(metrics: Metrics, pulse: TaskHeartbeat) {
 }
 
 /// Logs the listening addresses and, for `start-dev`, prints the URL and the admin credentials.
-fn announce(config: &Config, listeners: &[(Listener, &str)], app: &App, admin_password: &AdminPassword) {
+fn announce(
+    config: &Config,
+    listeners: &[(Listener, &str)],
+    app: &App,
+    admin_password: &AdminPassword,
+    took: Duration,
+) {
+    let mut bound = Vec::new();
     let mut urls = Vec::new();
     for (listener, scheme) in listeners {
         if let Ok(address) = listener.address() {
             tracing::info!("listening on {scheme}://{address}");
+            bound.push(format!("{scheme}://{address}"));
             urls.push(format!(
                 "{scheme}://localhost:{}{}",
                 address.port(),
@@ -272,6 +280,8 @@ fn announce(config: &Config, listeners: &[(Listener, &str)], app: &App, admin_pa
     }
     if config.mode == Mode::Dev {
         let url = config.public_url().or_else(|| urls.into_iter().next()).unwrap_or_default();
+        let admin = app.created_admin().then_some(config.bootstrap_admin.username.as_str());
+        print_line(&dev::ready_lines(took, &bound, admin));
         print_line(&dev::greeting(&url, app.created_admin().then_some(admin_password), config));
     }
 }

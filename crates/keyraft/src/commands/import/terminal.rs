@@ -1,4 +1,4 @@
-//! Shows the progress of an import, export or migration.
+//! Shows the progress of an import, export or migration, and asks questions about it.
 
 use std::{
     io::{IsTerminal as _, Write as _},
@@ -16,10 +16,12 @@ const LOG_TICK: Duration = Duration::from_secs(10);
 /// Runs `work`, and meanwhile keeps one line of standard error up to date if that is a terminal.
 pub(in crate::commands) fn with_progress<T>(work: impl FnOnce(&TransferProgress) -> T) -> T {
     let progress = &TransferProgress::default();
-    if !std::io::stderr().is_terminal() {
-        return work(progress);
-    }
-    with_line(|| progress.line(), || work(progress))
+    showing(progress, || work(progress))
+}
+
+/// Like [`with_progress`], for one of several parts of the work.
+pub(in crate::commands) fn showing<T>(progress: &TransferProgress, work: impl FnOnce() -> T) -> T {
+    if std::io::stderr().is_terminal() { with_line(|| progress.line(), work) } else { work() }
 }
 
 /// Runs `work`, and meanwhile shows `line` on the terminal or, without one, logs it from time to time.
@@ -46,6 +48,19 @@ pub(in crate::commands) fn with_line<T>(
         });
         work()
     })
+}
+
+/// Whether a person would see a question and could answer it.
+pub(in crate::commands) fn can_ask() -> bool {
+    std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
+}
+
+/// Asks a question, and returns whether the answer is yes.
+pub(in crate::commands) fn ask(question: &str) -> std::io::Result<bool> {
+    write!(std::io::stderr(), "{question} [y/N] ")?;
+    let mut answer = String::new();
+    std::io::stdin().read_line(&mut answer)?;
+    Ok(["y", "yes"].contains(&answer.trim().to_ascii_lowercase().as_str()))
 }
 
 /// Overwrites the current line, and leaves the cursor at its start so that a log line overwrites it in turn.
