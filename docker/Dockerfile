@@ -3,7 +3,8 @@
 #   docker build --file docker/Dockerfile --tag keyraft:0.2.0 .
 #   docker run --rm --publish 8080:8080 --volume keyraft:/var/lib/keyraft keyraft:0.2.0 start-dev
 #
-# `/opt/keycloak` has the folders and the entry point that Compose files for Keycloak use.
+# `/opt/keycloak` has the folders and the entry point that Compose files for Keycloak use. `--target keycloak` builds a
+# second image for tools and scripts that expect more of Keycloak's: its shell, user and data folder.
 #
 # `--build-arg PGO=true` adds profile-guided optimization: a faster server for more than twice the build time.
 # `--build-arg SOURCE_COMMIT=$(git rev-parse HEAD)` gives `keyraft --version` its commit.
@@ -49,6 +50,44 @@ RUN mkdir -p /image/usr/bin /image/usr/share/keyraft /image/etc/ssl/certs /image
 FROM scratch AS archive
 COPY --from=build /source/target/dist/keyraft-*.tar.gz* /
 
+# Adds the programs that scripts find in Keycloak's image. Each Debian package comes with its copyright file, and with its
+# entry of dpkg's database, which names the version for scanners and for finding the source.
+FROM build AS keycloak-files
+RUN set -f && packages='bash coreutils findutils grep sed' \
+ && programs=$(dpkg --listfiles $packages | grep -E '^(/usr)?/bin/.') \
+ && libraries=$(ldd $programs 2>&1 | grep -oP '/lib\S+(?= \(0x)' | sort --unique) \
+ && owners=$(dpkg --search $(printf '*%s ' $libraries)) && owners=$(echo "$owners" | cut -d: -f1) \
+ && cp --no-dereference $programs /image/usr/bin/ \
+ && cp --dereference --parents $libraries /image/ \
+ && mkdir -p /image/var/lib/dpkg/status.d \
+ && for package in $packages $owners libgcc-s1 tzdata ca-certificates; do \
+      install -D -m 644 "/usr/share/doc/$package/copyright" "/image/usr/share/doc/$package/copyright" || exit 1; \
+      dpkg --status "$package" >"/image/var/lib/dpkg/status.d/$package" || exit 1; \
+    done \
+ && cp --dereference /etc/os-release /image/etc/ \
+ && ln -s bash /image/usr/bin/sh && ln -s usr/bin /image/bin \
+ && printf '%s\n' 'root:x:0:0::/root:/bin/bash' 'keycloak:x:1000:0::/opt/keycloak:/usr/sbin/nologin' >/image/etc/passwd \
+ && echo 'root:x:0:' >/image/etc/group \
+ && install -d -m 700 /image/root \
+ && mkdir /home-of-keycloak && mv /image/opt/keycloak /home-of-keycloak/ \
+ && cd /home-of-keycloak/keycloak \
+ && mkdir data && ln -s /usr/bin/keyraft bin/kcadm.sh && chmod -R g+w .
+
+# Like Keycloak's image, it has no default command, volume or health check: it also runs `kcadm.sh` scripts without a server.
+FROM scratch AS keycloak
+COPY --from=keycloak-files /image/ /
+COPY --from=keycloak-files --chown=1000:0 /home-of-keycloak/ /opt/
+LABEL org.opencontainers.image.title="Keyraft" \
+      org.opencontainers.image.description="A single sign-on identity server, in the layout of Keycloak's image." \
+      org.opencontainers.image.licenses="Apache-2.0 AND GPL-3.0-or-later" \
+      org.keyraft.sbom="/usr/share/keyraft/sbom.json"
+# A folder of its own, because `data` also holds imports and each realm's keystores.
+ENV PATH=/usr/bin HOME=/opt/keycloak KEYRAFT_DATA_DIR=/opt/keycloak/data/keyraft KEYRAFT_KEYCLOAK_HOME=/opt/keycloak
+USER 1000
+EXPOSE 8080 8443 9000
+ENTRYPOINT ["/opt/keycloak/bin/kc.sh"]
+
+# The last stage is the default target.
 FROM scratch
 COPY --from=build /image/ /
 # A folder that is there already keeps its owner, so this one comes as a part of another.

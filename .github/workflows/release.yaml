@@ -13,6 +13,8 @@ defaults:
 
 env:
   REGISTRY: ghcr.io
+  # Begins the tag of the image for Keycloak's users: test tools choose ports by the version that a tag begins with.
+  KEYCLOAK_TAG_PREFIX: 26.7-keyraft-
 
 jobs:
   ci:
@@ -21,7 +23,7 @@ jobs:
   advisories:
     uses: ./.github/workflows/advisories.yaml
 
-  # The image's build runs `cargo xtask dist`, so the archive and the image hold the same binary.
+  # The image's build runs `cargo xtask dist`, so the archive and both images hold the same binary.
   build:
     needs: [ci, advisories]
     strategy:
@@ -42,17 +44,23 @@ jobs:
           options=(--file docker/Dockerfile --build-arg "SOURCE_COMMIT=$GITHUB_SHA")
           docker build "${options[@]}" --target archive --output dist .
           docker build "${options[@]}" --tag keyraft .
+          docker build "${options[@]}" --target keycloak --tag keyraft-keycloak .
       - name: Compare the version with the tag
-        run: test "$(docker run --rm keyraft -V)" = "keyraft ${GITHUB_REF_NAME#v}"
-      - name: Push the image of this architecture
+        run: |
+          test "$(docker run --rm keyraft -V)" = "keyraft ${GITHUB_REF_NAME#v}"
+          test "$(docker run --rm --entrypoint /bin/sh keyraft-keycloak -c '/opt/keycloak/bin/kc.sh -V')" = "keyraft ${GITHUB_REF_NAME#v}"
+      - name: Push the images of this architecture
         env:
           ARCHITECTURE: ${{ matrix.architecture }}
           GH_TOKEN: ${{ github.token }}
         run: |
-          image=$REGISTRY/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}-$ARCHITECTURE
+          repository=$REGISTRY/${GITHUB_REPOSITORY,,}
+          tag=${GITHUB_REF_NAME#v}-$ARCHITECTURE
           docker login "$REGISTRY" --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
-          docker tag keyraft "$image"
-          docker push "$image"
+          docker tag keyraft "$repository:$tag"
+          docker tag keyraft-keycloak "$repository:$KEYCLOAK_TAG_PREFIX$tag"
+          docker push "$repository:$tag"
+          docker push "$repository:$KEYCLOAK_TAG_PREFIX$tag"
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.architecture }}
@@ -74,12 +82,14 @@ jobs:
         with:
           path: dist
           merge-multiple: true
-      - name: Publish the image
+      - name: Publish the images
         run: |
-          image=$REGISTRY/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}
           docker login "$REGISTRY" --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
-          docker buildx imagetools create --tag "$image" "$image-amd64" "$image-arm64"
-      - name: Publish the chart, with that image as its default
+          for prefix in "" "$KEYCLOAK_TAG_PREFIX"; do
+            image=$REGISTRY/${GITHUB_REPOSITORY,,}:$prefix${GITHUB_REF_NAME#v}
+            docker buildx imagetools create --tag "$image" "$image-amd64" "$image-arm64"
+          done
+      - name: Publish the chart, with the image without a shell as its default
         run: |
           sed -i "s|^  repository: keyraft$|  repository: $REGISTRY/${GITHUB_REPOSITORY,,}|" helm/keyraft/values.yaml
           helm package helm/keyraft --destination dist
