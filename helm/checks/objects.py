@@ -14,7 +14,7 @@ def selectors(release: Release):
     for kind in ("PodDisruptionBudget", "StatefulSet"):
         yield kind, release.one(kind)["spec"]["selector"]["matchLabels"]
     for policy in release.of("NetworkPolicy"):
-        if not policy["metadata"]["name"].endswith("-from-keycloak"):
+        if not policy["metadata"]["name"].endswith(("-from-keycloak", "-apply")):
             yield "NetworkPolicy", policy["spec"]["podSelector"]["matchLabels"]
     for spread in release.pod["spec"]["topologySpreadConstraints"]:
         yield "topologySpreadConstraints", spread["labelSelector"]["matchLabels"]

@@ -80,7 +80,7 @@ proxy:
 https:
   # -- Secret of type `kubernetes.io/tls` with which pods serve HTTPS on 8443. Empty: they serve HTTP on 8080, behind a proxy.
   existingSecret: ""
-  # -- Secret whose `ca.crt` has the CA of that certificate, for `helm test`. Empty: public CAs.
+  # -- Secret whose `ca.crt` has the CA of that certificate, for `helm test` and `realmApply`. Empty: public CAs.
   caSecret: ""
 
 mtls:
@@ -110,6 +110,40 @@ settings: {}
 
 # -- Realms to import at startup unless they exist: `[{configMap: NAME}, {secret: NAME}]`. Each key is a file of a Keycloak export. For more than 1 MiB, give one entry with any volume source that all pods can mount: `[{volume: {persistentVolumeClaim: {claimName: NAME}}}]`.
 realmImport: []
+
+realmApply:
+  # -- Realms that a Job [applies at each install and upgrade](../../docs/operate/kubernetes.md#manage-realms), by name. Each is a realm's representation, or the text of a realm file.
+  realms: {}
+  # -- More realms for that Job: `[{configMap: NAME}, {secret: NAME}]`. Each key is a realm file, and must not occur in another source.
+  from: []
+  # -- Also [delete](../../docs/reference/apply.md#pruning) what the realms' lists omit. With a `users` list, that includes all other users.
+  prune: false
+  # -- Do not substitute `${NAME}` placeholders.
+  literally: false
+  # -- Variables for placeholders.
+  env: []
+  # -- ConfigMaps and secrets whose keys become variables for placeholders.
+  envFrom: []
+  login:
+    # -- Realm that the Job signs in to.
+    realm: master
+    # -- Client whose service account the Job uses. Empty: it signs in as a user.
+    clientId: ""
+    # -- That user. Empty: `bootstrapAdmin.username`.
+    username: ""
+    password:
+      # -- Secret with the client's secret or the user's password. Empty, without `clientId` and `username`: `bootstrapAdmin.password`.
+      existingSecret: ""
+      # -- Key in that secret.
+      key: password
+  # -- Seconds that the Job waits for a ready node.
+  waitSeconds: 240
+  # -- Annotations of the Job's pod, for example to switch off a service mesh's sidecar.
+  podAnnotations: {}
+  # -- Resources of the Job.
+  resources:
+    requests: {cpu: 50m, memory: 128Mi}
+    limits: {memory: 1Gi}
 
 keycloakMigration:
   # -- Release revision in which a Job [runs `keyraft migrate run`](../../docs/operate/kubernetes.md#migrate-from-keycloak). No other revision runs it. 0: never.

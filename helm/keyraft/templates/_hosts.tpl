@@ -17,3 +17,17 @@ their own, the public one has only what people and applications need.
 {{- end -}}
 {{- toJson $hosts -}}
 {{- end -}}
+
+{{/* The arguments with which `keyraft apply` reaches the Service. Over HTTPS, it expects a certificate for the public name. */}}
+{{- define "keyraft.serverArguments" -}}
+{{- $settings := include "keyraft.settings" . | fromJson -}}
+{{- $path := $settings.http.relative_path | default "" | trimSuffix "/" -}}
+{{- $host := include "keyraft.name" . -}}
+{{- if .Values.https.existingSecret -}}
+{{- $host = (include "keyraft.hosts" . | fromJsonArray | first).host -}}
+{{- end -}}
+- --server={{ include "keyraft.scheme" . }}://{{ $host }}:{{ include "keyraft.servicePort" . }}{{ $path }}
+{{- if .Values.https.existingSecret }}
+- --connect-to={{ include "keyraft.name" . }}
+{{- end -}}
+{{- end -}}

@@ -45,6 +45,10 @@ spec:
         {{- end }}
       {{- with $policy.clients }}
       from: {{- toYaml . | nindent 8 }}
+        {{- if include "keyraft.appliesRealms" $ }}
+        - podSelector:
+            matchLabels: {app.kubernetes.io/name: {{ include "keyraft.realmApply" $ }}}
+        {{- end }}
       {{- end }}
     - ports: [{port: management}]
       {{- with $policy.monitoring }}

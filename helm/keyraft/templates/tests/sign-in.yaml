@@ -1,14 +1,8 @@
 {{- /* Signs the first administrator in through the service and reads a realm with their token; changes nothing. */ -}}
 {{- $admin := .Values.bootstrapAdmin -}}
 {{- if $admin.password.existingSecret -}}
-{{- $settings := include "keyraft.settings" . | fromJson -}}
-{{- $path := $settings.http.relative_path | default "" | trimSuffix "/" -}}
 {{- $name := printf "%s-sign-in" (include "keyraft.name" .) -}}
 {{- $https := .Values.https -}}
-{{- $host := include "keyraft.name" . -}}
-{{- if $https.existingSecret -}}
-{{- $host = (include "keyraft.hosts" . | fromJsonArray | first).host -}}
-{{- end -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -43,10 +37,7 @@ spec:
         - apply
         - --dry-run
         - --file=/test/realm.json
-        - --server={{ include "keyraft.scheme" . }}://{{ $host }}:{{ include "keyraft.servicePort" . }}{{ $path }}
-        {{- if $https.existingSecret }}
-        - --connect-to={{ include "keyraft.name" . }}
-        {{- end }}
+        {{- include "keyraft.serverArguments" . | nindent 8 }}
         - --username={{ $admin.username }}
         - --password:env=PASSWORD
       env:
