@@ -16,7 +16,9 @@ from collections.abc import Callable
 
 from cluster import NAMESPACE, Failed, all_ready, get, helm, is_ready, kubectl, node, pods, run, soon, status
 from from_keycloak import move
+from keycloak_image import start_with_each_tool
 from people import HOST, Crowd, Refused, Service, Session, Unreachable
+from realms import by_helm, by_kubectl
 
 HERE = pathlib.Path(__file__).resolve().parent
 CHART = HERE.parents[1] / "helm" / "keyraft"
@@ -75,7 +77,6 @@ class Story:
 
     def install(self):
         """helm install --wait: three replicas on three nodes, over a database with a CA of its own"""
-        run("kubectl", "create", "namespace", NAMESPACE)
         self.certify("postgres")
         kubectl("apply", "--filename=-", text=(HERE / "postgres" / "postgres.yaml").read_text().replace("IMAGE", os.environ["KEYRAFT_TEST_POSTGRES"]))
         key = base64.b64encode(secrets.token_bytes(32)).decode()
@@ -270,6 +271,18 @@ class Story:
         """A second release takes over the recorded Keycloak; a later upgrade or rollback does not repeat that"""
         move(CHART, VALUES)
 
+    def apply_realms(self):
+        """Install and upgrade apply the realms; a broken one fails the upgrade and changes nothing"""
+        by_helm(CHART, VALUES)
+
+    def apply_rendered(self):
+        """helm template | kubectl apply can be repeated, and applies changed realms"""
+        by_kubectl(CHART, VALUES)
+
+    def keycloak_image(self):
+        """The image for Keycloak's users starts as their test tools and Compose files expect"""
+        start_with_each_tool()
+
     def uninstall(self):
         """helm uninstall leaves nothing but claims"""
         helm("uninstall", "keyraft", "--wait", "--timeout=3m")
@@ -294,12 +307,19 @@ class Story:
             yield from (self.crash_node, self.cut_node)
         else:
             print("SKIPPED: nodes that crash or are cut off: KEYRAFT_TEST_K8S names no program that can do that", file=sys.stderr)
-        yield from (self.lose_all_pods, self.lose_all_claims, self.lose_quorum, self.lose_database, self.migrate, self.uninstall)
+        yield from (self.lose_all_pods, self.lose_all_claims, self.lose_quorum, self.lose_database, self.migrate)
+        yield from (self.apply_realms, self.apply_rendered)
+        if "KEYRAFT_TEST_KEYCLOAK_IMAGE" in os.environ:
+            yield self.keycloak_image
+        else:
+            print("SKIPPED: the image for Keycloak's users: KEYRAFT_TEST_KEYCLOAK_IMAGE names none", file=sys.stderr)
+        yield self.uninstall
 
 
 def main() -> int:
     story, passed, failed = Story(), 0, 0
     chosen = sys.argv[1:]
+    run("kubectl", "apply", "--filename=-", text=json.dumps({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}))
     for step in story.steps():
         if chosen and step.__name__ not in chosen:
             continue
