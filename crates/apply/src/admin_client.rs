@@ -19,6 +19,9 @@ use serde_json::Value;
 const TOKEN_AGE: Duration = Duration::from_secs(20);
 /// The time limit of a request. Creating a realm includes hashing its users' passwords.
 const TIMEOUT: Duration = Duration::from_mins(10);
+/// The time limit and the interval of the requests that wait for a server.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 /// The page size of lists.
 const PAGE: usize = 200;
 /// The maximum size of a response in MiB.
@@ -156,6 +159,27 @@ impl AdminClient {
 
     fn endpoint(&self, name: &str) -> String {
         format!("{}/realms/{}/protocol/openid-connect/{name}", self.base, segment(&self.login.realm))
+    }
+
+    /// Waits until the server answers or `limit` has passed. It sends no credentials, so a wrong one is never retried.
+    pub async fn wait_until_up(&self, limit: Duration, on_first_failure: impl FnOnce()) {
+        let url = format!("{}/realms/{}", self.base, segment(&self.login.realm));
+        let began = Instant::now();
+        let mut on_first_failure = Some(on_first_failure);
+        while began.elapsed() < limit {
+            let response = self.http.get(&url).timeout(PROBE_TIMEOUT).send().await;
+            if response.is_ok_and(|response| !matches!(response.status().as_u16(), 502..=504)) {
+                return;
+            }
+            on_first_failure.take().into_iter().for_each(|report| report());
+            tokio::time::sleep(PROBE_INTERVAL).await;
+        }
+    }
+
+    /// Returns the names of the realms that the administrator may see.
+    pub async fn realm_names(&mut self) -> anyhow::Result<Vec<String>> {
+        let realms: Vec<Value> = self.get("/admin/realms?briefRepresentation=true").await?;
+        Ok(realms.iter().filter_map(|realm| realm["realm"].as_str()).map(str::to_owned).collect())
     }
 
     /// Selects the realm for the following requests.

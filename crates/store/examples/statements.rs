@@ -5,7 +5,12 @@ use std::io::Write;
 
 fn main() -> std::io::Result<()> {
     let mut out = std::io::stdout().lock();
-    for statement in keyraft_store::statements().into_iter().chain(keyraft_store::keycloak::statements()) {
+    let all = [
+        keyraft_store::statements(),
+        keyraft_store::keycloak::statements(),
+        keyraft_store::backup::statements(),
+    ];
+    for statement in all.concat() {
         writeln!(out, "{}", serde_json::json!({"name": statement.name, "text": statement.text}))?;
     }
     for step in keyraft_store::migrate::steps() {

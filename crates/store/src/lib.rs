@@ -33,6 +33,7 @@ mod sql;
 mod tx;
 
 pub mod admin_events;
+pub mod backup;
 pub mod branding_images;
 pub mod broker_logins;
 pub mod broker_sessions;
@@ -60,6 +61,7 @@ pub mod leases;
 pub mod migrate;
 pub mod migrated_revocations;
 pub mod migrated_sessions;
+pub mod node_addresses;
 pub mod organization_events;
 pub mod organizations;
 pub mod provisioning;
@@ -128,6 +130,7 @@ pub fn statements() -> Vec<Sql> {
         migrated_sessions::rows::ALL,
         change_set::ALL,
         migrated_revocations::ALL,
+        node_addresses::ALL,
         organization_events::ALL,
         organizations::ALL,
         organizations::sweep::ALL,

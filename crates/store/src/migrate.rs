@@ -85,6 +85,36 @@ pub struct MigrationStep {
     pub text: &'static str,
 }
 
+impl MigrationStep {
+    /// Returns the statement on one line, without its comments.
+    pub(crate) fn code(&self) -> String {
+        let lines = self.text.lines().map(|line| line.split_once("--").map_or(line, |(code, _)| code));
+        lines.flat_map(str::split_whitespace).collect::<Vec<_>>().join(" ")
+    }
+
+    /// Whether it changes rows rather than the schema.
+    pub(crate) fn writes_rows(&self) -> bool {
+        let code = self.code();
+        ["INSERT ", "UPDATE ", "DELETE "].iter().any(|verb| code.starts_with(verb))
+    }
+}
+
+/// Whether this release has each of these steps.
+pub fn knows(ids: &[String]) -> bool {
+    let steps = steps();
+    ids.iter().all(|id| steps.iter().any(|step| step.id == *id))
+}
+
+/// Returns the ids of the applied steps.
+pub(crate) async fn applied(on: &impl ReadSource) -> Result<Vec<String>, Error> {
+    match on.rows(APPLIED, args![]).await {
+        Ok(rows) => rows.iter().map(|row| row.text(APPLIED, 0)).collect(),
+        // No table yet: nothing was applied.
+        Err(error) if error.is_missing_table() => Ok(Vec::new()),
+        Err(error) => Err(error),
+    }
+}
+
 /// Returns all steps, in order.
 pub fn steps() -> Vec<MigrationStep> {
     FILES.iter().flat_map(|(file, text)| steps_of(file, text)).collect()
@@ -123,12 +153,7 @@ impl Schema {
 /// [`Error::Unavailable`]; [`Error::Refused`] for tables with the wrong collation.
 pub async fn plan(db: &Db) -> Result<Vec<MigrationStep>, Error> {
     let schema = Schema::of(db).await?;
-    let applied = match db.rows(APPLIED, args![]).await {
-        Ok(rows) => rows.iter().map(|row| row.text(APPLIED, 0)).collect::<Result<HashSet<_>, _>>()?,
-        // No table yet: nothing was applied.
-        Err(error) if error.is_missing_table() => HashSet::new(),
-        Err(error) => return Err(error),
-    };
+    let applied = applied(db).await?;
     Ok(schema.steps.iter().filter(|step| !applied.contains(&step.id)).cloned().collect())
 }
 

@@ -1,6 +1,7 @@
 //! Stores small documents of the server itself, such as the cluster's founders. Writes use compare-and-swap.
 //!
-//! Names that begin with `sign-in/` belong to [`crate::sessions::last_sign_ins`].
+//! Names that begin with `sign-in/` belong to [`crate::sessions::last_sign_ins`], and those with `node/` to
+//! [`crate::node_addresses`].
 
 use crate::{Db, Error, ReadSource, Tx, Versioned, source::args, sql::statements};
 
@@ -9,6 +10,9 @@ statements! {
     INSERT = "INSERT INTO server_state (name, doc, ver) VALUES ($1, $2, $3) ON CONFLICT (name) DO NOTHING";
     UPDATE = "UPDATE server_state SET doc = $3, ver = ver + 1 WHERE name = $1 AND ver = $2";
 }
+
+/// The name of the document that says which server may serve the database.
+pub const OWNER: &str = "owner";
 
 /// Finds a document by name.
 pub async fn find(on: &impl ReadSource, name: &str) -> Result<Option<Versioned<String>>, Error> {

@@ -58,6 +58,8 @@ struct Shared {
     db: Db,
     /// `None` for a transaction that only reads.
     isolation: Option<Isolation>,
+    /// The statement that begins it on a server, if it only reads.
+    begin_read: Sql,
     /// Whether isolation would protect none of its reads.
     needs_no_isolation: AtomicBool,
     layout: Layout,
@@ -78,9 +80,19 @@ pub struct Tx(ErasedArc<Shared>);
 
 impl Tx {
     fn new(db: &Db, isolation: Option<Isolation>) -> Self {
+        Self::beginning_with(db, isolation, BEGIN_PG_READ)
+    }
+
+    /// Creates a transaction that only reads and is never retried. Its caller [ends](Self::roll_back) it.
+    pub(crate) fn snapshot(db: &Db, begin: Sql) -> Self {
+        Self::beginning_with(db, None, begin)
+    }
+
+    fn beginning_with(db: &Db, isolation: Option<Isolation>, begin_read: Sql) -> Self {
         Self(ErasedArc::new(Shared {
             db: db.clone(),
             isolation,
+            begin_read,
             needs_no_isolation: AtomicBool::new(false),
             layout: db.layout(),
             conn: Mutex::new(None),
@@ -261,7 +273,7 @@ impl Tx {
             Some(_) if self.0.needs_no_isolation.load(Ordering::Relaxed) => BEGIN_PG_LONG,
             Some(Isolation::Serializable) => BEGIN_PG,
             Some(Isolation::ReadCommitted) => BEGIN_PG_LONG,
-            None => BEGIN_PG_READ,
+            None => self.0.begin_read,
         };
         let conn = match self.0.db.pools() {
             Pools::Pg(pool) => match pool.acquire().await {
@@ -315,7 +327,7 @@ impl Tx {
         result.map_err(|error| (Failure::of(&error), self.failed(COMMIT, error)))
     }
 
-    async fn roll_back(&self) {
+    pub(crate) async fn roll_back(&self) {
         // A connection that cannot roll back is closed by the driver, which ends the transaction too.
         match self.end().await {
             Some(Conn::Pg(mut connection)) => connection.roll_back().await,

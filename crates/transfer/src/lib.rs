@@ -1,5 +1,7 @@
-//! Reads and writes Keycloak's representations: import, export and the contents of a new realm.
+//! Reads and writes Keycloak's representations: import, export and the contents of a new realm. Also writes and
+//! restores backups.
 
+pub mod backup;
 pub mod bootstrap;
 mod expansion;
 pub mod export;

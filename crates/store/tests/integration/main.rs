@@ -1,5 +1,6 @@
 //! Integration tests of the store, on every available database. One binary, so that it is linked once.
 
+mod backup;
 mod batches;
 mod bounds;
 mod catalog;

@@ -1,0 +1,106 @@
+//! Reads every row of the database from one snapshot, and writes such rows into an empty database.
+//!
+//! Rows are copied as they are stored, so secrets stay sealed. The tables come from the text of the migrations.
+
+mod restore;
+mod tables;
+
+use serde_json::Value;
+
+pub use self::{
+    restore::{begin_restore, finish_restore, holds_data, insert},
+    tables::{Table, tables},
+};
+use crate::{
+    Db, DbFlavor, Error, ReadSource, Sql, Tx, bulk,
+    data_keys::{self, WrappedKey},
+    migrate,
+};
+
+/// PostgreSQL never aborts such a transaction, or another because of it.
+const BEGIN_PG: Sql = Sql::new("backup::BEGIN_PG", "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY");
+/// The same holds for a historical read on CockroachDB.
+const BEGIN_COCKROACH: Sql = Sql::new("backup::BEGIN_COCKROACH", "BEGIN AS OF SYSTEM TIME '-1us'");
+
+/// The values of one row, in the order of its table's columns.
+pub type RowValues = Vec<Value>;
+
+/// The database at one moment.
+#[derive(Debug)]
+pub struct Snapshot {
+    tx: Tx,
+    steps: Vec<String>,
+}
+
+impl Snapshot {
+    /// Takes a snapshot. The schema may be that of an earlier release.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] for a database without a schema, or with that of a later release; [`Error::Unavailable`].
+    pub async fn take(db: &Db) -> Result<Self, Error> {
+        let tx =
+            Tx::snapshot(db, if db.flavor() == DbFlavor::Cockroach { BEGIN_COCKROACH } else { BEGIN_PG });
+        let steps = migrate::applied(&tx).await?;
+        if steps.is_empty() {
+            return Err(Error::Refused("it has no tables of Keyraft".into()));
+        }
+        if !migrate::knows(&steps) {
+            return Err(Error::Refused("a later release has migrated it; use that release".into()));
+        }
+        Ok(Self { tx, steps })
+    }
+
+    /// Returns the migration steps that had been applied.
+    pub fn steps(&self) -> &[String] {
+        &self.steps
+    }
+
+    /// Returns the tables that existed, each after those that it refers to.
+    pub fn tables(&self) -> impl Iterator<Item = &'static Table> {
+        tables().iter().filter(|table| self.steps.contains(&table.step))
+    }
+
+    /// Returns the data keys, newest first.
+    pub async fn data_keys(&self) -> Result<Vec<WrappedKey>, Error> {
+        data_keys::list(&self.tx).await
+    }
+
+    /// Returns the rows that follow `after`: as many as fit into a few MiB, and none at the table's end.
+    pub async fn page(&self, table: &Table, after: Option<&RowValues>) -> Result<Vec<RowValues>, Error> {
+        let (reads, mut args) = match after {
+            Some(row) => (&table.next_page, table.key_of(row)?),
+            None => (&table.first_page, Vec::new()),
+        };
+        let mut bytes = 0;
+        let mut count = 0_i64;
+        for row in self.tx.rows(reads.sizes, args.clone()).await? {
+            count += 1;
+            bytes += row.int(reads.sizes, 0)?.unsigned_abs();
+            if bytes >= bulk::BYTES as u64 {
+                break;
+            }
+        }
+        args.push(count.into());
+        let rows = self.tx.rows(reads.rows, args).await?;
+        rows.iter().map(|row| table.values_of(reads.rows, row)).collect()
+    }
+
+    /// Releases the snapshot.
+    pub async fn end(self) {
+        self.tx.roll_back().await;
+    }
+}
+
+/// Returns this module's statements for CockroachDB, for tests that parse them.
+pub fn statements() -> Vec<Sql> {
+    let of_table = |table: &Table| {
+        [
+            table.first_page.sizes,
+            table.first_page.rows,
+            table.next_page.sizes,
+            table.next_page.rows,
+            table.insert,
+        ]
+    };
+    tables().iter().flat_map(of_table).chain(restore::ALL.iter().copied()).chain([BEGIN_COCKROACH]).collect()
+}

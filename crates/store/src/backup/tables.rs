@@ -1,0 +1,172 @@
+//! Derives the tables of a backup, and their statements, from the migrations.
+
+use std::sync::LazyLock;
+
+use serde_json::Value;
+
+use super::RowValues;
+use crate::{
+    Error, Sql,
+    migrate::{self, MigrationStep},
+    source::{Arg, Row},
+};
+
+/// The maximum number of rows in a page.
+const PAGE_ROWS: usize = 2_000;
+
+/// A table that a migration creates.
+#[derive(Debug)]
+pub struct Table {
+    /// Its name.
+    pub name: String,
+    /// The id of the step that creates it.
+    pub(super) step: String,
+    columns: Vec<Column>,
+    /// The positions of the primary key's columns.
+    key: Vec<usize>,
+    pub(super) first_page: PageReads,
+    pub(super) next_page: PageReads,
+    pub(super) insert: Sql,
+}
+
+/// The statements for one page: the first reads the size of each row, so that the second can be limited in bytes.
+#[derive(Debug)]
+pub(super) struct PageReads {
+    pub(super) sizes: Sql,
+    pub(super) rows: Sql,
+}
+
+#[derive(Debug)]
+struct Column {
+    name: String,
+    kind: ColumnType,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ColumnType {
+    Text,
+    Int,
+    Bool,
+}
+
+/// Returns the tables in the order of their creation. The two in which a migration keeps its own state are not among them.
+pub fn tables() -> &'static [Table] {
+    static TABLES: LazyLock<Vec<Table>> =
+        LazyLock::new(|| migrate::steps().iter().filter_map(Table::parse).collect());
+    &TABLES
+}
+
+impl Table {
+    /// Returns the names of its columns.
+    pub fn column_names(&self) -> Vec<&str> {
+        self.columns.iter().map(|column| column.name.as_str()).collect()
+    }
+
+    fn parse(step: &MigrationStep) -> Option<Self> {
+        let code = step.code();
+        let (name, body) = code.strip_prefix("CREATE TABLE IF NOT EXISTS ")?.split_once(" (")?;
+        let (definitions, constraints) = body.split_once("CONSTRAINT")?;
+        let columns: Vec<_> = definitions.split(',').filter_map(Column::parse).collect();
+        let (key, _) = constraints.split_once("PRIMARY KEY (")?.1.split_once(')')?;
+        let position = |name: &str| columns.iter().position(|column| column.name == name.trim());
+        let positions = key.split(',').map(position).collect::<Option<Vec<_>>>()?;
+
+        let names = columns.iter().map(|column| column.name.as_str()).collect::<Vec<_>>().join(", ");
+        let texts = columns.iter().filter(|column| column.kind == ColumnType::Text);
+        let size: Vec<_> =
+            texts.map(|column| format!("octet_length({})", column.name)).chain(["0".into()]).collect();
+        // Leaked once per process: statements are static.
+        let sql =
+            |label: &str, text: String| Sql::new(format!("backup::{name}::{label}").leak(), text.leak());
+        let reads = |label: &str, condition: &str, limit: usize| {
+            let from = format!("FROM {name}{condition} ORDER BY {key} LIMIT");
+            let sizes = format!("SELECT CAST({} AS BIGINT) {from} {PAGE_ROWS}", size.join(" + "));
+            PageReads {
+                sizes: sql(&format!("{label}_SIZES"), sizes),
+                rows: sql(&format!("{label}_ROWS"), format!("SELECT {names} {from} ${limit}")),
+            }
+        };
+        let after = format!(" WHERE ({key}) > ({})", parameters(positions.len()));
+        let values = parameters(columns.len());
+        Some(Self {
+            name: name.to_owned(),
+            step: step.id.clone(),
+            first_page: reads("FIRST", "", 1),
+            next_page: reads("NEXT", &after, positions.len() + 1),
+            // Nodes that keep running write their sessions during a restore, and theirs are newer.
+            insert: sql(
+                "INSERT",
+                format!("INSERT INTO {name} ({names}) VALUES ({values}) ON CONFLICT ({key}) DO NOTHING"),
+            ),
+            columns,
+            key: positions,
+        })
+    }
+
+    pub(super) fn values_of(&self, sql: Sql, row: &Row) -> Result<RowValues, Error> {
+        let value = |(position, column): (usize, &Column)| match column.kind {
+            ColumnType::Text => row.text(sql, position).map(Value::from),
+            ColumnType::Int => row.int(sql, position).map(Value::from),
+            ColumnType::Bool => row.bool(sql, position).map(Value::from),
+        };
+        self.columns.iter().enumerate().map(value).collect()
+    }
+
+    pub(super) fn key_of(&self, row: &RowValues) -> Result<Vec<Arg>, Error> {
+        let arg =
+            |&position: &usize| self.columns[position].arg(row.get(position).cloned().unwrap_or_default());
+        self.key.iter().map(arg).collect()
+    }
+
+    pub(super) fn args_of(&self, row: RowValues) -> Result<Vec<Arg>, Error> {
+        if row.len() != self.columns.len() {
+            return Err(Error::Invalid("a row has the wrong number of columns"));
+        }
+        self.columns.iter().zip(row).map(|(column, value)| column.arg(value)).collect()
+    }
+}
+
+impl Column {
+    fn parse(definition: &str) -> Option<Self> {
+        let mut words = definition.split_whitespace();
+        let name = words.next()?.to_owned();
+        let kind = match words.next()? {
+            "TEXT" => ColumnType::Text,
+            "BIGINT" => ColumnType::Int,
+            "BOOLEAN" => ColumnType::Bool,
+            _ => return None,
+        };
+        Some(Self { name, kind })
+    }
+
+    fn arg(&self, value: Value) -> Result<Arg, Error> {
+        let arg = match (self.kind, value) {
+            (ColumnType::Text, Value::String(text)) => Some(Arg::Text(text)),
+            (ColumnType::Int, Value::Number(number)) => number.as_i64().map(Arg::Int),
+            (ColumnType::Bool, Value::Bool(flag)) => Some(Arg::Bool(flag)),
+            _ => None,
+        };
+        arg.ok_or(Error::Invalid("a value does not have the type of its column"))
+    }
+}
+
+fn parameters(count: usize) -> String {
+    (1..=count).map(|number| format!("${number}")).collect::<Vec<_>>().join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A step of another kind, such as an added column or a dropped table, needs a rule for the backups from before it.
+    #[test]
+    fn backup_handles_every_kind_of_migration_step() {
+        let without_rows = ["CREATE INDEX ", "CREATE UNIQUE INDEX ", "DROP INDEX "];
+        for step in migrate::steps() {
+            let is_handled = Table::parse(&step).is_some()
+                || step.writes_rows()
+                || without_rows.iter().any(|start| step.code().starts_with(start));
+            assert!(is_handled, "{}: {}", step.id, step.text);
+        }
+    }
+}

@@ -1,0 +1,182 @@
+//! Writes a backup of the whole database to a stream, checks one, and restores one.
+//!
+//! `docs/internals/decisions/0072-backup-file.md` describes the file and the reasons for it.
+
+mod file;
+
+use std::io::{self, Read, Write};
+
+use keyraft_crypto::seal::{DataKey, MasterKeys};
+use keyraft_model::UnixMs;
+use keyraft_store::{
+    Db, Isolation, Tx,
+    backup::{self, RowValues, Snapshot, Table},
+    migrate,
+};
+
+pub use self::file::Header;
+use self::file::{BackupReader, BackupWriter, Line, TableStart};
+
+/// The size of the lines after which a restore inserts their rows.
+const BATCH_BYTES: usize = 1 << 20;
+
+/// The reason why a backup cannot be written or restored.
+#[derive(Debug, thiserror::Error)]
+pub enum BackupError {
+    /// The stream failed.
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    /// The database failed or cannot be used.
+    #[error(transparent)]
+    Store(#[from] keyraft_store::Error),
+    /// The stream does not begin like a backup.
+    #[error("it was not written by `keyraft backup`; realm exports are read by `keyraft import`")]
+    NotABackup,
+    /// The stream ends early, or its bytes have changed.
+    #[error("it is incomplete or damaged: {0}")]
+    Damaged(String),
+    /// The backup has a file format or a schema that this release does not know.
+    #[error("it is from a later release of Keyraft; use that release")]
+    LaterRelease,
+    /// No master key unwraps the data key.
+    #[error("none of the master keys opens it; add the key that the server had to KEYRAFT_MASTER_KEY")]
+    WrongMasterKey,
+    /// No server has used the database.
+    #[error("it holds no data")]
+    NoData,
+    /// The target of a restore is in use.
+    #[error("the database already holds data; restore into an empty one")]
+    HasData,
+    /// A row exceeds the limit of a line.
+    #[error("a row is larger than {} MiB", file::MAX_LINE_BYTES >> 20)]
+    RowTooLarge,
+}
+
+/// The description of a complete backup.
+#[derive(Debug)]
+pub struct Contents {
+    /// Its first line.
+    pub header: Header,
+    /// The number of rows.
+    pub rows: u64,
+}
+
+/// Writes all rows of one snapshot, without changing the database.
+pub async fn write(
+    db: &Db,
+    masters: &MasterKeys,
+    now: UnixMs,
+    to: impl Write,
+) -> Result<Contents, BackupError> {
+    let snapshot = Snapshot::take(db).await?;
+    let written = write_snapshot(&snapshot, masters, now, to).await;
+    snapshot.end().await;
+    written
+}
+
+async fn write_snapshot(
+    snapshot: &Snapshot,
+    masters: &MasterKeys,
+    now: UnixMs,
+    to: impl Write,
+) -> Result<Contents, BackupError> {
+    let data_keys = snapshot.data_keys().await?.into_iter().map(|key| key.wrapped).collect();
+    let header = Header::new(now, snapshot.steps().to_vec(), data_keys);
+    let mut writer = BackupWriter::begin(to, &header, checksum_key(&header, masters)?)?;
+    for table in snapshot.tables() {
+        writer.table(&TableStart::of(table))?;
+        let mut last = None;
+        loop {
+            let mut page = snapshot.page(table, last.as_ref()).await?;
+            page.iter().try_for_each(|row| writer.row(row))?;
+            last = page.pop();
+            if last.is_none() {
+                break;
+            }
+        }
+    }
+    Ok(Contents { rows: writer.finish()?, header })
+}
+
+/// Reads a backup to its end, and checks that this release can restore it with these master keys.
+pub fn check(from: impl Read, masters: &MasterKeys) -> Result<Contents, BackupError> {
+    let (mut reader, header) = open(from, masters)?;
+    while reader.advance()? {}
+    Ok(Contents { header, rows: reader.rows() })
+}
+
+/// Creates the schema in an empty database, and writes a [checked](check) backup's rows in one transaction.
+///
+/// `reopen` returns the backup from its start, once for each attempt.
+pub async fn restore<R: Read + Send>(
+    db: &Db,
+    masters: &MasterKeys,
+    reopen: impl Fn() -> io::Result<R> + Sync,
+) -> Result<(), BackupError> {
+    if backup::holds_data(db).await? {
+        return Err(BackupError::HasData);
+    }
+    migrate::run(db, "restore").await?;
+    db.write_long(Isolation::ReadCommitted, async |tx| load(&tx, reopen()?, masters).await).await
+}
+
+/// The reader compares the checksum at the last line, so a file that has changed since its check is rolled back.
+async fn load(tx: &Tx, from: impl Read, masters: &MasterKeys) -> Result<(), BackupError> {
+    let (mut reader, header) = open(from, masters)?;
+    backup::begin_restore(tx).await?;
+    let mut batch = Batch::default();
+    while reader.advance()? {
+        match reader.line()? {
+            Line::Table(start) => {
+                batch.insert(tx).await?;
+                let known = backup::tables().iter().find(|table| TableStart::of(table) == start);
+                batch.table = Some(known.ok_or(BackupError::LaterRelease)?);
+            }
+            Line::Row(row) => {
+                batch.rows.push(row);
+                batch.bytes += reader.line_bytes();
+                if batch.bytes >= BATCH_BYTES {
+                    batch.insert(tx).await?;
+                }
+            }
+        }
+    }
+    batch.insert(tx).await?;
+    Ok(backup::finish_restore(tx, &header.steps).await?)
+}
+
+/// Rows of one table that wait for their insertion.
+#[derive(Default)]
+struct Batch {
+    table: Option<&'static Table>,
+    rows: Vec<RowValues>,
+    bytes: usize,
+}
+
+impl Batch {
+    async fn insert(&mut self, tx: &Tx) -> Result<(), BackupError> {
+        self.bytes = 0;
+        match self.table {
+            Some(table) => Ok(backup::insert(tx, table, std::mem::take(&mut self.rows)).await?),
+            None if self.rows.is_empty() => Ok(()),
+            None => Err(BackupError::Damaged("a row belongs to no table".to_owned())),
+        }
+    }
+}
+
+fn open<R: Read>(from: R, masters: &MasterKeys) -> Result<(BackupReader<R>, Header), BackupError> {
+    BackupReader::begin(from, |header| {
+        if migrate::knows(&header.steps) {
+            checksum_key(header, masters)
+        } else {
+            Err(BackupError::LaterRelease)
+        }
+    })
+}
+
+/// Derives the key of the checksum from the newest data key. A server needs all of them, so all must open.
+fn checksum_key(header: &Header, masters: &MasterKeys) -> Result<DataKey, BackupError> {
+    let keys = header.data_keys.iter().map(|wrapped| masters.unwrap(wrapped)).collect::<Result<Vec<_>, _>>();
+    let keys = keys.map_err(|_| BackupError::WrongMasterKey)?;
+    Ok(keys.first().ok_or(BackupError::NoData)?.derive("backup", ""))
+}
