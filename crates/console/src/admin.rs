@@ -19,12 +19,14 @@ mod reply;
 mod route;
 mod session;
 mod sign_in;
+mod sign_in_link;
 mod ui;
 
 use axum::{Router, routing::get};
 pub use error::describe_row;
 pub use history::phrase::Phrase;
 use keyraft_oidc::Oidc;
+pub use pages::why_nobody_passes;
 pub use route::{Route, route_of, routes};
 pub(crate) use ui::number;
 
@@ -38,6 +40,11 @@ pub fn router(oidc: Oidc) -> Router {
         .route("/admin/{realm}/console", get(sign_in::enter))
         .route("/admin/{realm}/console/", get(sign_in::enter))
         .route("/admin/{realm}/console/sign-in", get(sign_in::start))
+        .route("/admin/{realm}/console/sign-in-link", get(sign_in_link::sign_in).post(sign_in_link::sign_in))
+        .route(
+            "/admin/{realm}/console/sign-in-link-logout",
+            get(sign_in_link::sign_out).post(sign_in_link::sign_out),
+        )
         .route("/admin/{realm}/console/{*rest}", get(dispatch::serve).post(dispatch::serve))
         .with_state(oidc)
 }

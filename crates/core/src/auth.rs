@@ -33,6 +33,7 @@ pub mod registration;
 pub mod removal;
 pub mod second_factor;
 pub mod sessions;
+pub mod sign_in_link;
 pub(crate) mod timing_equalization;
 pub mod trusted_devices;
 mod users;

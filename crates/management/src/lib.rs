@@ -18,6 +18,7 @@ pub mod clients;
 pub(crate) mod cluster_status;
 pub mod components;
 pub(crate) mod consents;
+pub mod console_lockout;
 pub mod credentials;
 pub mod emails;
 pub mod endpoints;

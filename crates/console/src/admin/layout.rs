@@ -99,7 +99,8 @@ pub(super) fn last_page(cx: &Context, page: &Page) -> Response {
     Layout { page, realm, root, navigation: None, message: None, csrf_token: String::new() }.respond()
 }
 
-fn without_navigation(req: &RealmRequest, page: &Page) -> Response {
+/// Renders a page for a visitor who may have no session.
+pub(super) fn without_navigation(req: &RealmRequest, page: &Page) -> Response {
     let realm = req.realm.title();
     let root = req.origin.admin_root();
     Layout { page, realm, root, navigation: None, message: None, csrf_token: String::new() }.respond()

@@ -66,7 +66,7 @@ impl Navigation {
                     link("Realms", "realms"),
                     link("Server info", "server"),
                     Link::to("My account", account).detail(&principal.user.user.username),
-                    Link::to("Sign out", layout::sign_out_url(&cx.origin, &principal.realm.settings)),
+                    Link::to("Sign out", sign_out_url(cx)),
                 ],
             ),
         ];
@@ -76,5 +76,14 @@ impl Navigation {
         groups.retain(|(_, links)| !links.is_empty());
         let first = if cx.has(Permission::AnyAdmin) { "home" } else { "realms" };
         Self { base: cx.url(""), home: cx.url(first), groups }
+    }
+}
+
+fn sign_out_url(cx: &Context) -> String {
+    let home = &cx.principal().realm.settings;
+    if cx.session.ticket.is_of_link {
+        cx.origin.console_path(home) + super::sign_in_link::SIGN_OUT
+    } else {
+        layout::sign_out_url(&cx.origin, home)
     }
 }

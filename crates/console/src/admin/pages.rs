@@ -38,6 +38,7 @@ mod users;
 mod webhooks;
 mod workflows;
 
+pub use self::authentication::why_nobody_passes;
 use super::route::Route;
 
 /// The routes of every area.

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use keyraft_core::{Core, Error, RealmView, auth::admission::AdmissionPath};
+pub(super) use keyraft_management::console_lockout::CONSOLE_CLIENT as CLIENT;
 use keyraft_model::{DurationMs, UnixMs};
 use keyraft_oidc::{Oidc, local_client};
 use keyraft_realm::admin_roles::Principal;
@@ -14,9 +15,6 @@ use keyraft_web::{
     cookies::{Cookie, CookieLifetime, SameSite},
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-
-/// The client that the console signs in to.
-pub(super) const CLIENT: &str = "security-admin-console";
 
 /// The time after a sign-in during which dangerous acts are allowed.
 const FRESH_FOR: DurationMs = DurationMs::from_secs(15 * 60);
@@ -39,6 +37,9 @@ pub(super) struct Ticket {
     pub(super) authenticated: Option<UnixMs>,
     /// The secret from which the CSRF token of forms is derived.
     pub(super) csrf: String,
+    /// Whether a sign-in link started the session.
+    #[serde(default)]
+    pub(super) is_of_link: bool,
 }
 
 keyraft_model::redacted_debug!(Ticket: sid, issued, authenticated);

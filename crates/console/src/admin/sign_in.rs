@@ -164,7 +164,13 @@ async fn finish(
     // Forms in other tabs stay valid when the user signs in again within the same session.
     let earlier = sealer.get::<Ticket>(cookies, SESSION, "").filter(|earlier| earlier.sid == sid);
     let csrf = earlier.map_or_else(|| random::base64url(32), |earlier| earlier.csrf);
-    let ticket = Ticket { sid, issued, authenticated: local_client::authenticated(&active.session), csrf };
+    let ticket = Ticket {
+        sid,
+        issued,
+        authenticated: local_client::authenticated(&active.session),
+        csrf,
+        is_of_link: false,
+    };
     sealer.set(cookies, SESSION, "", &ticket, CookieLifetime::Browser);
     Ok(page::redirect(StatusCode::FOUND, &(redirect_uri + &pending.next)))
 }

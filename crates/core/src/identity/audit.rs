@@ -346,6 +346,8 @@ impl Core {
         let revision = audit.stage.as_ref().map(|(realm, _)| realm).zip(taken.as_ref());
         let companion = audit.stage.as_ref().and_then(|(_, stage)| stage.lock().companion.clone());
         let companion = companion.as_ref();
+        let guard = audit.stage.as_ref().and_then(|(_, stage)| stage.lock().guard.clone());
+        let guard = guard.as_ref();
         let with_events = |tx: Tx| {
             let work = body(tx.clone());
             async move {
@@ -355,6 +357,9 @@ impl Core {
                 let value = work.await?;
                 if let Some(companion) = companion {
                     companion.after(&tx).await?;
+                }
+                if let Some(guard) = guard {
+                    guard.check(&tx).await?;
                 }
                 for event in events {
                     admin_events::insert(&tx, event).await?;

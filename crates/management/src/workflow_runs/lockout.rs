@@ -1,5 +1,6 @@
 //! Keeps workflows and SCIM tokens from locking every administrator out of a realm.
 
+use indexmap::IndexMap;
 use keyraft_core::{
     Core, Error, RealmView, UserRecord, auth::eligibility,
     identity::fine_grained::schema::is_admin_permissions_client,
@@ -52,16 +53,8 @@ impl Risk {
         if holds(realm, &record, &self.role) {
             return Ok(());
         }
-        for stand_in in stand_ins(realm) {
-            let holders = match (stand_in.roles.first(), stand_in.groups.first()) {
-                _ if !holds(realm, &stand_in, &self.role) => continue,
-                (Some(role), _) => roles::users_with(on, &realm.id, role, 0, MAX_HOLDERS).await?,
-                (None, Some(group)) => groups::members(on, &realm.id, group, 0, MAX_HOLDERS).await?,
-                (None, None) => Vec::new(),
-            };
-            if holders.iter().any(|other| other.value.id != self.user && can_sign_in(realm, &other.value)) {
-                return Ok(());
-            }
+        if able_holders(on, realm, &self.role).await?.iter().any(|other| other.id != self.user) {
+            return Ok(());
         }
         Err(StoreError::Invalid("This would lock out the last administrator of the realm."))
     }
@@ -76,6 +69,27 @@ pub(crate) async fn require_other_holder(
 ) -> Result<(), StoreError> {
     let Some(role) = role else { return Ok(()) };
     Risk { user: user.clone(), loss: Loss::Access, role: role.clone() }.check(on, realm).await
+}
+
+/// Returns the people who have a role and can sign in. It stops reading once it has found two.
+pub(crate) async fn able_holders(
+    on: &impl ReadSource,
+    realm: &RealmView,
+    role: &RoleId,
+) -> Result<Vec<User>, StoreError> {
+    let mut found = IndexMap::new();
+    for stand_in in stand_ins(realm) {
+        let holders = match (stand_in.roles.first(), stand_in.groups.first()) {
+            _ if found.len() > 1 => break,
+            _ if !holds(realm, &stand_in, role) => continue,
+            (Some(role), _) => roles::users_with(on, &realm.id, role, 0, MAX_HOLDERS).await?,
+            (None, Some(group)) => groups::members(on, &realm.id, group, 0, MAX_HOLDERS).await?,
+            (None, None) => Vec::new(),
+        };
+        let able = holders.into_iter().map(|holder| holder.value).filter(|user| can_sign_in(realm, user));
+        found.extend(able.map(|user| (user.id.clone(), user)));
+    }
+    Ok(found.into_values().collect())
 }
 
 fn can_sign_in(realm: &RealmView, user: &User) -> bool {

@@ -1,10 +1,14 @@
 //! Shows a form, or validates and saves it.
 
-use std::pin::Pin;
+use std::{pin::Pin, sync::Arc};
 
 use http::StatusCode;
 use keyraft_core::Error;
-use keyraft_management::revisions::Revision;
+use keyraft_management::{
+    console_lockout::{Lockout, LockoutGuard},
+    revisions::Revision,
+};
+use keyraft_realm::admin_roles::MASTER;
 
 use super::{
     Form, Kind, Submission,
@@ -19,6 +23,7 @@ use crate::admin::{
     context::Context,
     dispatch::is_htmx,
     error::{self, Problem},
+    pages::why_nobody_passes,
     reply::Reply,
     ui::Page,
 };
@@ -34,6 +39,17 @@ const REVIEWED: &str = "_reviewed";
 
 /// The value of that field if a script keeps the preview up to date.
 const LIVE: &str = "live";
+
+/// The name of the checkbox with which the user accepts a lockout.
+const ACCEPTS_LOCKOUT: &str = "_lockout";
+
+/// The reason why a valid form was not saved.
+enum Unsaved {
+    /// It would lock everyone out, and the user has not accepted that.
+    Lockout(Lockout),
+    /// The operation failed. It had the revision with this id.
+    Failed(Error, String),
+}
 
 type Saving<'a> = Pin<Box<dyn Future<Output = Result<Reply, Error>> + Send + 'a>>;
 type Save<'a> = Box<dyn FnOnce(Submission) -> Saving<'a> + Send + 'a>;
@@ -84,8 +100,11 @@ impl Form<'_> {
                     let revision = revision::of(cx, self, &draft, &page.title, &last);
                     match self.save(cx, revision, save, submission).await {
                         Ok(reply) => return Ok(reply),
-                        Err((error, id)) if is_editable => lost_or_failed(cx, &error, &id, &mut last).await,
-                        Err((error, _)) => failed(cx, &error),
+                        Err(Unsaved::Lockout(lockout)) => Outcome::Lockout(lockout),
+                        Err(Unsaved::Failed(error, id)) if is_editable => {
+                            lost_or_failed(cx, &error, &id, &mut last).await
+                        }
+                        Err(Unsaved::Failed(error, _)) => failed(cx, &error),
                     }
                 }
                 Err(outcome) => outcome,
@@ -113,18 +132,23 @@ impl Form<'_> {
         test.run(submission).await.map_or_else(|error| failed(cx, &error), Outcome::Tested)
     }
 
-    /// Saves a submission with its revision. An error comes with the id of that revision.
+    /// Saves a submission with its revision.
     async fn save(
         &self,
         cx: &Context,
         revision: Revision,
         save: Save<'_>,
         submission: Submission,
-    ) -> Result<Reply, (Error, String)> {
+    ) -> Result<Reply, Unsaved> {
         if self.kind != Kind::Query {
             cx.actor.stage_revision(revision.clone());
         }
-        let reply = save(submission).await.map_err(|error| (error, revision.id.clone()))?;
+        let guard = lockout_guard(cx);
+        let saved = save(submission).await;
+        if let Some(lockout) = guard.and_then(|guard| guard.refused().cloned()) {
+            return Err(Unsaved::Lockout(lockout));
+        }
+        let reply = saved.map_err(|error| Unsaved::Failed(error, revision.id.clone()))?;
         let redirect = match &reply {
             Reply::Done { url, message } => Some((url.as_str(), message.as_str())),
             Reply::Page(_) | Reply::Response(_) => None,
@@ -181,6 +205,14 @@ impl Form<'_> {
         }
         Ok(Submission { body, files: posted.files.clone(), file_names: posted.file_names.clone() })
     }
+}
+
+/// Guards the saves that can lock everyone out: all in `master`, and those of flows in other realms.
+fn lockout_guard(cx: &Context) -> Option<Arc<LockoutGuard>> {
+    let is_accepted = cx.posted.as_ref().is_some_and(|posted| posted.fields.has(ACCEPTS_LOCKOUT));
+    let can_lock_out = cx.realm.name == MASTER || cx.route.path.starts_with("authentication/");
+    (can_lock_out && !is_accepted)
+        .then(|| LockoutGuard::attach(&cx.core, &cx.actor, &cx.realm, why_nobody_passes))
 }
 
 /// Explains a failed edit. If another revision took its number, that is the cause, whatever the operation made of it.

@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use askama::Template;
 use http::StatusCode;
-use keyraft_management::revisions::{FieldChange, Revision};
+use keyraft_management::{
+    console_lockout::Lockout,
+    revisions::{FieldChange, Revision},
+};
 use keyraft_model::secrets::{takes_vault, vault_key};
 use keyraft_web::{csrf, time};
 
@@ -43,6 +46,8 @@ pub(super) enum Outcome {
     Conflict,
     /// The user must sign in again first.
     StaleSignIn,
+    /// Saving would lock everyone out, which the user must accept first.
+    Lockout(Lockout),
     Failed(StatusCode, Vec<Problem>),
 }
 
@@ -56,7 +61,7 @@ impl Outcome {
             | Self::Tested(_)
             | Self::Review
             | Self::Unchanged => StatusCode::OK,
-            Self::Conflict => StatusCode::CONFLICT,
+            Self::Conflict | Self::Lockout(_) => StatusCode::CONFLICT,
             Self::StaleSignIn => StatusCode::FORBIDDEN,
             Self::Failed(status, _) => *status,
         }
@@ -83,6 +88,8 @@ pub(super) struct FormView {
     sign_in: Option<String>,
     /// Whether the form holds what the user typed, which leaving the page would lose.
     is_posted: bool,
+    /// The lockout that saving would cause.
+    lockout: Option<Lockout>,
     /// The errors, each with the id of its field.
     errors: Vec<(Option<String>, String)>,
     consequences: Vec<Text>,
@@ -329,6 +336,7 @@ fn notice(
         Outcome::StaleSignIn => {
             ("notice error", "This needs a sign-in of the last 15 minutes. Nothing was changed.")
         }
+        Outcome::Lockout(_) => ("notice error", "Nothing was saved, because this would lock everyone out."),
         Outcome::Failed(status, _) if status.is_server_error() => {
             ("notice error", "This may not have been saved.")
         }
@@ -379,6 +387,7 @@ pub(super) fn render(
         notice: notice(cx, draft, outcome, last),
         sign_in: is_stale(cx).then(|| cx.fresh_sign_in_url(&cx.here_with(&[]))),
         is_posted: cx.posted.is_some(),
+        lockout: if let Outcome::Lockout(lockout) = outcome { Some(lockout.clone()) } else { None },
         errors,
         consequences: form.consequences.clone(),
         sections: sections::arrange(form, fields),

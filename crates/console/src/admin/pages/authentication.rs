@@ -14,6 +14,7 @@ mod second_factor;
 mod steps;
 pub(super) mod webauthn_policy;
 
+pub use self::review::why_nobody_passes;
 use keyraft_core::RealmView;
 use keyraft_management::{
     AdministrationExt as _,

@@ -4,6 +4,9 @@
 
 use self::Treatment::{Checked, Delegated, Exempt};
 
+/// The reason for the exemptions of [`AdmissionPath::SignInLink`].
+const WAY_BACK_IN: &str = "the operator's link is the way in while this rule keeps every administrator out";
+
 /// A way to a session, a token, an assertion or a protected page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AdmissionPath {
@@ -51,6 +54,8 @@ pub enum AdmissionPath {
     AdminConsole,
     /// An account page.
     AccountPages,
+    /// A link to the admin console that an operator has issued on the server.
+    SignInLink,
 }
 
 /// A condition for admission.
@@ -122,7 +127,7 @@ impl Rule {
 
 impl AdmissionPath {
     /// Every path.
-    pub const ALL: [Self; 22] = [
+    pub const ALL: [Self; 23] = [
         Self::Login,
         Self::BrokeredLogin,
         Self::SingleSignOn,
@@ -145,6 +150,7 @@ impl AdmissionPath {
         Self::ForwardAuth,
         Self::AdminConsole,
         Self::AccountPages,
+        Self::SignInLink,
     ];
 
     /// Returns the cell of this path and a rule.
@@ -192,7 +198,8 @@ impl AdmissionPath {
             | Self::Audience
             | Self::ForwardAuth
             | Self::AdminConsole
-            | Self::AccountPages => Checked,
+            | Self::AccountPages
+            | Self::SignInLink => Checked,
         }
     }
 
@@ -217,7 +224,8 @@ impl AdmissionPath {
             | Self::Audience
             | Self::ForwardAuth
             | Self::AdminConsole
-            | Self::AccountPages => {
+            | Self::AccountPages
+            | Self::SignInLink => {
                 Exempt("no provider takes part, and a session outlives the provider that started it")
             }
         }
@@ -225,6 +233,7 @@ impl AdmissionPath {
 
     const fn required_provider(self) -> Treatment {
         match self {
+            Self::SignInLink => Exempt(WAY_BACK_IN),
             Self::Impersonation | Self::ImpersonationExchange | Self::ClientCredentials => {
                 Exempt("none of the user's credentials is involved")
             }
@@ -252,6 +261,7 @@ impl AdmissionPath {
 
     const fn lockout(self) -> Treatment {
         match self {
+            Self::SignInLink => Exempt(WAY_BACK_IN),
             Self::BrokeredLogin
             | Self::DeviceGrant
             | Self::CibaRequest
@@ -280,6 +290,7 @@ impl AdmissionPath {
 
     const fn required_actions(self) -> Treatment {
         match self {
+            Self::SignInLink => Exempt(WAY_BACK_IN),
             Self::PasswordGrant | Self::CibaGrant | Self::JwtGrant | Self::ExternalExchange => Checked,
             Self::Login | Self::BrokeredLogin | Self::SingleSignOn => {
                 Delegated("the login shows their pages before it ends")
@@ -305,7 +316,9 @@ impl AdmissionPath {
         match self {
             Self::Impersonation => Exempt("the session has no client until single sign-on"),
             Self::ClientCredentials => Exempt("a client admits its own service account"),
-            Self::AdminConsole | Self::AccountPages => Exempt("their clients cannot be restricted"),
+            Self::AdminConsole | Self::AccountPages | Self::SignInLink => {
+                Exempt("their clients cannot be restricted")
+            }
             Self::Login
             | Self::BrokeredLogin
             | Self::SingleSignOn
@@ -335,7 +348,8 @@ impl AdmissionPath {
             | Self::Refresh
             | Self::AccessToken
             | Self::ForwardAuth
-            | Self::AdminConsole => Checked,
+            | Self::AdminConsole
+            | Self::SignInLink => Checked,
             Self::TokenExchange | Self::UmaGrant | Self::Audience => {
                 Delegated("the presented token is admitted first")
             }
@@ -357,6 +371,7 @@ impl AdmissionPath {
 
     const fn level(self) -> Treatment {
         match self {
+            Self::SignInLink => Exempt(WAY_BACK_IN),
             Self::Login | Self::BrokeredLogin | Self::SingleSignOn | Self::CibaGrant => Checked,
             Self::RequiredAction | Self::CibaRequest | Self::Impersonation => {
                 Exempt("no client gets anything yet")
@@ -385,6 +400,7 @@ impl AdmissionPath {
 
     const fn membership(self) -> Treatment {
         match self {
+            Self::SignInLink => Exempt(WAY_BACK_IN),
             Self::Login
             | Self::BrokeredLogin
             | Self::SingleSignOn
@@ -412,6 +428,7 @@ impl AdmissionPath {
 
     const fn login_hook(self) -> Treatment {
         match self {
+            Self::SignInLink => Exempt(WAY_BACK_IN),
             Self::Login
             | Self::BrokeredLogin
             | Self::SingleSignOn
@@ -438,6 +455,7 @@ impl AdmissionPath {
 
     const fn second_factor(self) -> Treatment {
         match self {
+            Self::SignInLink => Exempt(WAY_BACK_IN),
             Self::RequiredAction => Delegated("the login asks for a factor first, or enrols one"),
             Self::CibaRequest | Self::Impersonation => Exempt("no client gets anything yet"),
             Self::ClientCredentials => Exempt("a service account has no factors"),

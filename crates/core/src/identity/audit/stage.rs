@@ -29,6 +29,12 @@ pub trait AuditCompanion: std::fmt::Debug + Send + Sync {
     fn after<'a>(&'a self, tx: &'a Tx) -> BoxFuture<'a, Result<(), StoreError>>;
 }
 
+/// A check of the state that each audited transaction of an actor would commit.
+pub trait ChangeGuard: std::fmt::Debug + Send + Sync {
+    /// Runs after the change, and refuses it by failing.
+    fn check<'a>(&'a self, tx: &'a Tx) -> BoxFuture<'a, Result<(), StoreError>>;
+}
+
 /// The revision of an actor's request. The actor's clones and audits share it.
 #[derive(Clone, Debug, Default)]
 pub struct Stage(Arc<Mutex<StagedAudit>>);
@@ -73,6 +79,8 @@ pub struct StagedAudit {
     pub events: Vec<String>,
     /// The companion, until a transaction has committed with it.
     pub companion: Option<Arc<dyn AuditCompanion>>,
+    /// The guard of every transaction.
+    pub guard: Option<Arc<dyn ChangeGuard>>,
 }
 
 fn ids(events: &[AdminEvent]) -> impl Iterator<Item = String> {

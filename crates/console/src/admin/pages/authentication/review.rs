@@ -54,6 +54,14 @@ pub(super) fn findings(realm: &RealmView, alias: &str, purpose: Option<FlowPurpo
     review(realm, alias, purpose).into_iter().map(finding).chain(unknown).chain(of_hooks).collect()
 }
 
+/// Returns the sentence that says why the browser flow with this alias admits nobody, if that is so.
+pub fn why_nobody_passes(realm: &RealmView, alias: &str) -> Option<String> {
+    let is_total =
+        |warning: &FlowWarning| matches!(warning, FlowWarning::NoEnabledStep | FlowWarning::AdmitsNobody(_));
+    let warning = review(realm, alias, FlowPurpose::Browser).into_iter().find(is_total)?;
+    Some(sentence(&warning, FlowPurpose::Browser))
+}
+
 /// Returns the names in the enabled steps of a flow that can be no role, whichever client their prefix names.
 fn unknown_roles<'a>(realm: &'a RealmView, alias: &str) -> BTreeSet<&'a str> {
     let steps = realm.flow_by_alias(alias).map(|flow| walk(realm, flow)).unwrap_or_default();

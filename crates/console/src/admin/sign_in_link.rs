@@ -1,0 +1,140 @@
+//! Signs an administrator in with a link of `keyraft bootstrap-admin link`, and out of that session.
+//!
+//! Opening the link changes nothing, because chat programs and terminals fetch links for their previews. All URLs here are
+//! relative, since a wrong `frontendUrl` may be the fault that the administrator has come to mend.
+
+use std::sync::Arc;
+
+use askama::Template;
+use axum::{
+    extract::State,
+    response::{IntoResponse as _, Response},
+};
+use http::{Method, StatusCode};
+use keyraft_core::{
+    ClientView, Error,
+    auth::sign_in_link::{LinkRefusal, NAME},
+};
+use keyraft_crypto::random;
+use keyraft_oidc::{Oidc, local_client, realm_request::RealmRequest};
+use keyraft_web::{CookieJar, Query, cookies::CookieLifetime, csrf, page};
+
+use super::{
+    context::path,
+    layout,
+    session::{CLIENT, SESSION, Sealer, Session, Ticket},
+    ui::{Page, Paragraph},
+};
+
+/// The path below the console at which a link's session ends.
+pub(super) const SIGN_OUT: &str = "sign-in-link-logout";
+
+/// A form that consists of its button.
+#[derive(Template)]
+#[template(path = "console/button-form.html")]
+struct ButtonForm {
+    action: String,
+    label: &'static str,
+}
+
+/// `GET` and `POST /admin/{realm}/console/sign-in-link`: asks for a confirmation, and then spends the link.
+pub(super) async fn sign_in(
+    State(oidc): State<Oidc>,
+    req: RealmRequest,
+    method: Method,
+    Query(query): Query,
+) -> Response {
+    let mut cookies = CookieJar::for_console(&req.headers, &req.origin, &req.realm.settings);
+    let key = query.get("key").unwrap_or_default();
+    let response = async {
+        check_request(&req, &method)?;
+        let console =
+            oidc.core.client(&req.realm, CLIENT).await?.ok_or(Error::Denied("this realm has no console"))?;
+        if method == Method::POST {
+            spend(&oidc, &req, &console, key, &mut cookies).await
+        } else {
+            ask(&oidc, &req, &console, key).await
+        }
+    };
+    let response = response.await.unwrap_or_else(|error| layout::failure(&req, &error));
+    (cookies, response).into_response()
+}
+
+async fn ask(oidc: &Oidc, req: &RealmRequest, console: &ClientView, key: &str) -> Result<Response, Error> {
+    let user = match oidc.core.check_sign_in_link(&req.realm, console, key).await? {
+        Ok((_, user)) => user,
+        Err(refusal) => return Ok(refused(req, &refusal)),
+    };
+    let page = Page::new("Sign-in link", format!("Sign in to the admin console as {}?", user.user.username))
+        .with(Paragraph::new(
+            "This link works once. It skips the sign-in flow, and its use is recorded as an admin event.",
+        ))
+        .with(ButtonForm { action: url(req, &path!("{}?key={}", NAME, key)), label: "Sign in" });
+    Ok(layout::without_navigation(req, &page))
+}
+
+async fn spend(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    console: &Arc<ClientView>,
+    key: &str,
+    cookies: &mut CookieJar,
+) -> Result<Response, Error> {
+    let (session, issued) = match oidc.core.use_sign_in_link(&req.realm, console, key, req.ip()).await? {
+        Ok(started) => started,
+        Err(refusal) => return Ok(refused(req, &refusal)),
+    };
+    let authenticated = local_client::authenticated(&session);
+    let ticket =
+        Ticket { sid: session.sid, issued, authenticated, csrf: random::base64url(32), is_of_link: true };
+    Sealer::new(&oidc.core, &req.realm).set(cookies, SESSION, "", &ticket, CookieLifetime::Browser);
+    Ok(page::redirect(StatusCode::SEE_OTHER, &url(req, &path!("{}/home", req.realm.name))))
+}
+
+/// `GET` and `POST /admin/{realm}/console/sign-in-link-logout`. The logout endpoint cannot find such a session.
+pub(super) async fn sign_out(State(oidc): State<Oidc>, req: RealmRequest, method: Method) -> Response {
+    let mut cookies = CookieJar::for_console(&req.headers, &req.origin, &req.realm.settings);
+    let response = async {
+        check_request(&req, &method)?;
+        match Session::find(&oidc, &req.realm, &cookies, false).await? {
+            Some(session) if !session.ticket.is_of_link => Ok(page::redirect(
+                StatusCode::SEE_OTHER,
+                &layout::sign_out_url(&req.origin, &req.realm.settings),
+            )),
+            Some(_) if method != Method::POST => {
+                let page = Page::new("Sign out", "Sign out of the admin console?")
+                    .with(Paragraph::new("You signed in with a link that cannot be used again. Test the usual sign-in in a private window first."))
+                    .with(ButtonForm { action: url(&req, SIGN_OUT), label: "Sign out" });
+                Ok(layout::without_navigation(&req, &page))
+            }
+            found => {
+                if let Some(session) = found {
+                    oidc.core.end_link_session(&session.ticket.sid).await?;
+                    cookies.clear(SESSION);
+                }
+                Ok::<_, Error>(layout::signed_out(&req, StatusCode::OK, "You are signed out."))
+            }
+        }
+    };
+    let response = response.await.unwrap_or_else(|error| layout::failure(&req, &error));
+    (cookies, response).into_response()
+}
+
+fn check_request(req: &RealmRequest, method: &Method) -> Result<(), Error> {
+    if !req.is_secure_enough() {
+        return Err(Error::Denied("this realm requires HTTPS"));
+    }
+    if method == Method::POST && csrf::is_cross_site(&req.headers) {
+        return Err(Error::Denied("the form comes from another site"));
+    }
+    Ok(())
+}
+
+fn refused(req: &RealmRequest, refusal: &LinkRefusal) -> Response {
+    let message = format!("{refusal} For a new link, run keyraft bootstrap-admin link on the server.");
+    layout::signed_out(req, StatusCode::FORBIDDEN, &message)
+}
+
+fn url(req: &RealmRequest, path: &str) -> String {
+    req.origin.console_path(&req.realm.settings) + path
+}

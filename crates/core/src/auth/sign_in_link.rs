@@ -1,0 +1,213 @@
+//! A link that signs an administrator in to the admin console without any flow.
+//!
+//! Only a holder of the master key and the database can issue one, and no request does. Its session has no identity cookie, so
+//! it reaches no other client.
+
+use std::sync::Arc;
+
+use keyraft_cluster::{
+    command::{NewClientSession, OnceKey, OnceKind, StartSession},
+    handle,
+    session::{SessionKind, SessionNotes, UserSession},
+};
+use keyraft_crypto::{digest, encoding, random, seal::DataKeys};
+use keyraft_model::{
+    AdminEvent, AuthDetails, DurationMs, Event, EventType, OperationType, RealmId, ResourceType, UnixMs,
+    UserId,
+};
+use keyraft_realm::{admin_roles::Principal, limits};
+use keyraft_store::{Db, admin_events};
+use serde::{Deserialize, Serialize};
+
+use super::{
+    admission::{AdmissionEvidence, AdmissionPath, Admitted, SecondFactor},
+    sessions::{self, SessionStart},
+};
+use crate::{
+    ClientView, Core, Error, RealmView,
+    identity::{actor::RequestInfo, audit::AuditSettings},
+};
+
+/// The time for which a link works.
+pub const LIFESPAN: DurationMs = DurationMs::from_secs(10 * 60);
+/// The time by which the clock of the command may be ahead of the cluster's.
+const CLOCK_SKEW: DurationMs = DurationMs::from_secs(60);
+/// The time for which a link's use is remembered.
+const MARKER_LIFESPAN: DurationMs = DurationMs::from_secs(86_400);
+/// The name of the link in paths and events.
+pub const NAME: &str = "sign-in-link";
+
+/// The contents of a link's key.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct SignInLink {
+    user: UserId,
+    issued: UnixMs,
+    id: String,
+}
+
+impl SignInLink {
+    /// Returns the key of a new link, after storing an admin event whether or not the realm stores others.
+    pub async fn issue(
+        db: &Db,
+        keys: &DataKeys,
+        realm: &RealmId,
+        user: &UserId,
+        now: UnixMs,
+    ) -> Result<String, Error> {
+        let link = Self { user: user.clone(), issued: now, id: random::uuid() };
+        let event = AdminEvent {
+            id: random::uuid(),
+            time: now,
+            realm_id: realm.clone(),
+            auth_details: AuthDetails { realm_id: realm.clone(), ..AuthDetails::default() },
+            operation_type: OperationType::Create.to_string(),
+            resource_type: ResourceType::User.to_string(),
+            resource_path: Some(link.event_path()),
+            details: [("link".to_owned(), link.id.clone())].into_iter().collect(),
+            ..AdminEvent::default()
+        };
+        db.write(async |tx| admin_events::insert(&tx, &event).await).await?;
+        let plain = serde_json::json!(link).to_string();
+        Ok(encoding::base64url(&keys.derive(NAME, realm.as_str()).seal_bytes(&[], plain.as_bytes())))
+    }
+
+    fn event_path(&self) -> String {
+        format!("users/{}/{NAME}", self.user)
+    }
+
+    fn once_key(&self, realm: &RealmView) -> OnceKey {
+        let id = digest::sha256(self.id.as_bytes());
+        OnceKey { kind: OnceKind::ActionToken, realm: realm.id.clone(), owner: self.user.to_string(), id }
+    }
+}
+
+/// The reason why a link signs nobody in.
+#[derive(Debug, thiserror::Error)]
+pub enum LinkRefusal {
+    /// It is forged, or for another realm or server.
+    #[error("This link is not valid here. Check that it was copied whole.")]
+    Invalid,
+    /// It is too old or was used.
+    #[error("This link has expired or was already used.")]
+    Spent,
+    /// Admission refuses its user.
+    #[error("This link cannot sign its user in: {0}.")]
+    NotAdmitted(String),
+}
+
+impl Core {
+    /// Reads a link's key and admits its user, without spending it.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`]. The inner error says why the link does not work.
+    pub async fn check_sign_in_link(
+        &self,
+        realm: &RealmView,
+        console: &ClientView,
+        key: &str,
+    ) -> Result<Result<(SignInLink, Admitted), LinkRefusal>, Error> {
+        let keys = self.keys.derive(NAME, realm.id.as_str());
+        let plain = encoding::from_base64url(key).and_then(|sealed| keys.open_bytes(&[], &sealed).ok());
+        let Some(link) = plain.and_then(|plain| serde_json::from_slice::<SignInLink>(&plain).ok()) else {
+            return Ok(Err(LinkRefusal::Invalid));
+        };
+        let view = self.sessions.view().await?;
+        let is_current =
+            link.issued <= view.now().plus(CLOCK_SKEW) && view.now() < link.issued.plus(LIFESPAN);
+        if !is_current || view.is_taken(&link.once_key(realm)) {
+            return Ok(Err(LinkRefusal::Spent));
+        }
+        // The master key outranks every second factor.
+        let evidence = AdmissionEvidence {
+            issued: Some(link.issued),
+            second_factor: SecondFactor::Verified,
+            ..AdmissionEvidence::default()
+        };
+        let admitted =
+            self.admit(AdmissionPath::SignInLink, realm, Some(console), &link.user, evidence).await?;
+        Ok(admitted.map(|user| (link, user)).map_err(|refusal| LinkRefusal::NotAdmitted(refusal.to_string())))
+    }
+
+    /// Spends a link, and starts a session of the console. The admin event is stored first, whatever the realm's settings.
+    ///
+    /// # Errors
+    /// As [`Self::check_sign_in_link`].
+    pub async fn use_sign_in_link(
+        &self,
+        realm: &Arc<RealmView>,
+        console: &Arc<ClientView>,
+        key: &str,
+        ip: String,
+    ) -> Result<Result<(Box<UserSession>, UnixMs), LinkRefusal>, Error> {
+        let (link, user) = match self.check_sign_in_link(realm, console, key).await? {
+            Ok(checked) => checked,
+            Err(refusal) => return Ok(Err(refusal)),
+        };
+        if !self.sessions.take_issued(link.once_key(realm), link.issued, MARKER_LIFESPAN).await? {
+            return Ok(Err(LinkRefusal::Spent));
+        }
+        let principal = Principal {
+            realm: realm.clone(),
+            user: (*user).clone(),
+            client: console.clone(),
+            scopes: Vec::new(),
+            token_roles: None,
+        };
+        let request = RequestInfo { ip: ip.clone(), ..RequestInfo::default() };
+        let actor = self.administrator(&principal, realm).await?.with_request(request);
+        let settings = AuditSettings { enabled: true, with_representation: false };
+        let audit =
+            actor.audit_with(settings, realm, OperationType::Action, ResourceType::User, link.event_path());
+        self.write_audit(&audit.detail("link", &link.id)).await?;
+
+        let start = session_of(realm, console, &link.user, self.now().await?, &ip);
+        let SessionStart::Started { session, now } = self.sessions.start(&user, start).await? else {
+            return Err(Error::Internal("failed to start the session".into()));
+        };
+        tracing::warn!(
+            realm = realm.name,
+            user = user.user.username,
+            ip,
+            "an administrator signed in with a sign-in link"
+        );
+        let details = [("auth_method", NAME), ("username", user.user.username.as_str())];
+        self.events.emit(&Event {
+            time: now,
+            kind: EventType::Login.to_string(),
+            realm_id: realm.id.clone(),
+            client_id: Some(console.client.client_id.clone()),
+            user_id: Some(link.user.to_string()),
+            session_id: Some(session.sid.clone()),
+            ip_address: Some(ip),
+            details: details.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
+            ..Event::default()
+        });
+        Ok(Ok((session, now)))
+    }
+
+    /// Ends a session that a link started. It has no other client to notify.
+    pub async fn end_link_session(&self, sid: &str) -> Result<(), Error> {
+        self.sessions.end(sid, SessionKind::Online).await.map(drop)
+    }
+}
+
+fn session_of(realm: &RealmView, console: &ClientView, user: &UserId, now: UnixMs, ip: &str) -> StartSession {
+    StartSession {
+        sid: handle::new_sid(&realm.id, user),
+        realm: realm.id.clone(),
+        user: user.clone(),
+        limits: sessions::new_limits(realm, SessionKind::Online, false),
+        remember_me: false,
+        ip_address: ip.to_owned(),
+        notes: [("AUTH_TIME".to_owned(), now.secs().to_string())].into_iter().collect(),
+        client: Some(NewClientSession {
+            client: console.client.id.clone(),
+            limits: limits::of_client_session(&realm.settings, &console.client, SessionKind::Online),
+            scope: String::new(),
+            redirect_uri: None,
+            notes: SessionNotes::new(),
+        }),
+        code: None,
+        login: None,
+    }
+}
