@@ -12,6 +12,8 @@ mod abuse_limits;
 mod account;
 mod assertions;
 mod authorization;
+mod automatic;
+mod backup;
 mod branding;
 mod brokering;
 mod browser;

@@ -17,6 +17,7 @@ mod help_desk;
 mod history;
 mod inspector;
 mod keys;
+mod lockout;
 mod organizations;
 mod provider_connection;
 mod provider_set_up;

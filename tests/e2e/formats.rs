@@ -20,7 +20,7 @@ use anyhow::{Context as _, Result, ensure};
 use http::Method;
 use serde_json::json;
 
-use self::fixture::{Disk, Fixture};
+use self::fixture::{Disk, Fixture, Route};
 
 #[tokio::test]
 async fn stored_formats_open_with_their_database_and_disk() -> Result<()> {
@@ -30,6 +30,21 @@ async fn stored_formats_open_with_their_database_and_disk() -> Result<()> {
 #[tokio::test]
 async fn stored_formats_open_from_the_database_alone_after_the_disk_is_lost() -> Result<()> {
     open_every_format(Disk::Lost).await
+}
+
+#[tokio::test]
+async fn backups_of_the_oldest_and_the_released_format_and_a_recorded_one_are_restored() -> Result<()> {
+    let fixtures = keyraft_harness::folder().join("fixtures");
+    let recorded = fixtures.join("backups/1.backup");
+    for (name, route) in [
+        ("format-1", Route::NewBackup),
+        ("format-9", Route::NewBackup),
+        ("format-12", Route::RecordedBackup(&recorded)),
+    ] {
+        let fixture = Fixture::open_from(&fixtures.join(name), Disk::Lost, route).await.context(name)?;
+        use_everything(&fixture).await.with_context(|| format!("using {name}\n{}", fixture.keyraft.log()))?;
+    }
+    Ok(())
 }
 
 async fn open_every_format(disk: Disk) -> Result<()> {

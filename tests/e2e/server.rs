@@ -4,6 +4,7 @@ use std::{
     collections::BTreeMap,
     env, fmt, fs,
     path::{Path, PathBuf},
+    process::Command,
     time::Duration,
 };
 
@@ -56,14 +57,14 @@ pub(crate) async fn with_hasher(options: &[&str]) -> Result<(Keyraft, Hasher)> {
     }
     let server = Server::start(BINARY, &folder.0, &options).await?;
     let hasher = server.hasher();
-    Ok((Keyraft::in_process(Running { server, folder, _database: database })?, hasher))
+    Ok((Keyraft::in_process(Running { server, folder, database })?, hasher))
 }
 
 /// A server in this process on SQLite in `data`, which outlives it.
 pub(crate) async fn in_process_on(data: &Path, options: &[&str]) -> Result<Keyraft> {
     let server =
         Server::start(BINARY, data, &[&["--bootstrap-admin-password=admin"], options].concat()).await?;
-    Keyraft::in_process(Running { server, folder: Folder::new()?, _database: None })
+    Keyraft::in_process(Running { server, folder: Folder::new()?, database: None })
 }
 
 /// Fills `to` with the data that a first start leaves, so that the migrations and the keys of `master` are paid once.
@@ -118,7 +119,7 @@ impl Drop for Folder {
 struct Running {
     server: Server,
     folder: Folder,
-    _database: Option<Database>,
+    database: Option<Database>,
 }
 
 impl fmt::Debug for Running {
@@ -130,6 +131,13 @@ impl fmt::Debug for Running {
 impl InProcess for Running {
     fn port(&self) -> u16 {
         self.server.port()
+    }
+
+    fn command(&self) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_keyraft"));
+        command.env_clear().env("KEYRAFT_DATA_DIR", &self.folder.0);
+        command.envs(self.database.iter().map(|database| ("KEYRAFT_DB_URL", database.url())));
+        command
     }
 
     fn log(&self) -> String {

@@ -4,6 +4,7 @@ mod backups;
 mod cut_off;
 mod files;
 mod releases;
+mod remote_export;
 mod secrets;
 pub(crate) mod site;
 

@@ -38,6 +38,8 @@ pub trait InProcess: Debug + Send + Sync {
     fn port(&self) -> u16;
     /// Returns its whole log.
     fn log(&self) -> String;
+    /// Returns the command for the binary with its data folder and database.
+    fn command(&self) -> Command;
     /// Moves its clock forward.
     fn advance_clock(&self, by: Duration) -> Pin<Box<dyn Future<Output = Result<()>> + Send + '_>>;
 }
@@ -308,6 +310,11 @@ impl Keyraft {
         let mut command = Command::new(server.get_program());
         command.env_clear().envs(server.get_envs().filter_map(|(name, value)| Some((name, value?))));
         Some(command)
+    }
+
+    /// As [`Self::command`], and also for a server in this process.
+    pub fn command_beside(&self) -> Option<Command> {
+        self.in_process.as_ref().map(|server| server.command()).or_else(|| self.command())
     }
 
     /// Returns the public URL without a trailing slash, if it differs from the listening URL.

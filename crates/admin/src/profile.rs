@@ -18,7 +18,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let input = if matches!(cx.body.trim_ascii(), b"" | b"null") {
         cx.require_media_type("application/json")?;
-        UserProfileInput::from_object(plain(&UserProfile::standard()))?
+        UserProfileInput::from_object(plain(&UserProfile::server_default()))?
     } else {
         cx.input()?
     };

@@ -3,6 +3,7 @@
 use std::sync::{Arc, OnceLock, Weak};
 
 use futures::future::BoxFuture;
+use tokio::sync::watch;
 
 use crate::{Cluster, Error, Status, members::Members};
 
@@ -25,17 +26,35 @@ pub enum ClusterOperation {
 
 /// The handle for operator commands, passed to a node in its settings. Clones refer to the same node.
 #[derive(Clone, Debug, Default)]
-pub struct OperatorHandle(Arc<OnceLock<Weak<Members>>>);
+pub struct OperatorHandle {
+    members: Arc<OnceLock<Weak<Members>>>,
+    is_outdated: watch::Sender<bool>,
+}
 
 impl OperatorHandle {
     /// Binds the handle to a node.
     pub(crate) fn bind_to(&self, members: &Arc<Members>) {
         // Only one node opens with these settings; a second would have its own.
-        drop(self.0.set(Arc::downgrade(members)));
+        drop(self.members.set(Arc::downgrade(members)));
+    }
+
+    pub(crate) fn mark_outdated(&self) {
+        self.is_outdated.send_replace(true);
+    }
+
+    /// Whether the node's log can never take part in the cluster again.
+    pub fn is_outdated(&self) -> bool {
+        *self.is_outdated.borrow()
+    }
+
+    /// Waits until the log [is outdated](Self::is_outdated).
+    pub async fn outdated(&self) {
+        // The sender lives in `self`, so the wait cannot fail.
+        let _ = self.is_outdated.subscribe().wait_for(|is_outdated| *is_outdated).await;
     }
 
     fn members(&self) -> Result<Arc<Members>, Error> {
-        self.0.get().and_then(Weak::upgrade).ok_or(Error::Stopped)
+        self.members.get().and_then(Weak::upgrade).ok_or(Error::Stopped)
     }
 
     /// Returns the cluster's status as the leader sees it, or as this node does if there is no leader.
@@ -77,6 +96,18 @@ impl OperatorHandle {
 }
 
 impl Cluster {
+    /// Removes a node that is about to stop from its automatic cluster, unless it is the last member.
+    pub async fn leave_before_stop(&self) {
+        if let Some(members) = self.members() {
+            Box::pin(members.leave_before_stop()).await;
+        }
+    }
+
+    /// Whether this node leads a cluster in which no other member responds.
+    pub fn is_last_member(&self) -> bool {
+        self.members().is_some_and(|members| members.is_last_member())
+    }
+
     /// Returns the cluster's status; see [`OperatorHandle::status`]. `None` on a standalone node.
     pub async fn status(&self) -> Option<Status> {
         match self.members() {

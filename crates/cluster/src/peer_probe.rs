@@ -52,7 +52,7 @@ pub async fn probe_peers(
 ) -> Result<Vec<ProbeResult>, String> {
     let Formation::Founded(founding) = &network.formation else { return Ok(Vec::new()) };
     let identity = TlsIdentity::new(network)?;
-    let addresses = Finder::new(founding.discovery.clone()).find().await;
+    let addresses = founding.addresses(&Finder::new(founding.discovery.clone())).await;
     let results = addresses.into_iter().map(async |address| {
         let node = probe_address(network, &identity, &address, time_limit).await;
         ProbeResult { address, node }

@@ -1,5 +1,6 @@
 //! Defines the command line, with Keycloak's command and option names where they exist.
 
+mod backup;
 mod bootstrap_admin;
 mod cluster;
 mod connection;
@@ -18,7 +19,8 @@ use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 pub(crate) use keyraft_apply::output::{print_error, print_line};
 
 pub(crate) use self::{
-    bootstrap_admin::{BootstrapCommand, NewService, NewUser},
+    backup::{Backup, Restore},
+    bootstrap_admin::{BootstrapCommand, NewLink, NewService, NewUser},
     cluster::ClusterCommand,
     connection::Connection,
     inspect::{ConfigCommand, DoctorOptions, InspectOptions, RollbackTarget},
@@ -83,7 +85,7 @@ pub(crate) enum Command {
         #[command(subcommand)]
         verb: ConfigCommand,
     },
-    /// Create an admin user or service account in the master realm, for example to recover access.
+    /// Recover access: create an admin user or service account in the master realm, or print a sign-in link.
     BootstrapAdmin {
         /// The subcommand.
         #[command(subcommand)]
@@ -122,8 +124,12 @@ pub(crate) enum Command {
     },
     /// Update a realm on a running server to match a file, through the admin API.
     Apply(Apply),
-    /// Export realms to files with secrets in clear text, for backup or for migration to Keycloak.
+    /// Export realms to files with secrets in clear text, for Keycloak or Keyraft to import.
     Export(Export),
+    /// Write the whole database, with its sessions, to one file. The server may keep running.
+    Backup(Backup),
+    /// Fill an empty database of any kind from a backup.
+    Restore(Restore),
     /// Run Keycloak's migrations on realms that were imported without them. The server may keep running.
     Repair(RepairRealms),
     /// Install, check or convert themes that were written for Keycloak.

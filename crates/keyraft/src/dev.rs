@@ -5,6 +5,7 @@
 use std::{
     fs,
     io::ErrorKind,
+    net::{Ipv4Addr, SocketAddr},
     os::unix::fs::DirBuilderExt as _,
     path::{Path, PathBuf},
     sync::Arc,
@@ -123,16 +124,29 @@ fn master_key(folder: &Path) -> anyhow::Result<Secret> {
 }
 
 /// Returns the lines that Testcontainers and Quarkus Dev Services wait for, in the words of Keycloak that they match.
-pub(crate) fn ready_lines(took: Duration, listeners: &[String], new_admin: Option<&str>) -> String {
+pub(crate) fn ready_lines(
+    took: Duration,
+    listeners: &[String],
+    management: Option<&str>,
+    new_admin: Option<&str>,
+) -> String {
+    let management = management.map(|url| format!(" Management interface listening on {url}."));
     let created = new_admin.map(|name| format!("Created temporary admin user with username {name}\n"));
     format!(
-        "{}Keyraft {} (compatible with Keycloak 26) started in {:.3}s. Listening on: {}\n\
+        "{}Keyraft {} (compatible with Keycloak 26) started in {:.3}s. Listening on: {}.{}\n\
          Running the server in development mode. DO NOT use this configuration in production.",
         created.unwrap_or_default(),
         env!("CARGO_PKG_VERSION"),
         took.as_secs_f64(),
-        listeners.join(" and ")
+        listeners.join(" and "),
+        management.unwrap_or_default()
     )
+}
+
+/// Returns a listener's URL for [`ready_lines`]. The wildcard `::` accepts IPv4 too, and the tools expect that form.
+pub(crate) fn listener_url(scheme: &str, address: SocketAddr) -> String {
+    let ip = if address.ip().is_unspecified() { Ipv4Addr::UNSPECIFIED.into() } else { address.ip() };
+    format!("{scheme}://{}", SocketAddr::new(ip, address.port()))
 }
 
 /// Returns the startup message for the terminal: URL, credentials and data folder.

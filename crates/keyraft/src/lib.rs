@@ -18,6 +18,7 @@ mod management;
 mod memory_limit;
 mod ownership;
 mod readiness;
+mod rejoin;
 mod sessions;
 mod shutdown;
 mod telemetry;

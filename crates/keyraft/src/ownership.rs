@@ -7,7 +7,7 @@ mod fence;
 mod member;
 mod single;
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use anyhow::Context as _;
 use keyraft_cluster::{Cluster, ClusterSettings};
@@ -17,11 +17,18 @@ use keyraft_core::{
     storage::owner::{OwnerRow, POLL_INTERVAL, Server},
 };
 use keyraft_store::Db;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 pub(crate) use self::fence::Fence;
 use self::{fence::StoredFence, member::Member, single::SingleNode};
 use crate::config::Config;
+
+/// The time after which a node that writes its last sessions answers its successor, or gives up if none was written.
+const FLUSH_ROUND: Duration = Duration::from_secs(3);
+const FLUSH_POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// The longest that a shutdown waits for the database.
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+const UNWRITTEN_SESSIONS: &str = "failed to write the last sessions to the database; keep the data folder";
 
 /// This node's claim to its database. Clones share it.
 #[derive(Clone)]
@@ -56,7 +63,7 @@ impl Ownership {
             return Ok((Self::Single(Arc::new(node)), cluster));
         }
         let cluster = open_log(log).await?;
-        let member = Arc::new(Member::new(&config.cluster.name, store, &cluster, fence)?);
+        let member = Arc::new(Member::new(&config.cluster, store, &cluster, fence)?);
         if must_ask {
             log_failure(member.check().await);
         }
@@ -99,12 +106,24 @@ impl Ownership {
         matches!(self, Self::Single(node) if node.is_successor_gone())
     }
 
-    /// Writes the sessions of a single node that stops, and lets the next server start without waiting.
+    /// Writes the sessions that would be lost with this node's disk, and lets the next server start without waiting.
     pub(crate) async fn release(&self) {
-        if let Self::Single(node) = self {
-            node.stop().await;
+        match self {
+            Self::Single(node) => node.stop().await,
+            Self::Member(member) => member.stop().await,
         }
     }
+}
+
+/// Waits for the log's writer, and returns whether it has written all rows that the database accepts.
+async fn flush_round(cluster: &Cluster) -> bool {
+    let dirty = || cluster.local_view().dirty_count();
+    let before = dirty();
+    let deadline = Instant::now() + FLUSH_ROUND;
+    while dirty() > 0 && Instant::now() < deadline {
+        sleep(FLUSH_POLL_INTERVAL).await;
+    }
+    !(1..before).contains(&dirty())
 }
 
 async fn open_log(settings: ClusterSettings) -> anyhow::Result<Cluster> {

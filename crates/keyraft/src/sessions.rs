@@ -1,6 +1,10 @@
 //! Builds the session cluster's settings from the configuration: node identity, discovery and mutual TLS.
 
-use std::{net::SocketAddr, sync::Arc};
+use std::{
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 use anyhow::Context as _;
 use keyraft_cluster::{
@@ -13,6 +17,11 @@ use keyraft_store::Db;
 
 use crate::config::{Cluster, Config};
 
+/// Returns the folder of the replicated log.
+pub(crate) fn folder(data_dir: &Path) -> PathBuf {
+    data_dir.join("cluster")
+}
+
 /// Returns the settings of the replicated log.
 ///
 /// # Errors
@@ -23,10 +32,10 @@ pub(crate) fn settings(
     operators: OperatorHandle,
 ) -> anyhow::Result<ClusterSettings> {
     let cluster = &config.cluster;
-    let mut settings = ClusterSettings::new(config.general.data_dir.join("cluster"));
+    let mut settings = ClusterSettings::new(folder(&config.general.data_dir));
     settings.max_state_bytes = u64::from(cluster.max_state_mib) << 20;
     settings.snapshot_after_bytes = u64::from(cluster.snapshot_mib) << 20;
-    let Some(expect) = cluster.expect else { return Ok(settings) };
+    let Some(expect) = cluster.founders() else { return Ok(settings) };
     settings.timing = RaftTiming {
         heartbeat: cluster.heartbeat,
         election_min: cluster.election_min,
@@ -42,6 +51,7 @@ pub(crate) fn settings(
         tls: tls(config)?,
         formation: Formation::Founded(FoundingSettings {
             expect: usize::from(expect),
+            is_automatic: cluster.auto,
             discovery: discovery(cluster),
             registry: Some(Arc::new(ClusterRegistry::new(store.clone()))),
             replicas_file: cluster.replicas_file.clone(),

@@ -20,6 +20,7 @@ use crate::{
     jwt_grant::Partner,
     legacy_exchange::{self, permit},
     shop::{Reply, Shop},
+    sign_in_link,
 };
 
 /// Each browser has its own session, so that a path that ends one cannot hide a fault in another.
@@ -41,6 +42,7 @@ pub(super) struct Site<'a> {
     console: (Agent, String),
     action: (Agent, String),
     proxied: ProxiedBrowser,
+    link: String,
 }
 
 impl<'a> Site<'a> {
@@ -88,6 +90,7 @@ impl<'a> Site<'a> {
             account: browser(neutral.authorize(&[])?).await?.0,
             console: browser(format!("{}/admin/{}/console/", keyraft.url(), realm.name())).await?,
             action: browser(shop.authorize(&[("kc_action", "UPDATE_PROFILE")])?).await?,
+            link: sign_in_link::issue(keyraft, &["--realm", realm.name(), "--username=alice"])?,
             broker,
             neutral,
             channel,
@@ -178,6 +181,10 @@ impl<'a> Site<'a> {
             // Alice has no admin role, so the page of a signed-in user only offers to sign out.
             AdmissionPath::AdminConsole => {
                 self.console.0.open(&self.console.1).await?.body.contains("openid-connect/logout?")
+            }
+            AdmissionPath::SignInLink => {
+                let page = sign_in_link::follow(&mut Agent::new(realm.keyraft()), &self.link).await?;
+                page.url.path().ends_with("/home") && page.body.contains("not an administrator")
             }
             AdmissionPath::AccountPages => {
                 let page = self.account.open(&format!("{}/account/devices", realm.issuer())).await?;

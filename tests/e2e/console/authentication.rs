@@ -180,7 +180,8 @@ async fn built_in_flows_have_no_warning_and_configurations_keep_their_secrets() 
     assert!(browser.href("Add step to browser").is_err() && browser.href("Remove… Cookie").is_err());
     let cookie = target(&console, &browser, "Cookie")?;
     assert_eq!(console.try_submit(&format!("{cookie}/delete"), &[]).await?.status(), 400);
-    let editor = console.submit(&cookie, &[("requirement", "REQUIRED")]).await?;
+    let question = console.try_submit(&cookie, &[("requirement", "REQUIRED")]).await?;
+    let editor = console.post(&question, &[("_lockout", "true")]).await?.ok()?;
     assert!(warnings(&editor).contains("alternatives in browser never run"), "{}", editor.text());
     assert_eq!(steps(&realm, "browser").await?[0]["priority"], 10);
     console.submit(&cookie, &[("requirement", "ALTERNATIVE")]).await?;

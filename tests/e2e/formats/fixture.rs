@@ -23,6 +23,14 @@ pub(super) enum Disk {
     Lost,
 }
 
+/// The way from a fixture to this run's database. A backup is always one of the SQLite fixture.
+#[derive(Clone, Copy)]
+pub(super) enum Route<'a> {
+    Direct,
+    NewBackup,
+    RecordedBackup(&'a Path),
+}
+
 /// A server that runs on a copy of a fixture. The fields drop in order: the server stops first.
 pub(super) struct Fixture {
     pub(super) keyraft: Keyraft,
@@ -63,8 +71,14 @@ pub(super) fn formats() -> Result<Vec<PathBuf>> {
 impl Fixture {
     /// Starts the server in production mode on the format's fixture for this run's database.
     pub(super) async fn open(format: &Path, disk: Disk) -> Result<Self> {
+        Self::open_from(format, disk, Route::Direct).await
+    }
+
+    /// Like [`Self::open`], on data that has taken this route.
+    pub(super) async fn open_from(format: &Path, disk: Disk, route: Route<'_>) -> Result<Self> {
         let database = Database::of_this_test()?;
-        let source = format.join(if database.is_some() { "postgres" } else { "sqlite" });
+        let is_dump = database.is_some() && matches!(route, Route::Direct);
+        let source = format.join(if is_dump { "postgres" } else { "sqlite" });
         let manifest: Manifest = serde_json::from_slice(&gunzip(&source.join("manifest.json.gz"))?)?;
         let work = WorkFolder(Child::folder("format")?);
         output(Command::new("tar").arg("-xzf").arg(source.join("data.tar.gz")).current_dir(&work.0))?;
@@ -72,16 +86,30 @@ impl Fixture {
         if disk == Disk::Lost {
             remove_all_but_sqlite(&data)?;
         }
-        if let Some(database) = &database {
+        if let Some(database) = database.as_ref().filter(|_| is_dump) {
             let dump = work.0.join("dump.sql");
             std::fs::write(&dump, gunzip(&source.join("dump.sql.gz"))?)?;
             database.restore(&dump)?;
         }
 
         let mut settings = manifest.settings.clone();
-        settings.extend(local_settings(&data, database.as_ref())?);
+        settings.extend(local_settings(&data, is_dump)?);
+        let written = work.0.join("backup");
+        if matches!(route, Route::NewBackup) {
+            run(&settings, &["backup", "--file", &written.to_string_lossy()])?;
+        }
+        settings.extend(database.iter().map(|database| ("KEYRAFT_DB_URL".to_owned(), database.url())));
+        let backup = match route {
+            Route::Direct => None,
+            Route::NewBackup => Some(written.as_path()),
+            Route::RecordedBackup(file) => Some(file),
+        };
+        if let Some(backup) = backup {
+            std::fs::remove_dir_all(&data)?;
+            run(&settings, &["restore", "--file", &backup.to_string_lossy()])?;
+        }
         let pairs: Vec<_> = settings.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
-        let needs_reform = disk == Disk::Lost && database.is_some();
+        let needs_reform = disk == Disk::Lost && is_dump;
         let started = UNIX_EPOCH.elapsed()?.as_secs();
         let keyraft = tokio::select! {
             started = Keyraft::start_with(BINARY, &["start"], &pairs) => started?,
@@ -135,17 +163,16 @@ impl Fixture {
 }
 
 /// The settings that differ from run to run.
-fn local_settings(data: &Path, database: Option<&Database>) -> Result<Strings> {
+fn local_settings(data: &Path, is_cluster: bool) -> Result<Strings> {
     let mut settings = vec![
         ("KEYRAFT_DATA_DIR", data.display().to_string()),
         ("KC_HTTP_ENABLED", "true".to_owned()),
         ("KC_HTTP_MANAGEMENT_PORT", free_port()?.to_string()),
         ("KC_SHUTDOWN_DELAY", "0s".to_owned()),
     ];
-    if let Some(database) = database {
+    if is_cluster {
         let port = free_port()?;
         settings.extend([
-            ("KEYRAFT_DB_URL", database.url()),
             ("KEYRAFT_CLUSTER_LISTEN", "127.0.0.1".to_owned()),
             ("KEYRAFT_CLUSTER_PORT", port.to_string()),
             ("KEYRAFT_CLUSTER_NODES", format!("127.0.0.1:{port}")),

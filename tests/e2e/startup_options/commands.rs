@@ -1,16 +1,21 @@
 //! The output and the questions of commands that people and test tools run.
 
 use std::{
-    io::Write as _,
+    io::{BufRead as _, BufReader, Write as _},
     process::{Command, Stdio},
 };
 
 use anyhow::{Context as _, Result};
-use keyraft_harness::{Keyraft, eventually, ready_if, skip_without};
+use http::Method;
+use keyraft_harness::{Child, Keyraft, eventually, free_port, ready_if, skip_without};
 use regex_lite::Regex;
+use serde_json::json;
 
 use super::{BINARY, PRODUCTION};
-use crate::starting::{Folder, binary, ended};
+use crate::{
+    shop::Shop,
+    starting::{Folder, binary, ended},
+};
 
 #[test]
 fn help_of_a_command_has_the_settings_only_on_request() -> Result<()> {
@@ -46,10 +51,71 @@ async fn start_dev_prints_the_lines_that_test_tools_wait_for() -> Result<()> {
             r"Running the server in development mode\. DO NOT use this configuration in production",
         ),
         ("Testcontainers for Node", r"Listening on: http://127\.0\.0\.1:\d+"),
+        (
+            "Testcontainers for Java",
+            r"Listening on: http://[\d.:]+\. Management interface listening on http://[\d.:]+\.",
+        ),
         ("Quarkus Dev Services", "Keycloak.*started"),
     ] {
         assert!(Regex::new(pattern)?.is_match(&keyraft.whole_log()), "{tool}: {}", keyraft.whole_log());
     }
+    Ok(())
+}
+
+#[tokio::test]
+async fn user_profile_file_applies_to_realms_without_a_profile() -> Result<()> {
+    const OPTION: &str = "--spi-user-profile-declarative-user-profile-config-file";
+    let folder = Folder::new()?;
+    let file = folder.path().join("upconfig.json");
+    let option = format!("{OPTION}={}", file.display());
+    for contents in ["{", r#"{"realm": "shop"}"#] {
+        std::fs::write(&file, contents)?;
+        let (code, said) =
+            ended(binary().args(["start-dev", "--dry-run", &option]).current_dir(folder.path()))?;
+        assert!(code == Some(2) && said.contains("is no user profile"), "{said}");
+    }
+    let profile = json!({ "attributes": [{ "name": "username" }, { "name": "email" }], "unmanagedAttributePolicy": "ENABLED" });
+    std::fs::write(&file, profile.to_string())?;
+    let keyraft = Keyraft::start_with(BINARY, &["start-dev", &option], &[]).await?;
+    let user = json!({ "username": "bare", "enabled": true, "credentials": [{ "type": "password", "value": "bare" }] });
+    let realm = keyraft.realm("shop", json!({ "users": [user] })).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let sign_in = [("grant_type", "password"), ("username", "bare"), ("password", "bare")];
+
+    assert_eq!(shop.token(&sign_in).await?.status, 200);
+    let mut own = keyraft.read(&realm.path("/users/profile")).await?;
+    assert_eq!(own["unmanagedAttributePolicy"], "ENABLED");
+    own["attributes"][1] =
+        json!({ "name": "email", "required": {}, "permissions": { "view": ["user"], "edit": ["user"] } });
+    keyraft.admin(Method::PUT, &realm.path("/users/profile"), Some(own)).await?;
+    assert_eq!(shop.token(&sign_in).await?.status, 400, "a realm's own profile wins");
+    Ok(())
+}
+
+#[tokio::test]
+async fn apply_waits_for_a_server_that_is_still_starting() -> Result<()> {
+    let folder = Folder::new()?;
+    std::fs::write(folder.path().join("shop.json"), r#"{"realm": "shop"}"#)?;
+    let port = free_port()?.to_string();
+    let mut apply = binary();
+    apply.args([
+        "apply",
+        "--file=shop.json",
+        "--password:env=PASSWORD",
+        &format!("--server=http://127.0.0.1:{port}"),
+    ]);
+    apply.env("PASSWORD", "admin").current_dir(folder.path());
+    assert_eq!(ended(&mut apply)?.0, Some(1));
+
+    let mut waiting = apply.arg("--wait=120").stdout(Stdio::null()).stderr(Stdio::piped()).spawn()?;
+    let mut said = BufReader::new(waiting.stderr.take().context("no output")?).lines();
+    assert!(said.next().context("no line")??.starts_with("waiting for http://127.0.0.1"));
+    let mut start = binary();
+    start.args(["start-dev", "--http-host=127.0.0.1", "--http-management-port=0", "--http-port", &port]);
+    start.env("KC_BOOTSTRAP_ADMIN_PASSWORD", "admin").current_dir(folder.path());
+    let _server = Child::start("keyraft", Child::folder("late")?, &mut start)?;
+
+    assert!(waiting.wait()?.success(), "{:?}", said.collect::<Vec<_>>());
     Ok(())
 }
 

@@ -14,6 +14,10 @@ use crate::test_hooks::{self, InjectedBug};
 /// again. A member that is only slow to return must not be cut off.
 pub(crate) const REFORM_AFTER: Duration = Duration::from_mins(1);
 
+/// The time for which a node of an automatic cluster looks for members before it forms the cluster again. It covers the start of a
+/// founder that was just chosen.
+const AUTOMATIC_REFORM_AFTER: Duration = Duration::from_secs(3);
+
 /// A node found by discovery.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct DiscoveredNode {
@@ -39,6 +43,8 @@ pub(crate) struct BootstrapInput<'a> {
     pub(crate) row: Option<&'a ClusterRow>,
     /// The number of nodes that form a group.
     pub(crate) expect: usize,
+    /// Whether any nodes may form the group again without an operator.
+    pub(crate) is_automatic: bool,
     /// The time for which this input has been unchanged.
     pub(crate) unchanged: Duration,
     /// Whether an operator requested a new epoch now, with the nodes that are present.
@@ -62,7 +68,7 @@ pub(crate) enum Step {
 
 /// Decides the next step.
 pub(crate) fn next(input: &BootstrapInput<'_>) -> Step {
-    if let Some(row) = input.row {
+    if let Some(row) = input.row.filter(|row| !row.members.is_empty()) {
         if row.cluster != input.cluster {
             let theirs = &row.cluster;
             let ours = input.cluster;
@@ -85,13 +91,19 @@ pub(crate) fn next(input: &BootstrapInput<'_>) -> Step {
         return Step::Join(member.at.clone());
     }
     match input.row {
-        None => first(input),
+        None => with_expected_nodes(input, 1),
+        // The database was restored from a backup.
+        Some(row) if row.members.is_empty() => with_expected_nodes(input, row.epoch + 1),
+        Some(_) if input.is_automatic && input.unchanged < AUTOMATIC_REFORM_AFTER => {
+            Step::Wait("looking for the cluster's members".to_owned())
+        }
+        Some(row) if input.is_automatic => with_expected_nodes(input, row.epoch + 1),
         Some(row) => after_total_loss(input, row),
     }
 }
 
-/// Decides the next step if no group was ever formed on this database.
-fn first(input: &BootstrapInput<'_>) -> Step {
+/// Decides the next step if any nodes may form this epoch.
+fn with_expected_nodes(input: &BootstrapInput<'_>, epoch: u64) -> Step {
     let fresh = fresh(input);
     if fresh.len() < input.expect {
         return Step::Wait(format!("{} of {} nodes were found", fresh.len(), input.expect));
@@ -103,7 +115,7 @@ fn first(input: &BootstrapInput<'_>) -> Step {
     if !has_each_name_once(chosen) {
         return Step::Wait("two nodes have the same name".to_owned());
     }
-    Step::Form(row(input.cluster, 1, chosen))
+    Step::Form(row(input.cluster, epoch, chosen))
 }
 
 /// Decides the next step if a group was formed and none of its members responds.
@@ -206,7 +218,16 @@ mod tests {
         unchanged: Duration,
         reform: bool,
     ) -> Step {
-        next(&BootstrapInput { cluster: "lab", me, others, row, expect: 3, unchanged, reform })
+        next(&BootstrapInput {
+            cluster: "lab",
+            me,
+            others,
+            row,
+            expect: 3,
+            is_automatic: false,
+            unchanged,
+            reform,
+        })
     }
 
     fn formed(step: &Step) -> Option<(u64, Vec<&str>)> {
@@ -316,6 +337,47 @@ mod tests {
         assert_eq!(formed(&decide(&a, &[b, d], Some(&row), NOW, true)), Some((2, vec!["a", "b", "d"])));
         let step = decide(&a, &[member_of_epoch("b", 1), c], Some(&row), REFORM_AFTER, true);
         assert_eq!(step, Step::Join("b:1".to_owned()), "a member that answers is joined");
+    }
+
+    #[test]
+    fn restored_database_forms_its_next_epoch_at_once_under_any_names() {
+        let restored =
+            ClusterRow { cluster: "other".to_owned(), members: Vec::new(), ..row_of(&["x", "y", "z"]) };
+        let [a, b, c] = ["a", "b", "c"].map(|name| node(name, "abc"));
+
+        assert_eq!(
+            formed(&decide(&a, &[b.clone(), c], Some(&restored), NOW, false)),
+            Some((2, vec!["a", "b", "c"]))
+        );
+        assert!(matches!(decide(&a, &[b], Some(&restored), NOW, false), Step::Wait(_)));
+        assert_eq!(
+            decide(&a, &[member_of_epoch("x", 1)], Some(&restored), NOW, false),
+            Step::Join("x:1".to_owned())
+        );
+    }
+
+    #[test]
+    fn automatic_cluster_forms_again_with_one_node_unless_a_member_answers() {
+        let row = row_of(&["x", "y", "z"]);
+        let me = node("a", "a");
+        let step = |others, unchanged| {
+            let row = Some(&row);
+            next(&BootstrapInput {
+                cluster: "lab",
+                me: &me,
+                others,
+                row,
+                expect: 1,
+                is_automatic: true,
+                unchanged,
+                reform: false,
+            })
+        };
+        let member = [member_of_epoch("x", 1)];
+
+        assert!(matches!(step(&[], NOW), Step::Wait(_)));
+        assert_eq!(formed(&step(&[], AUTOMATIC_REFORM_AFTER)), Some((2, vec!["a"])));
+        assert_eq!(step(&member, AUTOMATIC_REFORM_AFTER), Step::Join("x:1".to_owned()));
     }
 
     #[test]

@@ -11,7 +11,7 @@ use futures::future::join_all;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    Members,
+    Members, automatic,
     bootstrap::{self, BootstrapInput, DiscoveredNode, Step},
     lock,
     message::{Envelope, MembershipRequest, MembershipResponse, decode, encode},
@@ -44,6 +44,13 @@ impl Members {
             self.check_identity(&member_identity).await?;
             return Ok(self.member_identity().unwrap_or(member_identity));
         }
+        tokio::select! {
+            acquired = self.wait_for_identity(net) => acquired,
+            never = automatic::publish_address(Arc::clone(self)) => match never {},
+        }
+    }
+
+    async fn wait_for_identity(self: &Arc<Self>, net: &Net) -> Result<MemberIdentity, Error> {
         let mut since: (Signature, Instant) = (Signature::default(), Instant::now());
         loop {
             self.check_fence()?;
@@ -78,7 +85,7 @@ impl Members {
             Ok(Some(row)) if row.epoch > member_identity.epoch => {
                 let now = row.epoch;
                 let own = member_identity.epoch;
-                Err(Error::Fenced(format!(
+                Err(self.outdated(format!(
                     "the cluster was formed anew (epoch {now}); the data folder is of epoch {own}. Run `keyraft \
                      cluster join` to set it aside and join anew"
                 )))
@@ -119,11 +126,11 @@ impl Members {
         if won.epoch != member_identity.epoch
             || !won.founders.iter().any(|other| other.incarnation == founder.incarnation)
         {
-            return refused(
+            return Err(self.outdated(
                 "the data folder is of a node that was alone, and the database is of a cluster that was formed without \
                  it. Run `keyraft cluster join` to set the folder aside and join"
                     .to_owned(),
-            );
+            ));
         }
         self.note_own_boot(member_identity.epoch, member_identity.id).await?;
         tracing::info!("the standalone node is now the first member of the cluster {}", self.cluster);
@@ -136,7 +143,7 @@ impl Members {
         let boot = lock(&self.identity).boot;
         match registry.record_boot(epoch, id, boot).await {
             Ok(true) => Ok(()),
-            Ok(false) => Err(Error::Fenced(format!(
+            Ok(false) => Err(self.outdated(format!(
                 "the disk was rolled back: start {boot} of this member was noted before. What it acknowledged since is \
                  lost; run `keyraft cluster join` to set the data folder aside and join anew"
             ))),
@@ -177,6 +184,7 @@ impl Members {
             others: &others,
             row: row.as_ref(),
             expect: self.founding.expect,
+            is_automatic: self.founding.is_automatic,
             unchanged: since.1.elapsed(),
             reform: self.reform.load(Ordering::Relaxed),
         });
@@ -291,10 +299,23 @@ impl Members {
         drop(self.saving.lock().await);
     }
 
+    /// Returns the addresses of other nodes that discovery proposes.
+    pub(super) async fn peer_addresses(&self) -> Vec<String> {
+        let mut addresses = self.founding.addresses(&self.finder).await;
+        addresses.retain(|addr| *addr != self.me.addr);
+        addresses
+    }
+
+    /// Returns the error for a disk that can never take part again, although the node could with an empty one.
+    fn outdated(&self, reason: String) -> Error {
+        self.founding.operators.mark_outdated();
+        Error::Fenced(reason)
+    }
+
     /// Performs a handshake with every other node that discovery finds.
     pub(super) async fn discover_nodes(&self, net: &Net) -> Vec<DiscoveredNode> {
         let own = lock(&self.identity).incarnation;
-        let addresses = self.finder.find().await.into_iter().filter(|addr| *addr != self.me.addr);
+        let addresses = self.peer_addresses().await.into_iter();
         let found = join_all(addresses.map(|addr| async move {
             let hello = net.dial(&addr).await.ok()?;
             Some((addr, hello))

@@ -4,9 +4,10 @@
 //! decides (`bootstrap`) whether to form a group, join one or wait. A member exchanges status heartbeats with its peers
 //! (`watch`) and, as leader, changes the membership one step at a time (`plan`, `lead`). Every handshake checks the
 //! peer: another cluster, a lower epoch or a rolled-back disk is rejected, and a higher epoch fences this node
-//! permanently. Decisions are pure; only `member_identity`, `watch` and `lead` have side effects.
+//! permanently. Decisions are pure; only `member_identity`, `watch`, `lead` and `automatic` have side effects.
 
 mod admission;
+mod automatic;
 mod bootstrap;
 mod clock;
 mod lead;
@@ -187,6 +188,8 @@ impl Members {
             tokio::spawn(watch::announce_self(Arc::clone(self))).abort_handle(),
             tokio::spawn(watch::formed(Arc::clone(self))).abort_handle(),
             tokio::spawn(watch::stop(Arc::clone(self))).abort_handle(),
+            tokio::spawn(automatic::publish_address(Arc::clone(self))).abort_handle(),
+            tokio::spawn(automatic::detect_lost_majority(Arc::clone(self))).abort_handle(),
             tokio::spawn(lead::lead(Arc::clone(self))).abort_handle(),
         ]
     }
@@ -231,6 +234,7 @@ impl Members {
             }
             false
         });
+        self.founding.operators.mark_outdated();
     }
 
     /// Returns the reason this node is fenced, if it is.

@@ -106,7 +106,10 @@ impl Members {
     ///
     /// # Errors
     /// If the leader rejects the request, or there is no leader.
-    async fn request_from_leader(self: &Arc<Self>, request: MembershipRequest) -> Result<(), Error> {
+    pub(super) async fn request_from_leader(
+        self: &Arc<Self>,
+        request: MembershipRequest,
+    ) -> Result<(), Error> {
         let until = Instant::now() + OPERATION_TIMEOUT;
         loop {
             match self.answer(Envelope { request: request.clone(), hops: 0 }).await {
@@ -147,7 +150,7 @@ impl Members {
         let rest = seen.iter().filter(|seen| seen.is_voter && !meant.contains(&seen.id)).count();
         let spare = seen.iter().filter(|seen| !seen.is_voter && !meant.contains(&seen.id)).count();
         let was_voter = seen.iter().any(|seen| seen.is_voter && meant.contains(&seen.id));
-        if was_voter && rest + spare < 3 {
+        if was_voter && rest + spare < 3 && !(leaves && self.founding.is_automatic) {
             return MembershipResponse::Rejected(format!(
                 "{} voters would be left, and of two none may be lost: start a node that takes the place of {name} first",
                 rest + spare

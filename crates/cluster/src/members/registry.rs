@@ -32,6 +32,16 @@ pub trait MemberRegistry: fmt::Debug + Send + Sync + 'static {
     fn is_cluster_running(&self) -> BoxFuture<'_, Result<bool, RegistryError>> {
         Box::pin(async { Ok(false) })
     }
+
+    /// Publishes a node's address for about a minute. The default suits nodes that find each other another way.
+    fn publish_address<'a>(&'a self, _node: &'a Member) -> BoxFuture<'a, Result<(), RegistryError>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    /// Returns the published addresses.
+    fn addresses(&self) -> BoxFuture<'_, Result<Vec<String>, RegistryError>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
 }
 
 /// The reason a registry operation failed.
@@ -54,7 +64,7 @@ pub struct ClusterRow {
     pub cluster: String,
     /// The nodes that initialise the group. Never changes.
     pub founders: Vec<Founder>,
-    /// The current members' names.
+    /// The current members' names; empty after a restore.
     pub members: Vec<String>,
 }
 

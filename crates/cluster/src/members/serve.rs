@@ -163,7 +163,7 @@ impl Members {
         let own = self.id();
         let members = metrics.membership_config.membership().nodes().map(|(id, _)| *id);
         let members = members.filter(|id| Some(*id) != own).filter_map(|id| self.target_of(id, &metrics));
-        let found = self.finder.find().await.into_iter().filter(|addr| *addr != self.me.addr);
+        let found = self.peer_addresses().await.into_iter();
         let mut refused = None;
         for target in members.chain(found.map(Target::at)) {
             match ask(net, &target, request.clone()).await {

@@ -3,13 +3,19 @@
 use std::{path::PathBuf, sync::Arc};
 
 use super::{plan::MemberTimeouts, registry::MemberRegistry};
-use crate::{OperatorHandle, discovery::PeerDiscovery};
+use crate::{
+    OperatorHandle,
+    discovery::{Finder, PeerDiscovery},
+};
 
 /// The settings with which nodes find each other and form a group.
 #[derive(Clone, Debug)]
 pub struct FoundingSettings {
     /// The number of fresh nodes that form a group: 1, 3 or 5. Later nodes join.
     pub expect: usize,
+    /// Whether nodes may lose their disks at any restart. They then also find each other through the registry, leave when they
+    /// stop, and form the group again from the database when it has lost its majority.
+    pub is_automatic: bool,
     /// The source of peer addresses.
     pub discovery: PeerDiscovery,
     /// The cluster's row in the database. Without it a node never forms a group; it can only join one.
@@ -20,4 +26,26 @@ pub struct FoundingSettings {
     pub timeouts: MemberTimeouts,
     /// The handle for operator commands, which is bound once the node opens.
     pub operators: OperatorHandle,
+}
+
+impl FoundingSettings {
+    /// Returns the registry of an automatic cluster.
+    pub(super) fn automatic_registry(&self) -> Option<&dyn MemberRegistry> {
+        self.registry.as_deref().filter(|_| self.is_automatic)
+    }
+
+    /// Returns the addresses to try: the published ones of an automatic cluster, then those that `finder` knows.
+    pub(crate) async fn addresses(&self, finder: &Finder) -> Vec<String> {
+        let mut addresses = match self.automatic_registry() {
+            // Other tasks warn of an outage.
+            Some(registry) => registry.addresses().await.unwrap_or_default(),
+            None => Vec::new(),
+        };
+        for address in finder.find().await {
+            if !addresses.contains(&address) {
+                addresses.push(address);
+            }
+        }
+        addresses
+    }
 }

@@ -115,6 +115,7 @@ async fn look(name: &str, seed: u8, address: &str) -> Result<PeerInfo, String> {
     let discovery = PeerDiscovery::Static(vec![address.to_owned()]);
     let founding = FoundingSettings {
         expect: 3,
+        is_automatic: false,
         discovery,
         registry: None,
         replicas_file: None,

@@ -6,7 +6,11 @@
 use std::{fmt, time::Duration};
 
 use keyraft_cluster::row::LogVersion;
-use keyraft_store::{Db, changes, cluster, realms, server_state, sessions};
+use keyraft_store::{
+    Db, changes, cluster, realms,
+    server_state::{self, OWNER},
+    sessions,
+};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
@@ -20,8 +24,6 @@ pub const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time in which an owner must show that it is running. It outlasts an ordinary restart.
 pub const PROBE_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// The row's name in `server_state`.
-const NAME: &str = "owner";
 /// The interval at which a server looks for the answer to its question.
 const ANSWER_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The number of former owners that are remembered.
@@ -76,7 +78,7 @@ pub struct OwnerRecord {
     pub owner: Option<Server>,
     /// A number that rises whenever the row is taken. A lower one than the owner's own comes from a restored backup.
     pub term: u64,
-    /// Whether the owner has stopped serving and written its sessions.
+    /// Whether the owner has stopped serving: it has written its sessions, or it is a cluster that did not answer.
     pub is_released: bool,
     /// Whether another server waits for an answer.
     pub is_asked: bool,
@@ -132,7 +134,7 @@ impl OwnerRow {
     pub async fn read(db: &Db) -> Result<Self, Error> {
         // Read first, so that the record is at least as new.
         let position = sessions::position(db).await?.map(version).unwrap_or_default();
-        if let Some(stored) = server_state::find(db, NAME).await? {
+        if let Some(stored) = server_state::find(db, OWNER).await? {
             let record = serde_json::from_str(&stored.value).map_err(unusable)?;
             return Ok(Self { record, position, ver: Some(stored.ver) });
         }
@@ -145,14 +147,20 @@ impl OwnerRow {
     /// Writes a record unless the row has changed since it was read, and returns whether it did.
     pub async fn replace(&self, db: &Db, record: &OwnerRecord) -> Result<bool, Error> {
         let doc = serde_json::to_string(record).map_err(unusable)?;
-        Ok(server_state::put(db, NAME, &doc, self.ver).await?)
+        Ok(server_state::put(db, OWNER, &doc, self.ver).await?)
+    }
+
+    /// Records that the owner does not serve, unless the row has changed since it was read. Returns whether it did.
+    pub async fn release(&self, db: &Db) -> Result<bool, Error> {
+        self.replace(db, &OwnerRecord { is_released: true, ..self.record.clone() }).await
     }
 
     /// Shows a server that has asked that the owner is running and keeps the database for now.
     pub async fn answer(&self, db: &Db) -> Result<(), Error> {
-        if self.record.is_asked {
-            self.replace(db, &OwnerRecord { is_asked: false, successor: None, ..self.record.clone() })
-                .await?;
+        if self.record.is_asked || self.record.is_released {
+            let answer =
+                OwnerRecord { is_asked: false, is_released: false, successor: None, ..self.record.clone() };
+            self.replace(db, &answer).await?;
         }
         Ok(())
     }
@@ -201,7 +209,7 @@ impl OwnerRow {
 /// Detects an idle cluster of release 0.2.0, which knows no owner, by the change rows that it deletes after a minute.
 async fn are_changes_collected(db: &Db) -> Result<bool, Error> {
     db.write(async |tx| {
-        realms::invalidate(&tx, &NAME.into());
+        realms::invalidate(&tx, &OWNER.into());
         Ok::<_, Error>(())
     })
     .await?;

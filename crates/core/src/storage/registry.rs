@@ -1,8 +1,8 @@
 //! Implements the cluster's [`MemberRegistry`] on the database.
 
 use futures::{FutureExt, future::BoxFuture};
-use keyraft_cluster::{ClusterRow, Founder, MemberRegistry, RegistryError};
-use keyraft_store::{Db, cluster};
+use keyraft_cluster::{ClusterRow, Founder, Member, MemberRegistry, RegistryError};
+use keyraft_store::{Db, cluster, node_addresses};
 
 use super::owner::{self, OwnerAnswer, OwnerRow};
 
@@ -69,13 +69,24 @@ impl MemberRegistry for ClusterRegistry {
     fn is_cluster_running(&self) -> BoxFuture<'_, Result<bool, RegistryError>> {
         async move {
             let row = OwnerRow::read(&self.0).await.map_err(unavailable)?;
-            if !row.record.is_of_cluster() {
+            if !row.record.is_of_cluster() || row.record.is_released {
                 return Ok(false);
             }
-            let answer = row.ask(&self.0, None, owner::PROBE_TIMEOUT).await.map_err(unavailable)?;
-            Ok(matches!(answer, OwnerAnswer::Changed(_)))
+            match row.ask(&self.0, None, owner::PROBE_TIMEOUT).await.map_err(unavailable)? {
+                OwnerAnswer::Changed(_) => Ok(true),
+                // Recorded, so that the next node need not wait as long again.
+                OwnerAnswer::Silence(row) => Ok(!row.release(&self.0).await.map_err(unavailable)?),
+            }
         }
         .boxed()
+    }
+
+    fn publish_address<'a>(&'a self, node: &'a Member) -> BoxFuture<'a, Result<(), RegistryError>> {
+        async move { node_addresses::put(&self.0, &node.name, &node.addr).await.map_err(unavailable) }.boxed()
+    }
+
+    fn addresses(&self) -> BoxFuture<'_, Result<Vec<String>, RegistryError>> {
+        async move { node_addresses::list(&self.0).await.map_err(unavailable) }.boxed()
     }
 }
 

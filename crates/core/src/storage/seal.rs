@@ -158,14 +158,23 @@ pub async fn open_without_migrating(settings: &DbSettings) -> Result<Db, OpenErr
 
 /// Opens a database with its keys, and neither migrates it nor creates or rewraps a key.
 pub async fn open_unchanged(settings: &DbSettings, masters: &MasterKeys) -> Result<Db, OpenError> {
+    Ok(open_unchanged_with_keys(settings, masters).await?.0)
+}
+
+/// As [`open_unchanged`], and returns the data keys if a server has created them.
+pub async fn open_unchanged_with_keys(
+    settings: &DbSettings,
+    masters: &MasterKeys,
+) -> Result<(Db, Option<DataKeys>), OpenError> {
     let sealer = Arc::new(StoreSealer::default());
     let db = Db::open(settings, sealer.clone()).await?;
     layout::refresh(&db).await?;
     let wrapped = data_keys::list(&db).await?;
-    if !wrapped.is_empty() {
-        let _ = sealer.0.set(unwrap_all(&wrapped, masters)?.derive("store", ""));
+    let keys = (!wrapped.is_empty()).then(|| unwrap_all(&wrapped, masters)).transpose()?;
+    if let Some(keys) = &keys {
+        let _ = sealer.0.set(keys.derive("store", ""));
     }
-    Ok(db)
+    Ok((db, keys))
 }
 
 fn unwrap_all(wrapped: &[WrappedKey], masters: &MasterKeys) -> Result<DataKeys, OpenError> {

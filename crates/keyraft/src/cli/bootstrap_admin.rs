@@ -11,6 +11,28 @@ pub(crate) enum BootstrapCommand {
     User(NewUser),
     /// Create an admin service account with a client secret, for automation.
     Service(NewService),
+    /// Print a link that signs an administrator in to the console once, whatever the sign-in flow does.
+    Link(NewLink),
+}
+
+/// Options of `bootstrap-admin link`.
+#[derive(Debug, Args)]
+pub(crate) struct NewLink {
+    /// User to sign in (default: the only administrator).
+    #[arg(long)]
+    pub(crate) username: Option<String>,
+    /// Realm of that user.
+    #[arg(long, default_value = "master")]
+    pub(crate) realm: String,
+    /// Base URL at which your browser reaches the server (default: from the settings).
+    #[arg(long, value_name = "URL")]
+    pub(crate) server: Option<String>,
+    /// Change the settings that would keep the link from working, such as a disabled console client.
+    #[arg(long)]
+    pub(crate) repair: bool,
+    /// The settings.
+    #[command(flatten)]
+    pub(crate) settings: Settings,
 }
 
 /// Options of `bootstrap-admin user`.

@@ -5,9 +5,9 @@ use clap::Args;
 /// Options of the commands that call the admin API.
 #[derive(Debug, Args)]
 pub(crate) struct Connection {
-    /// Base URL of the server.
-    #[arg(long, value_name = "URL", default_value = "http://localhost:8080")]
-    pub(crate) server: String,
+    /// Base URL of the server (default: <http://localhost:8080>; `export` reads the database instead).
+    #[arg(long, value_name = "URL", help = "Base URL of the server [default: http://localhost:8080]")]
+    pub(crate) server: Option<String>,
     /// Host to connect to instead of the one in --server, which the certificate must still name.
     #[arg(long, value_name = "HOST")]
     pub(crate) connect_to: Option<String>,

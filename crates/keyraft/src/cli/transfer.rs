@@ -58,6 +58,9 @@ pub(crate) struct Apply {
     /// Delete objects that are missing from the file, in the sections that the file contains.
     #[arg(long)]
     pub(crate) prune: bool,
+    /// Wait up to this long for the server to start answering.
+    #[arg(long, value_name = "SECONDS", default_value_t = 0)]
+    pub(crate) wait: u32,
     /// The server and the administrator.
     #[command(flatten)]
     pub(crate) connection: Connection,
@@ -66,6 +69,9 @@ pub(crate) struct Apply {
 /// Options of `export`.
 #[derive(Debug, Args)]
 #[command(group = clap::ArgGroup::new("to").required(true).args(["file", "dir"]))]
+#[command(group = clap::ArgGroup::new("login").multiple(true).requires("server")
+    .args(["connect_to", "login_realm", "username", "password_env", "client_id", "secret_env"]))]
+#[command(mut_arg("server", |server| server.help("Read this running server through its admin API, without users or secrets")))]
 pub(crate) struct Export {
     /// Realm to export (default: all realms).
     #[arg(long)]
@@ -85,6 +91,9 @@ pub(crate) struct Export {
     /// Write the export for this release of Keycloak, and warn of each rule that it cannot hold.
     #[arg(long, value_name = "RELEASE")]
     pub(crate) keycloak_version: Option<ExportRelease>,
+    /// The running server to read instead of the database.
+    #[command(flatten)]
+    pub(crate) connection: Connection,
     /// The settings.
     #[command(flatten)]
     pub(crate) settings: Settings,

@@ -1,17 +1,21 @@
 //! `keyraft apply`: makes the realms of a running server match a file.
 
+use std::time::Duration;
+
 use keyraft_apply::{ApplyOptions, apply_all, read_realms};
 use keyraft_transfer::import::files::Placeholders;
 
 use super::{connection, offline};
-use crate::cli::Apply;
+use crate::cli::{Apply, print_error};
 
 pub(super) fn run(options: &Apply) -> anyhow::Result<()> {
     let listed = std::env::var("KEYRAFT_IMPORT_VARIABLES").unwrap_or_default();
     let placeholders = Placeholders::of_environment(listed.split(',').map(str::trim));
     let realms = read_realms(&options.file, (!options.import_literally).then_some(&placeholders))?;
     let mut server = connection::server(&options.connection)?;
-    let options = ApplyOptions { dry_run: options.dry_run, prune: options.prune, now: offline::now() };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let report = || print_error(&format!("waiting for {}", server.url()));
+    runtime.block_on(server.wait_until_up(Duration::from_secs(options.wait.into()), report));
+    let options = ApplyOptions { dry_run: options.dry_run, prune: options.prune, now: offline::now() };
     runtime.block_on(Box::pin(apply_all(&mut server, realms, options)))
 }

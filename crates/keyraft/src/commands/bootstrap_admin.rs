@@ -3,6 +3,8 @@
 //! The caller already has the master key and access to the database, so no further authentication is required. Secrets
 //! come from an environment variable or the terminal, never from the command line, which every process can read.
 
+mod link;
+
 use anyhow::{Context as _, bail};
 use keyraft_core::Error;
 use keyraft_crypto::Secret;
@@ -20,6 +22,7 @@ const DEFAULT_NAME: &str = "temp-admin";
 /// Runs `keyraft bootstrap-admin …`.
 pub(super) fn run(verb: BootstrapCommand) -> anyhow::Result<()> {
     let (settings, first, done) = match verb {
+        BootstrapCommand::Link(options) => return link::run(options),
         BootstrapCommand::User(NewUser { username, username_env, password_env, no_prompt, settings }) => {
             let name = name(username, username_env)?;
             let password = secret("password", &name, password_env, no_prompt)?;
@@ -63,7 +66,7 @@ pub(super) fn run(verb: BootstrapCommand) -> anyhow::Result<()> {
         let added = added.await;
         store.close().await;
         if added.as_ref().is_err_and(|error| matches!(error.downcast_ref(), Some(Error::Conflict { .. }))) {
-            bail!("that admin exists already in {database}. Create one with another name, and use it to reset the credentials of the first");
+            bail!("that admin exists already in {database}. Create one with another name, or sign in with `keyraft bootstrap-admin link` and reset the credentials");
         }
         added.context("failed to create the admin")
     })?;

@@ -71,7 +71,7 @@ pub(super) fn run(verb: ClusterCommand) -> anyhow::Result<()> {
 }
 
 fn cluster_folder(config: &Config) -> std::path::PathBuf {
-    config.general.data_dir.join("cluster")
+    crate::sessions::folder(&config.general.data_dir)
 }
 
 async fn status(config: &Config, json: bool) -> anyhow::Result<()> {
@@ -147,7 +147,7 @@ async fn recover(config: &Config, from: &str) -> anyhow::Result<()> {
         bail!("this is the data folder of {node}, not of {from}: run this on the survivor's machine");
     }
     if !config.cluster.is_on() {
-        bail!("cluster.expect is not set: use the same settings as the node");
+        bail!("cluster.expect is not set, and neither is cluster.auto: use the same settings as the node");
     }
     let folder: &Path = &cluster_folder(config);
     let (store, _) = settings_of::open(config).await?;

@@ -10,7 +10,7 @@ use crate::cli::Connection;
 /// Returns the client. It prompts for the password unless an option names its variable.
 pub(super) fn server(options: &Connection) -> anyhow::Result<AdminClient> {
     let address = ServerAddress {
-        url: &options.server,
+        url: options.server.as_deref().unwrap_or("http://localhost:8080"),
         option: "--server",
         connect_to: options.connect_to.as_deref(),
         roots: &[],

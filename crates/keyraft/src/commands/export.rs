@@ -1,9 +1,10 @@
 //! `keyraft export`: writes realms to files in Keycloak's format, for import into Keycloak or Keyraft.
 //!
-//! An export is a backup. It contains password hashes, private keys and secrets in clear text, so only their owner can
+//! An export contains password hashes, private keys and secrets in clear text, so only their owner can
 //! read its files.
 
 mod output;
+mod remote;
 mod writer;
 
 use std::{
@@ -17,11 +18,10 @@ use anyhow::{Context as _, bail, ensure};
 use keyraft_store::{Db, realms, users};
 use keyraft_transfer::import::{TransferProgress, files};
 
-use self::{output::Staged, writer::Writer};
-use super::{import::terminal, offline};
+use self::writer::Writer;
+use super::{import::terminal, offline, staged_file::Staged};
 use crate::{
     cli::{Export, ExportRelease, Users, print_error, print_line},
-    config::Target,
     dev,
     shutdown::Signals,
 };
@@ -29,12 +29,15 @@ use crate::{
 /// Runs `keyraft export`.
 pub(super) fn run(options: Export) -> anyhow::Result<()> {
     let destination = Destination::from_options(&options)?;
+    if options.connection.server.is_some() {
+        return remote::run(&options, &destination);
+    }
     let Export { settings, realm, users, users_per_file, keycloak_version, .. } = options;
     let form = Form { users, users_per_file, release: keycloak_version };
     let config = offline::load(settings)?;
-    if let Ok(Target::Sqlite(file)) = config.database_target() {
-        // Opening would create an empty database, whose export could be mistaken for a backup.
-        ensure!(file.exists(), "nothing to export: there is no database {}", file.display());
+    offline::require_database_file(&config, "export")?;
+    if let Destination::File(file) = &destination {
+        offline::refuse_database_file(&config, file)?;
     }
     let Written { names, staged, warnings } = terminal::with_progress(|progress| {
         super::runtime(&config)?.block_on(async {
@@ -157,6 +160,13 @@ impl Destination {
             _ => bail!("specify either --file or --dir"),
         }
     }
+}
+
+/// Returns the path of a realm's file in a folder.
+fn realm_file(folder: &Path, name: &str) -> anyhow::Result<PathBuf> {
+    // Prevents path traversal: the realm name becomes part of a file name.
+    ensure!(!name.contains(['/', '\\']), "the name of the realm {name:?} cannot be part of a file's name");
+    Ok(folder.join(format!("{name}-realm.json")))
 }
 
 /// Removes the users files of an earlier export of these realms, because importing them would restore deleted users.

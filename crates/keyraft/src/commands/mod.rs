@@ -1,6 +1,7 @@
 //! The commands, one module each.
 
 mod apply;
+mod backup;
 mod bootstrap_admin;
 mod build;
 mod cluster;
@@ -15,6 +16,7 @@ mod import_users;
 mod migrate;
 mod offline;
 mod repair;
+mod staged_file;
 mod start;
 mod theme;
 mod tools;
@@ -54,6 +56,8 @@ pub(crate) fn run(command: Command) -> anyhow::Result<ExitCode> {
         Command::Cluster { verb } => cluster::run(verb),
         Command::Apply(options) => apply::run(&options),
         Command::Export(options) => export::run(options),
+        Command::Backup(options) => backup::write(options),
+        Command::Restore(options) => backup::restore(options),
         Command::Import(options) => import::run(options),
         Command::ImportUsers(options) => import_users::run(&options),
         Command::Migrate { verb } => migrate::run(verb),

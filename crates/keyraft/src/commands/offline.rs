@@ -1,5 +1,8 @@
 //! The settings, keys and clock of commands that work on the database without starting the server.
 
+use std::path::Path;
+
+use anyhow::{Context as _, ensure};
 use keyraft_core::storage::seal;
 use keyraft_crypto::{password::Hasher, seal::DataKeys};
 use keyraft_model::UnixMs;
@@ -47,7 +50,7 @@ pub(super) fn with_checked_scripts(mut config: Config) -> Config {
 
 fn prepare(mut loaded: Loaded) -> anyhow::Result<Config> {
     telemetry::start_logging(&loaded.config.log, None);
-    loaded.config.use_blacklists_folder();
+    loaded.config.use_realm_defaults();
     for warning in &loaded.warnings {
         print_warning(warning);
     }
@@ -78,6 +81,16 @@ pub(super) async fn open_unchanged(config: &Config) -> anyhow::Result<Db> {
     Ok(seal::open_unchanged(&assemble::store_settings(config)?, &assemble::master_keys(config)?).await?)
 }
 
+/// As [`open_unchanged`], with the data keys of a database that a server has used.
+pub(super) async fn open_unchanged_with_keys(config: &Config) -> anyhow::Result<(Db, DataKeys)> {
+    require_master_key(config)?;
+    let opened =
+        seal::open_unchanged_with_keys(&assemble::store_settings(config)?, &assemble::master_keys(config)?)
+            .await;
+    let (store, keys) = opened.with_context(|| format!("cannot use {}", database_name(config)))?;
+    Ok((store, keys.with_context(|| format!("no server has used {}", database_name(config)))?))
+}
+
 /// Names the configured database for a message, without its credentials.
 pub(super) fn database_name(config: &Config) -> String {
     let place = match config.database_target() {
@@ -91,7 +104,28 @@ pub(super) fn database_name(config: &Config) -> String {
     place.map_or_else(|| "the configured database".to_owned(), |place| format!("the database {place}"))
 }
 
-fn require_master_key(config: &Config) -> anyhow::Result<()> {
+/// Fails if the SQLite file is missing. Opening would create an empty database, whose copy could be mistaken for a backup.
+pub(super) fn require_database_file(config: &Config, verb: &str) -> anyhow::Result<()> {
+    if let Ok(Target::Sqlite(file)) = config.database_target() {
+        ensure!(file.exists(), "nothing to {verb}: there is no database {}", file.display());
+    }
+    Ok(())
+}
+
+/// Fails if writing to `output` would replace the SQLite file.
+pub(super) fn refuse_database_file(config: &Config, output: &Path) -> anyhow::Result<()> {
+    if let (Ok(Target::Sqlite(file)), Ok(output)) = (config.database_target(), output.canonicalize()) {
+        ensure!(
+            file.canonicalize()? != output,
+            "{} is the database itself; name another file",
+            output.display()
+        );
+    }
+    Ok(())
+}
+
+/// Fails if no master key is configured.
+pub(super) fn require_master_key(config: &Config) -> anyhow::Result<()> {
     if config.general.master_key.is_empty() {
         let message = format!("is not set, and {} contains none", config.general.data_dir.display());
         let remedy = "Set KEYRAFT_MASTER_KEY or KEYRAFT_MASTER_KEY_FILE to the server's master key.";

@@ -29,6 +29,7 @@ use crate::{
     listeners::Listeners,
     management,
     readiness::Readiness,
+    rejoin,
     shutdown::{Signals, Stop, on_signal},
     telemetry::{self, HttpMetrics, Metrics, Traces},
 };
@@ -48,7 +49,7 @@ pub(super) fn run(mode: Mode, options: Start) -> anyhow::Result<()> {
     if let Err(error) = &traces {
         tracing::warn!("tracing is off: {error:#}");
     }
-    config.use_blacklists_folder();
+    config.use_realm_defaults();
     config.use_crl_folder();
     config.install_themes(mode)?;
     for warning in loaded.warnings.into_iter().chain(config.check_scripts()) {
@@ -103,6 +104,10 @@ async fn serve(
         control::listen(&config.general.data_dir, operators.clone()).await?;
     }
     let readiness = Readiness::starting(is_clustered.then(|| operators.clone()));
+    if config.cluster.auto {
+        rejoin::discard_outdated_log(&config.general.data_dir)?;
+        tokio::spawn(rejoin::watch(operators.clone(), readiness.clone(), config.general.data_dir.clone()));
+    }
     let stop = Stop::new();
     let closed = Stop::new();
     loops.start("samples", {
@@ -114,6 +119,10 @@ async fn serve(
         move |pulse| readiness.clone().log_changes(pulse)
     });
     let management = listeners.management.as_ref().map(|(listener, _)| listener);
+    let management_url = listeners
+        .management
+        .as_ref()
+        .and_then(|(listener, scheme)| Some(dev::listener_url(scheme, listener.address().ok()?)));
     let health_address = listeners.health.as_ref().or(management).map(Listener::address).transpose()?;
     let monitoring = Monitoring { readiness: readiness.clone(), metrics, closed: closed.clone() };
     let monitors = monitoring.serve(config, listeners.management, listeners.health);
@@ -124,9 +133,12 @@ async fn serve(
 
     let opened = monitoring.refuse_if_fenced(config, &listeners.main);
     let opening =
-        assemble::open(config, import, operators, loops, threads.cluster, readiness.fence().clone());
+        assemble::open(config, import, operators.clone(), loops, threads.cluster, readiness.fence().clone());
     let app = tokio::select! {
-        app = opening => app?,
+        app = opening => match app {
+            Err(_) if config.cluster.auto && operators.is_outdated() => return Err(rejoin::restart(&config.general.data_dir)),
+            app => app?,
+        },
         name = signals.next() => anyhow::bail!("received {name} while starting"),
     };
     opened.trigger();
@@ -135,7 +147,7 @@ async fn serve(
         Some(address) => Some(Published::new(data_dir, address).await),
         None => None,
     };
-    announce(config, &listeners.main, &app, &admin_password, began.elapsed());
+    announce(config, &listeners.main, management_url.as_deref(), &app, &admin_password, began.elapsed());
     readiness.serving(app.probe());
     tracing::info!("ready after {} ms", began.elapsed().as_millis());
     tokio::spawn({
@@ -258,6 +270,7 @@ async fn run_metrics_upkeep(metrics: Metrics, pulse: TaskHeartbeat) {
 fn announce(
     config: &Config,
     listeners: &[(Listener, &str)],
+    management: Option<&str>,
     app: &App,
     admin_password: &AdminPassword,
     took: Duration,
@@ -267,7 +280,7 @@ fn announce(
     for (listener, scheme) in listeners {
         if let Ok(address) = listener.address() {
             tracing::info!("listening on {scheme}://{address}");
-            bound.push(format!("{scheme}://{address}"));
+            bound.push(dev::listener_url(scheme, address));
             urls.push(format!(
                 "{scheme}://localhost:{}{}",
                 address.port(),
@@ -281,7 +294,7 @@ fn announce(
     if config.mode == Mode::Dev {
         let url = config.public_url().or_else(|| urls.into_iter().next()).unwrap_or_default();
         let admin = app.created_admin().then_some(config.bootstrap_admin.username.as_str());
-        print_line(&dev::ready_lines(took, &bound, admin));
+        print_line(&dev::ready_lines(took, &bound, management, admin));
         print_line(&dev::greeting(&url, app.created_admin().then_some(admin_password), config));
     }
 }

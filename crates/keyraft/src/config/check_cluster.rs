@@ -10,7 +10,7 @@ pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>) {
         problems.push(Problem::new(format!("cluster.{setting}"), message, remedy));
     };
     let cluster = &config.cluster;
-    let Some(expect) = cluster.expect else {
+    let Some(expect) = cluster.founders() else {
         let remedy = "Set KEYRAFT_CLUSTER_EXPECT to the number of nodes that form the cluster (usually 3), or unset this setting.";
         if !cluster.nodes.is_empty() {
             note("nodes", "is set, but cluster.expect is not: this would be a single node", remedy);
@@ -28,21 +28,20 @@ pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>) {
             "Set KEYRAFT_CLUSTER_EXPECT=3 for a cluster that tolerates the loss of one node.",
         );
     }
+    let switch = if cluster.expect.is_some() { "expect" } else { "auto" };
     if !matches!(config.database_target(), Ok(Target::Postgres(_)) | Err(_)) {
-        let remedy = "Set KEYRAFT_DB_URL to a PostgreSQL or CockroachDB that all nodes share, or unset cluster.expect.";
-        note(
-            "expect",
-            "needs a database that all nodes share, and db is this node's own SQLite file",
-            remedy,
+        let remedy = format!(
+            "Set KEYRAFT_DB_URL to a PostgreSQL or CockroachDB that all nodes share, or unset cluster.{switch}."
         );
+        note(switch, "needs a database that all nodes share, and db is this node's own SQLite file", &remedy);
     }
     if config.general.master_key.is_empty() && cluster.ca_file.is_none() {
         let remedy =
             "Set KEYRAFT_MASTER_KEY to the key that all nodes share: their certificates are derived from it.";
-        note("expect", "needs master_key, from which the nodes' certificates are derived", remedy);
+        note(switch, "needs master_key, from which the nodes' certificates are derived", remedy);
     }
     match (cluster.nodes.is_empty(), cluster.dns_names.is_empty()) {
-        (true, true) if expect > 1 => {
+        (true, true) if expect > 1 && !cluster.auto => {
             let remedy = "Set KEYRAFT_CLUSTER_NODES=host:port,host:port,… or KEYRAFT_CLUSTER_DNS_NAMES to a headless service.";
             note("nodes", "is not set, and neither is cluster.dns_names: no other node can be found", remedy);
         }

@@ -1,24 +1,35 @@
 //! Settings for the replicated sessions: their memory limit and the nodes that replicate them.
 
 use std::{
-    net::{IpAddr, SocketAddr},
+    net::{IpAddr, SocketAddr, ToSocketAddrs as _},
     path::PathBuf,
     time::Duration,
 };
 
-use super::section::section;
+use super::{
+    keycloak::ignored::{self, Ignored},
+    section::section,
+};
 
 section! {
     /// The Raft log that stores sessions, codes and counters in the data folder, and the nodes that replicate
-    /// it. Without `cluster.expect` the server runs as a single node.
+    /// it. Without `cluster.auto` or `cluster.expect` the server runs as a single node.
     pub Cluster in "cluster" {
+        /// Whether all nodes on one database form a cluster by themselves, as Keycloak's do.
+        ///
+        /// They find each other through the database, need no persistent disk, and form the cluster again
+        /// from the database when most of them are lost. Set it on all nodes or on none.
+        ///
+        /// Default `false`. Env `KEYRAFT_CLUSTER_AUTO`.
+        auto: bool = "CLUSTER_AUTO", "false";
+
         /// Number of nodes that form the cluster at its first start: 1, 3 or 5.
         ///
         /// Nodes that start later join automatically. All nodes need the same PostgreSQL or CockroachDB
-        /// database and the same master key. If unset, the server runs as a single node and opens no cluster
-        /// port.
+        /// database and the same master key. A server with neither this nor `cluster.auto` runs as a single
+        /// node and opens no cluster port.
         ///
-        /// No default. Env `KEYRAFT_CLUSTER_EXPECT`.
+        /// Default: 1 with `cluster.auto`. Env `KEYRAFT_CLUSTER_EXPECT`.
         expect: Option<u16> = "CLUSTER_EXPECT", "";
 
         /// Cluster name: lowercase letters, digits, dots and dashes.
@@ -52,8 +63,8 @@ section! {
         ///
         /// It may change between restarts.
         ///
-        /// Default: `cluster.listen` (the host name if that is a wildcard) and `cluster.port`. Env
-        /// `KEYRAFT_CLUSTER_ADVERTISE`.
+        /// Default: `cluster.listen` and `cluster.port`; for a wildcard, the host name, or its IP address with
+        /// `cluster.auto`. Env `KEYRAFT_CLUSTER_ADVERTISE`.
         advertise: Option<String> = "CLUSTER_ADVERTISE", "";
 
         /// Comma-separated `host:port` list for discovering nodes. It may include this node.
@@ -67,7 +78,8 @@ section! {
         /// Comma-separated DNS names for discovering nodes, such as a Kubernetes headless service.
         ///
         /// A and AAAA records are combined with `cluster.port`. A name that starts with an underscore is
-        /// looked up as an SRV record.
+        /// looked up as an SRV record. With `cluster.auto`, Keycloak's `-Djgroups.dns.query` is used if
+        /// neither this nor `cluster.nodes` is set.
         ///
         /// No default. Env `KEYRAFT_CLUSTER_DNS_NAMES`.
         dns_names: Vec<String> = "CLUSTER_DNS_NAMES", "";
@@ -175,7 +187,19 @@ section! {
 impl Cluster {
     /// Whether clustering is enabled, including for a one-node cluster that others may join.
     pub(crate) fn is_on(&self) -> bool {
-        self.expect.is_some()
+        self.founders().is_some()
+    }
+
+    /// Returns the number of nodes that form the cluster; `None` for a single node.
+    pub(crate) fn founders(&self) -> Option<u16> {
+        self.expect.or(self.auto.then_some(1))
+    }
+
+    /// Uses the DNS name by which Keycloak's nodes found each other, if no setting names other nodes.
+    pub(crate) fn use_jgroups_query(&mut self, options: &mut Vec<Ignored>) {
+        if self.auto && self.nodes.is_empty() && self.dns_names.is_empty() {
+            self.dns_names.extend(ignored::take(options, "-Djgroups.dns.query"));
+        }
     }
 
     /// Returns this node's name.
@@ -187,10 +211,19 @@ impl Cluster {
     pub(crate) fn advertised(&self) -> String {
         match (&self.advertise, self.listen) {
             (Some(advertise), _) => advertise.clone(),
-            (None, ip) if ip.is_unspecified() => format!("{}:{}", host_name(), self.port),
+            (None, ip) if ip.is_unspecified() => {
+                let address = self.auto.then(|| host_address(self.port)).flatten();
+                address.unwrap_or_else(|| format!("{}:{}", host_name(), self.port))
+            }
             (None, ip) => SocketAddr::new(ip, self.port).to_string(),
         }
     }
+}
+
+/// Returns the address that the host name has on this host. Other pods cannot resolve a pod's name.
+fn host_address(port: u16) -> Option<String> {
+    let mut addresses = (host_name(), port).to_socket_addrs().ok()?;
+    addresses.find(|address| !address.ip().is_loopback()).map(|address| address.to_string())
 }
 
 /// Returns the host name in lower case, as node names require.

@@ -4,7 +4,10 @@ use std::path::PathBuf;
 
 use keyraft_crypto::secret::Secret;
 
+use keyraft_realm::user_profile::UserProfile;
+
 use super::section::section;
+use super::{problem::Problem, sources::read_config_file};
 
 section! {
     /// Data folder, master key, threads, import options and switches for all realms. In the TOML file they come
@@ -87,6 +90,18 @@ section! {
         /// Default `false`. Env `KEYRAFT_IMPORT_LITERALLY`.
         import_literally: bool = "IMPORT_LITERALLY", "false";
 
+        /// JSON file with the user profile of the realms that have none of their own.
+        ///
+        /// It has the format of `GET /admin/realms/{realm}/users/profile`, and at most 1 MiB. Every node needs
+        /// the same file, and exports do not contain it.
+        ///
+        /// Default: Keycloak's profile. Env `KEYRAFT_USER_PROFILE_FILE`, Keycloak's
+        /// `KC_SPI_USER_PROFILE__DECLARATIVE_USER_PROFILE__CONFIG_FILE` and
+        /// `KC_SPI_USER_PROFILE_DECLARATIVE_USER_PROFILE_CONFIG_FILE`.
+        user_profile_file: Option<PathBuf> = "USER_PROFILE_FILE"
+            / "KC_SPI_USER_PROFILE__DECLARATIVE_USER_PROFILE__CONFIG_FILE"
+            / "KC_SPI_USER_PROFILE_DECLARATIVE_USER_PROFILE_CONFIG_FILE", "";
+
         /// Require the client scope `kc-admin-api` of tokens for the admin API, in realms with admin protections.
         ///
         /// Switch it off for a moment if the protections have shut every administrator out.
@@ -111,6 +126,16 @@ section! {
 }
 
 impl General {
+    /// Reads `user_profile_file`, if it is set.
+    pub(super) fn user_profile(&self, problems: &mut Vec<Problem>) -> Option<UserProfile> {
+        let text = read_config_file(self.user_profile_file.as_ref()?, problems)?;
+        let note = |reason: &String| {
+            let remedy = "Name a file with the JSON that the admin API returns for users/profile.";
+            problems.push(Problem::new("user_profile_file", format!("is no user profile: {reason}"), remedy));
+        };
+        UserProfile::parse_default(text.trim_start_matches('\u{feff}')).inspect_err(note).ok()
+    }
+
     /// Returns the folder with the realm files for `--import-realm`.
     pub(crate) fn import_folder(&self) -> PathBuf {
         self.import_dir.clone().unwrap_or_else(|| self.input_folder("import"))

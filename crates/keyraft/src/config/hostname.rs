@@ -82,9 +82,13 @@ impl Setting for PublicUrl {
 impl Config {
     /// Returns the public base URL without a trailing slash, or `None` if it is derived from each request.
     pub(crate) fn public_url(&self) -> Option<String> {
-        let url = self.frontend()?;
+        Some(self.base_url(&self.frontend()?))
+    }
+
+    /// Returns a configured URL without a trailing slash, and with the relative path unless it has a path of its own.
+    pub(crate) fn base_url(&self, url: &Url) -> String {
         let path = if url.path() == "/" { self.http.relative_path.as_str() } else { "" };
-        Some(format!("{}{path}", url.text()))
+        format!("{}{path}", url.text())
     }
 
     /// Returns the hostname configuration that determines the URLs in pages, tokens and links.

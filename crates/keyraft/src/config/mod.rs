@@ -42,6 +42,7 @@ use std::sync::Arc;
 
 use keyraft_core::{operator::OperatorSettings, services::outbound::Egress};
 use keyraft_crypto::client_certificate::TrustStore;
+use keyraft_realm::user_profile::UserProfile;
 use rustls::pki_types::CertificateDer;
 
 pub(crate) use self::{
@@ -149,6 +150,8 @@ pub(crate) struct Config {
     pub disabled_features: Vec<Feature>,
     /// The state of the features that change what operations do.
     pub features: keyraft_realm::features::Features,
+    /// The profile in `user_profile_file`.
+    pub user_profile: Option<UserProfile>,
     /// The data folder of `dev-mem`, which is removed when the last copy of this value is dropped.
     pub temporary_folder: Option<Arc<TemporaryFolder>>,
 }
@@ -265,8 +268,10 @@ impl Config {
             client_trust: Arc::default(),
             features: keycloak::features::of_core(&values.ignored),
             disabled_features: keycloak::features::disabled(&values.ignored),
+            user_profile: None,
             temporary_folder: None,
         };
+        config.user_profile = config.general.user_profile(&mut problems);
         // Values are trimmed when they are read, but white space may be part of a database's password.
         if let Some(password) = values.get("db.password") {
             config.database.password = Some(keyraft_crypto::Secret::new(password.text.as_str()));
@@ -277,6 +282,7 @@ impl Config {
         {
             config.management.metrics_enabled = false;
         }
+        config.cluster.use_jgroups_query(&mut values.ignored);
         values.ignored.extend(keycloak::home::use_default_keystore(&mut config));
         let home = config.general.keycloak_home.as_deref();
         let trusted = config.truststore.load(home);
@@ -344,8 +350,9 @@ impl Config {
         (!self.roots.is_empty()).then(|| blocks.collect())
     }
 
-    /// Makes password policies read their blacklists from the configured folder.
-    pub(crate) fn use_blacklists_folder(&self) {
+    /// Makes all realms use the configured folder of password blacklists and the default user profile.
+    pub(crate) fn use_realm_defaults(&self) {
+        self.user_profile.clone().into_iter().for_each(UserProfile::use_as_server_default);
         let folder = self.password_policy.blacklists_folder(&self.general);
         keyraft_realm::policies::blacklist::set_folder(folder);
     }

@@ -1,4 +1,4 @@
-//! Claims the database for a cluster. Every member answers for it, and it never hands over.
+//! Claims the database for a cluster. Its members answer for it, and it never hands over.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -10,7 +10,10 @@ use keyraft_core::{
 };
 use keyraft_store::{Db, realms};
 
-use super::fence::StoredFence;
+use tokio::time::timeout;
+
+use super::{STOP_TIMEOUT, UNWRITTEN_SESSIONS, fence::StoredFence, flush_round};
+use crate::config;
 
 /// One member's part in its cluster's claim.
 pub(crate) struct Member {
@@ -19,20 +22,30 @@ pub(crate) struct Member {
     fence: StoredFence,
     me: Server,
     epoch: u64,
+    is_automatic: bool,
+    /// Whether this process is about to end, and so must not answer any more.
+    is_stopping: AtomicBool,
     /// Whether this process has served. A single node that holds the row since then took it from a live cluster.
     has_served: AtomicBool,
 }
 
 impl Member {
-    pub(super) fn new(name: &str, store: &Db, cluster: &Cluster, fence: StoredFence) -> anyhow::Result<Self> {
+    pub(super) fn new(
+        settings: &config::Cluster,
+        store: &Db,
+        cluster: &Cluster,
+        fence: StoredFence,
+    ) -> anyhow::Result<Self> {
         let epoch = cluster.formation_epoch().context("this node is not a member of a cluster")?;
         cluster.set_suspended(fence.is_closed());
         Ok(Self {
             store: store.clone(),
             cluster: cluster.clone(),
             fence,
-            me: Server::Cluster { name: name.to_owned(), epoch },
+            me: Server::Cluster { name: settings.name.clone(), epoch },
             epoch,
+            is_automatic: settings.auto,
+            is_stopping: AtomicBool::new(false),
             has_served: AtomicBool::new(false),
         })
     }
@@ -40,6 +53,9 @@ impl Member {
     /// Reads the row once, and acts on it.
     pub(super) async fn check(&self) -> Result<(), Error> {
         let row = OwnerRow::read(&self.store).await?;
+        if self.is_stopping.load(Ordering::SeqCst) {
+            return Ok(());
+        }
         match &row.record.owner {
             Some(owner) if *owner == self.me && row.record.term > 0 => self.keep(&row).await,
             Some(owner @ Server::Cluster { epoch, .. }) if *epoch > self.epoch => {
@@ -58,8 +74,37 @@ impl Member {
         }
     }
 
+    /// Prepares the end of a member of an automatic cluster, whose disk may not return.
+    pub(super) async fn stop(&self) {
+        if !self.is_automatic {
+            return;
+        }
+        // All members may be stopping at once, and then the database has the only copy.
+        flush_round(&self.cluster).await;
+        self.cluster.leave_before_stop().await;
+        if self.cluster.is_last_member() && !matches!(timeout(STOP_TIMEOUT, self.release()).await, Ok(Ok(())))
+        {
+            tracing::warn!("{UNWRITTEN_SESSIONS}");
+        }
+    }
+
+    /// Writes the last sessions, and lets the next node form the cluster without waiting for an answer.
+    async fn release(&self) -> Result<(), Error> {
+        self.is_stopping.store(true, Ordering::SeqCst);
+        self.cluster.set_suspended(true);
+        while !flush_round(&self.cluster).await {}
+        let row = OwnerRow::read(&self.store).await?;
+        if row.record.owner.as_ref() == Some(&self.me) {
+            row.release(&self.store).await?;
+        }
+        Ok(())
+    }
+
     async fn keep(&self, row: &OwnerRow) -> Result<(), Error> {
-        row.answer(&self.store).await?;
+        // Silence tells the nodes of an automatic cluster that it has lost its majority.
+        if !self.is_automatic || self.cluster.has_recent_leader_contact() {
+            row.answer(&self.store).await?;
+        }
         if row.position.epoch > self.cluster.local_view().epoch() && self.is_outdated(row).await == Some(true)
         {
             tracing::error!(

@@ -17,21 +17,16 @@ use keyraft_core::{
 use keyraft_store::Db;
 use tokio::{
     sync::Mutex,
-    time::{Instant, sleep, timeout},
+    time::{sleep, timeout},
 };
 
 use self::{rules::Claim, start::Candidate};
-use super::fence::StoredFence;
+use super::{STOP_TIMEOUT, UNWRITTEN_SESSIONS, fence::StoredFence, flush_round};
 use crate::config::Config;
 
-const CLUSTER_HINT: &str = "Servers that share a database must form a cluster: set KEYRAFT_CLUSTER_EXPECT";
+const CLUSTER_HINT: &str = "Servers that share a database must form a cluster: set KEYRAFT_CLUSTER_AUTO=true or KEYRAFT_CLUSTER_EXPECT";
 /// The time in which requests that are in progress at a hand-over may still change sessions.
 const REQUEST_GRACE: Duration = Duration::from_millis(250);
-/// The time after which a node that writes its last sessions answers its successor, or gives up if none was written.
-const FLUSH_ROUND: Duration = Duration::from_secs(3);
-const FLUSH_POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// The longest that a shutdown waits for the database.
-const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The claim of a single node. Once it is fenced, this process never serves again, because its sessions are outdated.
 pub(crate) struct SingleNode {
@@ -108,7 +103,7 @@ impl SingleNode {
     /// Releases the database at shutdown. Without it, the log keeps the sessions for the next start.
     pub(super) async fn stop(&self) {
         if !matches!(timeout(STOP_TIMEOUT, self.release()).await, Ok(Ok(()))) {
-            tracing::warn!("failed to write the last sessions to the database; keep the data folder");
+            tracing::warn!("{UNWRITTEN_SESSIONS}");
         }
         // The end of the process releases it as well.
         let _ = self.folder_lock.unlock();
@@ -143,19 +138,8 @@ impl SingleNode {
                 None => OwnerRecord { is_released: true, ..row.record.clone() },
             };
             row.replace(&self.store, &next).await?;
-            is_flushed = is_flushed || self.flush_round().await;
+            is_flushed = is_flushed || flush_round(&self.cluster).await;
         }
-    }
-
-    /// Waits for the log's writer, and returns whether it has written all rows that the database accepts.
-    async fn flush_round(&self) -> bool {
-        let dirty = || self.cluster.local_view().dirty_count();
-        let before = dirty();
-        let deadline = Instant::now() + FLUSH_ROUND;
-        while dirty() > 0 && Instant::now() < deadline {
-            sleep(FLUSH_POLL_INTERVAL).await;
-        }
-        !(1..before).contains(&dirty())
     }
 
     async fn probe_successor(&self, row: OwnerRow) -> Result<(), Error> {

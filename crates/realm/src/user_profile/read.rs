@@ -1,22 +1,51 @@
 //! Reads a `UPConfig` as leniently as Keycloak does, and fails closed on a stored one that cannot be read.
 
+use std::sync::OnceLock;
+
 use keyraft_model::{Component, JsonObject, component::USER_PROFILE_PROVIDER, user_attribute};
 use serde_json::{Value, json};
 
 use super::{CONFIG, Permissions, UserProfile, config};
 
+static OPERATOR_DEFAULT: OnceLock<UserProfile> = OnceLock::new();
+
 impl UserProfile {
-    /// The profile of a realm with these components: the stored one, or Keycloak's default if none is stored.
+    /// The profile of a realm with these components: the stored one, or the server's default if none is stored.
     ///
     /// If the stored one cannot be read, the result has a [`defect`](Self::defect) and refuses every change.
     pub fn of(components: &[Component]) -> Self {
         let stored = components.iter().find(|component| component.provider_type == USER_PROFILE_PROVIDER);
         let text = stored.and_then(|component| component.config(CONFIG));
-        let Some(text) = text.filter(|text| !text.trim().is_empty()) else { return Self::standard() };
+        let Some(text) = text.filter(|text| !text.trim().is_empty()) else { return Self::server_default() };
         serde_json::from_str(text)
             .map_err(|error| error.to_string())
             .and_then(read)
             .unwrap_or_else(Self::locked)
+    }
+
+    /// The profile of the realms that store none: the operator's, or else Keycloak's.
+    pub fn server_default() -> Self {
+        OPERATOR_DEFAULT.get().cloned().unwrap_or_else(Self::standard)
+    }
+
+    /// Makes this the [default](Self::server_default) of the process. Only the first call takes effect.
+    pub fn use_as_server_default(self) {
+        OPERATOR_DEFAULT.get_or_init(|| self);
+    }
+
+    /// Reads a `UPConfig` that is to be the default of every realm, whatever its client scopes.
+    ///
+    /// # Errors
+    /// The reason why it is no such profile.
+    pub fn parse_default(text: &str) -> Result<Self, String> {
+        let profile = serde_json::from_str(text).map_err(|error| error.to_string()).and_then(read)?;
+        let has_attribute =
+            |name| profile.attributes.iter().flatten().any(|attribute| attribute.name == name);
+        if has_attribute(user_attribute::USERNAME) {
+            Ok(profile)
+        } else {
+            Err("it lacks the attribute username".to_owned())
+        }
     }
 
     /// Keycloak's default profile.

@@ -162,6 +162,7 @@ impl Lab {
         let addresses = self.nodes.iter().map(|node| node.addr.clone()).collect();
         let founding = FoundingSettings {
             expect: self.nodes.len().min(3),
+            is_automatic: false,
             discovery: PeerDiscovery::Static(addresses),
             registry: Some(Arc::clone(&self.database) as Arc<dyn MemberRegistry>),
             replicas_file: Some(self.folder.join("replicas")),

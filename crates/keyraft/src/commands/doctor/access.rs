@@ -1,11 +1,13 @@
-//! Reports a missing `master` realm, closed realms, and the settings that protect less than they seem to.
+//! Reports a missing `master` realm, closed realms, lockouts, and the settings that protect less than they seem to.
 
+use keyraft_console::admin::why_nobody_passes;
 use keyraft_core::storage::{
     migration::{self, MigrationPhase, RealmMigration},
     seal,
 };
 use keyraft_management::{
     access_warnings::{self, AccessWarning},
+    console_lockout::{self, Lockout},
     unusable_settings,
 };
 use keyraft_realm::{
@@ -60,6 +62,7 @@ async fn examine(db: &Db, features: Features) -> anyhow::Result<Vec<Finding>> {
     for stored in all {
         let realm = &stored.value;
         findings.extend(of_unusable_settings(db, &realm.id).await?);
+        findings.extend(of_lockouts(db, &realm.id, features).await?);
         if let Some(parts) = realm_parts::load(db, &realm.id).await? {
             for setting in ConfiguredEntities::of_parts(&parts).unknown_settings(db).await? {
                 findings.push(Finding::warning(
@@ -87,6 +90,31 @@ async fn of_unusable_settings(db: &Db, id: &keyraft_model::RealmId) -> anyhow::R
     found.extend(Box::pin(unusable_settings::of_policies(db, id)).await?);
     let name = &realm.name;
     Ok(found.iter().map(|one| Finding::warning(AREA, format!("realm {name}: {one}"), one.remedy())).collect())
+}
+
+async fn of_lockouts(
+    db: &Db,
+    id: &keyraft_model::RealmId,
+    features: Features,
+) -> anyhow::Result<Vec<Finding>> {
+    let Some(parts) = realm_parts::load(db, id).await? else { return Ok(Vec::new()) };
+    let realm = keyraft_core::RealmView::of(parts).with_features(features);
+    let finding = |lockout: &Lockout| {
+        let message = format!("realm {}: nobody can sign in to its admin console. {lockout}", realm.name);
+        match lockout {
+            // A service account may be the only administrator on purpose.
+            Lockout::NoAdministrator => {
+                Finding::warning(AREA, message, "`keyraft bootstrap-admin user` creates an administrator.")
+            }
+            _ if realm.name == MASTER => Finding::error(
+                AREA,
+                message,
+                "Sign in with the link that `keyraft bootstrap-admin link` prints, and correct it.",
+            ),
+            _ => Finding::warning(AREA, message, "Correct the flow as an administrator of master."),
+        }
+    };
+    Ok(console_lockout::find(db, &realm, why_nobody_passes).await?.iter().map(finding).collect())
 }
 
 fn of_closed_realm(migration: &RealmMigration) -> Finding {

@@ -50,6 +50,9 @@ async fn query_peers(config: &Config) -> anyhow::Result<Vec<ProbeResult>> {
 
 fn classify(sights: &[ProbeResult], config: &Config, now: i64) -> Vec<Finding> {
     let cluster = &config.cluster;
+    if sights.is_empty() && cluster.auto {
+        return vec![Finding::ok(AREA, "no node is running; the first to start forms the cluster")];
+    }
     if sights.is_empty() {
         let message = format!("no IP address was found for {}", cluster.dns_names.join(", "));
         let remedy = "Check that the name is the headless service's, that the service publishes pods that are not ready, and that DNS queries are allowed.";

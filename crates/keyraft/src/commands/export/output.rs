@@ -1,17 +1,19 @@
-//! A JSON file of an export. It is written piece by piece under a temporary name, so that a failed export leaves an
-//! earlier one as it was.
+//! A JSON file of an export, which is written piece by piece.
 
 use std::{
-    fs::{self, File, OpenOptions, Permissions},
-    io::{self, BufWriter, Write as _},
-    os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _},
-    path::{Path, PathBuf},
+    fs::File,
+    io::{BufWriter, Write as _},
+    path::Path,
 };
 
 use anyhow::Context as _;
-use keyraft_crypto::random;
 use keyraft_transfer::import::files::escape_placeholders;
 use serde_json::Value;
+
+use crate::commands::staged_file::Staged;
+
+pub(super) const OBJECT: [char; 2] = ['{', '}'];
+pub(super) const ARRAY: [char; 2] = ['[', ']'];
 
 /// A file that is being written, indented as `serde_json` does it.
 pub(super) struct Output {
@@ -21,33 +23,15 @@ pub(super) struct Output {
     open: Vec<(char, bool)>,
 }
 
-/// A written file that does not have its final name yet. Dropping it removes it.
-pub(super) struct Staged {
-    path: PathBuf,
-    temporary: Option<PathBuf>,
-}
-
 impl Output {
     pub(super) fn create(path: &Path) -> anyhow::Result<Self> {
-        let temporary = path.with_file_name(format!(".keyraft-{}.partial", random::alphanumeric(12)));
-        let is_special = match fs::metadata(path) {
-            Ok(found) => !found.is_file(),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => false,
-            Err(error) => return Err(error).with_context(|| failed(path)),
-        };
-        // A pipe is written directly, and so is a file in a folder that is not writable.
-        let (file, temporary) = match (!is_special).then(|| create_private(&temporary)) {
-            Some(Ok(file)) => (file, Some(temporary)),
-            Some(Err(error)) if !is_read_only(&error) => return Err(error).with_context(|| failed(path)),
-            _ => (create_private(path).with_context(|| failed(path))?, None),
-        };
-        let staged = Staged { path: path.to_owned(), temporary };
+        let (file, staged) = Staged::create(path)?;
         Ok(Self { file: BufWriter::with_capacity(64 << 10, file), staged, open: Vec::new() })
     }
 
     /// Whether the bytes go directly to their destination, and so cannot be rolled back.
     pub(super) fn is_direct(&self) -> bool {
-        self.staged.temporary.is_none()
+        self.staged.is_direct()
     }
 
     /// Opens an object or an array. `name` is its field name inside an object.
@@ -84,10 +68,8 @@ impl Output {
             self.end()?;
         }
         self.put("\n")?;
-        self.file
-            .flush()
-            .and_then(|()| sync(self.file.get_ref()))
-            .with_context(|| failed(&self.staged.path))?;
+        self.file.flush().with_context(|| self.staged.failure())?;
+        self.staged.sync(self.file.get_ref())?;
         Ok(self.staged)
     }
 
@@ -104,56 +86,6 @@ impl Output {
     }
 
     fn put(&mut self, text: &str) -> anyhow::Result<()> {
-        self.file.write_all(text.as_bytes()).with_context(|| failed(&self.staged.path))
+        self.file.write_all(text.as_bytes()).with_context(|| self.staged.failure())
     }
-}
-
-impl Staged {
-    /// Moves the file to its final path, and returns that path.
-    pub(super) fn publish(self) -> anyhow::Result<PathBuf> {
-        if let Some(temporary) = &self.temporary
-            // A link stays a link, and a file that is mounted into a container cannot be replaced.
-            && (self.path.is_symlink() || fs::rename(temporary, &self.path).is_err())
-        {
-            let copy = || {
-                let mut target = create_private(&self.path)?;
-                io::copy(&mut OpenOptions::new().read(true).open(temporary)?, &mut target)?;
-                sync(&target)
-            };
-            copy().with_context(|| failed(&self.path))?;
-        }
-        Ok(self.path.clone())
-    }
-}
-
-impl Drop for Staged {
-    fn drop(&mut self) {
-        if let Some(temporary) = &self.temporary {
-            // It is gone already if it was renamed.
-            let _ = fs::remove_file(temporary);
-        }
-    }
-}
-
-fn failed(path: &Path) -> String {
-    format!("cannot write {}", path.display())
-}
-
-fn is_read_only(error: &io::Error) -> bool {
-    matches!(error.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem)
-}
-
-fn sync(file: &File) -> io::Result<()> {
-    if file.metadata()?.is_file() { file.sync_all() } else { Ok(()) }
-}
-
-/// Creates an empty file that only its owner can read.
-fn create_private(path: &Path) -> io::Result<File> {
-    let file = OpenOptions::new().write(true).create(true).truncate(false).mode(0o600).open(path)?;
-    // An existing file keeps its mode, which might let others read the keys.
-    if file.metadata()?.is_file() {
-        file.set_permissions(Permissions::from_mode(0o600))?;
-        file.set_len(0)?;
-    }
-    Ok(file)
 }

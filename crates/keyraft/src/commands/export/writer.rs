@@ -18,11 +18,9 @@ use keyraft_transfer::{
 };
 use serde_json::Value;
 
-use super::output::{Output, Staged};
+use super::output::{ARRAY, OBJECT, Output};
 use crate::cli::{ExportRelease, Users};
-
-const OBJECT: [char; 2] = ['{', '}'];
-const ARRAY: [char; 2] = ['[', ']'];
+use crate::commands::staged_file::Staged;
 
 /// One attempt at an export.
 pub(super) struct Writer<'a> {
@@ -69,18 +67,14 @@ impl Writer<'_> {
         name: &str,
         per_file: usize,
     ) -> anyhow::Result<Vec<Staged>> {
-        // Prevents path traversal: the realm name becomes part of a file name.
-        ensure!(
-            !name.contains(['/', '\\']),
-            "the name of the realm {name:?} cannot be part of a file's name"
-        );
+        let realm_file = super::realm_file(folder, name)?;
         let (image, mut realm) = self.read(name).await?;
         let is_apart = matches!(self.users, Users::SameFile | Users::DifferentFiles);
         let federated = is_apart.then(|| realm.shift_remove(Realm::FEDERATED_USERS)).flatten();
         if is_apart {
             realm.shift_remove("users");
         }
-        let mut output = Output::create(&folder.join(format!("{name}-realm.json")))?;
+        let mut output = Output::create(&realm_file)?;
         self.realm(&mut output, &image, &realm).await?;
         let mut staged = vec![output.finish()?];
 

@@ -9,7 +9,10 @@ use crate::config::sources::fields;
 
 /// Advice for the options whose variable starts with one of the prefixes. The first row that matches applies.
 const ADVICE: [(&[&str], &str); 14] = [
-    (&["KC_CACHE"], "Keyraft stores sessions itself; several nodes need KEYRAFT_CLUSTER_EXPECT"),
+    (
+        &["KC_CACHE"],
+        "Keyraft stores sessions itself; several nodes need KEYRAFT_CLUSTER_AUTO=true or KEYRAFT_CLUSTER_EXPECT",
+    ),
     (&["KC_FEATURE"], features::ADVICE),
     (
         &["KC_HOSTNAME_URL", "KC_HOSTNAME_PATH", "KC_HOSTNAME_PORT", "KEYCLOAK_FRONTEND_URL"],
@@ -120,6 +123,13 @@ fn advice(variable: &str) -> Option<String> {
 /// Returns the option's entry from the layer with the highest precedence.
 pub(super) fn effective<'a>(ignored: &'a [Ignored], variable: &str) -> Option<&'a Ignored> {
     ignored.iter().rfind(|option| option.variable == variable && !option.text.trim().is_empty())
+}
+
+/// Removes an option that has an effect after all, and returns its value.
+pub(crate) fn take(ignored: &mut Vec<Ignored>, variable: &str) -> Option<String> {
+    let text = effective(ignored, variable)?.text.trim().to_owned();
+    ignored.retain(|option| option.variable != variable);
+    Some(text)
 }
 
 /// Returns the warning, with the options grouped by their advice. It contains no values.

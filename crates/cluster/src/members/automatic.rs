@@ -1,0 +1,87 @@
+//! The additional duties of a member of an automatic cluster, whose nodes may lose their disks at any restart.
+//!
+//! See `docs/internals/decisions/0073-automatic-cluster.md`.
+
+use std::{
+    convert::Infallible,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
+
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{
+    Members, lock,
+    message::{MembershipRequest, MembershipResponse},
+};
+
+/// The interval at which a node publishes its address.
+const PUBLISH_INTERVAL: Duration = Duration::from_secs(15);
+/// The time without a leader after which a member asks through the database whether any other member has one.
+const LEADERLESS: Duration = Duration::from_secs(5);
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// The longest that a node which stops waits for its removal.
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(8);
+const LEAVE_POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Keeps this node's address in the database.
+pub(super) async fn publish_address(members: Arc<Members>) -> Infallible {
+    let Some(registry) = members.founding.automatic_registry() else { return std::future::pending().await };
+    loop {
+        let is_published = registry.publish_address(&members.me).await.is_ok();
+        sleep(if is_published { PUBLISH_INTERVAL } else { CHECK_INTERVAL }).await;
+    }
+}
+
+/// Fences this node when no member has a leader although the database is available. The disks that the majority needs are
+/// then presumed lost.
+pub(super) async fn detect_lost_majority(members: Arc<Members>) {
+    let Some(registry) = members.founding.automatic_registry() else { return };
+    let is_leaderless = || !members.keeps_up() && !members.leaving.load(Ordering::Relaxed);
+    let mut since = Instant::now();
+    loop {
+        sleep(CHECK_INTERVAL).await;
+        if !is_leaderless() {
+            since = Instant::now();
+        } else if since.elapsed() >= LEADERLESS
+            && matches!(registry.is_cluster_running().await, Ok(false))
+            && is_leaderless()
+        {
+            return members.fence("the cluster has lost its majority".to_owned());
+        }
+    }
+}
+
+impl Members {
+    /// Whether this node leads, and no other member responds.
+    pub(crate) fn is_last_member(&self) -> bool {
+        let Some(metrics) = self.raft_metrics().filter(|_| self.is_leader()) else { return false };
+        Self::seen(&metrics, Instant::now())
+            .iter()
+            .all(|seen| seen.id == metrics.id || seen.silent >= self.timing.lost)
+    }
+
+    /// Passes this node's vote on and removes it, so that the others need not wait for its disk.
+    pub(crate) async fn leave_before_stop(self: &Arc<Self>) {
+        let Some(id) = self.id().filter(|_| self.keeps_up()) else { return };
+        self.leaving.store(true, Ordering::Relaxed);
+        let leaving = async {
+            while self.is_leader() {
+                if self.is_last_member() {
+                    return Ok(());
+                }
+                // The plan gives the vote of a sole voter to a learner, which can then lead.
+                if self.transfer(None).await != MembershipResponse::Done {
+                    lock(&self.peer_table).unwanted.insert(id);
+                }
+                sleep(LEAVE_POLL_INTERVAL).await;
+            }
+            self.request_from_leader(MembershipRequest::Remove(format!("#{id}"))).await
+        };
+        match timeout(LEAVE_TIMEOUT, leaving).await {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => tracing::warn!(%error, "failed to leave the cluster"),
+            Err(_) => tracing::warn!("failed to leave the cluster in time"),
+        }
+    }
+}

@@ -1,0 +1,123 @@
+//! `keyraft backup` and `keyraft restore`: copy the whole database to one file, and from it into an empty database.
+
+use std::{
+    fs::{self, File, OpenOptions},
+    io::{self, IsTerminal as _, Read, Seek as _, Write},
+    os::unix::fs::OpenOptionsExt as _,
+    path::Path,
+    time::Duration,
+};
+
+use anyhow::{Context as _, ensure};
+use keyraft_core::storage::seal;
+use keyraft_transfer::backup::{self, Contents};
+
+use super::{offline, staged_file::Staged};
+use crate::{
+    assemble,
+    cli::{Backup, Restore, print_error, print_line},
+    config::Config,
+    dev,
+    shutdown::Signals,
+};
+
+/// The name of standard input or output.
+const STANDARD_STREAM: &str = "-";
+/// The time in which a running server normally writes its latest logins and logouts to the database.
+const SESSION_WRITE_TIME: Duration = Duration::from_secs(1);
+
+/// Runs `keyraft backup`.
+pub(super) fn write(options: Backup) -> anyhow::Result<()> {
+    let Backup { file, settings } = options;
+    let config = offline::load(settings)?;
+    offline::require_database_file(&config, "back up")?;
+    offline::require_master_key(&config)?;
+    let contents = if file == Path::new(STANDARD_STREAM) {
+        ensure!(!io::stdout().is_terminal(), "a backup is binary: redirect the output, or name a file");
+        write_to(&config, io::stdout())?
+    } else {
+        offline::refuse_database_file(&config, &file)?;
+        let (output, staged) = Staged::create(&file)?;
+        let contents = write_to(&config, &output)?;
+        staged.sync(&output)?;
+        staged.publish()?;
+        contents
+    };
+    // Standard output may hold the backup.
+    print_error(&format!(
+        "Backed up {} rows of {}. Restoring them needs the master key, which is not in the file.",
+        contents.rows,
+        offline::database_name(&config)
+    ));
+    Ok(())
+}
+
+fn write_to(config: &Config, output: impl Write) -> anyhow::Result<Contents> {
+    let masters = assemble::master_keys(config)?;
+    let written = super::runtime(config)?.block_on(async {
+        let mut signals = Signals::listen()?;
+        let db = seal::open_without_migrating(&assemble::store_settings(config)?).await?;
+        let writing = async {
+            tokio::time::sleep(SESSION_WRITE_TIME).await;
+            backup::write(&db, &masters, offline::now(), output).await
+        };
+        let written = tokio::select! {
+            written = Box::pin(writing) => written.map_err(Into::into),
+            signal = signals.next() => Err(anyhow::anyhow!("interrupted by {signal}")),
+        };
+        db.close().await;
+        written
+    });
+    written.with_context(|| format!("cannot back up {}", offline::database_name(config)))
+}
+
+/// Runs `keyraft restore`.
+pub(super) fn restore(options: Restore) -> anyhow::Result<()> {
+    let Restore { file, dry_run, settings } = options;
+    let config = offline::load(settings)?;
+    offline::require_master_key(&config)?;
+    let masters = assemble::master_keys(&config)?;
+    let name = if file == Path::new(STANDARD_STREAM) { "the backup".into() } else { file.to_string_lossy() };
+    let failed = || format!("cannot restore {name}");
+    let input =
+        open_seekable(&file, &config.general.data_dir).with_context(|| format!("cannot read {name}"))?;
+    let from_start = || (&input).rewind().map(|()| &input);
+
+    let Contents { header, rows } = backup::check(from_start()?, &masters).with_context(failed)?;
+    let created = jiff::Timestamp::from_millisecond(header.created_ms)?;
+    let description = format!("{rows} rows from {created:.0}, written by Keyraft {}", header.release);
+    if dry_run {
+        print_line(&format!("The backup is complete, and the master key opens it: {description}."));
+        return Ok(());
+    }
+    let database = offline::database_name(&config);
+    dev::create_private_folder(&config.general.data_dir)?;
+    let restored = super::runtime(&config)?.block_on(async {
+        let db = seal::open_without_migrating(&assemble::store_settings(&config)?).await?;
+        let restored = Box::pin(backup::restore(&db, &masters, from_start)).await;
+        db.close().await;
+        anyhow::Ok(restored?)
+    });
+    restored.with_context(|| format!("{} into {database}", failed()))?;
+    print_line(&format!("Restored {description}, into {database}."));
+    Ok(())
+}
+
+/// Opens a backup so that it can be read twice. A pipe is first copied to an unnamed file in `folder`.
+fn open_seekable(path: &Path, folder: &Path) -> anyhow::Result<File> {
+    if path == Path::new(STANDARD_STREAM) {
+        ensure!(!io::stdin().is_terminal(), "redirect the input, or name a file");
+        return spool(io::stdin(), folder);
+    }
+    let file = OpenOptions::new().read(true).open(path)?;
+    if file.metadata()?.is_file() { Ok(file) } else { spool(file, folder) }
+}
+
+fn spool(mut from: impl Read, folder: &Path) -> anyhow::Result<File> {
+    dev::create_private_folder(folder)?;
+    let path = Staged::temporary_name(&folder.join("backup"));
+    let mut copy = OpenOptions::new().read(true).write(true).create_new(true).mode(0o600).open(&path)?;
+    fs::remove_file(&path)?;
+    io::copy(&mut from, &mut copy)?;
+    Ok(copy)
+}

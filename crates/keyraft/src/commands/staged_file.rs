@@ -1,0 +1,104 @@
+//! A file that only its owner can read. It is written under a temporary name, so that a failure leaves an earlier one as it was.
+
+use std::{
+    fs::{self, File, OpenOptions, Permissions},
+    io,
+    os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _},
+    path::{Path, PathBuf},
+};
+
+use anyhow::Context as _;
+use keyraft_crypto::random;
+
+/// A written file that does not have its final name yet. Dropping it removes it.
+pub(super) struct Staged {
+    path: PathBuf,
+    temporary: Option<PathBuf>,
+}
+
+impl Staged {
+    /// Creates the file to write to.
+    pub(super) fn create(path: &Path) -> anyhow::Result<(File, Self)> {
+        let temporary = Self::temporary_name(path);
+        let is_special = match fs::metadata(path) {
+            Ok(found) => !found.is_file(),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => false,
+            Err(error) => return Err(error).with_context(|| failed(path)),
+        };
+        // A pipe is written directly, and so is a file in a folder that is not writable.
+        let (file, temporary) = match (!is_special).then(|| create_private(&temporary)) {
+            Some(Ok(file)) => (file, Some(temporary)),
+            Some(Err(error)) if !is_read_only(&error) => return Err(error).with_context(|| failed(path)),
+            _ => (create_private(path).with_context(|| failed(path))?, None),
+        };
+        Ok((file, Self { path: path.to_owned(), temporary }))
+    }
+
+    /// Returns an unused name in the folder of `path`.
+    pub(super) fn temporary_name(path: &Path) -> PathBuf {
+        path.with_file_name(format!(".keyraft-{}.partial", random::alphanumeric(12)))
+    }
+
+    /// Whether the bytes go directly to their destination, and so cannot be rolled back.
+    pub(super) fn is_direct(&self) -> bool {
+        self.temporary.is_none()
+    }
+
+    /// Returns the message for a failed write.
+    pub(super) fn failure(&self) -> String {
+        failed(&self.path)
+    }
+
+    /// Waits until the file's contents are on the disk.
+    pub(super) fn sync(&self, file: &File) -> anyhow::Result<()> {
+        sync(file).with_context(|| self.failure())
+    }
+
+    /// Moves the file to its final path, and returns that path.
+    pub(super) fn publish(self) -> anyhow::Result<PathBuf> {
+        if let Some(temporary) = &self.temporary
+            // A link stays a link, and a file that is mounted into a container cannot be replaced.
+            && (self.path.is_symlink() || fs::rename(temporary, &self.path).is_err())
+        {
+            let copy = || {
+                let mut target = create_private(&self.path)?;
+                io::copy(&mut OpenOptions::new().read(true).open(temporary)?, &mut target)?;
+                sync(&target)
+            };
+            copy().with_context(|| failed(&self.path))?;
+        }
+        Ok(self.path.clone())
+    }
+}
+
+impl Drop for Staged {
+    fn drop(&mut self) {
+        if let Some(temporary) = &self.temporary {
+            // It is gone already if it was renamed.
+            let _ = fs::remove_file(temporary);
+        }
+    }
+}
+
+fn failed(path: &Path) -> String {
+    format!("cannot write {}", path.display())
+}
+
+fn is_read_only(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem)
+}
+
+fn sync(file: &File) -> io::Result<()> {
+    if file.metadata()?.is_file() { file.sync_all() } else { Ok(()) }
+}
+
+/// Creates an empty file that only its owner can read.
+fn create_private(path: &Path) -> io::Result<File> {
+    let file = OpenOptions::new().write(true).create(true).truncate(false).mode(0o600).open(path)?;
+    // An existing file keeps its mode, which might let others read the keys.
+    if file.metadata()?.is_file() {
+        file.set_permissions(Permissions::from_mode(0o600))?;
+        file.set_len(0)?;
+    }
+    Ok(file)
+}
