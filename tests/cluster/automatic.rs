@@ -1,9 +1,9 @@
 //! Nodes with `cluster.auto`, which are started one by one and lose their disks at each restart, like the pods of a Keycloak chart.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use keyraft_harness::Nodes;
+use keyraft_harness::{Condition, Nodes};
 
 use super::{
     all_stay_signed_in, is_healthy,
@@ -78,19 +78,29 @@ async fn automatic_cluster_forms_again_after_losing_its_majority() -> Result<()>
     let ended = signed_in(&nodes, 1).await?;
     let tokens = [signed_in(&nodes, 0).await?, signed_in(&nodes, 2).await?];
     until_stored(&nodes, 3).await?;
-    nodes.client().sign_out(1, &ended).await?;
-    until_stored(&nodes, 2).await?;
 
+    // Only the logs have this logout when two nodes are paused.
+    nodes.set_database_condition(Condition::Broken);
+    nodes.client().sign_out(0, &ended).await?;
+    nodes.freeze(1, true)?;
+    nodes.freeze(2, true)?;
+    until_fenced(&nodes, 0, "leader").await?;
+    nodes.set_database_condition_at(0, Condition::Clear);
     // A stateful set starts no replacement while the survivor is unready.
-    nodes.kill(1)?;
-    nodes.kill(2)?;
-    nodes.wipe(1)?;
-    until_fenced(&nodes, 0, "").await?;
     nodes.ready(0).await?;
     all_stay_signed_in(&nodes, 0, &tokens).await?;
-    start(&mut nodes, 1).await?;
-    start(&mut nodes, 2).await?;
+    ensure!(nodes.refresh(0, &ended).await? == Err(400));
 
+    // The old majority returns, and cannot learn of the new epoch from the database.
+    nodes.freeze(1, false)?;
+    nodes.freeze(2, false)?;
+    for _ in 0..50 {
+        ensure!(nodes.refresh(1, &tokens[0]).await? == Err(503));
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    nodes.set_database_condition(Condition::Clear);
+    nodes.until(0, "the others have joined", is_healthy).await?;
+    nodes.ready(2).await?;
     let status = nodes.until(0, "all three vote", is_healthy).await?;
     ensure!(status["epoch"] == 2, "{status:#}");
     all_stay_signed_in(&nodes, 2, &tokens).await?;

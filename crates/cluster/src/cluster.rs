@@ -202,6 +202,17 @@ impl Cluster {
         self.persist.as_ref().is_none_or(|persist| persist.has_begun())
     }
 
+    /// Writes the changes that the database lacks, for a member that has no leader and may lose its log.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn write_rows_without_leader(&self) -> Result<(), Error> {
+        match &self.persist {
+            Some(persist) => Box::pin(persist.write_without_leader()).await,
+            None => Ok(()),
+        }
+    }
+
     /// Returns the row loader.
     pub(crate) fn loader(&self) -> Result<&Loader, Error> {
         self.persist.as_ref().map(|persist| &persist.loader).ok_or_else(Error::evicted_repeatedly)

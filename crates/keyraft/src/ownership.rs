@@ -76,6 +76,15 @@ impl Ownership {
 
     /// Follows the owner's row in the background until the store is closed. An outage changes nothing.
     pub(crate) fn watch(&self, tasks: &SupervisedTasks, store: &Db) {
+        if let Self::Member(member) = self
+            && member.is_automatic
+        {
+            let member = Arc::clone(member);
+            tasks.start("leader contact", move |heartbeat| {
+                let member = Arc::clone(&member);
+                async move { member.guard_without_leader(heartbeat).await }
+            });
+        }
         let ownership = self.clone();
         let store = store.clone();
         tasks.start("ownership", move |heartbeat| {

@@ -22,7 +22,13 @@ use std::{
 use tokio::task::AbortHandle;
 
 pub(crate) use self::load::Loader;
-use crate::{Error, backing::Backing, engine::proposer::Proposer, row::LogVersion, shared::Shared};
+use crate::{
+    Error,
+    backing::{Backing, RowBatch},
+    engine::proposer::Proposer,
+    row::LogVersion,
+    shared::Shared,
+};
 
 /// The maximum number of rows in a batch.
 const BATCH: usize = 500;
@@ -43,6 +49,7 @@ pub(crate) struct Persist {
     /// Reads rows.
     pub(crate) loader: Loader,
     writer: AbortHandle,
+    backing: Arc<dyn Backing>,
     shared: Arc<Shared>,
     begun: AtomicBool,
 }
@@ -64,7 +71,13 @@ impl Persist {
         }
         let writer = tokio::spawn(writer.run()).abort_handle();
         let loader = Loader::new(Arc::clone(proposer), Arc::clone(shared), Arc::clone(backing));
-        Ok(Self { loader, writer, shared: Arc::clone(shared), begun: AtomicBool::new(false) })
+        Ok(Self {
+            loader,
+            writer,
+            backing: Arc::clone(backing),
+            shared: Arc::clone(shared),
+            begun: AtomicBool::new(false),
+        })
     }
 
     /// Whether the database has been checked for rows of a lost log. Until then, no session may be reported as not
@@ -75,6 +88,27 @@ impl Persist {
             self.begun.store(has_begun, Ordering::Relaxed);
             has_begun
         }
+    }
+
+    /// Writes this node's dirty rows without a leader, and records nothing. They hold only committed changes, and a row never
+    /// replaces a later one, so any member may do this at any time.
+    pub(crate) async fn write_without_leader(&self) -> Result<(), Error> {
+        let (changes, position) = {
+            let state = self.shared.read();
+            let changes = state.dirty.iter().map(|(rank, version, key)| (rank, version, key.clone()));
+            (changes.collect::<Vec<_>>(), state.persisted)
+        };
+        for changes in changes.chunks(BATCH) {
+            let rows = {
+                let state = self.shared.read();
+                changes.iter().filter_map(|(rank, version, key)| state.row_of(*rank, *version, key)).collect()
+            };
+            self.backing
+                .flush(RowBatch { rows, position, flushed: position })
+                .await
+                .map_err(Error::Unavailable)?;
+        }
+        Ok(())
     }
 
     /// Stops the writer. A batch in progress is left to the database.

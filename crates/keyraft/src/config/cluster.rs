@@ -195,9 +195,14 @@ impl Cluster {
         self.expect.or(self.auto.then_some(1))
     }
 
-    /// Uses the DNS name by which Keycloak's nodes found each other, if no setting names other nodes.
-    pub(crate) fn use_jgroups_query(&mut self, options: &mut Vec<Ignored>) {
-        if self.auto && self.nodes.is_empty() && self.dns_names.is_empty() {
+    /// With `auto`, takes the options that it stands for, and the DNS name by which Keycloak's nodes found each other.
+    pub(crate) fn take_keycloak_options(&mut self, options: &mut Vec<Ignored>) {
+        if !self.auto {
+            return;
+        }
+        ignored::take(options, "KC_CACHE");
+        ignored::take(options, "KC_CACHE_STACK");
+        if self.nodes.is_empty() && self.dns_names.is_empty() {
             self.dns_names.extend(ignored::take(options, "-Djgroups.dns.query"));
         }
     }

@@ -282,7 +282,7 @@ impl Config {
         {
             config.management.metrics_enabled = false;
         }
-        config.cluster.use_jgroups_query(&mut values.ignored);
+        config.cluster.take_keycloak_options(&mut values.ignored);
         values.ignored.extend(keycloak::home::use_default_keystore(&mut config));
         let home = config.general.keycloak_home.as_deref();
         let trusted = config.truststore.load(home);

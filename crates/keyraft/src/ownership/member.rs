@@ -1,19 +1,31 @@
 //! Claims the database for a cluster. Its members answer for it, and it never hands over.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::{
+    sync::{
+        Mutex, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use anyhow::Context as _;
 use keyraft_cluster::Cluster;
 use keyraft_core::{
     Error,
+    runtime::supervised_tasks::TaskHeartbeat,
     storage::owner::{HAND_OVER_TIMEOUT, OwnerAnswer, OwnerRow, Server},
 };
 use keyraft_store::{Db, realms};
 
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout};
 
 use super::{STOP_TIMEOUT, UNWRITTEN_SESSIONS, fence::StoredFence, flush_round};
 use crate::config;
+
+/// The interval at which a member of an automatic cluster checks that it has a leader.
+const GUARD_INTERVAL: Duration = Duration::from_millis(100);
+/// The time without a leader or the database after which such a member stops serving. No other cluster forms sooner.
+const UNCONFIRMED_LIMIT: Duration = Duration::from_secs(10);
 
 /// One member's part in its cluster's claim.
 pub(crate) struct Member {
@@ -22,7 +34,9 @@ pub(crate) struct Member {
     fence: StoredFence,
     me: Server,
     epoch: u64,
-    is_automatic: bool,
+    pub(super) is_automatic: bool,
+    /// The last time at which this member had a leader, or the database named its cluster as the owner.
+    confirmed: Mutex<Instant>,
     /// Whether this process is about to end, and so must not answer any more.
     is_stopping: AtomicBool,
     /// Whether this process has served. A single node that holds the row since then took it from a live cluster.
@@ -45,6 +59,7 @@ impl Member {
             me: Server::Cluster { name: settings.name.clone(), epoch },
             epoch,
             is_automatic: settings.auto,
+            confirmed: Mutex::new(Instant::now()),
             is_stopping: AtomicBool::new(false),
             has_served: AtomicBool::new(false),
         })
@@ -52,8 +67,12 @@ impl Member {
 
     /// Reads the row once, and acts on it.
     pub(super) async fn check(&self) -> Result<(), Error> {
+        let began = Instant::now();
         let row = OwnerRow::read(&self.store).await?;
-        if self.is_stopping.load(Ordering::SeqCst) {
+        // A row that was read before a pause confirms nothing.
+        if self.is_stopping.load(Ordering::SeqCst)
+            || (self.is_automatic && began.elapsed() > UNCONFIRMED_LIMIT)
+        {
             return Ok(());
         }
         match &row.record.owner {
@@ -72,6 +91,41 @@ impl Member {
             }
             Some(Server::Cluster { .. }) | None => self.take(&row).await,
         }
+    }
+
+    /// Protects the sessions of an automatic cluster while this member has no leader. Runs until the store is closed.
+    ///
+    /// The other nodes may then form the cluster again from the database. So this one writes what the database lacks, and stops
+    /// serving unless the database shows in time that they have not.
+    pub(super) async fn guard_without_leader(&self, heartbeat: TaskHeartbeat) {
+        let mut last_contact = Instant::now();
+        let mut is_written = false;
+        while !self.store.is_closed() {
+            if self.unconfirmed_for() > UNCONFIRMED_LIMIT {
+                self.suspend(
+                    "it was without a leader, and waits for the database to show that it is still current"
+                        .to_owned(),
+                )
+                .await;
+            }
+            if self.cluster.has_recent_leader_contact() {
+                self.confirm();
+                (last_contact, is_written) = (Instant::now(), false);
+            } else if !is_written && last_contact.elapsed() > GUARD_INTERVAL {
+                let writing = timeout(STOP_TIMEOUT, self.cluster.write_rows_without_leader());
+                is_written = matches!(writing.await, Ok(Ok(())));
+            }
+            heartbeat.tick();
+            sleep(GUARD_INTERVAL).await;
+        }
+    }
+
+    fn confirm(&self) {
+        *self.confirmed.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
+    }
+
+    fn unconfirmed_for(&self) -> Duration {
+        self.confirmed.lock().unwrap_or_else(PoisonError::into_inner).elapsed()
     }
 
     /// Prepares the end of a member of an automatic cluster, whose disk may not return.
@@ -114,6 +168,7 @@ impl Member {
             self.cluster.begin_epoch_above(row.position).await?;
         }
         self.has_served.store(true, Ordering::Relaxed);
+        self.confirm();
         self.cluster.set_suspended(false);
         self.fence.lift().await;
         Ok(())

@@ -231,3 +231,33 @@ fn feature_options_switch_authorization_and_token_exchange() {
         assert_eq!(super::features::options_of(features), expected, "{flags:?}");
     }
 }
+
+#[test]
+fn automatic_cluster_uses_the_jgroups_query_unless_nodes_are_named() {
+    let chart = [
+        ("KC_CACHE", "ispn"),
+        ("KC_CACHE_STACK", "kubernetes"),
+        ("JAVA_OPTS_APPEND", "-Xmx1g -Djgroups.dns.query=keycloak-headless"),
+    ];
+    let with = |more: &[(&str, &str)]| read(&environment(&[&chart[..], more].concat()));
+    let auto = ("KEYRAFT_CLUSTER_AUTO", "true");
+
+    let Loaded { config, warnings, problems, .. } = with(&[auto]);
+    assert_eq!(
+        (config.cluster.founders(), config.cluster.dns_names),
+        (Some(1), vec!["keycloak-headless".to_owned()])
+    );
+    assert!(
+        !warnings.concat().contains("KC_CACHE") && !warnings.concat().contains("jgroups"),
+        "{warnings:?}"
+    );
+    assert!(
+        problems
+            .iter()
+            .any(|problem| problem.setting == "cluster.auto" && problem.message.contains("SQLite"))
+    );
+    assert!(with(&[auto, ("KEYRAFT_CLUSTER_NODES", "a:7900")]).config.cluster.dns_names.is_empty());
+    assert!(
+        !with(&[]).config.cluster.is_on() && with(&[]).warnings.concat().contains("KEYRAFT_CLUSTER_AUTO")
+    );
+}
