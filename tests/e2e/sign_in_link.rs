@@ -121,11 +121,19 @@ async fn sign_in_link_command_chooses_no_user_and_changes_no_setting_unasked() -
 
     let found: Value = keyraft.read(&format!("{MASTER}/clients?clientId=security-admin-console")).await?;
     let client = format!("{MASTER}/clients/{}", found[0]["id"].as_str().unwrap_or_default());
-    keyraft.admin(Method::PUT, &client, Some(json!({ "enabled": false, "fullScopeAllowed": false }))).await?;
+    keyraft.admin(Method::PUT, &client, Some(json!({ "clientId": "renamed", "enabled": false, "fullScopeAllowed": false, "notBefore": i32::MAX, "attributes": { "client.session.max.lifespan": "1" } }))).await?;
     let attributes =
         json!({ "keyraft.second-factor.required": "everybody", "frontendUrl": "https://wrong.test" });
+    let composites = format!("{MASTER}/roles/admin/composites");
+    let mut included = keyraft.read(&composites).await?.as_array().cloned().unwrap_or_default();
+    included.retain(|role| role["name"] != "manage-realm");
+    keyraft.admin(Method::DELETE, &composites, Some(included.into())).await?;
     master.change(json!({ "sslRequired": "all", "attributes": attributes })).await?;
-    assert!(refusal(&[])?.contains("add --repair to enable the client"));
+    let needed = refusal(&[])?;
+    assert!(
+        needed.contains("add --repair to rename the client") && needed.matches(", and to ").count() == 6,
+        "{needed}"
+    );
 
     let link = issue(&keyraft, &["--repair"])?;
     let mut agent = Agent::new(&keyraft);
@@ -135,5 +143,11 @@ async fn sign_in_link_command_chooses_no_user_and_changes_no_setting_unasked() -
     .await?;
     let home = follow(&mut agent, &link).await?;
     assert!(is_home(&home), "{} {}", home.url, home.body);
+    assert_eq!(agent.open(home.url.join("users/new")?.as_str()).await?.status, 200);
+    let events = agent.open(home.url.join("events/admin")?.as_str()).await?.body;
+    assert!(
+        events.contains("keyraft bootstrap-admin") && events.contains("issued a sign-in link"),
+        "{events}"
+    );
     Ok(())
 }

@@ -1,85 +1,138 @@
-//! Finds the settings with which nobody can sign in to a realm's admin console, and asks before a change makes one.
+//! Finds the settings with which nobody can sign in to a realm's admin console.
 //!
 //! Only `master` is judged by all of them, because its administrators can mend every other realm.
 
-use std::{
-    mem::discriminant,
-    sync::{Arc, OnceLock},
-};
+mod guard;
+mod repair;
 
-use futures::future::BoxFuture;
-use keyraft_core::{
-    ClientView, Core, RealmView,
-    identity::{actor::Actor, audit::stage::ChangeGuard},
+use keyraft_cluster::session::SessionKind;
+use keyraft_core::{ClientView, RealmView};
+use keyraft_model::{
+    Client, DurationMs, HasSettings as _, Realm, UnixMs, User, client_attribute,
+    credential_type::{PASSWORD, WEBAUTHN_PASSWORDLESS},
 };
-use keyraft_model::{Client, RealmId, User};
 use keyraft_realm::{
     admin_roles::{ADMIN, MASTER},
-    authz,
-    features::Features,
+    authz, limits,
 };
-use keyraft_store::{Db, Error as StoreError, ReadSource, RolesOf, Tx, clients, realm_parts, role_lists};
+use keyraft_store::{Error as StoreError, ReadSource, RolesOf, Versioned, clients, credentials, role_lists};
 
+pub use self::{guard::LockoutGuard, repair::ConsoleRepair};
 use crate::workflow_runs::lockout::able_holders;
 
 /// The client of the admin console.
 pub const CONSOLE_CLIENT: &str = "security-admin-console";
+/// The session limit below which nobody can complete a form.
+const MIN_SESSION: DurationMs = DurationMs::from_secs(60);
+/// The roles of `master-realm` with which an administrator can undo any other mistake.
+const ESSENTIAL_ROLES: [&str; 3] = ["manage-realm", "manage-users", "manage-clients"];
+/// The number of administrators after which the search for one with a credential ends.
+const MAX_ADMINISTRATORS: usize = 100;
 
-/// Returns the sentence that says why the browser flow with an alias admits nobody, if that is so.
-pub type FlowReview = fn(&RealmView, &str) -> Option<String>;
+/// The knowledge of the protocols that the search needs.
+pub struct SignInRules {
+    /// Returns the sentence that says why the browser flow with an alias admits nobody, if that is so.
+    pub review_flow: fn(&RealmView, &str) -> Option<String>,
+    /// Whether the console's client allows the console's URL as a redirect URI.
+    pub allows_redirect: Box<dyn Fn(&Realm, &Client) -> bool + Send + Sync>,
+    /// The current time.
+    pub now: UnixMs,
+}
 
 /// A reason why nobody can sign in.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Lockout {
     /// The browser flow with this alias admits nobody, for this reason.
-    #[error("Users sign in with the flow {0}. {1}")]
+    #[error("Users sign in with the flow \"{0}\". {1}")]
     Flow(String, String),
     /// The console's client is missing or disabled.
     #[error("The client {CONSOLE_CLIENT} is missing or disabled.")]
     ClientDisabled,
     /// The console's client cannot receive an authorization code.
     #[error("The client {CONSOLE_CLIENT} lacks the standard flow, or the console's redirect URI.")]
-    ClientCannotSignIn,
+    ClientGetsNoCode,
+    /// The console's client requires this, and the console does not send it.
+    #[error("The client {CONSOLE_CLIENT} requires {0}, which the console does not use.")]
+    ClientRequires(&'static str),
     /// The console's client hides the role `admin`.
     #[error("The role {ADMIN} is not in the scope of the client {CONSOLE_CLIENT}.")]
     RoleOutOfScope,
+    /// The role `admin` does not let its holders administer `master`.
+    #[error(
+        "The role {ADMIN} lacks the roles of master-realm that manage the realm, its users and its clients."
+    )]
+    RoleEmpty,
+    /// The realm or the console's client has a not-before time in the future.
+    #[error("A not-before time lies in the future.")]
+    NotBefore,
+    /// The console's sessions end almost at once.
+    #[error("Sessions end in less than a minute.")]
+    ShortSessions,
     /// No enabled user has the role `admin`.
     #[error("No enabled user has the role {ADMIN}.")]
     NoAdministrator,
+    /// No such user has a way to sign in.
+    #[error("No enabled user with the role {ADMIN} has a password, a passkey or a linked account.")]
+    NoCredential,
 }
 
 /// Returns the lockouts of a realm.
 pub async fn find(
     on: &impl ReadSource,
     realm: &RealmView,
-    review: FlowReview,
+    rules: &SignInRules,
 ) -> Result<Vec<Lockout>, StoreError> {
-    let of_flow = |alias: &str| review(realm, alias).map(|reason| Lockout::Flow(alias.to_owned(), reason));
+    let of_flow =
+        |alias: &str| (rules.review_flow)(realm, alias).map(|reason| Lockout::Flow(alias.to_owned(), reason));
     if realm.name != MASTER {
         return Ok(of_flow(&realm.browser_flow).filter(|_| realm.enabled).into_iter().collect());
     }
     let mut found = Vec::new();
     match clients::find_by_client_id(on, &realm.id, CONSOLE_CLIENT).await? {
         Some(stored) => {
-            let scope_mappings = role_lists::list(on, &realm.id, RolesOf::Client(&stored.value.id)).await?;
-            let view = ClientView { client: stored.value, ver: stored.ver, scope_mappings };
+            let view = load_view(on, realm, stored).await?;
             found.extend(of_flow(browser_flow(realm, &view.client)));
-            found.extend(of_client(realm, &view));
+            found.extend(of_client(realm, &view, rules));
         }
         None => found.push(Lockout::ClientDisabled),
     }
-    if administrators(on, realm).await?.is_empty() {
-        found.push(Lockout::NoAdministrator);
-    }
+    found.extend(is_admin_role_empty(realm).then_some(Lockout::RoleEmpty));
+    found.extend(of_administrators(on, realm).await?);
     Ok(found)
 }
 
-/// Returns enabled users who have the role `admin`: at least two, if there are so many.
+/// Returns the enabled users who have the role `admin`, or about a hundred of them.
 pub async fn administrators(on: &impl ReadSource, master: &RealmView) -> Result<Vec<User>, StoreError> {
     match master.roles.find_by_name(None, ADMIN) {
-        Some(role) => able_holders(on, master, &role.id).await,
+        Some(role) => able_holders(on, master, &role.id, MAX_ADMINISTRATORS).await,
         None => Ok(Vec::new()),
     }
+}
+
+async fn of_administrators(on: &impl ReadSource, master: &RealmView) -> Result<Option<Lockout>, StoreError> {
+    let all = administrators(on, master).await?;
+    if all.is_empty() {
+        return Ok(Some(Lockout::NoAdministrator));
+    }
+    if all.iter().any(|user| user.federation_link.is_some() || user.federated_identities().next().is_some()) {
+        return Ok(None);
+    }
+    let ids: Vec<_> = all.iter().map(|user| &user.id).collect();
+    for kind in [PASSWORD, WEBAUTHN_PASSWORDLESS] {
+        if !credentials::holders(on, &master.id, kind, &ids).await?.is_empty() {
+            return Ok(None);
+        }
+    }
+    Ok(Some(Lockout::NoCredential))
+}
+
+async fn load_view(
+    on: &impl ReadSource,
+    realm: &RealmView,
+    stored: Versioned<Client>,
+) -> Result<ClientView, StoreError> {
+    let scope_mappings = role_lists::list(on, &realm.id, RolesOf::Client(&stored.value.id)).await?;
+    Ok(ClientView { client: stored.value, ver: stored.ver, scope_mappings })
 }
 
 fn browser_flow<'a>(realm: &'a RealmView, client: &'a Client) -> &'a str {
@@ -89,77 +142,51 @@ fn browser_flow<'a>(realm: &'a RealmView, client: &'a Client) -> &'a str {
     }
 }
 
-fn of_client(master: &RealmView, view: &ClientView) -> impl Iterator<Item = Lockout> {
+fn of_client(master: &RealmView, view: &ClientView, rules: &SignInRules) -> impl Iterator<Item = Lockout> {
     let client = &view.client;
-    // The host is not known here, so any wildcard may match.
-    let may_match = |uri: &String| uri.ends_with('*') || uri.contains("/console");
-    let can_sign_in =
-        client.standard_flow_enabled && !client.bearer_only && client.redirect_uris.iter().any(may_match);
-    let scopes: Vec<_> = master.scopes_of(&client.default_client_scopes).collect();
-    let has_admin = authz::roles_in_scope(master, view, &scopes).is_none_or(|roles| {
-        master.roles.find_by_name(None, ADMIN).is_some_and(|admin| roles.contains(&admin.id))
-    });
+    let gets_code =
+        client.standard_flow_enabled && !client.bearer_only && (rules.allows_redirect)(master, client);
+    let requires = |setting, name| (client.setting(setting), Lockout::ClientRequires(name));
     [
-        (client.enabled, Lockout::ClientDisabled),
-        (can_sign_in, Lockout::ClientCannotSignIn),
-        (has_admin, Lockout::RoleOutOfScope),
+        (!client.enabled, Lockout::ClientDisabled),
+        (!gets_code, Lockout::ClientGetsNoCode),
+        (
+            client.attribute(client_attribute::PKCE_CODE_CHALLENGE_METHOD) == Some("plain"),
+            Lockout::ClientRequires("plain PKCE"),
+        ),
+        requires(client_attribute::REQUIRE_PUSHED_AUTHORIZATION_REQUESTS, "pushed authorization requests"),
+        requires(client_attribute::DPOP_BOUND_ACCESS_TOKENS, "DPoP"),
+        requires(client_attribute::TLS_CLIENT_CERTIFICATE_BOUND_ACCESS_TOKENS, "a client certificate"),
+        (!has_admin_in_scope(master, view), Lockout::RoleOutOfScope),
+        (master.not_before.max(client.not_before) > rules.now.plus(MIN_SESSION).secs(), Lockout::NotBefore),
+        (has_short_sessions(master, client), Lockout::ShortSessions),
     ]
     .into_iter()
-    .filter_map(|(is_fine, lockout)| (!is_fine).then_some(lockout))
+    .filter_map(|(applies, lockout)| applies.then_some(lockout))
 }
 
-/// Refuses an actor's transactions if they would add a lockout to a realm.
-pub struct LockoutGuard {
-    store: Db,
-    realm: RealmId,
-    features: Features,
-    review: FlowReview,
-    refused: OnceLock<Lockout>,
+fn has_admin_in_scope(master: &RealmView, view: &ClientView) -> bool {
+    let scopes: Vec<_> = master.scopes_of(&view.client.default_client_scopes).collect();
+    authz::roles_in_scope(master, view, &scopes).is_none_or(|roles| {
+        master.roles.find_by_name(None, ADMIN).is_some_and(|admin| roles.contains(&admin.id))
+    })
 }
 
-impl LockoutGuard {
-    /// Guards the actor's following writes.
-    pub fn attach(core: &Core, actor: &Actor, realm: &RealmView, review: FlowReview) -> Arc<Self> {
-        let guard = Arc::new(Self {
-            store: core.store.clone(),
-            realm: realm.id.clone(),
-            features: core.features(),
-            review,
-            refused: OnceLock::new(),
-        });
-        actor.stage.lock().guard = Some(guard.clone());
-        guard
-    }
-
-    /// Returns the lockout for which a transaction was refused.
-    pub fn refused(&self) -> Option<&Lockout> {
-        self.refused.get()
-    }
-
-    async fn lockouts(&self, on: &impl ReadSource) -> Result<Vec<Lockout>, StoreError> {
-        let Some(parts) = realm_parts::load(on, &self.realm).await? else { return Ok(Vec::new()) };
-        let realm = RealmView::of(parts).with_features(self.features);
-        find(on, &realm, self.review).await
-    }
+fn is_admin_role_empty(master: &RealmView) -> bool {
+    let Some(admin) = master.roles.find_by_name(None, ADMIN) else { return false };
+    let mut essential = ESSENTIAL_ROLES
+        .iter()
+        .filter_map(|name| master.roles.find_by_name(Some(&master.master_admin_client), name));
+    essential.any(|role| !master.roles.includes(&admin.id, &role.id))
 }
 
-impl ChangeGuard for LockoutGuard {
-    fn check<'a>(&'a self, tx: &'a Tx) -> BoxFuture<'a, Result<(), StoreError>> {
-        Box::pin(async move {
-            let after = self.lockouts(tx).await?;
-            // Outside the transaction, the realm is still unchanged.
-            let before = if after.is_empty() { Vec::new() } else { self.lockouts(&self.store).await? };
-            let is_new =
-                |lockout: &Lockout| before.iter().all(|old| discriminant(old) != discriminant(lockout));
-            let Some(lockout) = after.into_iter().find(is_new) else { return Ok(()) };
-            self.refused.get_or_init(|| lockout);
-            Err(StoreError::Invalid("This would lock everyone out."))
-        })
-    }
-}
-
-impl std::fmt::Debug for LockoutGuard {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("LockoutGuard").field("realm", &self.realm).finish_non_exhaustive()
-    }
+fn has_short_sessions(realm: &Realm, client: &Client) -> bool {
+    [
+        limits::of_session(realm, SessionKind::Online, false),
+        limits::of_client_session(realm, client, SessionKind::Online),
+    ]
+    .iter()
+    .flat_map(|limits| [limits.max, limits.idle])
+    .flatten()
+    .any(|limit| limit < MIN_SESSION)
 }

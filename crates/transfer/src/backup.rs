@@ -30,7 +30,9 @@ pub enum BackupError {
     #[error(transparent)]
     Store(#[from] keyraft_store::Error),
     /// The stream does not begin like a backup.
-    #[error("it was not written by `keyraft backup`; realm exports are read by `keyraft import`")]
+    #[error(
+        "it was not written by `keyraft backup`, or was decompressed since; realm exports are read by `keyraft import`"
+    )]
     NotABackup,
     /// The stream ends early, or its bytes have changed.
     #[error("it is incomplete or damaged: {0}")]

@@ -77,6 +77,10 @@ async fn last_administrator_and_the_console_client_are_kept_until_the_question_i
         &console.try_submit(&settings, &[("redirectUris", "https://app.test/back")]).await?,
         "redirect URI",
     );
+    assert_asks(&console.try_submit(&settings, &[("rootUrl", "https://other.test")]).await?, "redirect URI");
+    let password = keyraft.read(&format!("{MASTER}/{user}/credentials")).await?[0].take();
+    let delete = format!("{user}/credentials/{}/delete", id(&password)?);
+    assert_asks(&console.try_submit(&delete, &[]).await?, "has a password");
     assert_eq!(keyraft.read(&format!("{MASTER}/{user}")).await?["enabled"], true);
     console.open("home").await?;
 

@@ -32,7 +32,7 @@ async fn export_of_a_running_server_has_no_secrets_and_applies_without_changes()
 
     let (code, said) =
         run(&keyraft, &folder, &format!("export {LOGIN} --realm=shop --file=shop.json")).await?;
-    assert!(code == Some(0) && said.contains("no users, secrets or private keys"), "{said}");
+    assert!(code == Some(0) && said.contains("has no secrets"), "{said}");
     let text = std::fs::read_to_string(folder.path().join("shop.json"))?;
     let exported: Value = serde_json::from_str(&text)?;
     assert_eq!(exported["organizations"][0]["identityProviders"], json!([{ "alias": "corp" }]));

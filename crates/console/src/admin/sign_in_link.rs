@@ -35,6 +35,8 @@ pub(super) const SIGN_OUT: &str = "sign-in-link-logout";
 struct ButtonForm {
     action: String,
     label: &'static str,
+    /// The URL of the link that cancels.
+    back: Option<String>,
 }
 
 /// `GET` and `POST /admin/{realm}/console/sign-in-link`: asks for a confirmation, and then spends the link.
@@ -69,7 +71,7 @@ async fn ask(oidc: &Oidc, req: &RealmRequest, console: &ClientView, key: &str) -
         .with(Paragraph::new(
             "This link works once. It skips the sign-in flow, and its use is recorded as an admin event.",
         ))
-        .with(ButtonForm { action: url(req, &path!("{}?key={}", NAME, key)), label: "Sign in" });
+        .with(ButtonForm { action: url(req, &path!("{}?key={}", NAME, key)), label: "Sign in", back: None });
     Ok(layout::without_navigation(req, &page))
 }
 
@@ -88,7 +90,7 @@ async fn spend(
     let ticket =
         Ticket { sid: session.sid, issued, authenticated, csrf: random::base64url(32), is_of_link: true };
     Sealer::new(&oidc.core, &req.realm).set(cookies, SESSION, "", &ticket, CookieLifetime::Browser);
-    Ok(page::redirect(StatusCode::SEE_OTHER, &url(req, &path!("{}/home", req.realm.name))))
+    Ok(page::redirect(StatusCode::SEE_OTHER, &home_url(req)))
 }
 
 /// `GET` and `POST /admin/{realm}/console/sign-in-link-logout`. The logout endpoint cannot find such a session.
@@ -104,7 +106,7 @@ pub(super) async fn sign_out(State(oidc): State<Oidc>, req: RealmRequest, method
             Some(_) if method != Method::POST => {
                 let page = Page::new("Sign out", "Sign out of the admin console?")
                     .with(Paragraph::new("You signed in with a link that cannot be used again. Test the usual sign-in in a private window first."))
-                    .with(ButtonForm { action: url(&req, SIGN_OUT), label: "Sign out" });
+                    .with(ButtonForm { action: url(&req, SIGN_OUT), label: "Sign out", back: Some(home_url(&req)) });
                 Ok(layout::without_navigation(&req, &page))
             }
             found => {
@@ -137,4 +139,8 @@ fn refused(req: &RealmRequest, refusal: &LinkRefusal) -> Response {
 
 fn url(req: &RealmRequest, path: &str) -> String {
     req.origin.console_path(&req.realm.settings) + path
+}
+
+fn home_url(req: &RealmRequest) -> String {
+    url(req, &path!("{}/home", req.realm.name))
 }

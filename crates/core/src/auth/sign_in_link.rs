@@ -46,15 +46,18 @@ pub struct SignInLink {
 }
 
 impl SignInLink {
-    /// Returns the key of a new link, after storing an admin event whether or not the realm stores others.
+    /// Returns the key of a new link, after storing an admin event whether or not the realm stores others. The event
+    /// names the `repairs` that the command has made.
     pub async fn issue(
         db: &Db,
         keys: &DataKeys,
         realm: &RealmId,
         user: &UserId,
+        repairs: &str,
         now: UnixMs,
     ) -> Result<String, Error> {
         let link = Self { user: user.clone(), issued: now, id: random::uuid() };
+        let details = [("link", link.id.as_str()), ("repairs", repairs)].into_iter();
         let event = AdminEvent {
             id: random::uuid(),
             time: now,
@@ -63,7 +66,10 @@ impl SignInLink {
             operation_type: OperationType::Create.to_string(),
             resource_type: ResourceType::User.to_string(),
             resource_path: Some(link.event_path()),
-            details: [("link".to_owned(), link.id.clone())].into_iter().collect(),
+            details: details
+                .filter(|(_, value)| !value.is_empty())
+                .map(|(name, value)| (name.to_owned(), value.to_owned()))
+                .collect(),
             ..AdminEvent::default()
         };
         db.write(async |tx| admin_events::insert(&tx, &event).await).await?;

@@ -53,7 +53,7 @@ impl Risk {
         if holds(realm, &record, &self.role) {
             return Ok(());
         }
-        if able_holders(on, realm, &self.role).await?.iter().any(|other| other.id != self.user) {
+        if able_holders(on, realm, &self.role, 2).await?.iter().any(|other| other.id != self.user) {
             return Ok(());
         }
         Err(StoreError::Invalid("This would lock out the last administrator of the realm."))
@@ -71,16 +71,17 @@ pub(crate) async fn require_other_holder(
     Risk { user: user.clone(), loss: Loss::Access, role: role.clone() }.check(on, realm).await
 }
 
-/// Returns the people who have a role and can sign in. It stops reading once it has found two.
+/// Returns the people who have a role and can sign in. It stops reading once it has found `enough`.
 pub(crate) async fn able_holders(
     on: &impl ReadSource,
     realm: &RealmView,
     role: &RoleId,
+    enough: usize,
 ) -> Result<Vec<User>, StoreError> {
     let mut found = IndexMap::new();
     for stand_in in stand_ins(realm) {
         let holders = match (stand_in.roles.first(), stand_in.groups.first()) {
-            _ if found.len() > 1 => break,
+            _ if found.len() >= enough => break,
             _ if !holds(realm, &stand_in, role) => continue,
             (Some(role), _) => roles::users_with(on, &realm.id, role, 0, MAX_HOLDERS).await?,
             (None, Some(group)) => groups::members(on, &realm.id, group, 0, MAX_HOLDERS).await?,

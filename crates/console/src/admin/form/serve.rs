@@ -5,9 +5,11 @@ use std::{pin::Pin, sync::Arc};
 use http::StatusCode;
 use keyraft_core::Error;
 use keyraft_management::{
-    console_lockout::{Lockout, LockoutGuard},
+    console_lockout::{Lockout, LockoutGuard, SignInRules},
     revisions::Revision,
 };
+use keyraft_model::{Client, Realm};
+use keyraft_oidc::authorize::checks::is_redirect_uri;
 use keyraft_realm::admin_roles::MASTER;
 
 use super::{
@@ -211,8 +213,18 @@ impl Form<'_> {
 fn lockout_guard(cx: &Context) -> Option<Arc<LockoutGuard>> {
     let is_accepted = cx.posted.as_ref().is_some_and(|posted| posted.fields.has(ACCEPTS_LOCKOUT));
     let can_lock_out = cx.realm.name == MASTER || cx.route.path.starts_with("authentication/");
-    (can_lock_out && !is_accepted)
-        .then(|| LockoutGuard::attach(&cx.core, &cx.actor, &cx.realm, why_nobody_passes))
+    (can_lock_out && !is_accepted).then(|| {
+        let origin = cx.origin.clone();
+        let allows_redirect = move |realm: &Realm, client: &Client| {
+            is_redirect_uri(client, origin.client_base(realm, client), &origin.console_url(realm))
+        };
+        let rules = SignInRules {
+            review_flow: why_nobody_passes,
+            allows_redirect: Box::new(allows_redirect),
+            now: cx.now(),
+        };
+        LockoutGuard::attach(&cx.core, &cx.actor, &cx.realm, rules)
+    })
 }
 
 /// Explains a failed edit. If another revision took its number, that is the cause, whatever the operation made of it.

@@ -14,6 +14,13 @@ const MAX_NAME: usize = 120;
 
 /// Names the SCIM token or the workflow that caused an admin event, if one did.
 pub(in crate::admin) fn agent_of(event: &AdminEvent) -> Option<Text> {
+    let is_of_link = event
+        .resource_path
+        .as_ref()
+        .is_some_and(|path| path.ends_with(keyraft_core::auth::sign_in_link::NAME));
+    if is_of_link && event.auth_details.user_id.as_str().is_empty() {
+        return Some(Text::code("keyraft bootstrap-admin"));
+    }
     let agents = [
         (ScimToken::EVENT_DETAIL, "The SCIM token "),
         (keyraft_model::workflow::EVENT_DETAIL, "The workflow "),

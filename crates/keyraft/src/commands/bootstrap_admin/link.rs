@@ -1,6 +1,8 @@
 //! `keyraft bootstrap-admin link`: prints a link that signs an administrator in to the console once.
 
-use anyhow::{Context as _, bail, ensure};
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
 use keyraft_apply::admin_client::segment;
 use keyraft_core::{
     RealmView,
@@ -9,10 +11,10 @@ use keyraft_core::{
         sign_in_link::{self, SignInLink},
     },
 };
-use keyraft_management::console_lockout::{self, CONSOLE_CLIENT, Lockout};
+use keyraft_management::console_lockout::{self, CONSOLE_CLIENT, ConsoleRepair};
 use keyraft_model::User;
 use keyraft_realm::admin_roles::MASTER;
-use keyraft_store::{Db, clients, realm_parts, realms, users};
+use keyraft_store::{Db, realm_parts, users};
 use url::Url;
 
 use crate::{
@@ -21,6 +23,8 @@ use crate::{
     config::Config,
 };
 
+/// The time in which running nodes notice a change that another process has written.
+const CHANGE_DELAY: Duration = Duration::from_secs(4);
 /// The most administrators that an error names.
 const MAX_NAMES: usize = 10;
 
@@ -38,8 +42,8 @@ pub(super) fn run(options: NewLink) -> anyhow::Result<()> {
                 parts.with_context(|| format!("{} has no realm {realm}", offline::database_name(&config)))?,
             );
             let user = choose_user(&store, &view, username.as_deref()).await?;
-            clear_obstacles(&store, &view, &base, repair).await?;
-            let key = SignInLink::issue(&store, &keys, &view.id, &user.id, offline::now()).await?;
+            let changes = clear_obstacles(&store, &view, &base, repair).await?;
+            let key = SignInLink::issue(&store, &keys, &view.id, &user.id, &changes, offline::now()).await?;
             anyhow::Ok((user, key))
         };
         let issued = Box::pin(issued).await;
@@ -91,43 +95,27 @@ async fn choose_user(store: &Db, realm: &RealmView, username: Option<&str>) -> a
     Ok(user)
 }
 
-/// Fails for the settings that a link cannot pass, or with `may_repair` changes them.
-async fn clear_obstacles(store: &Db, realm: &RealmView, base: &str, may_repair: bool) -> anyhow::Result<()> {
+/// Fails for the settings that would keep the link from working, or with `may_repair` changes them. Returns the changes.
+async fn clear_obstacles(
+    store: &Db,
+    realm: &RealmView,
+    base: &str,
+    may_repair: bool,
+) -> anyhow::Result<String> {
     ensure!(realm.enabled, "the realm {} is disabled; enable it as an administrator of {MASTER}", realm.name);
-    let lockouts = console_lockout::find(store, realm, |_, _| None).await?;
-    let stored = clients::find_by_client_id(store, &realm.id, CONSOLE_CLIENT).await?;
-    let stored =
-        stored.with_context(|| format!("the realm {} has no client {CONSOLE_CLIENT}", realm.name))?;
-    let mut client = stored.value.clone();
-    let mut settings = (*realm.settings).clone();
-    let mut changes = Vec::new();
-    if !std::mem::replace(&mut client.enabled, true) {
-        changes.push(format!("enable the client {CONSOLE_CLIENT}"));
+    let repair = ConsoleRepair::plan(store, realm, base.starts_with("https:"), offline::now()).await?;
+    let repair = repair.with_context(|| {
+        format!(
+            "the realm {} has no client {CONSOLE_CLIENT}; restore it with `keyraft admin` or `keyraft apply`",
+            realm.name
+        )
+    })?;
+    let changes = repair.changes.join(", and to ");
+    if !changes.is_empty() {
+        ensure!(may_repair, "the link would not work; add --repair to {changes}");
+        repair.apply(store).await.context("failed to repair the realm")?;
+        print_error(&format!("The realm {} was changed to {changes}.", realm.name));
+        tokio::time::sleep(CHANGE_DELAY).await;
     }
-    if lockouts.contains(&Lockout::RoleOutOfScope) {
-        client.full_scope_allowed = true;
-        changes.push(format!("allow the full scope for the client {CONSOLE_CLIENT}"));
-    }
-    if base.starts_with("http://") && settings.ssl_required.eq_ignore_ascii_case("all") {
-        "external".clone_into(&mut settings.ssl_required);
-        changes.push("require HTTPS only of external addresses, because the link uses HTTP".to_owned());
-    }
-    if changes.is_empty() {
-        return Ok(());
-    }
-    if !may_repair {
-        bail!("the link would not work; add --repair to {}", changes.join(", and to "));
-    }
-    let written = store.write(async |tx| {
-        if client != stored.value {
-            clients::update(&tx, &realm.id, &client, stored.ver).await?;
-        }
-        if settings != *realm.settings {
-            realms::update(&tx, &settings, realm.ver).await?;
-        }
-        Ok::<_, keyraft_store::Error>(())
-    });
-    written.await.context("failed to repair the realm")?;
-    print_error(&format!("The realm {} was changed to {}.", realm.name, changes.join(", and to ")));
-    Ok(())
+    Ok(changes)
 }

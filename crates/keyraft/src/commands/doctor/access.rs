@@ -7,7 +7,7 @@ use keyraft_core::storage::{
 };
 use keyraft_management::{
     access_warnings::{self, AccessWarning},
-    console_lockout::{self, Lockout},
+    console_lockout::{self, Lockout, SignInRules},
     unusable_settings,
 };
 use keyraft_realm::{
@@ -18,7 +18,7 @@ use keyraft_realm::{
 use keyraft_store::{Db, realm_parts, realms};
 
 use super::Finding;
-use crate::{assemble, config::Config};
+use crate::{assemble, commands::offline, config::Config};
 
 const AREA: &str = "access";
 
@@ -100,21 +100,29 @@ async fn of_lockouts(
     let Some(parts) = realm_parts::load(db, id).await? else { return Ok(Vec::new()) };
     let realm = keyraft_core::RealmView::of(parts).with_features(features);
     let finding = |lockout: &Lockout| {
-        let message = format!("realm {}: nobody can sign in to its admin console. {lockout}", realm.name);
+        let message = format!("realm {}: {lockout}", realm.name);
+        let certain = || format!("realm {}: nobody can sign in to its admin console. {lockout}", realm.name);
         match lockout {
-            // A service account may be the only administrator on purpose.
-            Lockout::NoAdministrator => {
+            // A service account, or a user with other roles or another credential, may administer it on purpose.
+            Lockout::NoAdministrator | Lockout::NoCredential => {
                 Finding::warning(AREA, message, "`keyraft bootstrap-admin user` creates an administrator.")
             }
             _ if realm.name == MASTER => Finding::error(
                 AREA,
-                message,
+                certain(),
                 "Sign in with the link that `keyraft bootstrap-admin link` prints, and correct it.",
             ),
-            _ => Finding::warning(AREA, message, "Correct the flow as an administrator of master."),
+            _ => Finding::warning(AREA, certain(), "Correct the flow as an administrator of master."),
         }
     };
-    Ok(console_lockout::find(db, &realm, why_nobody_passes).await?.iter().map(finding).collect())
+    // The console's host may depend on the request, so any wildcard may match.
+    let may_match = |uri: &String| uri.ends_with('*') || uri.contains("/console");
+    let rules = SignInRules {
+        review_flow: why_nobody_passes,
+        allows_redirect: Box::new(move |_, client| client.redirect_uris.iter().any(may_match)),
+        now: offline::now(),
+    };
+    Ok(console_lockout::find(db, &realm, &rules).await?.iter().map(finding).collect())
 }
 
 fn of_closed_realm(migration: &RealmMigration) -> Finding {

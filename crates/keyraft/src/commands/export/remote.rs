@@ -31,7 +31,9 @@ pub(super) fn run(options: &Export, destination: &Destination) -> anyhow::Result
     for file in staged {
         print_line(&file.publish()?.display().to_string());
     }
-    print_error(&format!("warning: this export has no users, secrets or private keys: {ONLY_LOCAL}"));
+    print_error(&format!(
+        "warning: this export has no secrets, no private keys and no users but service accounts: {ONLY_LOCAL}"
+    ));
     Ok(())
 }
 
