@@ -16,6 +16,7 @@ from collections.abc import Callable
 
 from cluster import NAMESPACE, Failed, all_ready, get, helm, is_ready, kubectl, node, pods, run, soon, status
 from from_keycloak import move
+from keycloak_chart import run_replicas
 from keycloak_image import start_with_each_tool
 from people import HOST, Crowd, Refused, Service, Session, Unreachable
 from realms import by_helm, by_kubectl
@@ -283,6 +284,10 @@ class Story:
         """The image for Keycloak's users starts as their test tools and Compose files expect"""
         start_with_each_tool()
 
+    def keycloak_chart(self):
+        """Replicas under the chart keycloakx form a cluster, and survive updates and the loss of their pods"""
+        run_replicas(os.environ["KEYRAFT_TEST_KEYCLOAK_CHART"], HERE / "postgres" / "postgres.yaml", self.certify)
+
     def uninstall(self):
         """helm uninstall leaves nothing but claims"""
         helm("uninstall", "keyraft", "--wait", "--timeout=3m")
@@ -313,6 +318,10 @@ class Story:
             yield self.keycloak_image
         else:
             print("SKIPPED: the image for Keycloak's users: KEYRAFT_TEST_KEYCLOAK_IMAGE names none", file=sys.stderr)
+        if {"KEYRAFT_TEST_KEYCLOAK_IMAGE", "KEYRAFT_TEST_KEYCLOAK_CHART"} <= os.environ.keys():
+            yield self.keycloak_chart
+        else:
+            print("SKIPPED: replicas under the chart keycloakx: KEYRAFT_TEST_KEYCLOAK_CHART names none", file=sys.stderr)
         yield self.uninstall
 
 
