@@ -29,12 +29,15 @@ const ESSENTIAL_ROLES: [&str; 3] = ["manage-realm", "manage-users", "manage-clie
 /// The number of administrators after which the search for one with a credential ends.
 const MAX_ADMINISTRATORS: usize = 100;
 
+/// A check of the redirect URIs of a client.
+pub type RedirectCheck = dyn Fn(&Realm, &Client) -> bool + Send + Sync;
+
 /// The knowledge of the protocols that the search needs.
 pub struct SignInRules {
     /// Returns the sentence that says why the browser flow with an alias admits nobody, if that is so.
     pub review_flow: fn(&RealmView, &str) -> Option<String>,
     /// Whether the console's client allows the console's URL as a redirect URI.
-    pub allows_redirect: Box<dyn Fn(&Realm, &Client) -> bool + Send + Sync>,
+    pub allows_redirect: Box<RedirectCheck>,
     /// The current time.
     pub now: UnixMs,
 }

@@ -8,7 +8,12 @@ use keyraft_core::{
 };
 use keyraft_crypto::{Secret, password::Hasher};
 use keyraft_management::{clients, identity_providers};
-use keyraft_model::{JsonObject, UnixMs, User, component::KEY_PROVIDER, script::ScriptCatalog};
+use keyraft_model::{
+    JsonObject, UnixMs, User,
+    branding::{ThemeLookup, ThemeSupport},
+    component::KEY_PROVIDER,
+    script::ScriptCatalog,
+};
 use keyraft_realm::{
     policies::password::PasswordPolicy,
     representation::{
@@ -49,7 +54,10 @@ impl ImportPreview {
         now: UnixMs,
     ) -> Result<Self, Error> {
         skip_costly_parts(&mut representation);
-        let source = ImportSource { masked_secrets: MaskedSecrets::Keep, scripts, ..representation.into() };
+        // The server is another process, so a theme that is missing here may be installed there.
+        let themes: Option<ThemeLookup> = Some(|_, _| ThemeSupport::Whole);
+        let source =
+            ImportSource { masked_secrets: MaskedSecrets::Keep, scripts, themes, ..representation.into() };
         let Prepared { data, report, .. } =
             Box::pin(prepare(hasher, source, now, &TransferProgress::default())).await?;
         let called_urls = called_urls::of(&data);
