@@ -85,15 +85,17 @@ async fn branding_images_in_a_file_are_applied_once() -> Result<()> {
     let mut wanted = json!({"realm": realm.name(), "attributes": {
         "keyraft.branding.logo": id, format!("keyraft.branding.image.{id}"): "data:image/svg+xml;base64,PHN2Zy8+",
     }});
+    wanted["loginTheme"] = json!("acme");
 
     let (said, good) = apply(&keyraft, &wanted, &[]).await?;
     assert!(good && said.contains("+ branding image") && !said.contains("base64"), "{said}");
+    assert!(!said.contains("is not installed"), "only the server knows its themes: {said}");
     assert_eq!(keyraft.read(&realm.path("/branding/images")).await?[0]["id"], id);
     let (said, good) = apply(&keyraft, &wanted, &[]).await?;
     assert!(good && said.trim() == "Nothing to change.", "{said}");
-    wanted["attributes"]["keyraft.branding.accent"] = json!("#ffcc00");
+    wanted["attributes"]["keyraft.branding.accent"] = json!("yellow");
     let (said, good) = apply(&keyraft, &wanted, &[]).await?;
-    assert!(!good && said.contains("is the nearest that works"), "{said}");
+    assert!(!good && said.contains("six hexadecimal digits"), "{said}");
     Ok(())
 }
 

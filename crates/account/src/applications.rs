@@ -3,9 +3,12 @@
 use askama::Template;
 use axum::response::Response;
 use keyraft_core::{Error, auth::consent_screen};
-use keyraft_model::saml_attribute;
+use keyraft_model::{
+    branding::{Branding, ImageId},
+    client_attribute, saml_attribute,
+};
 use keyraft_saml::descriptor;
-use keyraft_web::{Fields, Frame, Html, Messages, Notice, Page, extract::segment};
+use keyraft_web::{Fields, Frame, Html, Messages, Notice, Page, extract::segment, headers::ContentPolicy};
 
 use super::{
     authenticate::CLIENT,
@@ -32,11 +35,18 @@ struct ApplicationsPage<'a> {
     token: String,
 }
 
+/// The most origins from which the page loads logos. Each makes the Content Security Policy longer.
+const MAX_LOGO_ORIGINS: usize = 10;
+
 /// A link that opens an application.
 struct Tile {
     name: String,
     href: String,
     description: Option<String>,
+    /// The logo of its branding.
+    uploaded_logo: Option<ImageId>,
+    /// Its `logoUri`, if it has no uploaded logo.
+    linked_logo: Option<String>,
 }
 
 struct Entry {
@@ -69,12 +79,31 @@ pub(crate) async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error
     let t = &signed_in.t;
     let notice = signed_in.notice();
     let token = signed_in.token();
-    Ok(signed_in.respond(|frame, bar| {
+    let policy = ContentPolicy::Launcher(logo_origins(&mut tiles));
+    let mut response = signed_in.respond(|frame, bar| {
         Page::built_in(
             &ApplicationsPage { t, frame, bar, notice, tiles: &tiles, entries: &entries, action, token },
             t,
         )
-    }))
+    });
+    response.extensions_mut().insert(policy);
+    Ok(response)
+}
+
+/// Returns the origins of the linked logos, and removes the logos that may not be loaded.
+fn logo_origins(tiles: &mut [Tile]) -> Vec<String> {
+    let mut origins = Vec::new();
+    for tile in tiles {
+        tile.linked_logo = tile.linked_logo.take().filter(|url| match ContentPolicy::for_image(url) {
+            Some(ContentPolicy::Image(origin)) if !origins.contains(&origin) => {
+                let has_room = origins.len() < MAX_LOGO_ORIGINS;
+                origins.extend(has_room.then_some(origin));
+                has_room
+            }
+            policy => policy.is_some(),
+        });
+    }
+    origins
 }
 
 /// `POST /realms/{realm}/account/revoke`: revokes a client's consent and tokens.
@@ -97,11 +126,15 @@ fn tile(signed_in: &SignedInUser<'_>, application: &Application) -> Option<Tile>
         let name = client.attribute(saml_attribute::IDP_INITIATED_URL_NAME)?;
         Some(format!("{}/clients/{}", descriptor::endpoint(&origin.issuer(realm)), segment(name)))
     })?;
+    let uploaded_logo = Branding::read(&client.attributes).logo.light;
+    let linked_logo = client.attribute(client_attribute::LOGO_URI).filter(|_| uploaded_logo.is_none());
     // Prevents XSS: a base URL such as `javascript:…` must not become a link.
     (application.admits && client.enabled && web_host(&href).is_some()).then(|| Tile {
         name: display_name(t, client),
         href,
         description: client.description.as_deref().map(|text| t.resolve(text).into_owned()),
+        uploaded_logo,
+        linked_logo: linked_logo.map(str::to_owned),
     })
 }
 

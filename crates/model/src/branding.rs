@@ -1,15 +1,17 @@
-//! The branding of a realm or client: colours, corner radius and images, stored as attributes.
+//! The branding of a realm or client: colours, layout, images and legal links, stored as attributes.
 //!
 //! Realms and clients use the same keys. An image attribute holds the id of an uploaded image, never its data. Values
 //! are parsed into types before they are used, so no stored text can reach a stylesheet.
 
 mod color;
 mod image;
+mod links;
 mod palette;
 
 pub use color::Color;
 pub use image::{ImageId, MAX_IMAGE_BYTES, image_media_type};
-pub use palette::{ColorScheme, Palette};
+pub use links::LegalLinks;
+pub use palette::{Button, ColorScheme, Palette};
 
 use crate::{Attributes, Realm};
 
@@ -36,8 +38,24 @@ pub const RADIUS: &str = "keyraft.branding.radius";
 /// The largest corner radius, in pixels.
 pub const MAX_RADIUS: u8 = 16;
 
-/// The attributes that hold a colour or a size.
-pub const STYLE_KEYS: [&str; 5] = [ACCENT.light, ACCENT.dark, PAPER.light, PAPER.dark, RADIUS];
+/// The colour scheme: `auto`, `light` or `dark`.
+pub const SCHEME: &str = "keyraft.branding.scheme";
+/// The layout of the login pages: `card` or `side`.
+pub const LAYOUT: &str = "keyraft.branding.layout";
+/// Keycloak's realm attribute that, if `false`, turns off the dark scheme.
+pub const DARK_MODE: &str = "darkMode";
+/// The URL of the realm's terms of service.
+pub const TERMS: &str = "keyraft.branding.terms";
+/// The URL of the realm's privacy policy.
+pub const PRIVACY: &str = "keyraft.branding.privacy";
+/// The URL of the realm's imprint.
+pub const IMPRINT: &str = "keyraft.branding.imprint";
+
+/// The attributes that hold a colour, a size or a choice.
+pub const STYLE_KEYS: [&str; 7] =
+    [ACCENT.light, ACCENT.dark, PAPER.light, PAPER.dark, RADIUS, SCHEME, LAYOUT];
+/// The attributes that hold a URL. Only a realm has them, because a client has `tosUri` and `policyUri`.
+pub const LINK_KEYS: [&str; 3] = [TERMS, PRIVACY, IMPRINT];
 /// The attributes that hold the id of an image.
 pub const IMAGE_KEYS: [&str; 5] = [LOGO.light, LOGO.dark, BACKGROUND.light, BACKGROUND.dark, FAVICON];
 
@@ -58,6 +76,42 @@ impl<T: Copy> Schemes<Option<T>> {
     }
 }
 
+/// The choice of a colour scheme.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum SchemeChoice {
+    /// The browser chooses.
+    Automatic,
+    /// Every user gets this scheme.
+    Fixed(ColorScheme),
+}
+
+impl SchemeChoice {
+    /// Parses the value of [`SCHEME`].
+    pub fn parse(text: &str) -> Option<Self> {
+        if text == "auto" { Some(Self::Automatic) } else { ColorScheme::parse(text).map(Self::Fixed) }
+    }
+}
+
+/// The layout of the login pages on a wide screen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Layout {
+    /// A card in front of the background.
+    Card,
+    /// The background fills one half, and the form the other.
+    Side,
+}
+
+impl Layout {
+    /// Parses the value of [`LAYOUT`].
+    pub fn parse(text: &str) -> Option<Self> {
+        match text {
+            "card" => Some(Self::Card),
+            "side" => Some(Self::Side),
+            _ => None,
+        }
+    }
+}
+
 /// The valid branding attributes of a realm or client.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Branding {
@@ -73,6 +127,10 @@ pub struct Branding {
     pub background: Schemes<Option<ImageId>>,
     /// The favicon.
     pub favicon: Option<ImageId>,
+    /// The colour scheme.
+    pub scheme: Option<SchemeChoice>,
+    /// The layout of the login pages.
+    pub layout: Option<Layout>,
 }
 
 /// A branding attribute whose value is refused.
@@ -103,6 +161,24 @@ impl Branding {
             logo: images(LOGO),
             background: images(BACKGROUND),
             favicon: ImageId::parse(text(FAVICON)),
+            scheme: SchemeChoice::parse(text(SCHEME)),
+            layout: Layout::parse(text(LAYOUT)),
+        }
+    }
+
+    /// Reads the branding of a realm. Without a scheme, Keycloak's `darkMode: false` chooses the light one.
+    pub fn of_realm(realm: &Realm) -> Self {
+        let own = Self::read(&realm.attributes);
+        let light = SchemeChoice::Fixed(ColorScheme::Light);
+        let inherited = (realm.attribute(DARK_MODE) == Some("false")).then_some(light);
+        Self { scheme: own.scheme.or(inherited), ..own }
+    }
+
+    /// Returns the scheme that every user gets, or nothing if the browser chooses.
+    pub fn fixed_scheme(&self) -> Option<ColorScheme> {
+        match self.scheme? {
+            SchemeChoice::Automatic => None,
+            SchemeChoice::Fixed(scheme) => Some(scheme),
         }
     }
 
@@ -116,6 +192,8 @@ impl Branding {
             logo: self.logo.over(realm.logo),
             background: self.background.over(realm.background),
             favicon: self.favicon.or(realm.favicon),
+            scheme: self.scheme.or(realm.scheme),
+            layout: self.layout.or(realm.layout),
         }
     }
 
@@ -131,10 +209,10 @@ pub fn parse_radius(text: &str) -> Option<u8> {
     text.parse().ok().filter(|radius| *radius <= MAX_RADIUS)
 }
 
-/// Checks the syntax of the branding attributes and the contrast of their colours. An empty value is not set.
+/// Checks the syntax of the branding attributes. An empty value is not set.
 ///
 /// # Errors
-/// The first fault. For a colour that lacks contrast, it names the nearest one that passes.
+/// The first fault.
 pub fn check(attributes: &Attributes) -> Result<(), Fault> {
     let syntax = |keys: &[&'static str], is_valid: fn(&str) -> bool, message: &str| {
         let is_malformed =
@@ -153,7 +231,9 @@ pub fn check(attributes: &Attributes) -> Result<(), Fault> {
         |text| ImageId::parse(text).is_some(),
         "Give the id of an uploaded image, which is its SHA-256 digest in hexadecimal.",
     )?;
-    palette::check(&Branding::read(attributes))
+    syntax(&[SCHEME], |text| SchemeChoice::parse(text).is_some(), "Write auto, light or dark.")?;
+    syntax(&[LAYOUT], |text| Layout::parse(text).is_some(), "Write card or side.")?;
+    syntax(&LINK_KEYS, links::is_link, links::RULE)
 }
 
 /// The pages or messages that a theme folder applies to.
@@ -255,12 +335,27 @@ mod tests {
             (RADIUS, "8px"),
             (LOGO.light, "https://example.test/logo.png"),
             (FAVICON, "00"),
+            (SCHEME, "Dark"),
+            (LAYOUT, "left"),
+            (TERMS, "javascript:alert(1)"),
         ] {
             let stored = attributes(&[(key, value)]);
             assert_eq!(check(&stored).unwrap_err().attribute, key, "{value}");
             assert_eq!(Branding::read(&stored), Branding::default(), "{value}");
         }
         assert_eq!(check(&attributes(&[(ACCENT.light, ""), (RADIUS, "0")])), Ok(()));
+    }
+
+    #[test]
+    fn keycloaks_dark_mode_applies_unless_a_scheme_is_chosen() {
+        let scheme = |realm: &[(&str, &str)], client: &[(&str, &str)]| {
+            let realm = Realm { attributes: attributes(realm), ..Realm::default() };
+            Branding::read(&attributes(client)).over(Branding::of_realm(&realm)).fixed_scheme()
+        };
+        assert_eq!(scheme(&[(DARK_MODE, "true")], &[]), None);
+        assert_eq!(scheme(&[(DARK_MODE, "false")], &[]), Some(ColorScheme::Light));
+        assert_eq!(scheme(&[(DARK_MODE, "false"), (SCHEME, "dark")], &[]), Some(ColorScheme::Dark));
+        assert_eq!(scheme(&[(SCHEME, "dark")], &[(SCHEME, "auto")]), None);
     }
 
     #[test]

@@ -113,7 +113,9 @@ impl SettingHolder {
             Self::Role | Self::Group | Self::Organization => &[],
         };
         let others: &[&[&str]] = match self {
-            Self::Realm => &[&REQUIREMENT, &branding::STYLE_KEYS, &branding::IMAGE_KEYS],
+            Self::Realm => {
+                &[&REQUIREMENT, &branding::STYLE_KEYS, &branding::IMAGE_KEYS, &branding::LINK_KEYS]
+            }
             Self::Client => {
                 &[client_attribute::KEYS, saml_attribute::KEYS, &branding::STYLE_KEYS, &branding::IMAGE_KEYS]
             }

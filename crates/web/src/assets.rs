@@ -17,12 +17,13 @@ use axum::response::Response;
 use axum::routing::get;
 use bytes::Bytes;
 use http::{Extensions, HeaderMap, HeaderValue, StatusCode, Version, header};
+use keyraft_model::branding::ColorScheme;
 use sha2::{Digest as _, Sha256};
 use tower::ServiceBuilder;
 use tower_http::CompressionLevel;
 use tower_http::compression::{CompressionBody, CompressionLayer};
 
-use crate::accept;
+use crate::{accept, theme::scheme::fix_built_in};
 
 /// A file that pages refer to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,6 +52,14 @@ pub enum Asset {
     WebAuthnScript,
     /// The styles of the manual.
     ManualStyle,
+    /// [`Self::SignInStyle`] in the light scheme.
+    SignInLightStyle,
+    /// [`Self::SignInStyle`] in the dark scheme.
+    SignInDarkStyle,
+    /// [`Self::ConsoleStyle`] in the light scheme.
+    ConsoleLightStyle,
+    /// [`Self::ConsoleStyle`] in the dark scheme.
+    ConsoleDarkStyle,
 }
 
 struct File {
@@ -71,7 +80,7 @@ pub(crate) use style;
 
 const TOKENS: &str = style!("tokens.css");
 const CONTROLS: &str = style!("controls.css");
-const ADMIN_SCRIPTS: [&str; 8] = [
+const ADMIN_SCRIPTS: [&str; 9] = [
     include_str!("../../../web/scripts/admin/copy.js"),
     include_str!("../../../web/scripts/admin/dialog.js"),
     include_str!("../../../web/scripts/admin/fields.js"),
@@ -80,6 +89,7 @@ const ADMIN_SCRIPTS: [&str; 8] = [
     include_str!("../../../web/scripts/admin/palette.js"),
     include_str!("../../../web/scripts/admin/picker.js"),
     include_str!("../../../web/scripts/admin/shortcuts.js"),
+    include_str!("../../../web/scripts/admin/times.js"),
 ];
 
 // In the order of `Asset`.
@@ -90,10 +100,11 @@ static FILES: LazyLock<Vec<File>> = LazyLock::new(|| {
     let console = [TOKENS, CONTROLS, style!("console.css")].concat();
     let admin = [&console, style!("admin.css")].concat();
     let manual = [&console, style!("manual.css")].concat();
+    let account = console + style!("account.css");
     let sign_in_script = include_str!("../../../web/scripts/signin.js");
     vec![
-        file("sign-in.css", css, sign_in),
-        file("console.css", css, console + style!("account.css")),
+        file("sign-in.css", css, sign_in.clone()),
+        file("console.css", css, account.clone()),
         file("sign-in.js", js, sign_in_script.into()),
         file("submit.js", js, include_str!("../../../web/scripts/submit.js").into()),
         file("sign-out.js", js, include_str!("../../../web/scripts/signout.js").into()),
@@ -104,6 +115,10 @@ static FILES: LazyLock<Vec<File>> = LazyLock::new(|| {
         file("htmx.js", js, include_str!("../../../web/scripts/vendor/htmx.min.js").into()),
         file("webauthn.js", js, [sign_in_script, include_str!("../../../web/scripts/webauthn.js")].concat()),
         file("manual.css", css, manual),
+        file("sign-in-light.css", css, fix_built_in(&sign_in, ColorScheme::Light)),
+        file("sign-in-dark.css", css, fix_built_in(&sign_in, ColorScheme::Dark)),
+        file("console-light.css", css, fix_built_in(&account, ColorScheme::Light)),
+        file("console-dark.css", css, fix_built_in(&account, ColorScheme::Dark)),
     ]
 });
 
@@ -215,6 +230,10 @@ mod tests {
             (Asset::Htmx, "htmx.js", 18_432),
             (Asset::WebAuthnScript, "webauthn.js", 5_120),
             (Asset::ManualStyle, "manual.css", 6_144),
+            (Asset::SignInLightStyle, "sign-in-light.css", 3_072),
+            (Asset::SignInDarkStyle, "sign-in-dark.css", 3_072),
+            (Asset::ConsoleLightStyle, "console-light.css", 6_144),
+            (Asset::ConsoleDarkStyle, "console-dark.css", 6_144),
         ];
         assert_eq!(budgets.len(), FILES.len());
         for (asset, name, budget) in budgets {

@@ -19,6 +19,8 @@ pub enum ContentPolicy {
     Page,
     /// A page whose forms stay on this server: the account pages.
     SameOriginForms,
+    /// Like [`Self::SameOriginForms`], with images from these origins: the applications with their logos.
+    Launcher(Vec<String>),
     /// A page of the admin console, whose forms and script requests stay on this server.
     Console,
     /// A page that loads frames of these origins, such as front-channel logout.
@@ -182,6 +184,10 @@ impl BrowserHeaders {
             ContentPolicy::Image(origin) => {
                 images = format!(" {origin}");
                 String::new()
+            }
+            ContentPolicy::Launcher(origins) => {
+                images.extend(origins.iter().flat_map(|origin| [" ", origin]));
+                " form-action 'self';".to_owned()
             }
             ContentPolicy::SameOriginForms => " form-action 'self';".to_owned(),
             ContentPolicy::Console => " connect-src 'self'; form-action 'self';".to_owned(),
@@ -388,6 +394,17 @@ mod tests {
 
             assert_eq!(ours.to_str().unwrap().to_lowercase().contains("frame-ancestors"), kept, "{policy}");
         }
+    }
+
+    #[test]
+    fn the_launcher_loads_logos_and_keeps_its_forms_here() {
+        let origins = vec!["https://a.example".to_owned(), "https://b.example".to_owned()];
+        let headers = answer("text/html", "", Some(ContentPolicy::Launcher(origins)));
+        let policy = headers["content-security-policy"].to_str().unwrap();
+        assert!(
+            policy.contains(" https://a.example https://b.example;") && policy.contains("form-action 'self'"),
+            "{policy}"
+        );
     }
 
     #[test]

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::fmt;
 
 use askama::filters::HtmlSafe;
-use keyraft_model::Realm;
+use keyraft_model::{Realm, branding::ColorScheme};
 
 use crate::assets::{self, Asset};
 use crate::context::ContextSource;
@@ -259,12 +259,20 @@ impl<'a> Frame<'a> {
 
     /// Returns the URL of the login pages' styles.
     pub fn sign_in_style(&self) -> String {
-        self.asset(Asset::SignInStyle)
+        self.asset(match self.t.appearance().fixed_scheme() {
+            None => Asset::SignInStyle,
+            Some(ColorScheme::Light) => Asset::SignInLightStyle,
+            Some(ColorScheme::Dark) => Asset::SignInDarkStyle,
+        })
     }
 
-    /// Returns the URL of the account pages' and the console's styles.
+    /// Returns the URL of the account pages' styles.
     pub fn console_style(&self) -> String {
-        self.asset(Asset::ConsoleStyle)
+        self.asset(match self.t.appearance().fixed_scheme() {
+            None => Asset::ConsoleStyle,
+            Some(ColorScheme::Light) => Asset::ConsoleLightStyle,
+            Some(ColorScheme::Dark) => Asset::ConsoleDarkStyle,
+        })
     }
 
     /// Returns the URL of the login form's script.

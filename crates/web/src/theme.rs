@@ -18,6 +18,7 @@ mod keycloakify;
 mod parents;
 mod renderer;
 mod resources;
+pub(crate) mod scheme;
 mod stylesheet;
 mod templates;
 pub(crate) mod texts;
@@ -31,7 +32,7 @@ use std::{
 
 use axum::{
     Router,
-    extract::Path,
+    extract::{Path, RawQuery},
     response::{IntoResponse as _, Response},
     routing::get,
 };
@@ -39,7 +40,7 @@ use bytes::Bytes;
 use http::{HeaderMap, StatusCode, header};
 use keyraft_model::{
     Client, Realm,
-    branding::{Branding, ColorScheme, Palette, ThemeKind, is_built_in_theme},
+    branding::{Branding, ColorScheme, Layout, LegalLinks, Palette, ThemeKind, is_built_in_theme},
     client_attribute,
 };
 use sha2::{Digest as _, Sha256};
@@ -55,6 +56,9 @@ use crate::messages::RealmLocales;
 
 /// The number of unknown theme names and unusable texts that are logged.
 const MAX_WARNINGS: usize = 1_000;
+
+/// The start of the query that asks for a theme's stylesheet in one colour scheme.
+const SCHEME_QUERY: &str = "scheme=";
 
 /// The policy of a theme's file. An SVG that is opened as a document runs no script and has no origin.
 const SANDBOX: &str = "sandbox; default-src 'none'; style-src 'unsafe-inline'; img-src data:";
@@ -133,6 +137,7 @@ fn is_first_warning(subject: &str) -> bool {
 pub struct Appearance {
     pub(crate) theme: Option<Arc<Theme>>,
     branding: Branding,
+    links: LegalLinks,
     realm_id: String,
     realm_name: String,
     pub(crate) realm_title: String,
@@ -144,7 +149,8 @@ impl Appearance {
     pub(crate) fn of(realm: &Realm, kind: ThemeKind) -> Self {
         Self {
             theme: choose(kind, realm.theme(kind)),
-            branding: Branding::read(&realm.attributes),
+            branding: Branding::of_realm(realm),
+            links: LegalLinks::read(&realm.attributes),
             realm_id: realm.id.to_string(),
             realm_name: realm.name.clone(),
             realm_title: realm.title().to_owned(),
@@ -182,9 +188,24 @@ impl Appearance {
 
     /// Returns the inline style that brands the button of an email.
     pub fn button_style(&self) -> String {
-        let fill = Palette::of(&self.branding, ColorScheme::Light).fill;
-        let fill = fill.map_or_else(|| "#0a5a6e".to_owned(), |fill| fill.to_string());
-        format!("border-radius:{}px;background:{fill}", self.branding.radius.unwrap_or(8))
+        let colors = match Palette::of(&self.branding, ColorScheme::Light).button {
+            Some(button) => {
+                let outline = button.outline.map(|color| format!(";border:1px solid {color}"));
+                format!("background:{};color:{}{}", button.fill, button.label, outline.unwrap_or_default())
+            }
+            None => "background:#0a5a6e;color:#fff".to_owned(),
+        };
+        format!("border-radius:{}px;{colors}", self.branding.radius.unwrap_or(8))
+    }
+
+    /// Whether the login pages have the side layout.
+    pub fn has_side_picture(&self) -> bool {
+        self.branding.layout == Some(Layout::Side)
+    }
+
+    /// Returns the colour scheme that every user gets, or nothing if the browser chooses.
+    pub fn fixed_scheme(&self) -> Option<ColorScheme> {
+        self.branding.fixed_scheme()
     }
 }
 
@@ -197,14 +218,20 @@ pub fn router<S: Clone + Send + Sync + 'static>() -> Router<S> {
 
 async fn serve(
     Path((hash, kind, name, path)): Path<(String, String, String, String)>,
+    RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
     let Some(resources) = catalog().and_then(|catalog| catalog.resources(&kind, &name)) else {
         return refusal(StatusCode::NOT_FOUND);
     };
-    match resources.find(&path).await {
-        Some(file) => file.response(&headers, resources.hash == hash).await,
-        None => refusal(StatusCode::NOT_FOUND),
+    let Some(file) = resources.find(&path).await else { return refusal(StatusCode::NOT_FOUND) };
+    let scheme = query.and_then(|query| ColorScheme::parse(query.strip_prefix(SCHEME_QUERY)?));
+    match scheme.filter(|_| path == folder::STYLESHEET) {
+        Some(scheme) => {
+            let css = scheme::fix(&String::from_utf8_lossy(&file.bytes), scheme);
+            file_response(file.media_type, css.into(), resources.hash == hash)
+        }
+        None => file.response(&headers, resources.hash == hash).await,
     }
 }
 

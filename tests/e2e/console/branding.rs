@@ -28,18 +28,18 @@ async fn branding_is_previewed_checked_and_saved() -> Result<()> {
         assert!(refused.status() == 400 && refused.text().contains("not a PNG"), "{}", refused.text());
         assert_eq!(upload(&keyraft, &console, &form, &[("name", MARKUP)], "<svg/>").await?.status(), 303);
 
-        let refused = console.try_submit(&path, &[(ACCENT, "#ffcc00")]).await?;
+        let refused = console.try_submit(&path, &[(ACCENT, "yellow")]).await?;
         let at_field = refused.texts(".wrong").concat();
-        assert!(at_field.contains("#886d0a is the nearest that works."), "{}", refused.text());
+        assert!(at_field.contains("six hexadecimal digits"), "{}", refused.text());
 
         let form = console.open(&path).await?;
         let logo = form.attributes(&format!("[name={LOGO:?}] option"), "value").pop().context("no image")?;
-        let review = console.post(&form, &[(ACCENT, "#886d0a"), (LOGO, &logo)]).await?;
+        let review = console.post(&form, &[(ACCENT, "#ffcc00"), (LOGO, &logo)]).await?;
         let samples = review.attributes("#samples iframe", "srcdoc");
         assert_eq!(samples.len(), frames);
         for sample in samples {
             assert!(
-                sample.contains("/886d0a-") && sample.contains(&logo) && !sample.contains("<x-markup"),
+                sample.contains("/ffcc00-") && sample.contains(&logo) && !sample.contains("<x-markup"),
                 "{sample}"
             );
         }
@@ -48,7 +48,7 @@ async fn branding_is_previewed_checked_and_saved() -> Result<()> {
 
         console.post(&review, &[]).await?.ok()?;
         let saved = stored().await?;
-        assert_eq!([&saved["keyraft.branding.accent"], &saved["keyraft.branding.logo"]], ["#886d0a", &logo]);
+        assert_eq!([&saved["keyraft.branding.accent"], &saved["keyraft.branding.logo"]], ["#ffcc00", &logo]);
     }
     Ok(())
 }

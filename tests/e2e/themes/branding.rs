@@ -86,12 +86,94 @@ async fn client_branding_lies_over_the_realms_on_every_kind_of_page() -> Result<
 }
 
 #[tokio::test]
+async fn any_colour_is_accepted_and_the_scheme_can_be_fixed() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("orange", json!({"attributes": {"darkMode": "false"}})).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let light = upload(&realm, LOGO).await?;
+    let dark = upload(&realm, PNG).await?;
+    brand(&realm, "", &[("accent", "#ff9900"), ("paper", "#232f3e"), ("logo", &light), ("logo.dark", &dark)])
+        .await?;
+
+    for (scheme, own, logo) in [("", "sign-in-light.css", &light), ("dark", "sign-in-dark.css", &dark)] {
+        brand(&realm, "", &[("scheme", scheme)]).await?;
+        let page = login_page(&shop, &[]).await?;
+        let built_in = attributes(&page, "link", "href").swap_remove(0);
+        let css =
+            [get(&keyraft, &built_in).await?.text().await?, stylesheet(&keyraft, &page).await?].concat();
+        assert!(built_in.ends_with(own) && !format!("{css}{page}").contains("prefers-color-scheme"), "{css}");
+        assert!(css.contains("--accent: #a36000; --fill: #ff9900; --on-fill: #000000;"), "{css}");
+        assert!(css.contains("background-color: #232f3e;"), "{css}");
+        assert!(linked(&page, "img.logo", "src")?.ends_with(logo), "{page}");
+    }
+    brand(&realm, "", &[("scheme", "auto"), ("logo.dark", "")]).await?;
+    let page = login_page(&shop, &[]).await?;
+    assert!(
+        attributes(&page, "link", "href").swap_remove(0).ends_with("sign-in.css")
+            && page.contains("logo plated"),
+        "{page}"
+    );
+    Ok(())
+}
+
+#[tokio::test]
+async fn legal_links_stand_below_login_and_account_pages_and_a_clients_own_replace_them() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("legal", json!({})).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let links = ["https://a.test/privacy", "https://a.test/terms?a=1&b=\"", "https://a.test/imprint"];
+    brand(&realm, "", &[("privacy", links[0]), ("terms", links[1]), ("imprint", links[2])]).await?;
+
+    let mut agent = Agent::new(&keyraft);
+    shop.code(&mut agent, &realm.person("alice").await?).await?;
+    let account = agent.open(&format!("{}/account", realm.issuer())).await?.body;
+    for page in [login_page(&shop, &[]).await?, account] {
+        assert_eq!(attributes(&page, "footer a", "href"), links);
+    }
+    let own = json!({"attributes": {"tosUri": "https://shop.test/terms"}});
+    keyraft.admin(Method::PATCH, &realm.path(&format!("/clients/{}", shop.uuid)), Some(own)).await?;
+    let page = login_page(&shop, &[]).await?;
+    assert_eq!(attributes(&page, "footer a", "href"), [links[0], "https://shop.test/terms", links[2]]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn launcher_shows_uploaded_and_linked_logos() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("launcher", json!({})).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let uploaded = upload(&realm, LOGO).await?;
+    for (name, attributes) in [
+        ("a", json!({"keyraft.branding.logo": uploaded, "logoUri": "https://unused.test/a.png"})),
+        ("b", json!({"logoUri": "https://cdn.test/b.png"})),
+        ("c", json!({"logoUri": "http://plain.test/c.png"})),
+    ] {
+        realm.client(name, json!({"baseUrl": "https://a.test", "alwaysDisplayInConsole": true, "attributes": attributes})).await?;
+    }
+    let html =
+        http::HeaderMap::from_iter([(http::header::ACCEPT, http::HeaderValue::from_static("text/html"))]);
+    let mut agent = Agent::new(&keyraft).with_headers(html);
+    shop.code(&mut agent, &realm.person("alice").await?).await?;
+
+    let page = agent.open(&format!("{}/account/applications", realm.issuer())).await?;
+    let logos = attributes(&page.body, ".tiles img", "src");
+    assert!(
+        logos.len() == 2 && logos[0].ends_with(&uploaded) && logos[1] == "https://cdn.test/b.png",
+        "{logos:?}"
+    );
+    Ok(())
+}
+
+#[tokio::test]
 async fn invalid_branding_and_images_are_refused_wherever_they_are_written() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("unbranded", json!({})).await?;
     let client = format!("/clients/{}", realm.client("shop", json!({})).await?);
     for (name, value, expected) in [
-        ("accent", "#ffcc00", "#886d0a is the nearest that works"),
+        ("accent", "orange", "six hexadecimal digits"),
+        ("scheme", "night", "auto, light or dark"),
+        ("layout", "left", "card or side"),
+        ("imprint", "javascript:alert(1)", "starts with https://"),
         ("paper.dark", "#fff;}body{display:none", "six hexadecimal digits"),
         ("radius", "17", "from 0 to 16"),
         ("logo", "https://example.test/logo.png", "the id of an uploaded image"),

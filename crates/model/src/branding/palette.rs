@@ -1,6 +1,6 @@
-//! Checks the contrast of branding colours, and derives the colours that go with them.
+//! Derives readable colours from any branding colours.
 
-use super::{ACCENT, Branding, Color, Fault, PAPER};
+use super::{Branding, Color};
 
 /// The contrast of normal text (WCAG 2, 1.4.3).
 const TEXT: f64 = 4.5;
@@ -10,16 +10,37 @@ const MAIN_TEXT: f64 = 7.0;
 const SHAPE: f64 = 3.0;
 /// The contrast to which a light accent is raised for the dark scheme.
 const DERIVED_TEXT: f64 = 6.0;
+/// The contrast with the card below which a button gets an outline.
+const FAINT: f64 = 1.5;
 
 const WHITE: Color = Color::rgb(0x00ff_ffff);
+const BLACK: Color = Color::rgb(0);
 
 /// A colour scheme.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum ColorScheme {
     /// Dark text on a light ground.
     Light,
     /// Light text on a dark ground.
     Dark,
+}
+
+impl ColorScheme {
+    /// Both schemes.
+    pub const ALL: [Self; 2] = [Self::Light, Self::Dark];
+
+    /// Returns its name in CSS.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Light => "light",
+            Self::Dark => "dark",
+        }
+    }
+
+    /// Parses its name in CSS.
+    pub fn parse(text: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|scheme| scheme.name() == text)
+    }
 }
 
 /// The colours of `tokens.css` that branding colours are seen beside.
@@ -52,13 +73,10 @@ const DARK: Tokens = Tokens {
 };
 
 impl Tokens {
-    /// The colours that lie on the paper, each with the contrast that it needs and its name in a message.
-    fn on_paper(&self) -> [(Color, f64, &'static str); 3] {
-        [(self.ink, MAIN_TEXT, "Text"), (self.ink_2, TEXT, "A hint"), (self.edge, SHAPE, "A field's outline")]
-    }
-
+    /// Whether text, hints and the outline of a field can be read on a colour.
     fn is_paper(&self, paper: Color) -> bool {
-        self.on_paper().iter().all(|(color, needed, _)| color.contrast(paper) >= *needed)
+        let on_paper = [(self.ink, MAIN_TEXT), (self.ink_2, TEXT), (self.edge, SHAPE)];
+        on_paper.iter().all(|(color, needed)| color.contrast(paper) >= *needed)
     }
 
     /// Returns the accent nearest to a colour that has this contrast on the surface and on a paper.
@@ -67,78 +85,69 @@ impl Tokens {
     }
 }
 
-/// The colours of one scheme that differ from the built-in ones. Every pair of them has enough contrast.
+/// The colours of the primary button.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Button {
+    /// Its ground.
+    pub fill: Color,
+    /// Its label: white where that can be read, and black otherwise.
+    pub label: Color,
+    /// Its outline, if the ground hardly differs from the card.
+    pub outline: Option<Color>,
+}
+
+impl Button {
+    /// Keeps the colour, unless it is too dark to be seen on the dark card.
+    fn of(color: Color, scheme: ColorScheme) -> Self {
+        let (tokens, fill) = match scheme {
+            ColorScheme::Light => (&LIGHT, color),
+            ColorScheme::Dark => (&DARK, color.nearest(|fill| fill.contrast(DARK.surface) >= SHAPE)),
+        };
+        let label = if fill.contrast(WHITE) >= TEXT { WHITE } else { BLACK };
+        Self { fill, label, outline: (fill.contrast(tokens.surface) < FAINT).then_some(tokens.edge) }
+    }
+}
+
+/// The colours of one scheme that differ from the built-in ones. All text on them has enough contrast.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Palette {
-    /// The page behind the card.
+    /// The page behind the card, if text can be read on it.
     pub paper: Option<Color>,
-    /// Links and the current place.
+    /// The page behind the card otherwise. No text may lie on it.
+    pub backdrop: Option<Color>,
+    /// Links and the current place: the nearest colour to the chosen one that can be read.
     pub accent: Option<Color>,
-    /// The primary button, whose label is white.
-    pub fill: Option<Color>,
+    /// The primary button.
+    pub button: Option<Button>,
     /// The ground of a selected item.
     pub soft: Option<Color>,
 }
 
 impl Palette {
     /// Derives the colours of a scheme.
-    ///
-    /// A paper that lacks contrast is ignored. An accent is moved to the nearest colour that passes, because a client's
-    /// accent can meet a paper that its realm chose later.
     pub fn of(branding: &Branding, scheme: ColorScheme) -> Self {
         let light = branding.accent.light;
         let dark = branding.accent.dark;
-        let (tokens, paper, accent, needed) = match scheme {
+        let (tokens, page, chosen, needed) = match scheme {
             ColorScheme::Light => (&LIGHT, branding.paper.light, light, TEXT),
             ColorScheme::Dark if dark.is_some() => (&DARK, branding.paper.dark, dark, TEXT),
             ColorScheme::Dark => (&DARK, branding.paper.dark, light, DERIVED_TEXT),
         };
-        let paper = paper.filter(|paper| tokens.is_paper(*paper));
-        let accent = accent.map(|color| tokens.accent(color, paper.unwrap_or(tokens.paper), needed));
-        let is_fill = |fill: Color| fill.contrast(tokens.surface) >= SHAPE && fill.contrast(WHITE) >= TEXT;
-        let fill = if scheme == ColorScheme::Light { accent } else { light.or(dark) };
+        let paper = page.filter(|page| tokens.is_paper(*page));
+        let accent = chosen.map(|color| tokens.accent(color, paper.unwrap_or(tokens.paper), needed));
         let soft = |accent: Color| {
             let (lightness, chroma) = tokens.soft;
             let is_soft = |soft| accent.contrast(soft) >= TEXT && tokens.is_paper(soft);
             accent.tint(lightness, chroma).nearest(is_soft)
         };
-        Self { paper, accent, fill: fill.map(|color| color.nearest(is_fill)), soft: accent.map(soft) }
-    }
-}
-
-/// Refuses a colour that lacks contrast, with the measured ratio and the nearest colour that passes.
-pub(super) fn check(branding: &Branding) -> Result<(), Fault> {
-    let Branding { accent, paper, .. } = branding;
-    for (tokens, (paper_key, paper), (accent_key, accent)) in [
-        (&LIGHT, (PAPER.light, paper.light), (ACCENT.light, accent.light)),
-        (&DARK, (PAPER.dark, paper.dark), (ACCENT.dark, accent.dark)),
-    ] {
-        let paper = paper.unwrap_or(tokens.paper);
-        let unreadable =
-            tokens.on_paper().into_iter().find(|(color, needed, _)| color.contrast(paper) < *needed);
-        if let Some((color, needed, name)) = unreadable {
-            let problem = format!("{name} on {paper} is {}; it needs {needed}:1.", ratio(color, paper));
-            return Err(fault(paper_key, &problem, paper.nearest(|paper| tokens.is_paper(paper))));
-        }
-        let Some(accent) = accent else { continue };
-        if let Some(ground) =
-            [tokens.surface, paper].into_iter().find(|ground| accent.contrast(*ground) < TEXT)
-        {
-            let name = if ground == WHITE { "white".to_owned() } else { ground.to_string() };
-            let problem = format!("{accent} on {name} is {}; links need {TEXT}:1.", ratio(accent, ground));
-            return Err(fault(accent_key, &problem, tokens.accent(accent, paper, TEXT)));
+        Self {
+            paper,
+            backdrop: page.filter(|_| paper.is_none()),
+            accent,
+            button: chosen.map(|color| Button::of(color, scheme)),
+            soft: accent.map(soft),
         }
     }
-    Ok(())
-}
-
-fn fault(attribute: &'static str, problem: &str, nearest: Color) -> Fault {
-    Fault { attribute, message: format!("{problem} {nearest} is the nearest that works.") }
-}
-
-/// Formats a contrast. It is rounded down, so that one which fails never reads as the limit.
-fn ratio(one: Color, other: Color) -> String {
-    format!("{:.1}:1", (one.contrast(other) * 10.0).floor() / 10.0)
 }
 
 #[cfg(test)]
@@ -151,38 +160,41 @@ mod tests {
         Branding { accent: pair(accent), paper: pair(paper), ..Branding::default() }
     }
 
-    fn refusal(accent: [&str; 2], paper: [&str; 2]) -> Fault {
-        check(&branding(accent, paper)).unwrap_err()
-    }
-
     #[test]
-    fn accent_without_contrast_is_refused_with_the_nearest_that_passes() {
-        assert_eq!(
-            refusal(["#ffcc00", ""], ["", ""]).message,
-            "#ffcc00 on white is 1.5:1; links need 4.5:1. #886d0a is the nearest that works."
-        );
-        assert!(refusal(["#e4572e", ""], ["", ""]).message.ends_with("#ca3f0f is the nearest that works."));
-        assert_eq!(refusal(["", "#0a5a6e"], ["", ""]).attribute, ACCENT.dark);
-        assert_eq!(refusal(["#ca3f0f", ""], ["#e8e8e8", ""]).attribute, ACCENT.light);
-        for accent in [["#886d0a", ""], ["#ca3f0f", ""], ["#0a5a6e", "#74cbdd"]] {
-            assert_eq!(check(&branding(accent, ["", ""])), Ok(()));
-        }
-    }
-
-    #[test]
-    fn paper_without_contrast_is_refused_and_ignored() {
-        for (paper, key, scheme) in [
-            (["#336699", ""], PAPER.light, ColorScheme::Light),
-            (["", "#666666"], PAPER.dark, ColorScheme::Dark),
+    fn brand_colour_stays_on_the_button_with_a_readable_label() {
+        for (color, label) in [
+            ("#0d6efd", WHITE),
+            ("#1a73e8", WHITE),
+            ("#0078d4", WHITE),
+            ("#635bff", WHITE),
+            ("#e50914", WHITE),
+            ("#1db954", BLACK),
+            ("#ff9900", BLACK),
         ] {
-            let Fault { attribute, message } = refusal(["", ""], paper);
-            let nearest = &message[message.rfind('#').unwrap()..][..7];
-            let corrected = paper.map(|color| if color.is_empty() { "" } else { nearest });
-
-            assert_eq!(attribute, key);
-            assert_eq!(check(&branding(["", ""], corrected)), Ok(()), "{message}");
-            assert_eq!(Palette::of(&branding(["", ""], paper), scheme).paper, None);
+            for scheme in ColorScheme::ALL {
+                let button = Palette::of(&branding([color, ""], ["", ""]), scheme).button;
+                assert_eq!(button, Some(Button { fill: Color::parse(color).unwrap(), label, outline: None }));
+            }
         }
+    }
+
+    #[test]
+    fn button_is_visible_on_the_card() {
+        let button = |accent, scheme| Palette::of(&branding(accent, ["", ""]), scheme).button.unwrap();
+        assert_eq!(button(["#ffffff", ""], ColorScheme::Light).outline, Some(LIGHT.edge));
+        assert!(button(["#000000", ""], ColorScheme::Dark).fill.contrast(DARK.surface) >= SHAPE);
+        assert_eq!(button(["#000000", "#ffffff"], ColorScheme::Dark).fill, WHITE);
+    }
+
+    #[test]
+    fn page_colour_without_contrast_becomes_a_backdrop() {
+        let palette = |paper, scheme| Palette::of(&branding(["", ""], paper), scheme);
+        for (paper, scheme) in [(["#336699", ""], ColorScheme::Light), (["", "#336699"], ColorScheme::Dark)] {
+            let Palette { paper, backdrop, .. } = palette(paper, scheme);
+            assert_eq!([paper, backdrop], [None, Color::parse("#336699")]);
+        }
+        let Palette { paper, backdrop, .. } = palette(["#faf5ff", ""], ColorScheme::Light);
+        assert_eq!([paper, backdrop], [Color::parse("#faf5ff"), None]);
     }
 
     #[test]
@@ -190,17 +202,20 @@ mod tests {
         let levels = ["00", "66", "bb", "ff"];
         for index in 0..64 {
             let color = format!("#{}{}{}", levels[index / 16], levels[index / 4 % 4], levels[index % 4]);
-            for (scheme, tokens, needed) in
-                [(ColorScheme::Light, &LIGHT, TEXT), (ColorScheme::Dark, &DARK, DERIVED_TEXT)]
-            {
-                let palette = Palette::of(&branding([&color, ""], ["", ""]), scheme);
-                let [accent, fill, soft] = [palette.accent, palette.fill, palette.soft].map(Option::unwrap);
+            for (accent, scheme, tokens, needed) in [
+                ([color.as_str(), ""], ColorScheme::Light, &LIGHT, TEXT),
+                ([color.as_str(), ""], ColorScheme::Dark, &DARK, DERIVED_TEXT),
+                (["", color.as_str()], ColorScheme::Dark, &DARK, TEXT),
+            ] {
+                let palette = Palette::of(&branding(accent, ["", ""]), scheme);
+                let [accent, soft] = [palette.accent, palette.soft].map(Option::unwrap);
+                let button = palette.button.unwrap();
                 for (one, other, needed) in [
                     (accent, tokens.surface, needed),
                     (accent, tokens.paper, needed),
                     (accent, soft, TEXT),
-                    (fill, tokens.surface, SHAPE),
-                    (fill, WHITE, TEXT),
+                    (button.outline.unwrap_or(button.fill), tokens.surface, FAINT),
+                    (button.label, button.fill, TEXT),
                     (tokens.ink, soft, MAIN_TEXT),
                 ] {
                     assert!(one.contrast(other) >= needed, "{color}: {one} on {other}");

@@ -72,11 +72,6 @@ pub const ATTRIBUTES: &[UnsupportedSettings] = &[
         Never,
         "as in Keycloak, these links last for actionTokenGeneratedByAdminLifespan or as long as the request says",
     ),
-    UnsupportedSettings::harmless(
-        &["darkMode"],
-        Unless(&["true"]),
-        "built-in pages follow the browser's colour scheme; it applies to FreeMarker themes",
-    ),
     UnsupportedSettings::harmless(&["displayNameHtml"], Unless(&[MASTER_HTML]), DISPLAY_NAME_HTML),
     UnsupportedSettings::harmless(&["verifiableCredentialsEnabled"], IfTrue, NO_ENDPOINTS),
     UnsupportedSettings::harmless(

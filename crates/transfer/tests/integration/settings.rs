@@ -311,7 +311,6 @@ async fn settings_that_do_not_run_are_reported_with_their_effect() {
         "\"acme-on\" is not supported; it is never triggered",
         "(acme-mapper) is not supported; tokens lack its claims",
         "setting loginTheme: the theme \"acme\" is not installed here",
-        "attribute darkMode: built-in pages follow",
         "failureFactor: it contradicts",
     ];
     for (lines, parts) in [(&report.unbuilt, &refused[..]), (&report.ignored, &ignored[..])] {

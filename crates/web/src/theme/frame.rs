@@ -1,19 +1,22 @@
 //! The parts that a theme and a branding add to the layout of a page or email.
 
-use keyraft_model::branding::{Branding, ImageId};
+use keyraft_model::branding::{Branding, ColorScheme, ImageId, LegalLinks};
 
-use super::{Appearance, folder::STYLESHEET, stylesheet};
+use super::{Appearance, SCHEME_QUERY, folder::STYLESHEET, stylesheet};
 use crate::{Frame, Html, Messages, extract::segment};
 
 impl Frame<'_> {
     /// Returns the URLs of the stylesheets that follow ours: the theme's, then the branding's.
     pub fn theme_styles(&self) -> Vec<String> {
-        let Appearance { theme, branding, .. } = self.t.appearance();
+        let Appearance { theme, branding, links, .. } = self.t.appearance();
         let theme = theme.as_deref();
         let own = theme.filter(|theme| theme.resources.files.contains_key(STYLESHEET));
-        let own = own.map(|theme| format!("{}{}/{STYLESHEET}", self.root, theme.resources.url));
+        let query = branding.fixed_scheme().map(|scheme| format!("?{SCHEME_QUERY}{}", scheme.name()));
+        let query = query.unwrap_or_default();
+        let own = own.map(|theme| format!("{}{}/{STYLESHEET}{query}", self.root, theme.resources.url));
         let has_parts = theme.is_some_and(|theme| theme.header.is_some() || theme.footer.is_some());
-        let is_branded = Branding { favicon: None, ..*branding } != Branding::default()
+        let is_branded = Branding { favicon: None, scheme: None, ..*branding } != Branding::default()
+            || *links != LegalLinks::default()
             || has_parts
             || self.t.appearance().logos(self.root).is_some();
         own.into_iter()
@@ -25,13 +28,40 @@ impl Frame<'_> {
 
     /// Returns the logo, or nothing. It is decorative, because every page names the realm or client in text.
     pub fn logo(&self) -> Html {
-        let Some((light, dark)) = self.t.appearance().logos(self.root) else { return Html::escaped("") };
+        let appearance = self.t.appearance();
+        let Some((light, dark)) = appearance.logos(self.root) else { return Html::escaped("") };
+        let scheme = appearance.fixed_scheme();
+        let is_plated = scheme.is_none() && dark.is_none() && appearance.branding.logo.light.is_some();
+        let class = if is_plated { "logo plated" } else { "logo" };
+        let (usual, dark) = match scheme {
+            None => (light, dark),
+            Some(ColorScheme::Light) => (light, None),
+            Some(ColorScheme::Dark) => (dark.unwrap_or(light), None),
+        };
         let source = |url: String| {
             format!(r#"<source media="(prefers-color-scheme: dark)" srcset="{}">"#, Html::escaped(&url))
         };
         let dark = dark.map(source).unwrap_or_default();
-        let light = Html::escaped(&light);
-        Html::trusted(format!(r#"<picture>{dark}<img class="logo" src="{light}" alt=""></picture>"#))
+        let usual = Html::escaped(&usual);
+        Html::trusted(format!(r#"<picture>{dark}<img class="{class}" src="{usual}" alt=""></picture>"#))
+    }
+
+    /// Returns the URL and text of each legal link of the footer. A client's link replaces the realm's.
+    pub fn legal_links(&self) -> Vec<(&str, Html)> {
+        let LegalLinks { terms, privacy, imprint } = &self.t.appearance().links;
+        let text = |key| Html::escaped(&self.t.get(key));
+        let of_client = self.policy.map(|href| (href, self.t.html("consentPolicy", &[self.goal()])));
+        let links = [
+            of_client.or_else(|| privacy.as_deref().map(|href| (href, text("footerPrivacy")))),
+            self.terms.or(terms.as_deref()).map(|href| (href, text("consentTerms"))),
+            imprint.as_deref().map(|href| (href, text("footerImprint"))),
+        ];
+        links.into_iter().flatten().collect()
+    }
+
+    /// Returns the URL of an uploaded image.
+    pub fn image_url(&self, id: &ImageId) -> String {
+        self.t.appearance().image_url(self.root, *id)
     }
 
     /// Returns the theme's `header.html`.

@@ -1,18 +1,24 @@
 //! Generates the stylesheet of a branding.
 //!
-//! Its URL spells out the colours, radius and background. Any node therefore serves it without reading the realm, and a
-//! preview needs nothing to be stored. The values are parsed into types, so no text of a URL reaches the stylesheet.
+//! Its URL spells out the colours, radius, background, scheme and layout. Any node therefore serves it without reading
+//! the realm, and a preview needs nothing to be stored. The values are parsed into types, so no text of a URL reaches the
+//! stylesheet.
 
 use std::{fmt::Write as _, sync::LazyLock};
 
 use axum::{extract::Path, response::Response};
 use bytes::Bytes;
 use http::StatusCode;
-use keyraft_model::branding::{self, Branding, Color, ColorScheme, ImageId, Palette, Schemes};
+use keyraft_model::branding::{
+    self, Branding, Color, ColorScheme, ImageId, Layout, Palette, SchemeChoice, Schemes,
+};
 use quick_cache::sync::Cache;
 
 /// The rules for the parts that only themed pages have.
 const PARTS: &str = crate::assets::style!("branding.css");
+
+/// The rules of [`Layout::Side`].
+const SIDE: &str = crate::assets::style!("side.css");
 
 /// Stylesheets and their hashes. Deriving a palette searches through hundreds of colours.
 static SHEETS: LazyLock<Cache<Branding, (Bytes, String)>> = LazyLock::new(|| Cache::new(1_000));
@@ -45,18 +51,26 @@ fn name(branding: &Branding) -> String {
     }
     let Branding { accent, paper, radius, background, .. } = *branding;
     let colors = [accent.light, accent.dark, paper.light, paper.dark].map(part).join("-");
-    [colors, part(radius), part(background.light), part(background.dark)].join("-")
+    let mut parts = vec![colors, part(radius), part(background.light), part(background.dark)];
+    // Without these, the name is one that the previous release serves too.
+    parts.extend(branding.fixed_scheme().map(|scheme| scheme.name().to_owned()));
+    parts.extend((branding.layout == Some(Layout::Side)).then(|| "side".to_owned()));
+    parts.join("-")
 }
 
 fn parse(text: &str) -> Option<Branding> {
-    let parts: Vec<_> = text.splitn(8, '-').collect();
-    let [accent, accent_dark, paper, paper_dark, radius, image, image_dark] = parts[..] else { return None };
+    let parts: Vec<_> = text.splitn(10, '-').collect();
+    let [accent, accent_dark, paper, paper_dark, radius, image, image_dark, choices @ ..] = &parts[..] else {
+        return None;
+    };
     let color = |digits: &str| Color::parse(&format!("#{digits}"));
     let branding = Branding {
         accent: Schemes { light: color(accent), dark: color(accent_dark) },
         paper: Schemes { light: color(paper), dark: color(paper_dark) },
         radius: branding::parse_radius(radius),
         background: Schemes { light: ImageId::parse(image), dark: ImageId::parse(image_dark) },
+        scheme: choices.first().and_then(|choice| SchemeChoice::parse(choice)),
+        layout: choices.last().and_then(|choice| Layout::parse(choice)),
         ..Branding::default()
     };
     (name(&branding) == text).then_some(branding)
@@ -68,27 +82,54 @@ fn css(branding: &Branding) -> String {
     if let Some(radius) = branding.radius {
         let _ = writeln!(css, ":root {{ --radius: {radius}px }}");
     }
+    for scheme in ColorScheme::ALL {
+        let _ = writeln!(
+            css,
+            "@media (prefers-color-scheme: {}) {{\n{}}}",
+            scheme.name(),
+            rules(branding, scheme)
+        );
+    }
+    if branding.layout == Some(Layout::Side) {
+        css.push_str(SIDE);
+    }
+    match branding.fixed_scheme() {
+        Some(scheme) => super::scheme::fix(&css, scheme),
+        None => css,
+    }
+}
+
+/// Returns the rules of one colour scheme.
+fn rules(branding: &Branding, scheme: ColorScheme) -> String {
+    let Palette { paper, backdrop, accent, button, soft } = Palette::of(branding, scheme);
+    let colors = [
+        ("paper", paper),
+        ("accent", accent),
+        ("fill", button.map(|button| button.fill)),
+        ("on-fill", button.map(|button| button.label)),
+        ("fill-edge", button.and_then(|button| button.outline)),
+        ("soft", soft),
+        ("side", paper.or(backdrop)),
+    ];
+    let mut css = "  :root {".to_owned();
+    for (token, color) in colors {
+        if let Some(color) = color {
+            let _ = write!(css, " --{token}: {color};");
+        }
+    }
+    css.push_str(" }\n");
     let Schemes { light, dark } = branding.background;
-    for (scheme, name, image) in
-        [(ColorScheme::Light, "light", light), (ColorScheme::Dark, "dark", dark.or(light))]
-    {
-        let Palette { paper, accent, fill, soft } = Palette::of(branding, scheme);
-        let _ = write!(css, "@media (prefers-color-scheme: {name}) {{\n  :root {{");
-        for (token, color) in [("paper", paper), ("accent", accent), ("fill", fill), ("soft", soft)] {
-            if let Some(color) = color {
-                let _ = write!(css, " --{token}: {color};");
-            }
-        }
-        css.push_str(if fill.is_some() { " --on-fill: #fff }\n" } else { " }\n" });
-        if let Some(image) = image {
-            // On a phone the card is the page. Elsewhere, text outside the card gets a ground of its own.
-            let _ = writeln!(
-                css,
-                "  @media (min-width: 30.01rem) {{ body:not(.account) {{ background-image: url(../../images/{image}) }} \
-                 body:not(.account) > :is(header, footer) {{ background: var(--surface); border-radius: var(--radius) }} }}"
-            );
-        }
-        css.push_str("}\n");
+    let image = if scheme == ColorScheme::Light { light } else { dark.or(light) };
+    let image = image.map(|image| format!("background-image: url(../../images/{image});"));
+    let background: String =
+        backdrop.map(|color| format!("background-color: {color};")).into_iter().chain(image).collect();
+    if !background.is_empty() {
+        // On a phone the card is the page. Elsewhere, text outside the card gets a ground of its own.
+        let _ = writeln!(
+            css,
+            "  @media (min-width: 30.01rem) {{ body:not(.account) {{ {background} }} \
+             body:not(.account) > :is(header, footer) {{ background: var(--surface); border-radius: var(--radius) }} }}"
+        );
     }
     css
 }
@@ -107,8 +148,26 @@ mod tests {
         assert!(css.contains("--radius: 12px"), "{css}");
         assert_eq!(css.matches(&format!("url(../../images/{image})")).count(), 2, "both schemes: {css}");
         assert_eq!(parse("------"), Some(Branding::default()));
-        for text in ["", "red------", "-------", "----17--", "-----a)}b{-", "5B21B6------"] {
+        for text in [
+            "",
+            "red------",
+            "-------",
+            "----17--",
+            "-----a)}b{-",
+            "5B21B6------",
+            "-------auto",
+            "-------side-dark",
+        ] {
             assert_eq!(parse(text), None, "{text}");
         }
+    }
+
+    #[test]
+    fn scheme_and_layout_end_the_name() {
+        let sheet = |name| css(&parse(name).unwrap());
+        assert!(sheet("------").contains("prefers-color-scheme") && !sheet("------").contains(SIDE));
+        assert!(!sheet("-------dark").contains("prefers-color-scheme"));
+        assert!(sheet("-------side").contains(SIDE) && sheet("-------light-side").contains(SIDE));
+        assert!(sheet("--336699----").contains("background-color: #336699;"));
     }
 }

@@ -5,7 +5,9 @@ pub(super) mod preview;
 use keyraft_management::{AdministrationExt as _, branding_images::ImageInfo};
 use keyraft_model::{
     Attributes,
-    branding::{self, ACCENT, BACKGROUND, FAVICON, LOGO, MAX_IMAGE_BYTES, PAPER, RADIUS, ThemeKind},
+    branding::{
+        self, ACCENT, BACKGROUND, FAVICON, LAYOUT, LOGO, MAX_IMAGE_BYTES, PAPER, RADIUS, SCHEME, ThemeKind,
+    },
 };
 use keyraft_web::theme;
 
@@ -25,7 +27,7 @@ pub(super) fn theme_field(key: &str, label: &str, kind: ThemeKind, unset: &str) 
     Field::select(key, label, built_in.into_iter().chain(theme::names(kind).map(Choice::from)))
 }
 
-/// The fields of the branding attributes, under their headings. `unset` describes the lack of an image.
+/// The fields of the branding attributes, under their headings. `unset` describes the lack of a choice.
 pub(super) fn fields(images: &[ImageInfo], unset: &str) -> Vec<(&'static str, Vec<Field>)> {
     let key = |name: &str| Field::key_in("attributes", name);
     let image = |name: &str, label: &str| {
@@ -38,19 +40,35 @@ pub(super) fn fields(images: &[ImageInfo], unset: &str) -> Vec<(&'static str, Ve
             std::iter::once(Choice::new("", unset)).chain(images.iter().map(choice)),
         )
     };
+    let choices = |named: &[(&str, &str)]| -> Vec<Choice> {
+        std::iter::once(Choice::new("", unset))
+            .chain(named.iter().map(|named| Choice::new(named.0, named.1)))
+            .collect()
+    };
     let colors = vec![
         Field::text(key(ACCENT.light), "Accent colour")
-            .hint("Links and the main button, such as #0a5a6e. It needs a contrast of 4.5:1."),
+            .hint("The main button, such as #0a5a6e. Links get the nearest colour that can be read."),
         Field::text(key(ACCENT.dark), "Accent colour, dark scheme")
             .hint("If it is empty, it is derived from the accent colour."),
         Field::text(key(PAPER.light), "Page colour").hint("The page behind the card, such as #f3f5f6."),
         Field::text(key(PAPER.dark), "Page colour, dark scheme").hint("A dark colour, such as #0c1215."),
         Field::integer(key(RADIUS), "Corner radius").hint("From 0 to 16 pixels. The built-in radius is 8."),
+        Field::select(
+            key(SCHEME),
+            "Colour scheme",
+            choices(&[("auto", "Automatic"), ("light", "Light"), ("dark", "Dark")]),
+        )
+        .hint(
+            "Automatic follows the user's browser. It is the default, unless Keycloak's darkMode is false.",
+        ),
+        Field::select(key(LAYOUT), "Layout", choices(&[("card", "Card"), ("side", "Side picture")]))
+            .hint("With a side picture, the background image fills half of a wide screen."),
     ];
     let images = vec![
         image(LOGO.light, "Logo").hint("It is shown 40 pixels high. Upload an image to choose it here."),
-        image(LOGO.dark, "Logo, dark scheme"),
-        image(BACKGROUND.light, "Background image").hint("It fills the page behind the sign-in card."),
+        image(LOGO.dark, "Logo, dark scheme").hint("Without one, the logo stands on a white plate there."),
+        image(BACKGROUND.light, "Background image")
+            .hint("It fills the page behind the sign-in card, or is the side picture."),
         image(BACKGROUND.dark, "Background image, dark scheme"),
         image(FAVICON, "Favicon"),
     ];

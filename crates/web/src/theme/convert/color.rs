@@ -11,7 +11,6 @@ pub(super) struct Rgba([f32; 3], f32);
 
 impl Rgba {
     pub(super) const WHITE: Self = Self([1.0; 3], 1.0);
-    pub(super) const BLACK: Self = Self([0.0; 3], 1.0);
 
     pub(super) fn parse(value: &Value) -> Option<Self> {
         let of_bytes = |bytes: [u8; 3], alpha| Self(bytes.map(|byte| f32::from(byte) / 255.0), alpha);

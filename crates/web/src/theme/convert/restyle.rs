@@ -222,17 +222,19 @@ impl Restyle<'_> {
         }
         let palette = |color, scheme| {
             let accent = Schemes { light: Some(color), dark: None };
-            let paper = Schemes::default();
-            Palette::of(&Branding { accent, paper, ..Branding::default() }, scheme)
+            Palette::of(&Branding { accent, ..Branding::default() }, scheme)
         };
-        for (scheme, name) in [(ColorScheme::Light, "light"), (ColorScheme::Dark, "dark")] {
+        for scheme in ColorScheme::ALL {
+            let name = scheme.name();
             let Palette { accent, soft, .. } = palette(wanted, scheme);
-            // A light colour stays as it is and gets a black label. A dark one is lightened for the dark card.
-            let is_light = |color: &Color| contrast_with_white(*color) < TEXT_CONTRAST;
-            let unchanged = button.filter(|color| scheme == ColorScheme::Light || is_light(color));
-            let fill = unchanged.or(palette(button.unwrap_or(wanted), scheme).fill);
-            let label = fill.map(|fill| if is_light(&fill) { Rgba::BLACK } else { Rgba::WHITE }.opaque());
-            let tokens = [("accent", accent), ("soft", soft), ("fill", fill), ("on-fill", label)];
+            let button = palette(button.unwrap_or(wanted), scheme).button;
+            let tokens = [
+                ("accent", accent),
+                ("soft", soft),
+                ("fill", button.map(|button| button.fill)),
+                ("on-fill", button.map(|button| button.label)),
+                ("fill-edge", button.and_then(|button| button.outline)),
+            ];
             let tokens: Vec<_> = tokens
                 .into_iter()
                 .filter_map(|(token, color)| Some(format!("--{token}: {}", color?)))

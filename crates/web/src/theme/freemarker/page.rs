@@ -3,7 +3,11 @@
 use std::sync::Arc;
 
 use keyraft_freemarker::{ErrorKind, Object, Text, Value};
-use keyraft_model::{HasSettings as _, branding::ThemeKind, realm_attribute};
+use keyraft_model::{
+    HasSettings as _,
+    branding::{ColorScheme, ThemeKind},
+    realm_attribute,
+};
 use serde_json::{Value as Json, json};
 
 use super::{
@@ -194,7 +198,7 @@ impl PageModel<'_> {
             "logout-confirm.ftl" => "logoutConfirmTitle",
             _ => "loginTitle",
         };
-        let allows_dark = frame.settings.and_then(|realm| realm.attribute("darkMode")) != Some("false");
+        let allows_dark = frame.t.appearance().fixed_scheme() != Some(ColorScheme::Light);
         let messages = FieldMessages {
             messages: self.bean(&context["messagesPerField"], &mut vec!["messagesPerField"]),
             is_global_error: context["message"]["type"] == "error",

@@ -1,10 +1,13 @@
-//! Shows sample pages with the values that a branding form holds, in both colour schemes.
+//! Shows sample pages with the values that a branding form holds, in the colour schemes that users get.
 //!
 //! Each sample is a document of its own in a frame, with the real stylesheets. The frame's `color-scheme` decides the
 //! scheme inside it. The frames share the console's origin, so they run no script and no template of a theme.
 
 use askama::Template;
-use keyraft_model::{Client, Realm, branding};
+use keyraft_model::{
+    Client, Realm,
+    branding::{self, ColorScheme},
+};
 use keyraft_web::{Frame, Locales, Messages, theme::Appearance};
 
 use crate::admin::prelude::*;
@@ -34,6 +37,10 @@ pub(in crate::admin::pages) struct Preview {
     omission: Option<&'static str>,
     /// The name and markup of each sample.
     samples: Vec<(&'static str, String)>,
+    /// Whether the layout shows only on a wide screen, so that the samples must be scaled down further.
+    is_wide: bool,
+    /// The names of the schemes that users get.
+    schemes: Vec<&'static str>,
 }
 
 /// The sign-in page, small enough to stay in view beside the fields.
@@ -43,6 +50,8 @@ pub(in crate::admin::pages) struct Thumbnails {
     problem: Option<String>,
     omission: Option<&'static str>,
     html: String,
+    is_wide: bool,
+    schemes: Vec<&'static str>,
 }
 
 impl Preview {
@@ -65,12 +74,27 @@ impl Preview {
         }
         let attributes = client.map_or(&realm.attributes, |client| &client.attributes);
         let problem = branding::check(attributes).err().map(|fault| fault.message);
-        Self { problem, omission: omission(login.appearance()), samples }
+        let fixed = login.appearance().fixed_scheme();
+        let schemes =
+            ColorScheme::ALL.into_iter().filter(|scheme| fixed.is_none_or(|fixed| fixed == *scheme));
+        Self {
+            problem,
+            omission: omission(login.appearance()),
+            samples,
+            is_wide: login.appearance().has_side_picture(),
+            schemes: schemes.map(ColorScheme::name).collect(),
+        }
     }
 
     pub(in crate::admin::pages) fn thumbnails(&self) -> Thumbnails {
         let html = self.samples.first().map(|(_, html)| html.clone()).unwrap_or_default();
-        Thumbnails { problem: self.problem.clone(), omission: self.omission, html }
+        Thumbnails {
+            problem: self.problem.clone(),
+            omission: self.omission,
+            html,
+            is_wide: self.is_wide,
+            schemes: self.schemes.clone(),
+        }
     }
 
     /// Appends the samples to a form's page.

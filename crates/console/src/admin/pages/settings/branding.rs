@@ -1,7 +1,10 @@
 //! The themes and branding of the realm's pages and emails.
 
 use keyraft_management::{AdministrationExt as _, branding_images::ImageInfo};
-use keyraft_model::{Realm, branding::ThemeKind};
+use keyraft_model::{
+    Realm,
+    branding::{IMPRINT, PRIVACY, TERMS, ThemeKind},
+};
 
 use super::{Groups, form, frame, serve, stored};
 use crate::admin::{
@@ -29,7 +32,15 @@ pub(super) fn fields(images: &[ImageInfo]) -> Groups {
         theme(ThemeKind::Account, "Account theme"),
         theme(ThemeKind::Email, "Email theme"),
     ];
-    let mut groups = branding::fields(images, "None");
+    let link = |name: &str, label: &str| Field::text(Field::key_in("attributes", name), label);
+    let links = vec![
+        link(TERMS, "Terms of service URL")
+            .hint("These links stand below the sign-in and account pages. A client's own take precedence."),
+        link(PRIVACY, "Privacy policy URL"),
+        link(IMPRINT, "Imprint URL"),
+    ];
+    let mut groups = branding::fields(images, "Default");
+    groups.push(("Links", links));
     groups.push(("Themes", themes));
     groups
 }
