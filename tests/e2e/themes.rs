@@ -16,7 +16,7 @@ use scraper::{Html, Selector};
 use crate::shop::Shop;
 
 /// Returns an attribute of every element that a selector finds.
-fn attributes(page: &str, css: &str, name: &str) -> Vec<String> {
+pub(crate) fn attributes(page: &str, css: &str, name: &str) -> Vec<String> {
     let page = Html::parse_document(page);
     let selector = Selector::parse(css).expect("is a selector");
     page.select(&selector).filter_map(|element| element.attr(name)).map(str::to_owned).collect()

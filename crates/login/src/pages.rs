@@ -24,6 +24,7 @@ mod recovery_codes;
 mod registration;
 mod reset_password;
 mod samples;
+mod select_account;
 mod select_authenticator;
 mod select_organization;
 mod sign_in;
@@ -57,6 +58,7 @@ pub use recovery_codes::{ConfigureRecoveryCodesPage, RecoveryCodePage};
 pub use registration::{NewPassword, RecaptchaWidget, RegistrationPage};
 pub use reset_password::ResetPasswordPage;
 pub use samples::render_samples;
+pub use select_account::SelectAccountPage;
 pub use select_authenticator::{Alternative, SelectAuthenticatorPage};
 pub use select_organization::SelectOrganizationPage;
 pub use sign_in::{

@@ -71,6 +71,9 @@ pub struct LoginRequest {
     /// same way.
     #[serde(skip)]
     pub forwarded: Vec<(String, String)>,
+    /// `prompt=select_account`. It is not sealed, because only the first page of a login depends on it.
+    #[serde(skip)]
+    pub selects_account: bool,
 }
 
 impl LoginRequest {

@@ -1,4 +1,4 @@
-//! The page for a user whom the client does not admit, and `/login-actions/switch-user`, to which its form is posted.
+//! The pages that offer to sign in as another user, and `/login-actions/switch-user`, to which their forms are posted.
 
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
@@ -7,9 +7,37 @@ use keyraft_core::Error;
 use keyraft_model::{EventType, PageError};
 use keyraft_web::Page;
 
-use crate::{auth_context::AuthContext, extractors::FormSubmission, identity, pages::NotAdmittedPage, view};
+use crate::{
+    auth_context::AuthContext,
+    extractors::FormSubmission,
+    identity,
+    pages::{NotAdmittedPage, SelectAccountPage},
+    view,
+};
 
-/// Renders the page. It names neither the roles nor the groups that the client admits.
+/// Renders the page of `prompt=select_account`, if the browser has a session that single sign-on would use.
+pub(crate) async fn choice(cx: &AuthContext) -> Option<Response> {
+    let request = &cx.request;
+    let is_asked = request.selects_account && !request.silent && !request.force_login;
+    let session = &cx.identity.as_ref().filter(|_| is_asked)?.session;
+    let user = match Box::pin(cx.core().user(&cx.browser.realm, &session.user)).await {
+        Ok(user) => user?,
+        Err(error) => return Some(view::unavailable(&cx.browser, &error)),
+    };
+    let t = view::texts(cx);
+    let client = view::client_name(&cx.browser, &t);
+    let page = SelectAccountPage {
+        t: &t,
+        frame: &view::frame(cx, &t, &client),
+        username: &user.user.username,
+        next: &cx.url("authenticate", None, false),
+        action: &cx.url("switch-user", None, false),
+        code: &cx.tab_code(),
+    };
+    Some(cx.with_cookies(Page::new(&page, &t).into_response()))
+}
+
+/// Renders the page for a user whom the client does not admit. It names neither the roles nor the groups that it admits.
 pub(crate) fn page(cx: &AuthContext) -> Response {
     let t = view::texts(cx);
     let browser = &cx.browser;

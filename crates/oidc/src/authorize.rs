@@ -243,6 +243,7 @@ async fn prepare(
         client_id: client_id.to_owned(),
         silent: request.prompt.none,
         force_login: request.prompt.login,
+        selects_account: request.prompt.select_account,
         force_consent: request.prompt.consent || scopes.always_asks(),
         max_age_secs: max_age(&request, &client.client),
         login_hint: request.login_hint,

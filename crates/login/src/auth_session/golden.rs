@@ -80,6 +80,7 @@ fn client_data_keeps_its_released_encoding() {
         invitation: Some("invitation".into()),
         idp_hint: Some("corp".into()),
         forwarded: vec![("prompt".into(), "login".into())],
+        selects_account: false,
     };
 
     assert!(extends(&request_aad(client), &sealing().seal_request(client, &request).unwrap(), CLIENT_DATA));

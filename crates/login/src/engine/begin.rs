@@ -11,7 +11,7 @@ use crate::{
     auth_session::{self, FlowBinding},
     login::{BROWSER, Login},
     protocol::{BrowserContext, LoginRequest},
-    view,
+    switch_user, view,
 };
 
 impl Login {
@@ -53,6 +53,8 @@ impl AuthContext {
             Ok(mut cx) => {
                 if binding != FlowBinding::SignIn {
                     cx.enter(binding);
+                } else if let Some(page) = switch_user::choice(&cx).await {
+                    return page;
                 }
                 cx.advance().await
             }
@@ -64,6 +66,9 @@ impl AuthContext {
     pub(crate) async fn restart(login: Login, browser: BrowserContext, request: LoginRequest) -> Response {
         match Self::in_new_tab(login, browser, request).await {
             Ok(cx) => {
+                if let Some(page) = switch_user::choice(&cx).await {
+                    return page;
+                }
                 let url = cx.url("authenticate", None, false);
                 cx.with_cookies(redirect(StatusCode::FOUND, &url))
             }

@@ -19,8 +19,8 @@ use super::{
     AlreadySignedInPage, ClientFrame, ConfirmDeletionPage, ConfirmLinkPage, ConsentPage, ConsentScope,
     DevicePage, ExpiredPage, IdpConfirmPage, IdpLinkEmailPage, LinkProviderPage, NegotiatePage,
     NotAdmittedPage, OutOfBandPage, PasswordPage, ProviderButton, Remember, ResetPasswordPage,
-    SelectOrganizationPage, SignOutPage, SigningOutPage, TermsPage, UsernamePage, UsernamePasswordPage,
-    signed_out, wrong_credentials,
+    SelectAccountPage, SelectOrganizationPage, SignOutPage, SigningOutPage, TermsPage, UsernamePage,
+    UsernamePasswordPage, signed_out, wrong_credentials,
 };
 
 /// The URL of every form and link.
@@ -229,6 +229,7 @@ impl<'a> Sampler<'a> {
             is_signed_in: is_full,
             back: self.optional(URL),
         });
+        self.show(&SelectAccountPage { t, frame, username: USERNAME, next: URL, action, code: "sample" });
         self.show(&OutOfBandPage { t, frame, code: "sample" });
         self.show(&ExpiredPage { t, frame, next: URL, restart: URL });
     }

@@ -174,6 +174,8 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         signed_out(t, &frame, &heading, Some(Link { text: &again, href: "https://shop.example/" }));
     let expired = ExpiredPage { t, frame: &frame, next: &action, restart: &reset };
     let already = AlreadySignedInPage { t, frame: &frame, next: Some("/on"), sign_out: Some("/out") };
+    let select_account =
+        SelectAccountPage { t, frame: &frame, username: "alice", next: "/on", action: &action, code: "1" };
     let not_admitted = NotAdmittedPage {
         t,
         frame: &frame,
@@ -313,6 +315,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         ("signed-out", render(signed_out.render())),
         ("expired", render(expired.render())),
         ("not-admitted", render(not_admitted.render())),
+        ("select-account", render(select_account.render())),
         ("already-signed-in", render(already.render())),
         ("error", render(error.render())),
         ("device", render(device.render())),

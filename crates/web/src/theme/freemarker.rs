@@ -43,6 +43,7 @@ const OWN_TEMPLATES: &[(&str, &str)] = own_templates![
     "keyraft-email-link.ftl",
     "keyraft-not-admitted.ftl",
     "keyraft-passkey-offer.ftl",
+    "keyraft-select-account.ftl",
     "keyraft-sms-code.ftl",
     "keyraft-trust-device.ftl",
 ];

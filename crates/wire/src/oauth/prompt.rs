@@ -12,6 +12,8 @@ pub struct Prompt {
     pub consent: bool,
     /// The user wants to register.
     pub create: bool,
+    /// The user wants to choose the account.
+    pub select_account: bool,
 }
 
 impl Prompt {
@@ -24,6 +26,7 @@ impl Prompt {
                 "login" => prompt.login = true,
                 "consent" => prompt.consent = true,
                 "create" => prompt.create = true,
+                "select_account" => prompt.select_account = true,
                 _ => {}
             }
         }

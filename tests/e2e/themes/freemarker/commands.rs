@@ -58,7 +58,7 @@ fn commands_lead_from_a_keycloak_folder_to_a_checked_theme() -> Result<()> {
 
     let said = run("import --file realm.json --override true", 0, &[missing])?;
     assert!(!said.contains("loginTheme"), "{said}");
-    run("theme check plain", 0, &["plain/login: 43 pages checked, no faults"])?;
+    run("theme check plain", 0, &["plain/login: 44 pages checked, no faults"])?;
     run("theme check absent", 1, &["\"absent\" is not installed"])?;
     run(
         "theme check themes/acme mail",

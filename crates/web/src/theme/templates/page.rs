@@ -15,8 +15,8 @@ const LAYOUT: &str = "layout.html";
 pub(in crate::theme) const PAGES: &str = "\
     code delete-account-confirm delete-credential error frontchannel-logout idp-review-user-profile info \
     keyraft-configure-sms keyraft-email-code keyraft-email-link keyraft-negotiate keyraft-not-admitted \
-    keyraft-passkey-offer keyraft-sms-code keyraft-trust-device link-idp-action login login-config-totp \
-    login-idp-link-confirm login-idp-link-confirm-override login-idp-link-email login-oauth-grant \
+    keyraft-passkey-offer keyraft-select-account keyraft-sms-code keyraft-trust-device link-idp-action login \
+    login-config-totp login-idp-link-confirm login-idp-link-confirm-override login-idp-link-email login-oauth-grant \
     login-oauth2-device-verify-user-code login-otp login-page-expired login-password \
     login-recovery-authn-code-config login-recovery-authn-code-input login-reset-password \
     login-update-password login-update-profile login-username login-verify-email login-x509-info \
