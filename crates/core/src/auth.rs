@@ -37,5 +37,6 @@ pub mod sign_in_link;
 pub(crate) mod timing_equalization;
 pub mod trusted_devices;
 mod users;
+mod weak_passwords;
 pub mod webauthn_keys;
 pub mod x509;

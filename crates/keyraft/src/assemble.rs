@@ -344,7 +344,8 @@ pub(crate) fn build_core(
     let outbound =
         Outbound::with(config.outbound.guard(config.mode), config.outbound.recaptcha(), config.egress()?)
             .context("failed to create the client for outbound requests")?
-            .with_ciba_channel(config.outbound.ciba_channel_uri.clone());
+            .with_ciba_channel(config.outbound.ciba_channel_uri.clone())
+            .with_pwned_passwords(config.outbound.pwned_passwords());
     let copies = DiskCache::open(&config.general.data_dir.join("copies"), &keys);
     let core = Core::with_disk_cache(store, cluster, hasher, keys, outbound, copies);
     config.vault.open(&core.vault)?;

@@ -19,7 +19,7 @@ use keyraft_core::{
     Error, Field, RealmView, UserRecord,
     auth::{
         attempts, eligibility,
-        passwords::{self, NewPassword, check_new},
+        passwords::{self, NewPassword},
     },
     identity::{
         actor::{Actor, AdminResource},
@@ -224,7 +224,6 @@ impl Administration<'_> {
         now: UnixMs,
         ip: &str,
     ) -> Result<Vec<NewCredential>, Error> {
-        let policy = PasswordPolicy::of(realm.password_policy.as_deref());
         let mut new = Vec::new();
         for representation in representation.credentials() {
             let representation = representation.in_current_format()?;
@@ -237,7 +236,7 @@ impl Administration<'_> {
             ) {
                 (Some(password), _) => {
                     let password = Secret::new(password);
-                    check_new(&policy, user, &password).await.map_err(Error::Password)?;
+                    self.check_new_password(realm, user, &password).await.map_err(Error::Password)?;
                     self.new_password(realm, password, now, ip).await?
                 }
                 (None, (Some(secret_data), Some(credential_data))) => Credential {

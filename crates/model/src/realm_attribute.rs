@@ -37,6 +37,10 @@ pub const SCIM_API_ENABLED: &str = "scimApiEnabled";
 pub const ABUSE_LIMITS_PREFIX: &str = "keyraft.abuseLimits.";
 /// The aliases of the identity providers whose logins count as having a second factor, separated by `##`.
 pub const SECOND_FACTOR_PROVIDERS: &str = "keyraft.second-factor.providers";
+/// The value of [`PWNED_PASSWORDS`] with which a password is accepted while the service gives no answer.
+pub const PWNED_IF_AVAILABLE: &str = "if-available";
+/// The value of [`PWNED_PASSWORDS`] with which no password is accepted then.
+pub const PWNED_REQUIRED: &str = "required";
 /// The value of [`KEYCLOAK_RELEASE`] in a realm that comes from that release or a newer one.
 pub const KEYCLOAK_26_8: &str = "26.8";
 
@@ -115,6 +119,14 @@ declare!(
             .within(1, 3_650);
     pub const SAML_DESCRIPTOR_CACHE_SECONDS: Number =
         Setting::seconds("saml.descriptor.cache.seconds", "Cache duration of the SAML metadata").at_least(0);
+    pub const PWNED_PASSWORDS: Setting =
+        Setting::choice("keyraft.passwords.pwned", "Not in a data breach").help(
+            "Asks the service Pwned Passwords. It gets the first 5 of the 40 digits of the password's SHA-1 hash.",
+        );
+    pub const REFUSE_COMMON_PASSWORDS: Setting<bool> =
+        Setting::flag("keyraft.passwords.refuse-common", "Not easy to guess").help(
+            "Refuses common passwords, names, words and keyboard patterns, also with small changes. It needs no network.",
+        );
     pub const SAML_SIGNATURE_ALGORITHM: Setting =
         Setting::choice("saml.signature.algorithm", "Signature of the SAML metadata");
     pub const SECOND_FACTOR_ENROL_BY_EMAIL: Setting<bool> =

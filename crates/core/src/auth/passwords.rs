@@ -70,9 +70,14 @@ impl Core {
         password: &Secret,
         ip: &str,
     ) -> Result<Result<(), PasswordViolation>, Error> {
-        let line = realm.password_policy.as_deref().filter(|_| is_policy_applied(realm, user));
-        let policy = PasswordPolicy::of(line);
-        if let Err(violation) = check_new(&policy, user, password).await {
+        let is_applied = is_policy_applied(realm, user);
+        let policy = PasswordPolicy::of(realm.password_policy.as_deref().filter(|_| is_applied));
+        let checked = if is_applied {
+            self.check_new_password(realm, user, password).await
+        } else {
+            check_new(&policy, user, password).await
+        };
+        if let Err(violation) = checked {
             return Ok(Err(violation));
         }
         let stored = self.credentials(&realm.id, &user.id).await?;

@@ -5,15 +5,12 @@ use std::net::IpAddr;
 use keyraft_crypto::Secret;
 use keyraft_model::{Conflict, EntityKind, Invitation, MultiAttributes, User, UserId, text, user_attribute};
 use keyraft_realm::{
-    policies::password::{PasswordPolicy, PasswordViolation},
+    policies::password::PasswordViolation,
     required_actions::BuiltInAction,
     user_profile::{self, ProfileChange, ProfileEditor, ProfileFault},
 };
 
-use crate::{
-    Core, Error, RealmView, UserRecord,
-    auth::{new_user::UserOrigin, passwords::check_new},
-};
+use crate::{Core, Error, RealmView, UserRecord, auth::new_user::UserOrigin};
 
 /// A placeholder for a missing username, so that the other errors are reported at the same time.
 const PLACEHOLDER_USERNAME: &str = "missing";
@@ -99,7 +96,7 @@ impl Core {
     ) -> Result<(), PasswordViolation> {
         let mut user = User::default();
         user_profile::set_values(&mut user, values.clone());
-        check_new(&PasswordPolicy::of(realm.password_policy.as_deref()), &user, password).await
+        self.check_new_password(realm, &user, password).await
     }
 
     /// Creates an enabled account from validated attributes, with the realm's default groups and required actions. With

@@ -10,6 +10,7 @@ mod charset;
 mod guard;
 mod kubernetes;
 mod proxy;
+mod pwned;
 mod source;
 pub mod source_hosts;
 pub mod tls;
@@ -148,6 +149,7 @@ pub struct Outbound {
     guard: OutboundGuard,
     recaptcha: RecaptchaUrls,
     ciba_channel: Option<Secret>,
+    pwned_passwords: Option<String>,
     // One connection pool per reach: a pooled connection is not checked again.
     public: Client,
     private: Client,
@@ -207,7 +209,18 @@ impl Outbound {
                 );
             }
         }
-        Ok(Self { guard, recaptcha, ciba_channel: None, public, private, local, egress, tls, proxied })
+        Ok(Self {
+            guard,
+            recaptcha,
+            ciba_channel: None,
+            pwned_passwords: None,
+            public,
+            private,
+            local,
+            egress,
+            tls,
+            proxied,
+        })
     }
 
     /// The proxies and CAs, for connections that are not HTTP.

@@ -96,6 +96,13 @@ section! {
         ///
         /// Default: Google's. Env `KEYRAFT_OUTBOUND_RECAPTCHA_ENTERPRISE_URL`.
         recaptcha_enterprise_url: Option<Url> = "OUTBOUND_RECAPTCHA_ENTERPRISE_URL", "";
+
+        /// Base URL of the Pwned Passwords range API, such as that of a mirror or an egress gateway.
+        ///
+        /// `/range/{prefix}` is appended. Only realms that check passwords against data breaches use it.
+        ///
+        /// Default: `https://api.pwnedpasswords.com`. Env `KEYRAFT_OUTBOUND_PWNED_PASSWORDS_URL`.
+        pwned_passwords_url: Option<Url> = "OUTBOUND_PWNED_PASSWORDS_URL", "";
     }
 }
 
@@ -123,6 +130,11 @@ impl Outbound {
         let remedy =
             "Correct it, or unset it to connect directly; `keyraft config show` shows where it is set.";
         proxies.map_err(|error| Problem::new(setting, error.to_string(), remedy))
+    }
+
+    /// Returns the base URL of Pwned Passwords, without a trailing slash.
+    pub(crate) fn pwned_passwords(&self) -> Option<String> {
+        self.pwned_passwords_url.as_ref().map(Setting::text)
     }
 
     /// Returns the reCAPTCHA base URLs, without trailing slashes.

@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     Error, RealmView, UserRecord,
-    auth::{new_user::UserOrigin, passwords::check_new},
+    auth::new_user::UserOrigin,
     identity::{actor::Actor, audit::Audit, names},
 };
 use keyraft_crypto::Secret;
@@ -10,7 +10,7 @@ use keyraft_model::{
     Credential, GroupId, Membership, OperationType, ResourceType, UnixMs, User, UserId,
     organization::event::OrganizationEventType, user_attribute,
 };
-use keyraft_realm::{policies::password::PasswordPolicy, user_profile};
+use keyraft_realm::user_profile;
 
 use super::{
     UserInput, add_temporary, check, federated, initial_groups, known_actions, requested_attributes,
@@ -74,10 +74,9 @@ impl Administration<'_> {
         id: UserId,
     ) -> Result<UserRecord, Error> {
         let (user, groups, _) = self.build_user(actor, realm, input, id).await?;
-        let policy = PasswordPolicy::of(realm.password_policy.as_deref());
         for credential in input.credentials() {
             let Some(password) = credential.value.as_deref() else { continue };
-            check_new(&policy, &user, &Secret::new(password)).await.map_err(Error::Password)?;
+            self.check_new_password(realm, &user, &Secret::new(password)).await.map_err(Error::Password)?;
         }
         let mut record = UserRecord { user, groups, ..UserRecord::default() };
         UserOrigin::apply_defaults(realm, &mut record);

@@ -65,6 +65,8 @@ const MAX_LINE: usize = 8 * 1024;
 
 /// The message key for a blacklist file that cannot be used. Keycloak has none: it fails to load such a realm.
 const BLACKLIST_UNAVAILABLE: &str = "invalidPasswordBlacklistUnavailableMessage";
+const COMMON: &str = "invalidPasswordCommonMessage";
+const BREACHED: &str = "invalidPasswordBreachedMessage";
 
 impl PasswordPolicy {
     /// Reads a policy line that is about to be stored.
@@ -231,9 +233,26 @@ impl PasswordViolation {
         Self::new("invalidPasswordGenericMessage", None)
     }
 
+    /// The violation of a password that is easy to guess.
+    pub fn common() -> Self {
+        Self::new(COMMON, None)
+    }
+
+    /// The violation of a password that is known from a data breach.
+    pub fn breached() -> Self {
+        Self::new(BREACHED, None)
+    }
+
+    /// The violation of any password while a list of forbidden ones cannot be read.
+    pub fn list_unavailable() -> Self {
+        Self::new(BLACKLIST_UNAVAILABLE, None)
+    }
+
     /// Returns Keycloak's English message.
     pub fn sentence(&self) -> String {
         let text = match self.key {
+            COMMON => "too easy to guess. Try several unrelated words.",
+            BREACHED => "it has appeared in a data breach.",
             "invalidPasswordMinLengthMessage" => "minimum length {0}.",
             "invalidPasswordMaxLengthMessage" => "maximum length {0}.",
             "invalidPasswordMinDigitsMessage" => "must contain at least {0} numerical digits.",

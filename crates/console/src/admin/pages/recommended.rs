@@ -8,8 +8,8 @@ use keyraft_model::{
     HasSettings as _, Realm, WebAuthnPolicyKind,
     credential_type::WEBAUTHN,
     realm_attribute::{
-        ADMIN_EVENTS_EXPIRATION, ADMIN_PROTECTIONS, SECOND_FACTOR_KEY_IN_PASSWORD_GRANT,
-        SECOND_FACTOR_ON_RESET,
+        ADMIN_EVENTS_EXPIRATION, ADMIN_PROTECTIONS, REFUSE_COMMON_PASSWORDS,
+        SECOND_FACTOR_KEY_IN_PASSWORD_GRANT, SECOND_FACTOR_ON_RESET,
     },
 };
 use keyraft_realm::policies::password;
@@ -39,8 +39,11 @@ const ALL: [Recommendation; 8] = [
     Recommendation {
         key: "passwordPolicy",
         label: "Refuse weak passwords",
-        hint: "A password has at least 12 characters, and is not the username or the email address.",
-        apply: |realm| realm["passwordPolicy"] = "length(12) and notUsername and notEmail".into(),
+        hint: "A password has at least 12 characters, and is not easy to guess, the username or the email address.",
+        apply: |realm| {
+            realm["passwordPolicy"] = "length(12) and notUsername and notEmail".into();
+            realm["attributes"][REFUSE_COMMON_PASSWORDS.key] = "true".into();
+        },
         view: Permission::ViewRealm,
         check: |realm| short_passwords(&realm.settings),
     },

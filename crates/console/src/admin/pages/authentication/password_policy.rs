@@ -1,5 +1,9 @@
 //! The realm's password policy, with one field for each part of Keycloak's policy string.
 
+use keyraft_model::{
+    HasSettings as _,
+    realm_attribute::{PWNED_IF_AVAILABLE, PWNED_PASSWORDS, PWNED_REQUIRED, REFUSE_COMMON_PASSWORDS},
+};
 use keyraft_realm::policies::password::{HASH_ALGORITHMS, PasswordPolicy, entries};
 
 use super::frame;
@@ -88,8 +92,22 @@ fn groups() -> [(&'static str, Vec<Field>); 4] {
     ]
 }
 
+/// The fields of the rules that are attributes of the realm, and no part of the policy string.
+fn weak_password_fields() -> [Field; 2] {
+    let modes = [
+        ("", "Not checked"),
+        (PWNED_IF_AVAILABLE, "Checked; any password passes while the service is down"),
+        (PWNED_REQUIRED, "Checked; no password can be set while the service is down"),
+    ];
+    [Field::attribute(REFUSE_COMMON_PASSWORDS), Field::attribute(PWNED_PASSWORDS).choices(modes)]
+}
+
+fn policy_fields() -> impl Iterator<Item = Field> {
+    groups().into_iter().flat_map(|(_, fields)| fields)
+}
+
 pub(super) fn fields() -> Vec<Field> {
-    groups().into_iter().flat_map(|(_, fields)| fields).collect()
+    weak_password_fields().into_iter().chain(policy_fields()).collect()
 }
 
 /// One part of a policy string, such as `length(8)`.
@@ -135,7 +153,7 @@ fn read(line: &str) -> Value {
 fn write(line: &str, values: &Value) -> Result<String, Error> {
     let stored = read(line);
     let mut parts = parts(line);
-    for key in fields().into_iter().map(|field| field.key).chain([OTHER.to_owned()]) {
+    for key in policy_fields().map(|field| field.key).chain([OTHER.to_owned()]) {
         if values[&key] == stored[&key] {
             continue;
         }
@@ -185,17 +203,33 @@ fn text_of(key: &str, value: &Value) -> Result<Option<String>, Error> {
 
 async fn edit(cx: Context) -> Result<Reply, Error> {
     let line = cx.realm.password_policy.as_deref().unwrap_or_default();
-    let current = read(line);
+    let mut current = read(line);
+    let attributes =
+        [REFUSE_COMMON_PASSWORDS.key, PWNED_PASSWORDS.key].map(|key| (key, cx.realm.attribute(key)));
+    let attributes = attributes.into_iter().filter_map(|(key, value)| Some((key.to_owned(), json!(value?))));
+    current["attributes"] = Value::Object(attributes.collect());
+    let stored_attributes = current["attributes"].clone();
     let has_other = current[OTHER] != json!([]);
     let other =
         Field::lines(OTHER, "Other policies").hint("One on each line, as in Keycloak's policy string.");
     let form = groups()
         .into_iter()
-        .fold(Form::edit(current), |form, (heading, fields)| form.heading(heading).fields(fields))
+        .fold(
+            Form::edit(current).heading("Weak passwords").fields(weak_password_fields()),
+            |form, (heading, fields)| form.heading(heading).fields(fields),
+        )
         .heading("Without a field")
         .fields(has_other.then_some(other))
-        .map_body(|values| Ok(json!({"passwordPolicy": write(line, &values)?})));
-    let lede = match parts(line).len() {
+        .map_body(move |values| {
+            let mut patch = json!({"passwordPolicy": write(line, &values)?});
+            if values["attributes"] != stored_attributes {
+                patch["attributes"] = values["attributes"].clone();
+            }
+            Ok(patch)
+        });
+    let is_breach_checked = cx.realm.attribute(PWNED_PASSWORDS.key).is_some_and(|mode| !mode.is_empty());
+    let own = usize::from(cx.realm.setting(REFUSE_COMMON_PASSWORDS)) + usize::from(is_breach_checked);
+    let lede = match parts(line).len() + own {
         0 => "Any password is accepted.".to_owned(),
         rules => count(rules, "policy applies", "policies apply") + " to passwords.",
     };
