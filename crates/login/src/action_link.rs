@@ -14,7 +14,7 @@ use keyraft_core::{
         eligibility,
     },
 };
-use keyraft_model::{EventType, PageError, UserId, action_id};
+use keyraft_model::{Event, EventError, EventType, PageError, UserId, action_id};
 use keyraft_realm::{federation, required_actions::BuiltInAction};
 use keyraft_web::page::redirect;
 
@@ -277,11 +277,25 @@ pub(crate) async fn confirm(
 async fn expired(login: &Login, req: &BrowserRequest, token: &ActionToken) -> Result<Response, Error> {
     match resume(login, req, token).await? {
         Some((mut cx, true)) => {
+            emit_refusal(login, req, Some(token), EventError::ExpiredCode);
             cx.enter_new_tab(FlowBinding::SignIn);
             cx.next_with_notice(Notice::LinkExpired).await
         }
         _ => refuse(login, req, Some(token), PageError::ExpiredActionTokenNoSession).await,
     }
+}
+
+/// Emits the event of a refused link. It names the user and client only of a token that the realm has signed.
+fn emit_refusal(login: &Login, req: &BrowserRequest, token: Option<&ActionToken>, error: EventError) {
+    login.services().core.events.emit(&Event {
+        kind: EventType::ExecuteActionTokenError.to_string(),
+        realm_id: req.realm.id.clone(),
+        client_id: token.map(|token| token.azp.clone()),
+        user_id: token.map(|token| token.sub.clone()),
+        ip_address: Some(req.origin.client_ip.to_string()),
+        error: Some(error.to_string()),
+        ..Event::default()
+    });
 }
 
 /// Shows an error page that links back to the client named by the token or the URL.
@@ -291,6 +305,16 @@ async fn refuse(
     token: Option<&ActionToken>,
     key: PageError,
 ) -> Result<Response, Error> {
+    let error = match key {
+        PageError::ExpiredAction | PageError::ExpiredActionTokenNoSession => EventError::ExpiredCode,
+        PageError::InvalidUser => EventError::UserNotFound,
+        PageError::AccountDisabled => EventError::UserDisabled,
+        PageError::InvalidEmail => EventError::InvalidEmail,
+        PageError::ResetCredentialNotAllowed => EventError::NotAllowed,
+        PageError::ClientNotFound => EventError::ClientNotFound,
+        _ => EventError::InvalidCode,
+    };
+    emit_refusal(login, req, token, error);
     let named = token.map(|token| token.azp.as_str()).or_else(|| req.query.filled("client_id"));
     let client = match named {
         Some(name) => login.services().core.client(&req.realm, name).await?,

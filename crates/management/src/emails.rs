@@ -60,6 +60,16 @@ impl Administration<'_> {
         context: &dyn EmailContext,
     ) -> Result<&'a str, Error> {
         actor.require(realm, Permission::ManageUsers, AdminResource::UserRecord(record))?;
+        self.check_link(realm, record, options, context).await
+    }
+
+    async fn check_link<'a>(
+        &self,
+        realm: &RealmView,
+        record: &'a UserRecord,
+        options: &LinkOptions,
+        context: &dyn EmailContext,
+    ) -> Result<&'a str, Error> {
         let address = address_of(&record.user).ok_or_else(|| invalid("email", "User email missing"))?;
         eligibility::check_user(realm, record).map_err(|_| invalid("user", "User is disabled"))?;
         if options.redirect_uri.is_some() && options.client_id.is_none() {
@@ -91,7 +101,18 @@ impl Administration<'_> {
         context: &dyn EmailContext,
     ) -> Result<Result<(), MailError>, Error> {
         let user = &record.user;
-        let address = self.check_action_email(actor, realm, record, options, context).await?;
+        let resource = AdminResource::UserRecord(record);
+        if !actor.may(realm, Permission::ManageUsers, resource) {
+            let is_reset = matches!(action, LinkAction::ResetPassword);
+            actor.require(
+                realm,
+                if is_reset { Permission::SendResetLink } else { Permission::ManageUsers },
+                resource,
+            )?;
+            // A help desk sends no link to a user whose password it could not set.
+            actor.require_permissions_of_user(realm, record)?;
+        }
+        let address = self.check_link(realm, record, options, context).await?;
         let (subpath, actions) = match action {
             LinkAction::VerifyEmail => ("/send-verify-email", None),
             LinkAction::ResetPassword => {

@@ -117,7 +117,7 @@ impl Administration<'_> {
         realm: &RealmView,
         user: &UserId,
     ) -> Result<bool, Error> {
-        self.require_user(actor, realm, Permission::ManageUsers, user).await?;
+        self.require_user(actor, realm, Permission::UnlockUser, user).await?;
         if attempts::failures(&self.sessions.view().await?, realm, user).is_none() {
             return Ok(false);
         }

@@ -324,7 +324,8 @@ impl FlowRun<'_> {
             {
                 Err(GrantError::CredentialsOfDisabled)
             }
-            CredentialCheck::Invalid | CredentialCheck::Locked => Err(GrantError::Credentials),
+            CredentialCheck::Invalid => Err(GrantError::Credentials),
+            CredentialCheck::Locked => Err(GrantError::CredentialsOfLocked),
         }
     }
 
@@ -346,7 +347,8 @@ impl FlowRun<'_> {
                 *self.attempt = attempt;
                 Ok(())
             }
-            CredentialCheck::Invalid | CredentialCheck::Locked => Err(GrantError::Credentials),
+            CredentialCheck::Invalid => Err(GrantError::Credentials),
+            CredentialCheck::Locked => Err(GrantError::CredentialsOfLocked),
         }
     }
 

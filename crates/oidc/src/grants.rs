@@ -128,6 +128,9 @@ pub enum GrantError {
     /// The user is disabled. Only the event differs from wrong credentials.
     #[error("Invalid user credentials")]
     CredentialsOfDisabled,
+    /// The user is locked out. Only the event differs from wrong credentials.
+    #[error("Invalid user credentials")]
+    CredentialsOfLocked,
     /// The flow has an authenticator that this release does not run; the event names it.
     #[error("Invalid user credentials")]
     StepNotBuilt(String),
@@ -241,6 +244,7 @@ impl GrantError {
             | Self::AudienceGone(_)
             | Self::Credentials
             | Self::CredentialsOfDisabled
+            | Self::CredentialsOfLocked
             | Self::StepNotBuilt(_)
             | Self::ActionNotBuilt(_)
             | Self::AccountDisabled

@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, Result};
 use http::Method;
-use keyraft_harness::{Person, Realm};
+use keyraft_harness::{Mailbox, Person, Realm};
 use serde_json::json;
 
 use super::{Console, MARKUP, administrator};
@@ -54,7 +54,7 @@ async fn members_reset_the_passwords_of_users_but_not_of_administrators_or_membe
     let gone = realm.person("gone").await?;
     let mut root = Console::of(&realm).await?;
     let ready = root.submit(PAGE, &[("members", "carl\ndana\ngone")]).await?;
-    assert!(ready.0.body.contains("cannot unlock users"), "{}", ready.text());
+    assert!(ready.0.body.contains("cannot change or delete users"), "{}", ready.text());
     delete(&realm, &format!("/users/{}", gone.id)).await?;
 
     let mut member = Console::as_user(&realm, &carl).await?;
@@ -79,6 +79,82 @@ async fn members_reset_the_passwords_of_users_but_not_of_administrators_or_membe
 
     keyraft.admin(Method::PUT, &realm.path(&group.replace("/groups", "/default-groups")), None).await?;
     assert!(root.open("home").await?.text().contains("Every new user joins the help desk."));
+    Ok(())
+}
+
+#[tokio::test]
+async fn each_further_right_is_given_alone_and_reaches_no_administrator_or_member() -> Result<()> {
+    const RIGHTS: [&str; 4] =
+        ["help-desk-unlock", "help-desk-reset-link", "help-desk-remove-factor", "help-desk-refusals"];
+    let keyraft = keyraft().await?;
+    let sink = Mailbox::start().await?;
+    let user = |name: &str, roles: &[&str]| {
+        json!({
+            "id": name, "username": name, "enabled": true, "email": format!("{name}@example.test"),
+            "clientRoles": {"realm-management": roles},
+            "credentials": [
+                {"type": "password", "value": "right"},
+                {"id": format!("{name}-otp"), "type": "otp", "secretData": r#"{"value":"12345678901234567890"}"#,
+                 "credentialData": r#"{"subType":"totp","digits":6,"period":30,"algorithm":"HmacSHA1"}"#},
+            ],
+        })
+    };
+    let users = [user("bob", &[]), user("dana", &[]), user("auditor", &["view-clients"])];
+    let settings = json!({
+        "users": users, "smtpServer": sink.settings(),
+        "bruteForceProtected": true, "failureFactor": 1, "waitIncrementSeconds": 900,
+    });
+    let realm = keyraft.realm("desk-rights", settings).await?;
+    let carl = realm.person("carl").await?;
+    let manager = administrator(&realm, "manager", &["manage-users"]).await?;
+    for name in ["bob", "dana", "auditor"] {
+        for password in ["wrong", "right"] {
+            let grant = [
+                ("grant_type", "password"),
+                ("client_id", "admin-cli"),
+                ("username", name),
+                ("password", password),
+            ];
+            keyraft.http().post(realm.endpoint("token")).form(&grant).send().await?;
+        }
+    }
+    let mut root = Console::of(&realm).await?;
+    root.submit(PAGE, &[("members", "carl\ndana")]).await?;
+    let mut member = Console::as_user(&realm, &carl).await?;
+    let held = keyraft.read(&realm.path("/users/bob/credentials")).await?;
+    let password = held.as_array().into_iter().flatten().find(|credential| credential["type"] == "password");
+    let password = password.and_then(|credential| credential["id"].as_str()).context("no password")?;
+
+    for given in RIGHTS {
+        root.submit(PAGE, &RIGHTS.map(|right| (right, if right == given { "true" } else { "" }))).await?;
+        for name in ["auditor", "dana", "bob"] {
+            let pages = ["unlock", "reset-password-email", &format!("credentials/{name}-otp/delete")];
+            for (right, page) in RIGHTS.into_iter().zip(pages) {
+                let form = member.get(&format!("users/{name}/{page}")).await?;
+                let status = if form.status() == 200 {
+                    member.post(&form, &[]).await?.status()
+                } else {
+                    form.status()
+                };
+                assert_eq!(
+                    status,
+                    if right == given && name == "bob" { 200 } else { 403 },
+                    "{given}: {name}/{page}"
+                );
+            }
+        }
+        for page in ["users/bob/send-verify-email", "users/unlock", "events"] {
+            assert_eq!(member.get(page).await?.status(), 403, "{given}: {page}");
+        }
+        let form = member.get(&format!("users/bob/credentials/{password}/delete")).await?;
+        assert!(form.status() == 403 || member.post(&form, &[]).await?.status() == 403, "{given}");
+        let refusals = member.get("events/refusals?q=bob").await?;
+        assert_eq!(refusals.status() == 200, given == RIGHTS[3], "{given}");
+        assert_eq!(refusals.text().contains("locked out after too many failed attempts"), given == RIGHTS[3]);
+    }
+    // The members now see refusals, which this administrator may not.
+    let mut manager = Console::as_user(&realm, &manager).await?;
+    assert_eq!(reset(&mut manager, &carl).await?, 403);
     Ok(())
 }
 

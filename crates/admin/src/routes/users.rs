@@ -9,7 +9,7 @@ use crate::{
 routes! {
     DELETE "~/attack-detection/brute-force/users" ManageUsers => attack_detection::clear_all;
     GET "~/attack-detection/brute-force/users/{userId}" ViewUsers => attack_detection::status;
-    DELETE "~/attack-detection/brute-force/users/{userId}" ManageUsers => attack_detection::clear;
+    DELETE "~/attack-detection/brute-force/users/{userId}" UnlockUser => attack_detection::clear;
     GET "~/users" QueryUsers => users::list;
     POST "~/users" CreateUsers => users::create, grants Permissions;
     GET "~/users-management-permissions" AnyAdmin => management_permissions::users;
@@ -26,7 +26,7 @@ routes! {
     GET "~/users/{user-id}/consents" ViewUsers => user_sessions::consents;
     DELETE "~/users/{user-id}/consents/{client}" ManageUsers => user_sessions::revoke_consent;
     GET "~/users/{user-id}/credentials" ViewUsers => credentials::list;
-    DELETE "~/users/{user-id}/credentials/{credentialId}" ManageUsers => credentials::remove;
+    DELETE "~/users/{user-id}/credentials/{credentialId}" RemoveSecondFactor => credentials::remove;
     POST "~/users/{user-id}/credentials/{credentialId}/moveAfter/{newPreviousCredentialId}" ManageUsers => credentials::move_after, grants Nothing;
     POST "~/users/{user-id}/credentials/{credentialId}/moveToFirst" ManageUsers => credentials::move_to_first, grants Nothing;
     PUT "~/users/{user-id}/credentials/{credentialId}/userLabel" ResetPassword => credentials::label, grants Nothing;
@@ -45,7 +45,7 @@ routes! {
     POST "~/users/{user-id}/logout" ManageUsers => user_sessions::logout, grants Nothing;
     GET "~/users/{user-id}/offline-sessions/{clientUuid}" ViewUsers => user_sessions::offline;
     PUT "~/users/{user-id}/reset-password" ResetPassword => credentials::reset_password, grants Permissions;
-    PUT "~/users/{user-id}/reset-password-email" ManageUsers => emails::reset_password, grants Nothing;
+    PUT "~/users/{user-id}/reset-password-email" SendResetLink => emails::reset_password, grants Nothing;
     GET "~/users/{user-id}/role-mappings" ViewUsers => role_mappings::all;
     GET "~/users/{user-id}/role-mappings/clients/{client-id}" ViewUsers => role_mappings::client;
     POST "~/users/{user-id}/role-mappings/clients/{client-id}" MapRoles => role_mappings::add_client, grants Permissions;

@@ -15,6 +15,15 @@ pub fn is_removable_by_owner(kind: &str) -> bool {
     credential_type::SECOND_FACTORS.contains(&kind) || kind == credential_type::TRUSTED_DEVICE
 }
 
+/// Returns the permission that an administrator needs to delete a credential of this type.
+pub fn permission_to_delete(kind: &str) -> Permission {
+    if credential_type::SECOND_FACTORS.contains(&kind) || kind == credential_type::TRUSTED_DEVICE {
+        Permission::RemoveSecondFactor
+    } else {
+        Permission::ManageUsers
+    }
+}
+
 impl Core {
     /// Adds a credential to a user's existing ones, and revokes their trusted devices.
     pub async fn add_credential(
@@ -83,7 +92,7 @@ impl Core {
         user: &UserId,
         id: &CredentialId,
     ) -> Result<(), Error> {
-        self.require_user_or_self(actor, realm, Permission::ManageUsers, user).await?;
+        self.require_user_or_self(actor, realm, Permission::RemoveSecondFactor, user).await?;
         let realm_id = &realm.id;
         let found = self.credentials(realm_id, user).await?.into_iter().find(|held| held.id == *id);
         if actor.is_self(realm, user) {
@@ -94,6 +103,9 @@ impl Core {
             // Prevents privilege escalation: without its OTP, a more privileged account would have only a password.
             let record = self.user(realm, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
             actor.require_permissions_of_user(realm, &record)?;
+            if let Some(held) = &found {
+                actor.require(realm, permission_to_delete(&held.kind), AdminResource::UserRecord(&record))?;
+            }
             if found.as_ref().is_some_and(|held| held.kind == credential_type::PASSWORD) {
                 actor.require(realm, Permission::ResetPassword, AdminResource::UserRecord(&record))?;
             }

@@ -69,7 +69,7 @@ impl Administration<'_> {
         search: RefusalSearch<'a>,
     ) -> BoxFuture<'a, Result<Refusals, Error>> {
         Box::pin(async move {
-            actor.require(realm, Permission::ViewEvents, AdminResource::Realm)?;
+            actor.require(realm, Permission::ViewRefusals, AdminResource::Realm)?;
             let query = Query {
                 realm: Some(realm.id.clone()),
                 now: self.cluster.local_view().now(),

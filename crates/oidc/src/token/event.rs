@@ -286,6 +286,7 @@ fn event_error(error: &TokenError, knows_user: bool) -> String {
         | GrantError::AccountDisabled
         | GrantError::CredentialsOfDisabled => EventError::UserDisabled,
         GrantError::Rejected(rejection) => rejection.error,
+        GrantError::CredentialsOfLocked => EventError::UserTemporarilyDisabled,
         GrantError::Credentials if knows_user => EventError::InvalidUserCredentials,
         GrantError::UsernameMissing | GrantError::Credentials | GrantError::ServiceAccountGone => {
             EventError::UserNotFound

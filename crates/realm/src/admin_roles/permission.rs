@@ -153,6 +153,12 @@ pub enum Permission {
     CreateUsers,
     /// Setting a user's password.
     ResetPassword,
+    /// Clearing a user's failed sign-ins.
+    UnlockUser,
+    /// Emailing a user a link to choose a password.
+    SendResetLink,
+    /// Deleting a user's second factor.
+    RemoveSecondFactor,
     /// Changing the role mappings of a user or group.
     MapRoles,
     /// Changing the groups of a user, or the members of a group.
@@ -183,6 +189,8 @@ pub enum Permission {
     ViewClientRoleMembers,
     /// Reading events.
     ViewEvents,
+    /// Reading refused sign-ins.
+    ViewRefusals,
     /// Changing the event settings, and clearing events.
     ManageEvents,
     /// Reading identity providers.
@@ -241,6 +249,9 @@ impl Permission {
             Self::ManageUsers
             | Self::CreateUsers
             | Self::ResetPassword
+            | Self::UnlockUser
+            | Self::SendResetLink
+            | Self::RemoveSecondFactor
             | Self::MapRoles
             | Self::ManageGroupMembership
             | Self::ManageGroupMembers => any(&[R::ManageUsers]),
@@ -253,7 +264,7 @@ impl Permission {
             Self::ListRoles => any(&[R::ViewRealm, R::ManageRealm, R::ManageIdentityProviders]),
             Self::ViewRoleMembers => Self::ViewRealm.allows(roles) && Self::ViewUsers.allows(roles),
             Self::ViewClientRoleMembers => Self::ViewClients.allows(roles) && Self::ViewUsers.allows(roles),
-            Self::ViewEvents => any(&[R::ViewEvents, R::ManageEvents]),
+            Self::ViewEvents | Self::ViewRefusals => any(&[R::ViewEvents, R::ManageEvents]),
             Self::ManageEvents => any(&[R::ManageEvents]),
             Self::ViewIdentityProviders => any(&[R::ViewIdentityProviders, R::ManageIdentityProviders]),
             Self::ManageIdentityProviders => any(&[R::ManageIdentityProviders]),

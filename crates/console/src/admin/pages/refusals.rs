@@ -3,13 +3,16 @@
 pub(super) mod causes;
 mod fixes;
 
-use keyraft_core::services::events::refusals::{MAX_AGE, MAX_FOUND};
+use keyraft_core::{
+    identity::actor::AdminResource,
+    services::events::refusals::{MAX_AGE, MAX_FOUND},
+};
 use keyraft_management::{
     AdministrationExt as _,
     events::refusals::{MAX_SCANNED, RefusalSearch, Refusals, STORED_DAYS},
     users::UserQuery,
 };
-use keyraft_model::{Client, Event, EventError, User};
+use keyraft_model::{Client, Event, EventError, User, credential_type};
 use keyraft_web::RequestId;
 
 use super::events::{self, Names};
@@ -24,7 +27,7 @@ const MAX_IN_SECTION: usize = 3;
 const MAX_USERS: i64 = 10;
 
 /// The details that follow a cause, with their labels.
-const DETAILS: [(&str, &str); 7] = [
+const DETAILS: [(&str, &str); 11] = [
     ("redirect_uri", "Redirect URI"),
     ("identity_provider", "Identity provider"),
     ("reason", "Reason"),
@@ -32,10 +35,19 @@ const DETAILS: [(&str, &str); 7] = [
     ("client_policy_error_detail", "Policy"),
     ("restricted_client_id", "Restricted client"),
     ("limit", "Limit"),
+    ("hook", "Hook"),
+    ("hook_reason", "The hook's reason"),
+    ("audience", "Resource server"),
+    ("permission", "Requested permission"),
 ];
 
 pub(super) fn routes() -> Vec<Route> {
-    vec![Route::page(PATH, Permission::ViewEvents, show)]
+    vec![Route::page(PATH, Permission::ViewRefusals, show)]
+}
+
+/// Whether the caller may read refusals.
+pub(super) fn may_view(cx: &Context) -> bool {
+    cx.may(Permission::ViewRefusals, AdminResource::Realm)
 }
 
 /// The path of the search for a text.
@@ -47,7 +59,7 @@ pub(super) fn search_path(text: &str) -> String {
 async fn users_named(cx: &Context, name: &str) -> Result<Vec<User>, Error> {
     let named = cx.core.find_stored_user(&cx.realm, name).await?.filter(|record| cx.may_view(record));
     let mut users: Vec<User> = named.iter().map(|record| record.user.clone()).collect();
-    if name.contains('@') && cx.has(Permission::ViewUsers) {
+    if name.contains('@') && cx.may(Permission::ViewUsers, AdminResource::AllUsers) {
         let query = UserQuery { email: Some(name.to_owned()), exact: Some(true), ..UserQuery::default() };
         users.extend(cx.core.admin().list_users(&cx.actor, &cx.realm, &query, 0, Some(MAX_USERS)).await?);
     }
@@ -74,9 +86,20 @@ pub(super) async fn elsewhere(cx: &Context, refusals: &Refusals, text: &str) -> 
 
 /// Adds a row with the cause and the remedy, followed by `facts`, and the link to the fix.
 pub(super) async fn explain(cx: &Context, rows: Rows, refusal: &Event, facts: Text) -> Result<Rows, Error> {
-    let cause = causes::of(refusal);
+    let cause = if causes::is_wrong_credential(refusal) && lacks_password(cx, refusal).await {
+        causes::NO_PASSWORD
+    } else {
+        causes::of(refusal)
+    };
     let text = Text::strong(cause.summary) + " " + cause.remedy + facts;
     Ok(rows.with(text, cause.fix.link(cx, refusal).await?.map(Link::button)))
+}
+
+/// Whether the refused user is known to have no password.
+async fn lacks_password(cx: &Context, refusal: &Event) -> bool {
+    let Some(id) = refusal.user_id.as_deref() else { return false };
+    let held = cx.core.list_credentials(&cx.actor, &cx.realm, &id.into()).await;
+    held.is_ok_and(|held| held.iter().all(|credential| credential.kind != credential_type::PASSWORD))
 }
 
 async fn list(cx: &Context, refusals: &[Event]) -> Result<Rows, Error> {
@@ -129,8 +152,11 @@ async fn show(cx: Context) -> Result<Page, Error> {
         found => count(found, "refusal was found.", "refusals were found."),
     };
     let (shown, pager) = Paging::of(&cx).slice(&cx, std::mem::take(&mut refusals.found));
-    let label =
-        if cx.has(Permission::ViewUsers) { "Error id, username or email" } else { "Error id or user id" };
+    let label = if cx.may(Permission::ViewUsers, AdminResource::AllUsers) {
+        "Error id, username or email"
+    } else {
+        "Error id or user id"
+    };
     let remembered = format!(
         "Each node remembers its latest refusals for up to {} hours, or until it restarts. ",
         MAX_AGE.0 / 3_600_000
@@ -161,7 +187,7 @@ pub(super) fn latest_causes(refusals: &Refusals) -> Vec<Event> {
 
 async fn section(cx: &Context, search: RefusalSearch<'_>, all: &str) -> Result<Option<Section>, Error> {
     // After a submission, the review of the change or its errors come first.
-    if cx.posted.is_some() || !cx.has(Permission::ViewEvents) {
+    if cx.posted.is_some() || !may_view(cx) {
         return Ok(None);
     }
     let refusals = cx.core.admin().find_refusals(&cx.actor, &cx.realm, search).await?;
@@ -173,7 +199,7 @@ async fn section(cx: &Context, search: RefusalSearch<'_>, all: &str) -> Result<O
     Ok(Some(section.with_all(gaps(&refusals)).with(rows)))
 }
 
-/// The refusals of a client that the nodes remember; `None` if there are none or the caller may not view events.
+/// The refusals of a client that the nodes remember; `None` if there are none or the caller may not view them.
 pub(super) async fn of_client(cx: &Context, client: &Client) -> Result<Option<Section>, Error> {
     let search = RefusalSearch { client_id: Some(&client.client_id), ..RefusalSearch::default() };
     section(cx, search, &(PATH.to_owned() + &path!("?client={}", client.client_id))).await

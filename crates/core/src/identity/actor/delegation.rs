@@ -165,6 +165,13 @@ impl Actor {
             (P::ManageOrganizationIdentityProviders, R::Organization(_)) => {
                 return may(P::ManageOrganizations, resource) && self.has(P::ManageIdentityProviders);
             }
+            // A help desk's rights reach the users whose password it may set, and so never its members.
+            (P::UnlockUser | P::SendResetLink | P::RemoveSecondFactor, R::UserRecord(_) | R::AllUsers) => {
+                return may(P::ManageUsers, resource)
+                    || delegation.grants.has_help_desk_right(realm, permission)
+                        && may(P::ResetPassword, resource);
+            }
+            (P::ViewRefusals, R::Realm) => return delegation.grants.has_help_desk_right(realm, permission),
             (P::ViewResourceServer, _) => return may(P::ViewAuthorization, resource),
             (P::ManageResourceServer, _) => return may(P::ManageAuthorization, resource),
             (P::ViewAuthorization | P::ManageAuthorization, R::Client(id)) => {

@@ -17,14 +17,14 @@ use keyraft_model::{
 };
 use keyraft_realm::{admin_roles::Permission, authz};
 
-use super::Actor;
+use super::{Actor, AdminResource};
 use crate::{
     Core, Error, RealmView, UserRecord,
     authorization::requester::{CLIENT_ATTRIBUTE, CLIENT_CLAIM, NAME_CLAIMS},
     identity::{
         fine_grained::{
             Check, ClientAction, GroupAction, OrganizationAction, RoleAction, UserAction, applied_policies,
-            schema::EntityType,
+            help_desk, schema::EntityType,
         },
         workflows::{Footprint, facts::Fact},
     },
@@ -253,6 +253,9 @@ impl Actor {
 
     /// Whether the actor may do everything that a permission allows.
     fn holds_permission(&self, realm: &RealmView, set: &PolicySet, permission: &Policy) -> bool {
+        if permission.name == help_desk::ACCESS && !self.holds_help_desk_rights(realm, set) {
+            return false;
+        }
         let mut resources: Vec<_> = permission.resources.iter().filter_map(|id| set.resource(id)).collect();
         if resources.is_empty() {
             let of_type = permission.resource_type.as_ref().and_then(|kind| set.resource_by_name(None, kind));
@@ -267,6 +270,20 @@ impl Actor {
             let mut scopes = scopes.iter().filter_map(|id| set.scope(id));
             scopes.all(|scope| self.holds_scope(realm, kind, id, &scope.name))
         })
+    }
+
+    /// Prevents privilege escalation: joining a help desk, or taking over a member, gives its further rights too.
+    fn holds_help_desk_rights(&self, realm: &RealmView, set: &PolicySet) -> bool {
+        help_desk::RIGHTS.into_iter().filter(|(_, policy)| set.policy_by_name(policy).is_some()).all(
+            |(right, _)| {
+                let is_of_realm = right == Permission::ViewRefusals;
+                self.may(
+                    realm,
+                    right,
+                    if is_of_realm { AdminResource::Realm } else { AdminResource::AllUsers },
+                )
+            },
+        )
     }
 
     fn holds_scope(&self, realm: &RealmView, kind: EntityType, id: Option<&str>, scope: &str) -> bool {

@@ -34,7 +34,7 @@ const EXPIRY_INTERVAL: DurationMs = DurationMs(60_000);
 pub const ERROR_PAGE: &str = "ERROR_PAGE";
 
 /// The details that are kept, most useful first. Any other may identify a session, a code or a token.
-const DETAILS: [&str; 11] = [
+const DETAILS: [&str; 15] = [
     "username",
     "reason",
     "redirect_uri",
@@ -46,6 +46,10 @@ const DETAILS: [&str; 11] = [
     "identity_provider_identity",
     "email",
     "limit",
+    "hook",
+    "hook_reason",
+    "audience",
+    "permission",
 ];
 
 /// The usual answers to a device that polls, which refuse nothing.

@@ -3,6 +3,7 @@
 //! It consists of ordinary entities, which `parts` describes and `setup` creates. Nothing else is stored.
 
 mod parts;
+mod rights;
 mod setup;
 
 use keyraft_model::Group;
@@ -39,11 +40,11 @@ async fn show(cx: Context) -> Result<Reply, Error> {
     let features = cx.core.features();
     if features.admin_permissions != Some(AdminPermissions::V2) || !features.authorization {
         let needs = "A help desk needs the features admin-fine-grained-authz:v2 and authorization.";
-        return Ok(Page::new("Help desk", needs).named().into());
+        return Ok(Page::new("Help desk", needs).into());
     }
     let desk = HelpDesk::read(&cx, &cx.realm).await?;
     let mut page = Page::new("Help desk", "Its members find users and reset their passwords.")
-        .detail("They cannot unlock users: that needs the scope manage, which also changes and deletes them.")
+        .detail("They cannot change or delete users, and have no rights over administrators or each other.")
         .with_all(desk.conflict(&cx).map(Notice::warning));
     let form = if let Some(group) = desk.established_group(&cx.realm) {
         page = page.with(status(&cx, group).await?);
@@ -51,12 +52,15 @@ async fn show(cx: Context) -> Result<Reply, Error> {
     } else {
         first_form(&cx)
     };
-    form.serve(&cx, page, async |submission| {
-        let request: Request = submission.input()?;
-        Box::pin(setup::run(&cx, &desk, &request)).await?;
-        Ok(cx.done(PATH, "The help desk is ready."))
-    })
-    .await
+    form.heading("Further rights")
+        .fields(rights::fields(&desk))
+        .serve(&cx, page, async |submission| {
+            let request: Request = submission.input()?;
+            Box::pin(setup::run(&cx, &desk, &request)).await?;
+            Box::pin(rights::store(&cx, |key| submission.is_on(key))).await?;
+            Ok(cx.done(PATH, "The help desk is ready."))
+        })
+        .await
 }
 
 fn members_field(label: &str) -> Field {
@@ -68,7 +72,6 @@ fn first_form<'a>(cx: &Context) -> Form<'a> {
         .consequence(
             "Members can view every user, and set the password of any user who is not an administrator.",
         )
-        .consequence("They cannot change or delete users, or remove a second factor.")
         .field(members_field("Members").required())
         .field(
             Field::text("group", "Group")

@@ -14,7 +14,7 @@ const KIND: &str = "Refused sign-in";
 ///
 /// The palette searches while the caller types, so stored events are read only for an id as a page shows it.
 pub(super) async fn matching(cx: &Context, text: &str) -> Result<Vec<Hit>, Error> {
-    if !cx.has(Permission::ViewEvents) {
+    if !refusals::may_view(cx) {
         return Ok(Vec::new());
     }
     let includes_stored =

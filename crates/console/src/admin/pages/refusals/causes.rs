@@ -16,6 +16,17 @@ pub(in crate::admin::pages) struct Explanation {
     pub(super) fix: Fix,
 }
 
+/// The explanation of a wrong credential, if the user has no password at all.
+pub(super) const NO_PASSWORD: Explanation = Explanation {
+    summary: "The sign-in failed, and the user has no password.",
+    remedy: "They must use their identity provider or passkey, or get a password from you.",
+    fix: fixes::USER_CREDENTIALS,
+};
+
+pub(super) fn is_wrong_credential(refusal: &Event) -> bool {
+    cause(refusal) == Cause::InvalidUserCredentials
+}
+
 /// Explains a refusal. An unknown error, such as one in an event from Keycloak, gets general advice.
 pub(in crate::admin::pages) fn of(refusal: &Event) -> Explanation {
     cause(refusal).explanation()
@@ -41,6 +52,10 @@ fn of_error_in(refusal: &Event, error: EventError) -> Cause {
         (EventError::InvalidRedirectUri, Some(EventType::LogoutError)) => Cause::InvalidLogoutUri,
         (EventError::InvalidCode, Some(EventType::CodeToTokenError)) => Cause::InvalidAuthorizationCode,
         (EventError::InvalidToken, Some(EventType::RefreshTokenError)) => Cause::InvalidRefreshToken,
+        (EventError::AccessDenied, Some(EventType::PermissionTokenError)) => Cause::NoPermissionGranted,
+        (EventError::NotAllowed, Some(EventType::ExecuteActionTokenError)) => {
+            Cause::ResetCredentialNotAllowed
+        }
         (EventError::UserNotFound, _) if has("user_federation") => Cause::DirectoryImportFailed,
         (EventError::InvalidSignature, _) if has("identity_provider") => Cause::ProviderSignature,
         (EventError::NotAllowed, _) if has("identity_provider") => Cause::ProviderNotAllowed,

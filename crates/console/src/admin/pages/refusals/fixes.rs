@@ -1,6 +1,6 @@
 //! The pages and settings that fix refusals.
 
-use keyraft_model::Event;
+use keyraft_model::{Event, EventType};
 
 use crate::admin::{pages::identity_providers::idp_segment, prelude::*};
 
@@ -44,7 +44,10 @@ impl Fix {
 async fn entity(cx: &Context, parameter: &str, refusal: &Event) -> Result<Option<String>, Error> {
     let realm = &cx.realm;
     let details = &refusal.details;
-    let client_id = details.get("restricted_client_id").or(refusal.client_id.as_ref());
+    // The permissions of the UMA grant belong to its audience.
+    let audience =
+        details.get("audience").filter(|_| refusal.kind == EventType::PermissionTokenError.as_str());
+    let client_id = details.get("restricted_client_id").or(audience).or(refusal.client_id.as_ref());
     Ok(match (parameter, client_id, refusal.user_id.as_deref()) {
         ("{client}", Some(id), _) => cx.core.client(realm, id).await?.map(|view| view.client.id.to_string()),
         ("{user}", _, Some(id)) => cx.core.user(realm, &id.into()).await?.map(|_| id.to_owned()),
@@ -92,6 +95,7 @@ pub(super) const CLIENT_KEYS: Fix = page("Open the client's keys", "clients/{cli
 pub(super) const CLIENT_SCOPES: Fix = page("Edit the client's scopes", "clients/{client}/client-scopes");
 pub(super) const AUTHORIZATION: Fix =
     page("Open the authorization settings", "clients/{client}/authorization");
+pub(super) const EVALUATOR: Fix = page("Evaluate the permissions", "clients/{client}/authorization/evaluate");
 pub(super) const CLIENTS: Fix = page("Open the clients", "clients");
 pub(super) const USER: Fix = page("Open the user", "users/{user}");
 pub(super) const UNLOCK: Fix = page("Unlock the user", "users/{user}/unlock");

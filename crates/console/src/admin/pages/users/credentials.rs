@@ -1,6 +1,6 @@
 //! A user's credentials.
 
-use keyraft_core::{UserRecord, auth::passwords::NewPassword};
+use keyraft_core::{UserRecord, account::credentials::permission_to_delete, auth::passwords::NewPassword};
 use keyraft_crypto::Secret;
 use keyraft_management::AdministrationExt as _;
 use keyraft_model::{
@@ -17,7 +17,7 @@ use crate::admin::prelude::*;
 const LABEL_FIELD: &str = "userLabel";
 
 pub(super) fn routes() -> Vec<Route> {
-    use Permission::{ManageUsers, ResetPassword, ViewUsers};
+    use Permission::{ManageUsers, RemoveSecondFactor, ResetPassword, ViewUsers};
     let base = "users/{user-id}/credentials";
     let one = "users/{user-id}/credentials/{credentialId}";
     vec![
@@ -31,7 +31,9 @@ pub(super) fn routes() -> Vec<Route> {
             format!("POST {one}/moveToFirst"),
             format!("POST {one}/moveAfter/{{newPreviousCredentialId}}"),
         ]),
-        Route::action(format!("{one}/delete"), ManageUsers, delete).fresh().api([format!("DELETE {one}")]),
+        Route::action(format!("{one}/delete"), RemoveSecondFactor, delete)
+            .fresh()
+            .api([format!("DELETE {one}")]),
     ]
 }
 
@@ -118,7 +120,11 @@ async fn list(cx: Context) -> Result<Page, Error> {
                     .only_if(held[..index].iter().any(|other| !is_federated(other))),
             )
             .action(link("Label…", "label"))
-            .action(link("Delete…", "delete").dialog().only_if(is_manageable))
+            .action(
+                link("Delete…", "delete")
+                    .dialog()
+                    .only_if(is_manageable && cx.may_here(permission_to_delete(&credential.kind))),
+            )
     };
     let columns = [Column::new("Credential"), Column::tertiary("Details"), Column::secondary("Created")];
     let empty = if is_person {
@@ -134,7 +140,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
         .action(set_password.primary().only_if(is_manageable && is_person && is_writable))
         .with(table.pager(pager))
         .with_all(lockout::failures(&cx, user).await?)
-        .with_all((is_person && cx.may_here(Permission::ManageUsers)).then(|| emails::section(&cx, user))))
+        .with_all((is_person && cx.may_here(Permission::SendResetLink)).then(|| emails::section(&cx, user))))
 }
 
 #[derive(Deserialize)]
@@ -163,7 +169,10 @@ async fn set_password(cx: Context) -> Result<Reply, Error> {
             .admin()
             .reset_password(&cx.actor, &cx.realm, &record, NewPassword { password, temporary })
             .await?;
-        Ok(cx.done(&list_path(user), "The password is set."))
+        let status = cx.core.admin().brute_force_status(&cx.actor, &cx.realm, &user.id).await.ok();
+        let lockout = status.and_then(|status| lockout::Lockout::of(&cx, &status));
+        let rest = lockout.map(|lockout| format!(" {} is still locked out {lockout}.", user.username));
+        Ok(cx.done(&list_path(user), format!("The password is set.{}", rest.unwrap_or_default())))
     })
     .await
 }

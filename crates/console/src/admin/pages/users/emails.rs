@@ -46,7 +46,9 @@ impl Email {
 pub(super) fn routes() -> Vec<Route> {
     let route = |email: Email| {
         let path = format!("users/{{user-id}}/{}", email.segment());
-        Route::action(&path, Permission::ManageUsers, move |cx| send(cx, email)).api([format!("PUT {path}")])
+        let is_reset = email == Email::ResetPassword;
+        let permission = if is_reset { Permission::SendResetLink } else { Permission::ManageUsers };
+        Route::action(&path, permission, move |cx| send(cx, email)).api([format!("PUT {path}")])
     };
     Email::ALL.map(route).into()
 }
@@ -59,6 +61,7 @@ pub(super) fn section(cx: &Context, user: &User) -> Section {
     }
     let may_reset = federation::may_reset_password(&cx.realm, user);
     let offered = Email::ALL.into_iter().filter(|email| may_reset || *email != Email::ResetPassword);
+    let offered = offered.filter(|email| cx.link("", &email.path(user)).is_allowed());
     section.with(offered.fold(Rows::default(), |rows, email| {
         let link = cx.link("Send…", &email.path(user)).quiet().about(email.purpose());
         rows.with(format!("Email {}.", email.purpose()), [link])

@@ -15,7 +15,7 @@ pub(super) fn routes() -> Vec<Route> {
     vec![
         Route::action("users/unlock", Permission::ManageUsers, unlock_all)
             .api(["DELETE attack-detection/brute-force/users"]),
-        Route::action("users/{user-id}/unlock", Permission::ManageUsers, unlock)
+        Route::action("users/{user-id}/unlock", Permission::UnlockUser, unlock)
             .api(["DELETE attack-detection/brute-force/users/{userId}"]),
     ]
 }

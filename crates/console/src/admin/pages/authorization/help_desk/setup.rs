@@ -72,7 +72,7 @@ pub(super) async fn run(cx: &Context, desk: &HelpDesk, request: &Request) -> Res
     Ok(())
 }
 
-async fn reload(cx: &Context) -> Result<Arc<RealmView>, Error> {
+pub(super) async fn reload(cx: &Context) -> Result<Arc<RealmView>, Error> {
     cx.core.realm_by_id(&cx.realm.id).await?.ok_or(Error::NotFound(EntityKind::Realm))
 }
 

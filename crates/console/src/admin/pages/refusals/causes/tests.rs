@@ -32,6 +32,8 @@ fn the_type_or_a_detail_tells_apart_the_causes_of_one_code() {
         ("invalid_redirect_uri", "LOGOUT_ERROR", "", Cause::InvalidLogoutUri),
         ("invalid_code", "CODE_TO_TOKEN_ERROR", "", Cause::InvalidAuthorizationCode),
         ("invalid_token", "REFRESH_TOKEN_ERROR", "", Cause::InvalidRefreshToken),
+        ("access_denied", "PERMISSION_TOKEN_ERROR", "", Cause::NoPermissionGranted),
+        ("not_allowed", "EXECUTE_ACTION_TOKEN_ERROR", "", Cause::ResetCredentialNotAllowed),
         ("user_not_found", "", "user_federation", Cause::DirectoryImportFailed),
         ("invalid_signature", "", "identity_provider", Cause::ProviderSignature),
         ("not_allowed", "", "identity_provider", Cause::ProviderNotAllowed),

@@ -268,6 +268,11 @@ causes! {
         remedy: "Correct what the application registers.",
         fix: fixes::NONE,
     }
+    NoPermissionGranted {
+        summary: "The resource server's policies granted none of the requested permissions.",
+        remedy: "The evaluator shows how each policy voted, and how the decision strategy combined the votes.",
+        fix: fixes::EVALUATOR,
+    }
     PermissionDenied {
         summary: "The requested permission was not granted.",
         remedy: "Check the resource server's resources, scopes and policies.",
@@ -286,7 +291,7 @@ causes! {
     }
     InvalidUserCredentials {
         summary: "The password or another credential was not accepted.",
-        remedy: "Reset it if the user has lost it. During a lockout, the right one fails too.",
+        remedy: "Reset it if the user has lost it.",
         fix: fixes::USER_CREDENTIALS,
     }
     LockedOut {

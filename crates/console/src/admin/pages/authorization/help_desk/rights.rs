@@ -1,0 +1,53 @@
+//! The further rights of a help desk. Each is a policy that applies the one of its members.
+
+use keyraft_core::identity::fine_grained::help_desk::RIGHTS;
+use keyraft_management::AdministrationExt as _;
+use keyraft_model::EntityKind;
+
+use super::{
+    parts::{HelpDesk, MEMBERS},
+    setup::reload,
+};
+use crate::admin::prelude::*;
+
+/// The label and hint of each of [`RIGHTS`].
+const TEXTS: [(&str, &str); RIGHTS.len()] = [
+    ("Unlock users", "Ends a lockout after wrong passwords. A disabled user stays disabled."),
+    ("Email a reset link", "The user chooses the new password, so no member learns it."),
+    (
+        "Remove a lost second factor",
+        "With a new password, a member can then sign in as any user. They must check who is asking.",
+    ),
+    (
+        "See refused sign-ins",
+        "Shows why a sign-in failed, by its error id or username, also for administrators.",
+    ),
+];
+
+/// A checkbox for each right, whose key is the name of its policy.
+pub(super) fn fields(desk: &HelpDesk) -> impl Iterator<Item = Field> {
+    RIGHTS.into_iter().zip(TEXTS).map(|((_, policy), (label, hint))| {
+        let is_given = desk.set.policy_by_name(policy).is_some();
+        Field::toggle(policy, label).hint(hint).default(is_given.to_string())
+    })
+}
+
+/// Creates the policies of the chosen rights, and deletes the others.
+pub(super) async fn store(cx: &Context, is_chosen: impl Fn(&str) -> bool) -> Result<(), Error> {
+    let admin = cx.core.admin();
+    let realm = reload(cx).await?;
+    let desk = HelpDesk::read(cx, &realm).await?;
+    let client = desk.client.as_ref().ok_or(Error::NotFound(EntityKind::Client))?;
+    for ((_, name), (label, _)) in RIGHTS.into_iter().zip(TEXTS) {
+        match (desk.set.policy_by_name(name), is_chosen(name)) {
+            (None, true) => {
+                let description = format!("A right of the help desk: {label}.");
+                let policy = json!({"name": name, "description": description, "type": "aggregate", "policies": [MEMBERS]});
+                admin.create_authz_policy(&cx.actor, &realm, client, &parse_body(&policy)?).await?;
+            }
+            (Some(stored), false) => admin.delete_authz_policy(&cx.actor, &realm, client, &stored.id).await?,
+            _ => {}
+        }
+    }
+    Ok(())
+}
