@@ -4,11 +4,7 @@
 
 mod markdown;
 
-use std::{
-    cmp::Reverse,
-    collections::BTreeMap,
-    sync::{Arc, OnceLock},
-};
+use std::{cmp::Reverse, collections::BTreeMap, sync::OnceLock};
 
 use askama::Template;
 use axum::{
@@ -32,10 +28,14 @@ use self::markdown::{Document, Part};
 const PREFIX: &str = "/admin/manual/";
 const FRONT_PAGE: &str = "README.md";
 const CONTENTS: &str = "SUMMARY.md";
+const INTERNALS: &str = "internals/";
 
 /// A search reads the whole manual once for each word, so further words are ignored.
 const MAX_WORDS: usize = 8;
 const MAX_RESULTS: usize = 30;
+
+/// The manual of this binary, once it is served.
+static MANUAL: OnceLock<Manual> = OnceLock::new();
 
 struct Manual {
     files: &'static Dir<'static>,
@@ -48,6 +48,31 @@ pub(crate) fn url(origin: &RequestOrigin, path: &str) -> String {
     format!("{}{PREFIX}{path}", origin.admin_root())
 }
 
+/// Returns the sections of the users' pages whose heading has a word that starts with each word of a query. Titles of
+/// pages come first.
+pub(crate) fn headed(query: &str) -> Vec<Found<'static>> {
+    fn words(text: &str) -> impl Iterator<Item = String> {
+        text.split(|letter: char| !letter.is_alphanumeric())
+            .filter(|word| !word.is_empty())
+            .map(str::to_lowercase)
+    }
+    let wanted: Vec<_> = words(query).take(MAX_WORDS).collect();
+    let Some(manual) = MANUAL.get().filter(|_| !wanted.is_empty()) else { return Vec::new() };
+    let mut found = Vec::new();
+    for (path, page) in
+        manual.pages().iter().filter(|(path, _)| **path != CONTENTS && !path.starts_with(INTERNALS))
+    {
+        for section in &page.sections {
+            if wanted.iter().all(|start| words(&section.heading).any(|word| word.starts_with(start))) {
+                let target = format!("{path}#{}", section.anchor);
+                found.push(Found { target, page: page.title(), heading: &section.heading });
+            }
+        }
+    }
+    found.sort_by_key(|found| found.page != found.heading);
+    found
+}
+
 /// Returns the routes for `files`, the contents of `docs/`.
 pub fn router(files: &'static Dir<'static>) -> Router {
     let to_front = get(async |origin: RequestOrigin| page::redirect(StatusCode::FOUND, &url(&origin, "")));
@@ -57,11 +82,11 @@ pub fn router(files: &'static Dir<'static>) -> Router {
         let rest = if entry.as_dir().is_some() { "/{*rest}" } else { "" };
         router = router.route(&format!("{PREFIX}{}{rest}", entry.path().display()), get(serve));
     }
-    router.with_state(Arc::new(Manual { files, pages: OnceLock::new() }))
+    router.with_state(MANUAL.get_or_init(|| Manual { files, pages: OnceLock::new() }))
 }
 
 async fn serve(
-    State(manual): State<Arc<Manual>>,
+    State(manual): State<&'static Manual>,
     origin: RequestOrigin,
     Query(query): Query,
     request: Request,
@@ -131,10 +156,12 @@ impl Manual {
     }
 }
 
-struct Found<'a> {
-    target: String,
-    page: &'a str,
-    heading: &'a str,
+/// A section that a search found.
+pub(crate) struct Found<'a> {
+    /// Its path below `docs/`, with its anchor.
+    pub(crate) target: String,
+    pub(crate) page: &'a str,
+    pub(crate) heading: &'a str,
 }
 
 #[derive(Template)]

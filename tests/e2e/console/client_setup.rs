@@ -117,3 +117,74 @@ async fn settings_fold_what_a_client_does_not_use() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn application_url_and_one_tick_give_login_groups_logout_and_a_launcher_link() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("console-connect", json!({})).await?;
+    let alice = realm.person("alice").await?;
+    let group = realm.create("/groups", json!({"name": "staff"})).await?;
+    keyraft
+        .admin(http::Method::PUT, &realm.path(&format!("/users/{}/groups/{group}", alice.id)), None)
+        .await?;
+    let mut console = Console::of(&realm).await?;
+
+    let fields = [("clientId", "wiki"), ("baseUrl", "https://wiki.test"), ("sendGroups", "true")];
+    let setup = console.submit("clients/new?kind=web", &fields).await?;
+    assert!(
+        setup.texts(".notice.warn").concat().contains("https://wiki.test/* lets every page"),
+        "{}",
+        setup.text()
+    );
+    assert!(setup.text().contains("Claim with the user's groups"), "{}", setup.text());
+    let stored = keyraft.read(&realm.path("/clients?clientId=wiki")).await?[0].take();
+    assert_eq!(stored["webOrigins"], json!(["https://wiki.test"]));
+
+    let request = |path: &str, query: &str| format!("{}?client_id=wiki&{query}", realm.endpoint(path));
+    let html =
+        http::HeaderMap::from_iter([(http::header::ACCEPT, http::HeaderValue::from_static("text/html"))]);
+    let mut agent = Agent::new(&keyraft).with_headers(html);
+    let query = "response_type=code&scope=openid+groups&redirect_uri=https://wiki.test/back";
+    let back = agent.sign_in(&request("auth", query), &alice).await?;
+    let code = back.query_pairs().find(|(name, _)| name == "code").context("no code")?.1;
+    let grant =
+        [("grant_type", "authorization_code"), ("code", &code), ("redirect_uri", "https://wiki.test/back")];
+    let exchange = keyraft.http().post(realm.endpoint("token")).basic_auth("wiki", stored["secret"].as_str());
+    let tokens: serde_json::Value = exchange.form(&grant).send().await?.json().await?;
+    let token = |name: &str| tokens[name].as_str().context("no token");
+    let userinfo = keyraft.http().get(realm.endpoint("userinfo")).bearer_auth(token("access_token")?);
+    assert_eq!(userinfo.send().await?.json::<serde_json::Value>().await?["groups"], json!(["staff"]));
+    let launcher = agent.open(&format!("{}/account/applications", realm.issuer())).await?.body;
+    assert!(launcher.contains("href=\"https://wiki.test"), "{launcher}");
+    let query = format!("id_token_hint={}&post_logout_redirect_uri=https://wiki.test", token("id_token")?);
+    assert_eq!(agent.open(&request("logout", &query)).await?.url.as_str(), "https://wiki.test/");
+
+    let other = realm.client("shop", json!({})).await?;
+    let setup = console.submit(&format!("clients/{other}/send-groups"), &[]).await?;
+    assert!(setup.text().contains("Claim with the user's groups"), "{}", setup.text());
+    Ok(())
+}
+
+#[tokio::test]
+async fn find_knows_keycloaks_labels_and_the_manual() -> Result<()> {
+    let keyraft = crate::fresh_keyraft().await?;
+    let realm = keyraft.realm("console-labels", json!({})).await?;
+    let mut console = Console::of(&realm).await?;
+    for (query, first) in [
+        ("Valid redirect URIs", "a client's Settings, Redirect URIs"),
+        ("Service account roles", "Credentials, Service account"),
+        ("Full scope allowed", "a client, Scope"),
+        ("Always display in UI", "Always list it"),
+        ("Client authentication", "Public client"),
+        ("Access type", "Public client"),
+        ("Unmanaged attributes", "Unmanaged attributes Page"),
+        ("Default groups", "Default groups Page"),
+        ("Google", "Identity providers"),
+        ("Active Directory", "User federation"),
+        ("backup", "Manual"),
+    ] {
+        let found = console.open(&format!("find?q={query}")).await?.texts("#results li");
+        assert!(found.first().is_some_and(|text| text.contains(first)), "{query}: {found:?}");
+    }
+    Ok(())
+}

@@ -88,7 +88,7 @@ async fn assistant_creates_each_kind_with_safe_settings_and_working_examples() -
     let mut console = Console::of(&realm).await?;
     let kinds = console.open("clients/new").await?;
     assert!(kinds.href("Choose Single-page application")?.ends_with("clients/new?kind=spa"));
-    let wildcard = [("clientId", "web"), ("redirectUris", "https://shop.test/*")];
+    let wildcard = [("clientId", "web"), ("redirectUris", "https://*.shop.test/")];
     assert_eq!(console.try_submit("clients/new?kind=web", &wildcard).await?.status(), 400);
 
     for (kind, is_public, redirect, example, answer) in [

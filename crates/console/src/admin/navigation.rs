@@ -12,6 +12,8 @@ pub(super) struct Navigation {
     pub(super) home: String,
     /// Headings with their links. The first heading is empty.
     pub(super) groups: Vec<(&'static str, Vec<Link>)>,
+    /// The links that stay in view while the column scrolls.
+    pub(super) always: [Link; 2],
 }
 
 impl Navigation {
@@ -37,6 +39,7 @@ impl Navigation {
                     link("Workflows", "workflows").only_if(cx.core.features().workflows),
                     link("Sessions", "sessions"),
                     link("Events", "events"),
+                    link("Refused sign-ins", "events/refusals").only_if(!cx.has(Permission::ViewEvents)),
                     link("Webhooks", "webhooks"),
                 ],
             ),
@@ -51,14 +54,7 @@ impl Navigation {
                     link("Realm settings", "settings"),
                 ],
             ),
-            (
-                "Tools",
-                vec![
-                    link("Token inspector", "inspector"),
-                    link("Test sign-in", "test-sign-in"),
-                    Link::to("Manual", manual::url(&cx.origin, "")),
-                ],
-            ),
+            ("Tools", vec![link("Token inspector", "inspector"), link("Test sign-in", "test-sign-in")]),
             (
                 "Server",
                 vec![
@@ -66,7 +62,6 @@ impl Navigation {
                     link("Realms", "realms"),
                     link("Server info", "server"),
                     Link::to("My account", account).detail(&principal.user.user.username),
-                    Link::to("Sign out", sign_out_url(cx)),
                 ],
             ),
         ];
@@ -75,7 +70,9 @@ impl Navigation {
         }
         groups.retain(|(_, links)| !links.is_empty());
         let first = if cx.has(Permission::AnyAdmin) { "home" } else { "realms" };
-        Self { base: cx.url(""), home: cx.url(first), groups }
+        let always =
+            [Link::to("Manual", manual::url(&cx.origin, "")), Link::to("Sign out", sign_out_url(cx))];
+        Self { base: cx.url(""), home: cx.url(first), groups, always }
     }
 }
 

@@ -118,11 +118,6 @@ impl Form<'_> {
         {
             draft.catch_up(&edit.changes);
         }
-        // Such a page tells the user what to fill in, unless it asks for a confirmation or is the tab of an object.
-        let is_task = matches!(self.kind, Kind::Action | Kind::Query)
-            && page.tabs.is_empty()
-            && !page.lede.ends_with('?');
-        let page = if is_task { page.named() } else { page };
         Ok(page.status(outcome.status()).with(view::render(cx, self, &draft, &outcome, &last)).into())
     }
 

@@ -92,10 +92,11 @@ fn frame(cx: &Context, lede: impl Into<String>) -> Page {
             ],
         )
         .tabs([cx.link("History", "authentication/history")])
+        .named_after_tab(cx.link("Authentication", "authentication"))
 }
 
 async fn show_history(cx: Context) -> Result<Page, Error> {
-    let page = frame(&cx, "These changes affected how users authenticate.").named();
+    let page = frame(&cx, "These changes affected how users authenticate.");
     history::show(&cx, page, "authentication", &["authentication".to_owned()]).await
 }
 

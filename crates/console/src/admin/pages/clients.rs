@@ -6,6 +6,7 @@ mod authorization;
 mod branding;
 mod create;
 mod credentials;
+mod groups;
 mod keys;
 mod kind;
 mod nodes;
@@ -15,6 +16,7 @@ mod scopes;
 mod settings;
 mod setup;
 mod transfer;
+mod urls;
 
 use keyraft_cluster::session::SessionKind;
 use keyraft_core::ClientView;
@@ -28,7 +30,10 @@ use self::kind::Kind;
 use super::{authorization::management, roles};
 use crate::admin::{history, prelude::*};
 
-pub(super) use self::settings::pkce_link;
+pub(super) use self::{
+    groups::{GROUP_MAPPER, GROUPS},
+    settings::pkce_link,
+};
 
 /// The route of a client's first page, which is also its path in the admin API.
 const CLIENT: &str = "clients/{client-uuid}";
@@ -50,6 +55,7 @@ pub(super) fn routes() -> Vec<Route> {
         branding::routes(),
         create::routes(),
         credentials::routes(),
+        groups::routes(),
         keys::routes(),
         nodes::routes(),
         provisioning::routes(),
@@ -181,7 +187,6 @@ fn type_name(client: &Client) -> &'static str {
 
 async fn list(cx: Context) -> Result<Page, Error> {
     let page = Page::new("Clients", "Clients are the applications and services that use this realm.")
-        .named()
         .action(cx.link("Import", "clients/import").button());
     if !cx.actor.may_have(Permission::ViewClients) {
         return Ok(page.with(Paragraph::new("You need the role view-clients to see them.")));

@@ -1,18 +1,22 @@
-//! The search over a realm's entities, the console's pages and settings, and any id.
+//! The search over a realm's entities, the console's pages and settings, the manual, and any id.
 //!
 //! The palette's script loads this page and reads `#results`.
 
 mod entities;
+mod keycloak_labels;
 mod pages;
 mod refusals;
 
 use askama::Template;
 use keyraft_model::text;
 
-use crate::admin::prelude::*;
+use crate::{admin::prelude::*, manual};
 
 /// The maximum number of results of one kind.
 const MAX_OF_KIND: usize = 6;
+
+/// The same for the sections of the manual.
+const MAX_OF_MANUAL: usize = 3;
 
 /// The maximum length of a query, in characters.
 const MAX_QUERY: usize = 255;
@@ -103,10 +107,24 @@ async fn search(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, Error> {
     hits.extend(entities::roles(cx, query).await?);
     hits.extend(entities::of_realm(cx, query));
     hits.extend(entities::realms(cx, query).await?);
+    hits.extend(keycloak_labels::matching(cx, query));
     hits.extend(settings(cx, query, setting_index()));
     hits.extend(entities::by_id(cx, query.text).await?);
     hits.extend(refusals::matching(cx, query.text).await?);
+    hits.extend(manual_sections(cx, query));
     Ok(hits)
+}
+
+/// The sections of the manual whose heading matches.
+fn manual_sections(cx: &Context, query: &Query<'_>) -> impl Iterator<Item = Hit> {
+    manual::headed(query.text).into_iter().take(MAX_OF_MANUAL).map(|found| {
+        let name = if found.page == found.heading {
+            found.page.to_owned()
+        } else {
+            format!("{}: {}", found.page, found.heading)
+        };
+        Hit { link: Link::to(name, manual::url(&cx.origin, &found.target)), kind: "Manual" }
+    })
 }
 
 async fn show(cx: Context) -> Result<Page, Error> {
@@ -124,8 +142,13 @@ async fn show(cx: Context) -> Result<Page, Error> {
         (Some(_), found) => count(found, "result matches.", "results match."),
     };
     let page = Page::new("Find", lede).with(Filters::new(&cx).search("Name, setting or id"));
-    let page = if cx.search().is_none() { page.named() } else { page };
-    Ok(page.with(Results { hits }).with_all(refusals::full_search(&cx)))
+    let in_manual = cx
+        .search()
+        .map(|text| Link::to("Search the whole manual", manual::url(&cx.origin, &path!("?q={}", text))));
+    Ok(page
+        .with(Results { hits })
+        .with_all(refusals::full_search(&cx))
+        .with_all(in_manual.map(Paragraph::new)))
 }
 
 #[cfg(test)]

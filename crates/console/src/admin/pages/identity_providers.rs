@@ -103,7 +103,6 @@ fn frame(cx: &Context, idp: &IdentityProvider) -> Page {
     let mappers = mappers_of(&cx.realm.settings, &idp.alias).count();
     let is_saml = idp.provider_id == SAML;
     Page::new(&idp.alias, format!("A provider of the type {}.", type_name(idp)))
-        .named()
         .crumb(cx.link("Identity providers", PATH))
         .action(cx.link("Test…", &format!("{base}/test")).button().only_if(signs_in(&idp.provider_id)))
         .action(cx.link("Examine a response", &format!("{base}/examine")).button().only_if(is_saml))

@@ -140,7 +140,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
         let (kind, config) = if is_saml {
             ("saml-group-membership-mapper", json!({"attribute.name": "groups", "single": "true"}))
         } else {
-            ("oidc-group-membership-mapper", json!({"claim.name": "groups", "access.token.claim": "true"}))
+            (clients::GROUP_MAPPER, json!({"claim.name": clients::GROUPS, "access.token.claim": "true"}))
         };
         let example =
             json!({"name": "groups", "protocol": owner.protocol, "protocolMapper": kind, "config": config});
@@ -191,6 +191,8 @@ fn with_config(form: Form<'_>, kind: MapperType, is_stored: bool) -> Form<'_> {
         let is_name_id = setting.key == mapper_config::MAPPER_NAMEID_FORMAT.key;
         let field = provider::field("config", *setting);
         let field = if is_name_id { field.choices(NAME_ID_FORMATS) } else { field };
+        let is_groups = kind.id == clients::GROUP_MAPPER && setting.key == mapper_config::CLAIM_NAME.key;
+        let field = if is_groups && !is_stored { field.proposing(clients::GROUPS) } else { field };
         if is_stored && (setting.is_required || is_name_id) { field.default("") } else { field }
     };
     let mut form = form.fields(kind.settings.iter().map(field));
@@ -217,7 +219,6 @@ fn choose_type(cx: &Context, owner: &Owner) -> Page {
     let product = if owner.protocol == SAML { "assertions" } else { "tokens" };
     owner
         .page(cx, "Add mapper", format!("Choose what the mapper puts into {product}."))
-        .named()
         .with(table.rows(owner.types(cx).iter().map(row)))
 }
 

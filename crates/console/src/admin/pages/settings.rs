@@ -116,6 +116,7 @@ pub(super) fn frame(cx: &Context, lede: impl Into<String>) -> Page {
                 tab("History", "settings/history"),
             ],
         )
+        .named_after_tab(cx.link("Realm settings", "settings"))
 }
 
 /// The stored settings, with their secrets masked.
@@ -226,6 +227,12 @@ mod tests {
             assert!(UnsupportedSettings::find(FIELDS, top).is_none(), "{top} does not run");
             assert!(is_field(top) || top == general::OTHER_ATTRIBUTES, "{top} is not a field");
         }
+        seen.extend(
+            super::super::authentication::index()
+                .into_iter()
+                .flat_map(|(_, fields)| fields)
+                .map(|field| field.key),
+        );
         // The CIBA policy is among the authentication pages.
         for setting in
             keyraft_model::realm_attribute::ALL.iter().filter(|setting| !setting.key.starts_with("ciba"))

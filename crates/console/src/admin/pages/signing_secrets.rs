@@ -12,7 +12,6 @@ pub(super) fn show(cx: &Context, path: &str, secret: &str, page: impl FnOnce(&st
         None => "Copy the secret now. It is not shown again.",
     };
     page("Signing secret", lead)
-        .named()
         .action(cx.link("Done", path).primary())
         .with(Code::new("the signing secret", secret))
         .with(Paragraph::new(

@@ -87,7 +87,6 @@ fn frame(cx: &Context, storage: &Component) -> Page {
     let lede = format!("A provider of the type {}.", type_name(&storage.provider_id));
     let is_ldap = federation::is_ldap(storage);
     subpage(cx, name(storage), lede)
-        .named()
         .action(
             cx.link("Test", &format!("{base}/test"))
                 .button()

@@ -231,8 +231,7 @@ async fn unmanaged(cx: Context) -> Result<Reply, Error> {
         &cx,
         "Unmanaged attributes",
         "Choose the access to attributes that the profile does not define.",
-    )
-    .named();
+    );
     serve(&cx, form, page, cx.saved()).await
 }
 

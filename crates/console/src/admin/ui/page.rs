@@ -5,9 +5,6 @@ use http::StatusCode;
 
 use super::{Blocks, Component, Link, Text, link::allowed};
 
-/// The maximum length of a lede that is shown as the large heading, in characters.
-const MAX_STATUS: usize = 80;
-
 /// A tab: one link, or a menu of several under a label.
 #[derive(Template)]
 #[template(path = "console/tab.html")]
@@ -27,10 +24,8 @@ pub(in crate::admin) struct Page {
     pub(in crate::admin) status: StatusCode,
     /// The page's name, such as "Users" or a user's name.
     pub(in crate::admin) title: String,
-    /// One sentence that answers why the page was opened.
+    /// One sentence below the title: a status, an instruction or a question.
     pub(in crate::admin) lede: String,
-    /// Whether the lede is no status, so that the title is the large heading.
-    pub(in crate::admin) is_named: bool,
     pub(in crate::admin) detail: Text,
     pub(in crate::admin) crumbs: Vec<Link>,
     pub(in crate::admin) actions: Vec<Link>,
@@ -46,7 +41,6 @@ impl Page {
             status: StatusCode::OK,
             title: title.into(),
             lede: lede.into(),
-            is_named: false,
             detail: Text::default(),
             crumbs: Vec::new(),
             actions: Vec::new(),
@@ -60,14 +54,11 @@ impl Page {
         Self { status, ..self }
     }
 
-    /// Makes the title the large heading, for a page whose lede is an instruction or an explanation.
-    pub(in crate::admin) fn named(self) -> Self {
-        Self { is_named: true, ..self }
-    }
-
-    /// Whether the large heading is the title rather than the lede.
-    pub(in crate::admin) fn has_large_title(&self) -> bool {
-        self.is_named || self.lede.chars().count() > MAX_STATUS
+    /// Names the page after its current tab, with its area as a breadcrumb. The area's first tab keeps the area's name.
+    pub(in crate::admin) fn named_after_tab(mut self, area: Link) -> Self {
+        let Some(name) = self.tabs.iter().skip(1).find_map(Tab::current) else { return self };
+        name.clone_into(&mut self.title);
+        self.crumb(area)
     }
 
     /// Sets the line below the lede.

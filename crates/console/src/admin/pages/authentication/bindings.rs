@@ -145,7 +145,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
             )
     };
     let columns = [Column::new("Binding"), Column::new("Flow"), Column::secondary("Warnings")];
-    let page = frame(&cx, "These flows run unless a client or a client policy names another.").named();
+    let page = frame(&cx, "These flows run unless a client or a client policy names another.");
     Ok(page.with(Table::new("Flow bindings", columns).rows(BINDINGS.iter().map(row))))
 }
 
@@ -164,7 +164,6 @@ async fn candidates(cx: Context) -> Result<Page, Error> {
     };
     let table = Table::new("Flows", [Column::new("Flow"), Column::new("Warnings in this binding")]);
     Ok(Page::new(binding.label, format!("Choose the flow that replaces {}.", binding.alias(&cx.realm)))
-        .named()
         .crumb(cx.link("Authentication", PATH))
         .with(Filters::new(&cx).search("Name"))
         .with(table.rows(flows.into_iter().map(row)).pager(pager)))

@@ -50,8 +50,7 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
         Ok(body)
     });
     let mut page =
-        frame(&cx, "This policy applies when a client asks a user to sign in on another device (CIBA).")
-            .named();
+        frame(&cx, "This policy applies when a client asks a user to sign in on another device (CIBA).");
     if cx.core.outbound.ciba_channel().is_none() {
         page = page
             .detail("This server has no authentication channel. Set outbound.ciba_channel_uri to use CIBA.");

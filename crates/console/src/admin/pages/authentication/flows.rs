@@ -62,9 +62,9 @@ pub(super) async fn frame(cx: &Context, flow: &Flow) -> Result<Page, Error> {
     let base = flow_path(flow);
     let uses = Uses::load(cx).await?.of(cx, flow);
     let lede = match uses.as_slice() {
-        [] if flow.top_level => format!("{} is not in use.", flow.alias),
-        [] => format!("{} is a subflow.", flow.alias),
-        uses => format!("{} is in use: {}.", flow.alias, uses.join(", ").to_lowercase()),
+        [] if flow.top_level => "This flow is not in use.".to_owned(),
+        [] => "This is a subflow.".to_owned(),
+        uses => format!("This flow is in use: {}.", uses.join(", ").to_lowercase()),
     };
     Ok(Page::new(&flow.alias, lede)
         .detail(flow.description.as_deref())

@@ -68,7 +68,7 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
         }
         Ok(body)
     });
-    let page = frame(&cx, "This policy applies when a user sets up an authenticator app.").named().detail(
+    let page = frame(&cx, "This policy applies when a user sets up an authenticator app.").detail(
         "Existing devices keep their type, algorithm, digits and period. The window and reuse apply to all devices.",
     );
     form.serve(&cx, page, async |submission| {

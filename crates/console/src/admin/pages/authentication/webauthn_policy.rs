@@ -137,8 +137,7 @@ async fn edit(cx: Context, kind: Kind) -> Result<Reply, Error> {
         Kind::TwoFactor => "This policy applies to security keys that are a second factor.",
         Kind::Passwordless => "This policy applies to passkeys, which replace the password.",
     };
-    let page =
-        frame(&cx, lede).named().detail("The settings under Registration do not affect registered keys.");
+    let page = frame(&cx, lede).detail("The settings under Registration do not affect registered keys.");
     form.serve(&cx, page, async |submission| {
         super::patch_realm(&cx, &submission).await?;
         Ok(cx.saved())

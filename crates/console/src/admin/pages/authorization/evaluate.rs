@@ -147,7 +147,7 @@ pub(super) async fn show(cx: Context) -> Result<Reply, Error> {
             }
             other => other?,
         },
-        None => server.frame("See what a user would be granted, and why.").named(),
+        None => server.frame("See what a user would be granted, and why."),
     };
     let file = |_: &Value| {
         vec![ApiCall::new("POST", server.api("policy/evaluate")).body("application/json", "@question.json")]

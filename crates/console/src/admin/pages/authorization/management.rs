@@ -97,8 +97,7 @@ pub(in crate::admin::pages) async fn serve(
 
 /// The page for the permissions on all users.
 pub(super) async fn of_users(cx: Context) -> Result<Reply, Error> {
-    let page = Page::new("Permissions", "These permissions apply to all users.")
-        .named()
-        .crumb(cx.link("Users", "users"));
+    let page =
+        Page::new("Permissions", "These permissions apply to all users.").crumb(cx.link("Users", "users"));
     serve(&cx, page, ProtectedEntity::Users).await
 }

@@ -18,13 +18,11 @@ const TYPES: [(&str, &str, &str); 2] = [
 
 pub(super) async fn list(cx: Context) -> Result<Page, Error> {
     let server = Server::of(&cx).await?;
-    let page = server
-        .frame(if server.is_admin {
-            "Permissions give administrators access to some users, groups, clients, roles or organizations."
-        } else {
-            "A permission says which policies protect which resources and scopes."
-        })
-        .named();
+    let page = server.frame(if server.is_admin {
+        "Permissions give administrators access to some users, groups, clients, roles or organizations."
+    } else {
+        "A permission says which policies protect which resources and scopes."
+    });
     let create = server.link("Create permission", "permissions/new");
     if cx.search().is_none() && policies::matching(&server, true).next().is_none() {
         let mut example = json!({"name": "Viewing", "scopes": ["view"], "policies": ["Editors"]});
@@ -75,8 +73,7 @@ pub(super) async fn list(cx: Context) -> Result<Page, Error> {
 pub(super) async fn choose_type(cx: Context) -> Result<Page, Error> {
     let server = Server::of(&cx).await?;
     let types = if server.is_admin { targets::types(&cx) } else { TYPES.to_vec() };
-    let page =
-        server.subpage("Permissions", "Create permission", "Choose what the permission protects.").named();
+    let page = server.subpage("Permissions", "Create permission", "Choose what the permission protects.");
     Ok(page.with(policies::type_chooser(&server, "permissions", types)))
 }
 

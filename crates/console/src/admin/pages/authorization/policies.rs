@@ -59,7 +59,7 @@ pub(super) fn heading(server: &Server, policy: &Policy) -> Text {
 
 pub(super) async fn list(cx: Context) -> Result<Page, Error> {
     let server = Server::of(&cx).await?;
-    let page = server.frame("A policy is a condition for access. Permissions apply it.").named();
+    let page = server.frame("A policy is a condition for access. Permissions apply it.");
     let create = server.link("Create policy", "policies/new");
     if cx.search().is_none() && matching(&server, false).next().is_none() {
         let example = json!({"name": "Editors", "roles": [{"id": "editor"}]});
@@ -106,7 +106,7 @@ pub(super) fn type_chooser<'a>(
 
 pub(super) async fn choose_type(cx: Context) -> Result<Page, Error> {
     let server = Server::of(&cx).await?;
-    let page = server.subpage("Policies", "Create policy", "Choose what the policy tests.").named();
+    let page = server.subpage("Policies", "Create policy", "Choose what the policy tests.");
     Ok(page.with(type_chooser(&server, "policies", types(&server))))
 }
 
@@ -213,7 +213,7 @@ pub(super) async fn frame(server: &Server, policy: &Policy, lede: &str) -> Resul
         facts = facts.with("Managed by", Kind::User.link(cx, owner.as_str()).await?);
     }
     let delete = cx.link("Delete…", &(server.policy_path(policy) + "/delete")).button().dialog();
-    Ok(server.subpage(tab, &policy.name, lede).named().action(delete).with(facts))
+    Ok(server.subpage(tab, &policy.name, lede).action(delete).with(facts))
 }
 
 /// Shows a policy or permission that has no form.

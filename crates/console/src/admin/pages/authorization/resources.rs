@@ -20,7 +20,7 @@ async fn owner(cx: &Context, resource: &Resource) -> Result<Text, Error> {
 
 pub(super) async fn list(cx: Context) -> Result<Page, Error> {
     let server = Server::of(&cx).await?;
-    let page = server.frame("Resources are what the client protects.").named();
+    let page = server.frame("Resources are what the client protects.");
     let create = server.link("Create resource", "resources/new");
     if server.set.resources().next().is_none() {
         let example = json!({"name": "Orders", "uris": ["/orders/*"]});

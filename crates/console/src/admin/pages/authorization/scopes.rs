@@ -14,7 +14,7 @@ use crate::admin::prelude::*;
 
 pub(super) async fn list(cx: Context) -> Result<Page, Error> {
     let server = Server::of(&cx).await?;
-    let page = server.frame("A scope is an action on resources, such as view.").named();
+    let page = server.frame("A scope is an action on resources, such as view.");
     let create = server.link("Create scope", "scopes/new");
     if server.set.scopes().next().is_none() {
         let command = ApiCall::new("POST", server.api("scope")).json(&json!({"name": "view"})).command(&cx);

@@ -29,7 +29,6 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     let server = Server::of(&cx).await?;
     let page = server
         .frame("These settings apply to every decision.")
-        .named()
         .action(server.link("Import…", "import").button())
         .action(server.link("Export…", "export").button());
     let form = Form::edit(json!(server.set.server)).fields(fields());
@@ -73,7 +72,7 @@ pub(super) async fn export(cx: Context) -> Result<Reply, Error> {
         .consequence("It does not have what users have shared.")
         .api_calls(|_| vec![ApiCall::new("GET", server.api("settings"))])
         .cancel(server.link("Back", "settings"));
-    let page = server.subpage("Settings", "Export", "Export the authorization settings as JSON.").named();
+    let page = server.subpage("Settings", "Export", "Export the authorization settings as JSON.");
     form.serve(&cx, page, async |_| {
         let exported = cx.core.admin().export_resource_server(&cx.actor, &cx.realm, &server.client).await?;
         let name = format!("{}-authorization.json", server.client.client.client_id);

@@ -78,7 +78,7 @@ fn page(cx: &Context, list: &List, id: &str, lede: impl Into<String>) -> Page {
 }
 
 fn described(cx: &Context, list: &List, description: &ProviderDescriptor) -> Page {
-    page(cx, list, description.id, description.help).named().detail(state(description.support))
+    page(cx, list, description.id, description.help).detail(state(description.support))
 }
 
 /// The realm's entries after `change` was applied to the parts of one.
@@ -130,7 +130,7 @@ fn choose(cx: &Context, list: &List) -> Result<Page, Error> {
     };
     let table =
         Table::new("Providers", [Column::new("Provider"), Column::secondary("Effect"), Column::new("State")]);
-    let page = page(cx, list, &format!("Add {}", list.part), "Choose a provider.").named();
+    let page = page(cx, list, &format!("Add {}", list.part), "Choose a provider.");
     Ok(page.with(table.rows(descriptions(list.kind).into_iter().map(row))))
 }
 

@@ -84,7 +84,6 @@ async fn create(cx: Context) -> Result<Reply, Error> {
         let (_, token) =
             cx.core.admin().create_initial_access(&cx.actor, &cx.realm, &submission.input()?).await?;
         let page = page(&cx, "Initial access token", "Copy the token now. It is not shown again.")
-            .named()
             .action(cx.link("Done", LIST).primary())
             .with(Code::new("the initial access token", token))
             .with(Paragraph::new("The application sends it as a bearer token to the registration endpoint."));

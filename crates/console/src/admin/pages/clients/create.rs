@@ -5,10 +5,11 @@ use keyraft_model::{
     Conflict,
     client_attribute::{PKCE_CODE_CHALLENGE_METHOD, POST_LOGOUT_REDIRECT_URIS},
 };
-use keyraft_realm::representation::client::ClientRepresentation;
 
-use super::{client_path, kind::Kind, saml, settings::attribute, setup, title};
+use super::{client_path, groups, kind::Kind, saml, settings::attribute, setup, title, urls};
 use crate::admin::prelude::*;
+
+const SEND_GROUPS: &str = "sendGroups";
 
 pub(super) fn routes() -> Vec<Route> {
     vec![Route::action("clients/new", Permission::ManageClients, create).fresh().api(["POST clients"])]
@@ -24,11 +25,22 @@ async fn create(cx: Context) -> Result<Reply, Error> {
         .initial(kind.settings())
         .consequence(summary(kind))
         .fields(fields(kind))
-        .map_body(move |body| check_redirect_uris(kind, &body).map(|()| body))
+        .map_body(move |body| urls::complete(kind, body))
+        .api_calls(|body| vec![ApiCall::new("POST", "clients").json(&representation(body))])
         .cancel(cx.link("Back", "clients/new").current(false));
     let reply = form.serve(&cx, page, async |submission| {
-        let client = cx.core.admin().create_client(&cx.actor, &cx.realm, &submission.input()?).await;
-        let client = client.map_err(at_client_id)?;
+        if submission.is_on(SEND_GROUPS) {
+            groups::check(&cx, SEND_GROUPS)?;
+        }
+        let input = parse_body(&representation(&submission.body))?;
+        let client =
+            cx.core.admin().create_client(&cx.actor, &cx.realm, &input).await.map_err(at_client_id)?;
+        if submission.is_on(SEND_GROUPS)
+            && let Err(error) = groups::send(&cx, &client).await
+        {
+            let message = format!("The client {} is created, but it gets no groups: {error}", title(&client));
+            return Ok(cx.done(&client_path(&client, "/setup"), message));
+        }
         let message = format!("The client {} is created. Now configure your application.", title(&client));
         Ok(cx.done(&client_path(&client, "/setup"), message))
     });
@@ -36,6 +48,13 @@ async fn create(cx: Context) -> Result<Reply, Error> {
         Reply::Page(page) if kind == Kind::Web => page.with(setup::fixed_paths()).into(),
         reply => reply,
     })
+}
+
+/// Returns the body of the form without the form's own field.
+fn representation(body: &Value) -> Value {
+    let mut body = body.clone();
+    take(&mut body, SEND_GROUPS);
+    body
 }
 
 /// Moves the error about a taken client ID to its field.
@@ -58,7 +77,6 @@ fn choose(cx: &Context) -> Page {
     let link = cx.link("Choose", saml::create::FROM_METADATA).button().about(name);
     let rows = rows.with(Text::strong(name) + " " + Text::meta(description), [link]);
     Page::new("Add a client", "What kind of application is it?")
-        .named()
         .detail("The answer selects safe settings. You can change each of them later.")
         .crumb(cx.link("Clients", "clients"))
         .action(cx.link("Import from a file", "clients/import").button())
@@ -94,12 +112,25 @@ fn fields(kind: Kind) -> Vec<Field> {
         }
         _ => return fields,
     };
-    let hint = format!("Users return there after signing in. Write one whole URI on each line, {examples}");
-    fields.extend([
-        Field::lines("redirectUris", "Redirect URIs").hint(hint).required(),
-        Field::lines(attribute(POST_LOGOUT_REDIRECT_URIS.key), "Post-logout redirect URIs")
-            .hint("Optional. Users may return there after signing out. If empty, the redirect URIs apply."),
-    ]);
+    let hint = format!("Users return there after signing in. Write one on each line, {examples}");
+    let redirects = Field::lines(urls::REDIRECTS, "Redirect URIs");
+    let logout = Field::lines(attribute(POST_LOGOUT_REDIRECT_URIS.key), "Post-logout redirect URIs");
+    let after_logout = "Optional. Users may return there after signing out. If empty,";
+    if kind == Kind::Native {
+        fields.extend([
+            redirects.hint(hint).required(),
+            logout.hint(format!("{after_logout} the redirect URIs apply.")),
+        ]);
+    } else {
+        fields.extend([
+            Field::text(urls::HOME, "Application URL").hint(
+                "Where users open it, such as https://shop.example.com. Their account pages link to it.",
+            ),
+            redirects.hint(format!("{hint} If empty, any page below the application URL is allowed.")),
+            logout.hint(format!("{after_logout} any page of the application is allowed.")),
+        ]);
+    }
+    fields.push(Field::toggle(SEND_GROUPS, "Send groups").hint(groups::EFFECT));
     fields.extend((kind == Kind::Web).then(pkce_choice));
     fields
 }
@@ -109,47 +140,4 @@ fn pkce_choice() -> Field {
         "Makes a stolen authorization code useless, and is checked whenever it is sent. \
          Require it if your application sends it; some, such as Gitea, do not.",
     )
-}
-
-/// Requires absolute redirect URIs without wildcards (RFC 9700 section 2.1).
-fn check_redirect_uris(kind: Kind, body: &Value) -> Result<(), Error> {
-    let uris = parse_body::<ClientRepresentation>(body)?.redirect_uris.unwrap_or_default().0;
-    for (line, uri) in (1..).zip(uris) {
-        let is_http = uri.starts_with("https://") || uri.starts_with("http://");
-        let problem = match () {
-            () if uri.contains('*') => {
-                "write the URI in full. A wildcard would let other pages collect codes"
-            }
-            () if kind == Kind::Native && !uri.contains(":/") => {
-                "start with a scheme, as in com.example.shop:/callback"
-            }
-            () if kind != Kind::Native && !is_http => "start with https:// or http://",
-            () => continue,
-        };
-        return Err(invalid("redirectUris", format!("Line {line}: {problem}.")));
-    }
-    Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn redirect_uris_must_be_exact_and_absolute() {
-        for (kind, uri, is_accepted) in [
-            (Kind::Web, "https://shop.test/back", true),
-            (Kind::Web, "https://shop.test/*", false),
-            (Kind::Web, "localhost:8080/back", false),
-            (Kind::SinglePage, "com.shop:/back", false),
-            (Kind::Native, "com.shop:/back", true),
-            (Kind::Native, "/back", false),
-        ] {
-            assert_eq!(
-                check_redirect_uris(kind, &json!({"redirectUris": [uri]})).is_ok(),
-                is_accepted,
-                "{uri}"
-            );
-        }
-    }
 }

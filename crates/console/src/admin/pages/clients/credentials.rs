@@ -178,7 +178,6 @@ async fn show_secret(cx: Context) -> Result<Page, Error> {
     let client = &view.client;
     let page =
         subpage(&cx, client, "Client secret", format!("{} authenticates with this secret.", title(client)))
-            .named()
             .action(cx.link("Back to credentials", &client_path(client, "/credentials")).button());
     Ok(match readable_secret(&cx, client).await? {
         Some(secret) => page.with(Code::new("the client secret", secret)),
@@ -269,7 +268,6 @@ async fn registration_token(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page(format!("Issue a registration access token for {}?", title(client))), async |_| {
         let (_, token) = cx.core.admin().renew_registration_token(&cx.actor, &cx.realm, client).await?;
         let page = page("Copy the token now. It is not shown again.".to_owned())
-            .named()
             .action(cx.link("Back to credentials", &back).button());
         Ok(page.with(Code::new("the registration access token", token)).into())
     })

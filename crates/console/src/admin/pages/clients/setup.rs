@@ -14,7 +14,7 @@ use self::{
     examples::Values,
     libraries::{Example, Library},
 };
-use super::{below, client_path, credentials, frame, kind::Kind, operation, saml, settings};
+use super::{below, client_path, credentials, frame, groups, kind::Kind, operation, saml, settings};
 use crate::admin::prelude::*;
 
 /// The text that stands for a secret that is not shown.
@@ -92,10 +92,27 @@ async fn setup(cx: Context) -> Result<Page, Error> {
         .with("Files for Keycloak's own Java and Node.js adapters.", FORMATS.iter().map(download));
     Ok(page
         .with_all(notice.map(Notice::warning))
+        .with_all(wildcard_warning(&cx, client))
         .with(copyable(facts))
         .with(configuration(&cx, client, values))
+        .with_all(
+            (Kind::of(client).has_redirect() || Kind::of(client) == Kind::Device)
+                .then(|| groups::section(&cx, client)),
+        )
         .with(endpoints)
         .with(Section::new("Adapter files").with(adapters)))
+}
+
+/// Advises exact redirect URIs (RFC 9700 section 2.1).
+fn wildcard_warning(cx: &Context, client: &Client) -> Option<Notice> {
+    let uri = client.redirect_uris.iter().find(|uri| client.standard_flow_enabled && uri.ends_with('*'))?;
+    Some(Notice::warning(
+        Text::code(uri)
+            + " lets every page there receive a user's authorization code. Once sign-in works, put the \
+               application's exact callback among the "
+            + settings::field_link(cx, client, "redirect URIs", "redirectUris")
+            + " instead.",
+    ))
 }
 
 /// Lists values with their copy buttons.

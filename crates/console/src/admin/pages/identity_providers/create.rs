@@ -51,7 +51,7 @@ pub(super) fn routes() -> Vec<Route> {
 }
 
 pub(super) fn page(cx: &Context, lede: impl Into<String>) -> Page {
-    Page::new("Add an identity provider", lede).named().crumb(cx.link("Identity providers", PATH))
+    Page::new("Add an identity provider", lede).crumb(cx.link("Identity providers", PATH))
 }
 
 async fn choose(cx: Context) -> Result<Page, Error> {

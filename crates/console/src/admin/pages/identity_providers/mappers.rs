@@ -139,7 +139,7 @@ async fn choose(cx: Context) -> Result<Page, Error> {
     let table = Table::new("Types of mapper", [Column::new("Type"), Column::secondary("Category")])
         .rows(types.into_iter().map(row))
         .empty("Keyraft knows no mappers for this type of provider.");
-    Ok(subpage(&cx, &idp, "Add mapper", "Choose the type of mapper.").named().with(table))
+    Ok(subpage(&cx, &idp, "Add mapper", "Choose the type of mapper.").with(table))
 }
 
 async fn create(cx: Context) -> Result<Reply, Error> {

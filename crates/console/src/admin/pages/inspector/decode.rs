@@ -10,7 +10,6 @@ use crate::admin::prelude::*;
 
 pub(super) async fn show(cx: Context) -> Result<Reply, Error> {
     let page = frame(&cx, "Paste a token to see whether this realm accepts it.")
-        .named()
         .detail("The token is neither stored nor logged, and decoding it does not use it up.");
     let field =
         Field::paragraph("token", "Token").hint("An access, ID or refresh token.").required().secret();

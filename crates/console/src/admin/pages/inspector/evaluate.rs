@@ -66,7 +66,7 @@ pub(super) async fn show(cx: Context) -> Result<Page, Error> {
     let Some(client_id) = parameter(&cx, "client") else {
         let purpose =
             "You will see each claim with the mapper that writes it, and why other claims are missing.";
-        let page = frame(&cx, "Choose a client and a user to see their tokens.").named();
+        let page = frame(&cx, "Choose a client and a user to see their tokens.");
         return Ok(page.with(columns.first(Paragraph::new(purpose))));
     };
     let client = cx.core.client(&cx.realm, client_id).await?;

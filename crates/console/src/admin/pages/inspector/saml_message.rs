@@ -68,8 +68,7 @@ pub(in crate::admin::pages) fn form<'a>() -> Form<'a> {
 }
 
 pub(super) async fn show(cx: Context) -> Result<Reply, Error> {
-    let page =
-        frame(&cx, "Paste a SAML message to see whether this realm accepts it.").named().detail(HARMLESS);
+    let page = frame(&cx, "Paste a SAML message to see whether this realm accepts it.").detail(HARMLESS);
     form()
         .serve(&cx, page, async |submission| {
             let text = submission.text(FIELD);

@@ -90,7 +90,6 @@ impl Kind {
         let lede =
             self.help(id).map_or_else(|| format!("Keyraft does not run {id}."), |help| format!("{help}."));
         self.page(cx, name(component), lede)
-            .named()
             .detail(Text::code(id))
             .action(cx.link("Delete…", &format!("{path}/delete")).button().dialog())
             .tabs([cx.link("Settings", &path), cx.link("History", &format!("{path}/history"))])
@@ -115,7 +114,6 @@ fn choose(cx: &Context, kind: &Kind) -> Page {
     let row = |(id, help): (&str, &str)| Row::new(cx.link(id, &format!("{}/new/{id}", kind.base))).cell(help);
     let table = Table::new("Providers", [Column::new("Provider"), Column::new("Effect")]);
     kind.page(cx, format!("Add {}", kind.noun), "Choose a provider.")
-        .named()
         .with(table.rows(kind.offered().map(row)))
 }
 

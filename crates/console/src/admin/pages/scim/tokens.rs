@@ -131,7 +131,6 @@ async fn create(cx: Context) -> Result<Reply, Error> {
             let (token, secret) =
                 cx.core.admin().create_scim_token(&cx.actor, &cx.realm, &submission.input()?).await?;
             let page = page(&cx, "SCIM token", "Copy the token now. It is not shown again.")
-                .named()
                 .action(cx.link("Done", LIST).primary())
                 .with_all(off_notice(&cx))
                 .with(Code::new("the token", secret.expose()))

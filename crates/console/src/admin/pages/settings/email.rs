@@ -2,7 +2,7 @@
 
 use keyraft_core::services::mail::{MailError, Smtp};
 use keyraft_management::AdministrationExt as _;
-use keyraft_model::{Attributes, HasSettings as _, JsonObject, Realm, Setting, setting::smtp_config};
+use keyraft_model::{Attributes, HasSettings as _, JsonObject, Realm, Setting, User, setting::smtp_config};
 use keyraft_oidc::emails::EmailRequest;
 
 use super::{Groups, form, frame, patch, stored};
@@ -11,7 +11,7 @@ use crate::admin::{
     prelude::*,
 };
 
-const NO_ADDRESS: &str = "The test goes to your own email address, and your account has none.";
+const RECIPIENT: &str = "recipient";
 const SENDER_RULE: &str = "Write the address with its domain, such as no-reply@example.com.";
 
 fn field<T: Copy>(setting: Setting<T>) -> Field {
@@ -123,12 +123,11 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     .await
 }
 
-/// Sends a test email to the administrator, and returns the sentence that reports it.
-async fn send_test(cx: &Context, settings: Attributes) -> Result<String, Error> {
-    let address = own_address(cx).ok_or_else(|| invalid("", NO_ADDRESS))?;
+/// Sends a test email, and returns the sentence that reports it.
+async fn send_test(cx: &Context, settings: Attributes, address: &str) -> Result<String, Error> {
     let request = EmailRequest { realm: &cx.realm, origin: &cx.origin, headers: &cx.headers };
-    let user = &cx.principal().user.user;
-    let sent = cx.core.admin().send_test_email(&cx.actor, &cx.realm, settings, user, &request).await?;
+    let user = User { email: Some(address.to_owned()), ..cx.principal().user.user.clone() };
+    let sent = cx.core.admin().send_test_email(&cx.actor, &cx.realm, settings, &user, &request).await?;
     sent.map_err(|error| failure(&error))?;
     Ok(format!("The mail server accepted a test email for {address}."))
 }
@@ -145,7 +144,10 @@ async fn test_unsaved(cx: &Context, submission: Submission) -> Result<Vec<Notice
         settings.retain(|stored, _| stored != key);
         settings.extend(value.as_str().map(|value| (key.clone(), value.to_owned())));
     }
-    Ok(vec![Notice::success(send_test(cx, settings).await?)])
+    // The first administrator has no address yet.
+    let address = own_address(cx).or(settings.get(smtp_config::FROM.key).map(String::as_str));
+    let address = address.ok_or_else(|| invalid("smtpServer/from", SENDER_RULE))?.to_owned();
+    Ok(vec![Notice::success(send_test(cx, settings, &address).await?)])
 }
 
 fn failure(error: &MailError) -> Error {
@@ -164,22 +166,24 @@ fn failure(error: &MailError) -> Error {
 }
 
 pub(super) async fn test(cx: Context) -> Result<Reply, Error> {
-    let home = &cx.principal().realm;
     let page = |lede: String| Page::new("Send a test email", lede).crumb(cx.link("Email", "settings/email"));
     if cx.realm.smtp_server.is_empty() {
         return Ok(page("This realm has no mail server yet. Save one first.".to_owned()).into());
     }
-    let Some(address) = own_address(&cx) else {
-        let account =
-            Link::to("Add an email address", format!("{}/account/", cx.origin.issuer(&home.settings)));
-        return Ok(page(NO_ADDRESS.to_owned()).action(account.primary()).into());
-    };
+    let settings = take(&mut stored(&cx), "smtpServer").unwrap_or_default();
+    let sender = cx.realm.smtp_server.get(smtp_config::FROM.key).map(String::as_str);
     let form = Form::query("Send a test email")
-        .initial(take(&mut stored(&cx), "smtpServer").unwrap_or_default())
+        .field(
+            Field::text(RECIPIENT, "Recipient")
+                .default(own_address(&cx).or(sender).unwrap_or_default())
+                .required(),
+        )
+        .api_calls(move |_| vec![ApiCall::new("POST", "testSMTPConnection").json(&settings)])
         .consequence(format!("It is sent through {}, with the saved settings.", host(&cx)))
         .cancel(cx.link("Cancel", "settings/email"));
-    form.serve(&cx, page(format!("Send a test email to {address}?")), async |_| {
-        Ok(cx.done("settings/email", send_test(&cx, cx.realm.smtp_server.clone()).await?))
+    form.serve(&cx, page("Check that the realm's emails arrive.".to_owned()), async |submission| {
+        let sent = send_test(&cx, cx.realm.smtp_server.clone(), submission.text(RECIPIENT)).await?;
+        Ok(cx.done("settings/email", sent))
     })
     .await
 }

@@ -71,7 +71,7 @@ fn subpage(cx: &Context, storage: &Component, title: &str, lede: impl Into<Strin
 fn mapper_frame(cx: &Context, storage: &Component, mapper: &Component) -> Page {
     let base = mapper_path(storage, mapper);
     let lede = format!("A mapper of the type {}.", type_name(&mapper.provider_id));
-    let page = subpage(cx, storage, name(mapper), lede).named();
+    let page = subpage(cx, storage, name(mapper), lede);
     syncs(mapper)
         .iter()
         .fold(page, |page, kind| page.action(sync::button(cx, &base, kind)))
@@ -122,7 +122,7 @@ async fn choose(cx: Context) -> Result<Page, Error> {
     let table = Table::new("Types of mapper", [Column::new("Type"), Column::secondary("Effect")])
         .rows(rows)
         .empty("Only LDAP providers have mappers.");
-    Ok(subpage(&cx, storage, "Add mapper", "Choose the type of mapper.").named().with(table))
+    Ok(subpage(&cx, storage, "Add mapper", "Choose the type of mapper.").with(table))
 }
 
 async fn create(cx: Context) -> Result<Reply, Error> {

@@ -129,7 +129,6 @@ async fn list(cx: Context) -> Result<Page, Error> {
     ];
     let table = Table::new("Jobs", columns).rows(jobs.iter().map(row)).empty("There are no recent jobs.");
     let page = Page::new("Jobs", "Imports and bulk actions continue when you leave the console.")
-        .named()
         .crumb(cx.link("Users", "users"))
         .action(cx.link("Import…", "users/import").button())
         .with(table.pager(pager));

@@ -30,7 +30,6 @@ pub(in crate::admin::pages::clients) fn routes() -> Vec<Route> {
 
 fn page(cx: &Context, lede: &str) -> Page {
     Page::new("SAML application", lede)
-        .named()
         .crumb(cx.link("Clients", "clients"))
         .crumb(cx.link("Add a client", "clients/new"))
         .tabs([cx.link("From metadata", FROM_METADATA), cx.link("By hand", BY_HAND)])

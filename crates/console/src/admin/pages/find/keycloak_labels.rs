@@ -1,0 +1,84 @@
+//! The labels of Keycloak's console that differ from ours, as search results. Applications' instructions quote them.
+
+use super::{Hit, Query, best};
+use crate::admin::prelude::*;
+
+const KIND: &str = "Keycloak's label";
+
+/// The place that has a label's setting.
+enum Place {
+    /// A field of a client: its tab, and its label.
+    Client(&'static str, &'static str),
+    /// A page: its name, and its path.
+    Page(&'static str, &'static str),
+}
+
+use Place::{Client, Page};
+
+const LABELS: &[(&str, Place)] = &[
+    ("Valid redirect URIs", Client("Settings", "Redirect URIs")),
+    ("Valid post logout redirect URIs", Client("Settings", "Post-logout redirect URIs")),
+    ("Base URL", Client("Settings", "Home URL")),
+    ("Always display in UI", Client("Settings", "Always list it in account pages")),
+    ("Standard flow", Client("Settings", "Authorization code flow")),
+    ("Direct access grants", Client("Settings", "Password grant")),
+    ("Consent required", Client("Settings", "Ask users for consent")),
+    ("Front channel logout", Client("Settings", "Front-channel logout")),
+    ("Proof Key for Code Exchange Code Challenge Method", Client("Settings", "PKCE")),
+    ("Client authentication", Client("Credentials", "Public client")),
+    ("Access type", Client("Credentials", "Public client")),
+    ("Service account roles", Client("Credentials", "Service account")),
+    ("Service accounts enabled", Client("Credentials", "Service account")),
+    ("Full scope allowed", Page("Clients, a client, Scope", "clients")),
+    ("Dedicated scope", Page("Clients, a client, Mappers", "clients")),
+    ("Download adapter config", Page("Clients, a client, Setup", "clients")),
+    ("OpenID Endpoint Configuration", Page("Clients, a client, Setup", "clients")),
+    ("Authentication flow overrides", Page("Clients, a client, Advanced", "clients")),
+    ("Create client", Page("Add a client", "clients/new")),
+    ("Import client", Page("Import a client", "clients/import")),
+    ("Evaluate client scopes", Page("Token inspector", "inspector")),
+    ("Role mapping", Page("Users, a user, Roles", "users")),
+    ("Required user actions", Page("Users, a user", "users")),
+    ("User registration", Page("Realm settings, Login", "settings/login")),
+    ("Themes", Page("Realm settings, Branding", "settings/branding")),
+    ("Brute force detection", Page("Realm settings, Security defenses", "settings/security")),
+    ("Internationalization", Page("Realm settings, Localization", "settings/localization")),
+    ("Realm overrides", Page("Realm settings, Localization", "settings/localization")),
+    ("Initial access token", Page("Realm settings, Client registration", "settings/client-registration")),
+    ("Provider info", Page("Server info", "server")),
+    ("Manage realms", Page("Realms", "realms")),
+];
+
+pub(super) fn matching(cx: &Context, query: &Query<'_>) -> Vec<Hit> {
+    let hit = |entry: &(&str, Place)| match entry {
+        (label, Client(tab, field)) => {
+            Hit::new(cx, KIND, format!("{label}: a client's {tab}, {field}"), "clients")
+        }
+        (label, Page(name, path)) => Hit::new(cx, KIND, format!("{label}: {name}"), path),
+    };
+    best(LABELS, |(label, _)| query.rank(label, &[label])).into_iter().map(hit).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::admin::{history::paths, pages::clients};
+
+    #[test]
+    fn every_label_leads_to_a_field_or_page() {
+        let index = clients::settings_index();
+        for (label, place) in LABELS {
+            let exists = match place {
+                Client(tab, name) => {
+                    let path =
+                        if *tab == "Settings" { String::new() } else { format!("/{}", tab.to_lowercase()) };
+                    index
+                        .iter()
+                        .any(|(own, fields)| *own == path && fields.iter().any(|field| field.label == *name))
+                }
+                Page(_, path) => paths::resolve(path).is_some(),
+            };
+            assert!(exists, "{label}");
+        }
+    }
+}
