@@ -9,6 +9,7 @@ const INTERNAL_USES: &[(&str, usize)] = &[
     ("account/devices.rs", 7),
     ("account/rest/sessions.rs", 1),
     ("console/admin/pages/sessions/table.rs", 1),
+    ("console/admin/sign_in_link.rs", 1),
     ("login/actions.rs", 3),
     ("login/auth_context.rs", 1),
     ("login/auth_context/facts.rs", 1),
