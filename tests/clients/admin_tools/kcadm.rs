@@ -51,9 +51,11 @@ async fn keyraft_admin_prints_and_ends_like_kcadm() -> Result<()> {
     let lines = std::fs::read_to_string(keyraft_harness::folder().join("clients/admin_tools/kcadm.txt"))?;
     let lines: Vec<_> = lines.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).collect();
     let mut transcripts = Vec::new();
-    for tool in [format!("bash '{}'", script.display()), format!("'{KEYRAFT}' admin")] {
+    // Messages name the tool as it was called.
+    for tool in [format!("bash '{}'", script.display()), "./kcadm.sh".to_owned()] {
         let keyraft = Keyraft::start(KEYRAFT).await?;
         let folder = Child::folder("kcadm")?;
+        std::os::unix::fs::symlink(KEYRAFT, folder.join("kcadm.sh"))?;
         let mut transcript = Vec::new();
         for line in &lines {
             let shell =
