@@ -10,6 +10,7 @@ mod context;
 mod dispatch;
 mod error;
 mod form;
+mod guides;
 mod history;
 mod layout;
 mod navigation;
@@ -24,6 +25,7 @@ mod ui;
 
 use axum::{Router, routing::get};
 pub use error::describe_row;
+pub use guides::guide_of;
 pub use history::phrase::Phrase;
 use keyraft_oidc::Oidc;
 pub use pages::why_nobody_passes;

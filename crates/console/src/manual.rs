@@ -2,9 +2,12 @@
 //!
 //! A page's URL ends with its path below `docs/`, so the links in the Markdown need no rewriting.
 
+mod excerpt;
 mod markdown;
+mod search;
+mod terms;
 
-use std::{cmp::Reverse, collections::BTreeMap, sync::OnceLock};
+use std::{collections::BTreeMap, sync::OnceLock};
 
 use askama::Template;
 use axum::{
@@ -23,16 +26,22 @@ use keyraft_web::{
     page,
 };
 
-use self::markdown::{Document, Part};
+use self::{
+    excerpt::Excerpt,
+    markdown::{Document, Part},
+    search::{Found, Index},
+};
 
 const PREFIX: &str = "/admin/manual/";
 const FRONT_PAGE: &str = "README.md";
 const CONTENTS: &str = "SUMMARY.md";
+/// The pages for contributors. They are served, but neither listed nor searched.
 const INTERNALS: &str = "internals/";
 
-/// A search reads the whole manual once for each word, so further words are ignored.
-const MAX_WORDS: usize = 8;
-const MAX_RESULTS: usize = 30;
+/// Pages of earlier releases, and the pages that replace them.
+const MOVED: [(&str, &str); 1] = [("operate/keystore-keys.md", "operate/keystores.md")];
+
+const MAX_RESULTS: usize = 15;
 
 /// The manual of this binary, once it is served.
 static MANUAL: OnceLock<Manual> = OnceLock::new();
@@ -41,6 +50,8 @@ struct Manual {
     files: &'static Dir<'static>,
     /// Filled by the first request for a page.
     pages: OnceLock<BTreeMap<&'static str, Document>>,
+    /// Filled by the first search.
+    index: OnceLock<Index<'static>>,
 }
 
 /// Returns the URL of a page, given its path below `docs/`.
@@ -48,29 +59,10 @@ pub(crate) fn url(origin: &RequestOrigin, path: &str) -> String {
     format!("{}{PREFIX}{path}", origin.admin_root())
 }
 
-/// Returns the sections of the users' pages whose heading has a word that starts with each word of a query. Titles of
-/// pages come first.
-pub(crate) fn headed(query: &str) -> Vec<Found<'static>> {
-    fn words(text: &str) -> impl Iterator<Item = String> {
-        text.split(|letter: char| !letter.is_alphanumeric())
-            .filter(|word| !word.is_empty())
-            .map(str::to_lowercase)
-    }
-    let wanted: Vec<_> = words(query).take(MAX_WORDS).collect();
-    let Some(manual) = MANUAL.get().filter(|_| !wanted.is_empty()) else { return Vec::new() };
-    let mut found = Vec::new();
-    for (path, page) in
-        manual.pages().iter().filter(|(path, _)| **path != CONTENTS && !path.starts_with(INTERNALS))
-    {
-        for section in &page.sections {
-            if wanted.iter().all(|start| words(&section.heading).any(|word| word.starts_with(start))) {
-                let target = format!("{path}#{}", section.anchor);
-                found.push(Found { target, page: page.title(), heading: &section.heading });
-            }
-        }
-    }
-    found.sort_by_key(|found| found.page != found.heading);
-    found
+/// Returns the best sections whose headings and keywords have every term of a query.
+pub(crate) fn named(query: &str) -> impl Iterator<Item = Found<'static>> {
+    let found = MANUAL.get().map(Manual::index).map(|index| index.search(&index.query(query)));
+    found.into_iter().flatten().filter(|found| found.is_named)
 }
 
 /// Returns the routes for `files`, the contents of `docs/`.
@@ -82,7 +74,7 @@ pub fn router(files: &'static Dir<'static>) -> Router {
         let rest = if entry.as_dir().is_some() { "/{*rest}" } else { "" };
         router = router.route(&format!("{PREFIX}{}{rest}", entry.path().display()), get(serve));
     }
-    router.with_state(MANUAL.get_or_init(|| Manual { files, pages: OnceLock::new() }))
+    router.with_state(MANUAL.get_or_init(|| Manual { files, pages: OnceLock::new(), index: OnceLock::new() }))
 }
 
 async fn serve(
@@ -93,6 +85,9 @@ async fn serve(
 ) -> Response {
     let path =
         request.uri().path().strip_prefix(PREFIX).filter(|path| !path.is_empty()).unwrap_or(FRONT_PAGE);
+    if let Some((_, new)) = MOVED.iter().find(|(old, _)| *old == path) {
+        return page::redirect(StatusCode::FOUND, &url(&origin, new));
+    }
     let response = manual.page(&origin, path, query.get("q").unwrap_or_default().trim());
     match response.or_else(|| manual.file(path)) {
         Some(response) => response,
@@ -116,7 +111,18 @@ impl Manual {
         })
     }
 
-    fn page(&self, origin: &RequestOrigin, path: &str, query: &str) -> Option<Response> {
+    fn index(&'static self) -> &'static Index<'static> {
+        self.index.get_or_init(|| {
+            let pages = self.pages().iter().map(|(path, page)| (*path, page));
+            Index::new(
+                pages.filter(|(path, _)| {
+                    ![FRONT_PAGE, CONTENTS].contains(path) && !path.starts_with(INTERNALS)
+                }),
+            )
+        })
+    }
+
+    fn page(&'static self, origin: &RequestOrigin, path: &str, query: &str) -> Option<Response> {
         let layout = Layout {
             origin,
             document: self.pages().get(path)?,
@@ -131,37 +137,29 @@ impl Manual {
     /// Returns a picture, or an example as plain text.
     fn file(&self, path: &str) -> Option<Response> {
         let file = self.files.get_file(path)?;
-        let is_picture = file.path().extension().is_some_and(|extension| extension == "png");
-        let kind = if is_picture { "image/png" } else { "text/plain; charset=utf-8" };
+        let kind = match path.strip_prefix("images/").and_then(|name| name.rsplit_once('.')) {
+            Some((_, "png")) => "image/png",
+            Some((_, "svg")) => "image/svg+xml",
+            _ => "text/plain; charset=utf-8",
+        };
         Some(([(CONTENT_TYPE, kind)], file.contents()).into_response())
     }
 
-    /// Returns the sections that contain every word, ranked by their heading and by how often they have the phrase.
-    fn search(&self, query: &str) -> Vec<Found<'_>> {
-        let query = query.to_lowercase();
-        let words: Vec<&str> = query.split_whitespace().take(MAX_WORDS).collect();
-        let phrase = words.join(" ");
-        let has_all = |text: &str| words.iter().all(|word| text.contains(word));
-        let mut found = Vec::new();
-        for (path, page) in self.pages().iter().filter(|(path, _)| **path != CONTENTS) {
-            for section in page.sections.iter().filter(|section| has_all(&section.text)) {
-                let rank =
-                    (has_all(&section.heading.to_lowercase()), section.text.matches(phrase.as_str()).count());
-                let target = format!("{path}#{}", section.anchor);
-                found.push((rank, Found { target, page: page.title(), heading: &section.heading }));
-            }
-        }
-        found.sort_by_key(|(rank, _)| Reverse(*rank));
-        found.into_iter().take(MAX_RESULTS).map(|(_, found)| found).collect()
+    fn search(&'static self, query: &str) -> Vec<SearchResult> {
+        let query = self.index().query(query);
+        let with_excerpt = |found: Found<'static>| {
+            // A page opens with its purpose, which says more than a passage with the words of its title.
+            let pick =
+                if found.is_named && found.heading.is_none() { Excerpt::opening } else { Excerpt::best };
+            SearchResult { excerpt: pick(found.text, &query.terms), found }
+        };
+        self.index().search(&query).into_iter().take(MAX_RESULTS).map(with_excerpt).collect()
     }
 }
 
-/// A section that a search found.
-pub(crate) struct Found<'a> {
-    /// Its path below `docs/`, with its anchor.
-    pub(crate) target: String,
-    pub(crate) page: &'a str,
-    pub(crate) heading: &'a str,
+struct SearchResult {
+    found: Found<'static>,
+    excerpt: Excerpt<'static>,
 }
 
 #[derive(Template)]
@@ -172,7 +170,7 @@ struct Layout<'a> {
     parts: Vec<Part<'static>>,
     query: &'a str,
     /// The results of a search, which are shown instead of the document.
-    results: Option<Vec<Found<'a>>>,
+    results: Option<Vec<SearchResult>>,
 }
 
 impl Layout<'_> {

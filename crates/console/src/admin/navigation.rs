@@ -2,7 +2,7 @@
 
 use keyraft_realm::admin_roles::Permission;
 
-use super::{context::Context, layout, ui::Link};
+use super::{context::Context, guides, layout, ui::Link};
 use crate::manual;
 
 /// The side column of a page.
@@ -13,7 +13,7 @@ pub(super) struct Navigation {
     /// Headings with their links. The first heading is empty.
     pub(super) groups: Vec<(&'static str, Vec<Link>)>,
     /// The links that stay in view while the column scrolls.
-    pub(super) always: [Link; 2],
+    pub(super) always: [Link; 3],
 }
 
 impl Navigation {
@@ -70,8 +70,11 @@ impl Navigation {
         }
         groups.retain(|(_, links)| !links.is_empty());
         let first = if cx.has(Permission::AnyAdmin) { "home" } else { "realms" };
-        let always =
-            [Link::to("Manual", manual::url(&cx.origin, "")), Link::to("Sign out", sign_out_url(cx))];
+        let always = [
+            Link::to("Guide", manual::url(&cx.origin, guides::guide_of(cx.route))),
+            Link::to("Manual", manual::url(&cx.origin, "")),
+            Link::to("Sign out", sign_out_url(cx)),
+        ];
         Self { base: cx.url(""), home: cx.url(first), groups, always }
     }
 }

@@ -12,8 +12,10 @@ pub(super) struct Document {
 pub(super) struct Section {
     pub(super) heading: String,
     pub(super) anchor: String,
-    /// The heading and the text in lower case, for searches.
+    /// The text below the heading, without markup.
     pub(super) text: String,
+    /// Further names under which a search finds it, from a line such as `<!-- keywords: MFA, two-factor -->`.
+    pub(super) keywords: Vec<String>,
 }
 
 impl Document {
@@ -23,19 +25,23 @@ impl Document {
         let mut sections = Vec::new();
         for chunk in events.chunk_by(|_, next| !matches!(next, Event::Start(Tag::Heading { .. }))) {
             let end = chunk.iter().position(|event| matches!(event, Event::End(TagEnd::Heading(_))));
-            let heading = plain_text(&chunk[..end.unwrap_or_default()]);
+            let (heading, below) = chunk.split_at(end.unwrap_or_default());
+            let heading = plain_text(heading);
             let anchor = anchor(&heading, &sections);
-            let adjusted = chunk.iter().cloned().map(|mut event| {
-                match &mut event {
-                    Event::Start(Tag::Heading { id, .. }) => *id = Some(anchor.clone().into()),
-                    // An alignment becomes an inline style, which the Content Security Policy forbids.
-                    Event::Start(Tag::Table(columns)) => columns.fill(Alignment::None),
-                    _ => {}
-                }
-                event
-            });
+            let adjusted =
+                chunk.iter().filter(|event| keywords(event).is_none()).cloned().map(|mut event| {
+                    match &mut event {
+                        Event::Start(Tag::Heading { id, .. }) => *id = Some(anchor.clone().into()),
+                        // An alignment becomes an inline style, which the Content Security Policy forbids.
+                        Event::Start(Tag::Table(columns)) => columns.fill(Alignment::None),
+                        _ => {}
+                    }
+                    event
+                });
             html::push_html(&mut body, adjusted);
-            sections.push(Section { heading, anchor, text: plain_text(chunk).to_lowercase() });
+            let keywords = below.iter().filter_map(keywords).flat_map(|list| list.split(','));
+            let keywords = keywords.map(str::to_owned).collect();
+            sections.push(Section { heading, anchor, text: plain_text(below), keywords });
         }
         // A wide table scrolls, also by keyboard.
         Self { html: body.replace("<table>", "<table tabindex=\"0\">"), sections }
@@ -46,12 +52,24 @@ impl Document {
     }
 }
 
+fn keywords<'a>(event: &'a Event<'_>) -> Option<&'a str> {
+    let Event::Html(html) = event else { return None };
+    html.trim().strip_prefix("<!-- keywords:")?.strip_suffix("-->")
+}
+
 fn plain_text(events: &[Event<'_>]) -> String {
     let mut plain = String::new();
+    let mut is_in_image = false;
     for event in events {
         match event {
-            Event::Text(text) | Event::Code(text) => plain.push_str(text),
-            Event::SoftBreak | Event::Start(Tag::Paragraph | Tag::Item | Tag::TableCell) => plain.push(' '),
+            Event::Start(Tag::Image { .. }) => is_in_image = true,
+            Event::End(TagEnd::Image) => is_in_image = false,
+            Event::Text(text) | Event::Code(text) if !is_in_image => plain.push_str(text),
+            Event::End(TagEnd::TableCell) => plain.push_str(" · "),
+            Event::SoftBreak
+            | Event::Start(Tag::Paragraph | Tag::Item | Tag::CodeBlock(_) | Tag::Table(_)) => {
+                plain.push(' ');
+            }
             _ => {}
         }
     }

@@ -115,14 +115,12 @@ async fn search(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, Error> {
     Ok(hits)
 }
 
-/// The sections of the manual whose heading matches.
+/// The sections of the manual whose heading or keywords match.
 fn manual_sections(cx: &Context, query: &Query<'_>) -> impl Iterator<Item = Hit> {
-    manual::headed(query.text).into_iter().take(MAX_OF_MANUAL).map(|found| {
-        let name = if found.page == found.heading {
-            found.page.to_owned()
-        } else {
-            format!("{}: {}", found.page, found.heading)
-        };
+    manual::named(query.text).take(MAX_OF_MANUAL).map(|found| {
+        let name = found
+            .heading
+            .map_or_else(|| found.page.to_owned(), |heading| format!("{}: {heading}", found.page));
         Hit { link: Link::to(name, manual::url(&cx.origin, &found.target)), kind: "Manual" }
     })
 }

@@ -1,0 +1,90 @@
+//! Picks the words of a section that a search result shows.
+
+use std::cmp::Reverse;
+
+use super::terms;
+
+const WORDS: usize = 36;
+/// The words before the first match.
+const LEAD: usize = 6;
+
+/// Consecutive words of a text.
+pub(super) struct Excerpt<'a> {
+    pub(super) words: Vec<Word<'a>>,
+    pub(super) is_cut_before: bool,
+    pub(super) is_cut_after: bool,
+}
+
+pub(super) struct Word<'a> {
+    pub(super) text: &'a str,
+    pub(super) is_match: bool,
+}
+
+impl<'a> Excerpt<'a> {
+    /// Returns the first words of `text`.
+    pub(super) fn opening(text: &'a str, wanted: &[String]) -> Self {
+        let words: Vec<_> = text.split_whitespace().take(WORDS + 1).collect();
+        Self::at(0, &words, &matches(&words, wanted))
+    }
+
+    /// Returns the earliest words that have the most of the terms `wanted`.
+    pub(super) fn best(text: &'a str, wanted: &[String]) -> Self {
+        let words: Vec<_> = text.split_whitespace().collect();
+        let matches = matches(&words, wanted);
+        let distinct = |start: &usize| {
+            let window = matches[*start..].iter().take(WORDS);
+            (0..wanted.len()).filter(|term| window.clone().any(|found| found.contains(term))).count()
+        };
+        let near_matches =
+            (0..words.len()).filter(|at| !matches[*at].is_empty()).map(|at| at.saturating_sub(LEAD));
+        let start = std::iter::once(0).chain(near_matches).min_by_key(|start| Reverse(distinct(start)));
+        Self::at(start.unwrap_or_default(), &words, &matches)
+    }
+
+    fn at(start: usize, words: &[&'a str], matches: &[Vec<usize>]) -> Self {
+        let shown = words.iter().zip(matches).skip(start).take(WORDS);
+        Self {
+            words: shown.map(|(text, found)| Word { text, is_match: !found.is_empty() }).collect(),
+            is_cut_before: start > 0,
+            is_cut_after: start + WORDS < words.len(),
+        }
+    }
+}
+
+/// Returns, for each word, the positions in `wanted` of its terms.
+fn matches(words: &[&str], wanted: &[String]) -> Vec<Vec<usize>> {
+    let positions =
+        |terms: &[String]| (0..wanted.len()).filter(|at| terms.contains(&wanted[*at])).collect::<Vec<_>>();
+    let alone: Vec<_> = words.iter().map(|word| terms::of(word)).collect();
+    let mut found: Vec<_> = alone.iter().map(|terms| positions(terms)).collect();
+    for at in 1..words.len() {
+        // "sign out" is one term. Its particle is a short word.
+        if words[at].len() <= "back,".len() {
+            let mut joined = terms::of(&format!("{} {}", words[at - 1], words[at]));
+            joined.retain(|term| !alone[at - 1].contains(term) && !alone[at].contains(term));
+            let joined = positions(&joined);
+            found[at - 1].extend(&joined);
+            found[at].extend(joined);
+        }
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn excerpt_is_the_passage_with_most_terms_and_marks_them() {
+        let filler = "word ".repeat(50);
+        let text = format!("A session. {filler} Users sign out of their sessions. {filler}");
+
+        let excerpt = Excerpt::best(&text, &terms::of("session logout"));
+
+        let marked: Vec<_> =
+            excerpt.words.iter().filter(|word| word.is_match).map(|word| word.text).collect();
+        assert_eq!(marked, ["sign", "out", "sessions."]);
+        assert!(excerpt.is_cut_before && excerpt.is_cut_after);
+        assert!(Excerpt::best("", &terms::of("session")).words.is_empty());
+    }
+}
