@@ -8,7 +8,10 @@ use keyraft_management::{
 use keyraft_model::{
     component::{KEY_PROVIDER, USER_PROFILE_PROVIDER},
     secrets::MASKED,
-    setting::key_config::{KEY_PASSWORD, KEYSTORE_PASSWORD, PRIVATE_KEY},
+    setting::{
+        directory_config::USERS_DN,
+        key_config::{KEY_PASSWORD, KEYSTORE_PASSWORD, PRIVATE_KEY},
+    },
 };
 use keyraft_realm::{
     federation::USER_STORAGE, settings::registration_policies::PROVIDER_TYPE as REGISTRATION_POLICY,
@@ -84,13 +87,22 @@ async fn family(pass: &mut Pass<'_>, family: &Family<'_>) -> anyhow::Result<()> 
             *has = found.map(|index| unmatched.remove(index));
         }
     }
+    // Pruning a provider under its old name would delete its users.
+    for (wanted, has) in
+        pairs.iter_mut().filter(|(_, has)| has.is_none() && kind == USER_STORAGE && pass.prunes)
+    {
+        *has = unmatched.iter().position(|has| is_renamed(wanted, has)).map(|index| unmatched.remove(index));
+    }
     // The profile that a migration supplies is a default, which must not replace the realm's own.
     let is_default = kind == USER_PROFILE_PROVIDER && in_file.is_none();
     for (wanted, has) in pairs {
         let has_new_parent = has.is_none();
         let id = match has {
             Some(has) => {
-                let changes = if is_default { json!({}) } else { comparable(kind, wanted, &has) };
+                let mut changes = if is_default { json!({}) } else { comparable(kind, wanted, &has) };
+                if kind == USER_STORAGE {
+                    changes["name"] = json!(wanted.name);
+                }
                 if let Some(body) = pass.changed(&title(kind, wanted), &changes, &has.json) {
                     pass.put(&path_of("components", &has.id), "ComponentRepresentation", body).await?;
                 }
@@ -161,6 +173,15 @@ fn is_same(kind: &str, wanted: &Component, has: &Component, all: &[Component]) -
     let is_unambiguous = || all.iter().filter(|other| is_named_alike(other)).count() == 1;
     let [own, other] = [wanted, has].map(|one| one.sub_type.as_deref().unwrap_or_default());
     is_named_alike(has) && (own == other || wanted.sub_type.is_none() && is_unambiguous())
+}
+
+/// Whether two user federation providers of different names have the same id, the same base DN or the same settings.
+fn is_renamed(wanted: &Component, has: &Component) -> bool {
+    let base = &wanted.config[USERS_DN.key];
+    wanted.provider_id == has.provider_id
+        && (wanted.id == has.id
+            || !diff::is_unset(base) && diff::satisfies(base, &has.config[USERS_DN.key])
+            || diff::satisfies(&comparable(USER_STORAGE, wanted, has), &has.json))
 }
 
 /// Returns the settings that can be compared. Servers hide those that a provider does not declare, such as a generated

@@ -67,6 +67,18 @@ fn may_be_masked(wanted: &Value) -> bool {
     !is_unset(wanted) && wanted.get(0).unwrap_or(wanted).as_str().and_then(vault_key).is_none()
 }
 
+/// Returns the server's value with another text in place of each mask for which the file has a secret.
+pub(crate) fn with_stale_secrets(wanted: &Value, has: &Value) -> Value {
+    let is_mask = |value: &Value| value.get(0).unwrap_or(value) == MASKED;
+    match has {
+        Value::Object(members) => {
+            members.iter().map(|(name, has)| (name.clone(), with_stale_secrets(&wanted[name], has))).collect()
+        }
+        _ if is_mask(has) && !is_mask(wanted) && may_be_masked(wanted) => "(secret)".into(),
+        _ => has.clone(),
+    }
+}
+
 fn set(strings: &[Value]) -> BTreeSet<&str> {
     strings.iter().filter_map(Value::as_str).filter(|text| !text.is_empty()).collect()
 }
@@ -150,6 +162,18 @@ mod tests {
         assert!(!satisfies(&json!("${vault.a}"), &json!(MASKED)));
         assert!(!satisfies(&json!(["${vault.a}"]), &json!([MASKED])));
         assert!(satisfies(&json!(["${vault.a}"]), &json!(["${vault.a}"])));
+    }
+
+    #[test]
+    fn stale_secrets_differ_only_where_the_file_has_one() {
+        let has = json!({"config": {"clientSecret": MASKED, "bindCredential": [MASKED], "password": MASKED, "secret": MASKED}});
+        let wanted =
+            json!({"config": {"clientSecret": "new", "bindCredential": ["new"], "password": MASKED}});
+
+        assert_eq!(
+            lines(&wanted, &with_stale_secrets(&wanted, &has)),
+            ["config.clientSecret: (secret) -> (secret)", "config.bindCredential: (secret) -> (secret)"]
+        );
     }
 
     #[test]

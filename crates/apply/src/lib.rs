@@ -61,6 +61,8 @@ pub struct ApplyOptions {
     pub dry_run: bool,
     /// Whether to delete the objects that are missing from the sections that a realm's file contains.
     pub prune: bool,
+    /// Whether to send the file's secrets that the server does not reveal, and that therefore cannot be compared.
+    pub send_secrets: bool,
     /// The time against which the files are validated.
     pub now: UnixMs,
 }
@@ -137,7 +139,12 @@ async fn check(
     let current = server.read("").await?;
     let scripts = scripts::deployed(server, &file).await;
     let preview = validation::preview(hasher, &file, current.as_ref(), scripts, options.now).await?;
-    let job = Job { desired: Desired::of(file)?, preview, prunes: options.prune };
+    let job = Job {
+        desired: Desired::of(file)?,
+        preview,
+        prunes: options.prune,
+        sends_secrets: options.send_secrets,
+    };
     let exists = current.is_some();
     let mut plan = Plan::default();
     let mode = if exists { Mode::Compare } else { Mode::Describe };
@@ -158,7 +165,9 @@ async fn apply(server: &mut AdminClient, checked: &Checked, done: &mut Plan) -> 
     }
     Pass::new(server, job, Mode::Write, done).run().await?;
     let mut remaining = Plan::default();
-    Pass::new(server, job, Mode::Compare, &mut remaining).run().await?;
+    let mut last = Pass::new(server, job, Mode::Compare, &mut remaining);
+    last.sends_secrets = false;
+    last.run().await?;
     if !remaining.is_empty() {
         print_error(&format!(
             "warning: the server did not keep these values:\n{}",

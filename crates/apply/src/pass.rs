@@ -1,6 +1,6 @@
 //! One pass over a realm: the order of its stages, and the reads and writes that they share.
 
-use std::collections::VecDeque;
+use std::{borrow::Cow, collections::VecDeque};
 
 use anyhow::Context as _;
 use http::{Method, StatusCode};
@@ -36,6 +36,7 @@ pub(crate) struct Job {
     pub(crate) desired: Desired,
     pub(crate) preview: ImportPreview,
     pub(crate) prunes: bool,
+    pub(crate) sends_secrets: bool,
 }
 
 /// The state of a pass.
@@ -45,6 +46,7 @@ pub(crate) struct Pass<'a> {
     pub(crate) preview: &'a ImportPreview,
     pub(crate) mode: Mode,
     pub(crate) prunes: bool,
+    pub(crate) sends_secrets: bool,
     pub(crate) plan: &'a mut Plan,
     pub(crate) catalog: Catalog,
     /// The titles and paths of the objects to delete at the end.
@@ -56,7 +58,8 @@ impl<'a> Pass<'a> {
         let realm = &job.desired;
         let preview = &job.preview;
         let catalog = Catalog::default();
-        Self { server, realm, preview, mode, prunes: job.prunes, plan, catalog, deletions: Vec::new() }
+        let Job { prunes, sends_secrets, .. } = *job;
+        Self { server, realm, preview, mode, prunes, sends_secrets, plan, catalog, deletions: Vec::new() }
     }
 
     /// Runs the stages.
@@ -187,12 +190,21 @@ impl<'a> Pass<'a> {
 
     /// Records the differences between an object and the file. Returns the merged object if there are any.
     pub(crate) fn changed(&mut self, title: &str, wanted: &Value, has: &Value) -> Option<Value> {
-        let lines = diff::lines(wanted, has);
+        let lines = diff::lines(wanted, &self.as_compared(wanted, has));
         if lines.is_empty() {
             return None;
         }
         self.plan.change(title, &lines);
         Some(diff::merged(has, wanted))
+    }
+
+    /// Returns the server's object, in which no masked secret equals the file's if this pass is to send those.
+    pub(crate) fn as_compared<'v>(&self, wanted: &Value, has: &'v Value) -> Cow<'v, Value> {
+        if self.sends_secrets && !self.is_new() {
+            Cow::Owned(diff::with_stale_secrets(wanted, has))
+        } else {
+            Cow::Borrowed(has)
+        }
     }
 
     pub(crate) async fn delete(&mut self, title: &str, path: &str) -> anyhow::Result<()> {

@@ -150,7 +150,8 @@ pub(crate) async fn enable(pass: &mut Pass<'_>) -> anyhow::Result<()> {
 /// Changes some settings. The request repeats the others, because servers reset several settings that it omits.
 pub(crate) async fn update(pass: &mut Pass<'_>, changes: &Value, has: &Value) -> anyhow::Result<()> {
     let mut body = diff::merged(&without(has, &NOT_SETTINGS), changes);
-    let is_unchanged = |name: &str| diff::satisfies(&changes[name], &has[name]);
+    let compared = pass.as_compared(changes, has);
+    let is_unchanged = |name: &str| diff::satisfies(&changes[name], &compared[name]);
     retain(Some(&mut body), |name| {
         let is_optional = matches!(name, SMTP | realm_attribute::SCIM_API_ENABLED)
             || CLIENT_TIMEOUTS.contains(&name) && has[name] == 0;

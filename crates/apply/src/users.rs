@@ -132,13 +132,30 @@ async fn prune(pass: &mut Pass<'_>, kept: &HashSet<&str>) -> anyhow::Result<()> 
     for user in pass.list::<User>("users?briefRepresentation=true").await? {
         let name = user.key();
         // The list includes a directory's users, and deleting one deletes their entry in a `WRITABLE` directory.
-        let is_spared =
-            !is_local(&user) || name.starts_with("service-account-") || pass.server.signs_in_as(name, false);
-        if !is_spared && !kept.contains(user.id()) {
+        let is_spared = !is_local(&user) || pass.server.signs_in_as(name, false);
+        if !is_spared && !kept.contains(user.id()) && !is_service_account(pass, &user).await? {
             pass.delete(&title(&user), &path_of("users", user.id())).await?;
         }
     }
     Ok(())
+}
+
+/// Keycloak's lists do not mark a service account. A person may have such a name too, and then has a way to sign in.
+async fn is_service_account(pass: &mut Pass<'_>, user: &User) -> anyhow::Result<bool> {
+    if !user.key().starts_with("service-account-") {
+        return Ok(false);
+    }
+    let path = path_of("users", user.id());
+    for list in ["credentials", "federated-identity"] {
+        if pass
+            .read::<Option<Vec<Value>>>(&format!("{path}/{list}"))
+            .await?
+            .is_some_and(|all| !all.is_empty())
+        {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 async fn update(pass: &mut Pass<'_>, user: &User, has: &User) -> anyhow::Result<()> {

@@ -20,7 +20,7 @@ async fn ldap_provider_gets_only_the_files_mappers_and_pruning_spares_its_users(
             { "name": "everyone", "providerId": "hardcoded-ldap-group-mapper", "config": { "group": ["/staff"] } },
         ] },
     });
-    let file = json!({
+    let mut file = json!({
         "realm": realm.name(), "groups": [{ "name": "staff" }], "users": [{ "username": "alice" }],
         "components": { "org.keycloak.storage.UserStorageProvider": [provider] },
     });
@@ -33,6 +33,52 @@ async fn ldap_provider_gets_only_the_files_mappers_and_pruning_spares_its_users(
     assert_eq!(mappers.as_array().map(Vec::len), Some(2), "{mappers}");
     let pruned = tool.settle(&file, &["--prune"]).await?;
     assert!(pruned.writes.is_empty() && ldap.entry(&dn)?.is_some(), "{}", pruned.output);
+
+    file["components"]["org.keycloak.storage.UserStorageProvider"][0]["name"] = json!("people");
+    let renamed = tool.settle(&file, &["--prune"]).await?;
+    assert_eq!(renamed.writes.len(), 1, "{}", renamed.output);
+    assert_eq!(keyraft.read(&realm.path(&format!("/components/{link}"))).await?["name"], "people");
+    Ok(())
+}
+
+#[tokio::test]
+async fn masked_secrets_are_sent_only_on_request() -> Result<()> {
+    let keyraft = crate::keyraft().await?;
+    let realm = keyraft.realm("applied-secrets", json!({})).await?;
+    let tool = Tool::start(keyraft.url()).await?;
+    let config = json!({ "clientId": "c", "clientSecret": "hunter2" });
+    let file = json!({
+        "realm": realm.name(), "identityProviders": [{ "alias": "github", "providerId": "github", "config": config }],
+        "smtpServer": { "host": "mail.test", "from": "a@mail.test", "auth": "true", "user": "u", "password": "hunter2" },
+    });
+    tool.settle(&file, &[]).await?;
+
+    let sent = tool.apply(&file, &["--send-secrets"]).await?;
+
+    assert!(sent.succeeded && sent.writes.len() == 2, "{}", sent.output);
+    for field in ["config.clientSecret: (secret)", "smtpServer.password: (secret)"] {
+        assert!(sent.output.contains(field), "{}", sent.output);
+    }
+    assert!(!sent.output.contains("hunter2") && !sent.output.contains("did not keep"), "{}", sent.output);
+    Ok(())
+}
+
+#[tokio::test]
+async fn pruning_deletes_a_person_who_is_named_like_a_service_account() -> Result<()> {
+    let keyraft = crate::keyraft().await?;
+    let users =
+        json!([{ "username": "service-account-x", "credentials": [{ "type": "password", "value": "x" }] }]);
+    let clients = json!([{ "clientId": "api", "serviceAccountsEnabled": true }]);
+    let realm = keyraft.realm("applied-names", json!({ "users": users, "clients": clients })).await?;
+    let file = json!({ "realm": realm.name(), "users": [{ "username": "alice" }] });
+
+    let pruned = Tool::start(keyraft.url()).await?.settle(&file, &["--prune"]).await?;
+
+    assert!(
+        pruned.output.contains("- user service-account-x") && !pruned.output.contains("account-api"),
+        "{}",
+        pruned.output
+    );
     Ok(())
 }
 

@@ -44,6 +44,7 @@ pub(crate) struct Import {
 
 /// Options of `apply`.
 #[derive(Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub(crate) struct Apply {
     /// Realm file or export directory; anything that it does not mention is left unchanged.
     #[arg(long, short)]
@@ -58,6 +59,9 @@ pub(crate) struct Apply {
     /// Delete objects that are missing from the file, in the sections that the file contains.
     #[arg(long)]
     pub(crate) prune: bool,
+    /// Also send the secrets that the server does not reveal, such as an identity provider's. Use it after changing one.
+    #[arg(long)]
+    pub(crate) send_secrets: bool,
     /// Wait up to this long for the server to start answering.
     #[arg(long, value_name = "SECONDS", default_value_t = 0)]
     pub(crate) wait: u32,

@@ -16,6 +16,11 @@ pub(super) fn run(options: &Apply) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let report = || print_error(&format!("waiting for {}", server.url()));
     runtime.block_on(server.wait_until_up(Duration::from_secs(options.wait.into()), report));
-    let options = ApplyOptions { dry_run: options.dry_run, prune: options.prune, now: offline::now() };
+    let options = ApplyOptions {
+        dry_run: options.dry_run,
+        prune: options.prune,
+        send_secrets: options.send_secrets,
+        now: offline::now(),
+    };
     runtime.block_on(Box::pin(apply_all(&mut server, realms, options)))
 }
