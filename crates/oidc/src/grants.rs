@@ -104,6 +104,8 @@ pub enum GrantError {
     NoClientSession,
     #[error("Offline session invalid because offline access not granted anymore")]
     OfflineNotGranted,
+    #[error("A permission of the token is not granted anymore")]
+    PermissionWithdrawn,
     #[error("{}", RefusalReason::OfflineTokensNotAllowed)]
     OfflineNotAllowed,
     #[error("Client no longer has requested consent from user")]
@@ -237,6 +239,7 @@ impl GrantError {
             | Self::NoOfflineSession
             | Self::NoClientSession
             | Self::OfflineNotGranted
+            | Self::PermissionWithdrawn
             | Self::UserDisabled
             | Self::NotAdmitted(..)
             | Self::SecondFactor(_)

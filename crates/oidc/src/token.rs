@@ -34,6 +34,7 @@ use crate::{
     protection::{self, Unprotected},
     realm_request::RealmRequest,
     tokens::issue::{self, IssueError, TokenSet},
+    uma::renewal::Renewal,
 };
 
 /// An error of the token endpoint.
@@ -220,8 +221,14 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
     let req = reloaded.as_deref().unwrap_or(req);
 
     let pending_rotation = authorization.pending_rotation.take();
+    let renewal = Renewal::of(&authorization);
     match issue::issue(oidc, req, cx.params, client, authorization, &check.effects).await {
         Ok(mut tokens) => {
+            if let Some(renewal) = renewal
+                && !Box::pin(renewal.is_granted(&cx, &tokens.access_claims())).await?
+            {
+                return Err(GrantError::PermissionWithdrawn.into());
+            }
             if let Some(id_token) = tokens.id_token_mut() {
                 if recipient.is_none() {
                     let keys = &oidc.encryption_keys;

@@ -3,4 +3,5 @@
 pub(crate) mod discovery;
 pub(crate) mod permissions;
 pub(crate) mod protection;
+pub(crate) mod renewal;
 pub(crate) mod ticket;

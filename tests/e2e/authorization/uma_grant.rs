@@ -227,6 +227,39 @@ async fn rpt_is_upgraded_refreshed_and_introspected_until_its_session_ends() -> 
 }
 
 #[tokio::test]
+async fn rpt_is_not_refreshed_once_a_permission_is_withdrawn() -> Result<()> {
+    let keyraft = crate::in_process(&[]).await?;
+    let realm = realm(&keyraft, "uma-withdrawn").await?;
+    let token = access_token(&realm, "app", "alice").await?;
+    let refresh = async |tokens: &Reply| {
+        let form =
+            format!("grant_type=refresh_token&client_id=app&refresh_token={}", tokens.text("refresh_token")?);
+        post(&realm, "token", &form).await
+    };
+    let first =
+        refresh(&ask(&realm, &format!("bearer={token}&audience=api&permission=report#view")).await?).await?;
+    assert_eq!(names_in(&refresh(&first).await?)?, "report#view");
+
+    let api = keyraft.read(&realm.path("/clients?clientId=api")).await?;
+    let policies = realm
+        .path(&format!("/clients/{}/authz/resource-server/policy", api[0]["id"].as_str().context("no id")?));
+    for permission in
+        keyraft.read(&format!("{policies}?permission=true")).await?.as_array().context("no list")?
+    {
+        keyraft
+            .admin(
+                Method::DELETE,
+                &format!("{policies}/{}", permission["id"].as_str().context("no id")?),
+                None,
+            )
+            .await?;
+    }
+
+    assert_eq!(refresh(&first).await?.refusal(), (400, "invalid_grant"));
+    Ok(())
+}
+
+#[tokio::test]
 async fn rpt_and_its_refresh_tokens_expire_at_the_users_next_end_date() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     let realm = realm(&keyraft, "uma-end-date").await?;

@@ -41,14 +41,19 @@ fn present(text: Option<&String>) -> Option<&str> {
     text.map(|text| text.trim()).filter(|text| !text.is_empty())
 }
 
-/// Parses a start and an end. A start alone is one value; an end alone does not restrict.
+/// Parses a start and an end. A start alone is one value; an end alone is every value up to it.
 fn range(fields: [&'static str; 2], texts: [&Option<String>; 2]) -> Result<Option<(i32, i32)>, Fault> {
     let number = |at: usize| {
         let fault = |_| (fields[at], format!("{} must be a whole number", fields[at]));
         present(texts[at].as_ref()).map(|text| text.parse::<i32>().map_err(fault)).transpose()
     };
-    let Some(start) = number(0)? else { return Ok(None) };
-    Ok(Some((start, number(1)?.unwrap_or(start))))
+    let start = number(0)?;
+    Ok(number(1)?.or(start).map(|end| (start.unwrap_or(i32::MIN), end)))
+}
+
+/// Whether a range has a value. One that ends before it starts wraps around, as the hours 22 to 6 do.
+fn includes(first: i32, last: i32, value: i32) -> bool {
+    if first <= last { (first..=last).contains(&value) } else { value >= first || value <= last }
 }
 
 /// Parses `yyyy-MM-dd HH:mm:ss` or `yyyy-MM-dd`. As in Java, a field that is too large carries over, and text after the
@@ -106,7 +111,9 @@ pub(super) fn verdict(rule: &TimeRule, requester: &Requester) -> Verdict {
     } else if schedule.not_after.is_some_and(|last| now > last) {
         // Despite the name `notOnOrAfter`, Keycloak still grants in that second.
         Verdict::deny("The policy's expiry time has passed.")
-    } else if ranges.any(|(range, value)| range.is_some_and(|(first, last)| value < first || value > last)) {
+    } else if schedule.ranges[0].is_some_and(|(first, last)| last < first) {
+        Verdict::deny("The policy's last year is before its first.")
+    } else if ranges.any(|(range, value)| range.is_some_and(|(first, last)| !includes(first, last, value))) {
         Verdict::deny("The year, month, day, hour or minute is outside the policy's range.")
     } else {
         Verdict::grant("The time is within the policy's limits.")

@@ -29,6 +29,12 @@ fn time_policy_includes_both_ends_in_utc() {
         (json!({ "year": "2024", "month": "2", "dayMonth": "29", "hour": "13", "minute": "30" }), true),
         (json!({ "hour": "12" }), false),
         (json!({ "hour": "9", "hourEnd": "13", "minute": "" }), true),
+        (json!({ "hour": "22", "hourEnd": "13" }), true),
+        (json!({ "hour": "22", "hourEnd": "6" }), false),
+        (json!({ "month": "11", "monthEnd": "2" }), true),
+        (json!({ "year": "2030", "yearEnd": "2025" }), false),
+        (json!({ "hourEnd": "13" }), true),
+        (json!({ "hourEnd": "12" }), false),
     ] {
         assert_eq!(grants(&alice(), &of("time", fields.clone())), expected, "{fields}");
     }

@@ -271,6 +271,7 @@ fn event_error(error: &TokenError, knows_user: bool) -> String {
         | GrantError::NoOfflineSession
         | GrantError::NoClientSession
         | GrantError::OfflineNotGranted
+        | GrantError::PermissionWithdrawn
         | GrantError::ConsentGone => EventError::InvalidToken,
         GrantError::StandardFlowOff
         | GrantError::StepNotBuilt(_)

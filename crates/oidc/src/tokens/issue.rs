@@ -212,6 +212,13 @@ impl TokenSet {
         self.session_state.as_deref()
     }
 
+    /// The claims of the access token.
+    pub(crate) fn access_claims(&self) -> JsonObject {
+        keyraft_crypto::jose::decode_unverified(&self.access_token)
+            .map(|token| token.claims)
+            .unwrap_or_default()
+    }
+
     /// Seconds that the access token lives.
     pub(crate) fn expires_in(&self) -> i64 {
         self.expires_in

@@ -52,7 +52,12 @@ impl From<Permission> for RequestedAccess {
 
 /// Returns the permissions of an RPT; `None` for another access token.
 pub(crate) fn of_rpt(token: &Token) -> Option<Vec<Permission>> {
-    Vec::deserialize(token.claims.get("authorization")?.get("permissions")?).ok()
+    in_claims(&token.claims)
+}
+
+/// As [`of_rpt`], for a token's claims.
+pub(crate) fn in_claims(claims: &JsonObject) -> Option<Vec<Permission>> {
+    Vec::deserialize(claims.get("authorization")?.get("permissions")?).ok()
 }
 
 /// Returns pushed claims as lists of strings; `None` if a value is neither a scalar nor a list of scalars.
