@@ -107,6 +107,7 @@ async fn client_policy_conditions_select_who_changes_clients() -> Result<()> {
         ("client-updater-context", sources("ByInitialAccessToken"), [false, false, true]),
         ("client-updater-context", sources("ByAnonymous"), [false; 3]),
         ("client-updater-source-groups", json!({ "groups": ["vendors"] }), [false, true, false]),
+        ("client-updater-source-groups", json!({ "groups": ["/vendors"] }), [false, true, false]),
         (
             "client-updater-source-roles",
             json!({ "roles": ["realm-management.manage-clients"] }),

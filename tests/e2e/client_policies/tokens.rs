@@ -125,6 +125,7 @@ async fn client_policy_executors_restrict_grants_and_client_authentication() -> 
         enforce(&realm, executor, configuration).await?;
         for refused in [
             shop.token(&CLIENT_CREDENTIALS).await?,
+            password(&shop, &alice, "openid").await?,
             shop.refresh(refresh).await?,
             shop.post("revoke", &[("token", refresh)]).await?,
             shop.post("token/introspect", &[("token", refresh)]).await?,
@@ -133,6 +134,8 @@ async fn client_policy_executors_restrict_grants_and_client_authentication() -> 
             assert_eq!(outcome(&refused), format!("400 invalid_request: {description}"));
         }
     }
+    enforce(&realm, "holder-of-key-enforcer", json!({})).await?;
+    assert!(outcome(&password(&shop, &alice, "openid").await?).contains("Client Certification missing"));
     enforce(
         &realm,
         "secure-client-authenticator",

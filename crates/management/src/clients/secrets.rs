@@ -63,7 +63,10 @@ impl UpdateKind {
             Self::Registration(_) | Self::Other => return client,
         };
         if is_due && !is_replaced {
-            replace(&mut client, random::alphanumeric(SECRET_LENGTH), rotation.grace, now);
+            // The grace period of an expired secret began when it expired, so an unrelated update revives no old one.
+            let end = expiry(&client).filter(|_| matches!(self, Self::Admin(_)));
+            let overdue = end.map_or(0, |end| (now.secs() - end).max(0));
+            replace(&mut client, random::alphanumeric(SECRET_LENGTH), rotation.grace - overdue, now);
         }
         if is_due || is_replaced || expiry(&client).is_none() {
             set_expiry(&mut client, Some(rotation), now);

@@ -75,7 +75,7 @@ impl Administration<'_> {
         let user = self.user(home, &caller.user_id).await?;
         let user = user.ok_or(Error::Denied("the caller no longer exists"))?;
         let groups = user.groups.iter().filter_map(|id| home.groups.find(id));
-        updater.groups = groups.map(|group| group.name.clone()).collect();
+        updater.groups = groups.flat_map(|group| [group.name.clone(), home.groups.path(&group.id)]).collect();
         let held = authz::held_roles(home, &user);
         let names: Vec<&String> = policies.conditions().flat_map(ParsedCondition::roles).collect();
         for name in names {

@@ -36,19 +36,48 @@ fn name<'a>(client: &'a Client, attribute: &str) -> Option<&'a str> {
     client.attribute(attribute).filter(|text| !text.trim().is_empty())
 }
 
+/// The characters that make a name a regular expression. A dot alone does not.
+const OPERATORS: [char; 9] = ['*', '+', '?', '(', '[', '{', '|', '^', '\\'];
+
 fn has_subject(client: &Client, certificate: &ClientCertificate) -> bool {
     let Some(expected) = name(client, client_attribute::X509_SUBJECTDN.key) else { return false };
     let subject = certificate.subject();
     if DistinguishedName::parse(expected).as_ref() == Some(subject) {
         return true;
     }
-    // As in Keycloak, the name is a pattern unless the client says otherwise, and its spelling depends on the source.
-
+    // As in Keycloak, the spelling of the subject depends on its source.
     let text = if certificate.source() == CertificateSource::Handshake {
         subject.to_java()
     } else {
         subject.to_bouncy_castle()
     };
-    client.setting(client_attribute::X509_ALLOW_REGEX)
-        && Pattern::new(expected).is_some_and(|pattern| pattern.matches(&text))
+    matches_pattern(expected, &text, client.setting(client_attribute::X509_ALLOW_REGEX.optional()))
+}
+
+/// As in Keycloak, a name is a pattern unless the client says otherwise. By default, a dot alone does not make one, or
+/// `CN=api.example.com` would admit `CN=apiXexample.com`.
+fn matches_pattern(expected: &str, subject: &str, allows_regex: Option<bool>) -> bool {
+    match allows_regex {
+        Some(false) => false,
+        None if !expected.contains(OPERATORS) => expected == subject,
+        _ => Pattern::new(expected).is_some_and(|pattern| pattern.matches(subject)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dot_in_a_subject_is_a_wildcard_only_on_request() {
+        for (expected, allows_regex, is_admitted) in [
+            ("CN=api.example", None, false),
+            ("CN=api.example", Some(true), true),
+            ("CN=apiXexample", None, true),
+            ("CN=api.*", None, true),
+            ("CN=api.*", Some(false), false),
+        ] {
+            assert_eq!(matches_pattern(expected, "CN=apiXexample", allows_regex), is_admitted, "{expected}");
+        }
+    }
 }

@@ -122,17 +122,32 @@ pub(super) trait Executor: std::fmt::Debug + Send + Sync {
     }
 }
 
+/// Whether a confidential client uses one of the grants that Keycloak's executors leave unchecked. Public clients stay
+/// exempt, so that a policy for all clients does not shut out `admin-cli`.
+fn is_further_grant_of_confidential_client(cx: &PolicyContext<'_>) -> bool {
+    cx.confidential_client().is_some()
+        && matches!(
+            cx.event,
+            PolicyEvent::PasswordGrant
+                | PolicyEvent::DeviceGrant
+                | PolicyEvent::TokenExchange
+                | PolicyEvent::JwtGrant(_)
+        )
+}
+
 /// Whether executors check how the client authenticated on this event. Keycloak's do not check CIBA requests.
-fn checks_client_authentication(event: PolicyEvent<'_>) -> bool {
-    matches!(
-        event,
-        PolicyEvent::CodeGrant
-            | PolicyEvent::BackchannelAuthentication(_)
-            | PolicyEvent::BackchannelGrant
-            | PolicyEvent::ClientCredentialsGrant
-            | PolicyEvent::Refresh
-            | PolicyEvent::Revocation
-            | PolicyEvent::Introspection
-            | PolicyEvent::Logout
-    )
+fn checks_client_authentication(cx: &PolicyContext<'_>) -> bool {
+    let event = cx.event;
+    is_further_grant_of_confidential_client(cx)
+        || matches!(
+            event,
+            PolicyEvent::CodeGrant
+                | PolicyEvent::BackchannelAuthentication(_)
+                | PolicyEvent::BackchannelGrant
+                | PolicyEvent::ClientCredentialsGrant
+                | PolicyEvent::Refresh
+                | PolicyEvent::Revocation
+                | PolicyEvent::Introspection
+                | PolicyEvent::Logout
+        )
 }

@@ -15,7 +15,7 @@ pub struct ClientUpdater {
     pub is_admin_api: bool,
     /// The server's base URL.
     pub server_url: String,
-    /// The names of the groups that the caller is a direct member of.
+    /// The names and the paths of the groups that the caller is a direct member of.
     pub groups: Vec<String>,
     /// The roles that conditions name and the caller holds.
     pub roles: Vec<String>,

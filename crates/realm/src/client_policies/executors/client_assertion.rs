@@ -58,7 +58,7 @@ struct Algorithm {
 
 impl Executor for Algorithm {
     fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
-        if !super::checks_client_authentication(cx.event) {
+        if !super::checks_client_authentication(cx) {
             return Ok(());
         }
         if !uses_assertions(cx) {

@@ -47,7 +47,7 @@ impl Executor for ClientAuthenticator {
     }
 
     fn on_event(&self, cx: &PolicyContext<'_>, _: &mut PolicyEffects) -> Verdict {
-        let client = cx.confidential_client().filter(|_| super::checks_client_authentication(cx.event));
+        let client = cx.confidential_client().filter(|_| super::checks_client_authentication(cx));
         require(
             client.is_none_or(|client| self.allowed.contains(&client.client_authenticator_type)),
             EventError::InvalidRequest,

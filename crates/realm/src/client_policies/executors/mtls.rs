@@ -54,14 +54,17 @@ impl Executor for HolderOfKey {
         let is_holder = cx.token_certificate.is_none_or(|bound| Some(bound) == cx.certificate);
         // This also binds the tokens of a client from before the policy, which could not use unbound ones.
         effects.bind_to_certificate = true;
+        let issues_tokens = super::is_further_grant_of_confidential_client(cx)
+            || matches!(
+                cx.event,
+                PolicyEvent::CodeGrant | PolicyEvent::ClientCredentialsGrant | PolicyEvent::BackchannelGrant
+            );
         match cx.event {
-            PolicyEvent::CodeGrant | PolicyEvent::ClientCredentialsGrant | PolicyEvent::BackchannelGrant => {
-                require(
-                    cx.certificate.is_some(),
-                    EventError::InvalidRequest,
-                    "Client Certification missing for MTLS HoK Token Binding",
-                )
-            }
+            _ if issues_tokens => require(
+                cx.certificate.is_some(),
+                EventError::InvalidRequest,
+                "Client Certification missing for MTLS HoK Token Binding",
+            ),
             PolicyEvent::Refresh => require(is_holder, EventError::InvalidGrant, NOT_HOLDER),
             PolicyEvent::Revocation | PolicyEvent::Userinfo | PolicyEvent::Logout => {
                 require(is_holder, EventError::NotAllowed, NOT_HOLDER)
