@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, Result, ensure};
 use http::Method;
-use keyraft_harness::{Agent, Answer, Keyraft, Mailbox, Person, Realm, eventually, ready_if};
+use keyraft_harness::{Agent, Answer, Keyraft, Mailbox, Person, Realm, agent_access, eventually, ready_if};
 use serde_json::{Value, json};
 
 use crate::{
@@ -156,5 +156,29 @@ async fn reset_link_survives_a_password_hash_upgrade() -> Result<()> {
     .await?;
 
     assert!(is_valid(&keyraft, &link).await?);
+    Ok(())
+}
+
+#[tokio::test]
+async fn reset_verifies_the_address_and_ends_an_intruders_session_and_api_key() -> Result<()> {
+    let keyraft = crate::in_process(&[]).await?;
+    let mailbox = Mailbox::start().await?;
+    let realm = realm_with(&keyraft, &mailbox, json!({})).await?;
+    let shop =
+        Shop::open_with(&realm, "shop", json!({"attributes": {agent_access::API_KEYS: "true"}})).await?;
+    let alice = realm.person("alice").await?;
+    let tokens = shop.sign_in(&alice).await?;
+    let key = agent_access::create_key(&realm, &alice, "shop", &[]).await?;
+    let user = realm.path(&format!("/users/{}", alice.id));
+    keyraft.admin(Method::PUT, &user, Some(json!({"emailVerified": false}))).await?;
+    realm.change(json!({"verifyEmail": true})).await?;
+
+    let mut agent = Agent::new(&keyraft);
+    let page = agent.open(&reset_link(&keyraft, &shop, &mailbox).await?).await?;
+    assert!(set_password(&mut agent, &page, "a new password").await?);
+
+    assert_eq!(keyraft.read(&user).await?["emailVerified"], true);
+    assert_eq!(shop.refresh(tokens.text("refresh_token")?).await?.status, 400);
+    assert!(!shop.is_active(&key).await?);
     Ok(())
 }

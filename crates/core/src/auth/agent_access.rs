@@ -34,6 +34,14 @@ impl Core {
         Ok(of_client.map(|of_client| own.max(of_client).max(actor.user.not_before)))
     }
 
+    /// Revokes all keys and delegations of a user, who has just chosen to sign out everywhere else.
+    pub async fn revoke_agent_access(&self, realm: &RealmView, user: &UserRecord) -> Result<(), Error> {
+        if user.agent_access.is_empty() {
+            return Ok(());
+        }
+        self.write(async |tx| Ok(agent_access::delete_all(&tx, &realm.id, &user.user.id).await?)).await
+    }
+
     /// Whether a key or a delegation is over: it has expired, a party is gone, or a not-before time has passed it.
     ///
     /// One that has not ended may still be refused by admission.

@@ -10,6 +10,7 @@ use keyraft_web::{Fields, Messages, Page, layout};
 use crate::{
     actions,
     auth_context::AuthContext,
+    auth_session::FlowBinding,
     pages::{
         ConfigureTotpPage, ProfileField, TermsPage, UpdatePasswordPage, UpdateProfilePage, VerifyEmailPage,
         password_rules, qr_code,
@@ -140,7 +141,7 @@ pub(super) fn update_password(cx: &AuthContext, user: &UserRecord, notice: &Noti
         notice: banner,
         rules: &rules,
         min_length,
-        logout_others: false,
+        logout_others: cx.auth_session.binding == FlowBinding::ResetCredentials,
         may_cancel,
     };
     Page::new(&page, &t).into_response()

@@ -123,6 +123,8 @@ impl RequiredAction for UpdatePassword {
             cx.credential_event(EventType::UpdatePassword, None, &EVENT_DETAILS);
             if form.has("logout-sessions") {
                 end_others(cx, user).await?;
+                // An intruder who knew the old password could have made a key.
+                cx.core().revoke_agent_access(&realm, user).await?;
             }
             Ok(ActionOutcome::Completed)
         })

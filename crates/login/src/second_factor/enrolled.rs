@@ -32,7 +32,8 @@ impl AuthContext {
 
     /// Drops the new OTP that `reset-otp` asks for, if the user has just shown that they still have theirs.
     pub(super) fn keep_verified_otp(&mut self) {
-        if self.follows_guarded_email() && self.proofs().contains(&OTP) {
+        let is_reset = self.auth_session.binding == FlowBinding::ResetCredentials;
+        if (is_reset || self.follows_guarded_email()) && self.proofs().contains(&OTP) {
             self.auth_session.pending_actions.retain(|alias| alias != action_id::CONFIGURE_TOTP);
         }
     }

@@ -117,6 +117,12 @@ pub async fn delete_at_client(
     Ok(tx.exec(DELETE_AT_CLIENT, args![realm.as_str(), user.as_str(), client.as_str()]).await? > 0)
 }
 
+/// Deletes a user's keys and delegations.
+pub async fn delete_all(tx: &Tx, realm: &RealmId, user: &UserId) -> Result<(), Error> {
+    touch(tx, realm, user);
+    delete_given(tx, realm, user).await
+}
+
 /// Deletes all that a user has given. The caller marks the user as changed.
 pub(super) async fn delete_given(tx: &Tx, realm: &RealmId, user: &UserId) -> Result<(), Error> {
     tx.defer(DELETE_OF_USER, args![realm.as_str(), user.as_str()]).await
