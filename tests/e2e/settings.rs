@@ -181,3 +181,20 @@ async fn settings_link_only_web_urls_on_the_consent_page() -> Result<()> {
     assert!(page.body.contains("https://app.example/terms") && !page.body.contains("ftp:"), "{}", page.body);
     Ok(())
 }
+
+#[tokio::test]
+async fn partial_realm_update_drops_no_protection() -> Result<()> {
+    const REQUIRED: &str = crate::second_factor::REQUIRED;
+    const VERIFICATION: &str = "webAuthnPolicyUserVerificationRequirement";
+    let keyraft = crate::in_process(&[]).await?;
+    let realm = keyraft.realm("partial", json!({ "attributes": { REQUIRED: "everybody" } })).await?;
+
+    realm.change(json!({ "attributes": { "team": "sales" }, VERIFICATION: "required" })).await?;
+
+    let mut stored = keyraft.read(&realm.path("")).await?;
+    assert_eq!([&stored["attributes"][REQUIRED], &stored[VERIFICATION]], ["everybody", "required"]);
+    stored["attributes"].as_object_mut().map(|attributes| attributes.remove(REQUIRED));
+    realm.change(stored).await?;
+    assert_eq!(keyraft.read(&realm.path("")).await?["attributes"][REQUIRED], Value::Null);
+    Ok(())
+}

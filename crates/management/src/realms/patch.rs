@@ -69,9 +69,7 @@ fn patched(stored: &Realm, patch: &JsonObject) -> Result<Realm, Error> {
     // An update also copies fields that the patch does not name to attributes.
     let is_wanted = |name: &str| update["attributes"].get(name).is_some() || patch.contains_key(name);
     realm.attributes.retain(|name, _| !BACKED_BY_ATTRIBUTES.contains(&name.as_str()) || is_wanted(name));
-    realm
-        .attributes
-        .retain(|name, _| !super::settings::KEPT_ATTRIBUTES.contains(&name.as_str()) || is_wanted(name));
+    realm.attributes.retain(|name, _| !name.starts_with(super::settings::OWN_PREFIX) || is_wanted(name));
     Ok(realm)
 }
 

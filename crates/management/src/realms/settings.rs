@@ -86,8 +86,11 @@ const DEFAULT_ATTRIBUTES: [(&str, &str); 7] = [
 ];
 
 /// The attributes that an update keeps if it omits them: Keycloak has no such switches, so its tools do not send them.
-pub(super) const KEPT_ATTRIBUTES: [&str; 2] =
+const KEPT_ATTRIBUTES: [&str; 2] =
     [realm_attribute::ADMIN_PROTECTIONS.key, realm_attribute::KEYCLOAK_RELEASE.key];
+
+/// The start of the attributes that Keycloak does not have.
+pub(super) const OWN_PREFIX: &str = "keyraft.";
 
 /// Applies an update to a stored realm.
 ///
@@ -197,8 +200,9 @@ fn unmasked(mut representation: Attributes, stored: &Attributes) -> Result<Attri
     Ok(representation)
 }
 
-/// Normalizes the policy fields of an update. A policy is replaced as a whole: omitted fields get their defaults, and
-/// all are ignored without the field that names the policy.
+/// Normalizes the policy fields of an update. With the field that names it, a policy is replaced as a whole, and omitted
+/// fields get their defaults. Without that field, Keycloak ignores the policy; here the fields of a `WebAuthn` policy are merged,
+/// so that a stricter setting is never dropped.
 ///
 /// Omitted fields of the OTP policy are kept. Keycloak sets them to zero, which no OTP can match.
 fn normalize_policies(fields: &mut JsonObject, input: &RealmInput) {
@@ -207,12 +211,22 @@ fn normalize_policies(fields: &mut JsonObject, input: &RealmInput) {
     }
     for kind in WebAuthnPolicyKind::ALL {
         let policy = WebAuthnPolicy::from_fields(kind, fields);
-        if policy.rp_entity_name.is_empty() {
-            fields.retain(|name, _| WebAuthnPolicyKind::of_field(name) != Some(kind));
-        } else {
+        let is_of_kind = |name: &str| WebAuthnPolicyKind::of_field(name) == Some(kind);
+        if !policy.rp_entity_name.is_empty() {
             fields.extend(policy.to_fields(kind));
+        } else if fields.keys().any(|name| is_of_kind(name) && name.ends_with("RpEntityName")) {
+            // Tools that have no value for the policy send all its fields empty.
+            fields.retain(|name, _| !is_of_kind(name));
         }
     }
+}
+
+/// Whether an update with these attributes sets a tool's own, and was not made from the realm's representation. It must not
+/// switch off protections of which its author knows nothing, such as a required second factor.
+fn is_unaware_of_keyraft(names: &[&str]) -> bool {
+    !names.is_empty()
+        && !names.iter().any(|name| name.starts_with(OWN_PREFIX))
+        && !DEFAULT_ATTRIBUTES.iter().all(|(name, _)| names.contains(name))
 }
 
 /// Replaces the attributes if the update has any. Those that every realm has are reset to their defaults, and fields
@@ -222,6 +236,9 @@ fn update_attributes(realm: &mut Realm, input: &RealmInput) -> Result<(), Error>
         let before = std::mem::replace(&mut realm.attributes, attributes.to_attributes());
         for name in KEPT_ATTRIBUTES.into_iter().filter(|name| !attributes.0.contains_key(*name)) {
             realm.attributes.extend(before.get(name).map(|value| (name.to_owned(), value.clone())));
+        }
+        if is_unaware_of_keyraft(&attributes.0.keys().map(String::as_str).collect::<Vec<_>>()) {
+            realm.attributes.extend(before.into_iter().filter(|(name, _)| name.starts_with(OWN_PREFIX)));
         }
         // Tools replay exports as updates. These would put the secrets of endpoints into the realm's representation.
         realm.attributes.retain(|name, _| keyraft_realm::endpoints::attributes::prefix_of(name).is_none());
