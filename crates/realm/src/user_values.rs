@@ -2,7 +2,9 @@
 
 use std::borrow::Cow;
 
-use keyraft_model::{Group, Organization, Role, User};
+use keyraft_model::{
+    Group, HasSettings as _, Organization, ProtocolMapper, Role, User, setting::mapper_config,
+};
 
 use super::organization_index::of_group;
 use crate::{RealmView, UserRecord};
@@ -127,12 +129,41 @@ pub fn own_attribute<'a>(user: &'a User, name: &str) -> impl Iterator<Item = &'a
 pub fn group_names<'a>(
     realm: &'a RealmView,
     record: &'a UserRecord,
-    full_path: bool,
+    naming: GroupNaming,
 ) -> impl Iterator<Item = Cow<'a, str>> {
     let found = record.groups.iter().filter_map(|id| realm.groups.find(id));
-    found.map(
-        move |group| if full_path { realm.groups.path(&group.id).into() } else { group.name.as_str().into() },
-    )
+    found.map(move |group| {
+        let has_path = match naming {
+            GroupNaming::Name => false,
+            GroupNaming::PathOfSubgroup => realm.groups.with_ancestors(&group.id).len() > 1,
+            GroupNaming::Path => true,
+        };
+        if has_path { realm.groups.path(&group.id).into() } else { group.name.as_str().into() }
+    })
+}
+
+/// The form in which a mapper writes a group.
+#[derive(Clone, Copy, Debug)]
+pub enum GroupNaming {
+    /// `sales`, whatever its parent.
+    Name,
+    /// `staff` for a top-level group, and `/staff/sales` below it.
+    PathOfSubgroup,
+    /// `/staff`.
+    Path,
+}
+
+impl GroupNaming {
+    /// Reads a mapper's settings.
+    pub fn of(mapper: &ProtocolMapper) -> Self {
+        if mapper.setting(mapper_config::FULL_PATH) {
+            Self::Path
+        } else if mapper.setting(mapper_config::SUBGROUP_PATHS) {
+            Self::PathOfSubgroup
+        } else {
+            Self::Name
+        }
+    }
 }
 
 /// Returns the paths of the organization's groups that the user is a direct member of.

@@ -79,6 +79,9 @@ declare!(
     pub const ADD_ORGANIZATION_DOMAIN: Setting<bool> =
         Setting::flag("addOrganizationDomain", "Include the domain")
             .help("The domain that matches the user's email address.");
+    pub const SUBGROUP_PATHS: Setting<bool> =
+        Setting::flag("keyraft.subgroupPaths", "Full path for subgroups")
+            .help("Top-level groups keep their names, so no subgroup can pass for one of them.");
     pub const ADD_ORGANIZATION_ROLES: Setting<bool> =
         Setting::flag("keyraft.addOrganizationRoles", "Include the organization roles")
             .help("The member's roles in each organization, as organization.ALIAS.roles.");

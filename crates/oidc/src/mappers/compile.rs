@@ -4,6 +4,7 @@ use keyraft_model::{HasSettings as _, ProtocolMapper, Setting, setting::mapper_c
 use keyraft_realm::{
     mappers::bounds::{self, MAX_DEPTH},
     settings::mappers::{MapperProtocol, OidcMapper, descriptor},
+    user_values::GroupNaming,
 };
 
 use super::{
@@ -37,7 +38,7 @@ pub(super) fn rule(stored: &ProtocolMapper) -> Option<Box<dyn Rule>> {
             prefix: text(config::CLIENT_ROLE_MAPPING_ROLE_PREFIX).unwrap_or_default(),
         }),
         M::FullName => Box::new(user::FullName),
-        M::Groups => Box::new(user::Groups { full_path: stored.setting(config::FULL_PATH) }),
+        M::Groups => Box::new(user::Groups(GroupNaming::of(stored))),
         M::HardcodedClaim => Box::new(Hardcoded(text(config::CLAIM_VALUE)?)),
         M::HardcodedRole => Box::new(roles::Hardcoded(role(config::ROLE)?)),
         M::Hook | M::Script => Box::new(Remote(stored.clone())),

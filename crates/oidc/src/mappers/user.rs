@@ -1,7 +1,7 @@
 //! The mappers that write a user's fields, attributes and groups.
 
 use keyraft_model::{ProtocolMapper, Setting, setting::mapper_config as config};
-use keyraft_realm::user_values::{BuiltInProperty, PropertyValue, attribute, group_names};
+use keyraft_realm::user_values::{BuiltInProperty, GroupNaming, PropertyValue, attribute, group_names};
 use keyraft_wire::oidc::claims::{Claim, ClaimObject};
 
 use super::{Draft, JsonType, Rule, list};
@@ -53,13 +53,11 @@ impl Rule for FullName {
     }
 }
 
-pub(super) struct Groups {
-    pub(super) full_path: bool,
-}
+pub(super) struct Groups(pub(super) GroupNaming);
 
 impl Rule for Groups {
     fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
-        let names = group_names(token.context.realm, token.context.user, self.full_path);
+        let names = group_names(token.context.realm, token.context.user, self.0);
         token.put(list(names.map(Claim::Text)));
     }
 }

@@ -238,7 +238,7 @@ pub const MAPPERS: &[MapperType] = &[
     oidc("oidc-group-membership-mapper", O::Groups, ALL_TOKENS)
         .name("Group membership")
         .help("Writes the user's direct groups.")
-        .settings(settings![config::CLAIM_NAME, config::FULL_PATH]),
+        .settings(settings![config::CLAIM_NAME, config::FULL_PATH, config::SUBGROUP_PATHS]),
     oidc(
         "oidc-audience-mapper",
         O::Audience,

@@ -37,7 +37,7 @@ pub(super) fn hardcoded(mapper: &ProtocolMapper, draft: &mut Draft<'_>) {
 
 pub(super) fn groups(mapper: &ProtocolMapper, draft: &mut Draft<'_>) {
     let names =
-        user_values::group_names(draft.login.realm, draft.login.user, mapper.setting(config::FULL_PATH));
+        user_values::group_names(draft.login.realm, draft.login.user, user_values::GroupNaming::of(mapper));
     draft.attributes.extend(listed(mapper, names.map(std::borrow::Cow::into_owned).collect()));
 }
 

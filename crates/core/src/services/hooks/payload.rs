@@ -1,7 +1,10 @@
 //! The parts of a call's `data` that all kinds of hooks share. None of them holds a credential.
 
 use keyraft_model::Client;
-use keyraft_realm::{authz::held_roles, user_values::group_names};
+use keyraft_realm::{
+    authz::held_roles,
+    user_values::{GroupNaming, group_names},
+};
 use serde_json::{Value, json};
 
 use crate::{RealmView, UserRecord};
@@ -21,7 +24,7 @@ pub fn user(realm: &RealmView, record: &UserRecord) -> Value {
         "firstName": user.first_name,
         "lastName": user.last_name,
         "attributes": user.attributes,
-        "groups": group_names(realm, record, true).collect::<Vec<_>>(),
+        "groups": group_names(realm, record, GroupNaming::Path).collect::<Vec<_>>(),
         "realmRoles": roles.map(|role| &role.name).collect::<Vec<_>>(),
     })
 }

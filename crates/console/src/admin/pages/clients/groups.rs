@@ -14,8 +14,7 @@ pub(in crate::admin::pages) const GROUPS: &str = "groups";
 /// The type of the mapper.
 pub(in crate::admin::pages) const GROUP_MAPPER: &str = "oidc-group-membership-mapper";
 
-pub(super) const EFFECT: &str =
-    "Tokens and userinfo list the names of the user's groups in the claim groups.";
+pub(super) const EFFECT: &str = "Tokens and userinfo list the user's groups in the claim groups: top-level groups by name, subgroups by path.";
 
 pub(super) fn routes() -> Vec<Route> {
     vec![
@@ -82,6 +81,7 @@ fn new_scope() -> Value {
             "config": {
                 "claim.name": GROUPS,
                 "full.path": "false",
+                mapper_config::SUBGROUP_PATHS.key: "true",
                 "id.token.claim": "true",
                 "access.token.claim": "true",
                 "userinfo.token.claim": "true",
