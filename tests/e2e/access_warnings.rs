@@ -17,6 +17,13 @@ async fn doctor_and_the_home_page_name_each_weak_setting() -> Result<()> {
     });
     let realm = keyraft.realm("weak", json!({ "attributes": receivers })).await?;
     Broker::open(&realm, json!({ "config": { "doNotStoreUsers": "true" } })).await?;
+    let config = json!({ "singleSignOnServiceUrl": "https://idp.test/sso" });
+    realm
+        .create(
+            "/identity-provider/instances",
+            json!({ "alias": "open", "providerId": "saml", "config": config }),
+        )
+        .await?;
     let attributes = json!({ "minimum.acr.value": "gold", "acr.loa.map": r#"{"gold":2}"# });
     Shop::open_with(&realm, "bank", json!({ "attributes": attributes })).await?;
 
@@ -30,10 +37,23 @@ async fn doctor_and_the_home_page_name_each_weak_setting() -> Result<()> {
             "sharedSecret in _providerConfig.ext-event-http.0",
             "mtls.lookup is set",
             "has doNotStoreUsers",
+            "open does not validate signatures",
             "bank can get tokens below",
         ] {
             assert!(text.contains(warning), "{warning}: {text}");
         }
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn home_page_warns_of_registration_without_a_verified_address() -> Result<()> {
+    let keyraft = crate::keyraft().await?;
+    let realm = keyraft.realm("open", json!({ "registrationAllowed": true })).await?;
+    let mut console = Console::of(&realm).await?;
+    for verifies in [false, true] {
+        realm.change(json!({ "verifyEmail": verifies })).await?;
+        assert_eq!(console.open("").await?.text().contains("another person's email address"), !verifies);
     }
     Ok(())
 }

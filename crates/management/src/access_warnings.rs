@@ -1,6 +1,7 @@
 //! The settings that protect less than they seem to. `keyraft doctor` and the console's home page report them.
 
 use keyraft_core::{Error, auth::second_factor::SecondFactorRequirement};
+use keyraft_federation::saml;
 use keyraft_model::{Client, ClientUuid, HasSettings as _, Realm, client_attribute, setting::broker_config};
 use keyraft_realm::{event_senders, features::Features};
 use keyraft_store::{ReadSource, clients};
@@ -16,6 +17,11 @@ pub enum AccessWarning {
     /// The identity provider with this alias has `doNotStoreUsers`.
     #[error("The identity provider {0} has doNotStoreUsers, but its users are stored.")]
     StoredUsers(String),
+    /// The SAML identity provider with this alias does not validate signatures.
+    #[error(
+        "The identity provider {0} does not validate signatures, so anyone can sign in as any of its users."
+    )]
+    UnverifiedProvider(String),
     /// The realm attribute with this name holds the secret of a receiver of `ext-event-http`.
     #[error("Everybody who may view the realm can read the sharedSecret in {0}, and forge events with it.")]
     ReadableEventSecret(String),
@@ -33,6 +39,9 @@ impl AccessWarning {
             Self::CertificateHeader => "List the proxy's addresses in proxy.trusted_addresses.",
             Self::ReadableEventSecret(_) => {
                 "Put a new secret into the vault and name it as ${vault.KEY}, or use a webhook instead."
+            }
+            Self::UnverifiedProvider(_) => {
+                "Enter its certificate or metadata URL, and turn on \"Validate signatures\"."
             }
             Self::StoredUsers(_) => {
                 "Keyraft has no transient users. Remove the setting, or disable the provider."
@@ -56,8 +65,14 @@ pub async fn of_realm(
         .identity_providers
         .iter()
         .filter(|provider| provider.is_enabled() && provider.setting(broker_config::DO_NOT_STORE_USERS));
-    Ok(providers
-        .map(|provider| AccessWarning::StoredUsers(provider.alias.clone()))
+    let unverified = realm.identity_providers.iter().filter(|provider| {
+        provider.is_enabled()
+            && saml::is_saml(provider)
+            && !saml::SamlProviderSettings(provider).validates_signatures()
+    });
+    Ok(unverified
+        .map(|provider| AccessWarning::UnverifiedProvider(provider.alias.clone()))
+        .chain(providers.map(|provider| AccessWarning::StoredUsers(provider.alias.clone())))
         .chain(event_senders::with_readable_secret(realm).cloned().map(AccessWarning::ReadableEventSecret))
         .chain(clients.map(|client| AccessWarning::GrantBelowLevel(client.id, client.client_id)))
         .collect())

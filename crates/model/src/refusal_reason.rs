@@ -7,7 +7,7 @@ named_enum! {
     ///
     /// Stored events hold these texts, and some are Keycloak's `error_description`, so they must not change.
     RefusalReason {
-        AccountExpired = "the user's account has expired in their directory",
+        AccountExpired = "the user's account has expired or is disabled in their directory",
         AccountRoleMissing = "a role of the account client is missing",
         AccountRoleNeeded = "needs the account role",
         AdmittedListMalformed = "the client's list of admitted roles or groups is malformed",

@@ -22,7 +22,7 @@ pub const TEMPORARY_ADMIN: &str = "is_temporary_admin";
 pub const TERMS_ACCEPTED: &str = "terms_and_conditions";
 /// A new email address that is not verified yet.
 pub const PENDING_EMAIL: &str = "kc.email.pending";
-/// The internal field of a user whose directory says that their account has expired.
+/// The internal field of a user whose directory says that their account has expired, or is disabled while its copy is not.
 pub const ACCOUNT_EXPIRED: &str = "_accountExpired";
 /// The username in the legacy user store that the user came from. Its prefix keeps users and stores from setting it.
 pub const NAME_IN_STORE: &str = "kc.keyraft.nameInStore";

@@ -91,6 +91,8 @@ async fn saml_response_needs_the_signatures_and_encryption_that_the_provider_req
         broker.configure(key, "false").await?;
     }
 
+    broker.configure("validateSignature", "").await?;
+    assert_eq!(broker.post(&mut agent, &request, &unsigned).await?.status, 400, "it has a certificate");
     broker.configure("validateSignature", "false").await?;
     assert!(has_code(&broker.post(&mut agent, &request, &unsigned).await?), "as in Keycloak");
     Ok(())

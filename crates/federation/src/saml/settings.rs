@@ -106,9 +106,11 @@ impl<'a> SamlProviderSettings<'a> {
         )
     }
 
-    /// `validateSignature`.
+    /// `validateSignature`. Unlike in Keycloak, a provider that has a certificate and omits the setting validates.
     pub fn validates_signatures(self) -> bool {
-        self.0.setting(broker_config::VALIDATE_SIGNATURE)
+        self.0
+            .setting(broker_config::VALIDATE_SIGNATURE.optional())
+            .unwrap_or_else(|| self.certificate_texts().next().is_some())
     }
 
     /// The entries of `signingCertificate`, which are separated by commas.

@@ -123,7 +123,16 @@ fn frame(cx: &Context, idp: &IdentityProvider) -> Page {
 
 /// The field for a described key of `config`.
 pub(super) fn described(setting: &Setting) -> Field {
-    provider::field("config", *setting)
+    let field = provider::field("config", *setting);
+    match setting.key {
+        key if key == broker_config::HOSTED_DOMAIN.key => field.hint(
+            "The Google Workspace domains to admit, separated by commas. If empty or *, every Google account can sign in and gets a user.",
+        ),
+        key if key == broker_config::TENANT_ID.key => {
+            field.hint("If empty, every Microsoft account can sign in and gets a user.")
+        }
+        _ => field,
+    }
 }
 
 /// Returns a field for each key of a masked `config` that `known` lacks.

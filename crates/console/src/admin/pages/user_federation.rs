@@ -159,7 +159,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
         .serve(&cx, page, async |submission| {
             let storage =
                 cx.core.admin().create_component(&cx.actor, &cx.realm, &submission.input()?).await?;
-            mappers::read_first_name_apart(&cx, &storage).await?;
+            mappers::correct_defaults(&cx, &storage).await?;
             Ok(cx.done(&storage_path(&storage), format!("The provider {} is added.", name(&storage))))
         })
         .await

@@ -70,7 +70,8 @@ impl AccountControl {
         #[expect(clippy::disallowed_methods, reason = "the directory states wall-clock time")]
         let now = SystemTime::now();
         // Not `enabled`, which is not always read again, and would be written back as a disabled account.
-        if has_expired(number(entry, EXPIRES), now) {
+        // The same goes for an entry that is disabled while the copy's own state counts.
+        if has_expired(number(entry, EXPIRES), now) || (user.enabled && self.is_disabled(entry)) {
             user.extra.insert(ACCOUNT_EXPIRED.to_owned(), true.into());
         } else {
             user.extra.shift_remove(ACCOUNT_EXPIRED);
@@ -245,6 +246,16 @@ mod tests {
             let mut user = User::default();
             mapper(kind).read(&entry(&[attribute]), ReadExtent::Always, &mut user);
             assert_eq!((user.enabled, must_change(&user)), expected, "{attribute:?}");
+        }
+    }
+
+    #[test]
+    fn disabled_entry_refuses_its_user_also_if_the_state_is_not_always_read() {
+        let mapper = AccountControl { is_always_read: false, ..mapper(Kind::Domain) };
+        let mut user = User { enabled: true, ..User::default() };
+        for (control, is_refused) in [("514", true), ("512", false)] {
+            mapper.read(&entry(&[(CONTROL, control)]), ReadExtent::Always, &mut user);
+            assert_eq!((user.enabled, user.extra.contains_key(ACCOUNT_EXPIRED)), (true, is_refused));
         }
     }
 

@@ -35,6 +35,7 @@ const CHECKS: &[(Permission, Check)] = &[
     (Permission::ViewUsers, temporary_administrator),
     (Permission::ViewRealm, expiring_certificate),
     (Permission::ViewRealm, missing_email_server),
+    (Permission::ViewRealm, unverified_registration),
     (Permission::ViewClients, any_redirect_host),
     (Permission::ViewClients, implicit_flow),
     (Permission::ViewRealm, ssl_not_required),
@@ -146,7 +147,7 @@ async fn access_findings(cx: &Context) -> Result<Vec<Finding>, Error> {
             AccessWarning::ReadableEventSecret(_) => {
                 (Permission::ManageRealm, "Open the event settings", "settings/events".to_owned())
             }
-            AccessWarning::StoredUsers(alias) => {
+            AccessWarning::StoredUsers(alias) | AccessWarning::UnverifiedProvider(alias) => {
                 (Permission::ViewIdentityProviders, "Open the provider", alias_path(cx, alias))
             }
             AccessWarning::GrantBelowLevel(id, _) => {
@@ -170,6 +171,17 @@ fn flow_warnings(cx: &Context) -> Vec<Finding> {
 fn disabled_realm(cx: &Context, _: &Loaded) -> Option<Finding> {
     (!cx.realm.enabled).then(|| {
         Finding::new("This realm is disabled.", "No user can sign in.", "Open the settings", "settings")
+    })
+}
+
+fn unverified_registration(cx: &Context, _: &Loaded) -> Option<Finding> {
+    (cx.realm.registration_allowed && !cx.realm.verify_email).then(|| {
+        Finding::new(
+            "Anyone can register with another person's email address.",
+            "Turn on \"Verify email address\". Many applications identify a user by their address.",
+            "Open the login settings",
+            "settings/login",
+        )
     })
 }
 

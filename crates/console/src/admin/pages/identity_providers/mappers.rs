@@ -146,10 +146,13 @@ async fn create(cx: Context) -> Result<Reply, Error> {
     let idp = idp(&cx)?;
     let kind = types(&idp).into_iter().find(|kind| kind.id == cx.parameter("type"));
     let kind = kind.ok_or(Error::NotFound(EntityKind::MapperType))?;
+    // In any other mode, a role or group is either not given to existing users or never taken away.
+    let grants =
+        kind.settings.iter().any(|setting| matches!(setting.kind, SettingKind::Role | SettingKind::Group));
     let initial = json!({
         "identityProviderAlias": idp.alias,
         "identityProviderMapper": kind.id,
-        "config": {"syncMode": "INHERIT"},
+        "config": {"syncMode": if grants { "FORCE" } else { "INHERIT" }},
     });
     let form = Form::action("Add mapper")
         .initial(initial)

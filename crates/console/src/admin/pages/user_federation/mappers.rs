@@ -165,20 +165,27 @@ async fn show_history(cx: Context) -> Result<Page, Error> {
     history::show(&cx, mapper_frame(&cx, storage, mapper), &mapper_path(storage, mapper), &resources).await
 }
 
-/// Corrects the mappers of a new provider that would read the whole `cn` as the first name, as Keycloak's defaults do.
-pub(super) async fn read_first_name_apart(cx: &Context, storage: &Component) -> Result<(), Error> {
+/// Corrects Keycloak's default mappers of a new provider. They would never read an email address again, and may read the
+/// whole `cn` as the first name.
+pub(super) async fn correct_defaults(cx: &Context, storage: &Component) -> Result<(), Error> {
     let Some(realm) = cx.core.realm_by_id(&cx.realm.id).await? else { return Ok(()) };
     let has = |mapper: &Component, key: &str, value: &str| {
         mapper.config.get(key).is_some_and(|all| *all == [value])
     };
-    let Some(first_name) = realm.components.iter().find(|mapper| {
-        mapper.parent_id == storage.id.as_str()
-            && has(mapper, "user.model.attribute", "firstName")
-            && has(mapper, "ldap.attribute", "cn")
-    }) else {
-        return Ok(());
+    let mapper_of = |field: &str, attribute: &str| {
+        realm.components.iter().find(|mapper| {
+            mapper.parent_id == storage.id.as_str()
+                && has(mapper, "user.model.attribute", field)
+                && has(mapper, "ldap.attribute", attribute)
+        })
     };
     let admin = cx.core.admin();
+    // An old address may have been given to another person, who would get the user's reset links.
+    if let Some(email) = mapper_of("email", "mail").filter(|_| !has(storage, "editMode", "UNSYNCED")) {
+        let always = json!({"config": {"always.read.value.from.ldap": ["true"]}});
+        admin.update_component(&cx.actor, &realm, &email.id, &parse_body(&always)?).await?;
+    }
+    let Some(first_name) = mapper_of("firstName", "cn") else { return Ok(()) };
     let writes = has(first_name, "read.only", "false");
     let full_name = json!({
         "name": "full name", "providerId": "full-name-ldap-mapper", "providerType": LDAP_MAPPER, "parentId": storage.id,

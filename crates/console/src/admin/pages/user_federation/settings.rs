@@ -14,17 +14,23 @@ pub(super) type Groups = Vec<(&'static str, Vec<Field>)>;
 struct Vendor {
     id: &'static str,
     name: &'static str,
-    /// The username and RDN attribute.
     username: &'static str,
+    rdn: &'static str,
     uuid: &'static str,
 }
 
 const VENDORS: [Vendor; 5] = [
-    Vendor { id: "other", name: "OpenLDAP and others", username: "uid", uuid: "entryUUID" },
-    Vendor { id: "ad", name: "Active Directory", username: "cn", uuid: "objectGUID" },
-    Vendor { id: "rhds", name: "389 and Red Hat Directory Server", username: "uid", uuid: "nsuniqueid" },
-    Vendor { id: "tivoli", name: "Tivoli", username: "uid", uuid: "uniqueidentifier" },
-    Vendor { id: "edirectory", name: "eDirectory", username: "uid", uuid: "guid" },
+    Vendor { id: "other", name: "OpenLDAP and others", username: "uid", rdn: "uid", uuid: "entryUUID" },
+    Vendor { id: "ad", name: "Active Directory", username: "sAMAccountName", rdn: "cn", uuid: "objectGUID" },
+    Vendor {
+        id: "rhds",
+        name: "389 and Red Hat Directory Server",
+        username: "uid",
+        rdn: "uid",
+        uuid: "nsuniqueid",
+    },
+    Vendor { id: "tivoli", name: "Tivoli", username: "uid", rdn: "uid", uuid: "uniqueidentifier" },
+    Vendor { id: "edirectory", name: "eDirectory", username: "uid", rdn: "uid", uuid: "guid" },
 ];
 
 const VENDOR: &str = "config/vendor";
@@ -51,7 +57,8 @@ pub(super) fn initial(provider_id: &str, vendor: Option<&str>) -> Value {
         _ => return json!({}),
     }
     let vendor = Vendor::with_id(vendor.unwrap_or_default());
-    json!({"editMode": ["READ_ONLY"], "vendor": [vendor.id], "searchScope": ["1"], "pagination": ["true"]})
+    // Unlike Keycloak's console: one level would miss the users of nested units.
+    json!({"editMode": ["READ_ONLY"], "vendor": [vendor.id], "searchScope": ["2"], "pagination": ["true"]})
 }
 
 /// Turns off pooling, which is on by default, for a new provider with `StartTLS`. They exclude each other.
@@ -206,7 +213,7 @@ fn users(is_new: bool) -> Vec<Field> {
         of_vendor(directory_config::USER_OBJECT_CLASSES, Vendor::object_classes),
         field(directory_config::CUSTOM_USER_SEARCH_FILTER),
         of_vendor(directory_config::USERNAME_LDAP_ATTRIBUTE, |vendor| vendor.username),
-        of_vendor(directory_config::RDN_LDAP_ATTRIBUTE, |vendor| vendor.username),
+        of_vendor(directory_config::RDN_LDAP_ATTRIBUTE, |vendor| vendor.rdn),
         of_vendor(directory_config::UUID_LDAP_ATTRIBUTE, |vendor| vendor.uuid),
         field(directory_config::RELATIVE_CREATE_DN),
         field(directory_config::TRUST_EMAIL),
