@@ -45,6 +45,30 @@ async fn inactive_user_is_disabled_and_a_sign_in_counts_even_without_its_event()
 }
 
 #[tokio::test]
+async fn negated_role_condition_spares_a_user_who_has_the_role_through_a_group() -> Result<()> {
+    let keyraft = server().await?;
+    let firm = Firm::open(&keyraft, "workflow-group-role").await?;
+    firm.send(Method::POST, "/groups/staff/role-mappings/realm", json!([{"id": "gold", "name": "gold"}]))
+        .await?;
+    firm.join("ada", "ops").await?;
+    let workflow =
+        json!({"on": "user-role-granted(trial)", "if": "not has-role(gold)", "steps": later("disable-user")});
+    firm.define("w", workflow).await?;
+
+    for user in ["ada", "bob"] {
+        firm.send(Method::POST, &format!("/users/{user}/role-mappings/realm"), json!([{"name": "trial"}]))
+            .await?;
+    }
+    firm.until_in("bob", &["w"]).await?;
+    firm.pass_days(90).await?;
+
+    firm.until("/users/bob", |bob| bob["enabled"] == false).await?;
+    firm.until_in("ada", &[]).await?;
+    assert!(firm.is_enabled("ada").await?);
+    Ok(())
+}
+
+#[tokio::test]
 async fn run_ends_on_its_cancelling_event_or_when_the_condition_fails_after_a_delay() -> Result<()> {
     let keyraft = server().await?;
     let firm = Firm::open(&keyraft, "workflow-cancel").await?;

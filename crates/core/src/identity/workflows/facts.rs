@@ -43,6 +43,16 @@ impl Fact {
         }
     }
 
+    /// As [`Self::holds`], but a role of one of the user's groups counts too.
+    pub(super) fn holds_with_group_roles(&self, realm: &RealmView, record: &UserRecord) -> bool {
+        match self {
+            Self::Role(id) => {
+                keyraft_realm::authz::held_roles(realm, record).iter().any(|role| role.id == *id)
+            }
+            other => other.holds(realm, record),
+        }
+    }
+
     /// Whether it concerns an attribute, and is true of only one of two users.
     pub(in crate::identity) fn differs_by_attribute(&self, one: &User, other: &User) -> bool {
         matches!(self, Self::Attribute { name, list } if has_attribute(one, name, list) != has_attribute(other, name, list))

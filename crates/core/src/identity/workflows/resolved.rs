@@ -90,10 +90,13 @@ impl<'a> ResolvedWorkflow<'a> {
     /// Whether the condition holds, and the workflow has no defect. `record` is `None` for a client or a deleted user.
     pub fn admits(&self, record: Option<&UserRecord>) -> bool {
         let is_met = |condition: &Expression<ConditionKind>| {
-            record.is_some_and(|record| {
+            let Some(record) = record else { return false };
+            let test = |holds: fn(&Fact, &RealmView, &UserRecord) -> bool| {
                 condition
-                    .evaluate(&|call| self.tested(call).is_some_and(|fact| fact.holds(self.realm, record)))
-            })
+                    .evaluate(&|call| self.tested(call).is_some_and(|fact| holds(&fact, self.realm, record)))
+            };
+            // `not has-role(keep)` must spare a user who has the role through a group.
+            test(Fact::holds) && test(Fact::holds_with_group_roles)
         };
         self.defect().is_none() && self.workflow.condition.as_ref().is_none_or(is_met)
     }
