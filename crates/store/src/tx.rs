@@ -112,7 +112,7 @@ impl Tx {
     }
 
     /// Returns the storage layout that it writes.
-    pub(crate) fn layout(&self) -> Layout {
+    pub fn layout(&self) -> Layout {
         self.0.layout
     }
 

@@ -32,6 +32,7 @@ mod federated_users;
 pub mod files;
 mod flows;
 mod groups;
+mod layout;
 mod literals;
 mod masked;
 mod members;
@@ -236,6 +237,7 @@ async fn write(
         realms::delete_with_rows(tx, &old.value.id).await?;
         outcome = ImportOutcome::Replaced;
     }
+    layout::check_realm(tx.layout(), &prepared.data)?;
     prepared.data.insert(tx, progress).await?;
     if realm.name == MASTER {
         // Existing realms find their management clients in the new `master`, or get new ones.

@@ -75,6 +75,7 @@ impl UserStream {
             for role in &roles {
                 role_rows::insert(tx, &realm.id, role).await?;
             }
+            super::layout::check_users(tx.layout(), &users)?;
             insert_users(tx, realm, &users).await?;
             progress.written(users.len());
             if std::mem::take(&mut is_first) {

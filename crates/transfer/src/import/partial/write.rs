@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::{Built, Plan, Planned};
 use crate::{
-    import::{clients, groups, names::Names, roles, scopes, users},
+    import::{clients, groups, layout, names::Names, roles, scopes, users},
     realm_data::UserData,
 };
 
@@ -155,6 +155,7 @@ pub(super) async fn all(tx: &Tx, view: &RealmView, plan: &Plan, built: &Built) -
     for entry in &built.clients {
         client_rows::insert(tx, realm_id, &settings::without_json(&entry.client)).await?;
     }
+    layout::check_users(tx.layout(), &built.users)?;
     let users: Vec<_> = built.users.iter().map(UserData::as_new).collect();
     user_rows::insert_all(tx, realm_id, &users, !view.duplicate_emails_allowed).await?;
     if !built.identity_providers.is_empty() || !built.idp_mappers.is_empty() {
