@@ -69,6 +69,9 @@ async fn kcadm_builds_a_realm_and_prints_what_scripts_read() -> Result<()> {
     shell.must(&format!("add-roles {r} --uusername alice --cclientid account --rolename view-groups --rolename view-consent")).await?;
     shell.must(&format!("remove-roles {r} --uid {user} --cclientid account --rolename view-consent")).await?;
 
+    let token: Value =
+        serde_json::from_str(&shell.must(&format!("create scim-tokens {r} -o -s name=hr")).await?)?;
+    assert!(token["token"].is_string(), "{token}");
     assert_eq!(created, (Some(0), String::new(), "Created new role with id 'buyer'\n".to_owned()));
     let read = shell
         .must(&format!("get users {r} -q username=alice --fields email,enabled,requiredActions"))

@@ -117,8 +117,7 @@ impl Resource<'_> {
             }
             (Report::Resource, id) => {
                 let lacks_resource = id.is_some() || response.status == StatusCode::NO_CONTENT;
-                // An initial access token is only in the response that creates it.
-                if lacks_resource && method != Method::DELETE && self.uri != "clients-initial-access" {
+                if lacks_resource && method != Method::DELETE && !SHOWN_ONCE.contains(&self.uri) {
                     let url = id.map_or_else(|| url.clone(), |id| format!("{url}/{id}"));
                     response = http::send(self.session.request(Method::GET, &url)?).await?;
                 }
@@ -129,6 +128,9 @@ impl Resource<'_> {
         Ok(())
     }
 }
+
+/// The collections whose token or secret is only in the response that creates it.
+const SHOWN_ONCE: [&str; 4] = ["clients-initial-access", "hooks", "scim-tokens", "webhooks"];
 
 /// The output after a change.
 #[derive(Clone, Copy)]
