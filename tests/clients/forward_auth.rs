@@ -19,7 +19,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use crate::{KEYRAFT, setup::tab::SetupTab};
 
 /// The writer of a proxy's files, which also completes its command. It gets a folder, a port and the configuration.
-type Setup = fn(&mut Command, &Path, u16, &str) -> Result<()>;
+pub(crate) type Setup = fn(&mut Command, &Path, u16, &str) -> Result<()>;
 
 #[tokio::test]
 async fn nginx_protects_a_page_by_forward_auth() -> Result<()> {
@@ -28,13 +28,11 @@ async fn nginx_protects_a_page_by_forward_auth() -> Result<()> {
         return Ok(());
     };
     protects_a_page(program, "nginx", |command, folder, port, location| {
-        let paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
-        let paths = paths.map(|name| format!("{name}_temp_path {name};")).concat();
-        let server = format!("server {{ listen 127.0.0.1:{port}; server_name 127.0.0.1;\n{location}}}");
-        let text = format!("daemon off; pid pid; events {{}} http {{ access_log off; {paths} {server} }}");
-        std::fs::write(folder.join("nginx.conf"), text)?;
-        command.args(["-e", "stderr", "-c", "nginx.conf", "-p"]).arg(folder);
-        Ok(())
+        configure_nginx(
+            command,
+            folder,
+            &format!("server {{ listen 127.0.0.1:{port}; server_name 127.0.0.1;\n{location}}}"),
+        )
     })
     .await
 }
@@ -43,12 +41,7 @@ async fn nginx_protects_a_page_by_forward_auth() -> Result<()> {
 async fn traefik_protects_a_page_by_forward_auth() -> Result<()> {
     let Some(program) = slow_program("traefik", "3.7.1")? else { return Ok(()) };
     protects_a_page(program, "Traefik", |command, folder, port, text| {
-        std::fs::write(folder.join("routes.yml"), text)?;
-        command
-            .args(["--global.checknewversion=false", "--global.sendanonymoususage=false"])
-            .arg(format!("--entrypoints.web.address=127.0.0.1:{port}"))
-            .arg(format!("--providers.file.filename={}", folder.join("routes.yml").display()));
-        Ok(())
+        configure_traefik(command, folder, &format!("web.address=127.0.0.1:{port}"), text)
     })
     .await
 }
@@ -57,13 +50,40 @@ async fn traefik_protects_a_page_by_forward_auth() -> Result<()> {
 async fn caddy_protects_a_page_by_forward_auth() -> Result<()> {
     let Some(program) = slow_program("caddy", "2.11.2")? else { return Ok(()) };
     protects_a_page(program, "Caddy", |command, folder, _, text| {
-        let options = "{\nadmin off\nauto_https off\npersist_config off\ndefault_bind 127.0.0.1\n}\n";
-        std::fs::write(folder.join("Caddyfile"), [options, text].concat())?;
-        command.args(["run", "--config"]).arg(folder.join("Caddyfile"));
-        command.env("XDG_DATA_HOME", folder).env("XDG_CONFIG_HOME", folder);
-        Ok(())
+        configure_caddy(command, folder, "auto_https off", text)
     })
     .await
+}
+
+pub(crate) fn configure_nginx(command: &mut Command, folder: &Path, server: &str) -> Result<()> {
+    let paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
+    let paths = paths.map(|name| format!("{name}_temp_path {name};")).concat();
+    let text = format!("daemon off; pid pid; events {{}} http {{ access_log off; {paths} {server} }}");
+    std::fs::write(folder.join("nginx.conf"), text)?;
+    command.args(["-e", "stderr", "-c", "nginx.conf", "-p"]).arg(folder);
+    Ok(())
+}
+
+pub(crate) fn configure_traefik(
+    command: &mut Command,
+    folder: &Path,
+    entry_point: &str,
+    routes: &str,
+) -> Result<()> {
+    std::fs::write(folder.join("routes.yml"), routes)?;
+    command
+        .args(["--global.checknewversion=false", "--global.sendanonymoususage=false"])
+        .arg(format!("--entrypoints.{entry_point}"))
+        .arg(format!("--providers.file.filename={}", folder.join("routes.yml").display()));
+    Ok(())
+}
+
+pub(crate) fn configure_caddy(command: &mut Command, folder: &Path, options: &str, site: &str) -> Result<()> {
+    let text = format!("{{\nadmin off\n{options}\npersist_config off\ndefault_bind 127.0.0.1\n}}\n{site}");
+    std::fs::write(folder.join("Caddyfile"), text)?;
+    command.args(["run", "--config"]).arg(folder.join("Caddyfile"));
+    command.env("XDG_DATA_HOME", folder).env("XDG_CONFIG_HOME", folder);
+    Ok(())
 }
 
 #[test]
