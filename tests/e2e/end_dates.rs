@@ -123,7 +123,7 @@ async fn account_ends_with_its_sessions_and_only_an_administrator_enables_it() -
 }
 
 #[tokio::test]
-async fn end_date_goes_with_its_grant_and_a_plain_grant_is_permanent() -> Result<()> {
+async fn end_date_goes_with_its_grant_and_outlasts_a_repeated_grant() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm(&keyraft).await?;
     let alice = realm.person("alice").await?;
@@ -133,18 +133,18 @@ async fn end_date_goes_with_its_grant_and_a_plain_grant_is_permanent() -> Result
         format!("/users/{}/groups/{}", alice.id, column(&read(&realm, "/groups").await?, "/id")[0]);
     let date = format!("{}/{}", path(&alice), role["id"].as_str().context("no id")?);
 
-    for (end, method, path, is_kept) in [
-        (json!({"role": "auditor"}), Method::POST, &mappings, true),
-        (json!({"role": "auditor"}), Method::DELETE, &date, true),
-        (json!({"role": "auditor"}), Method::DELETE, &mappings, false),
-        (json!({"group": "/night"}), Method::PUT, &membership, false),
-        (json!({"group": "/night"}), Method::DELETE, &membership, false),
+    for (end, method, path, has_date, is_kept) in [
+        (json!({"role": "auditor"}), Method::POST, &mappings, true, true),
+        (json!({"role": "auditor"}), Method::DELETE, &date, false, true),
+        (json!({"role": "auditor"}), Method::DELETE, &mappings, false, false),
+        (json!({"group": "/night"}), Method::PUT, &membership, true, false),
+        (json!({"group": "/night"}), Method::DELETE, &membership, false, false),
     ] {
         let end = keyraft_harness::provider::overridden(end, &json!({"until": LATER}));
         assert_eq!(set(&realm, &alice, end).await?, 204);
         assert_eq!(column(&read(&realm, &self::path(&alice)).await?, "/until"), [LATER]);
         assert_eq!(call(&realm, method.clone(), path, &json!([role])).await?.status, 204);
-        assert_eq!(read(&realm, &self::path(&alice)).await?, json!([]), "{method} {path}");
+        assert_eq!(read(&realm, &self::path(&alice)).await? != json!([]), has_date, "{method} {path}");
         assert_eq!(
             read(&realm, &mappings).await?.to_string().contains("auditor"),
             is_kept,
@@ -184,22 +184,56 @@ async fn administrator_cannot_prolong_their_own_access() -> Result<()> {
     let token = password_grant(&shop, &temp, "openid").await?;
     let group = &column(&read(&realm, "/groups").await?, "/id")[0];
 
-    for (method, path, body) in [
-        (Method::DELETE, format!("{}/account", path(&temp)), Value::Null),
-        (Method::POST, path(&temp), json!({"until": "2100-01-01T00:00:00Z"})),
+    for (method, path, body, status) in [
+        (Method::DELETE, format!("{}/account", path(&temp)), Value::Null, 403),
+        (Method::POST, path(&temp), json!({"until": "2100-01-01T00:00:00Z"}), 403),
         (
             Method::POST,
             format!("/users/{}/role-mappings/realm", temp.id),
             json!([read(&realm, "/roles/auditor").await?]),
+            204,
         ),
-        (Method::PUT, format!("/users/{}/groups/{group}", temp.id), Value::Null),
+        (Method::PUT, format!("/users/{}/groups/{group}", temp.id), Value::Null, 204),
     ] {
         let answer =
             eligibility::call(&realm, token.text("access_token")?, method.clone(), &path, body).await?;
-        assert_eq!(answer.status, 403, "{method} {path}");
+        assert_eq!(answer.status, status, "{method} {path}");
     }
 
     assert_eq!(read(&realm, &path(&temp)).await?, before);
+    Ok(())
+}
+
+#[tokio::test]
+async fn administrator_cannot_pass_on_a_permission_that_they_have_until_a_date() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let realm = realm(&keyraft).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
+    let colleague = administrator(&realm, "colleague", &["manage-users"]).await?;
+    let client = &column(&read(&realm, "/clients?clientId=realm-management").await?, "/id")[0];
+    let role = json!([read(&realm, &format!("/clients/{client}/roles/manage-users")).await?]);
+    let password = json!({"type": "password", "value": "known to the caller"});
+    let of_role = json!({"client": "realm-management", "role": "manage-users", "until": LATER});
+
+    for (name, end, status) in [
+        ("account", json!({"until": LATER}), 403),
+        ("role", of_role, 403),
+        ("other", json!({"role": "auditor", "until": LATER}), 204),
+    ] {
+        let temp = administrator(&realm, name, &["manage-users"]).await?;
+        assert_eq!(set(&realm, &temp, end).await?, 204);
+        let token = password_grant(&shop, &temp, "openid").await?;
+        for (method, path, body, status) in [
+            (Method::PUT, format!("/users/{}/reset-password", alice.id), &password, 204),
+            (Method::PUT, format!("/users/{}/reset-password", colleague.id), &password, status),
+            (Method::POST, format!("/users/{}/role-mappings/clients/{client}", alice.id), &role, status),
+        ] {
+            let answer =
+                eligibility::call(&realm, token.text("access_token")?, method, &path, body.clone()).await?;
+            assert_eq!(answer.status, status, "{name}: {path}");
+        }
+    }
     Ok(())
 }
 

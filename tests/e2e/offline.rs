@@ -46,6 +46,24 @@ async fn admin_logout_makes_offline_tokens_stale() -> Result<()> {
 }
 
 #[tokio::test]
+async fn admin_logout_refuses_an_offline_token_of_the_same_second() -> Result<()> {
+    let keyraft = crate::in_process(&[]).await?;
+    let realm = keyraft.realm("same-second", json!({})).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    for (name, age) in [("new", 0), ("refreshed", 5)] {
+        let person = realm.person(name).await?;
+        let tokens = shop.redeem(&code(&shop, &mut Agent::new(&keyraft), &person).await?).await?;
+        keyraft.advance(std::time::Duration::from_secs(age)).await?;
+        let tokens = shop.refresh(tokens.text("refresh_token")?).await?;
+
+        keyraft.admin(Method::POST, &realm.path(&format!("/users/{}/logout", person.id)), None).await?;
+
+        assert_eq!(shop.refresh(tokens.text("refresh_token")?).await?.status, 400, "{name}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_login_for_offline_access_alone_leaves_no_session() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("alone", json!({})).await?;

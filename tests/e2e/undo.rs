@@ -210,3 +210,26 @@ async fn restored_client_stays_disabled_if_a_name_in_its_rules_means_another_use
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn limited_administrator_cannot_replace_the_copy_of_a_deleted_client() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let realm =
+        keyraft.realm("undo-copy", json!({"clients": [{"id": "kept", "clientId": "original"}]})).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let tokens =
+        password_grant(&shop, &administrator(&realm, "clerk", &["manage-clients"]).await?, "openid").await?;
+    write(&realm, Method::DELETE, "/clients/kept", Value::Null).await?;
+
+    for (method, path, body, status) in [
+        (Method::POST, "/clients", json!({"id": "kept", "clientId": "forged"}), 201),
+        (Method::DELETE, "/clients/kept", Value::Null, 204),
+    ] {
+        let answer =
+            crate::eligibility::call(&realm, tokens.text("access_token")?, method, path, body).await?;
+        assert_eq!(answer.status, status);
+    }
+
+    assert_eq!(column(&read(&realm, "/deleted-clients").await?, "/clientId"), ["original"]);
+    Ok(())
+}

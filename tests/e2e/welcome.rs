@@ -177,6 +177,21 @@ async fn invitation_and_its_open_page_end_with_a_new_address_or_a_linked_identit
 }
 
 #[tokio::test]
+async fn invitation_does_not_come_back_when_a_disabled_user_is_enabled() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let mailbox = Mailbox::start().await?;
+    let realm = realm(&keyraft, &mailbox, json!({})).await?;
+    let link = invite(&realm, &mailbox, json!({})).await?;
+
+    for enabled in [false, true] {
+        keyraft.admin(Method::PUT, &realm.path("/users/ann"), Some(json!({"enabled": enabled}))).await?;
+    }
+
+    assert!(is_refused(&keyraft, &link).await? && listed(&realm, "pending").await?.is_empty());
+    Ok(())
+}
+
+#[tokio::test]
 async fn invitation_lasts_at_most_ninety_days() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;

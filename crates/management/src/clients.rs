@@ -488,7 +488,10 @@ impl Administration<'_> {
         let was_there = self
             .delete_in_batches(audit, realm_id, DependentsOwner::Client(id), async |tx| {
                 let was_there = clients::delete(&tx, realm_id, id).await?;
-                if let Some(copy) = copy.filter(|_| was_there) {
+                // Prevents replacing another client's copy by creating and deleting a client with its id.
+                let keeps_earlier = !actor.has_every_permission()
+                    && clients::deleted::find(&tx, realm_id, id, UnixMs::default()).await?.is_some();
+                if let Some(copy) = copy.filter(|_| was_there && !keeps_earlier) {
                     clients::deleted::put(&tx, realm_id, copy).await?;
                 }
                 Ok(was_there)

@@ -42,25 +42,19 @@ const MAX_GRANT_ENDS: usize = 200;
 /// Prevents an administrator from prolonging their own access, and from ending it by mistake.
 const OWN_END_DATE: Error = Error::Denied("only another administrator may change the caller's end dates");
 
-/// Refuses to grant again, and so for good, what the caller has until a date.
-pub(crate) fn require_not_own_end(
-    actor: &Actor,
-    realm: &RealmView,
-    record: &UserRecord,
-    grant: &UserGrant,
-) -> Result<(), Error> {
-    let is_own = record.end_of(grant).is_some() && actor.is_administrator(realm, &record.user.id);
-    if is_own { Err(OWN_END_DATE) } else { Ok(()) }
-}
-
-/// Removes the end date of a grant that is made again without one.
-pub(crate) async fn make_permanent(
+/// Removes an end date that has passed from a grant that is made again. One in the future stays, so that a script which
+/// repeats its mappings makes no access permanent.
+pub(crate) async fn forget_past_end(
     tx: &Tx,
     realm: &RealmView,
     record: &UserRecord,
     grant: &UserGrant,
 ) -> Result<(), Error> {
-    if record.end_of(grant).is_some() {
+    let is_held = match grant {
+        UserGrant::Role(id) => record.roles.contains(id),
+        UserGrant::Group(id) => record.groups.contains(id),
+    };
+    if !is_held && record.end_of(grant).is_some() {
         end_dates::remove(tx, &realm.id, &record.user.id, grant).await?;
     }
     Ok(())

@@ -76,6 +76,12 @@ impl Administration<'_> {
         let audit = actor.audit_user(realm, OperationType::Action, user, "/logout");
         self.change_user_audited(&audit, realm, user, |user| user.not_before = now.secs()).await?;
         let ended = self.end_user(actor, realm, user).await?;
+        // `notBefore` counts whole seconds, so it refuses only the offline sessions of earlier ones.
+        for session in self.sessions.of_user(&realm.id, user, &[SessionKind::Offline]).await? {
+            if session.started.secs() >= now.secs() {
+                self.sessions.end(&session.sid, session.kind).await?;
+            }
+        }
         self.log_out_upstream_for(actor, realm, &ended).await;
         Ok(())
     }

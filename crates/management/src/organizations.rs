@@ -31,15 +31,17 @@ use keyraft_core::{
     },
 };
 use keyraft_model::{
-    Conflict, EntityKind, Membership, OperationType, Organization, OrganizationId, ResourceType, User,
-    UserId,
+    Conflict, EntityKind, HasSettings as _, Membership, OperationType, Organization, OrganizationId,
+    ResourceType, User, UserId,
     organization::{
         event::OrganizationEventType,
         self_service::{SelfServiceFault, SelfServicePart},
     },
+    setting::flow_config,
 };
 use keyraft_realm::{
     admin_roles::Permission,
+    flows::providers::ExecutionConfig,
     organization_index::groups_of,
     representation::{
         input::Input,
@@ -228,12 +230,13 @@ impl Administration<'_> {
             .write_audited(&audit, async |tx| {
                 let found = users::find(&tx, realm, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
                 let membership = found.value.membership(id).ok_or(Error::NotFound(EntityKind::Member))?;
+                keyraft_store::invitations::delete_of_member(&tx, realm, id, &found.value).await?;
                 if membership.managed {
                     let record =
                         users::load(&tx, realm, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
                     actor.require_permissions_of_user(view, &record.value)?;
                     // Prevents a customer from lifting the operator's block by creating the user again.
-                    if actor.is_customer() && record.value.user.is_blocked_outside_organization() {
+                    if actor.is_customer() && record.value.at(now).user.is_blocked_outside_organization() {
                         return Err(access::refused(
                             SelfServiceFault::Locked,
                             "The user was blocked outside the organization",
@@ -254,6 +257,10 @@ impl Administration<'_> {
                     }
                 }
                 organizations::leave(&tx, realm, id, user).await?;
+                // Only a login checks that rule, and a key outlasts its login by months.
+                if may_require_membership(view) {
+                    users::agent_access::delete_all(&tx, realm, user).await?;
+                }
                 Ok::<_, Error>(false)
             })
             .await?;
@@ -396,4 +403,11 @@ fn audit_membership(
     actor
         .audit(view, operation, ResourceType::OrganizationMembership, path)
         .representation(OrganizationRepresentation::CLASS, || representation(view, organization, true))
+}
+
+/// Whether a step of some flow admits only the members of organizations.
+fn may_require_membership(view: &RealmView) -> bool {
+    view.configs
+        .iter()
+        .any(|config| ExecutionConfig(Some(config)).setting(flow_config::REQUIRES_USER_MEMBERSHIP))
 }

@@ -15,12 +15,7 @@ use keyraft_realm::{
 };
 use keyraft_store::role_lists;
 
-use super::{
-    Administration,
-    end_dates::{make_permanent, require_not_own_end},
-    groups::Tree,
-    roles,
-};
+use super::{Administration, end_dates::forget_past_end, groups::Tree, roles};
 pub use keyraft_store::RolesOf;
 
 const BEYOND_CALLER: Error = Error::Denied("a role grants permissions that the caller lacks");
@@ -121,17 +116,13 @@ impl Administration<'_> {
             _ => None,
         };
         let record = record.as_deref();
-        let grants = || roles.iter().cloned().map(UserGrant::Role);
-        if let Some(record) = record {
-            grants().try_for_each(|grant| require_not_own_end(actor, realm, record, &grant))?;
-        }
         self.change_directory_roles(actor, realm, list.holder, &roles, MembershipEdit::Add).await?;
         let roles = &roles;
         self.write_audited(&audit, async |tx| {
             role_lists::add(&tx, &realm.id, list.holder, roles).await?;
             if let Some(record) = record {
                 for role in roles {
-                    make_permanent(&tx, realm, record, &UserGrant::Role(role.clone())).await?;
+                    forget_past_end(&tx, realm, record, &UserGrant::Role(role.clone())).await?;
                 }
             }
             Ok::<_, Error>(())

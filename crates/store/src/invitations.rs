@@ -1,7 +1,7 @@
 //! Stores invitations to organizations, one per email address. Accepting an invitation deletes its row, so that it is
 //! single-use.
 
-use keyraft_model::{Invitation, InvitationId, OrganizationId, RealmId, UnixMs, text};
+use keyraft_model::{Invitation, InvitationId, OrganizationId, RealmId, UnixMs, User, text};
 
 use crate::{Error, ReadSource, Tx, doc, source::args, sql::statements, users::search};
 
@@ -15,6 +15,7 @@ statements! {
     PAGE = "SELECT doc FROM org_invitation WHERE realm_id = $1 AND id > $2 ORDER BY id LIMIT 200";
     INSERT = "INSERT INTO org_invitation (realm_id, id, org_id, email, first_key, last_key, expires_ms, doc) \
               VALUES ($1, $2, $3, $4, $5, $6, $7, $8)";
+    DELETE_BY_EMAIL = "DELETE FROM org_invitation WHERE realm_id = $1 AND org_id = $2 AND email = $3";
     DELETE = "DELETE FROM org_invitation WHERE realm_id = $1 AND org_id = $2 AND id = $3";
 }
 
@@ -112,6 +113,17 @@ pub async fn insert(tx: &Tx, realm: &RealmId, invitation: &Invitation) -> Result
         doc::write(invitation)?
     ];
     tx.exec(INSERT, args).await.map(|_| ())
+}
+
+/// Deletes the invitation to a member's address, with which they could come back after their removal.
+pub async fn delete_of_member(
+    tx: &Tx,
+    realm: &RealmId,
+    organization: &OrganizationId,
+    member: &User,
+) -> Result<(), Error> {
+    let Some(email) = member.email.as_deref() else { return Ok(()) };
+    tx.defer(DELETE_BY_EMAIL, args![realm.as_str(), organization.as_str(), text::lower(email)]).await
 }
 
 /// Deletes an organization's invitation and returns whether it existed. Only one of several concurrent callers gets

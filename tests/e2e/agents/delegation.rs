@@ -147,6 +147,58 @@ async fn only_the_named_and_permitted_actor_acts() -> Result<()> {
 }
 
 #[tokio::test]
+async fn person_does_not_act_at_a_client_that_would_refuse_them() -> Result<()> {
+    let keyraft = in_process(&[FEATURE]).await?;
+    let realm = realm(&keyraft).await?;
+    let desk = service(&realm, "desk", &[]).await?;
+    let portal = portal(&realm, "desk").await?;
+    let other = service(&realm, "other", &["desk"]).await?;
+    let alice = realm.person("alice").await?;
+    let bob = realm.person("bob").await?;
+    permit_actors(&realm, "user", &["bob"]).await?;
+    let offered = offer(&portal, &alice, "openid delegation:user:bob").await?;
+    let of_bob = other.sign_in(&bob).await?;
+    let group = realm.create("/groups", json!({"name": "admitted"})).await?;
+    put(
+        &realm,
+        &format!("/clients/{}", desk.uuid),
+        json!({"attributes": {"keyraft.access.groups": "/admitted"}}),
+    )
+    .await?;
+
+    for (member, status) in [(&alice, 400), (&bob, 200)] {
+        send(&realm, Method::PUT, &format!("/users/{}/groups/{group}", member.id)).await?;
+        let reply = act(&desk, offered.text("access_token")?, of_bob.text("access_token")?, &[]).await?;
+        assert_eq!(reply.status, status, "{reply:?}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn delegation_and_a_help_desk_work_side_by_side() -> Result<()> {
+    let keyraft = in_process(&[FEATURE]).await?;
+    let realm = realm(&keyraft).await?;
+    let agent = service(&realm, "agent", &[]).await?;
+    let portal = portal(&realm, "agent").await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
+    let clerk = realm.person("clerk").await?;
+    permit_actors(&realm, "client", &["agent"]).await?;
+    Console::of(&realm).await?.submit("help-desk", &[("members", "clerk")]).await?;
+
+    let [_, delegated] = delegate(&portal, &alice, &agent).await?;
+    let token = crate::eligibility::password_grant(&shop, &clerk, "openid").await?;
+    let path = format!("/users/{}/reset-password", alice.id);
+    let password = json!({"type": "password", "value": "a new one"});
+    let reset =
+        crate::eligibility::call(&realm, token.text("access_token")?, Method::PUT, &path, password).await?;
+
+    assert!(claims(&delegated)?["act"].is_object());
+    assert_eq!(reset.status, 204);
+    Ok(())
+}
+
+#[tokio::test]
 async fn chain_nests_three_permitted_clients_and_ends_with_any_of_them() -> Result<()> {
     let keyraft = in_process(&[FEATURE]).await?;
     let realm = realm(&keyraft).await?;

@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, Result};
 use http::Method;
-use keyraft_harness::{Agent, Form};
+use keyraft_harness::{Agent, Form, agent_access};
 use serde_json::json;
 
 use super::{STEP_UP, acr, answer_all, assert_page, has_code, realm_with, sign_in, submit};
@@ -109,6 +109,27 @@ async fn unsupported_default_identity_provider_is_not_replaced_by_the_password_f
 
     assert_page(&sign_in(&realm, &shop, &alice, &[]).await?, 400, "identity-provider-redirector (corp)");
     assert!(has_code(&sign_in(&realm, &shop, &alice, &[("kc_idp_hint", "")]).await?), "as in Keycloak");
+    Ok(())
+}
+
+#[tokio::test]
+async fn api_key_ends_with_a_membership_that_the_flow_requires() -> Result<()> {
+    let keyraft = crate::in_process(&[]).await?;
+    let tree = "A cookie, A { C { R configured, A organization(requiresUserMembership=true) } }, A { R up }";
+    let realm =
+        realm_with(&keyraft, &[("browserFlow", tree)], json!({ "organizationsEnabled": true })).await?;
+    let shop =
+        Shop::open_with(&realm, "shop", json!({ "attributes": { agent_access::API_KEYS: "true" } })).await?;
+    let alice = realm.person("alice").await?;
+    let key = agent_access::create_key(&realm, &alice, "shop", &[]).await?;
+    let acme = realm.create("/organizations", json!({ "name": "Acme", "alias": "acme" })).await?;
+    let members = realm.path(&format!("/organizations/{acme}/members"));
+    keyraft.admin(Method::POST, &members, Some(json!(alice.id))).await?;
+    assert!(shop.is_active(&key).await?);
+
+    keyraft.admin(Method::DELETE, &format!("{members}/{}", alice.id), None).await?;
+
+    assert!(!shop.is_active(&key).await?);
     Ok(())
 }
 

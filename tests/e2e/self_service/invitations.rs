@@ -161,3 +161,22 @@ async fn customer_adds_no_member_or_invitation_beyond_the_limits() -> Result<()>
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn unused_invitation_ends_when_its_invitee_is_removed_or_deleted() -> Result<()> {
+    let site = Site::start(&[]).await?;
+    let realm = site.realm(json!({})).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let ann = Customer::of(&shop, "ann", "acme").await?;
+
+    for (name, parent) in [("kim", "/organizations/acme/members"), ("lee", "/users")] {
+        let email = format!("{name}@acme.test");
+        invite(&ann, &email, json!(["admin"])).await?;
+        let id = realm.create("/users", json!({"username": name, "email": email, "enabled": true})).await?;
+        site.keyraft.admin(Method::POST, &realm.path("/organizations/acme/members"), Some(json!(id))).await?;
+        site.keyraft.admin(Method::DELETE, &realm.path(&format!("{parent}/{id}")), None).await?;
+
+        assert_eq!(ann.get("/invitations").await?, json!([]), "{parent}");
+    }
+    Ok(())
+}

@@ -136,3 +136,23 @@ async fn appointing_a_customer_needs_manage_users() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn help_desk_cannot_take_over_an_organizations_administrator() -> Result<()> {
+    let site = Site::start(&[]).await?;
+    let realm = site.realm(json!({})).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let clerk = realm.person("clerk").await?;
+    crate::console::Console::of(&realm).await?.submit("help-desk", &[("members", "clerk")]).await?;
+    let tokens = password_grant(&shop, &clerk, "openid").await?;
+
+    for (user, status) in [("uma", 204), ("ann", 403)] {
+        let path = format!("/users/{user}/reset-password");
+        let password = json!({"type": "password", "value": "known to the clerk"});
+        assert_eq!(
+            call(&realm, tokens.text("access_token")?, Method::PUT, &path, password).await?.status,
+            status
+        );
+    }
+    Ok(())
+}

@@ -1,12 +1,12 @@
 //! Removes a user, whatever the origin.
 //!
 //! [`RemovalReason::delete`] runs in the caller's transaction, which may also delete an organization or change a client.
-//! [`Core::finish_removal`] follows its commit. `docs/guides/offboarding.md` has the table of origins and effects.
+//! [`Core::finish_removal`] follows its commit. `docs/reference/user-lifecycle.md` has the table of origins and effects.
 
 use futures::future::{BoxFuture, try_join_all};
 use keyraft_model::{EntityKind, RealmId, UnixMs, User, UserId, user::RemovedUser};
 use keyraft_realm::federation;
-use keyraft_store::{ReadSource, Tx, Versioned, removed_users, users};
+use keyraft_store::{ReadSource, Tx, Versioned, invitations, removed_users, users};
 
 use super::logout::BOTH_KINDS;
 use crate::{
@@ -52,6 +52,9 @@ impl RemovalReason {
         now: UnixMs,
     ) -> Result<(), Error> {
         self.leave_marker(tx, realm, &stored.value, now).await?;
+        for membership in &stored.value.organizations {
+            invitations::delete_of_member(tx, &realm.id, &membership.id, &stored.value).await?;
+        }
         Ok(users::delete_unchanged(tx, &realm.id, stored).await?)
     }
 

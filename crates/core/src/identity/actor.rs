@@ -11,7 +11,8 @@
 //!
 //! To prevent privilege escalation, nobody can grant a permission that they do not hold. Everything that can give a role
 //! to someone (mappings, composites, groups, default roles, scopes, mappers) checks [`Actor::may_grant`]. Taking over an
-//! account or a client would grant its permissions to the caller, and checks [`Actor::has_all_permissions_of`].
+//! account or a client would grant its permissions to the caller, and checks [`Actor::has_all_permissions_of`]. A permission
+//! that the caller has only until a date does not count for either, or they could make it last.
 //!
 //! `manage-realm` is exempt: its holder decides how users authenticate, and so can act as any user of the realm
 //! (`docs/internals/decisions/0020-manage-realm-is-full-control.md`).
@@ -32,7 +33,7 @@ use keyraft_realm::{
         AdminRole, AdminRoles, MASTER, Permission, Principal, Privileges, RolePrivileges,
         privileges::Privilege,
     },
-    authz,
+    authz, organization_roles,
 };
 
 use self::delegation::Delegation;
@@ -53,6 +54,8 @@ pub struct Actor {
     roles: AdminRoles,
     /// The caller's privileges over all realms.
     held: Privileges,
+    /// Those without an end date, if the others must not be passed on.
+    lasting: Option<Privileges>,
     /// The privilege of each admin role of that realm. Composite roles are not resolved here.
     admin_roles: Arc<RolePrivileges>,
     /// The caller's fine-grained permissions in that realm.
@@ -141,7 +144,18 @@ impl Actor {
 
     fn new(kind: Kind, realm: RealmId) -> Self {
         let (roles, held, admin_roles, request, stage) = Default::default();
-        Self { kind, realm, roles, held, admin_roles, delegation: None, triggers: None, request, stage }
+        Self {
+            kind,
+            realm,
+            roles,
+            held,
+            lasting: None,
+            admin_roles,
+            delegation: None,
+            triggers: None,
+            request,
+            stage,
+        }
     }
 
     /// Attaches the request that the actor sent.
@@ -282,6 +296,15 @@ impl Actor {
         self.acts_in(realm)
             && authz::held_roles(realm, user).iter().all(|role| self.holds(&role.id))
             && !self.is_guarded_user(realm, user)
+            && !self.would_gain_organization(realm, user)
+    }
+
+    /// Whether the user administers an organization, and so its managed members, and the actor could not appoint them.
+    fn would_gain_organization(&self, realm: &RealmView, user: &UserRecord) -> bool {
+        matches!(self.kind, Kind::Administrator(_))
+            && !(self.has(Permission::ManageUsers) || self.has(Permission::ManageRealm))
+            && !self.is_administrator(realm, &user.user.id)
+            && !organization_roles::administered_by(realm, user).is_empty()
     }
 
     /// Checks that the actor has every permission that the user has.
@@ -299,9 +322,10 @@ impl Actor {
             || self.admin_roles.iter().all(|privilege| self.held.has(&privilege))
     }
 
-    /// Whether the actor holds the privilege of one role; true for a role that carries none.
+    /// Whether the actor holds the privilege of one role for good; true for a role that carries none.
     fn holds(&self, role: &RoleId) -> bool {
-        self.admin_roles.get(role).is_none_or(|privilege| self.held.has(&privilege))
+        let held = self.lasting.as_ref().unwrap_or(&self.held);
+        self.admin_roles.get(role).is_none_or(|privilege| held.has(&privilege))
     }
 }
 
@@ -328,9 +352,30 @@ impl Core {
             }
             other => other?,
         };
-        let actor =
-            Actor { roles: held.roles(id), held, admin_roles, delegation, ..Actor::new(kind, id.clone()) };
+        let is_temporary = principal.user.end_dates().next().is_some();
+        let lasting = if is_temporary && !held.allows(id, Permission::ManageRealm) {
+            Some(self.lasting_privileges(principal).await?.in_realm(id))
+        } else {
+            None
+        };
+        let actor = Actor {
+            roles: held.roles(id),
+            held,
+            lasting,
+            admin_roles,
+            delegation,
+            ..Actor::new(kind, id.clone())
+        };
         self.with_triggers(actor, target).await
+    }
+
+    /// The privileges that a caller keeps after all their end dates.
+    async fn lasting_privileges(&self, principal: &Principal) -> Result<Privileges, Error> {
+        let user = &principal.user;
+        let Some(last) = user.end_dates().max().filter(|_| user.user.end_date().is_none()) else {
+            return Ok(Privileges::default());
+        };
+        self.privileges(&Principal { user: Arc::new(user.at(last)), ..principal.clone() }).await
     }
 
     /// The actor of the workflows that have no author. It holds every admin role of that realm, and its events name no user.

@@ -34,7 +34,7 @@ fn check_proxy(config: &Config, problems: &mut Vec<Problem>, warnings: &mut Vec<
     }
     if !config.proxy.is_on() && !config.mtls.reads_header() && !config.proxy.trusted_addresses.is_empty() {
         warnings.push(
-            "proxy.trusted_addresses has no effect without proxy.headers or proxy.protocol_enabled".into(),
+            "proxy.trusted_addresses has no effect without proxy.headers or proxy.protocol_enabled, except on forward authentication".into(),
         );
     }
     problems.extend(config.outbound.proxies().err());

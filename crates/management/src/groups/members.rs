@@ -23,10 +23,7 @@ use super::{
     Tree,
     representation::{self, GroupShape},
 };
-use crate::{
-    Administration,
-    end_dates::{make_permanent, require_not_own_end},
-};
+use crate::{Administration, end_dates::forget_past_end};
 
 /// A user's joining or leaving of a group.
 #[derive(Clone, Copy, Debug)]
@@ -44,7 +41,7 @@ impl MembershipChange<'_> {
         for &Self { record, group, joins } in changes {
             if joins {
                 users::join_group(tx, &realm.id, &record.user.id, &group.id).await?;
-                make_permanent(tx, realm, record, &UserGrant::Group(group.id.clone())).await?;
+                forget_past_end(tx, realm, record, &UserGrant::Group(group.id.clone())).await?;
             } else {
                 users::leave_group(tx, &realm.id, &record.user.id, &group.id).await?;
             }
@@ -120,7 +117,6 @@ impl Administration<'_> {
             }
         }
         require_permissions_of_group(actor, realm, &group.id)?;
-        require_not_own_end(actor, realm, record, &UserGrant::Group(group.id.clone()))?;
         self.require_control_of_member(actor, realm, record, &group.id).await
     }
 

@@ -10,7 +10,11 @@ use keyraft_model::{
     EntityKind, OperationType, ResourceType, User, UserId, organization::event::OrganizationEventType,
     text::lower, user::RemovedUser,
 };
-use keyraft_realm::{admin_roles::Permission, representation::input::Input as _};
+use keyraft_realm::{
+    admin_roles::Permission,
+    federation,
+    representation::{input::Input as _, merge::invalid},
+};
 use keyraft_store::removed_users;
 use serde_json::json;
 
@@ -24,9 +28,14 @@ impl Administration<'_> {
     /// Deletes a user with all their data, and ends their online and offline sessions.
     ///
     /// # Errors
-    /// [`Error::NotFound`]; [`Error::Denied`], also if the user has permissions that the caller lacks.
+    /// [`Error::NotFound`]; [`Error::Denied`], also if the user has permissions that the caller lacks; [`Error::Invalid`]
+    /// for a disabled user whom their directory would supply again.
     pub async fn delete_user(&self, actor: &Actor, realm: &RealmView, user: &User) -> Result<(), Error> {
         self.require_user(actor, realm, Permission::ManageUsers, &user.id).await?;
+        if user.blocker().is_some() && federation::outlasts_deletion(realm, user) {
+            let rule = "This user's directory entry stays, so deleting them would let them sign in again. Keep them disabled.";
+            return Err(invalid("enabled", rule));
+        }
         let audit = actor
             .audit_user(realm, OperationType::Delete, &user.id, "")
             .representation(UserInput::CLASS, || json!({"id": user.id, "username": user.username}))

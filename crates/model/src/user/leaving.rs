@@ -78,8 +78,9 @@ impl User {
         !self.enabled && !self.is_locked_out_permanently() && self.blocker().is_none_or(|held| held == by)
     }
 
-    /// Disables the user. The block of an end date replaces that date.
+    /// Disables the user, and revokes their invitation. The block of an end date replaces that date.
     pub fn block(&mut self, by: Blocker) {
+        self.set_invitation(None);
         if by == Blocker::EndDate {
             self.set_end_date(None);
         }

@@ -294,9 +294,11 @@ fn is_person_name(value: &str) -> bool {
 }
 
 fn is_username(value: &str) -> bool {
-    !value
-        .chars()
-        .any(|c| PROHIBITED.contains(c) || "',:`".contains(c) || c.is_whitespace() || c.is_control())
+    // A bidirectional override would make one username look like another.
+    let reorders = |c: char| matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    !value.chars().any(|c| {
+        PROHIBITED.contains(c) || "',:`".contains(c) || c.is_whitespace() || c.is_control() || reorders(c)
+    })
 }
 
 /// Whether all letters are Latin. This prevents homograph attacks with look-alikes from other scripts.

@@ -53,6 +53,11 @@ async fn directory_read_only_refuses_changes_and_unsynced_keeps_them_here() -> R
         grant(&shop, "alice", OpenLdap::PASSWORD).await?.text("error_description")?,
         "Account disabled"
     );
+    assert_eq!(
+        admin(&realm, Method::DELETE, &path, Value::Null).await?.status,
+        400,
+        "it would lift the block"
+    );
     put("", json!({ "enabled": true })).await?;
     let (mut agent, page) = log_in(&shop, "alice", &[("kc_action", "UPDATE_PASSWORD")]).await?;
     assert!(submit(&mut agent, &page, &new_password("mine")).await?.body.contains("cannot be changed here"));
@@ -66,6 +71,8 @@ async fn directory_read_only_refuses_changes_and_unsynced_keeps_them_here() -> R
     assert_eq!(put("/reset-password", password).await?.status, 204);
     assert_eq!(grant(&shop, "other@example.test", "only here").await?.status, 200);
     assert_eq!(grant(&shop, "alice", OpenLdap::PASSWORD).await?.status, 400);
+    configure(&realm, &link, "editMode", "READ_ONLY").await?;
+    assert!(console.open(&path[1..]).await?.text().contains("a password that is stored here"));
     assert_eq!(admin(&realm, Method::DELETE, &path, Value::Null).await?.status, 204);
     assert_eq!(ldap.values(&dn, "mail")?, ["alice@example.test"]);
     assert_eq!(grant(&shop, "alice", OpenLdap::PASSWORD).await?.status, 200, "a deleted user comes back");

@@ -25,6 +25,6 @@ impl Core {
         let requester = Some(Arc::new(requester));
         let grants =
             Grants { version, set, requester, now, management: Arc::new([]), results: Arc::default() };
-        Ok(v2::grants_on_user(&grants, realm, user, "delegate"))
+        Ok(v2::grants_on_user(&grants, realm, user, v2::DELEGATE))
     }
 }

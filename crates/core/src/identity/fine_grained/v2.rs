@@ -17,6 +17,9 @@ use super::{
 };
 use crate::{RealmView, UserRecord};
 
+/// The scope that lets an actor act for a user.
+pub(super) const DELEGATE: &str = "delegate";
+
 /// How a permission covers an entity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reach {
@@ -115,8 +118,10 @@ impl<'a> Votes<'a> {
             let has = |scope: &str| self.has_scope(permission, scope);
             match (reach, is_granted) {
                 (Reach::Entity | Reach::HelpDesk, _) | (Reach::All, true) => has(scope),
-                // In Keycloak this denies every scope, not only its own.
-                (Reach::All, false) => true,
+                // In Keycloak this denies every scope, not only its own. Delegation stays apart from administration, or a
+                // permission for agents and one for a help desk would switch each other off.
+                (Reach::All, false) if scope == DELEGATE => has(scope),
+                (Reach::All, false) => permission.scopes.len() != 1 || !has(DELEGATE),
                 // In Keycloak, a denial of `view` or `manage` on a group also applies to its members.
                 (Reach::Group, false) => has(scope) || of_members.is_some_and(has),
                 (Reach::Group, true) | (Reach::AllGroups, _) => of_members.is_some_and(has),

@@ -45,7 +45,7 @@ async fn examine(db: &Db, target: RollbackTarget) -> anyhow::Result<Vec<Finding>
     findings.push(Finding::warning(
         AREA,
         format!("{subject} also lacks checks that need no setting; for example, SCIM can lift an administrator's block"),
-        "Read what an older node does on the manual's page Upgrading.",
+        "Read what an older node does on the manual's page Upgrade notes.",
     ));
     Ok(findings)
 }

@@ -73,6 +73,10 @@ pub(super) async fn redeem(
     if is_impersonated(&subject) {
         return Err(Refusal::Impersonated.into());
     }
+    // A person must not act at a client whose second factor or access list would keep them out.
+    if actor.live.user.user.service_account_client.is_none() {
+        cx.admit(AdmissionPath::Delegation, &actor.live.user.user.id, actor.live.user.evidence()).await?;
+    }
     let grant = next_grant(&cx, &subject, &actor).await?;
     let chain = delegation::follow(oidc, &req.realm, &grant, live, now, now).await;
     let chain = chain.map_err(|inactive| match inactive {

@@ -91,7 +91,7 @@ pub(super) async fn delete(cx: Context) -> Result<Reply, Error> {
         ))
         .consequence("Every session ends, and no application can sign users in or refresh a token.")
         .consequence(
-            Text::from("It cannot be undone. To keep a backup, first run ")
+            Text::from("It cannot be undone. To keep a copy, first run ")
                 + Text::code("keyraft export")
                 + ".",
         )

@@ -95,7 +95,7 @@ pub(super) async fn export(cx: Context) -> Result<Reply, Error> {
         .with(Notice::warning(
             Text::from(
                 "This is not a backup: secrets are masked, and users, organizations and private keys ",
-            ) + "are left out. For a whole backup, run "
+            ) + "are left out. For a file with all of these, run "
                 + Text::code("keyraft export")
                 + " on the server. It also lists the protections that Keycloak would ignore, such as a client's \
                    admitted users.",

@@ -34,7 +34,7 @@ pub(super) fn routes() -> Vec<Route> {
 
 fn account_fields(cx: &Context) -> [Field; 3] {
     [
-        Field::toggle("enabled", "Enabled").hint("A disabled user cannot sign in or refresh tokens."),
+        Field::toggle("enabled", "Enabled").hint("Disabling a user ends all their sessions."),
         Field::toggle("emailVerified", "Email verified")
             .hint("Changing the email address does not clear this."),
         required_actions(cx).hint("The user must complete them at the next sign-in."),
@@ -141,8 +141,13 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let user = &record.user;
     let user_profile = &*cx.realm.profile_of(&record.user);
+    let has_stored_password =
+        record.credentials.iter().flatten().any(|held| held.kind == keyraft_model::credential_type::PASSWORD);
     let notices = [
         federation::link(user).map(|_| match federation::edit_mode(&cx.realm, user) {
+            Some(federation::EditMode::ReadOnly) if has_stored_password => {
+                "This user belongs to a read-only directory, but signs in with a password that is stored here. Delete it under Credentials, so that the directory's applies."
+            }
             Some(federation::EditMode::ReadOnly) => "This user's profile and password belong to a read-only directory.",
             Some(federation::EditMode::Writable) => "Changes to this user are written to their directory, and deleting the user deletes the entry.",
             Some(federation::EditMode::Unsynced) | None => "This user is linked to a user federation provider. Keyraft does not write changes to its directory.",
@@ -163,6 +168,10 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page, async |submission| {
         let patch = UserPatch(submission.input()?);
         cx.core.admin().patch_user(&cx.actor, &cx.realm, &record, &patch).await?;
+        // The admin API keeps the sessions for the user's return, as Keycloak does.
+        if user.enabled && patch.0.get("enabled") == Some(&Value::Bool(false)) {
+            cx.core.end_all_sessions(&cx.actor, &cx.realm, &user.id).await?;
+        }
         Ok(cx.saved())
     })
     .await

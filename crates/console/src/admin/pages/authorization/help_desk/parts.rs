@@ -86,7 +86,8 @@ impl HelpDesk {
                 others.next()?.name
             ));
         }
-        let on_users = others.find(|one| {
+        let only_delegates = |one| self.scopes(one).all(|scope| scope.starts_with("delegate"));
+        let on_users = others.filter(|one| one.scopes.is_empty() || !only_delegates(*one)).find(|one| {
             one.resource_type.as_deref() == Some(EntityType::Users.name())
                 || self.scopes(one).any(|scope| scope.ends_with("-members"))
         })?;
