@@ -4,6 +4,8 @@
 
 #[path = "../../crates/script/src/syntax.rs"]
 mod syntax;
+#[path = "../../crates/script/src/tokens.rs"]
+mod tokens;
 
 use keyraft_authz::pattern::Pattern;
 use keyraft_model::{

@@ -4,8 +4,10 @@
 
 #[path = "../../crates/console/src/spreadsheet/csv.rs"]
 mod csv;
-#[path = "../../crates/web/src/markup.rs"]
-mod markup;
+#[path = "../../crates/web/src"]
+mod web {
+    pub(crate) mod markup;
+}
 #[path = "../../crates/web/src/messages/format.rs"]
 mod message_format;
 #[path = "../../crates/web/src/messages/properties.rs"]
@@ -17,7 +19,7 @@ use std::collections::BTreeMap;
 
 use libfuzzer_sys::fuzz_target;
 
-use self::records::Records;
+use self::{records::Records, web::markup};
 
 fuzz_target!(|data: &[u8]| {
     let entries = entries_of(data);
@@ -41,6 +43,8 @@ fuzz_target!(|data: &[u8]| {
         }
     }
 
+    let _ = markup::sanitize_marked(text);
+
     for separator in [',', '\t'] {
         let _ = Records::new(text, separator).count();
     }
@@ -62,6 +66,15 @@ const MAX_CELL: usize = 32_767;
 /// Stands in for the function that `records` imports.
 fn column_letters(index: usize) -> String {
     index.to_string()
+}
+
+/// Stands in for the function that `markup` imports.
+mod context {
+    pub(crate) mod inert {
+        pub(crate) fn marked(text: &str) -> keyraft_freemarker::Text {
+            keyraft_freemarker::Text::untrusted(text)
+        }
+    }
 }
 
 /// Stands in for the type that `markup` imports.

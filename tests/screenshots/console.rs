@@ -60,8 +60,15 @@ impl Camera<'_> {
 /// Creates the realm `acme` in the console, and returns it.
 pub(crate) async fn take_all<'a>(keyraft: &'a Keyraft, folder: &'a Path) -> Result<Realm<'a>> {
     let browser = open(Window { size: (1280, 800), ..Window::default() }).await?;
-    browser.go(&format!("{}/admin/master/console/master/realms/new", keyraft.url())).await?;
+    let mut command = keyraft.command().context("the server is not this program's")?;
+    let link = command.args(["bootstrap-admin", "link", "--server", keyraft.url()]).output()?.stdout;
+    browser.go(String::from_utf8(link)?.lines().next().context("no link")?).await?;
+    save(&browser, folder, "console-sign-in-link").await?;
+    browser.go(&format!("{}/admin/", keyraft.url())).await?;
     browser.sign_in(&keyraft.administrator()).await?;
+    browser.find("#nav").await?;
+    save(&browser, folder, "console-first-start").await?;
+    browser.go(&format!("{}/admin/master/console/master/realms/new", keyraft.url())).await?;
     browser.fill("[name=realm]", "acme").await?;
     browser.fill("[name=displayName]", "Acme").await?;
     browser.press("#form .primary").await?;
@@ -88,6 +95,7 @@ async fn populate(realm: &Realm<'_>) -> Result<()> {
         let attributes = json!({
             "post.logout.redirect.uris": format!("https://{name}.example.com/signed-out"),
             "backchannel.logout.url": format!("https://{name}.example.com/backchannel-logout"),
+            "backchannel.logout.session.required": "true",
         });
         let settings = json!({"id": name, "redirectUris": [callback(name)], "directAccessGrantsEnabled": false, "attributes": attributes});
         realm.client(name, settings).await?;
@@ -132,7 +140,7 @@ async fn applications(camera: &Camera<'_>) -> Result<()> {
     camera
         .go("inspector?client=wiki&user=bob")
         .await?
-        .show("#main table tr:last-child")
+        .show("#main tbody tr:nth-last-child(8)")
         .await?
         .take("token-inspector")
         .await?;
@@ -171,13 +179,9 @@ async fn users(camera: &Camera<'_>) -> Result<()> {
     camera.go(&format!("users/{id}")).await?.take("invitation").await?;
     camera.go(&format!("users/{id}/disable")).await?.take("disable-user").await?;
     let attribute = [("name", "department"), ("displayName", "Department")];
-    camera
-        .go("settings/user-profile/new-attribute")
-        .await?
-        .fill(&attribute)
-        .await?
-        .take("user-attribute")
-        .await?;
+    camera.go("settings/user-profile/new-attribute").await?.fill(&attribute).await?;
+    browser.tick("[name='permissions/view'][value=user]").await?;
+    camera.take("user-attribute").await?;
 
     let folder = Child::folder("spreadsheet")?;
     std::fs::write(folder.join("staff.csv"), SPREADSHEET)?;
@@ -198,7 +202,12 @@ async fn refusals(camera: &Camera<'_>) -> Result<()> {
         ("username", "proxy-check"),
         ("password", "wrong"),
     ];
-    http.post(realm.endpoint("token")).header("x-forwarded-for", "198.51.100.7").form(&login).send().await?;
+    http.post(realm.endpoint("token"))
+        .header("x-forwarded-for", "198.51.100.7")
+        .header("x-forwarded-proto", "https")
+        .form(&login)
+        .send()
+        .await?;
     camera.go("events/refusals?q=proxy-check").await?.take("refused-sign-in-address").await?;
     for (endpoint, query) in [
         ("logout", "post_logout_redirect_uri=https://wiki.example.com/bye"),

@@ -25,9 +25,7 @@ use keyraft_realm::{
     },
 };
 use keyraft_store::{
-    Tx,
-    layout::Layout,
-    role_lists,
+    Tx, role_lists,
     users::{self, end_dates},
 };
 
@@ -208,7 +206,7 @@ impl Administration<'_> {
     /// Checks that a time can be an end date.
     pub(crate) async fn check_end_date(&self, until: UnixMs) -> Result<(), Error> {
         // A node of release 0.2.0 would ignore the date.
-        if self.store.layout() < Layout::V2 {
+        if !self.is_finalized() {
             return Err(invalid("until", "End dates need a finalized upgrade: run keyraft db finalize."));
         }
         if until <= self.now().await? {

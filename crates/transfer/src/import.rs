@@ -99,6 +99,7 @@ pub(crate) async fn create_realm_with(
     purge_deleted_realm(store, &prepared).await?;
     let result = store
         .write_long(Isolation::ReadCommitted, async |tx| {
+            layout::check_realm(tx.layout(), &prepared.data)?;
             write(&tx, &prepared, IfRealmExists::Refuse, &progress).await?;
             prepared.approve_workflows(&tx).await?;
             install_imported(&tx, &id, &prepared.data.clients, prepared.data.scripts).await
@@ -237,7 +238,6 @@ async fn write(
         realms::delete_with_rows(tx, &old.value.id).await?;
         outcome = ImportOutcome::Replaced;
     }
-    layout::check_realm(tx.layout(), &prepared.data)?;
     prepared.data.insert(tx, progress).await?;
     if realm.name == MASTER {
         // Existing realms find their management clients in the new `master`, or get new ones.

@@ -78,7 +78,9 @@ impl Core {
         let is_usable = |view: &Arc<ClientView>| {
             view.client.service_accounts_enabled && eligibility::check_client(realm, view).is_ok()
         };
+        // To a node of release 0.2.0, a token with `may_act` is an ordinary one, which the actor could exchange.
         Ok(self.features().delegation
+            && self.is_finalized()
             && actor.user.user.id != user.user.id
             && eligibility::check_user(realm, &actor.user).is_ok()
             && actor.client.as_ref().is_none_or(is_usable)

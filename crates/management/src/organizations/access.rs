@@ -15,7 +15,7 @@ use keyraft_model::{
     organization::self_service::{SelfServiceFault, SelfServicePart},
 };
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
-use keyraft_store::{layout::Layout, organizations};
+use keyraft_store::organizations;
 
 use crate::Administration;
 
@@ -74,7 +74,7 @@ pub(super) fn audit(
 impl Administration<'_> {
     /// Refuses while nodes of release 0.2.0 may run: they drop a member's roles, ignore sign-in rules and trust a customer's provider.
     pub(crate) fn require_finalized(&self) -> Result<(), Error> {
-        if self.store.layout() >= Layout::V2 {
+        if self.is_finalized() {
             return Ok(());
         }
         let rule = "Organization roles, sign-in rules and self-service need a finalized upgrade: run keyraft db finalize";

@@ -120,6 +120,7 @@ impl<'a> ImportBatch<'a> {
                     reports.push(match realm {
                         Err(skipped) => skipped.clone(),
                         Ok(prepared) => {
+                            super::layout::check_realm(tx.layout(), &prepared.data)?;
                             let outcome = write(&tx, prepared, self.if_exists, progress).await?;
                             let mut report = ImportReport { outcome, ..prepared.report.clone() };
                             if let Some(stream) = &prepared.stream {

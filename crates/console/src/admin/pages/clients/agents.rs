@@ -93,6 +93,9 @@ async fn allow_delegation(cx: Context) -> Result<Reply, Error> {
         .consequence("It asks users for consent.")
         .cancel(cx.link("Cancel", &tab(client)));
     form.serve(&cx, page, async |_| {
+        if !cx.core.is_finalized() {
+            return Err(invalid("", "Delegation needs a finalized upgrade: run keyraft db finalize."));
+        }
         settings::patch(&cx, &view, &json!({"consentRequired": true})).await?;
         for kind in ActorKind::ALL {
             add_scope(&cx, client, kind).await?;

@@ -217,7 +217,10 @@ pub(super) fn gitea(values: &Values<'_>) -> Vec<String> {
         "; app.ini: gives an account to every user that this client admits. Restart Gitea afterwards.
 [oauth2_client]
 ENABLE_AUTO_REGISTRATION = true
-USERNAME = preferred_username";
+USERNAME = preferred_username
+; A password in Gitea would outlast the user's account in Keyraft.
+[admin]
+EXTERNAL_USER_DISABLE_FEATURES = manage_credentials";
     vec![command, registration.to_owned()]
 }
 
@@ -335,6 +338,8 @@ client_id = {id}
 client_secret = {secret}
 redirect_url = {redirect}
 code_challenge_method = "S256"
+# Otherwise its cookie lasts a week, even after a logout.
+cookie_refresh = "1m"
 email_domains = ["*"]"#
     )]
 }
