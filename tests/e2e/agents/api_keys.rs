@@ -221,6 +221,18 @@ async fn key_is_exported_as_a_digest_and_works_after_an_import() -> Result<()> {
 }
 
 #[tokio::test]
+async fn keys_of_a_file_are_ignored_if_none_of_its_clients_knows_keys() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let users = json!([{"id": "eve", "username": "eve", "attributes": {"keyraft.api-keys": ["planted"]}}]);
+
+    let realm = keyraft.realm("planted", json!({"users": users})).await?;
+
+    assert_eq!(read(&realm, "/agent-access").await?, json!([]));
+    assert!(!read(&realm, "/users/eve").await?.to_string().contains("planted"));
+    Ok(())
+}
+
+#[tokio::test]
 async fn key_for_a_client_with_its_own_flow_needs_a_login_to_it_and_not_an_exchange() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm(&keyraft).await?;

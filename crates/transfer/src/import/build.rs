@@ -67,6 +67,10 @@ pub(super) fn realm(
     };
     data.clients = clients::build(&mut representation, &mut names, &realm_scopes, &mut mappings, now)?;
     data.clients.iter().try_for_each(|entry| clients::check(&entry.client))?;
+    names.has_no_api_keys = data
+        .clients
+        .iter()
+        .all(|entry| entry.client.attribute(keyraft_model::client_attribute::API_KEYS_ENABLED).is_none());
     data.users = users::build(&mut representation, &mut names, now)?;
     data.users.extend(super::federated_users::build(
         &mut representation,

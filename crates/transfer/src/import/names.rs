@@ -20,6 +20,8 @@ pub(super) struct Names {
     pub(super) ambiguous_groups: HashSet<String>,
     pub(super) flows: HashMap<String, FlowId>,
     pub(super) configs: HashMap<String, FlowId>,
+    /// Whether no client of the realm has ever allowed API keys, as in an export of Keycloak.
+    pub(super) has_no_api_keys: bool,
     /// Roles that are mapped but not defined. Keycloak creates them.
     pub(super) made: Vec<Role>,
     pub(super) findings: Findings,
@@ -30,6 +32,7 @@ impl Names {
     pub(super) fn without_findings(&self) -> Self {
         Self {
             clients: self.clients.clone(),
+            has_no_api_keys: self.has_no_api_keys,
             roles: self.roles.clone(),
             scopes: self.scopes.clone(),
             groups: self.groups.clone(),

@@ -191,7 +191,9 @@ fn import_end_dates(data: &mut UserData, path: &str, names: &Names) -> Result<()
 /// Moves the API keys of an exported user out of their attribute.
 fn import_api_keys(data: &mut UserData, path: &str, names: &Names, now: UnixMs) -> Result<(), Error> {
     let path = format!("{path}.attributes.{}", user_attribute::API_KEYS);
-    for value in data.user.attributes.shift_remove(user_attribute::API_KEYS).unwrap_or_default() {
+    let values = data.user.attributes.shift_remove(user_attribute::API_KEYS);
+    // In Keycloak a user may store any attribute, and could plant a key or a value that breaks the import.
+    for value in values.filter(|_| !names.has_no_api_keys).unwrap_or_default() {
         let is_usable = |key: &AgentAccess| {
             key.key().is_some()
                 && (1..=MAX_KEY_ID).contains(&key.id.len())
