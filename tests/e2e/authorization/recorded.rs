@@ -43,9 +43,14 @@ fn summary(permissions: &Value) -> Vec<String> {
     lines
 }
 
-/// Adds the group that Keycloak 26.7.3 also admits by its name in the claim; see `tests/authorization/README.md`.
-fn with_namesakes(mut settings: Value) -> Value {
+/// Spells out the groups and time ranges that Keycloak 26.7.3 reads differently; see `tests/authorization/README.md`.
+fn as_keycloak_reads(mut settings: Value) -> Value {
     for policy in settings["policies"].as_array_mut().into_iter().flatten() {
+        if policy["config"] == json!({"hour": "23", "hourEnd": "0"}) {
+            policy["config"] = json!({"hour": "24"});
+        } else if policy["config"] == json!({"minuteEnd": "-1"}) {
+            policy["config"] = json!({"minuteEnd": "59"});
+        }
         let groups = text(&policy["config"]["groups"]);
         if policy["config"]["groupsClaim"].is_string()
             && groups.contains(r#""/staff/sales""#)
@@ -82,7 +87,10 @@ impl<'a> Server<'a> {
         let client = json!({ "secret": "secret", "serviceAccountsEnabled": true, "authorizationServicesEnabled": true });
         let uuid = realm.client(&client_id, client).await?;
         let import = realm.path(&format!("/clients/{uuid}/authz/resource-server/import"));
-        realm.keyraft().admin(Method::POST, &import, Some(with_namesakes(case["settings"].clone()))).await?;
+        realm
+            .keyraft()
+            .admin(Method::POST, &import, Some(as_keycloak_reads(case["settings"].clone())))
+            .await?;
         let token = sign_in(realm, &format!("service-account-{client_id}"), &client_id, "").await?;
         let server = Self { realm, client_id, token };
         for ticket in list(&case["tickets"]) {

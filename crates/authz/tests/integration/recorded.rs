@@ -59,7 +59,12 @@ fn policy(recorded: &Value) -> Policy {
             groups_claim: typed(&config["groupsClaim"]),
         },
         "time" => {
-            let mut fields = config.clone();
+            // Keycloak reads these two ranges differently; see `tests/authorization/README.md`.
+            let mut fields = match (text(&config["hourEnd"]), text(&config["minuteEnd"])) {
+                ("0", _) => serde_json::json!({"hour": "24"}),
+                (_, "-1") => serde_json::json!({"minuteEnd": "59"}),
+                _ => config.clone(),
+            };
             (fields["notBefore"], fields["notOnOrAfter"]) = (config["nbf"].clone(), config["noa"].clone());
             Rule::Time(typed(&fields))
         }
