@@ -174,7 +174,7 @@ async fn neither_a_weaker_client_nor_a_password_reset_replaces_a_required_factor
     let (mut agent, page) = start_reset(&blog, "alice", &mailbox).await?;
     assert!(asks(&page, "otp"), "{}", page.body);
     let page = submit(&mut agent, &page, &[("otp", &code_now(&alice.otp_secret))]).await?;
-    assert!(asks(&enrol(&mut agent, &page).await?, "password-new"));
+    assert!(asks(&page, "password-new"), "the device that was just used is kept: {}", page.body);
     Ok(())
 }
 

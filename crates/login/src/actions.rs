@@ -34,7 +34,7 @@ use keyraft_web::Fields;
 
 use crate::{
     auth_context::AuthContext,
-    auth_session::FlowBinding,
+    auth_session::{FlowBinding, FollowedLink},
     second_factor,
     view::{self, Notice},
 };
@@ -264,6 +264,14 @@ fn names_due(cx: &AuthContext, user: &UserRecord) -> BTreeSet<String> {
     }
     if user.user.email.as_deref().unwrap_or_default().is_empty() {
         // As in Keycloak, a user without an email address is not locked out.
+        names.remove(action_id::VERIFY_EMAIL);
+    }
+    // A reset link proves the address, and marks it verified once it is used. Until then, opening it changes nothing.
+    let proves_address = |link: &FollowedLink| !link.taken && user.user.email.as_ref() == Some(&link.email);
+    if cx.auth_session.binding == FlowBinding::ResetCredentials
+        && cx.auth_session.link.as_ref().is_some_and(proves_address)
+        && names.contains(action_id::UPDATE_PASSWORD)
+    {
         names.remove(action_id::VERIFY_EMAIL);
     }
     names

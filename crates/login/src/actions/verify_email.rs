@@ -16,7 +16,7 @@ use keyraft_web::{
 use super::{ActionOutcome, Prepared, RequiredAction, pages};
 use crate::{
     auth_context::AuthContext,
-    auth_session::{FlowBinding, SentEmail},
+    auth_session::SentEmail,
     mailing,
     view::{self, Notice},
 };
@@ -31,14 +31,7 @@ impl RequiredAction for VerifyEmail {
         user: &'a UserRecord,
     ) -> BoxFuture<'a, Result<Prepared, Error>> {
         Box::pin(async move {
-            // A reset link has proved the address already, and marks it verified when it is used.
-            let has_reset_link = cx.auth_session.binding == FlowBinding::ResetCredentials
-                && cx
-                    .auth_session
-                    .link
-                    .as_ref()
-                    .is_some_and(|link| user.user.email.as_ref() == Some(&link.email));
-            if user.user.email_verified || has_reset_link {
+            if user.user.email_verified {
                 super::complete(cx, action, user).await?;
                 return Ok(Prepared::NotNeeded);
             }
