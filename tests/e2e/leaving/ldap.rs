@@ -81,7 +81,13 @@ async fn deleting_job_keeps_a_read_only_user_out_and_the_console_warns_that_it_d
             [warns; 2]
         );
     }
-    admin(&realm, Method::DELETE, &format!("/users/{ada}"), Value::Null).await?;
+    let user = format!("/users/{ada}");
+    let refusal = admin(&realm, Method::DELETE, &user, Value::Null).await.unwrap_err();
+    assert!(refusal.to_string().contains("Keep them disabled."), "{refusal}");
+    assert!(!signs_in(&listener.shop, "ada", OpenLdap::PASSWORD).await?);
+
+    set_enabled(&realm, &ada, true).await?;
+    admin(&realm, Method::DELETE, &user, Value::Null).await?;
     assert!(signs_in(&listener.shop, "ada", OpenLdap::PASSWORD).await?);
     Ok(())
 }

@@ -20,7 +20,7 @@ use crate::{
 /// Each origin of a block, whether it ends all sessions, and whether the realm's SCIM client lifts it.
 const BLOCKS: [(&str, bool, bool); 10] = [
     ("put", false, false),
-    ("patch", false, false),
+    ("patch", true, false),
     ("console", true, false),
     ("job", false, false),
     ("job-all", true, false),
@@ -292,21 +292,5 @@ async fn replaced_user_and_switched_off_service_account_have_the_effects_of_a_de
     until_no_permission(&realm).await?;
     assert_eq!(offline_sessions(shop).await?, 0);
     assert_eq!(sessions.alive(shop).await?, [false; 2]);
-    Ok(())
-}
-
-#[tokio::test]
-async fn console_switch_ends_the_sessions_for_good() -> Result<()> {
-    let keyraft = server().await?;
-    let realm = realm(&keyraft, json!({})).await?;
-    let shop = crate::shop::Shop::open(&realm, "shop").await?;
-    let alice = realm.person("alice").await?;
-    let tokens = shop.sign_in(&alice).await?;
-    let path = format!("users/{}", alice.id);
-
-    crate::console::Console::of(&realm).await?.submit(&path, &[("enabled", "")]).await?;
-    keyraft.admin(Method::PUT, &realm.path(&format!("/{path}")), Some(json!({"enabled": true}))).await?;
-
-    assert_eq!(shop.refresh(tokens.text("refresh_token")?).await?.status, 400);
     Ok(())
 }

@@ -3,7 +3,7 @@
 use keyraft_cluster::session::SessionKind;
 use keyraft_management::{
     AdministrationExt as _,
-    users::{InvitationInput, UserInput, UserPatch},
+    users::{Disabling, InvitationInput, UserInput, UserPatch},
 };
 use keyraft_model::{EntityKind, credential_type, user::UserInvitation};
 use keyraft_realm::{federation, representation::end_date::NamedAccess};
@@ -166,11 +166,18 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
         .fields(account_fields(&cx))
         .map_body(|body| profile::move_unmanaged(user_profile, Some(user), body));
     form.serve(&cx, page, async |submission| {
-        let patch = UserPatch(submission.input()?);
-        cx.core.admin().patch_user(&cx.actor, &cx.realm, &record, &patch).await?;
-        // The admin API keeps the sessions for the user's return, as Keycloak does.
-        if user.enabled && patch.0.get("enabled") == Some(&Value::Bool(false)) {
-            cx.core.end_all_sessions(&cx.actor, &cx.realm, &user.id).await?;
+        let admin = cx.core.admin();
+        let mut patch = UserPatch(submission.input()?);
+        // A patch would keep the sessions for the user's return, as Keycloak does.
+        let disables = user.enabled && patch.0.get("enabled") == Some(&Value::Bool(false));
+        if disables {
+            patch.0.remove("enabled");
+        }
+        if !disables || !patch.0.is_empty() {
+            admin.patch_user(&cx.actor, &cx.realm, &record, &patch).await?;
+        }
+        if disables {
+            admin.disable_user(&cx.actor, &cx.realm, &record, Disabling::by_administrator(true)).await?;
         }
         Ok(cx.saved())
     })
