@@ -1,4 +1,4 @@
-//! The expected results are Keycloak's for the same changes.
+//! The expected results are Keycloak's for the same changes, except that Keycloak allows bidirectional overrides.
 
 use serde_json::json;
 
@@ -68,6 +68,16 @@ fn profile_faults_are_in_keycloak_order() {
         fault("firstName", "error-person-name-invalid-character", json!([])),
     ];
     assert_eq!(faults(&UserProfile::standard(), submitted), expected);
+}
+
+#[test]
+fn username_may_not_change_the_text_direction() {
+    let profile = with_x(&json!({"validations": {"username-prohibited-characters": {}}}));
+
+    for name in ["\u{202e}nimda", "ad\u{2066}min"] {
+        let found = faults(&profile, &[("username", &["alice"]), ("x", &[name])]);
+        assert_eq!(found, [fault("x", "error-username-invalid-character", json!([]))], "{name:?}");
+    }
 }
 
 #[test]
