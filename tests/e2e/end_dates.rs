@@ -205,6 +205,42 @@ async fn administrator_cannot_prolong_their_own_access() -> Result<()> {
 }
 
 #[tokio::test]
+async fn temporary_member_of_a_delegated_group_cannot_add_others_to_it() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let realm = realm(&keyraft).await?;
+    realm.change(json!({"adminPermissionsEnabled": true})).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let group = &column(&read(&realm, "/groups").await?, "/id")[0];
+    let server = &column(&read(&realm, "/clients?clientId=admin-permissions").await?, "/id")[0];
+    let permission = |kind: &str, scope: &str| json!({"name": kind, "resourceType": kind, "scopes": [scope], "policies": ["night"]});
+    for (path, body) in [
+        ("policy/group", json!({"name": "night", "groups": [{"id": group}]})),
+        ("permission/scope", permission("Users", "manage-group-membership")),
+        ("permission/scope", permission("Groups", "manage-membership")),
+    ] {
+        keyraft
+            .admin(
+                Method::POST,
+                &realm.path(&format!("/clients/{server}/authz/resource-server/{path}")),
+                Some(body),
+            )
+            .await?;
+    }
+    let temporary = realm.person("temporary").await?;
+    assert_eq!(set(&realm, &temporary, json!({"group": "/night", "until": LATER})).await?, 204);
+    let lasting = realm.person_with("lasting", json!({"groups": ["/night"]})).await?;
+    let path = format!("/users/{}/groups/{group}", realm.person("friend").await?.id);
+
+    for (caller, status) in [(temporary, 403), (lasting, 204)] {
+        let token = password_grant(&shop, &caller, "openid").await?;
+        let answer =
+            eligibility::call(&realm, token.text("access_token")?, Method::PUT, &path, Value::Null).await?;
+        assert_eq!(answer.status, status, "{}", caller.name);
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn administrator_cannot_pass_on_a_permission_that_they_have_until_a_date() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm(&keyraft).await?;

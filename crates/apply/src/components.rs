@@ -9,7 +9,7 @@ use keyraft_model::{
     component::{KEY_PROVIDER, USER_PROFILE_PROVIDER},
     secrets::MASKED,
     setting::{
-        directory_config::USERS_DN,
+        directory_config::{CONNECTION_URL, USERS_DN},
         key_config::{KEY_PASSWORD, KEYSTORE_PASSWORD, PRIVATE_KEY},
     },
 };
@@ -175,12 +175,15 @@ fn is_same(kind: &str, wanted: &Component, has: &Component, all: &[Component]) -
     is_named_alike(has) && (own == other || wanted.sub_type.is_none() && is_unambiguous())
 }
 
-/// Whether two user federation providers of different names have the same id, the same base DN or the same settings.
+/// Whether two user federation providers of different names have the same id, the same server and base DN, or the same
+/// settings.
 fn is_renamed(wanted: &Component, has: &Component) -> bool {
-    let base = &wanted.config[USERS_DN.key];
+    let has_same = |key: &str| {
+        !diff::is_unset(&wanted.config[key]) && diff::satisfies(&wanted.config[key], &has.config[key])
+    };
     wanted.provider_id == has.provider_id
         && (wanted.id == has.id
-            || !diff::is_unset(base) && diff::satisfies(base, &has.config[USERS_DN.key])
+            || has_same(CONNECTION_URL.key) && has_same(USERS_DN.key)
             || diff::satisfies(&comparable(USER_STORAGE, wanted, has), &has.json))
 }
 

@@ -213,7 +213,7 @@ async fn policy_expires_secrets_and_rotates_them_for_an_administrator() -> Resul
     let third = stored["secret"].as_str().context("no secret")?;
     assert_eq!(accepted(&realm, "shop", [&second, third]).await?, [true, true]);
 
-    keyraft.advance(Duration::from_secs(1200)).await?;
+    keyraft.advance(Duration::from_mins(20)).await?;
     assert_eq!(admin(&realm, Method::PUT, &path, &json!({ "name": "Later" })).await?, "ok");
     assert_eq!(accepted(&realm, "shop", [third]).await?, [false], "its grace period has passed too");
     Ok(())

@@ -83,8 +83,9 @@ async fn identity_provider_is_imported_edited_mapped_and_deleted() -> Result<()>
         .ok()?
         .last_segment();
     let mapper = format!("{page}/mappers/{id}");
-    console.submit(&mapper, &[("config/syncMode", "FORCE")]).await?;
-    let config = json!({"syncMode": "FORCE", "role": "offline_access"});
+    assert_eq!(keyraft.read(&format!("{api}/mappers/{id}")).await?["config"]["syncMode"], "FORCE");
+    console.submit(&mapper, &[("config/syncMode", "IMPORT")]).await?;
+    let config = json!({"syncMode": "IMPORT", "role": "offline_access"});
     assert_eq!(keyraft.read(&format!("{api}/mappers/{id}")).await?["config"], config);
 
     let manager = administrator(&realm, "manager", &["manage-identity-providers"]).await?;

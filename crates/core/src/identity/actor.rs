@@ -54,8 +54,8 @@ pub struct Actor {
     roles: AdminRoles,
     /// The caller's privileges over all realms.
     held: Privileges,
-    /// Those without an end date, if the others must not be passed on.
-    lasting: Option<Privileges>,
+    /// The caller after all their end dates, if what they have only until then must not be passed on.
+    lasting: Option<Arc<Self>>,
     /// The privilege of each admin role of that realm. Composite roles are not resolved here.
     admin_roles: Arc<RolePrivileges>,
     /// The caller's fine-grained permissions in that realm.
@@ -301,8 +301,9 @@ impl Actor {
 
     /// Whether the user administers an organization, and so its managed members, and the actor could not appoint them.
     fn would_gain_organization(&self, realm: &RealmView, user: &UserRecord) -> bool {
+        let may_appoint = self.has(Permission::ManageUsers) || self.has(Permission::ManageRealm);
         matches!(self.kind, Kind::Administrator(_))
-            && !(self.has(Permission::ManageUsers) || self.has(Permission::ManageRealm))
+            && !may_appoint
             && !self.is_administrator(realm, &user.user.id)
             && !organization_roles::administered_by(realm, user).is_empty()
     }
@@ -324,14 +325,37 @@ impl Actor {
 
     /// Whether the actor holds the privilege of one role for good; true for a role that carries none.
     fn holds(&self, role: &RoleId) -> bool {
-        let held = self.lasting.as_ref().unwrap_or(&self.held);
-        self.admin_roles.get(role).is_none_or(|privilege| held.has(&privilege))
+        self.admin_roles.get(role).is_none_or(|privilege| self.lasting().held.has(&privilege))
+    }
+
+    /// The actor with the permissions that it may pass on.
+    fn lasting(&self) -> &Self {
+        self.lasting.as_deref().unwrap_or(self)
     }
 }
 
 impl Core {
     /// The actor for a user who administers `target`. A user of neither that realm nor `master` has no permissions.
     pub async fn administrator(&self, principal: &Principal, target: &RealmView) -> Result<Actor, Error> {
+        let mut actor = self.without_triggers(principal, target).await?;
+        if !actor.acts_in(target) {
+            return Ok(actor);
+        }
+        let user = &principal.user;
+        if let Some(last) = user.end_dates().max().filter(|_| !actor.has(Permission::ManageRealm)) {
+            let lasting = if user.user.end_date().is_some() {
+                Actor::new(actor.kind.clone(), target.id.clone())
+            } else {
+                let later = Principal { user: Arc::new(user.at(last)), ..principal.clone() };
+                Box::pin(self.without_triggers(&later, target)).await?
+            };
+            actor.lasting = Some(Arc::new(lasting));
+        }
+        self.with_triggers(actor, target).await
+    }
+
+    /// The actor with a user's roles and fine-grained permissions.
+    async fn without_triggers(&self, principal: &Principal, target: &RealmView) -> Result<Actor, Error> {
         let kind = Kind::Administrator(AuthDetails {
             realm_id: principal.realm.id.clone(),
             client_id: principal.client.client.id.clone(),
@@ -352,30 +376,7 @@ impl Core {
             }
             other => other?,
         };
-        let is_temporary = principal.user.end_dates().next().is_some();
-        let lasting = if is_temporary && !held.allows(id, Permission::ManageRealm) {
-            Some(self.lasting_privileges(principal).await?.in_realm(id))
-        } else {
-            None
-        };
-        let actor = Actor {
-            roles: held.roles(id),
-            held,
-            lasting,
-            admin_roles,
-            delegation,
-            ..Actor::new(kind, id.clone())
-        };
-        self.with_triggers(actor, target).await
-    }
-
-    /// The privileges that a caller keeps after all their end dates.
-    async fn lasting_privileges(&self, principal: &Principal) -> Result<Privileges, Error> {
-        let user = &principal.user;
-        let Some(last) = user.end_dates().max().filter(|_| user.user.end_date().is_none()) else {
-            return Ok(Privileges::default());
-        };
-        self.privileges(&Principal { user: Arc::new(user.at(last)), ..principal.clone() }).await
+        Ok(Actor { roles: held.roles(id), held, admin_roles, delegation, ..Actor::new(kind, id.clone()) })
     }
 
     /// The actor of the workflows that have no author. It holds every admin role of that realm, and its events name no user.

@@ -106,11 +106,12 @@ impl<'a> SamlProviderSettings<'a> {
         )
     }
 
-    /// `validateSignature`. Unlike in Keycloak, a provider that has a certificate and omits the setting validates.
+    /// `validateSignature`. Unlike in Keycloak, a provider that has a certificate or a metadata URL and omits the setting validates.
     pub fn validates_signatures(self) -> bool {
-        self.0
-            .setting(broker_config::VALIDATE_SIGNATURE.optional())
-            .unwrap_or_else(|| self.certificate_texts().next().is_some())
+        self.0.setting(broker_config::VALIDATE_SIGNATURE.optional()).unwrap_or_else(|| {
+            self.certificate_texts().next().is_some()
+                || self.0.setting(broker_config::USE_METADATA_DESCRIPTOR_URL)
+        })
     }
 
     /// The entries of `signingCertificate`, which are separated by commas.

@@ -52,7 +52,14 @@ impl Renewal {
         let origin = RequesterOrigin { ip: req.ip(), user_agent, claims: pushed };
         let mut requester = core.requester_of_token(realm, &self.user, claims, &origin).await?;
         requester.scripts = PolicyScripts::new(core.policy_scripts(realm, &server.client.id).await?);
-        let request = UmaRequest { previous: Some(held.clone()), ..UmaRequest::default() };
+        // An earlier RPT contributes only resources, so scopes without one are asked for anew.
+        let (previous, permissions) = held.iter().cloned().partition(|access| access.resource.is_some());
+        let request = UmaRequest {
+            permissions,
+            previous: Some(previous),
+            claims: origin.claims,
+            ..UmaRequest::default()
+        };
         let first = evaluation::authorize(EvaluationContext { set, realm, requester: &requester }, &request);
         let calls = first.map(|decision| decision.script_calls).unwrap_or_default();
         if !calls.is_empty() {

@@ -147,7 +147,10 @@ impl Actor {
         Some(delegation.guarded.get_or_init(|| {
             let permissions =
                 set.policies().filter(|policy| policy.rule.is_permission() && !policy.policies.is_empty());
-            Guarded::of(set, permissions.filter(|permission| !self.holds_permission(realm, set, permission)))
+            Guarded::of(
+                set,
+                permissions.filter(|permission| !self.lasting().holds_permission(realm, set, permission)),
+            )
         }))
     }
 
@@ -173,12 +176,10 @@ impl Actor {
         if self.is_external() {
             return self.delegates().is_some_and(|delegates| delegates.include(realm, record));
         }
-        let (Some(Guarded { admitted, .. }), Some(delegation)) = (self.guarded(realm), &self.delegation)
-        else {
-            return false;
-        };
+        let Some(Guarded { admitted, .. }) = self.guarded(realm) else { return false };
         // An id in `master` says nothing about the entity with the same id in another realm.
-        let own = Some(&delegation.principal).filter(|own| own.realm.id == realm.id);
+        let own = self.lasting().delegation.as_ref().map(|delegation| &delegation.principal);
+        let own = own.filter(|own| own.realm.id == realm.id);
         // A role or group that the actor has too gives the user no advantage.
         let is_extra_group = |id: &GroupId| {
             admitted.has_group(realm, id) && own.is_none_or(|own| !own.user.groups.contains(id))

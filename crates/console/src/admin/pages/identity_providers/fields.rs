@@ -1,5 +1,6 @@
 //! The fields of an identity provider, in sections.
 
+use keyraft_core::broker::saml::{SamlProviderSettings, is_saml};
 use keyraft_management::identity_providers::{self as providers, IdentityProviderType, connection::signs_in};
 use keyraft_model::{IdentityProvider, Setting, setting::broker_config as config, settings};
 
@@ -205,7 +206,12 @@ pub(super) fn edit<'a>(cx: &'a Context, idp: &IdentityProvider, current: &Value)
         fields.extend(visibility.map(|setting| described(&setting.untyped())));
         groups.insert(groups.len().min(1), (ORGANIZATION, fields));
     }
-    with_fields(cx, Form::edit(current.clone()), groups, &current["config"])
+    let mut shown = current.clone();
+    // A SAML provider may validate without the setting.
+    if is_saml(idp) && SamlProviderSettings(idp).validates_signatures() {
+        shown["config"][config::VALIDATE_SIGNATURE.key] = "true".into();
+    }
+    with_fields(cx, Form::edit(shown), groups, &current["config"])
 }
 
 /// Adds the fields of a provider to a form. `config` is the masked configuration that the form starts with.
