@@ -125,11 +125,6 @@ impl Core {
         Self::with_disk_cache(store, cluster, hasher, keys, outbound, DiskCache::disabled())
     }
 
-    /// Whether the upgrade from release 0.2.0 is over, so that none of its nodes can run.
-    pub fn is_finalized(&self) -> bool {
-        self.store.layout() >= keyraft_store::layout::Layout::V2
-    }
-
     /// Creates a core. From then on, the store's commits are published to the Raft log.
     pub fn with_disk_cache(
         store: Db,

@@ -69,7 +69,7 @@ impl Administration<'_> {
         Ok(ended)
     }
 
-    /// Ends a user's online sessions and sets their `notBefore`. As in Keycloak, offline sessions stay.
+    /// Ends a user's online sessions and sets their `notBefore`. As in Keycloak, offline sessions stay listed, but cannot be refreshed.
     pub async fn log_out_user(&self, actor: &Actor, realm: &RealmView, user: &UserId) -> Result<(), Error> {
         self.require_user(actor, realm, Permission::ManageUsers, user).await?;
         let now = self.now().await?;

@@ -33,6 +33,11 @@ fn if_open(view: Option<Arc<RealmView>>) -> Result<Option<Arc<RealmView>>, Error
 }
 
 impl Core {
+    /// Whether the upgrade from release 0.2.0 is over, so that none of its nodes can run.
+    pub fn is_finalized(&self) -> bool {
+        self.store.layout() >= keyraft_store::layout::Layout::V2
+    }
+
     /// Returns a realm by name.
     ///
     /// # Errors

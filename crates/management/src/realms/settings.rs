@@ -420,11 +420,14 @@ mod tests {
     }
 
     #[test]
-    fn realm_policy_is_updated_as_a_whole_or_not_at_all() {
+    fn realm_policy_is_replaced_only_with_the_field_that_names_it() {
         let realm = Realm { otp_policy_digits: 6, otp_policy_period: 30, ..Realm::default() };
 
-        let same = updated(&realm, &json!({"otpPolicyDigits": 8, "webAuthnPolicyRpId": "x"}));
-        assert_eq!((same.otp_policy_digits, same.extra.get("webAuthnPolicyRpId")), (6, None));
+        let merged = updated(&realm, &json!({"otpPolicyDigits": 8, "webAuthnPolicyRpId": "x"}));
+        assert_eq!((merged.otp_policy_digits, &merged.extra["webAuthnPolicyRpId"]), (6, &json!("x")));
+        assert!(!merged.extra.contains_key("webAuthnPolicyResidentKey"));
+        let blank = updated(&merged, &json!({"webAuthnPolicyRpEntityName": "", "webAuthnPolicyRpId": ""}));
+        assert_eq!(blank.extra["webAuthnPolicyRpId"], "x");
         let other = json!({"otpPolicyType": "hotp", "otpPolicyDigits": 8, "webAuthnPolicyRpEntityName": "n"});
         let other = updated(&realm, &other);
         assert_eq!((other.otp_policy_digits, other.otp_policy_period), (8, 30));

@@ -43,6 +43,7 @@ fn providers() -> [(&'static str, Running, &'static [&'static str]); 4] {
                 "oidc/src/mappers",
                 "realm/src/mappers/pairwise.rs",
                 "realm/src/mappers/saml.rs",
+                "realm/src/user_values.rs",
                 "core/src/services/external_mappers.rs",
                 "saml/src/assertions",
             ],
