@@ -26,7 +26,8 @@ const MAX_LENGTH: usize = 2048;
 fuzz_target!(|text: &str| {
     if let Ok(parsed) = filter::parse(text) {
         for kind in [Kind::Text, Kind::Created, Kind::Active, Kind::Emails] {
-            let _ = conditions::of_users(&ScimMapping(Field { kind, attribute: String::new() }), &parsed);
+            let field = Field { kind, attribute: String::new() };
+            let _ = conditions::of_users(&ScimMapping { field, alias: Some("alias".into()) }, &parsed);
         }
     }
     if let Ok(Path { selector: Some(selector), .. }) = Path::parse(text) {
@@ -77,11 +78,14 @@ mod mapping {
         pub attribute: String,
     }
 
-    pub struct ScimMapping(pub Field);
+    pub struct ScimMapping {
+        pub field: Field,
+        pub alias: Option<String>,
+    }
 
     impl ScimMapping {
         pub fn find(&self, _: &str) -> Option<(&Field, Option<&'static str>)> {
-            Some((&self.0, None))
+            Some((&self.field, None))
         }
 
         pub fn find_value(&self, path: &str) -> Option<(&Field, Option<&'static str>)> {
