@@ -1,6 +1,9 @@
 //! Anonymous requests leave no state in memory or on disk.
 
-use std::{path::Path, time::Duration};
+use std::{
+    path::Path,
+    time::{Duration, Instant},
+};
 
 use anyhow::{Context as _, Result};
 use futures::future::try_join_all;
@@ -60,6 +63,36 @@ fn files(folder: &Path) -> Result<Vec<(String, u64)>> {
     Ok(found)
 }
 
+/// The files of a data folder at one time.
+struct Disk {
+    files: Vec<(String, u64)>,
+    /// The pages in SQLite's write-ahead log, which is not among `files`.
+    log_pages: u64,
+    at: Instant,
+}
+
+impl Disk {
+    fn read(folder: &Path) -> Result<Self> {
+        /// A page and its header.
+        const FRAME: u64 = 4096 + 24;
+        let at = Instant::now();
+        let mut files = files(folder)?;
+        let log =
+            files.iter().position(|(name, _)| name.ends_with(".db-wal")).context("no write-ahead log")?;
+        Ok(Self { log_pages: files.remove(log).1 / FRAME, files, at })
+    }
+
+    /// Checks that nothing was written but the daily totals of sign-ins. Every ten seconds, they rewrite one page;
+    /// a new row also takes three pages of indexes.
+    fn assert_unchanged(&self, folder: &Path) -> Result<()> {
+        let now = Self::read(folder)?;
+        assert_eq!(now.files, self.files);
+        let written = now.log_pages.saturating_sub(self.log_pages);
+        assert!(written <= 4 + self.at.elapsed().as_secs() / 10, "{written} pages were written");
+        Ok(())
+    }
+}
+
 /// Waits for the job that adds new usernames to the prefix cache, which writes some seconds later.
 async fn settle(server: &Counted) -> Result<()> {
     const ROUNDS: &[&str] = &[r#"keyraft_job_rounds_total{job="shortlists",outcome="done"}"#];
@@ -83,7 +116,7 @@ async fn leave_no_trace(times: usize) -> Result<()> {
     let url = shop.authorize(&[])?;
     tokio::try_join!(settle(&server), walk(keyraft, &url, 1_000))?;
     let memory = resident(process)?;
-    let disk = files(&data)?;
+    let disk = Disk::read(&data)?;
 
     walk(keyraft, &url, times).await?;
 
@@ -91,7 +124,7 @@ async fn leave_no_trace(times: usize) -> Result<()> {
     eprintln!("{times} walks: {memory} KiB of memory before them, {after} KiB after");
     let rise = after.saturating_sub(memory);
     assert!(rise < MAX_RISE, "{rise} KiB more after {times} walks");
-    assert_eq!(files(&data)?, disk);
+    disk.assert_unchanged(&data)?;
     let sessions = keyraft.read(&realm.path("/client-session-stats")).await?;
     assert_eq!(sessions, json!([]));
     Ok(())
@@ -124,13 +157,16 @@ async fn guesses_at_unknown_usernames_leave_nothing_on_disk() -> Result<()> {
     };
     guess(0).await?;
     settle(&server).await?;
-    let disk = files(&data)?;
+    let disk = Disk::read(&data)?;
 
     for number in 1..40 {
         assert_eq!(guess(number).await?.refusal(), (400, "invalid_grant"));
     }
 
-    assert_eq!(files(&data)?, disk);
+    disk.assert_unchanged(&data)?;
+    for (path, _) in files(&data)? {
+        assert!(!String::from_utf8_lossy(&std::fs::read(&path)?).contains("nobody-1"), "{path}");
+    }
     Ok(())
 }
 

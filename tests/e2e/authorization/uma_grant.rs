@@ -260,6 +260,31 @@ async fn rpt_is_not_refreshed_once_a_permission_is_withdrawn() -> Result<()> {
 }
 
 #[tokio::test]
+async fn rpt_with_a_scope_of_no_resource_is_refreshed_while_the_scope_is_granted() -> Result<()> {
+    let keyraft = crate::in_process(&[]).await?;
+    let realm = realm(&keyraft, "uma-scope").await?;
+    let api = keyraft.read(&realm.path("/clients?clientId=api")).await?;
+    let server = format!("/clients/{}/authz/resource-server", api[0]["id"].as_str().context("no id")?);
+    let add = async |path: &str, body: Value| {
+        keyraft.admin(Method::POST, &realm.path(&format!("{server}/{path}")), Some(body)).await
+    };
+    add("scope", json!({"name": "lone"})).await?;
+    add("policy/user", json!({"name": "holder", "users": ["alice"]})).await?;
+    add("permission/scope", json!({"name": "lone", "scopes": ["lone"], "policies": ["holder"]})).await?;
+    let token = access_token(&realm, "app", "alice").await?;
+    let rpt = ask(&realm, &format!("bearer={token}&audience=api&permission=#lone")).await?;
+    let form = format!("grant_type=refresh_token&client_id=app&refresh_token={}", rpt.text("refresh_token")?);
+
+    assert_eq!(names_in(&post(&realm, "token", &form).await?)?, "#lone");
+
+    let permission = keyraft.read(&realm.path(&format!("{server}/policy/search?name=lone"))).await?;
+    let path = format!("{server}/policy/{}", permission["id"].as_str().context("no id")?);
+    keyraft.admin(Method::DELETE, &realm.path(&path), None).await?;
+    assert_eq!(post(&realm, "token", &form).await?.refusal(), (400, "invalid_grant"));
+    Ok(())
+}
+
+#[tokio::test]
 async fn rpt_and_its_refresh_tokens_expire_at_the_users_next_end_date() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     let realm = realm(&keyraft, "uma-end-date").await?;
