@@ -18,7 +18,7 @@ const MAX_TERMS: usize = 12;
 const SATURATION: f32 = 1.2;
 const LENGTH_NORMALIZATION: f32 = 0.75;
 
-/// What a term is worth in each kind of name. In the text, it is worth at most 1.
+/// The weight of a term in each kind of name. In the text, its weight is at most 1.
 const PAGE_TITLE: f32 = 2.4;
 const PAGE_KEYWORD: f32 = 2.0;
 const HEADING: f32 = 1.3;
@@ -27,7 +27,7 @@ const SECTION_KEYWORD: f32 = 1.8;
 const INHERITED: f32 = 0.6;
 /// The factor for a name that has just the terms of the query.
 const EXACT: f32 = 1.4;
-/// What a query gains from standing in the text as it was typed, as an error message or the name of a setting does.
+/// The bonus for an exact phrase match in the text, such as an error message or the name of a setting.
 const VERBATIM: f32 = 0.7;
 /// The factor for the reference, which comes after a guide to the same subject.
 const REFERENCE: f32 = 0.8;
