@@ -162,7 +162,9 @@ async fn viewer_of_clients_gets_no_secret_on_any_route() -> Result<()> {
     let saml = json!({"clientId": "sp", "protocol": "saml", "attributes": {"saml.client.signature": "true"}});
     let saml = format!("/clients/{}", realm.create("/clients", saml).await?);
     let key = keyraft.read(&realm.path(&saml)).await?["attributes"]["saml.signing.private.key"].take();
-    let key = &key.as_str().unwrap_or_default()[64..96];
+    // The key starts with the modulus, which the certificate has too. Its end is private.
+    let key = key.as_str().unwrap_or_default();
+    let key = &key[key.len() - 64..key.len() - 32];
     let viewer = cli_token(&realm, &administrator(&realm, "vera", &["view-clients"]).await?).await?;
     let manager = cli_token(&realm, &administrator(&realm, "carl", &["manage-clients"]).await?).await?;
     let admin = format!("{}{}", keyraft.url(), realm.path(""));
