@@ -3,7 +3,8 @@
 use anyhow::{Context as _, Result};
 use http::Method;
 use keyraft_harness::{
-    Realm,
+    Person, Realm,
+    agent_access::{API_KEYS, create_key},
     ldap::{OpenLdap, mapper},
 };
 use serde_json::{Value, json};
@@ -13,7 +14,7 @@ use super::{
     table::{run_job, start_workflow},
     user,
 };
-use crate::console::Console;
+use crate::{console::Console, shop::Shop};
 
 /// Adds a provider that reads `enabled` from `description`, with the entries ada and bob. Returns the path of its sync.
 async fn add_provider(realm: &Realm<'_>, ldap: &OpenLdap, edit_mode: &str) -> Result<String> {
@@ -57,6 +58,72 @@ async fn applications_get_a_logout_when_a_sync_or_a_login_finds_the_entry_disabl
         listener.until_notified(&id, 1).await?;
         assert!(!is_enabled(&realm, &id).await?, "{name}");
     }
+    Ok(())
+}
+
+#[tokio::test]
+async fn full_sync_refuses_the_user_of_a_deleted_entry_until_it_shows_again() -> Result<()> {
+    let Some(ldap) = OpenLdap::start().await? else { return Ok(()) };
+    let keyraft = server().await?;
+    let realm = realm(&keyraft, json!({"users": [user("local")]})).await?;
+    let sync = add_provider(&realm, &ldap, "READ_ONLY").await?;
+    let listener = Listener::start(&realm).await?;
+    let ada = sign_in(&listener, "ada").await?;
+    let bob = sign_in(&listener, "bob").await?;
+    let dn = OpenLdap::person_dn("ada");
+    let move_entry = |from: &str, parent: &str| {
+        ldap.apply(&format!(
+            "dn: {from}\nchangetype: modrdn\nnewrdn: uid=ada\ndeleteoldrdn: 0\nnewsuperior: {parent}\n"
+        ))
+    };
+    let enabled = async || {
+        admin(&realm, Method::POST, &sync, Value::Null).await?;
+        let mut states = Vec::new();
+        for id in [ada.as_str(), bob.as_str(), "local"] {
+            states.push(is_enabled(&realm, id).await?);
+        }
+        anyhow::Ok(states)
+    };
+
+    move_entry(&dn, OpenLdap::GROUPS)?;
+    assert_eq!(enabled().await?, [false, true, true]);
+    listener.until_notified(&ada, 1).await?;
+
+    move_entry(&format!("uid=ada,{}", OpenLdap::GROUPS), OpenLdap::PEOPLE)?;
+    assert_eq!(enabled().await?, [true; 3]);
+
+    ldap.delete(&dn)?;
+    ldap.delete(&OpenLdap::person_dn("bob"))?;
+    assert_eq!(enabled().await?, [true; 3], "a directory without any user counts as an outage");
+    Ok(())
+}
+
+#[tokio::test]
+async fn api_key_is_checked_in_the_directory_like_a_session() -> Result<()> {
+    let Some(ldap) = OpenLdap::start().await? else { return Ok(()) };
+    let keyraft = server().await?;
+    let realm = realm(&keyraft, json!({})).await?;
+    ldap.person("bob")?;
+    let entry = ldap.person("ada")?;
+    let provider = realm.create("/components", ldap.provider(&json!({}))).await?;
+    let orders = Shop::open_with(&realm, "orders", json!({"attributes": {API_KEYS: "true"}})).await?;
+    let ada = Person {
+        id: String::new(),
+        name: "ada".into(),
+        password: OpenLdap::PASSWORD.into(),
+        otp_secret: String::new(),
+    };
+    let key = create_key(&realm, &ada, "orders", &[]).await?;
+    assert!(orders.is_active(&key).await?);
+
+    ldap.delete(&entry)?;
+    // A change of the provider expires the directory's last answer, as five minutes would.
+    let path = format!("/components/{provider}");
+    let mut changed = read(&realm, &path).await?;
+    changed["name"] = json!("renamed");
+    admin(&realm, Method::PUT, &path, changed).await?;
+
+    assert!(!orders.is_active(&key).await?);
     Ok(())
 }
 

@@ -168,10 +168,9 @@ impl Core {
         evidence: AdmissionEvidence<'_>,
     ) -> Result<Result<Admitted, AdmissionRefusal>, Error> {
         let purpose = match path {
-            AdmissionPath::AccessToken
-            | AdmissionPath::ApiKey
-            | AdmissionPath::Audience
-            | AdmissionPath::UmaGrant => ReadPurpose::Token,
+            AdmissionPath::AccessToken | AdmissionPath::Audience | AdmissionPath::UmaGrant => {
+                ReadPurpose::Token
+            }
             _ => ReadPurpose::Session,
         };
         let Some(record) = self.current_user(realm, user, purpose).await? else {

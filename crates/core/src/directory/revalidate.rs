@@ -26,7 +26,7 @@ use crate::{Core, Error, RealmView, UserRecord, auth::removal::RemovalReason, id
 pub enum ReadPurpose {
     /// The user authenticates. The directory is always asked.
     SignIn,
-    /// A session is used. The directory is asked according to `cachePolicy`.
+    /// A session or an API key is used. The directory is asked according to `cachePolicy`.
     Session,
     /// An access token is used. As [`Self::Session`] if `cachePolicy` limits the age of an answer; otherwise the check at
     /// the token's issue stands.
@@ -180,11 +180,18 @@ impl Core {
             }
             tracing::warn!(realm = realm.name, user = %user.id, "kept a user whose LDAP entry may be behind a referral");
         }
+        self.refuse_user_of_entry(realm, user).await
+    }
+
+    /// Refuses a user until their entry shows again, and notifies their applications as for a disabled user.
+    pub(super) async fn refuse_user_of_entry(&self, realm: &RealmView, user: &User) -> Result<(), Error> {
         if federation::is_entry_missing(user) {
             return Ok(());
         }
         self.change_user(realm, &user.id, |user| drop(user.extra.insert(ENTRY_MISSING.into(), true.into())))
-            .await
+            .await?;
+        tracing::info!(realm = realm.name, user = %user.id, "refusing a user whose LDAP entry is not found");
+        Box::pin(self.log_out_disabled_user(&Actor::system(), realm, &user.id)).await
     }
 
     /// Deletes a user, unless they were unlinked or given another entry in the meantime.

@@ -3,6 +3,7 @@
 //! A lease in the database admits one sync per provider in the cluster. The sync is a task of its own, so it outlives
 //! the request that started it, and it stores its progress whenever it renews the lease.
 
+mod missing;
 mod run;
 pub(crate) mod schedule;
 mod state;

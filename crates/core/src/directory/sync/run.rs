@@ -1,6 +1,6 @@
 //! Runs one sync under its lease.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::HashSet, sync::Arc, time::Duration};
 
 use keyraft_federation::ldap::{LdapEntry, users::UserEntry};
 use keyraft_model::{ComponentId, DurationMs, HasSettings as _, RealmId, UnixMs, setting::directory_config};
@@ -162,14 +162,12 @@ impl LeasedSync {
         let since = self.state.status.last_sync.filter(|_| self.run.kind == SyncKind::Changed);
         let mut pages = provider.users.pages(since);
         let mut statistics_due = STATISTICS_AFTER;
+        let mut seen = HashSet::new();
         let mut next = pages.next().await?;
         while let Some(page) = next {
-            let (realm, current) = self.current().await?;
-            // The entries were requested with the old mappers' attributes, so new mappers would read them wrongly.
-            if current.component != provider.component || current.mappers != provider.mappers {
-                return Err(invalid("", "the provider or one of its mappers was changed meanwhile"));
-            }
+            let realm = self.realm_with(provider).await?;
             let (entries, malformed) = parse(provider, page);
+            seen.extend(entries.iter().map(|entry| entry.id.clone()));
             let (imported, following) =
                 tokio::join!(self.core.import_page(&realm, provider, &entries), pages.next());
             let imported = imported?;
@@ -184,7 +182,20 @@ impl LeasedSync {
                 }
             }
         }
+        if self.run.kind == SyncKind::Full {
+            let realm = self.realm_with(provider).await?;
+            self.core.refuse_users_without_entry(&realm, provider, &seen).await?;
+        }
         Ok(())
+    }
+
+    /// Returns the realm as it is now, if the provider still has the settings with which the entries were requested.
+    async fn realm_with(&self, provider: &LdapProvider) -> Result<Arc<RealmView>, Error> {
+        let (realm, current) = self.current().await?;
+        if current.component != provider.component || current.mappers != provider.mappers {
+            return Err(invalid("", "the provider or one of its mappers was changed meanwhile"));
+        }
+        Ok(realm)
     }
 }
 

@@ -109,14 +109,12 @@ async fn sync_users(cx: Context) -> Result<Reply, Error> {
         [SyncKind::Full, SyncKind::Changed].into_iter().find(|kind| kind.action() == cx.parameter("action"));
     let kind = kind.ok_or(Error::NotFound(EntityKind::SyncKind))?;
     let call = format!("{}?action={}", path!("user-storage/{}/sync", storage.id), kind.action());
-    start(
-        &cx,
-        storage,
-        kind,
-        call,
-        "Groups, roles and users are copied from the directory. No user is deleted.",
-    )
-    .await
+    let effect = if kind == SyncKind::Full {
+        "Groups, roles and users are copied from the directory. A user whose entry is gone is refused, but not deleted."
+    } else {
+        "Groups, roles and users are copied from the directory. No user is deleted."
+    };
+    start(&cx, storage, kind, call, effect).await
 }
 
 async fn sync_mapper(cx: Context) -> Result<Reply, Error> {
