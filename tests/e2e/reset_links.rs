@@ -6,6 +6,9 @@ use keyraft_harness::{Agent, Answer, Keyraft, Mailbox, Person, Realm, agent_acce
 use serde_json::{Value, json};
 
 use crate::{
+    brokering::Broker,
+    eligibility::put,
+    flow_engine::has_code,
     flows::{flow, step},
     keyraft,
     shop::Shop,
@@ -95,6 +98,29 @@ async fn reset_link_is_void_after_a_newer_one_is_used_without_setting_a_password
     assert!(is_valid(&keyraft, &newer).await?);
     assert!(!is_valid(&keyraft, &older).await?);
     assert!(is_valid(&keyraft, &reset_link(&keyraft, &shop, &mailbox).await?).await?);
+    Ok(())
+}
+
+#[tokio::test]
+async fn reset_that_first_proves_an_address_removes_the_links_if_the_realm_verifies_addresses() -> Result<()>
+{
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
+    let realm = realm_with(&keyraft, &mailbox, json!({ "eventsEnabled": true })).await?;
+    let broker = Broker::open(&realm, json!({})).await?;
+    let alice = broker.linked_person("alice").await?;
+
+    for (verifies, is_verified, keeps) in [(false, false, true), (true, true, true), (true, false, false)] {
+        realm.change(json!({ "verifyEmail": verifies })).await?;
+        put(&realm, &format!("/users/{}", alice.id), json!({ "emailVerified": is_verified })).await?;
+        let mut owner = Agent::new(&keyraft);
+        let page = owner.open(&reset_link(&keyraft, &broker.shop, &mailbox).await?).await?;
+        assert!(set_password(&mut owner, &page, "the owner's password").await?);
+
+        let brokered = broker.sign_in(&mut broker.agent(), &[]).await?;
+        assert_eq!(has_code(&brokered), keeps, "{verifies} {is_verified}");
+    }
+    assert_eq!(broker.event("REMOVE_FEDERATED_IDENTITY").await?["userId"], alice.id);
     Ok(())
 }
 

@@ -18,9 +18,10 @@ use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_core::{
     Core, Error, UserRecord,
     auth::{attempts::SuccessfulAttempt, conditions::NamedRoles, eligibility},
+    broker::links::{removal_details, void_on_first_proof},
 };
 use keyraft_crypto::{digest, encoding};
-use keyraft_model::{CredentialSummary, UnixMs, UserId, credential_type};
+use keyraft_model::{CredentialSummary, EventType, UnixMs, User, UserId, credential_type};
 use keyraft_realm::required_actions::BuiltInAction;
 
 use crate::{
@@ -258,11 +259,27 @@ impl AuthContext {
             return Ok(false);
         }
         if has_address && !user.user.email_verified {
-            // Possession of the link proves control of the mailbox.
-            self.core().change_user(&realm, &user.user.id, |user| user.email_verified = true).await?;
+            self.prove_address(&user.user).await?;
         }
         self.auth_session.link = Some(FollowedLink { taken: true, ..link });
         Ok(true)
+    }
+
+    /// Verifies the address of a user who has followed a link to it.
+    async fn prove_address(&self, user: &User) -> Result<(), Error> {
+        let realm = &self.browser.realm;
+        let void = void_on_first_proof(realm, user);
+        let prove = |user: &mut User| {
+            user.email_verified = true;
+            for link in &void {
+                user.remove_federated_identity(&link.identity_provider);
+            }
+        };
+        self.core().change_user(realm, &user.id, prove).await?;
+        for link in &void {
+            self.event(EventType::RemoveFederatedIdentity, None, &removal_details(user, link));
+        }
+        Ok(())
     }
 }
 

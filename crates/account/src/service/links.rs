@@ -29,10 +29,7 @@ impl Account {
         }
         let removed = Box::pin(self.core.remove_own_link(&self.actor, &self.realm, self.id(), alias)).await?;
         Ok(removed.map(|link| {
-            let mut details =
-                vec![("username", self.user.user.username.as_str()), ("identity_provider", alias)];
-            details.extend(link.user_name.as_deref().map(|name| ("identity_provider_identity", name)));
-            self.emit(EventType::RemoveFederatedIdentity, &details);
+            self.emit(EventType::RemoveFederatedIdentity, &links::removal_details(&self.user.user, &link));
         }))
     }
 }

@@ -142,6 +142,23 @@ pub fn removable(
     }
 }
 
+/// Returns the details of the event `REMOVE_FEDERATED_IDENTITY`.
+pub fn removal_details<'a>(user: &'a User, link: &'a FederatedIdentity) -> Vec<(&'static str, &'a str)> {
+    let mut details =
+        vec![("username", user.username.as_str()), ("identity_provider", &link.identity_provider)];
+    details.extend(link.user_name.as_deref().map(|name| ("identity_provider_identity", name)));
+    details
+}
+
+/// Returns the links to remove when a password reset is the first proof of a user's email address.
+///
+/// In a realm that verifies addresses, nobody has signed in with the account at this address. Whoever made its links may
+/// have typed another person's address, and would share the account with that person (account pre-hijacking).
+pub fn void_on_first_proof(realm: &RealmView, user: &User) -> Vec<FederatedIdentity> {
+    let links = user.federated_identities().filter(|_| realm.verify_email && !user.email_verified);
+    links.filter_map(|link| removable(realm, user, &link.identity_provider, true).ok()).collect()
+}
+
 impl Core {
     /// Whether the user has one of the [`LINKING_ROLES`] within the client's scope.
     pub async fn may_link_accounts(&self, principal: &Principal) -> Result<bool, Error> {
