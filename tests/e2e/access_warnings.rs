@@ -26,6 +26,16 @@ async fn doctor_and_the_home_page_name_each_weak_setting() -> Result<()> {
         .await?;
     let attributes = json!({ "minimum.acr.value": "gold", "acr.loa.map": r#"{"gold":2}"# });
     Shop::open_with(&realm, "bank", json!({ "attributes": attributes })).await?;
+    for (name, signs, forces) in [("chosen", false, false), ("signed", true, false), ("forced", false, true)]
+    {
+        let attributes = json!({
+            "saml.client.signature": signs.to_string(), "saml_force_name_id_format": forces.to_string(),
+            "saml.signing.certificate": "unused",
+        });
+        realm
+            .create("/clients", json!({ "clientId": name, "protocol": "saml", "attributes": attributes }))
+            .await?;
+    }
 
     let home = Console::of(&realm).await?.open("").await?.text();
     let mut doctor = tokio::process::Command::from(keyraft.command().context("a server of the test's own")?);
@@ -33,7 +43,9 @@ async fn doctor_and_the_home_page_name_each_weak_setting() -> Result<()> {
 
     for text in [home, String::from_utf8(report.stdout)?] {
         assert!(!text.contains("ext-event-http.1") && !text.contains("hunter2"), "{text}");
+        assert_eq!(text.matches("accepts unsigned requests").count(), 1, "{text}");
         for warning in [
+            "chosen accepts unsigned requests",
             "sharedSecret in _providerConfig.ext-event-http.0",
             "mtls.lookup is set",
             "has doNotStoreUsers",

@@ -2,7 +2,9 @@
 
 use keyraft_core::{Error, auth::second_factor::SecondFactorRequirement};
 use keyraft_federation::saml;
-use keyraft_model::{Client, ClientUuid, HasSettings as _, Realm, client_attribute, setting::broker_config};
+use keyraft_model::{
+    Client, ClientUuid, HasSettings as _, Realm, client_attribute, saml_attribute, setting::broker_config,
+};
 use keyraft_realm::{event_senders, features::Features};
 use keyraft_store::{ReadSource, clients};
 
@@ -30,6 +32,11 @@ pub enum AccessWarning {
         "The client {1} can get tokens below its minimum.acr.value by the password grant, the JWT grant or token exchange."
     )]
     GrantBelowLevel(ClientUuid, String),
+    /// The SAML client with this UUID and `client_id` takes the name ID format from unsigned requests.
+    #[error(
+        "The client {1} accepts unsigned requests that choose the name ID format, so a user could pass as another there."
+    )]
+    ChosenNameIdFormat(ClientUuid, String),
 }
 
 impl AccessWarning {
@@ -49,6 +56,9 @@ impl AccessWarning {
             Self::GrantBelowLevel(..) => {
                 "Switch these grants off, or require a second factor for the client."
             }
+            Self::ChosenNameIdFormat(..) => {
+                "Choose the format by which the application identifies users, and turn on \"Force name ID format\"."
+            }
         }
     }
 }
@@ -59,6 +69,8 @@ pub async fn of_realm(
     realm: &Realm,
     features: Features,
 ) -> Result<Vec<AccessWarning>, Error> {
+    let of_saml = clients::containing(on, &realm.id, r#""protocol":"saml""#).await?;
+    let of_saml = of_saml.into_iter().filter(lets_users_choose_format);
     let clients = clients::containing(on, &realm.id, client_attribute::MINIMUM_ACR_VALUE.key).await?;
     let clients = clients.into_iter().filter(|client| has_grant_below_level(realm, client, features));
     let providers = realm
@@ -75,7 +87,14 @@ pub async fn of_realm(
         .chain(providers.map(|provider| AccessWarning::StoredUsers(provider.alias.clone())))
         .chain(event_senders::with_readable_secret(realm).cloned().map(AccessWarning::ReadableEventSecret))
         .chain(clients.map(|client| AccessWarning::GrantBelowLevel(client.id, client.client_id)))
+        .chain(of_saml.map(|client| AccessWarning::ChosenNameIdFormat(client.id, client.client_id)))
         .collect())
+}
+
+fn lets_users_choose_format(client: &Client) -> bool {
+    client.enabled
+        && !client.setting(saml_attribute::CLIENT_SIGNATURE)
+        && !client.setting(saml_attribute::FORCE_NAME_ID_FORMAT)
 }
 
 fn has_grant_below_level(realm: &Realm, client: &Client, features: Features) -> bool {

@@ -150,7 +150,7 @@ async fn access_findings(cx: &Context) -> Result<Vec<Finding>, Error> {
             AccessWarning::StoredUsers(alias) | AccessWarning::UnverifiedProvider(alias) => {
                 (Permission::ViewIdentityProviders, "Open the provider", alias_path(cx, alias))
             }
-            AccessWarning::GrantBelowLevel(id, _) => {
+            AccessWarning::GrantBelowLevel(id, _) | AccessWarning::ChosenNameIdFormat(id, _) => {
                 (Permission::ViewClients, "Open the client", path!("clients/{}", id))
             }
         };

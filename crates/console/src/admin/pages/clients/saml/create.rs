@@ -1,7 +1,7 @@
 //! Adds a SAML client, by hand or from its metadata.
 
 use keyraft_management::AdministrationExt as _;
-use keyraft_model::saml_attribute as names;
+use keyraft_model::{JsonObject, saml_attribute as names};
 use keyraft_realm::representation::{client::ClientRepresentation, input::Input as _};
 use keyraft_saml::client_description;
 use keyraft_wire::saml::signature::PeerCertificate;
@@ -86,7 +86,18 @@ fn complete(mut client: ClientRepresentation) -> Result<Value, Error> {
             .map_err(|error| invalid(names::SIGNING_CERTIFICATE, format!("It cannot be used: {error}.")))?;
         *text = base64;
     }
-    Ok(client.to_object().into())
+    let mut client = client.to_object();
+    force_format_unless_signed(&mut client);
+    Ok(client.into())
+}
+
+/// Keeps users from choosing their name ID format in a request that they have written themselves.
+fn force_format_unless_signed(client: &mut JsonObject) {
+    if let Some(Value::Object(attributes)) = client.get_mut("attributes")
+        && attributes.get(names::CLIENT_SIGNATURE.key).is_some_and(|signs| signs == "false")
+    {
+        attributes.insert(names::FORCE_NAME_ID_FORMAT.key.to_owned(), "true".into());
+    }
 }
 
 async fn from_metadata(cx: Context) -> Result<Reply, Error> {
@@ -113,6 +124,7 @@ async fn from_metadata(cx: Context) -> Result<Reply, Error> {
             // The default would generate a key that the service provider does not have.
             attributes.entry(names::CLIENT_SIGNATURE.key).or_insert_with(|| "false".into());
         }
+        force_format_unless_signed(&mut client);
         client.extend(submission.body.get("name").map(|name| ("name".to_owned(), name.clone())));
         create(&cx, &ClientRepresentation::from_object(client)?).await
     })
