@@ -184,6 +184,7 @@ impl Administration<'_> {
         actor.require(realm, Permission::ManageEvents, AdminResource::Realm)?;
         self.events_written().await;
         events::delete_before(&self.store, &realm.id, UnixMs(i64::MAX)).await?;
+        log_clearing(actor, realm, "user");
         Ok(())
     }
 
@@ -191,8 +192,21 @@ impl Administration<'_> {
     pub async fn clear_admin_events(&self, actor: &Actor, realm: &RealmView) -> Result<(), Error> {
         actor.require(realm, Permission::ManageEvents, AdminResource::Realm)?;
         admin_events::delete_before(&self.store, &realm.id, UnixMs(i64::MAX)).await?;
+        log_clearing(actor, realm, "admin");
         Ok(())
     }
+}
+
+/// Records who cleared events in the log, because clients of the admin API expect the lists to be empty afterwards.
+fn log_clearing(actor: &Actor, realm: &RealmView, kind: &str) {
+    let by = actor.auth_details().unwrap_or_default();
+    tracing::warn!(
+        realm = realm.name,
+        kind,
+        user = by.user_id.as_str(),
+        ip = by.ip_address,
+        "cleared the stored events"
+    );
 }
 
 #[cfg(test)]
