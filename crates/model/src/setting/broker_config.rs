@@ -199,10 +199,13 @@ declare!(
     pub const FETCHED_FIELDS: Setting = Setting::text("fetchedFields", "Additional user's profile fields");
     pub const BASE_URL: Setting = Setting::text("baseUrl", "Base URL");
     pub const API_URL: Setting = Setting::text("apiUrl", "API URL");
-    pub const GITHUB_JSON_FORMAT: Setting<bool> =
-        Setting::flag("githubJsonFormat", "JSON Format").trimmed().initial_json(Literal::Bool(false));
+    pub const GITHUB_JSON_FORMAT: Setting<bool> = Setting::flag("githubJsonFormat", "JSON Format")
+        .help("It has no effect in Keyraft.")
+        .trimmed()
+        .initial_json(Literal::Bool(false));
     pub const HOSTED_DOMAIN: Setting = Setting::text("hostedDomain", "Hosted Domain");
-    pub const USER_IP: Setting<bool> = Setting::flag("userIp", "Use userIp param").trimmed();
+    pub const USER_IP: Setting<bool> =
+        Setting::flag("userIp", "Use userIp param").help("It has no effect in Keyraft.").trimmed();
     pub const OFFLINE_ACCESS: Setting<bool> =
         Setting::flag("offlineAccess", "Request refresh token").trimmed();
     pub const TENANT_ID: Setting = Setting::text("tenantId", "Tenant ID");

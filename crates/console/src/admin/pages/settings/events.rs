@@ -27,7 +27,8 @@ pub(super) fn fields() -> Groups {
     let email = Choice::new("email", "Email to the user");
     let listeners = Field::checkboxes("eventsListeners", "Event listeners", [log, email]).hint(
         "Email tells users with a verified address about failed logins and changed credentials. \
-         It needs a mail server. Listeners other than these two receive no events.",
+         It needs a mail server. The server's log level alone decides which events are logged. \
+         Listeners other than these two receive no events.",
     );
     let types = EventType::ALL.iter().map(|kind| kind.as_str());
     let types = Field::checkboxes("enabledEventTypes", "Stored types of user events", types)
