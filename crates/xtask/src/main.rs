@@ -125,6 +125,9 @@ mod tests {
         "parity report",
         "parity record URL --requests FILE --to FILE",
         "bench cluster --write-architecture",
+        "test upgrade migration",
+        "dependencies",
+        "keycloak-release 26.8.2 --from 26.7.3",
     ];
 
     #[test]

@@ -83,6 +83,7 @@ fn commands_in_help(command: &str) -> Result<BTreeSet<String>> {
             ("Options:", 2..=6) if !line.contains("--help") && !line.contains("--version") => {
                 let value = if line.contains(" <") { "=1" } else { "" };
                 let flags = words.take_while(|word| word.starts_with('-'));
+                let flags = flags.map(|flag| flag.trim_end_matches("[=<BOOL>]"));
                 found.extend(flags.map(|flag| line_for(&format!("{flag}{value}"))));
             }
             _ => {}
