@@ -1,5 +1,7 @@
 //! Components: keys, client registration policies, the user profile, and user federation with its mappers.
 
+mod pairing;
+
 use anyhow::ensure;
 use keyraft_management::{
     components::{provider, takes},
@@ -8,10 +10,7 @@ use keyraft_management::{
 use keyraft_model::{
     component::{KEY_PROVIDER, USER_PROFILE_PROVIDER},
     secrets::MASKED,
-    setting::{
-        directory_config::{CONNECTION_URL, USERS_DN},
-        key_config::{KEY_PASSWORD, KEYSTORE_PASSWORD, PRIVATE_KEY},
-    },
+    setting::key_config::{KEY_PASSWORD, KEYSTORE_PASSWORD, PRIVATE_KEY},
 };
 use keyraft_realm::{
     federation::USER_STORAGE, settings::registration_policies::PROVIDER_TYPE as REGISTRATION_POLICY,
@@ -21,7 +20,6 @@ use serde_json::{Value, json};
 use super::{
     catalog::path_of,
     desired::{retain, without},
-    diff,
     objects::{Component, Object as _, Realm},
     pass::{PLANNED, Pass},
 };
@@ -76,23 +74,7 @@ async fn family(pass: &mut Pass<'_>, family: &Family<'_>) -> anyhow::Result<()> 
     let Family { kind, parent, in_file, .. } = *family;
     let mut unmatched: Vec<Component> =
         pass.list(&format!("components?type={}&parent={}", segment(kind), segment(parent))).await?;
-    // Identical components are paired first, so that several of one name never overwrite each other.
-    let mut pairs: Vec<_> = family.wanted.iter().map(|wanted| (wanted, None)).collect();
-    for is_exact in [true, false] {
-        for (wanted, has) in pairs.iter_mut().filter(|(_, has)| has.is_none()) {
-            let found = unmatched.iter().position(|has| {
-                is_same(kind, wanted, has, &unmatched)
-                    && (!is_exact || diff::satisfies(&comparable(kind, wanted, has), &has.json))
-            });
-            *has = found.map(|index| unmatched.remove(index));
-        }
-    }
-    // Pruning a provider under its old name would delete its users.
-    for (wanted, has) in
-        pairs.iter_mut().filter(|(_, has)| has.is_none() && kind == USER_STORAGE && pass.prunes)
-    {
-        *has = unmatched.iter().position(|has| is_renamed(wanted, has)).map(|index| unmatched.remove(index));
-    }
+    let pairs = pairing::pairs(kind, family.wanted, &mut unmatched, pass.prunes)?;
     // The profile that a migration supplies is a default, which must not replace the realm's own.
     let is_default = kind == USER_PROFILE_PROVIDER && in_file.is_none();
     for (wanted, has) in pairs {
@@ -161,30 +143,6 @@ async fn create(
     body["providerType"] = family.kind.into();
     body["parentId"] = family.parent.into();
     pass.create(&title, "components", &body).await.map(Some)
-}
-
-/// Whether two components are the same one. Anonymous and authenticated registration policies share their names and
-/// differ in `subType`, so a file may omit it only where the name is unambiguous.
-fn is_same(kind: &str, wanted: &Component, has: &Component, all: &[Component]) -> bool {
-    let is_named_alike = |other: &Component| {
-        other.provider_id == wanted.provider_id
-            && (kind == USER_PROFILE_PROVIDER || other.key() == wanted.key())
-    };
-    let is_unambiguous = || all.iter().filter(|other| is_named_alike(other)).count() == 1;
-    let [own, other] = [wanted, has].map(|one| one.sub_type.as_deref().unwrap_or_default());
-    is_named_alike(has) && (own == other || wanted.sub_type.is_none() && is_unambiguous())
-}
-
-/// Whether two user federation providers of different names have the same id, the same server and base DN, or the same
-/// settings.
-fn is_renamed(wanted: &Component, has: &Component) -> bool {
-    let has_same = |key: &str| {
-        !diff::is_unset(&wanted.config[key]) && diff::satisfies(&wanted.config[key], &has.config[key])
-    };
-    wanted.provider_id == has.provider_id
-        && (wanted.id == has.id
-            || has_same(CONNECTION_URL.key) && has_same(USERS_DN.key)
-            || diff::satisfies(&comparable(USER_STORAGE, wanted, has), &has.json))
 }
 
 /// Returns the settings that can be compared. Servers hide those that a provider does not declare, such as a generated
