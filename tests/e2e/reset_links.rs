@@ -112,11 +112,16 @@ async fn reset_that_first_proves_an_address_removes_the_links_if_the_realm_verif
 
     for (verifies, is_verified, keeps) in [(false, false, true), (true, true, true), (true, false, false)] {
         realm.change(json!({ "verifyEmail": verifies })).await?;
+        let earlier = broker.tokens(&broker.sign_in(&mut broker.agent(), &[]).await?).await?;
         put(&realm, &format!("/users/{}", alice.id), json!({ "emailVerified": is_verified })).await?;
         let mut owner = Agent::new(&keyraft);
         let page = owner.open(&reset_link(&keyraft, &broker.shop, &mailbox).await?).await?;
-        assert!(set_password(&mut owner, &page, "the owner's password").await?);
+        let mut form = page.form()?;
+        form.fill("password-new", "the owner's password");
+        form.fields.retain(|(name, _)| name != "logout-sessions");
+        assert!(owner.send(&form).await?.body.contains("Your account has been updated."));
 
+        assert_eq!(broker.shop.is_active(earlier.text("access_token")?).await?, keeps);
         let brokered = broker.sign_in(&mut broker.agent(), &[]).await?;
         assert_eq!(has_code(&brokered), keeps, "{verifies} {is_verified}");
     }

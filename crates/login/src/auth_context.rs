@@ -18,14 +18,14 @@ use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_core::{
     Core, Error, UserRecord,
     auth::{attempts::SuccessfulAttempt, conditions::NamedRoles, eligibility},
-    broker::links::{removal_details, void_on_first_proof},
+    broker::links::{removable, removal_details},
 };
 use keyraft_crypto::{digest, encoding};
 use keyraft_model::{CredentialSummary, EventType, UnixMs, User, UserId, credential_type};
 use keyraft_realm::required_actions::BuiltInAction;
 
 use crate::{
-    actions::update_locale,
+    actions::{end_others, update_locale},
     auth_session::{AuthSession, ClientRef, FlowBinding, FollowedLink, TabRef},
     ceremony::CeremonyState,
     flow::FlowCompletion,
@@ -259,16 +259,26 @@ impl AuthContext {
             return Ok(false);
         }
         if has_address && !user.user.email_verified {
-            self.prove_address(&user.user).await?;
+            Box::pin(self.prove_address(&user)).await?;
         }
         self.auth_session.link = Some(FollowedLink { taken: true, ..link });
         Ok(true)
     }
 
-    /// Verifies the address of a user who has followed a link to it.
-    async fn prove_address(&self, user: &User) -> Result<(), Error> {
+    /// Verifies the address of a user who has followed a reset link to it.
+    ///
+    /// In a realm that verifies addresses, nobody has signed in at this address yet. Whoever made the account's links,
+    /// sessions and keys may have typed another person's address, and would share their account (account pre-hijacking).
+    async fn prove_address(&self, record: &UserRecord) -> Result<(), Error> {
         let realm = &self.browser.realm;
-        let void = void_on_first_proof(realm, user);
+        let user = &record.user;
+        let mut void = Vec::new();
+        if realm.verify_email {
+            end_others(self, record).await?;
+            self.core().revoke_agent_access(realm, record).await?;
+            let aliases = user.federated_identities().map(|link| link.identity_provider);
+            void.extend(aliases.filter_map(|alias| removable(realm, user, &alias, true).ok()));
+        }
         let prove = |user: &mut User| {
             user.email_verified = true;
             for link in &void {

@@ -150,15 +150,6 @@ pub fn removal_details<'a>(user: &'a User, link: &'a FederatedIdentity) -> Vec<(
     details
 }
 
-/// Returns the links to remove when a password reset is the first proof of a user's email address.
-///
-/// In a realm that verifies addresses, nobody has signed in with the account at this address. Whoever made its links may
-/// have typed another person's address, and would share the account with that person (account pre-hijacking).
-pub fn void_on_first_proof(realm: &RealmView, user: &User) -> Vec<FederatedIdentity> {
-    let links = user.federated_identities().filter(|_| realm.verify_email && !user.email_verified);
-    links.filter_map(|link| removable(realm, user, &link.identity_provider, true).ok()).collect()
-}
-
 impl Core {
     /// Whether the user has one of the [`LINKING_ROLES`] within the client's scope.
     pub async fn may_link_accounts(&self, principal: &Principal) -> Result<bool, Error> {

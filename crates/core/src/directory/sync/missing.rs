@@ -1,7 +1,6 @@
 //! Finds the users whose entries a full sync did not get.
 //!
-//! They are refused, but not deleted. A sync runs unattended over all users, so a subtree that is hidden for an hour
-//! must not cost them their second factors and roles.
+//! They are refused, but not deleted: a sync runs unattended over all users, and a subtree may be hidden only for an hour.
 
 use std::collections::HashSet;
 
