@@ -43,6 +43,8 @@ async fn released_routes_are_still_served() -> Result<()> {
     }
     management_port.require_all(&List::read("management-routes.txt")?).await?;
     main_port.require_all(&List::read("routes.txt")?).await?;
+    // Until a link has been emailed, this answers like an unknown route. `self_service::link` reads it.
+    operations.items.retain(|route| !(route.starts_with("GET") && route.ends_with("/set-up-link")));
     // Last, because it deletes the realm.
     main_port.require_all(&operations).await
 }
