@@ -132,13 +132,13 @@ pub fn group_names<'a>(
     naming: GroupNaming,
 ) -> impl Iterator<Item = Cow<'a, str>> {
     let found = record.groups.iter().filter_map(|id| realm.groups.find(id));
-    found.map(move |group| {
-        let has_path = match naming {
-            GroupNaming::Name => false,
-            GroupNaming::PathOfSubgroup => realm.groups.with_ancestors(&group.id).len() > 1,
-            GroupNaming::Path => true,
-        };
-        if has_path { realm.groups.path(&group.id).into() } else { group.name.as_str().into() }
+    found.map(move |group| match naming {
+        GroupNaming::Path => realm.groups.path(&group.id).into(),
+        // MinIO splits values at commas, and would take `/guests/x,admins` for the top-level group `admins`.
+        GroupNaming::PathOfSubgroup if realm.groups.with_ancestors(&group.id).len() > 1 => {
+            realm.groups.path(&group.id).replace(',', "%2C").into()
+        }
+        GroupNaming::Name | GroupNaming::PathOfSubgroup => group.name.as_str().into(),
     })
 }
 

@@ -153,15 +153,16 @@ async fn application_url_and_one_tick_give_login_groups_logout_and_a_launcher_li
     let tokens: serde_json::Value = exchange.form(&grant).send().await?.json().await?;
     let token = |name: &str| tokens[name].as_str().context("no token");
     let parent = realm.create("/groups", json!({"name": "guests"})).await?;
-    let namesake = realm.create(&format!("/groups/{parent}/children"), json!({"name": "staff"})).await?;
-    keyraft
-        .admin(http::Method::PUT, &realm.path(&format!("/users/{}/groups/{namesake}", alice.id)), None)
-        .await?;
+    for name in ["staff", "x,staff"] {
+        let namesake = realm.create(&format!("/groups/{parent}/children"), json!({"name": name})).await?;
+        let membership = realm.path(&format!("/users/{}/groups/{namesake}", alice.id));
+        keyraft.admin(http::Method::PUT, &membership, None).await?;
+    }
     let userinfo = keyraft.http().get(realm.endpoint("userinfo")).bearer_auth(token("access_token")?);
     let mut groups: Vec<String> =
         serde_json::from_value(userinfo.send().await?.json::<serde_json::Value>().await?["groups"].take())?;
     groups.sort();
-    assert_eq!(groups, ["/guests/staff", "staff"]);
+    assert_eq!(groups, ["/guests/staff", "/guests/x%2Cstaff", "staff"]);
     let launcher = agent.open(&format!("{}/account/applications", realm.issuer())).await?.body;
     assert!(launcher.contains("href=\"https://wiki.test"), "{launcher}");
     let query = format!("id_token_hint={}&post_logout_redirect_uri=https://wiki.test", token("id_token")?);
