@@ -228,7 +228,10 @@ impl Keyraft {
         let management = free_port()?;
         let folder = Child::folder("keyraft")?;
         let database = Database::of_this_test()?;
-        let mut command = Command::new(binary);
+        // Only the test build reads the variables that move its clock or inject faults.
+        let needs_test_build = settings.iter().any(|(name, _)| name.starts_with("KEYRAFT_TEST_"));
+        let other = std::env::var("KEYRAFT_TEST_BIN").ok().filter(|_| !needs_test_build);
+        let mut command = Command::new(other.as_deref().unwrap_or(binary));
         for (name, _) in std::env::vars() {
             if name.starts_with("KC_") || name.starts_with("KEYRAFT_") {
                 command.env_remove(name);
