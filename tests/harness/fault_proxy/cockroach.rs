@@ -9,6 +9,10 @@ const STATEMENTS: u32 = 40;
 /// One in this many transactions finds its node draining.
 const TRANSACTIONS: u32 = 25;
 
+/// The beginning of a backup's transaction, and the nearest that PostgreSQL has.
+const HISTORICAL_READ: &str = "BEGIN AS OF SYSTEM TIME '-1us'";
+const SNAPSHOT_READ: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY";
+
 /// The fate of a message.
 pub(super) enum Verdict {
     Forward,
@@ -49,6 +53,9 @@ impl Session {
             Condition::Cockroach => {
                 if message.kind == b'Q' && text.contains("version()") {
                     *message = Message::query(&text.replace("version()", "'CockroachDB CCL v26.1.0'::text"));
+                }
+                if message.kind == b'Q' && text.contains(HISTORICAL_READ) {
+                    *message = Message::query(&text.replace(HISTORICAL_READ, SNAPSHOT_READ));
                 }
                 let is_due = |count: &mut u32, every| {
                     *count += 1;
