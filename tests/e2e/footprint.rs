@@ -66,7 +66,7 @@ fn files(folder: &Path) -> Result<Vec<(String, u64)>> {
 /// The files of a data folder at one time.
 struct Disk {
     files: Vec<(String, u64)>,
-    /// The pages in SQLite's write-ahead log, which is not among `files`.
+    /// The pages in SQLite's write-ahead log, which is not among `files`. With a database server there is none.
     log_pages: u64,
     at: Instant,
 }
@@ -77,6 +77,9 @@ impl Disk {
         const FRAME: u64 = 4096 + 24;
         let at = Instant::now();
         let mut files = files(folder)?;
+        if std::env::var_os("KEYRAFT_TEST_DB").is_some() {
+            return Ok(Self { log_pages: 0, files, at });
+        }
         let log =
             files.iter().position(|(name, _)| name.ends_with(".db-wal")).context("no write-ahead log")?;
         Ok(Self { log_pages: files.remove(log).1 / FRAME, files, at })
