@@ -271,15 +271,7 @@ async fn abuse_limit_holds_for_parallel_guesses_and_recovers_after_its_window() 
     let caller = Caller::new(&realm, &shop);
 
     let guesses: Vec<_> = (0..10).map(|number| format!("guess {number}")).collect();
-    // A busy machine sheds some of the hashes, and asks for those requests again.
-    let unshed = async |guess: &String| {
-        eventually(async || {
-            let status = caller.grant("alice", guess, "").await?;
-            ready_if!(status != 503, "{guess} was shed").map(|()| status)
-        })
-        .await
-    };
-    let mut statuses = try_join_all(guesses.iter().map(unshed)).await?;
+    let mut statuses = try_join_all(guesses.iter().map(|guess| caller.grant("alice", guess, ""))).await?;
     statuses.sort_unstable();
     assert_eq!(statuses, [400, 400, 400, 429, 429, 429, 429, 429, 429, 429]);
 

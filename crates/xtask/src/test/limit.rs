@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeMap,
-    fs, iter,
+    fs,
     process::Command,
     sync::mpsc::{self, RecvTimeoutError, Sender},
     thread::{self, JoinHandle},
@@ -12,13 +12,12 @@ use std::{
 /// The variable with the seconds for which a test waits for a server.
 pub(crate) const WAIT: &str = "KEYRAFT_TEST_TIMEOUT";
 const DEFAULT_WAIT: u64 = 60;
-/// The time for which a command may print nothing, as a multiple of that.
+/// The time limit of one command, as a multiple of that.
 const WAITS: u64 = 40;
 
 /// A watchdog that runs until it is notified that its command has ended.
 pub(crate) struct Watchdog {
-    /// Each message restarts the time limit. Dropping the sender ends the watch.
-    progress: Sender<()>,
+    ended: Sender<()>,
     watcher: JoinHandle<bool>,
     limit: Duration,
 }
@@ -28,33 +27,23 @@ impl Watchdog {
     pub(crate) fn start(command: &Command, process: u32) -> Self {
         let own = command.get_envs().find(|(name, _)| *name == WAIT).and_then(|(_, value)| value);
         let wait = own.and_then(|seconds| seconds.to_str()?.parse().ok()).unwrap_or(DEFAULT_WAIT);
-        Self::with_limit(Duration::from_secs(WAITS * wait.max(DEFAULT_WAIT)), process)
-    }
-
-    fn with_limit(limit: Duration, process: u32) -> Self {
-        let (progress, messages) = mpsc::channel();
+        let limit = Duration::from_secs(WAITS * wait.max(DEFAULT_WAIT));
+        let (ended, end) = mpsc::channel();
         let watcher = thread::spawn(move || {
-            let end = iter::repeat_with(|| messages.recv_timeout(limit)).find_map(Result::err);
-            let late = end == Some(RecvTimeoutError::Timeout);
+            let late = end.recv_timeout(limit) == Err(RecvTimeoutError::Timeout);
             if late {
                 kill(&process_tree(process, &parents()));
             }
             late
         });
-        Self { progress, watcher, limit }
-    }
-
-    /// Restarts the time limit. On a slow machine, a whole suite takes longer than that.
-    pub(crate) fn restart(&self) {
-        // The receiver is gone once the command has been killed.
-        let _ = self.progress.send(());
+        Self { ended, watcher, limit }
     }
 
     /// Stops watching. Returns a failure message if the command was killed.
     pub(crate) fn done(self) -> Option<String> {
-        drop(self.progress);
+        drop(self.ended);
         let late = self.watcher.join().unwrap_or_default();
-        late.then(|| format!("killed after {} minutes without output", self.limit.as_secs() / 60))
+        late.then(|| format!("killed after {} minutes", self.limit.as_secs() / 60))
     }
 }
 
@@ -108,20 +97,5 @@ mod tests {
         child.wait().unwrap();
 
         assert_eq!(watch.done(), None);
-    }
-
-    #[test]
-    fn command_is_killed_only_once_it_falls_silent() {
-        let mut child = Command::new("sleep").arg("600").spawn().unwrap();
-        let watch = Watchdog::with_limit(Duration::from_secs(3), child.id());
-
-        for _ in 0..40 {
-            watch.restart();
-            thread::sleep(Duration::from_millis(100));
-        }
-        assert_eq!(child.try_wait().unwrap(), None);
-
-        assert!(!child.wait().unwrap().success());
-        assert!(watch.done().is_some());
     }
 }

@@ -73,10 +73,7 @@ impl Output {
         let mut output = Self::default();
         loop {
             match lines.recv_timeout(DRAIN_TIMEOUT) {
-                Ok(line) => {
-                    watchdog.restart();
-                    output.observe(&line).iter().for_each(|text| print_line(text));
-                }
+                Ok(line) => output.observe(&line).iter().for_each(|text| print_line(text)),
                 Err(mpsc::RecvTimeoutError::Timeout) if child.try_wait()?.is_none() => {}
                 Err(_) => break,
             }
