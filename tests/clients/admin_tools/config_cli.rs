@@ -40,6 +40,8 @@ fn apply(jar: &Path, realm: &Realm<'_>, contents: &str) -> Result<()> {
     command.args(["-XX:TieredStopAtLevel=1", "-jar"]).arg(jar).env("REALM", realm.name());
     command.arg(format!("--keycloak.url={}", realm.keyraft().url()));
     command.arg(format!("--import.files.locations={}", file.display()));
+    // The tool ignores a file below a hidden folder, and `.ci/run` builds in `~/.cache`.
+    command.arg("--import.files.include-hidden-files=true");
     // Without its checksum cache, the tool compares every entity on every run.
     command.args(["--keycloak.user=admin", "--keycloak.password=admin", "--import.cache.enabled=false"]);
     run(command.arg("--import.var-substitution.enabled=true")).map(drop)
