@@ -112,12 +112,18 @@ impl Tiers {
     }
 
     fn parse(text: &str) -> Result<Self> {
-        let tables: BTreeMap<String, Table> = toml::from_str(text)?;
+        let mut tables: BTreeMap<String, Table> = toml::from_str(text)?;
         for name in tables.keys() {
             ensure!(PARTS.iter().any(|part| part.table() == name), "no part reads the table [{name}]");
         }
         for part in &PARTS {
             ensure!(tables.contains_key(part.table()), "the table [{}] is missing", part.table());
+        }
+        let exclusive = tables["e2e"].exclusive.clone();
+        for part in PARTS.iter().filter(|part| part.is_e2e_repeat()) {
+            tables
+                .entry(part.table().to_owned())
+                .and_modify(|table| table.exclusive.extend(exclusive.clone()));
         }
         Ok(Self(tables))
     }
@@ -169,6 +175,16 @@ mod tests {
 
         assert!(table.assign(&["core::a"]).is_ok());
         assert!(table.assign(&["core::a", "saml::logout::a"]).is_err());
+    }
+
+    #[test]
+    fn exclusive_e2e_test_runs_alone_on_every_database() {
+        let tiers = Tiers::read().unwrap();
+
+        for table in PARTS.iter().filter(|part| part.is_e2e_repeat()).map(|part| tiers.of(part)) {
+            assert!(table.is_exclusive("races::fifty_concurrent_right_passwords_all_succeed"));
+            assert!(!table.is_exclusive("races::a_code_is_redeemed_once_by_sixty_four_at_once"));
+        }
     }
 
     #[test]
