@@ -1,6 +1,6 @@
 //! The rules for users who are linked to a user federation provider, as far as they need no directory.
 //!
-//! [`crate::directory`] contacts the providers.
+//! `keyraft-core` contacts the providers.
 
 mod legacy;
 

@@ -1,7 +1,7 @@
 //! Restricts a client to the users who hold one of some roles or belong to one of some groups.
 //!
 //! The restriction is three client attributes, each a list of names separated by `##`. Names keep it portable between
-//! realms, and [`keyraft_management::references`] keeps them pointing at the same role or group. A name that matches nothing stays
+//! realms, and `keyraft_management::references` keeps them pointing at the same role or group. A name that matches nothing stays
 //! in its list and admits nobody, so deleting a role never lifts a restriction.
 
 use std::collections::HashSet;

@@ -49,7 +49,7 @@ pub(crate) async fn are_free(
     Ok(())
 }
 
-/// As [`are_free`], for an administrator. As in Keycloak, an email address that several users share is a
+/// As `are_free`, for an administrator. As in Keycloak, an email address that several users share is a
 /// [`Conflict::User`].
 pub async fn are_free_for_admin(
     on: &impl ReadSource,

@@ -1,6 +1,6 @@
 //! Rotates a realm's signing keys after a configured period.
 //!
-//! Keycloak has no such feature, so a realm opts in with the attribute [`DAYS`]. A replaced key becomes passive,
+//! Keycloak has no such feature, so a realm opts in with the attribute `DAYS`. A replaced key becomes passive,
 //! verifies for one more period, and is then deleted. Secrets are not rotated, because offline tokens and emailed links
 //! depend on them. Nor are imported keys, because applications may have pinned them.
 

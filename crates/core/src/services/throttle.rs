@@ -1,6 +1,6 @@
 //! Slows the requests to a destination that asks for it: an application, a webhook endpoint or a mail server.
 //!
-//! Each node keeps a [`Throttle`] for each destination, in memory. See `docs/internals/decisions/0070-throttling.md`.
+//! Each node keeps a `Throttle` for each destination, in memory. See `docs/internals/decisions/0070-throttling.md`.
 
 mod pace;
 

@@ -41,7 +41,7 @@ const QUEUE: usize = 256;
 pub enum DiskCacheKey<'a> {
     /// A realm's name.
     Realm(&'a str),
-    /// A realm's name. The file holds a [`RealmDelta`].
+    /// A realm's name. The file holds a `RealmDelta`.
     RealmDelta(&'a str),
     /// A realm's id.
     RealmId(&'a str),

@@ -1,7 +1,7 @@
 //! Password hashes in Keycloak's credential form, and the threads that compute them. New hashes are Argon2 or PBKDF2;
 //! imported bcrypt, scrypt and phpass hashes are verified.
 //!
-//! [`PasswordHash`](struct@Hash) is one stored hash, and [`HashParameters`] is its algorithm and cost. Servers verify passwords
+//! [`PasswordHash`] is one stored hash, and [`HashParameters`] is its algorithm and cost. Servers verify passwords
 //! through [`Hasher`], which keeps the work off the async threads in a bounded, fair queue. [`decoy`] returns the hash
 //! to verify an unknown user's password against, so that timing does not allow user enumeration.
 //!

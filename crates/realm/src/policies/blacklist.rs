@@ -1,7 +1,7 @@
 //! Loads the files that the `passwordBlacklist` policy names: UTF-8 text with one password per line.
 //!
 //! A list is read on first use, on a blocking thread, and again when its size or modification time changes. The
-//! folder and the loaded lists belong to the process, because imports check passwords before a [`Core`](crate::Core)
+//! folder and the loaded lists belong to the process, because imports check passwords before a `Core`
 //! exists.
 
 mod filter;

@@ -1,7 +1,7 @@
 //! The actors of dynamic client registration.
 //!
 //! A registrant has no admin role, so [`Actor::require`] denies it every administrative operation. It can only use the
-//! operations of [`keyraft_management::client_registration`], which check its token.
+//! operations of `keyraft_management::client_registration`, which check its token.
 
 use keyraft_model::RealmId;
 
@@ -37,7 +37,7 @@ impl Actor {
         Self::new(Kind::Registrant(None), realm.clone())
     }
 
-    /// A caller of the client registration endpoint with a token from [`keyraft_management::Administration::read_registration_token`].
+    /// A caller of the client registration endpoint with a token from `keyraft_management::Administration::read_registration_token`.
     pub fn registrant_with(realm: &RealmId, token: RegistrationToken) -> Self {
         Self::new(Kind::Registrant(Some(token)), realm.clone())
     }

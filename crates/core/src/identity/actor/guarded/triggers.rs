@@ -151,7 +151,7 @@ impl Actor {
         self.footprints().any(|workflow| workflow.reacts_to(realm, holder))
     }
 
-    /// Applies [`losses::with_consequences`] to the workflows that limit the actor.
+    /// Applies `losses::with_consequences` to the workflows that limit the actor.
     pub fn losses_following(&self, realm: &RealmView, lost: UserRecord) -> Option<UserRecord> {
         let all = self.triggers.as_ref().map(|own| own.all.as_slice());
         losses::with_consequences(realm, all.unwrap_or_default(), lost)
