@@ -10,7 +10,7 @@ fn numbered(count: usize, item: impl Fn(usize) -> String) -> String {
 #[test]
 fn each_limit_admits_its_maximum_and_no_more() {
     type Make = fn(usize) -> String;
-    let cases: [(usize, &str, Make); 9] = [
+    let cases: [(usize, &str, Make); 10] = [
         (1024 * 1024, "1 MiB", |n| format!("<a>{}</a>", "x".repeat(n - 7))),
         (64, "nested", |n| "<a>".repeat(n) + &"</a>".repeat(n)),
         (100_000, "nodes", |n| format!("<a b=''>{}</a>", "<?c?>".repeat(n - 2))),
@@ -24,6 +24,7 @@ fn each_limit_admits_its_maximum_and_no_more() {
         }),
         (128, "XML name", |n| format!("<{}/>", "a".repeat(n))),
         (512, "namespace name", |n| format!("<a xmlns='{}'/>", "u".repeat(n))),
+        (512, "namespace name", |n| format!("<a xmlns='{}{}'/>", "&#x85;".repeat(85), "u".repeat(n - 510))),
     ];
     for (maximum, reason, make) in cases {
         assert!(SamlDocument::parse(make(maximum).as_bytes()).is_ok(), "{reason}");
