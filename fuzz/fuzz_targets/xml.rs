@@ -28,12 +28,12 @@ fuzz_target!(|data: &[u8]| {
     if let Ok(document) = SamlDocument::parse(data) {
         let _ = document.to_indented_xml();
         let element = document.accept_unsigned().element().clone();
-        assert_content_survives_writing(&element);
+        assert_same_content(&element, &reread(&element));
         assert_signature_survives_writing(element);
     }
     let Ok(text) = str::from_utf8(data) else { return };
     if xml::can_hold(text) {
-        let read = reread(&Element::new(SAMLP, "Text").with("value", text).with_text(text)).unwrap();
+        let read = reread(&Element::new(SAMLP, "Text").with("value", text).with_text(text));
         assert_eq!(read.attribute("value"), Some(text));
         assert_eq!(read.text(), text);
     }
@@ -42,21 +42,8 @@ fuzz_target!(|data: &[u8]| {
     }
 });
 
-fn reread(element: &Element) -> Result<Element, Error> {
-    Ok(SamlDocument::parse(element.to_xml().as_bytes())?.accept_unsigned().element().clone())
-}
-
-/// The limit on a namespace name counts it as it is written, and the writer may need more references than the input had.
-fn assert_content_survives_writing(element: &Element) {
-    match reread(element) {
-        Err(Error::TooLarge("512 bytes in a namespace name")) => {
-            let written = element.to_xml();
-            let mut names =
-                written.match_indices(" xmlns").filter_map(|(at, _)| written[at..].split('"').nth(1));
-            assert!(names.any(|name| name.len() > 512), "{written}");
-        }
-        read => assert_same_content(element, &read.unwrap()),
-    }
+fn reread(element: &Element) -> Element {
+    SamlDocument::parse(element.to_xml().as_bytes()).unwrap().accept_unsigned().element().clone()
 }
 
 fn assert_same_content(one: &Element, other: &Element) {
