@@ -35,6 +35,18 @@ fn each_limit_admits_its_maximum_and_no_more() {
 }
 
 #[test]
+fn namespace_name_is_admitted_only_if_its_escaped_copy_is() {
+    for (character, escaped) in [("\"", 6), (">", 4), ("\u{85}", 6), ("\u{2028}", 8), ("&#9;", 5), ("é", 2)]
+    {
+        let name = character.repeat(512 / escaped) + &"u".repeat(512 % escaped);
+        let longest = SamlDocument::parse(format!("<a xmlns='{name}'/>").as_bytes()).unwrap();
+        let copy = longest.accept_unsigned().element().to_xml();
+        assert!(SamlDocument::parse(copy.as_bytes()).is_ok(), "{character}");
+        assert_refused(SamlDocument::parse(format!("<a xmlns='{name}u'/>").as_bytes()), "namespace name");
+    }
+}
+
+#[test]
 fn markup_in_comments_sections_and_values_does_not_hide_depth() {
     for level in
         ["<a>", "<a b='/>'>", "<a><!--</a>-->", "<a><!--></a>-->", "<a><![CDATA[</a>]]>", "<a><?b </a>?>"]

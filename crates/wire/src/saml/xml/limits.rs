@@ -104,7 +104,7 @@ impl<'a> StartTag<'a> {
                 return Limit(MAX_ATTRIBUTES, "64 attributes on an element").check(self.attributes);
             }
         };
-        Limit(MAX_NAMESPACE_BYTES, "512 bytes in a namespace name").check(value.len())?;
+        check_namespace_name(value.len())?;
         self.declarations.push((prefix, value));
         check_in_scope(self.declarations.len())
     }
@@ -146,6 +146,11 @@ pub(super) fn check(text: &str, limits: Limits) -> Result<(), Error> {
         limits.nodes.check(nodes)?;
     }
     Ok(())
+}
+
+/// Checks the length of a namespace name, with its character references.
+pub(super) fn check_namespace_name(bytes: usize) -> Result<(), Error> {
+    Limit(MAX_NAMESPACE_BYTES, "512 bytes in a namespace name").check(bytes)
 }
 
 fn check_in_scope(declarations: usize) -> Result<(), Error> {

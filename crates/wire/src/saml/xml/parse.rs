@@ -116,9 +116,11 @@ impl Converter<'_> {
         let outer = self.declared.len();
         for &(prefix, _) in tag.declarations.iter().filter(|(prefix, _)| *prefix != XML.prefix) {
             let uri = node.lookup_namespace_uri(Some(prefix).filter(|prefix| !prefix.is_empty()));
-            let prefix = prefix.to_owned().into();
-            let uri = uri.unwrap_or_default().to_owned().into();
-            self.declared.push(Arc::new(Binding { prefix, uri }));
+            let uri = uri.unwrap_or_default();
+            // The writer escapes more characters than a sender has to, and its copy must be readable too.
+            limits::check_namespace_name(write::value_length(uri))?;
+            let binding = Binding { prefix: prefix.to_owned().into(), uri: uri.to_owned().into() };
+            self.declared.push(Arc::new(binding));
         }
         let element = Element {
             name: self.name(tag.name)?,

@@ -131,6 +131,11 @@ pub(super) fn value(out: &mut String, text: &str, escapes: Escapes) {
     out.push('"');
 }
 
+/// The number of bytes that `text` takes between the quotes of an attribute.
+pub(super) fn value_length(text: &str) -> usize {
+    text.chars().map(|c| in_value(c).map_or(c.len_utf8(), str::len)).sum()
+}
+
 pub(super) fn declaration(out: &mut String, binding: &Binding) {
     declaration_name(out, binding);
     value(out, &binding.uri, in_value);
