@@ -118,6 +118,19 @@ async fn new_realm_has_the_ticked_recommendations_and_home_links_to_the_others()
 }
 
 #[tokio::test]
+async fn document_title_names_the_page_the_realm_and_the_product_once() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let mut master = master_user(&keyraft, "title-reader", "admin", None).await?;
+    master.submit("realms/new", &[("realm", "titled"), ("displayName", "<b>Shop")]).await?;
+    let mut shop = within(&master, "titled");
+    assert_eq!(master.open("home").await?.texts("head title"), ["Keyraft"]);
+    assert_eq!(master.open("users").await?.texts("head title"), ["Users · Keyraft"]);
+    assert_eq!(shop.open("home").await?.texts("head title"), ["<b>Shop · Keyraft"]);
+    assert_eq!(shop.open("users").await?.texts("head title"), ["Users · <b>Shop · Keyraft"]);
+    Ok(())
+}
+
+#[tokio::test]
 async fn creation_of_a_realm_starts_its_history() -> Result<()> {
     let keyraft = keyraft().await?;
     for role in ["admin", "create-realm"] {

@@ -37,6 +37,13 @@ struct Layout<'a> {
 }
 
 impl Layout<'_> {
+    /// The page, the realm and the product, without repeating a name.
+    fn title(&self) -> String {
+        let mut names = vec![self.page.title.as_str(), self.realm, "Keyraft"];
+        names.dedup();
+        names.join(" · ")
+    }
+
     fn asset(&self, asset: Asset) -> String {
         format!("{}{}", self.root, assets::path(asset))
     }
