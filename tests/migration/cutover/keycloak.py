@@ -28,7 +28,6 @@ class Keycloak:
         self.home = folder / f"keycloak-{version}"
         url = urlsplit(database.url)
         self.environment = {name: value for name, value in os.environ.items() if not name.startswith("KC_")} | {
-            "JAVA_OPTS_APPEND": "-XX:TieredStopAtLevel=1",
             "KC_DB": "postgres",
             "KC_DB_URL": f"jdbc:postgresql://{url.hostname}:{url.port or 5432}{url.path}",
             "KC_DB_USERNAME": unquote(url.username or "postgres"),
