@@ -1,11 +1,12 @@
 //! Offline access: its preconditions, and its effect on the browser session.
 
-use anyhow::Result;
+use anyhow::{Result, bail};
 use http::Method;
 use keyraft_harness::{Agent, Person};
 use serde_json::json;
 
 use crate::{
+    exchange::{exchange, service},
     keyraft,
     shop::{Shop, claims, parameter},
 };
@@ -61,6 +62,38 @@ async fn admin_logout_refuses_an_offline_token_of_the_same_second() -> Result<()
         assert_eq!(shop.refresh(tokens.text("refresh_token")?).await?.status, 400, "{name}");
     }
     Ok(())
+}
+
+#[tokio::test]
+async fn admin_logout_refuses_an_offline_sessions_access_token_of_the_same_second() -> Result<()> {
+    let keyraft = crate::in_process(&[]).await?;
+    let realm = keyraft.realm("same-second-access", json!({})).await?;
+    let shop = service(&realm, "shop", &["shop"]).await?;
+    let alice = realm.person("alice").await?;
+    let user = realm.path(&format!("/users/{}", alice.id));
+    let accepts = async |token: &str| -> Result<[bool; 3]> {
+        Ok([
+            shop.is_active(token).await?,
+            shop.userinfo(token).await?.status == 200,
+            exchange(&shop, token, &[]).await?.status == 200,
+        ])
+    };
+    // The clock keeps running, so the refresh and the sign-out may fall into different seconds.
+    for _ in 0..30 {
+        let first = shop.redeem(&code(&shop, &mut Agent::new(&keyraft), &alice).await?).await?;
+        assert_eq!(accepts(first.text("access_token")?).await?, [true; 3]);
+        keyraft.advance(std::time::Duration::from_secs(5)).await?;
+        let refreshed = shop.refresh(first.text("refresh_token")?).await?;
+        let token = refreshed.text("access_token")?;
+
+        keyraft.admin(Method::POST, &format!("{user}/logout"), None).await?;
+
+        assert_eq!(accepts(token).await?, [false; 3]);
+        if keyraft.read(&user).await?["notBefore"] == claims(token)?["iat"] {
+            return Ok(());
+        }
+    }
+    bail!("no sign-out fell into the second of its refresh")
 }
 
 #[tokio::test]

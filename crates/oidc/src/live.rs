@@ -208,7 +208,7 @@ pub(crate) async fn check(
     };
     let issued = UnixMs::from_secs(token.issued());
     let evidence = match &session {
-        Some(session) => AdmissionEvidence::of_session(&session.notes, issued),
+        Some(session) => AdmissionEvidence::of_token(session, issued),
         None => AdmissionEvidence {
             issued: Some(issued),
             second_factor: SecondFactor::AsRequired,

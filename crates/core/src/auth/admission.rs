@@ -11,7 +11,7 @@ mod table;
 
 use std::{ops::Deref, sync::Arc};
 
-use keyraft_cluster::session::SessionNotes;
+use keyraft_cluster::session::{SessionKind, SessionNotes, UserSession};
 use keyraft_model::{IdentityProvider, Realm, RealmId, UnixMs, UserId, realm_attribute};
 
 use self::decision::Facts;
@@ -39,6 +39,8 @@ pub struct AdmissionEvidence<'a> {
     pub session_provider: Option<&'a str>,
     /// The time at which the presented code, approval, token or cookie was issued.
     pub issued: Option<UnixMs>,
+    /// The start of the offline session that the presented token belongs to.
+    pub offline_since: Option<UnixMs>,
     /// The level of authentication.
     pub level: Option<AuthenticationLevel>,
     /// The second factor.
@@ -94,6 +96,12 @@ impl<'a> AdmissionEvidence<'a> {
             second_factor: second_factor::is_noted(notes).into(),
             ..Self::default()
         }
+    }
+
+    /// Returns the evidence of a token that was issued at this time in an online or offline session.
+    pub fn of_token(session: &'a UserSession, issued: UnixMs) -> Self {
+        let offline_since = (session.kind == SessionKind::Offline).then_some(session.started);
+        Self { offline_since, ..Self::of_session(&session.notes, issued) }
     }
 
     /// Returns the evidence of an identity provider's assertion.

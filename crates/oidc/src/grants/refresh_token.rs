@@ -110,12 +110,8 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     resource::continued(&cx, restrictions.resource.as_deref())?;
     let kind = if token.is_offline() { SessionKind::Offline } else { SessionKind::Online };
     let session = find(&cx, &token, kind).await?;
-    let evidence = AdmissionEvidence::of_session(&session.notes, UnixMs::from_secs(token.issued()));
+    let evidence = AdmissionEvidence::of_token(&session, UnixMs::from_secs(token.issued()));
     let user = cx.admit(AdmissionPath::Refresh, &session.user, evidence).await?;
-    // A token from the very second of a sign-out is not stale by its own time, and would keep the session going.
-    if kind == SessionKind::Offline && session.started.secs() < user.user.not_before {
-        return Err(GrantError::RefreshTokenStale);
-    }
     check_client_session(&cx, &session, &token, now)?;
     cx.admit_audiences(&restrictions, &user).await?;
     let scope = &*token.scope_in(&cx.req.realm, Some(&session), &cx.client.client.id);

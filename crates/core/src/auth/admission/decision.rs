@@ -92,7 +92,11 @@ impl Facts<'_> {
             Rule::NotBefore => {
                 let earliest = not_before(realm, client?, user);
                 let is_newer = evidence.issued.is_some_and(|issued| issued.secs() >= earliest);
-                require(is_newer && !self.is_signed_out, AdmissionRefusal::NotBefore)
+                // Signing a user out leaves their offline sessions. A token from that very second is not stale by its
+                // own time, and could be refreshed or exchanged for a later one.
+                let is_left_over =
+                    evidence.offline_since.is_some_and(|started| started.secs() < user.user.not_before);
+                require(is_newer && !is_left_over && !self.is_signed_out, AdmissionRefusal::NotBefore)
             }
             Rule::Level => require(
                 evidence.level.is_some_and(|level| Some(level.reached) >= level.required),
