@@ -28,7 +28,7 @@ pub(crate) async fn request_reset(agent: &mut Agent, shop: &Shop<'_>, username: 
     agent.send(&form).await
 }
 
-async fn reset_link(keyraft: &Keyraft, shop: &Shop<'_>, mailbox: &Mailbox) -> Result<String> {
+pub(crate) async fn reset_link(keyraft: &Keyraft, shop: &Shop<'_>, mailbox: &Mailbox) -> Result<String> {
     let number = mailbox.all().len();
     request_reset(&mut Agent::new(keyraft), shop, "alice").await?;
     mailbox.get(number).await?.link()

@@ -6,11 +6,11 @@ mod emails;
 use std::fs;
 
 use anyhow::{Context as _, Result};
-use keyraft_harness::{Agent, Keyraft, free_port};
+use keyraft_harness::{Agent, Keyraft, Mailbox, free_port};
 use serde_json::json;
 
 use super::{attributes, get, keycloak::write_jar, linked, login_page};
-use crate::{shop::Shop, starting::Folder};
+use crate::{reset_links::reset_link, shop::Shop, starting::Folder};
 
 const LAYOUT: &str = r#"<#macro registrationLayout displayMessage=true><html lang="${lang}"><head>
 <#list themeResources.styles as style><link href="${url.resourcesPath}/${style.path}" rel="stylesheet"></#list>
@@ -273,5 +273,31 @@ async fn failing_freemarker_page_falls_back_with_one_log_line_and_a_metric() -> 
     assert!(log.contains("acme/login/unused.ftl:1"), "{log}");
     let metrics = keyraft.http().get(format!("http://127.0.0.1:{port}/metrics")).send().await?.text().await?;
     assert!(metrics.contains(r#"keyraft_theme_fallbacks_total{theme="acme",kind="login"} 2"#), "{metrics}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn reset_on_a_themes_page_ends_other_sessions_although_its_box_is_not_ticked() -> Result<()> {
+    let form = r#"<form action="${url.loginAction}" method="post"><input name="password-new">
+<input type="checkbox" name="logout-sessions" value="on"></form>"#;
+    let files =
+        [("acme/login/theme.properties", "parent=keycloak"), ("acme/login/login-update-password.ftl", form)];
+    let themes = Themes::with(&files)?.and_parents()?;
+    let keyraft = themes.serve().await?;
+    let mailbox = Mailbox::start().await?;
+    let settings =
+        json!({"loginTheme": "acme", "smtpServer": mailbox.settings(), "resetPasswordAllowed": true});
+    let realm = keyraft.realm("themed-reset", settings).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let intruder = shop.sign_in(&realm.person("alice").await?).await?;
+    let mut owner = Agent::new(&keyraft);
+    let mut form = owner.open(&reset_link(&keyraft, &shop, &mailbox).await?).await?.form()?;
+    assert!(form.fields.iter().all(|(name, _)| name != "logout-sessions"));
+    assert!(shop.is_active(intruder.text("access_token")?).await?);
+
+    form.fill("password-new", "the owner's password");
+    owner.send(&form).await?;
+
+    assert!(!shop.is_active(intruder.text("access_token")?).await?);
     Ok(())
 }

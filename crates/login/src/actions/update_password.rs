@@ -16,6 +16,7 @@ use keyraft_web::Fields;
 use super::{ActionOutcome, Change, RequiredAction, end_others, pages};
 use crate::{
     auth_context::AuthContext,
+    auth_session::FlowBinding,
     view::{self, Notice},
 };
 
@@ -121,7 +122,7 @@ impl RequiredAction for UpdatePassword {
                 cx.core().sessions.take_once(key, REPLAY_WINDOW).await?;
             }
             cx.credential_event(EventType::UpdatePassword, None, &EVENT_DETAILS);
-            if form.has("logout-sessions") {
+            if form.has("logout-sessions") || is_themed_reset(cx) {
                 end_others(cx, user).await?;
                 // An intruder who knew the old password could have made a key.
                 cx.core().revoke_agent_access(&realm, user).await?;
@@ -138,6 +139,14 @@ impl RequiredAction for UpdatePassword {
     fn max_auth_age(&self, cx: &AuthContext) -> Option<i64> {
         PasswordPolicy::of(cx.browser.realm.password_policy.as_deref()).max_auth_age_secs()
     }
+}
+
+/// Whether this is a password reset on a page with Keycloak's markup. Its box for signing out is not ticked, so a form
+/// without that field is no choice to keep the other sessions.
+fn is_themed_reset(cx: &AuthContext) -> bool {
+    let t = view::texts(cx);
+    cx.auth_session.binding == FlowBinding::ResetCredentials
+        && (t.appearance().is_freemarker() || t.appearance().is_keycloakify())
 }
 
 fn rejected(cx: &AuthContext, violation: &PasswordViolation) -> ActionOutcome {
