@@ -307,3 +307,23 @@ async fn lesser_roles_see_and_change_only_what_the_api_allows() -> Result<()> {
     assert_eq!(each(&realm, "/users?enabled=false", "username").await?, ["alice"]);
     Ok(())
 }
+
+#[tokio::test]
+async fn api_call_of_the_enabled_switch_is_the_job_that_ends_the_sessions() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("console-switch", json!({})).await?;
+    let mut console = Console::of(&realm).await?;
+    let page = console.open(&format!("users/{}", realm.person("alice").await?.id)).await?;
+    let off = ("enabled", "");
+    let renamed = ("firstName", "Alicia");
+
+    for (fields, patches, disables) in
+        [(&[off][..], false, true), (&[renamed], true, false), (&[off, renamed], true, true)]
+    {
+        let review = console.post(&page, fields).await?.text();
+        assert_eq!(review.contains("curl -X PATCH"), patches, "{review}");
+        assert_eq!(review.contains(r#""endSessions": true"#), disables, "{review}");
+        assert!(!review.contains(r#""enabled""#), "{review}");
+    }
+    Ok(())
+}

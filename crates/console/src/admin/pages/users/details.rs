@@ -5,11 +5,11 @@ use keyraft_management::{
     AdministrationExt as _,
     users::{Disabling, InvitationInput, UserInput, UserPatch},
 };
-use keyraft_model::{EntityKind, credential_type, user::UserInvitation};
+use keyraft_model::{EntityKind, JsonObject, User, credential_type, user::UserInvitation};
 use keyraft_realm::{federation, representation::end_date::NamedAccess};
 
 use super::{
-    credentials, end_dates, frame, groups, invitation, is_caller, overview, profile, question,
+    credentials, end_dates, frame, groups, invitation, is_caller, offboarding, overview, profile, question,
     required_actions, user_path,
 };
 use crate::admin::{pages::workflows::authored::AuthoredWorkflows, prelude::*};
@@ -164,16 +164,16 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
     let form = profile::with_fields(form, &cx.realm, Some(user))
         .heading("Account")
         .fields(account_fields(&cx))
-        .map_body(|body| profile::move_unmanaged(user_profile, Some(user), body));
+        .map_body(|body| profile::move_unmanaged(user_profile, Some(user), body))
+        .api_calls_for(|fields| {
+            let (patch, disables) = split_disabling(user, fields);
+            let patch = patch.map(|patch| ApiCall::new("PATCH", user_path(user)).json(&patch.0.into()));
+            patch.into_iter().chain(disables.then(|| offboarding::disable_call(user))).collect()
+        });
     form.serve(&cx, page, async |submission| {
         let admin = cx.core.admin();
-        let mut patch = UserPatch(submission.input()?);
-        // A patch would keep the sessions for the user's return, as Keycloak does.
-        let disables = user.enabled && patch.0.get("enabled") == Some(&Value::Bool(false));
-        if disables {
-            patch.0.remove("enabled");
-        }
-        if !disables || !patch.0.is_empty() {
+        let (patch, disables) = split_disabling(user, submission.input()?);
+        if let Some(patch) = patch {
             admin.patch_user(&cx.actor, &cx.realm, &record, &patch).await?;
         }
         if disables {
@@ -182,6 +182,16 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
         Ok(cx.saved())
     })
     .await
+}
+
+/// Returns the patch for the changed fields, and whether they disable the user. The patch leaves that out, because it
+/// would keep the sessions for the user's return, as Keycloak does.
+fn split_disabling(user: &User, mut fields: JsonObject) -> (Option<UserPatch>, bool) {
+    let disables = user.enabled && fields.get("enabled") == Some(&Value::Bool(false));
+    if disables {
+        fields.remove("enabled");
+    }
+    ((!disables || !fields.is_empty()).then_some(UserPatch(fields)), disables)
 }
 
 async fn delete(cx: Context) -> Result<Reply, Error> {

@@ -68,14 +68,19 @@ pub(in crate::admin::pages) async fn findings(cx: &Context) -> Result<Vec<Findin
     Ok(leavers.iter().map(finding).collect())
 }
 
+/// Returns the call that disables a user and ends all their sessions.
+pub(super) fn disable_call(user: &User) -> ApiCall {
+    let job = json!({"action": JobAction::Disable { end_sessions: Some(true) }, "userIds": [user.id]});
+    jobs::start_call(&job)
+}
+
 async fn disable(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let user = &record.user;
-    let job = json!({"action": JobAction::Disable { end_sessions: Some(true) }, "userIds": [user.id]});
     let mut form = Form::destructive("Disable and end all sessions")
         .consequence("The user cannot sign in until an administrator enables them.")
         .consequence("Their online and offline sessions end for good, and their applications are notified.")
-        .api_calls(|_| vec![jobs::start_call(&job)])
+        .api_calls(|_| vec![disable_call(user)])
         .cancel(cx.link("Cancel", &user_path(user)));
     if is_caller(&cx, user) {
         form = form.consequence(Text::strong("This is your own account. You lose access to this console."));
