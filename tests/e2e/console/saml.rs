@@ -79,9 +79,15 @@ async fn client_is_created_by_hand_or_from_metadata_and_edited_without_loss() ->
         ("attributes/saml.client.signature", ""),
     ];
     console.submit("clients/new/saml", &unsigned).await?;
-    for (entity_id, signs) in
-        [("https://plain.example", false), ("https://signs.example", true), ("blog", false), ("wiki", true)]
-    {
+    upload(&realm, &mut console, "clients/import", &[], &metadata("https://file.example", role, None))
+        .await?;
+    for (entity_id, signs) in [
+        ("https://plain.example", false),
+        ("https://signs.example", true),
+        ("https://file.example", false),
+        ("blog", false),
+        ("wiki", true),
+    ] {
         let attributes = client(&realm, entity_id).await?["attributes"].take();
         assert_eq!(attributes["saml.client.signature"], signs.to_string(), "{entity_id}");
         assert_eq!(attributes["saml_force_name_id_format"], (!signs).to_string(), "{entity_id}");

@@ -4,7 +4,10 @@ use keyraft_management::{AdministrationExt as _, client_descriptions, realms::MA
 use keyraft_model::{Client, JsonObject};
 use keyraft_realm::representation::{client::ClientRepresentation, input::Input as _, json::without_bom};
 
-use super::{CLIENT, below, client_path, create::at_client_id, settings, subpage, title};
+use super::{
+    CLIENT, below, client_path, create::at_client_id, saml::create::force_format_unless_signed, settings,
+    subpage, title,
+};
 use crate::admin::prelude::*;
 
 pub(super) fn routes() -> Vec<Route> {
@@ -36,7 +39,8 @@ async fn import(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", "clients"));
     form.serve(&cx, page, async |submission| {
         let file = submission.file("file").cloned().unwrap_or_default();
-        let converted = if keyraft_saml::client_description::is_metadata(&file) {
+        let is_metadata = keyraft_saml::client_description::is_metadata(&file);
+        let converted = if is_metadata {
             keyraft_saml::client_description::convert(&file).map_err(|error| error.to_string())
         } else {
             client_descriptions::convert(without_bom(&file))
@@ -46,6 +50,9 @@ async fn import(cx: Context) -> Result<Reply, Error> {
         let mut client =
             converted.map_err(|error| invalid("file", format!("The file cannot be imported: {error}.")))?;
         make_portable(&mut client);
+        if is_metadata {
+            force_format_unless_signed(&mut client);
+        }
         if !submission.text("clientId").is_empty() {
             client.insert("clientId".to_owned(), submission.text("clientId").into());
         }

@@ -92,7 +92,7 @@ fn complete(mut client: ClientRepresentation) -> Result<Value, Error> {
 }
 
 /// Keeps users from choosing their name ID format in a request that they have written themselves.
-fn force_format_unless_signed(client: &mut JsonObject) {
+pub(in crate::admin::pages::clients) fn force_format_unless_signed(client: &mut JsonObject) {
     if let Some(Value::Object(attributes)) = client.get_mut("attributes")
         && attributes.get(names::CLIENT_SIGNATURE.key).is_some_and(|signs| signs == "false")
     {
