@@ -110,7 +110,8 @@ impl Capped {
             Ok(text.contains("http.body_memory_mib") || text.contains("too many values"))
         };
         let refusals = try_join_all((0..times).map(send)).await?;
-        let rise = (memory(self.process, "VmHWM:")? - self.peak_at_start) >> 10;
+        // Linux approximates the peak, so a later reading can be lower than an earlier one.
+        let rise = memory(self.process, "VmHWM:")?.saturating_sub(self.peak_at_start) >> 10;
         ensure!(rise <= MAX_RISE_MIB, "{times} of {} bytes raised the peak by {rise} MiB", body.len());
         Ok(refusals.contains(&true))
     }
