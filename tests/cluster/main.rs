@@ -52,6 +52,7 @@ mod partitions;
 mod passkeys;
 mod provisioning;
 mod races;
+mod read_leases;
 mod recovery_codes;
 mod refusals;
 mod reports;

@@ -8,7 +8,8 @@ use postcard::ser_flavors::Size;
 use tokio::runtime::Handle;
 
 use crate::{
-    ClusterView, Error,
+    ClusterView, Error, SessionView,
+    background_touch::PendingTouches,
     backing::Backing,
     command::{Command, CommandOutcome, SessionStep, SignIn},
     engine::{Engine, housekeeping},
@@ -16,6 +17,7 @@ use crate::{
     members::Members,
     net::NetworkSettings,
     persist::{Loader, Persist},
+    request_scope,
     row::RowKey,
     shared::Shared,
 };
@@ -39,6 +41,8 @@ pub struct ClusterSettings {
     pub group: RaftGroup,
     /// Heartbeat, election and connection timeouts.
     pub timing: RaftTiming,
+    /// Whether this node takes read leases; see [`Cluster::leased_view`]. Default: yes.
+    pub read_leases: bool,
     /// The database behind the maps. Default: none, so the state exists only in memory and on disk.
     pub backing: Option<Arc<dyn Backing>>,
     /// The runtime for Raft, its log and peer connections. A dedicated thread works best
@@ -95,6 +99,7 @@ impl ClusterSettings {
             kept_entries: 10_000,
             group: RaftGroup::Alone,
             timing: RaftTiming::default(),
+            read_leases: true,
             backing: None,
             runtime: None,
             volume: None,
@@ -137,6 +142,7 @@ pub struct Cluster {
     shared: Arc<Shared>,
     engine: ErasedArc<Engine>,
     persist: Option<ErasedArc<Persist>>,
+    pending_touches: PendingTouches,
 }
 
 keyraft_model::redacted_debug!(Cluster);
@@ -167,7 +173,12 @@ impl Cluster {
                 }
                 None => None,
             };
-            Ok(Self { shared, engine: ErasedArc::new(engine), persist })
+            Ok(Self {
+                shared,
+                engine: ErasedArc::new(engine),
+                persist,
+                pending_touches: PendingTouches::new(),
+            })
         })
     }
 
@@ -225,6 +236,10 @@ impl Cluster {
         self.persist.as_ref().map(|persist| &persist.loader).ok_or_else(Error::evicted_repeatedly)
     }
 
+    pub(crate) fn pending_touches(&self) -> &PendingTouches {
+        &self.pending_touches
+    }
+
     pub(crate) fn shared(&self) -> &Arc<Shared> {
         &self.shared
     }
@@ -233,7 +248,8 @@ impl Cluster {
         &self.engine
     }
 
-    /// Returns a linearizable view, which reflects every write acknowledged before this call.
+    /// Returns a linearizable view, which reflects every write acknowledged before this call. Within
+    /// [`Self::serve_request`], that is every write acknowledged before the request, and the request's own.
     ///
     /// # Errors
     /// [`Error::NoQuorum`] or [`Error::Stopped`] if this node cannot confirm that it is up to date. A new cluster
@@ -244,13 +260,53 @@ impl Cluster {
         self.check_not_suspended()?;
         loop {
             let view = ClusterView::new(Arc::clone(&self.shared));
-            // Access tokens from before a new epoch are refused by `iat`, which counts whole seconds. Waiting out the
-            // epoch's first second keeps new tokens from falling into it.
-            match view.epoch_began() {
-                Some(began) if began.secs() == view.now().secs() => tokio::time::sleep(EPOCH_POLL).await,
-                _ => return Ok(view),
+            if !is_first_second_of_epoch(&view) {
+                return Ok(view);
             }
+            tokio::time::sleep(EPOCH_POLL).await;
         }
+    }
+
+    /// Returns a view that reflects every logout and revocation answered before this call, without asking the leader.
+    /// `None` if this node holds no read lease.
+    ///
+    /// The view may lack sessions that were started or used in the last 1.2 s. It can justify accepting a token, but a
+    /// refusal needs [`Self::view`].
+    pub fn leased_view(&self) -> Option<SessionView> {
+        if !self.engine.proposer().holds_lease() || !self.has_begun() || self.is_suspended() {
+            return None;
+        }
+
+        let view = SessionView::new(Arc::clone(&self.shared), true);
+        if is_first_second_of_epoch(&view) {
+            return None;
+        }
+        Some(view)
+    }
+
+    /// Runs one request, whose reads share one confirmation by the leader.
+    ///
+    /// If the request looked sessions up, its result is returned only when no node accepts what it may have found
+    /// ended. A logout that finds nothing left to end thereby waits for the one that ended it.
+    ///
+    /// # Errors
+    /// [`Error::NoQuorum`] or [`Error::Stopped`] if that wait fails. The request has then had its effects.
+    pub async fn serve_request<T>(&self, request: impl Future<Output = T>) -> Result<T, Error> {
+        let (result, has_seen_endings) = request_scope::run(request).await;
+        if has_seen_endings {
+            self.settle_endings().await?;
+        }
+        Ok(result)
+    }
+
+    /// Prepares for telling someone that a session is gone, which no node may contradict afterwards. A request waits
+    /// before its response, and any other caller waits here.
+    pub(crate) async fn before_reporting_endings(&self) -> Result<(), Error> {
+        if request_scope::note_endings_seen() { Ok(()) } else { self.settle_endings().await }
+    }
+
+    fn settle_endings(&self) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(self.engine.proposer().settle_endings())
     }
 
     /// Whether the local state is current: this node heard from a leader with a quorum within the last 1.5 s and has
@@ -313,12 +369,21 @@ impl Cluster {
     /// [`Error::Storage`] when the last sync failed.
     pub fn shutdown(&self) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
+            self.pending_touches.drain().await;
             if let Some(persist) = &self.persist {
                 persist.stop();
             }
             self.engine.shutdown().await
         })
     }
+}
+
+/// Whether the view falls into the second in which a new epoch began.
+///
+/// Access tokens from before the epoch are refused by `iat`, which counts whole seconds. No view is handed out in that
+/// second, so that no new token falls into it.
+fn is_first_second_of_epoch(view: &SessionView) -> bool {
+    view.epoch_began().is_some_and(|began| began.secs() == view.now().secs())
 }
 
 /// The maximum number of attempts for a command whose session has to be loaded first.

@@ -49,6 +49,7 @@ impl Cluster {
         max: usize,
     ) -> Result<Vec<Arc<UserSession>>, Error> {
         let view = self.view().await?;
+        self.before_reporting_endings().await?;
         let mut to_skip = first;
         let mut found = Vec::new();
 

@@ -38,6 +38,18 @@ impl Cluster {
         kind: SessionKind,
         used: Option<&SessionUse>,
     ) -> Result<(ClusterView, Option<Arc<UserSession>>), Error> {
+        let found = self.find_or_load(sid, kind, used).await?;
+        // Even a live session may have lost a client.
+        self.before_reporting_endings().await?;
+        Ok(found)
+    }
+
+    async fn find_or_load(
+        &self,
+        sid: &str,
+        kind: SessionKind,
+        used: Option<&SessionUse>,
+    ) -> Result<(ClusterView, Option<Arc<UserSession>>), Error> {
         let mut has_asked = false;
         for _ in 0..TRIES {
             let view = self.view().await?;
@@ -64,13 +76,15 @@ impl Cluster {
         user: &UserId,
         kind: SessionKind,
     ) -> Result<ClusterView, Error> {
-        let view = self.view().await?;
-        if !view.may_be_stored_of_realm(realm) {
-            return Ok(view);
+        let mut view = self.view().await?;
+        if view.may_be_stored_of_realm(realm) {
+            let is_unknown = |sid: &str| matches!(view.find(sid, kind), Found::NotLoaded);
+            Box::pin(self.loader()?.load_of_user(realm, user, kind, is_unknown)).await?;
+            view = self.view().await?;
         }
-        let is_unknown = |sid: &str| matches!(view.find(sid, kind), Found::NotLoaded);
-        Box::pin(self.loader()?.load_of_user(realm, user, kind, is_unknown)).await?;
-        self.view().await
+
+        self.before_reporting_endings().await?;
+        Ok(view)
     }
 
     /// Returns the sequence number of the last entity change applied here; see [`Cluster::change_of`].

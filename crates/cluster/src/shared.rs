@@ -24,6 +24,8 @@ pub(crate) struct Shared {
     skips: Skips,
     changes_seq: AtomicU64,
     epoch: AtomicU64,
+    /// See [`Shared::last_ending`].
+    last_ending: AtomicU64,
     needed_version: AtomicU32,
     /// See [`crate::Cluster::set_suspended`].
     pub(crate) is_suspended: AtomicBool,
@@ -41,12 +43,14 @@ impl Shared {
     pub(crate) fn at(time: LeaderTime, state: State, skips: Skips) -> Self {
         let changes_seq = AtomicU64::new(state.changes.seq());
         let epoch = AtomicU64::new(state.epoch.number);
+        let last_ending = AtomicU64::new(state.applied + 1);
         Self {
             state: RwLock::new(state),
             time,
             skips,
             changes_seq,
             epoch,
+            last_ending,
             needed_version: versions::FIRST.into(),
             is_suspended: AtomicBool::new(false),
             warned: Warned::default(),
@@ -76,6 +80,10 @@ impl Shared {
         };
         self.changes_seq.store(state.changes.seq(), Ordering::Release);
         self.epoch.store(state.epoch.number, Ordering::Release);
+        if entry.body.ends_access().is_ending(&outcome) {
+            // Stored under the lock, so that a reader who sees the ending also sees this.
+            self.last_ending.store(index + 1, Ordering::Release);
+        }
         drop(state);
         self.time.observe(entry.time);
         Ok(outcome)
@@ -85,6 +93,8 @@ impl Shared {
     pub(crate) fn install(&self, new: State) {
         let seq = new.changes.seq();
         let epoch = new.epoch.number;
+        // Any entry of a snapshot may have been an ending.
+        self.last_ending.store(new.applied + 1, Ordering::Release);
         *self.write() = new;
         self.changes_seq.store(seq, Ordering::Release);
         self.epoch.store(epoch, Ordering::Release);
@@ -98,6 +108,11 @@ impl Shared {
     /// Returns the state's epoch without locking.
     pub(crate) fn epoch(&self) -> u64 {
         self.epoch.load(Ordering::Acquire)
+    }
+
+    /// Returns a number of entries that includes every ending applied here; see `command/endings.rs`.
+    pub(crate) fn last_ending(&self) -> u64 {
+        self.last_ending.load(Ordering::Acquire)
     }
 
     /// Returns the sequence number of the last applied `Changed` without locking; see [`crate::ClusterView::changes_seq`].

@@ -17,6 +17,12 @@ pub(crate) enum InjectedBug {
     NoWindow,
     /// Ending a session panics while it is decided.
     PanickingCommand,
+    /// A new leader does not wait for the read leases that its predecessor granted.
+    NoInheritedLeases,
+    /// A node uses a read lease before it has applied the entries that the leader named.
+    LeaseBeforeApply,
+    /// The leader counts a read lease as expired as early as its holder does, with no margin for their clocks.
+    NoClockMargin,
 }
 
 #[cfg(debug_assertions)]
@@ -29,6 +35,9 @@ impl InjectedBug {
             Self::WindowByCount => "window-by-count",
             Self::NoWindow => "no-window",
             Self::PanickingCommand => "panicking-command",
+            Self::NoInheritedLeases => "no-inherited-leases",
+            Self::LeaseBeforeApply => "lease-before-apply",
+            Self::NoClockMargin => "no-clock-margin",
         }
     }
 }

@@ -15,7 +15,7 @@ use crate::{
 
 /// The highest version of the replicated state that this build supports; raised by one when commands are added
 /// that an earlier build would not know.
-const CLUSTER_VERSION: u32 = BOUNDED;
+const CLUSTER_VERSION: u32 = READ_LEASES;
 
 /// The initial cluster version.
 pub(crate) const FIRST: u32 = 1;
@@ -33,9 +33,18 @@ pub(crate) const LAYOUT: u32 = 3;
 /// The leader asks for it when those maps first take much of the memory.
 pub(crate) const BOUNDED: u32 = 4;
 
+/// The version whose builds wait for read leases. It changes nothing in the state, so the cluster never needs to reach
+/// it: leases are granted while every member *supports* it, and a rollback stays possible.
+pub(crate) const READ_LEASES: u32 = 5;
+
 /// Returns the highest cluster version that this build supports.
 pub(crate) fn supported() -> u32 {
     CLUSTER_VERSION + u32::from(test_hooks::ahead())
+}
+
+/// Whether a peer's build takes part in read leases.
+pub(crate) fn supports_read_leases(peer: &Hello) -> bool {
+    peer.cluster_version.supports >= READ_LEASES
 }
 
 /// Returns the oldest and newest protocol that this build supports: the previous release's and its own.

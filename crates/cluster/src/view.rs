@@ -10,7 +10,7 @@
 pub(crate) mod lists;
 mod stored;
 
-use std::sync::Arc;
+use std::{ops::Deref, sync::Arc};
 
 use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
 
@@ -30,9 +30,16 @@ use crate::{
 
 /// A linearizable read; see [`crate::Cluster::view`].
 #[derive(Clone)]
-pub struct ClusterView {
+pub struct ClusterView(SessionView);
+
+/// The part of the state that may be read under a lease; see [`crate::Cluster::leased_view`].
+///
+/// A command that can make one of these reads stop accepting something must be listed in `command/endings.rs`.
+#[derive(Clone)]
+pub struct SessionView {
     shared: Arc<Shared>,
     now: UnixMs,
+    is_leased: bool,
 }
 
 /// The result of a session lookup.
@@ -46,13 +53,44 @@ pub enum Found {
     NotLoaded,
 }
 
-keyraft_model::redacted_debug!(ClusterView: now);
+keyraft_model::redacted_debug!(ClusterView);
+keyraft_model::redacted_debug!(SessionView: now, is_leased);
 
-impl ClusterView {
-    pub(crate) fn new(shared: Arc<Shared>) -> Self {
+impl Deref for ClusterView {
+    type Target = SessionView;
+
+    fn deref(&self) -> &SessionView {
+        &self.0
+    }
+}
+
+impl From<ClusterView> for SessionView {
+    fn from(view: ClusterView) -> Self {
+        view.0
+    }
+}
+
+impl SessionView {
+    pub(crate) fn new(shared: Arc<Shared>, is_leased: bool) -> Self {
         let clock = shared.read().clock;
         let now = shared.time.now().max(clock);
-        Self { shared, now }
+        Self { shared, now, is_leased }
+    }
+
+    /// Whether the view rests on a lease. It may then lack what was recently granted, and must not justify a refusal.
+    pub fn is_leased(&self) -> bool {
+        self.is_leased
+    }
+
+    /// Returns the cluster's epoch.
+    pub fn epoch(&self) -> u64 {
+        self.shared.read().epoch.number
+    }
+
+    /// Returns the start of the epoch; `None` in the first. Single-use values issued up to then are rejected, and
+    /// access tokens issued up to then are inactive.
+    pub fn epoch_began(&self) -> Option<UnixMs> {
+        self.shared.read().epoch.began
     }
 
     /// Returns the cluster's time when the view was taken, which is used for `iat`, `exp` and all other comparisons.
@@ -61,12 +99,12 @@ impl ClusterView {
     }
 
     /// Returns a live session with its live clients. Also returns `None` if the session may be only in the database;
-    /// see [`ClusterView::find`].
+    /// see [`SessionView::find`].
     pub fn session(&self, sid: &str, kind: SessionKind) -> Option<Arc<UserSession>> {
         user_sessions::live(&self.shared.read(), Sid::parse(sid)?, kind, self.now).map(Arc::new)
     }
 
-    /// Like [`ClusterView::session`] for an ID whose slot is unknown. It costs one lookup in each slot.
+    /// Like [`SessionView::session`] for an ID whose slot is unknown. It costs one lookup in each slot.
     pub fn session_in_any_slot(&self, sid: &str, kind: SessionKind) -> Option<Arc<UserSession>> {
         let mut sids = Sid::parse(sid)?.in_every_slot();
         let state = self.shared.read();
@@ -86,6 +124,12 @@ impl ClusterView {
     /// Whether an access token was revoked.
     pub fn is_revoked(&self, realm: &RealmId, jti: &str) -> bool {
         revocations::is_revoked(&self.shared.read(), realm, jti, self.now)
+    }
+}
+
+impl ClusterView {
+    pub(crate) fn new(shared: Arc<Shared>) -> Self {
+        Self(SessionView::new(shared, false))
     }
 
     /// Whether this user's login in progress was already completed, which makes its form stale.

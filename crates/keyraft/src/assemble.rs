@@ -14,7 +14,11 @@ use std::{
 };
 
 use anyhow::Context as _;
-use axum::{Router, response::Redirect, routing::get};
+use axum::{
+    Router,
+    response::{Redirect, Response},
+    routing::get,
+};
 use http::StatusCode;
 use keyraft_cluster::{Cluster, OperatorHandle, Volume};
 use keyraft_core::{
@@ -446,6 +450,10 @@ impl RealmSource for Realms {
 
     async fn informed(&self) -> bool {
         self.core.cluster.wait_until_current().await
+    }
+
+    async fn handle(&self, handler: impl Future<Output = Response> + Send) -> Option<Response> {
+        self.core.cluster.serve_request(handler).await.ok()
     }
 
     fn is_fenced(&self) -> bool {

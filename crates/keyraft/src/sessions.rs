@@ -36,6 +36,7 @@ pub(crate) fn settings(
     settings.max_state_bytes = u64::from(cluster.max_state_mib) << 20;
     settings.snapshot_after_bytes = u64::from(cluster.snapshot_mib) << 20;
     let Some(expect) = cluster.founders() else { return Ok(settings) };
+    settings.read_leases = cluster.read_leases;
     settings.timing = RaftTiming {
         heartbeat: cluster.heartbeat,
         election_min: cluster.election_min,

@@ -11,7 +11,6 @@ use keyraft_core::{
     Core, Error, RealmView,
     auth::{
         migrated::{NamedSession, public_sid, verify_internal},
-        sessions,
         sources::not_before,
     },
 };
@@ -109,8 +108,10 @@ pub async fn find(
 ) -> Result<Option<CookieIdentity>, Error> {
     let own = cookies.get(IDENTITY).and_then(|token| verify(realm, issuer, token));
     if let Some((claims, false)) = own {
-        let view = core.sessions.view_of(&claims.sid, SessionKind::Online).await?;
-        let session = sessions::find_in(&view, realm, claims.sid.as_str().into(), SessionKind::Online);
+        // Not under a lease: the session must show a re-authentication that has just happened on another node.
+        let view = core.sessions.view().await?;
+        let session =
+            core.sessions.find_from(&view, realm, claims.sid.as_str().into(), SessionKind::Online).await?;
         if let Some(identity) = claims.identify(realm, session, view.now()) {
             return Ok(core.has_its_sources(realm, &identity.session).await?.then_some(identity));
         }

@@ -59,6 +59,12 @@ pub struct GrantContext<'a> {
     pub about: &'a OnceLock<UserId>,
 }
 
+impl keyraft_core::auth::sessions::Refusal for GrantError {
+    fn is_failure(&self) -> bool {
+        matches!(self, Self::Failure(_))
+    }
+}
+
 /// A failure to redeem a grant. The messages are sent to the client.
 #[derive(Debug, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages document the variants")]

@@ -10,13 +10,15 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use http::{HeaderValue, StatusCode, header};
-use keyraft_cluster::{ClusterView, session::SessionNotes};
+use keyraft_cluster::session::SessionNotes;
 use keyraft_core::{
     ClientView,
     auth::eligibility,
     services::external_mappers::{ClaimsPurpose, MapperFailure},
 };
-use keyraft_model::{Event, EventError, EventType, HasSettings as _, RefusalReason, client_attribute};
+use keyraft_model::{
+    Event, EventError, EventType, HasSettings as _, RefusalReason, UnixMs, client_attribute,
+};
 use keyraft_realm::{
     client_policies::{self, PolicyViolation},
     protected_claims::AGENT_GRANT,
@@ -197,17 +199,21 @@ async fn answer(
     };
     PolicyCheck::new(req, &client.client, params).run(client_policies::PolicyEvent::Introspection, None)?;
     let is_hinted = kinds.len() == 1;
-    let view = oidc.core.sessions.view().await?;
+    let now = oidc.core.now().await?;
     let is_key = api_keys::is_key(presented) && kinds.contains(&TokenKind::Id);
     let checked = if is_key {
-        let checked = Box::pin(api_keys::check(oidc, req, presented, view.now())).await;
+        let checked = Box::pin(api_keys::check(oidc, req, presented, now)).await;
         checked.map(|(token, live)| (Arc::new(token), live))
     } else {
-        let mut found = kinds.iter().filter_map(|kind| {
-            oidc.signatures.verify(*kind, &req.realm, &req.issuer, presented, view.now()).ok()
-        });
+        let mut found = kinds
+            .iter()
+            .filter_map(|kind| oidc.signatures.verify(*kind, &req.realm, &req.issuer, presented, now).ok());
         let Some(token) = found.next() else { return Ok(None) };
-        let checked = live::check(oidc, &req.realm, &view, &token).await;
+        let checked = if token.is_refresh() {
+            Box::pin(check_refresh_token(oidc, req, &token, is_hinted)).await
+        } else {
+            live::accept(oidc, &req.realm, &token).await
+        };
         checked.map(|live| (token, live))
     };
     let (token, live) = match checked {
@@ -226,13 +232,28 @@ async fn answer(
     if oidc.core.admit_audience(&req.realm, &client, &live.user).await?.is_err() {
         return Ok(None);
     }
-    let question =
-        Introspection { oidc, req, client: &client, token: &token, live: &live, view: &view, is_key };
+    let question = Introspection { oidc, req, client: &client, token: &token, live: &live, now, is_key };
     let body = question.answer(is_hinted).await?;
     if params.get("token_type_hint") == Some(RPT) {
         return Ok(body.map(|_| permissions::introspection(&token).to_string().into_bytes()));
     }
     Ok(body)
+}
+
+/// Checks a refresh token on a confirmed view, because a node with a read lease may not know yet that it is spent.
+async fn check_refresh_token(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    token: &Token,
+    is_hinted: bool,
+) -> Result<ActiveToken, Inactive> {
+    let view = oidc.core.sessions.view().await?;
+    let live = live::check(oidc, &req.realm, &view, token).await?;
+
+    if is_hinted && live.is_spent(&req.realm, &view, token) {
+        return Err(Inactive::NoSession);
+    }
+    Ok(live)
 }
 
 /// Returns `act`. Before 26.8, Keycloak has the impersonator's username as its `sub`.
@@ -250,7 +271,7 @@ struct Introspection<'a> {
     client: &'a Arc<ClientView>,
     token: &'a Token,
     live: &'a ActiveToken,
-    view: &'a ClusterView,
+    now: UnixMs,
     /// Whether an API key was presented, for which the token stands.
     is_key: bool,
 }
@@ -258,10 +279,7 @@ struct Introspection<'a> {
 impl Introspection<'_> {
     async fn answer(&self, is_refresh_token: bool) -> Result<Option<Vec<u8>>, keyraft_core::Error> {
         let client_id = self.client.client.client_id.as_str();
-        if is_refresh_token
-            && (self.token.text("azp") != Some(client_id)
-                || self.live.is_spent(&self.req.realm, self.view, self.token))
-        {
+        if is_refresh_token && self.token.text("azp") != Some(client_id) {
             return Ok(None);
         }
         // Checked separately, because an access token's `scope` may omit it.
@@ -286,7 +304,7 @@ impl Introspection<'_> {
             acr: held.and_then(|held| held.notes.get(notes::ACR)).map_or(Some("1"), |acr| Some(acr)),
             nonce: None,
             requested_claims: None,
-            now: self.view.now(),
+            now: self.now,
         });
         let mapped = mappers::apply(&context, Target::Introspection, self.claims());
         let is_resource = self.is_resource_server(&mapped);

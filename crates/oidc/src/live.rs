@@ -7,7 +7,7 @@
 use std::{collections::HashSet, sync::Arc};
 
 use keyraft_cluster::{
-    ClusterView,
+    SessionView,
     command::SessionUse,
     session::{ClientSession, UserSession},
 };
@@ -20,7 +20,7 @@ use keyraft_core::{
         eligibility::{self, Ineligible},
         migrated::{self, NamedSession},
         organization_rules::LoginProvider,
-        sessions::{self, ChainedToken},
+        sessions::{ChainedToken, Refusal},
     },
 };
 use keyraft_model::{RefusalReason, RoleId, UnixMs, UserId};
@@ -117,7 +117,7 @@ impl ActiveToken {
     }
 
     /// Whether a refresh token has reached its reuse limit.
-    pub(crate) fn is_spent(&self, realm: &RealmView, view: &ClusterView, token: &Token) -> bool {
+    pub(crate) fn is_spent(&self, realm: &RealmView, view: &SessionView, token: &Token) -> bool {
         let held = self.session.as_ref().and_then(|session| session.clients.get(&self.client.client.id));
         let token = held.and_then(|held| chained(token, held, view.epoch_began()));
         let max_reuse = limits::refresh_token_reuses(&realm.settings, &self.client.client);
@@ -136,6 +136,12 @@ pub(crate) fn chained<'a>(
     // reused forever.
     let reuse_id = token.text("reuse_id").or(migrated::unnamed_chain(held)).unwrap_or(jti);
     Some(ChainedToken { reuse_id, jti, issued: UnixMs::from_secs(token.issued()), held, epoch_began })
+}
+
+impl Refusal for Inactive {
+    fn is_failure(&self) -> bool {
+        matches!(self, Self::Failure(_))
+    }
 }
 
 impl From<AdmissionRefusal> for Inactive {
@@ -165,6 +171,19 @@ impl From<Ineligible> for Inactive {
     }
 }
 
+/// Like [`check`], without asking the leader if this node's own state accepts the token.
+///
+/// # Errors
+///
+/// See [`Inactive`].
+pub(crate) async fn accept(
+    oidc: &Oidc,
+    realm: &Arc<RealmView>,
+    token: &Token,
+) -> Result<ActiveToken, Inactive> {
+    oidc.core.sessions.accept(|view| async move { check(oidc, realm, &view, token).await }).await
+}
+
 /// Checks that a token is still valid.
 ///
 /// # Errors
@@ -173,7 +192,7 @@ impl From<Ineligible> for Inactive {
 pub(crate) async fn check(
     oidc: &Oidc,
     realm: &Arc<RealmView>,
-    view: &ClusterView,
+    view: &SessionView,
     token: &Token,
 ) -> Result<ActiveToken, Inactive> {
     let azp = token.text("azp").ok_or(Inactive::Revoked(Revocation::NoClient))?;
@@ -261,24 +280,20 @@ fn has_consent(realm: &RealmView, client: &ClientView, user: &UserRecord, token:
 pub(crate) async fn find(
     oidc: &Oidc,
     realm: &RealmView,
-    view: &ClusterView,
+    view: &SessionView,
     client: &ClientView,
     token: &Token,
     named: NamedSession<'_>,
 ) -> Result<Arc<UserSession>, Inactive> {
     let mut session = None;
     for kind in token.session_kinds() {
-        // Most sessions are in memory and visible in the current view.
-        session = match sessions::find_in(view, realm, named, *kind) {
-            None if matches!(token.text("typ"), Some("Refresh" | "Offline")) => {
-                let used =
-                    SessionUse { client: client.client.id.clone(), at: UnixMs::from_secs(token.issued()) };
-                Box::pin(oidc.core.sessions.find_used(realm, named, *kind, used)).await?
-            }
-            None => oidc.core.sessions.find_named(realm, named, *kind).await?,
-            found => found,
-        }
-        .filter(|session| token.may_belong_to(session, &client.client.id));
+        let found = if token.is_refresh() {
+            let used = SessionUse { client: client.client.id.clone(), at: UnixMs::from_secs(token.issued()) };
+            oidc.core.sessions.find_used_from(view, realm, named, *kind, used).await?
+        } else {
+            oidc.core.sessions.find_from(view, realm, named, *kind).await?
+        };
+        session = found.filter(|session| token.may_belong_to(session, &client.client.id));
         if session.is_some() {
             break;
         }

@@ -4,7 +4,10 @@
 
 use std::sync::{Arc, OnceLock};
 
-use keyraft_cluster::session::{SessionKind, UserSession};
+use keyraft_cluster::{
+    SessionView,
+    session::{SessionKind, UserSession},
+};
 use keyraft_core::{
     ClientView, Error, RealmView,
     auth::{
@@ -134,11 +137,46 @@ pub async fn find(
     sid: &str,
     issued: UnixMs,
 ) -> Result<Result<ActiveSession, Option<admission::AdmissionRefusal>>, Error> {
-    let view = oidc.core.sessions.view_of(sid, SessionKind::Online).await?;
-    let Some(session) = sessions::find_in(&view, realm, sid.into(), SessionKind::Online) else {
-        return Ok(Err(None));
-    };
-    let Some(client) = oidc.core.client(realm, client_id).await? else { return Ok(Err(None)) };
+    let check = |view| async move { check(oidc, &view, path, realm, client_id, sid, issued).await };
+    match oidc.core.sessions.accept(check).await {
+        Ok(active) => Ok(Ok(active)),
+        Err(NotActive::Ended) => Ok(Err(None)),
+        Err(NotActive::NotAdmitted(refusal)) => Ok(Err(Some(refusal))),
+        Err(NotActive::Failure(error)) => Err(error),
+    }
+}
+
+/// The reason why [`check`] does not accept a session.
+enum NotActive {
+    Ended,
+    NotAdmitted(admission::AdmissionRefusal),
+    Failure(Error),
+}
+
+impl From<Error> for NotActive {
+    fn from(error: Error) -> Self {
+        Self::Failure(error)
+    }
+}
+
+impl sessions::Refusal for NotActive {
+    fn is_failure(&self) -> bool {
+        matches!(self, Self::Failure(_))
+    }
+}
+
+async fn check(
+    oidc: &Oidc,
+    view: &SessionView,
+    path: AdmissionPath,
+    realm: &RealmView,
+    client_id: &str,
+    sid: &str,
+    issued: UnixMs,
+) -> Result<ActiveSession, NotActive> {
+    let session = oidc.core.sessions.find_from(view, realm, sid.into(), SessionKind::Online).await?;
+    let session = session.ok_or(NotActive::Ended)?;
+    let client = oidc.core.client(realm, client_id).await?.ok_or(NotActive::Ended)?;
 
     let now = view.now();
     let is_alive = session.clients.get(&client.client.id).is_some_and(|held| {
@@ -146,9 +184,11 @@ pub async fn find(
             && issued.secs() >= held.started.secs()
     });
     if !is_alive {
-        return Ok(Err(None));
+        return Err(NotActive::Ended);
     }
+
     let evidence = AdmissionEvidence::of_token(&session, issued);
     let admitted = oidc.core.admit(path, realm, Some(&client), &session.user, evidence).await?;
-    Ok(admitted.map(|user| ActiveSession { session, user, client, now }).map_err(Some))
+    let user = admitted.map_err(NotActive::NotAdmitted)?;
+    Ok(ActiveSession { session, user, client, now })
 }

@@ -223,8 +223,8 @@ async fn answer(
         (None, Some(token)) => (TokenKind::Access, token),
         (None, None) => return Err(UserinfoError::NoToken),
     };
-    let view = oidc.core.sessions.view().await?;
-    let token = oidc.signatures.verify(kind, &req.realm, &req.issuer, presented, view.now());
+    let now = oidc.core.now().await?;
+    let token = oidc.signatures.verify(kind, &req.realm, &req.issuer, presented, now);
     let token = token.map_err(|_| UserinfoError::Invalid)?;
     if kind == TokenKind::BoundAccess {
         match dpop::check_holder(oidc, req, method, "userinfo", &token, presented).await {
@@ -233,7 +233,7 @@ async fn answer(
         }
     }
     let granted = token.text("scope").unwrap_or_default();
-    let live = match live::check(oidc, &req.realm, &view, &token).await {
+    let live = match live::accept(oidc, &req.realm, &token).await {
         Err(Inactive::Revoked(_)) if !scope::contains(granted, scope::OPENID) => {
             return Err(UserinfoError::NotOpenId);
         }
@@ -266,7 +266,7 @@ async fn answer(
         return Err(UserinfoError::NotInOrganization);
     }
     let bearer = in_header.map(|_| &token.claims);
-    let response = claims_response(oidc, req, &live, bearer, scopes, recipient.as_ref(), view.now()).await?;
+    let response = claims_response(oidc, req, &live, bearer, scopes, recipient.as_ref(), now).await?;
     let event = || Event {
         user_id: Some(live.user.user.id.to_string()),
         session_id: live.session.as_ref().map(|session| public_sid(session).to_owned()),

@@ -63,6 +63,15 @@ pub trait RealmSource: Clone + Send + Sync + 'static {
     /// recent.
     fn informed(&self) -> impl Future<Output = bool> + Send;
 
+    /// Runs a request's handler. Returns `None` if its response must be withheld, because this node lost its leader
+    /// before it knew that all nodes agree with it.
+    fn handle(
+        &self,
+        handler: impl Future<Output = Response> + Send,
+    ) -> impl Future<Output = Option<Response>> + Send {
+        handler.map(Some)
+    }
+
     /// Whether another server owns this node's database. It then serves nothing, because even its keys may be outdated.
     fn is_fenced(&self) -> bool {
         false
@@ -238,7 +247,10 @@ where
         let below = admitted.map(|request| self.below.call(request).map(IntoResponse::into_response));
         let answered = HERE.scope(here, async move {
             let mut response = match below {
-                Ok(below) => kit.bodies.scope(below).await,
+                Ok(below) => {
+                    let handled = kit.realms.handle(kit.bodies.scope(below)).await;
+                    handled.unwrap_or_else(|| failure::unavailable(&wishes, id))
+                }
                 Err(refusal) => *refusal,
             };
             if response.extensions().get::<Panicked>().is_some() {

@@ -23,7 +23,7 @@ struct Bug {
 const COMMANDS: &[&str] =
     &["--lib", "--", "machine::origins", "machine::tests::commands", "engine::sim::invariants_hold"];
 
-const BUGS: [Bug; 6] = [
+const BUGS: [Bug; 9] = [
     Bug {
         name: "ack-before-fsync",
         description: "entries count as synced before they are",
@@ -48,6 +48,21 @@ const BUGS: [Bug; 6] = [
     Bug {
         name: "panicking-command",
         description: "a command panics while it is decided",
+        found_by: COMMANDS,
+    },
+    Bug {
+        name: "no-inherited-leases",
+        description: "a new leader does not wait for the read leases of its predecessor",
+        found_by: COMMANDS,
+    },
+    Bug {
+        name: "lease-before-apply",
+        description: "a node uses a read lease before it has caught up",
+        found_by: COMMANDS,
+    },
+    Bug {
+        name: "no-clock-margin",
+        description: "the leader waits for a read lease no longer than it lasts by the holder's clock",
         found_by: COMMANDS,
     },
 ];

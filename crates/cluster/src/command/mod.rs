@@ -5,6 +5,7 @@
 //! no secrets: handles and codes are SHA-256 hashes. Variants may only be appended to the enum.
 
 mod attempt;
+mod endings;
 mod notification;
 mod once;
 mod outcome;
@@ -15,6 +16,7 @@ mod session;
 use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::endings::EndsAccess;
 pub use self::{
     attempt::{AttemptOutcome, AttemptPolicy, AttemptReservation, Lockout, LoginFailures},
     notification::{

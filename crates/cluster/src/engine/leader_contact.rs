@@ -184,6 +184,11 @@ impl LeaderContact {
         self.age().map_or(since, |age| age.min(since))
     }
 
+    /// Whether leader contact has timed out.
+    pub(crate) fn is_lost(&self) -> bool {
+        self.silence() >= CONTACT_TIMEOUT
+    }
+
     /// Waits until leader contact has timed out.
     pub(crate) async fn lost(&self) {
         loop {

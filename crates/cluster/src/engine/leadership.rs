@@ -16,6 +16,7 @@ use crate::{
     engine::{
         leader_contact::LeaderContact,
         proposer::{LeaderInfo, LeaderLocation},
+        read_leases::ReadLeases,
         types::{LogId, Raft, Types, Vote},
     },
     net::{Net, Target},
@@ -27,18 +28,20 @@ pub(crate) fn follow(
     raft: &Raft,
     shared: Arc<Shared>,
     leader_contact: Arc<LeaderContact>,
+    leases: Arc<ReadLeases>,
     net: Net,
     publish: watch::Sender<LeaderInfo>,
 ) -> impl Future<Output = ()> + Send + 'static + use<> {
     // Capture only the channel: a Raft handle in the task would keep a stopped engine alive.
     let metrics = raft.server_metrics();
-    async move { run(metrics, &shared, &leader_contact, &net, &publish).await }
+    async move { run(metrics, &shared, &leader_contact, &leases, &net, &publish).await }
 }
 
 async fn run(
     mut metrics: Metrics,
     shared: &Shared,
     leader_contact: &LeaderContact,
+    leases: &ReadLeases,
     net: &Net,
     publish: &watch::Sender<LeaderInfo>,
 ) {
@@ -53,6 +56,7 @@ async fn run(
         }
         if seen.is_leader {
             leader_contact.lead(seen.lead.term, &seen.voters);
+            leases.note_leadership(seen.lead.term);
             if begun != Some(seen.lead.term) {
                 // Must precede every proposal of this term, so that the leader's time does not start from a stale base.
                 shared.begin_leadership(!heard);

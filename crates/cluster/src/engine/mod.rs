@@ -5,8 +5,8 @@
 //! and answered. Nothing is acknowledged before it is on disk.
 //!
 //! `network` and `serve` are the client and server sides of peer messages. `leader_contact` tracks whether the local
-//! state is current, and `reads` provides linearizable reads. Startup reads the identity, snapshot and log; a sole
-//! voter then elects itself immediately.
+//! state is current, `reads` provides linearizable reads, and `read_leases` lets a node accept a session without one.
+//! Startup reads the identity, snapshot and log; a sole voter then elects itself immediately.
 
 mod applier;
 mod convert;
@@ -32,6 +32,7 @@ mod outgoing;
 mod partial_file;
 pub(crate) mod peer_queries;
 pub(crate) mod proposer;
+mod read_leases;
 mod reads;
 pub(crate) mod serve;
 mod snapshot;
@@ -67,6 +68,7 @@ use crate::{
         network::{NoNetwork, Routes},
         peer_queries::PeerQueries,
         proposer::{LeaderInfo, LeaderLocation, Peers, Proposer},
+        read_leases::ReadLeases,
         reads::ReadRounds,
         serve::{Admission, PeerQueryHandler, Server},
         types::{Member, Raft, Types},
@@ -217,6 +219,9 @@ impl Engine {
         let mut tasks = housekeeping::start(&proposer, &log, snapshots, &settings);
         tasks.push(follow);
         let endless = tasks.len();
+        if settings.read_leases {
+            tasks.push(tokio::spawn(read_leases::holder::renew(Arc::clone(&proposer))).abort_handle());
+        }
         if let Some(members) = &members {
             tasks.extend(members.start(&net, &proposer));
         }
@@ -297,14 +302,16 @@ impl Engine {
     }
 
     fn best_successor(&self) -> Option<u64> {
-        self.proposer.peers.as_ref()?;
+        let leases = &self.proposer.peers.as_ref()?.leases;
         let metrics = self.proposer.raft.metrics();
         let metrics = metrics.borrow_watched();
         let replication = metrics.replication.as_ref()?;
         let voters = metrics.membership_config.membership().voter_ids();
         let others = voters.filter(|id| *id != self.proposer.id);
         let matched = |id: &u64| replication.get(id).and_then(|matched| matched.as_ref().map(|id| id.index));
-        others.max_by_key(matched).filter(|_| metrics.state == ServerState::Leader)
+        others
+            .max_by_key(|id| (!leases.forbids_leader(*id), matched(id)))
+            .filter(|_| metrics.state == ServerState::Leader)
     }
 
     /// Stops Raft, syncs the log and unlocks the folder.
@@ -379,10 +386,19 @@ where
     let raft = Raft::new(member_identity.id, config, routes, log, applier).await.map_err(failed)?;
     let (publish, lead) = watch::channel(LeaderInfo::default());
     let forwarder = Forwarder::start(net.clone(), lead.clone(), timing.lost);
-    let follow =
-        leadership::follow(&raft, Arc::clone(&shared), Arc::clone(&leader_contact), net.clone(), publish);
+    let endings_forwarder =
+        Forwarder::start(net.clone(), lead.clone(), timing.lost + read_leases::LEASE_HONOURED);
+    let leases = Arc::new(ReadLeases::new(clock));
+    let follow = leadership::follow(
+        &raft,
+        Arc::clone(&shared),
+        Arc::clone(&leader_contact),
+        Arc::clone(&leases),
+        net.clone(),
+        publish,
+    );
     let follow = tokio::spawn(follow).abort_handle();
-    let peers = Some(Peers { net, forwarder, rounds: ReadRounds::start() });
+    let peers = Some(Peers { net, forwarder, endings_forwarder, rounds: ReadRounds::start(), leases });
     let inflight = Inflight::default();
     let MemberIdentity { id, epoch, .. } = member_identity;
     let proposer = Arc::new(Proposer {

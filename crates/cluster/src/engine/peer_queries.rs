@@ -245,7 +245,8 @@ impl Proposer {
         }
     }
 
-    fn others(&self) -> Vec<Target> {
+    /// Returns the other members.
+    pub(crate) fn others(&self) -> Vec<Target> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let nodes = metrics.membership_config.membership().nodes();

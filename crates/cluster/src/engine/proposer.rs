@@ -3,6 +3,8 @@
 //! A follower forwards its entries to the leader in batches. After any failure (a dead leader, a broken connection, a
 //! late batch), the command is retried under the same sequence number, and the state machine applies it once. Retries
 //! end only at the deadline or when leader contact is lost.
+//!
+//! The leader answers a command that takes access away only when the holders of read leases have applied it.
 
 use std::{sync::Arc, time::Duration};
 
@@ -16,17 +18,19 @@ use tokio::{
 
 use crate::{
     Error,
-    command::{Command, CommandOutcome},
+    command::{Command, CommandOutcome, EndsAccess},
     engine::{
         forward::Forwarder,
         frame,
         inflight::Inflight,
         leader_contact::LeaderContact,
+        read_leases::ReadLeases,
         reads::ReadRounds,
-        types::{Proposal, Raft},
+        types::{LogId, Proposal, Raft},
     },
     machine::{Body, Entry},
     net::{Net, Target, wire::Proposed},
+    request_scope,
     shared::Shared,
     test_hooks, versions,
 };
@@ -64,7 +68,10 @@ pub(crate) enum LeaderLocation {
 pub(crate) struct Peers {
     pub(crate) net: Net,
     pub(crate) forwarder: Forwarder,
+    /// Forwards endings. A batch is answered as a whole, and a login must not wait for a logout's lease holders.
+    pub(crate) endings_forwarder: Forwarder,
     pub(crate) rounds: ReadRounds,
+    pub(crate) leases: Arc<ReadLeases>,
 }
 
 /// Proposes commands. Holds everything that writing needs, and is shared with the housekeeping tasks.
@@ -90,9 +97,16 @@ pub(crate) struct Proposer {
 
 /// The result of one attempt.
 enum Attempt {
-    Answered(CommandOutcome),
+    Answered(Answer),
     Retry,
     Failed(Error),
+}
+
+/// The answer to an applied entry.
+struct Answer {
+    outcome: CommandOutcome,
+    /// The number of entries up to and including it. A leader of an earlier release does not report that.
+    entries: Option<u64>,
 }
 
 impl Proposer {
@@ -107,6 +121,7 @@ impl Proposer {
             return Err(Error::TooEarly(needed));
         }
         let begins = matches!(&body, Body::Command(command) if matches!(**command, Command::NewEpoch { .. }));
+        let ends_access = body.ends_access();
         let ticket = self.inflight.begin()?;
         let mut entry = Entry {
             // The leader sets the time when it proposes the entry.
@@ -124,16 +139,30 @@ impl Proposer {
             match &self.peers {
                 Some(peers) => self.propose_with_retries(peers, entry).await,
                 None => match self.write_here(&mut entry).await {
-                    Attempt::Answered(outcome) => Ok(outcome),
+                    Attempt::Answered(answer) => Ok(answer),
                     Attempt::Retry => Err(Error::NoQuorum),
                     Attempt::Failed(error) => Err(error),
                 },
             }
         };
-        timeout(WRITE_TIMEOUT, answered).await.unwrap_or(Err(Error::Timeout))
+        let answer = timeout(WRITE_TIMEOUT, answered).await.unwrap_or(Err(Error::Timeout));
+
+        match &answer {
+            Ok(Answer { outcome, entries: Some(entries) }) => {
+                request_scope::confirm(*entries);
+                if let Some(peers) = &self.peers
+                    && ends_access.is_ending(outcome)
+                {
+                    peers.leases.note_settled(*entries);
+                    request_scope::note_endings_settled();
+                }
+            }
+            Ok(Answer { entries: None, .. }) | Err(_) => request_scope::confirm_every_read(),
+        }
+        answer.map(|answer| answer.outcome)
     }
 
-    async fn propose_with_retries(&self, peers: &Peers, mut entry: Entry) -> Result<CommandOutcome, Error> {
+    async fn propose_with_retries(&self, peers: &Peers, mut entry: Entry) -> Result<Answer, Error> {
         let mut lead = self.lead.clone();
         loop {
             let now = lead.borrow_and_update().clone();
@@ -148,10 +177,10 @@ impl Proposer {
             tokio::select! {
                 biased;
                 attempt = attempt => match attempt {
-                    Attempt::Answered(outcome) => return Ok(outcome),
+                    Attempt::Answered(answer) => return Ok(answer),
                     Attempt::Failed(error) => return Err(error),
                     Attempt::Retry => {
-                        if self.leader_contact.silence() >= super::leader_contact::CONTACT_TIMEOUT {
+                        if self.leader_contact.is_lost() {
                             return Err(Error::NoQuorum);
                         }
                         // Retry immediately if the leader changes.
@@ -171,14 +200,33 @@ impl Proposer {
             Err(error) => return Attempt::Failed(Error::Storage(error)),
         };
         match self.raft.client_write(proposal).await {
-            Ok(response) => Attempt::Answered(Arc::unwrap_or_clone(response.data.0)),
+            Ok(response) => {
+                let outcome = Arc::unwrap_or_clone(response.data.0);
+                if entry.body.ends_access().is_ending(&outcome) {
+                    Box::pin(self.settle_written(response.log_id)).await;
+                }
+                Attempt::Answered(Answer { outcome, entries: Some(response.log_id.index + 1) })
+            }
             Err(RaftError::Fatal(_)) => Attempt::Failed(Error::Stopped),
             Err(RaftError::APIError(_)) => Attempt::Retry,
         }
     }
 
+    /// Waits until an ending that this node wrote as leader is settled.
+    async fn settle_written(&self, ending: LogId) {
+        if let Some(peers) = &self.peers {
+            peers.leases.note_leadership(ending.leader_id.term);
+            self.wait_for_holders(ending.index + 1).await;
+        }
+    }
+
     /// Proposes a batch of entries forwarded by another node, and returns the encoded results in order.
-    pub(crate) async fn propose_for(&self, origin: u64, entries: Vec<Vec<u8>>) -> Vec<Proposed> {
+    pub(crate) async fn propose_for(
+        &self,
+        origin: u64,
+        entries: Vec<Vec<u8>>,
+        supports_leases: bool,
+    ) -> Vec<Proposed> {
         let count = entries.len();
         let mut answers = vec![Proposed::Retry; count];
         let mut positions = Vec::with_capacity(count);
@@ -191,7 +239,7 @@ impl Proposer {
                 Ok(mut entry) if entry.origin == origin && is_known(&entry.body) => {
                     entry.time = self.shared.time.now();
                     if let Ok(proposal) = Proposal::new(&entry) {
-                        positions.push(position);
+                        positions.push((position, entry.body.ends_access()));
                         proposals.push(proposal);
                     }
                 }
@@ -204,22 +252,35 @@ impl Proposer {
         let Ok(mut results) = self.raft.client_write_many(proposals, WriteOption::default()).await else {
             return answers;
         };
-        for position in positions {
+        let mut last_ending = None;
+        for (position, ends_access) in positions {
             match results.try_next().await {
                 Ok(Some(Ok(written))) => {
-                    answers[position] =
-                        frame::encode(&*written.response.0).map_or(Proposed::Retry, Proposed::Applied);
+                    if ends_access.is_ending(&written.response.0) {
+                        last_ending = Some(written.log_id);
+                    }
+                    answers[position] = match frame::encode(&*written.response.0) {
+                        Ok(outcome) if supports_leases => {
+                            Proposed::AppliedAt(outcome, written.log_id.index + 1)
+                        }
+                        Ok(outcome) => Proposed::Applied(outcome),
+                        Err(_) => Proposed::Retry,
+                    };
                 }
                 Ok(Some(Err(_))) => {}
                 Ok(None) | Err(_) => break,
             }
+        }
+
+        if let Some(ending) = last_ending {
+            self.settle_written(ending).await;
         }
         answers
     }
 
     /// Whether the state has reached this node's epoch. After a recovery it has not until the log starts the new epoch;
     /// before that, a code redeemed in the old epoch would be accepted again.
-    fn is_state_in_epoch(&self) -> bool {
+    pub(crate) fn is_state_in_epoch(&self) -> bool {
         self.shared.epoch() >= self.epoch
     }
 
@@ -235,7 +296,8 @@ impl Proposer {
         }
     }
 
-    /// Waits until the state reflects every write acknowledged before this call.
+    /// Waits until the state reflects every write acknowledged before this call. In a request, that is every write
+    /// acknowledged before the request arrived, and its own.
     pub(crate) async fn read(&self) -> Result<(), Error> {
         if self.is_sole_leader()? && self.is_caught_up_as_leader() {
             return Ok(());
@@ -253,7 +315,7 @@ impl Proposer {
                     if lead.borrow_and_update().location == LeaderLocation::Stopped {
                         return Err(Error::Stopped);
                     }
-                    if let Some(index) = peers.rounds.join().await {
+                    if let Some(index) = read_index(peers).await {
                         let mut applied = self.applied.clone();
                         applied.wait_for(|applied| *applied >= index).await.map_err(|_| Error::Stopped)?;
                         return Ok(());
@@ -382,8 +444,20 @@ fn is_known(body: &Body) -> bool {
     !matches!(body, Body::Unknown(bytes) if !test_hooks::is_next_release_command(bytes))
 }
 
+/// Returns the number of entries that make the state current, from the request's last confirmation or from a round.
+async fn read_index(peers: &Peers) -> Option<u64> {
+    if let Some(index) = request_scope::confirmed() {
+        return Some(index);
+    }
+
+    metrics::counter!("keyraft_cluster_confirmed_reads_total").increment(1);
+    let index = peers.rounds.join().await?;
+    request_scope::confirm(index);
+    Some(index)
+}
+
 /// Waits briefly, or until the leader changes.
-async fn pause(lead: &mut watch::Receiver<LeaderInfo>) -> Result<(), Error> {
+pub(crate) async fn pause(lead: &mut watch::Receiver<LeaderInfo>) -> Result<(), Error> {
     match timeout(RETRY_DELAY, lead.changed()).await {
         // The sender is gone, so the engine has stopped.
         Ok(Err(_)) => Err(Error::Stopped),
@@ -393,18 +467,28 @@ async fn pause(lead: &mut watch::Receiver<LeaderInfo>) -> Result<(), Error> {
 
 async fn forward(peers: &Peers, entry: &Entry) -> Attempt {
     let Ok(bytes) = frame::encode(entry) else { return Attempt::Retry };
-    match peers.forwarder.ask(bytes).await {
-        Some(Proposed::Applied(bytes)) => match frame::decode(&bytes) {
-            Ok(outcome) => Attempt::Answered(outcome),
-            Err(error) => {
-                tracing::error!(%error, "this version cannot decode the leader's response");
-                Attempt::Retry
-            }
-        },
+    let forwarder = match entry.body.ends_access() {
+        EndsAccess::Always => &peers.endings_forwarder,
+        EndsAccess::OnReplay | EndsAccess::Never => &peers.forwarder,
+    };
+
+    match forwarder.ask(bytes).await {
+        Some(Proposed::Applied(outcome)) => decode_answer(&outcome, None),
+        Some(Proposed::AppliedAt(outcome, entries)) => decode_answer(&outcome, Some(entries)),
         Some(Proposed::Unreadable) => {
             tracing::error!("the leader's version cannot decode a command of this version");
             Attempt::Retry
         }
         Some(Proposed::Retry) | None => Attempt::Retry,
+    }
+}
+
+fn decode_answer(outcome: &[u8], entries: Option<u64>) -> Attempt {
+    match frame::decode(outcome) {
+        Ok(outcome) => Attempt::Answered(Answer { outcome, entries }),
+        Err(error) => {
+            tracing::error!(%error, "this version cannot decode the leader's response");
+            Attempt::Retry
+        }
     }
 }

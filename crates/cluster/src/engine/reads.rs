@@ -1,7 +1,7 @@
 //! Linearizable reads through the leader's read index. Concurrent reads share one round.
 //!
 //! The leader confirms its leadership with a majority, without trusting any clock; a follower asks the leader. A read
-//! that arrives after a round has started waits for the next one.
+//! that arrives after a round has started needs another one, which begins without waiting for the first.
 
 use std::{
     sync::{Arc, OnceLock, Weak},
@@ -10,7 +10,7 @@ use std::{
 
 use openraft::ReadPolicy;
 use tokio::{
-    sync::{mpsc, oneshot},
+    sync::{Semaphore, mpsc, oneshot},
     task::AbortHandle,
     time::timeout,
 };
@@ -25,6 +25,9 @@ use crate::{
 
 /// The timeout of a round.
 const ROUND_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The maximum number of rounds in progress. Reads that arrive meanwhile share the next one.
+const ROUNDS_MAX: usize = 8;
 
 /// The queue of reads that wait for a round.
 #[derive(Debug)]
@@ -67,19 +70,24 @@ async fn run(
     mut queue: mpsc::UnboundedReceiver<oneshot::Sender<Option<u64>>>,
     owner: Arc<OnceLock<Weak<Proposer>>>,
 ) {
+    let in_progress = Arc::new(Semaphore::new(ROUNDS_MAX));
     while let Some(first) = queue.recv().await {
+        let Ok(permit) = Arc::clone(&in_progress).acquire_owned().await else { return };
         let mut readers = vec![first];
         while let Ok(reader) = queue.try_recv() {
             readers.push(reader);
         }
-        let index = match owner.get().and_then(Weak::upgrade) {
-            Some(proposer) => timeout(ROUND_TIMEOUT, ask(&proposer)).await.ok().flatten(),
-            None => None,
-        };
-        for reader in readers {
-            // A reader may have given up.
-            _ = reader.send(index);
-        }
+
+        // Without an owner the readers are dropped, which fails their round.
+        let Some(proposer) = owner.get().and_then(Weak::upgrade) else { continue };
+        tokio::spawn(async move {
+            let index = timeout(ROUND_TIMEOUT, ask(&proposer)).await.ok().flatten();
+            for reader in readers {
+                // A reader may have given up.
+                _ = reader.send(index);
+            }
+            drop(permit);
+        });
     }
 }
 
@@ -88,7 +96,9 @@ async fn ask(proposer: &Proposer) -> Option<u64> {
     match location {
         LeaderLocation::Local => {
             let linearizer = proposer.raft.get_read_linearizer(ReadPolicy::ReadIndex).await.ok()?;
-            Some(linearizer.read_log_id().log_id().index + 1)
+            let last = *linearizer.read_log_id().log_id();
+            proposer.peers.as_ref()?.leases.note_leadership(last.leader_id.term);
+            Some(last.index + 1)
         }
         LeaderLocation::Remote(leader) => {
             let net = &proposer.peers.as_ref()?.net;

@@ -1,5 +1,5 @@
-//! Handles peer requests: Raft messages, snapshots, forwarded commands and read indexes. Delegates membership requests
-//! and peer queries.
+//! Handles peer requests: Raft messages, snapshots, forwarded commands, read indexes and read leases. Delegates
+//! membership requests and peer queries.
 
 use std::{
     fmt,
@@ -24,6 +24,7 @@ use crate::{
             Response,
         },
     },
+    versions,
 };
 
 /// Identifies this node to peers and decides which peers are admitted.
@@ -78,6 +79,7 @@ impl Server {
     }
 
     fn answer(&self, node: Arc<Proposer>, from: &Hello, request: Request) -> BoxFuture<'static, Response> {
+        let supports_leases = versions::supports_read_leases(from);
         match request {
             Request::Append(request) => match convert::append_request(&request) {
                 Ok(rpc) => append(node, rpc, request.leader_contact).boxed(),
@@ -86,6 +88,9 @@ impl Server {
                     refuse(Rejection::Unknown)
                 }
             },
+            Request::Vote(_) | Request::PreVote(_) if is_forbidden_to_lead(&node, from) => {
+                refuse(Rejection::Busy)
+            }
             Request::Vote(ballot) => vote(node, ballot).boxed(),
             Request::PreVote(ballot) => pre_vote(node, ballot).boxed(),
             Request::Transfer(transfer) => async move {
@@ -97,19 +102,32 @@ impl Server {
             .boxed(),
             Request::Snapshot(chunk) => snapshot(node, Arc::clone(&self.incoming), chunk).boxed(),
             Request::Propose(entries) => match from.id {
-                Some(id) => async move { Response::Proposed(node.propose_for(id, entries).await) }.boxed(),
+                Some(id) => {
+                    async move { Response::Proposed(node.propose_for(id, entries, supports_leases).await) }
+                        .boxed()
+                }
                 None => refuse(Rejection::NotAdmitted("a node without an id proposes nothing".to_owned())),
             },
+            Request::ReadIndex | Request::ReadLease | Request::Settle(_)
+                if node.lead.borrow().location != LeaderLocation::Local =>
+            {
+                refuse(Rejection::NotLeader)
+            }
             Request::ReadIndex => async move {
-                let index = match &node.peers {
-                    Some(peers) if node.lead.borrow().location == LeaderLocation::Local => {
-                        peers.rounds.join().await
-                    }
-                    _ => None,
-                };
+                let index = read_index(&node, supports_leases).await;
                 index.map_or(Response::Refused(Rejection::NotLeader), Response::ReadIndex)
             }
             .boxed(),
+            Request::ReadLease => match from.id {
+                Some(id) => async move { Response::ReadLease(node.grant_lease(id).await) }.boxed(),
+                None => future::ready(Response::ReadLease(None)).boxed(),
+            },
+            Request::Applied(entries) => {
+                async move { done_or(node.has_applied_soon(entries).await, Rejection::Busy) }.boxed()
+            }
+            Request::Settle(entries) => {
+                async move { done_or(node.settle_as_leader(entries).await, Rejection::NotLeader) }.boxed()
+            }
             Request::Members(_) | Request::PeerQuery(_) => refuse(Rejection::Unknown),
         }
     }
@@ -129,6 +147,11 @@ impl Serve for Server {
     }
 
     fn serve(&self, from: &Hello, request: Request) -> BoxFuture<'static, Response> {
+        let node = self.node.get().and_then(Weak::upgrade);
+        if let Some(peers) = node.as_ref().and_then(|node| node.peers.as_ref()) {
+            peers.leases.note_peer(from);
+        }
+
         match request {
             Request::Members(payload) => {
                 self.admission.members(from.clone(), payload).map(Response::Members).boxed()
@@ -137,7 +160,7 @@ impl Serve for Server {
                 Some(query_handler) => query_handler.answer(payload).map(Response::PeerQuery).boxed(),
                 None => refuse(Rejection::Unknown),
             },
-            request => match self.node.get().and_then(Weak::upgrade) {
+            request => match node {
                 Some(node) => self.answer(node, from, request),
                 None => refuse(Rejection::Stopped),
             },
@@ -147,6 +170,27 @@ impl Serve for Server {
 
 fn refuse(refusal: Rejection) -> BoxFuture<'static, Response> {
     future::ready(Response::Refused(refusal)).boxed()
+}
+
+fn done_or(is_done: bool, rejection: Rejection) -> Response {
+    if is_done { Response::Done } else { Response::Refused(rejection) }
+}
+
+fn is_forbidden_to_lead(node: &Proposer, candidate: &Hello) -> bool {
+    let (Some(peers), Some(id)) = (&node.peers, candidate.id) else { return false };
+    peers.leases.forbids_leader(id)
+}
+
+async fn read_index(node: &Proposer, supports_leases: bool) -> Option<u64> {
+    let peers = node.peers.as_ref()?;
+    let index = peers.rounds.join().await?;
+
+    // A node that was just rolled back would answer a repeated logout without waiting for the first.
+    let may_be_unsettled = !supports_leases && peers.leases.may_be_running();
+    if may_be_unsettled && !node.settle_as_leader(index).await {
+        return None;
+    }
+    Some(index)
 }
 
 async fn append(

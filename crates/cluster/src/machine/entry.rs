@@ -7,7 +7,7 @@ use keyraft_model::UnixMs;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Visitor, ser::Error as _};
 use sha2::{Digest, Sha256};
 
-use crate::command::Command;
+use crate::command::{Command, EndsAccess};
 
 /// One entry: a body, the leader's time, and the origin and sequence number that make retries idempotent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,6 +51,15 @@ enum Encoded<C> {
 }
 
 impl Body {
+    /// Returns when this operation takes access away.
+    pub(crate) fn ends_access(&self) -> EndsAccess {
+        match self {
+            Self::Command(command) => command.ends_access(),
+            // Readers compare expiry times with their own time, so they do not wait for a tick.
+            Self::Tick | Self::Bound(_) | Self::Version(_) | Self::Unknown(_) => EndsAccess::Never,
+        }
+    }
+
     fn encode(&self) -> Result<Vec<u8>, postcard::Error> {
         match self {
             Self::Command(command) => postcard::to_stdvec(&Encoded::Command(command)),

@@ -65,7 +65,11 @@ pub(super) async fn lead(members: Arc<Members>) {
         members.begin_epoch().await;
         members.follow_row(&metrics, &mut written).await;
         members.raise_version(&metrics).await;
-        if let Some(change) = members.next_change(&metrics, leadership, replicas.wanted) {
+        let change = members.next_change(&metrics, leadership, replicas.wanted);
+        let is_ready = members.end_leases_for(&metrics, change.as_ref());
+        if let Some(change) = change
+            && is_ready
+        {
             members.change(&metrics, change).await;
         }
     }
@@ -183,12 +187,25 @@ impl Members {
         config.nodes().map(seen).collect()
     }
 
-    /// Applies a change, unless the membership has changed meanwhile.
+    /// Stops granting read leases to the members that a change removes, and resumes it for all others. Returns whether
+    /// the change may be applied now.
+    fn end_leases_for(&self, metrics: &RaftMetrics<Types>, change: Option<&Change>) -> bool {
+        let Some(proposer) = self.proposer.get().and_then(Weak::upgrade) else { return false };
+        let leaving = match change {
+            Some(Change::Forget(gone)) => gone,
+            Some(Change::Finish | Change::Move(_) | Change::Voters(_)) | None => &BTreeSet::new(),
+        };
+        proposer.end_leases_of(leaving, metrics.vote.leader_id.term)
+    }
+
+    /// Applies a change, unless the membership or the leader has changed meanwhile.
     async fn change(&self, metrics: &RaftMetrics<Types>, change: Change) {
         let Some(raft) = self.raft.get() else { return };
-        let guard = [Precondition::LastMembershipLogId {
-            last_membership_log_id: *metrics.membership_config.log_id(),
-        }];
+        let guard = [
+            Precondition::LastMembershipLogId { last_membership_log_id: *metrics.membership_config.log_id() },
+            // Another leader may have granted a lease to a member that this change removes.
+            Precondition::CommittedLeaderId { committed_leader_id: metrics.vote.leader_id },
+        ];
         let config = metrics.membership_config.membership();
         let names = |ids: &BTreeSet<u64>| {
             let name = |id| config.get_node(id).map_or("?", |member| member.name.as_str());

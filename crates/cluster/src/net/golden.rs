@@ -67,6 +67,9 @@ fn requests_match_golden_bytes() {
     assert_eq!(hex(&Request::ReadIndex), "0106");
     assert_eq!(hex(&Request::Members(vec![8])), "01070108");
     assert_eq!(hex(&Request::PeerQuery(vec![8])), "01080108");
+    assert_eq!(hex(&Request::ReadLease), "0109");
+    assert_eq!(hex(&Request::Applied(300)), "010aac02");
+    assert_eq!(hex(&Request::Settle(300)), "010bac02");
 }
 
 #[test]
@@ -99,6 +102,10 @@ fn responses_match_golden_bytes() {
         assert_eq!(hex(&Response::Refused(refusal)), format!("01080{number}"));
     }
     assert_eq!(hex(&Response::Refused(Rejection::NotAdmitted("s".to_owned()))), "0108040173");
+    let grant = super::wire::LeaseGrant { read_index: 300, settled: 2 };
+    assert_eq!(hex(&Response::ReadLease(Some(grant))), "010901ac0202");
+    assert_eq!(hex(&Response::Done), "010a");
+    assert_eq!(hex(&Response::Proposed(vec![Proposed::AppliedAt(vec![1], 300)])), "010401030101ac02");
 }
 
 #[test]
@@ -114,7 +121,7 @@ fn a_newer_protocol_is_refused_by_number_and_bytes_at_random_never_panic() {
         };
         let length = usize::from(next()) % 60;
         let mut bytes: Vec<u8> = (0..length).map(|_| next()).collect();
-        bytes.splice(0..0, [1, next() % 10]);
+        bytes.splice(0..0, [1, next() % 12]);
         drop(decode::<Request>(&bytes));
         drop(decode::<Response>(&bytes));
         drop(decode::<Greeting>(&bytes));

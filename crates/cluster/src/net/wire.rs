@@ -134,6 +134,12 @@ pub(crate) enum Request {
     Members(#[serde(with = "blob")] Vec<u8>),
     /// A peer query, such as one for a cached document, encoded by `engine::peer_queries`.
     PeerQuery(#[serde(with = "blob")] Vec<u8>),
+    /// Asks the leader for a read lease.
+    ReadLease,
+    /// Asks a member to respond once it has applied this many entries.
+    Applied(u64),
+    /// Asks the leader to respond once no read lease can lack any of this many entries.
+    Settle(u64),
 }
 
 /// The response to a request. Variants may only be appended.
@@ -157,6 +163,19 @@ pub(crate) enum Response {
     PeerQuery(#[serde(with = "blob")] Vec<u8>),
     /// The request was rejected.
     Refused(Rejection),
+    /// The response to `ReadLease`; `None` if the leader grants this member none.
+    ReadLease(Option<LeaseGrant>),
+    /// The response to `Applied` and `Settle`.
+    Done,
+}
+
+/// A read lease. It lasts from the time at which it was requested.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LeaseGrant {
+    /// The number of entries that must be applied before the lease is used.
+    pub(crate) read_index: u64,
+    /// The number of entries that no read lease can lack.
+    pub(crate) settled: u64,
 }
 
 /// The reason a peer rejects a request. Variants may only be appended.
@@ -295,6 +314,9 @@ pub(crate) enum Proposed {
     Retry,
     /// The leader's version cannot decode it.
     Unreadable,
+    /// Like `Applied`, with the number of entries up to and including this one. It is sent only to nodes that support
+    /// read leases.
+    AppliedAt(#[serde(with = "blob")] Vec<u8>, u64),
 }
 
 /// Serializes bytes as one length and a byte string, rather than element by element.

@@ -1,6 +1,6 @@
 //! Reads of the persistence status and of the entity changes in the database.
 
-use keyraft_model::{RealmId, UnixMs};
+use keyraft_model::RealmId;
 
 use super::ClusterView;
 use crate::{
@@ -25,17 +25,6 @@ impl ClusterView {
     /// Returns the last confirmed value of the position row.
     pub fn persisted(&self) -> LogVersion {
         self.shared.read().persisted
-    }
-
-    /// Returns the cluster's epoch.
-    pub fn epoch(&self) -> u64 {
-        self.shared.read().epoch.number
-    }
-
-    /// Returns the start of the epoch; `None` in the first. Single-use values issued up to then are rejected, and
-    /// access tokens issued up to then are inactive.
-    pub fn epoch_began(&self) -> Option<UnixMs> {
-        self.shared.read().epoch.began
     }
 
     /// Whether the database may hold rows of a lost log that this log never had.

@@ -11,7 +11,7 @@ mod tests;
 
 use std::ops::RangeInclusive;
 
-use keyraft_cluster::ClusterView;
+use keyraft_cluster::SessionView;
 use keyraft_crypto::{digest, encoding};
 use keyraft_model::{DurationMs, Realm, UnixMs};
 use keyraft_store::migrated_revocations;
@@ -185,7 +185,7 @@ impl Core {
     pub async fn void_reason(
         &self,
         realm: &RealmView,
-        view: &ClusterView,
+        view: &SessionView,
         signed: SignedItem<'_>,
     ) -> Result<Option<CutOffReason>, Error> {
         let opened_realm = realm.opened_in_epoch().is_some_and(|epoch| epoch == view.epoch());

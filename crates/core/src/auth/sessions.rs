@@ -2,6 +2,7 @@
 //!
 //! Each write is one Raft command, so that a protocol step is atomic on every node.
 
+mod acceptance;
 mod chains;
 mod end;
 mod read;
@@ -9,7 +10,7 @@ mod read;
 use std::sync::Arc;
 
 use keyraft_cluster::{
-    Cluster, ClusterView,
+    Cluster, SessionView,
     command::{
         AttachClient, Command, CommandOutcome, OfflineGrant, OnceKey, PushRequest, RedeemCode,
         RedemptionOutcome, RevokeGrant, RotateRefresh, RotationOutcome, SessionStep, SignIn, StartSession,
@@ -30,7 +31,10 @@ use crate::{
     auth::{attempts::SuccessfulAttempt, timing_equalization::TimingEqualizer},
 };
 
-pub use self::{chains::ChainedToken, read::find_in};
+pub use self::{acceptance::Refusal, chains::ChainedToken, read::find_in};
+
+/// The least time that a session must have left for a use to be recorded after the response.
+const BACKGROUND_TOUCH_MARGIN: DurationMs = DurationMs(60_000);
 
 /// The interface to the replicated session maps.
 #[derive(Clone, Debug)]
@@ -177,7 +181,8 @@ impl Sessions {
         }
     }
 
-    /// Records a use of a session if the last recorded one is old enough to matter. Returns the cluster time.
+    /// Records a use of a session if the last recorded one is old enough to matter. It does not wait for the log if the
+    /// session is far from its end.
     pub async fn touch(
         &self,
         realm: &RealmView,
@@ -187,9 +192,11 @@ impl Sessions {
     ) -> Result<(), Error> {
         let held = client.and_then(|client| session.clients.get(&client.id));
         let is_known = !session.needs_touch(now) && held.is_none_or(|held| !held.needs_touch(now));
-        if is_known && limits::are_current(&realm.settings, client, session) {
+        let has_current_limits = limits::are_current(&realm.settings, client, session);
+        if is_known && has_current_limits {
             return Ok(());
         }
+
         let touch = Touch {
             sid: session.sid.clone(),
             kind: session.kind,
@@ -199,6 +206,15 @@ impl Sessions {
                 .map(|client| limits::of_client_session(&realm.settings, client, session.kind))
                 .unwrap_or_default(),
         };
+
+        let end = held.map_or(session.expires, |held| held.expires);
+        if has_current_limits
+            && is_far_from_end(&touch, end.since(now))
+            && self.cluster.touch_in_background(&touch, end)
+        {
+            metrics::counter!("keyraft_session_background_touches_total").increment(1);
+            return Ok(());
+        }
         self.write(Command::Touch(touch)).await.map(|_| ())
     }
 
@@ -255,7 +271,7 @@ impl Sessions {
             CommandOutcome::Taken(true) => Ok(true),
             CommandOutcome::Taken(false) => {
                 // The caller reports a replay, which would mislead an operator who has just recovered the cluster.
-                if predates_epoch(&self.view().await?, usable_from) {
+                if predates_epoch(&*self.view().await?, usable_from) {
                     tracing::warn!(
                         ?kind,
                         "refused a single-use value that predates the loss of the Raft log"
@@ -332,8 +348,16 @@ impl Sessions {
     }
 }
 
+/// Whether a session with this much time left can do without the record of a use for now: it outlasts any election,
+/// and a client that keeps its rhythm of refreshes returns before the end.
+fn is_far_from_end(touch: &Touch, left: DurationMs) -> bool {
+    let shortest_idle = [touch.limits.idle, touch.client_limits.idle].into_iter().flatten().min();
+    let half_idle = shortest_idle.map_or(DurationMs::ZERO, |idle| DurationMs(idle.0 / 2));
+    left >= half_idle.max(BACKGROUND_TOUCH_MARGIN)
+}
+
 /// Whether the single-use markers of that time were lost with the Raft log. Never true in a cluster's first epoch.
-pub(crate) fn predates_epoch(view: &ClusterView, time: UnixMs) -> bool {
+pub(crate) fn predates_epoch(view: &SessionView, time: UnixMs) -> bool {
     view.epoch_began().is_some_and(|began| time <= began)
 }
 

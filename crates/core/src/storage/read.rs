@@ -304,8 +304,11 @@ impl Core {
         Ok(realm_lists::summaries(&self.store).await?)
     }
 
-    /// Returns the cluster's time.
+    /// Returns the cluster's time, which is never before that of a logout or revocation that has been answered.
     pub async fn now(&self) -> Result<UnixMs, Error> {
+        if let Some(view) = self.cluster.leased_view() {
+            return Ok(view.now());
+        }
         Ok(self.cluster.view().await?.now())
     }
 }

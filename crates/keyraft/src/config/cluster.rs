@@ -117,6 +117,14 @@ section! {
         /// No default. Env `KEYRAFT_CLUSTER_KEY_FILE`.
         key_file: Option<PathBuf> = "CLUSTER_KEY_FILE", "";
 
+        /// Whether this node accepts a live session from its own memory while it holds a read lease.
+        ///
+        /// With `false` it asks the leader in every request. Use that where a machine's clock can stand still, as in
+        /// a virtual machine that is suspended and resumed. Nodes may differ in this setting.
+        ///
+        /// Default `true`. Env `KEYRAFT_CLUSTER_READ_LEASES`.
+        read_leases: bool = "CLUSTER_READ_LEASES", "true";
+
         /// Interval between the leader's Raft heartbeats.
         ///
         /// It must exceed the round-trip time between nodes. A node stops serving sessions after 1.5 s

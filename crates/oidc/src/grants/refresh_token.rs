@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use keyraft_cluster::{
+    SessionView,
     command::{RotateRefresh, RotationOutcome, SessionUse},
     session::{SessionKind, UserSession},
 };
 use keyraft_core::{
     ClientView,
-    auth::admission::{AdmissionEvidence, AdmissionPath},
+    auth::admission::{AdmissionEvidence, AdmissionPath, Admitted},
     services::external_mappers::MapperSource,
 };
 use keyraft_crypto::{jose, random};
@@ -97,8 +98,7 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     let presented = cx.params.standard("refresh_token").ok_or(GrantError::RefreshTokenMissing)?;
     let narrowed = cx.params.standard("scope");
     GrantedScopes::request(&cx.req.realm, cx.client, narrowed)?;
-    let (now, epoch_began) =
-        cx.oidc.core.sessions.view().await.map(|view| (view.now(), view.epoch_began()))?;
+    let now = cx.oidc.core.now().await?;
     let token = verify(&cx, presented, now)?;
     crate::mtls::confirm_for(&cx.client.client, &token, &cx.req.origin)?;
     match (token.key(), cx.key) {
@@ -109,11 +109,8 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     let mut restrictions = Restrictions::stated_in(&cx.oidc.core, &token);
     resource::continued(&cx, restrictions.resource.as_deref())?;
     let kind = if token.is_offline() { SessionKind::Offline } else { SessionKind::Online };
-    let session = find(&cx, &token, kind).await?;
-    let evidence = AdmissionEvidence::of_token(&session, UnixMs::from_secs(token.issued()));
-    let user = cx.admit(AdmissionPath::Refresh, &session.user, evidence).await?;
-    check_client_session(&cx, &session, &token, now)?;
-    cx.admit_audiences(&restrictions, &user).await?;
+    let accepted = cx.oidc.core.sessions.accept(|view| check_session(&cx, view, &token, kind, &restrictions));
+    let Continued { session, user, now, epoch_began } = accepted.await?;
     let scope = &*token.scope_in(&cx.req.realm, Some(&session), &cx.client.client.id);
     let granted = GrantedScopes::of(&cx.req.realm, cx.client, Some(scope));
     if !granted.organizations_have_held(&cx.req.realm, &user, token.issued()) {
@@ -173,14 +170,60 @@ fn verify(cx: &GrantContext<'_>, presented: &str, now: UnixMs) -> Result<Arc<Tok
     Ok(token)
 }
 
+/// The session that a refresh token continues, with its admitted user.
+struct Continued {
+    session: Arc<UserSession>,
+    user: Admitted,
+    now: UnixMs,
+    epoch_began: Option<UnixMs>,
+}
+
+/// Makes the checks that depend on the session.
+async fn check_session(
+    cx: &GrantContext<'_>,
+    view: SessionView,
+    token: &Token,
+    kind: SessionKind,
+    restrictions: &Restrictions,
+) -> Result<Continued, GrantError> {
+    let now = view.now();
+    let epoch_began = view.epoch_began();
+
+    let session = find(cx, &view, token, kind).await?;
+    let evidence = AdmissionEvidence::of_token(&session, UnixMs::from_secs(token.issued()));
+    let user = cx.admit(AdmissionPath::Refresh, &session.user, evidence).await?;
+    check_client_session(cx, &session, token, now)?;
+    cx.admit_audiences(restrictions, &user).await?;
+
+    // The next token's position follows from the chain, so a chain that lags behind the token must be confirmed first.
+    if view.is_leased() && !is_expected_by_chain(cx, token, &session, epoch_began) {
+        return Err(GrantError::RefreshTokenStale);
+    }
+    Ok(Continued { session, user, now, epoch_began })
+}
+
+/// Whether the session's chain expects this token. That holds for every token that does not rotate.
+fn is_expected_by_chain(
+    cx: &GrantContext<'_>,
+    token: &Token,
+    session: &UserSession,
+    epoch_began: Option<UnixMs>,
+) -> bool {
+    let Some(max_reuse) = reuses(cx) else { return true };
+    let held = session.clients.get(&cx.client.client.id);
+    let chained = held.and_then(|held| live::chained(token, held, epoch_began));
+    chained.is_some_and(|chained| chained.is_expected(max_reuse))
+}
+
 async fn find(
     cx: &GrantContext<'_>,
+    view: &SessionView,
     token: &Token,
     kind: SessionKind,
 ) -> Result<Arc<UserSession>, GrantError> {
     let named = token.session().ok_or(GrantError::RefreshTokenInvalid)?;
     let used = SessionUse { client: cx.client.client.id.clone(), at: UnixMs::from_secs(token.issued()) };
-    let found = cx.oidc.core.sessions.find_used(&cx.req.realm, named, kind, used).await?;
+    let found = cx.oidc.core.sessions.find_used_from(view, &cx.req.realm, named, kind, used).await?;
     found.ok_or(match kind {
         SessionKind::Online => GrantError::NoSession,
         SessionKind::Offline => GrantError::NoOfflineSession,

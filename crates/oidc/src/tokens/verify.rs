@@ -258,6 +258,11 @@ impl Token {
         })
     }
 
+    /// Whether it is a refresh token, of an online or an offline session.
+    pub(crate) fn is_refresh(&self) -> bool {
+        matches!(self.text("typ"), Some("Refresh" | "Offline"))
+    }
+
     /// Returns the kinds of session that it can have come with, the likelier one first.
     pub(crate) fn session_kinds(&self) -> &'static [SessionKind] {
         // These do not say which of the two sessions of their `sid` they came with.

@@ -14,7 +14,10 @@ use keyraft_model::{DurationMs, RealmId, UnixMs, UserId};
 
 use tokio::time::Instant;
 
-use super::world::{Running, World};
+use super::{
+    membership,
+    world::{Running, World},
+};
 use crate::{
     ClusterView, Error,
     command::{Command, CommandOutcome, OnceKey, OnceKind, Reload, Reloading, StartSession},
@@ -37,6 +40,7 @@ const RECORDING_DELAY: Duration = Duration::from_millis(1);
 pub(super) struct History {
     facts: Mutex<Facts>,
     answered: AtomicU64,
+    leased_reads: AtomicU64,
     is_over: AtomicBool,
 }
 
@@ -46,6 +50,8 @@ struct Facts {
     things: BTreeMap<u64, SingleUseKey>,
     /// Sessions whose start was acknowledged and whose end was not requested, with the time.
     live: BTreeMap<String, Instant>,
+    /// The session whose end was requested last.
+    ending: Option<String>,
     /// Sessions whose end was acknowledged, with the time.
     ended: BTreeMap<String, Instant>,
     /// The version at which each migrated realm was reloaded.
@@ -78,6 +84,16 @@ impl History {
         self.is_over.store(true, Ordering::Relaxed);
     }
 
+    /// Whether the clients were stopped.
+    pub(super) fn is_over(&self) -> bool {
+        self.is_over.load(Ordering::Relaxed)
+    }
+
+    /// Returns the number of reads under a lease.
+    pub(super) fn leased_reads(&self) -> u64 {
+        self.leased_reads.load(Ordering::Relaxed)
+    }
+
     /// Returns the number of commands and reads that got a response.
     pub(super) fn answered(&self) -> u64 {
         self.answered.load(Ordering::Relaxed)
@@ -105,17 +121,18 @@ impl History {
         lost.map_or(Ok(()), |(thing, _)| Err(format!("done once: all who asked for {thing} were refused")))
     }
 
-    fn report_violation(&self, what: String) {
+    /// Records a violated guarantee. The first one is reported.
+    pub(super) fn report_violation(&self, what: String) {
         self.lock().violation.get_or_insert(what);
     }
 }
 
 /// Sends requests until stopped.
 pub(super) async fn run(world: Arc<World>, history: Arc<History>) {
-    while !history.is_over.load(Ordering::Relaxed) {
+    while !history.is_over() {
         tokio::time::sleep(world.rng.millis(1, 120)).await;
         let Some(node) = world.rng.pick(&world.running()) else { continue };
-        match world.rng.below(17) {
+        match world.rng.below(19) {
             0..4 => take(&world, &history, &node).await,
             4..8 => start(&world, &history, &node).await,
             8..12 => end(&world, &history, &node).await,
@@ -123,6 +140,7 @@ pub(super) async fn run(world: Arc<World>, history: Arc<History>) {
             12 => drop(join_all((0..16).map(|_| take(&world, &history, &node))).await),
             13 => read_locally(&history, &node).await,
             14 => reload(&world, &history, &node).await,
+            15 | 16 => end_again(&world, &history, &node).await,
             _ => read(&world, &history, &node).await,
         }
     }
@@ -222,12 +240,39 @@ async fn end(world: &World, history: &History, node: &Running) {
         let Some(sid) = world.rng.pick(&live) else { return };
         // From now on the session may or may not exist.
         facts.live.remove(&sid);
+        facts.ending = Some(sid.clone());
         sid
     };
     let command = Command::EndSession { sid: sid.clone(), kind: SessionKind::Online };
     if let Some(CommandOutcome::Ended { .. }) = ask(world, history, node, command).await {
-        history.lock().ended.insert(sid, Instant::now());
+        note_ended(world, history, sid);
     }
+}
+
+/// Repeats a logout that may still be unanswered. If the session is gone already, it writes nothing.
+async fn end_again(world: &World, history: &History, node: &Running) {
+    let Some(sid) = history.lock().ending.clone() else { return };
+    if node.proposer.read().await.is_err() {
+        return;
+    }
+
+    let is_gone = ClusterView::new(Arc::clone(&node.shared)).session(&sid, SessionKind::Online).is_none();
+    if is_gone && node.proposer.settle_endings().await.is_ok() {
+        world.note(&format!("{} finds {sid} ended", node.proposer.id));
+        note_ended(world, history, sid);
+    }
+}
+
+/// Records an answered logout, and presents the session at once to every node that would accept it by itself.
+fn note_ended(world: &World, history: &History, sid: String) {
+    for node in world.running().iter().filter(|node| node.proposer.holds_lease()) {
+        history.leased_reads.fetch_add(1, Ordering::Relaxed);
+        if ClusterView::new(Arc::clone(&node.shared)).session(&sid, SessionKind::Online).is_some() {
+            let id = node.proposer.id;
+            history.report_violation(format!("answered means ended: {id} accepts {sid} under its lease"));
+        }
+    }
+    history.lock().ended.entry(sid).or_insert_with(Instant::now);
 }
 
 /// Reloads a realm beside that of the sessions, as any number of leaders may for one run.
@@ -269,7 +314,8 @@ async fn read_locally(history: &History, node: &Running) {
     if !node.proposer.wait_until_current().await {
         return;
     }
-    let is_old = |_: &String, at: &mut Instant| at.elapsed() > CONTACT_TIMEOUT + RECORDING_DELAY;
+    // A slow clock stretches the timeout.
+    let is_old = |_: &String, at: &mut Instant| at.elapsed() > CONTACT_TIMEOUT * 5 / 4 + RECORDING_DELAY;
     facts.live.retain(is_old);
     facts.ended.retain(is_old);
     compare(history, node, &facts);
@@ -293,6 +339,7 @@ fn compare(history: &History, node: &Running, facts: &Sessions) {
 
 /// Waits until every node serves reads and all hold the same state.
 pub(super) async fn settle(world: &World, history: &History) -> Result<(), String> {
+    membership::admit_all(world).await;
     for node in world.running() {
         while node.proposer.read().await.is_err() {
             tokio::time::sleep(Duration::from_millis(50)).await;

@@ -7,15 +7,19 @@ use std::{
 };
 
 use futures::{FutureExt, future::BoxFuture};
-use tokio::{sync::oneshot, time::sleep};
+use tokio::{
+    sync::oneshot,
+    time::{Instant, sleep, sleep_until},
+};
 
 use super::rng::SimRng;
 use crate::{
     Member,
     net::{
         CallError, Lane, Serve, Target, Transport,
-        wire::{self, Hello},
+        wire::{self, ClusterVersion, Hello},
     },
+    versions,
 };
 
 /// The links between all nodes.
@@ -30,6 +34,8 @@ struct State {
     nodes: BTreeMap<u64, Arc<dyn Serve>>,
     /// The partitioned links, as (from, to).
     cut: BTreeSet<(u64, u64)>,
+    /// The time until which the messages from and to a node are held, as in the buffers of a paused process.
+    stalled: BTreeMap<u64, Instant>,
     faults: NetworkFaults,
 }
 
@@ -65,6 +71,10 @@ impl SimNetwork {
         self.lock().cut.insert((from, to));
     }
 
+    pub(super) fn stall(&self, id: u64, span: Duration) {
+        self.lock().stalled.insert(id, Instant::now() + span);
+    }
+
     pub(super) fn heal(&self) {
         self.lock().cut.clear();
     }
@@ -77,6 +87,10 @@ impl SimNetwork {
     async fn travel(&self, from: u64, to: u64) -> Option<()> {
         let faults = self.lock().faults;
         sleep(self.rng.millis(0, faults.delay.max(1))).await;
+        let stalled_until = [from, to].iter().filter_map(|id| self.lock().stalled.get(id).copied()).max();
+        if let Some(until) = stalled_until {
+            sleep_until(until).await;
+        }
         let is_lost = self.rng.percent(faults.drop) || self.lock().cut.contains(&(from, to));
         (!is_lost).then_some(())
     }
@@ -84,7 +98,9 @@ impl SimNetwork {
     async fn deliver(self: Arc<Self>, from: u64, to: u64, request: Vec<u8>) -> Option<Vec<u8>> {
         self.travel(from, to).await?;
         let node = self.lock().nodes.get(&to).cloned()?;
-        let peer = Hello { id: Some(from), name: format!("node-{from}"), ..Hello::default() };
+        let cluster_version = ClusterVersion { has: 0, supports: versions::supported() };
+        let peer =
+            Hello { id: Some(from), name: format!("node-{from}"), cluster_version, ..Hello::default() };
         let response = node.serve(&peer, wire::decode(&request).ok()?).await;
         self.travel(to, from).await?;
         wire::encode(&response).ok()

@@ -1,7 +1,6 @@
 //! Nodes on a simulated network and disks, the faults injected into them, and the invariants checked after each fault.
 
 use std::{
-    cell::Cell,
     collections::{BTreeMap, BTreeSet},
     path::PathBuf,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -9,10 +8,12 @@ use std::{
 
 use keyraft_model::UnixMs;
 use openraft::{ServerState, async_runtime::WatchReceiver};
-use tokio::{task::AbortHandle, time::Instant};
+use tokio::task::{AbortHandle, JoinHandle};
 
 use super::{
+    clocks::{self, sim_us, sim_wall_us},
     disk::{Disk, Power, SimLog, SyncBehavior},
+    membership,
     network::{NetworkFaults, SimNetwork, SimTransport},
     rng::SimRng,
 };
@@ -29,6 +30,7 @@ use crate::{
         incoming::Incoming,
         layout::{Entry, LogId},
         proposer::Proposer,
+        read_leases,
         serve::Server,
         snapshot::{Snapshots, make_dir},
         types::SnapshotMeta,
@@ -39,23 +41,8 @@ use crate::{
     time::{LeaderTime, System},
 };
 
-/// The start of every simulation: 2026-01-01, 09:00 UTC, in microseconds since 1970.
-const START_US: i64 = 1_767_258_000_000_000;
-
-thread_local! {
-    static BEGUN: Cell<Option<Instant>> = const { Cell::new(None) };
-}
-
-/// Returns the boot time by the runtime's clock.
-fn sim_us() -> i64 {
-    let begun = BEGUN.get().unwrap_or_else(Instant::now);
-    i64::try_from(begun.elapsed().as_micros()).unwrap_or(i64::MAX)
-}
-
-/// Returns the wall clock of every node, which is independent of the machine's so that seeds are reproducible.
-fn sim_wall_us() -> i64 {
-    START_US + sim_us()
-}
+/// The number of nodes that form the group. A further one may join later.
+const FOUNDERS: usize = 3;
 
 /// A running node, as its callers see it.
 #[derive(Clone, Debug)]
@@ -69,7 +56,7 @@ struct Up {
     running: Running,
     log: SimLog,
     power: Power,
-    follow: AbortHandle,
+    tasks: [AbortHandle; 2],
     /// The newest clock seen in its state.
     clock: UnixMs,
 }
@@ -99,7 +86,9 @@ pub(super) struct World {
     worn: Option<u64>,
     folder: PathBuf,
     network: Arc<SimNetwork>,
-    members: BTreeMap<u64, Member>,
+    pub(super) members: BTreeMap<u64, Member>,
+    /// The latest change of the membership. A leader makes one at a time.
+    change: Mutex<Option<JoinHandle<()>>>,
     sim_nodes: Mutex<BTreeMap<u64, SimNode>>,
     led: Mutex<LeaderHistory>,
     /// The history of faults, requests and responses, one per line.
@@ -116,8 +105,8 @@ impl World {
     /// Creates `count` stopped nodes. One seed in four has only slow disks, and one of the others has a single very
     /// slow disk.
     pub(super) fn new(seed: u64, count: u64, lies: bool) -> Arc<Self> {
-        BEGUN.set(Some(Instant::now()));
         let rng = SimRng::new(seed);
+        clocks::start(&rng);
         let behavior = match lies {
             true => SyncBehavior::Lying,
             false if seed % 4 == 3 => SyncBehavior::Slow,
@@ -133,6 +122,7 @@ impl World {
             folder: std::env::temp_dir().join(format!("keyraft-sim-{:032x}", rand::random::<u128>())),
             sim_nodes: Mutex::new(members.keys().map(|id| (*id, SimNode::default())).collect()),
             members,
+            change: Mutex::default(),
             led: Mutex::default(),
             history: Mutex::default(),
         })
@@ -202,14 +192,19 @@ impl World {
             net,
             timing: RaftTiming::default(),
             kept_entries: 20,
-            clock: sim_us,
+            clock: clocks::of_node(id),
         };
         let (proposer, follow) = assemble(parts, log.clone(), applier, Arc::clone(&shared)).await.unwrap();
         server.serve(&proposer);
         self.network.attach(id, server);
-        form(&proposer.raft, &self.members).await.unwrap();
+        let founders: BTreeMap<_, _> = self.members.clone().into_iter().take(FOUNDERS).collect();
+        if founders.contains_key(&id) {
+            form(&proposer.raft, &founders).await.unwrap();
+        }
+        let renew = tokio::spawn(read_leases::holder::renew(Arc::clone(&proposer))).abort_handle();
         let running = Running { proposer, shared };
-        self.sim_nodes().get_mut(&id).unwrap().up = Some(Up { running, log, power, follow, clock });
+        self.sim_nodes().get_mut(&id).unwrap().up =
+            Some(Up { running, log, power, tasks: [follow, renew], clock });
     }
 
     fn admission(&self, id: u64, boot: u64, member_identity: &MemberIdentity) -> Arc<FixedAdmission> {
@@ -236,7 +231,7 @@ impl World {
         self.note(&format!("crash {id}"));
         self.network.detach(id);
         up.power.cut(&self.rng);
-        up.follow.abort();
+        up.tasks.iter().for_each(AbortHandle::abort);
         tokio::spawn(async move { drop(up.running.proposer.raft.shutdown().await) });
     }
 
@@ -245,9 +240,9 @@ impl World {
     }
 
     /// Injects one random fault or operation.
-    pub(super) async fn disturb(&self) {
+    pub(super) async fn disturb(self: &Arc<Self>) {
         let rng = &self.rng;
-        match rng.below(11) {
+        match rng.below(14) {
             0 => {
                 let ids: Vec<_> = self.members.keys().copied().collect();
                 if let (Some(from), Some(to)) = (rng.pick(&ids), rng.pick(&ids)) {
@@ -303,6 +298,14 @@ impl World {
                     drop(node.proposer.raft.trigger().snapshot().await);
                 }
             }
+            10 => {
+                if let Some(id) = rng.pick(&self.ids(true)) {
+                    let span = rng.millis(200, 2_500);
+                    self.note(&format!("the messages of {id} are held for {span:?}"));
+                    self.network.stall(id, span);
+                }
+            }
+            11 | 12 => self.change_membership(),
             _ => {
                 let ids: Vec<_> = self.members.keys().copied().collect();
                 if let (Some(node), Some(to)) = (rng.pick(&self.running()), rng.pick(&ids)) {
@@ -313,9 +316,21 @@ impl World {
         }
     }
 
+    /// Starts a change of the membership, if there is a spare node and no change is in progress.
+    fn change_membership(self: &Arc<Self>) {
+        let mut change = self.change.lock().unwrap_or_else(PoisonError::into_inner);
+        if self.members.len() > FOUNDERS && change.as_ref().is_none_or(JoinHandle::is_finished) {
+            *change = Some(tokio::spawn(membership::change(Arc::clone(self))));
+        }
+    }
+
     /// Ends all faults and starts all nodes.
     pub(super) async fn recover(&self) {
         self.note("recover");
+        let change = self.change.lock().unwrap_or_else(PoisonError::into_inner).take();
+        if let Some(change) = change {
+            change.await.unwrap();
+        }
         self.network.heal();
         self.network.set_faults(NetworkFaults::default());
         for id in self.ids(true) {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use keyraft_cluster::{
-    ClusterView,
+    ClusterView, SessionView,
     command::SessionUse,
     handle,
     session::{SessionKind, UserSession},
@@ -49,7 +49,7 @@ impl NamedSession<'_> {
 
 /// Returns the live session if a view has it under its own id, or under the one that follows from its user.
 pub(in crate::auth) fn in_memory(
-    view: &ClusterView,
+    view: &SessionView,
     realm: &RealmView,
     named: NamedSession<'_>,
     kind: SessionKind,

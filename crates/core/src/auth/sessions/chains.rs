@@ -45,6 +45,16 @@ impl<'a> ChainedToken<'a> {
             && self.overtaken().is_none()
     }
 
+    /// Whether the chain has reached this token and admits it. If not, the token is spent, or `held` lacks the rotation
+    /// that issued it.
+    pub fn is_expected(&self, max_reuse: u32) -> bool {
+        match self.held.chains.get(self.reuse_id) {
+            Some(chain) => chain.admits(self.id_in_chain(), max_reuse),
+            // The first token of a chain has no position.
+            None => position(self.jti).is_none(),
+        }
+    }
+
     /// Returns a `jti` for the token that replaces this one: a UUID of version 8 (RFC 9562 section 5.8).
     pub fn next_jti(&self) -> String {
         let newest = self.held.chains.get(self.reuse_id).and_then(|chain| newest_position(&chain.issued));

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use keyraft_cluster::{
-    ClusterView, PresentedCode,
+    ClusterView, PresentedCode, SessionView,
     backing::SessionOwner,
     command::{Command, HandleHash, MoveForward, SessionUse},
     session::{SessionKind, UserSession},
@@ -145,14 +145,48 @@ impl Sessions {
         Ok(found.filter(|session| is_active(&view, realm, session)))
     }
 
-    /// As [`Sessions::find`], for a verified refresh token that was issued to `client` at `at`.
+    /// As [`Sessions::find_named`], but takes the session from `view` if it is active there, as most are.
+    ///
+    /// # Errors
+    /// As [`Sessions::find`].
+    pub async fn find_from(
+        &self,
+        view: &SessionView,
+        realm: &RealmView,
+        named: NamedSession<'_>,
+        kind: SessionKind,
+    ) -> Result<Option<Arc<UserSession>>, Error> {
+        match find_in(view, realm, named, kind) {
+            Some(session) => Ok(Some(session)),
+            None => Box::pin(self.find_named(realm, named, kind)).await,
+        }
+    }
+
+    /// As [`Sessions::find_from`], for a verified refresh token that was issued to `client` at `at`.
     ///
     /// The token proves that the session was in use then, even if all disks were lost since and the database row
     /// records an earlier use.
     ///
     /// # Errors
     /// As [`Sessions::find`].
-    pub async fn find_used(
+    pub async fn find_used_from(
+        &self,
+        view: &SessionView,
+        realm: &RealmView,
+        named: NamedSession<'_>,
+        kind: SessionKind,
+        used: SessionUse,
+    ) -> Result<Option<Arc<UserSession>>, Error> {
+        if let Some(session) = find_in(view, realm, named, kind) {
+            let proves_lost_use = predates_epoch(view, used.at) && session.last_use < used.at;
+            if !proves_lost_use {
+                return Ok(Some(session));
+            }
+        }
+        Box::pin(self.find_used(realm, named, kind, used)).await
+    }
+
+    async fn find_used(
         &self,
         realm: &RealmView,
         named: NamedSession<'_>,
@@ -172,7 +206,7 @@ impl Sessions {
 
 /// Returns a session from a view if it is active under the realm's current limits.
 pub fn find_in(
-    view: &ClusterView,
+    view: &SessionView,
     realm: &RealmView,
     named: NamedSession<'_>,
     kind: SessionKind,
@@ -181,7 +215,7 @@ pub fn find_in(
 }
 
 /// Whether a session belongs to this realm and is active under its current limits.
-fn is_active(view: &ClusterView, realm: &RealmView, session: &UserSession) -> bool {
+fn is_active(view: &SessionView, realm: &RealmView, session: &UserSession) -> bool {
     let is_of_realm = session.realm == realm.id;
     // As in Keycloak, turning remember-me off ends the remembered sessions.
     let is_allowed = !session.remember_me || realm.remember_me;

@@ -132,6 +132,22 @@ const RAFT_LOG: &[Metric] = &[
         &[],
         "Commands with cache invalidations that this node proposed.",
     ),
+    counter(
+        "keyraft_cluster_confirmed_reads_total",
+        &[],
+        "Reads for which this node had the leader confirm that its state is current.",
+    ),
+    counter(
+        "keyraft_cluster_lease_expiry_waits_total",
+        &[],
+        "Times that this node, as leader, held back the answer to a logout or revocation until an unresponsive \
+         node's read lease expired.",
+    ),
+    counter(
+        "keyraft_session_background_touches_total",
+        &[],
+        "Uses of sessions that this node recorded after its response.",
+    ),
     counter("keyraft_cluster_forwarded_total", &[], "Commands that this node forwarded to the leader."),
     counter(
         "keyraft_cluster_snapshots_total",

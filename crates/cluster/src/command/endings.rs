@@ -1,0 +1,111 @@
+//! The commands that take access away. They are called *endings*.
+//!
+//! A node with a read lease accepts a token from its own state, so an ending is answered only when every such node has
+//! applied it. A command is an ending if it can make a [`crate::SessionView`] stop accepting something. Everything
+//! else in the state is read only after a confirmation by the leader, or decided by a command.
+
+use super::{Command, CommandOutcome, RedemptionOutcome, RotationOutcome};
+
+/// When a command takes access away.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum EndsAccess {
+    /// Every time. This includes a repetition that finds nothing to end, because the first command may still be
+    /// waiting for a node.
+    Always,
+    /// When it detects a replayed code or refresh token, and ends the client session.
+    OnReplay,
+    /// It grants access, or changes only what no node reads under a lease.
+    Never,
+}
+
+impl Command {
+    /// Returns when this command takes access away.
+    #[expect(clippy::match_same_arms, reason = "each group of commands has its own reason")]
+    pub(crate) fn ends_access(&self) -> EndsAccess {
+        match self {
+            // Logouts and revocations.
+            Self::EndSession { .. }
+            | Self::EndSessions { .. }
+            | Self::EndClientSession { .. }
+            | Self::EndAndNotify(_)
+            | Self::EndUser(_)
+            | Self::EndBefore { .. }
+            | Self::Revoke { .. }
+            | Self::RevokeGrant(_) => EndsAccess::Always,
+
+            // A new epoch voids access tokens, a reload forgets a realm's sessions, and a login that was only for offline
+            // access loses its online session.
+            Self::NewEpoch { .. } | Self::Reload(_) | Self::RedeemOffline(..) => EndsAccess::Always,
+
+            // It ends nothing itself, but an application must not hear of a logout while a node still accepts the session.
+            Self::TakeNotifications { .. } => EndsAccess::Always,
+
+            // A note can be evidence, such as that of a second factor.
+            Self::SetNotes { notes, .. } if notes.iter().any(|(_, value)| value.is_none()) => {
+                EndsAccess::Always
+            }
+
+            // Spending a code or a refresh token is no ending, because only a command can accept either again.
+            Self::RedeemCode(_) | Self::RotateRefresh(_) => EndsAccess::OnReplay,
+
+            // These start or extend sessions. A node that lacks one of them asks the leader before it refuses.
+            Self::StartSession(_)
+            | Self::SignIn(_)
+            | Self::TakeStep(_)
+            | Self::ApproveDevice(..)
+            | Self::AttachClient(_)
+            | Self::AttachExchangeClient(..)
+            | Self::StartOffline { .. }
+            | Self::PollOffline { .. }
+            | Self::Touch(_)
+            | Self::MoveForward(_)
+            | Self::SetNotes { .. } => EndsAccess::Never,
+
+            // These change maps that are never read under a lease.
+            Self::ReserveAttempt { .. }
+            | Self::SettleAttempt { .. }
+            | Self::ClearFailures { .. }
+            | Self::TakeOnce { .. }
+            | Self::TakeIssued { .. }
+            | Self::PutPending(_)
+            | Self::TakePending { .. }
+            | Self::StartDevice(_)
+            | Self::DecideDevice { .. }
+            | Self::PollDevice { .. }
+            | Self::PushRequest(_)
+            | Self::TakePushed { .. }
+            | Self::Notify { .. }
+            | Self::SettleNotifications { .. }
+            | Self::TakeLease { .. }
+            | Self::ReleaseLease { .. } => EndsAccess::Never,
+
+            // These move sessions between memory and the database, and leave their validity as it is.
+            Self::Durable(_)
+            | Self::MarkPersisted(_)
+            | Self::Evict { .. }
+            | Self::Load(_)
+            | Self::Restored { .. }
+            | Self::Postpone { .. } => EndsAccess::Never,
+
+            // Its writer waits for every member, with or without a lease; see `Cluster::applied_everywhere`.
+            Self::Changed { .. } => EndsAccess::Never,
+        }
+    }
+}
+
+impl EndsAccess {
+    /// Whether a command of this kind, with this outcome, is an ending.
+    pub(crate) fn is_ending(self, outcome: &CommandOutcome) -> bool {
+        match (self, outcome) {
+            // Nothing was decided, and the caller retries or reports an error.
+            (_, CommandOutcome::NotLoaded { .. } | CommandOutcome::Full | CommandOutcome::Failed) => false,
+            (Self::Always, _) | (Self::OnReplay, CommandOutcome::Rotated(RotationOutcome::Reused { .. })) => {
+                true
+            }
+            (Self::OnReplay, CommandOutcome::Redeemed(redemption)) => {
+                matches!(**redemption, RedemptionOutcome::Reused { .. })
+            }
+            (Self::OnReplay | Self::Never, _) => false,
+        }
+    }
+}

@@ -1,0 +1,134 @@
+//! A member's side of read leases: it renews its own, and asks the leader whether an ending is settled.
+
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
+
+use tokio::time::{Instant, sleep_until};
+
+use super::{LEASE, after};
+use crate::{
+    Error,
+    engine::proposer::{LeaderLocation, Peers, Proposer, pause},
+    net::{
+        Lane,
+        wire::{LeaseGrant, Rejection, Request, Response},
+    },
+    test_hooks::{self, InjectedBug},
+};
+
+/// The interval between requests for a lease. A lease outlasts one that fails.
+const RENEWAL: Duration = Duration::from_millis(400);
+
+/// The timeout for asking the leader to settle an ending, which includes its wait for a lease to expire.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Keeps this node's lease renewed, until the engine stops.
+pub(crate) async fn renew(proposer: Arc<Proposer>) {
+    let Some(peers) = &proposer.peers else { return };
+    let mut lead = proposer.lead.clone();
+
+    loop {
+        let location = lead.borrow_and_update().location.clone();
+        if location == LeaderLocation::Stopped {
+            break;
+        }
+
+        let renewal = async {
+            let next = Instant::now() + RENEWAL;
+            proposer.take_lease(peers, &location).await;
+            sleep_until(next).await;
+        };
+        tokio::select! {
+            () = renewal => {}
+            changed = lead.changed() => if changed.is_err() {
+                break;
+            },
+        }
+    }
+
+    peers.leases.held_until.store(i64::MIN, Ordering::Release);
+}
+
+impl Proposer {
+    /// Whether this node's state includes every ending that has been answered, by virtue of a lease.
+    pub(crate) fn holds_lease(&self) -> bool {
+        self.peers.as_ref().is_some_and(|peers| peers.leases.is_held()) && self.is_state_in_epoch()
+    }
+
+    /// Requests a lease, and starts to use it once the state has reached its read index.
+    async fn take_lease(&self, peers: &Peers, leader: &LeaderLocation) {
+        // The lease counts from before the request. The response may have waited in a buffer while this process was
+        // stopped, so its arrival says nothing about its age.
+        let requested_at = peers.leases.now();
+        let Some(grant) = self.request_lease(peers, leader).await else { return };
+        peers.leases.releases().note_lease(peers.leases.now());
+        peers.leases.note_settled(grant.settled);
+
+        // This wait has no timeout. A node that cannot catch up stops asking, so that logouts stop waiting for it.
+        let mut applied = self.applied.clone();
+        let is_applied = test_hooks::is_injected(InjectedBug::LeaseBeforeApply)
+            || applied.wait_for(|applied| *applied >= grant.read_index).await.is_ok();
+        if is_applied {
+            peers.leases.held_until.fetch_max(after(requested_at, LEASE), Ordering::AcqRel);
+        }
+    }
+
+    async fn request_lease(&self, peers: &Peers, leader: &LeaderLocation) -> Option<LeaseGrant> {
+        match leader {
+            LeaderLocation::Local => self.grant_lease(self.id).await,
+            LeaderLocation::Remote(leader) => {
+                match peers.net.call(leader, Lane::Raft, &Request::ReadLease, RENEWAL).await {
+                    Ok(Response::ReadLease(grant)) => grant,
+                    _ => None,
+                }
+            }
+            LeaderLocation::Unknown | LeaderLocation::Stopped => None,
+        }
+    }
+
+    /// Waits until every ending that this node has applied is settled, so that no node accepts what it ended.
+    ///
+    /// # Errors
+    /// [`Error::NoQuorum`] or [`Error::Stopped`].
+    pub(crate) async fn settle_endings(&self) -> Result<(), Error> {
+        let Some(peers) = &self.peers else { return Ok(()) };
+        let entries = self.shared.last_ending();
+        let mut lead = self.lead.clone();
+
+        while peers.leases.settled() < entries {
+            let location = lead.borrow_and_update().location.clone();
+            if location == LeaderLocation::Stopped {
+                return Err(Error::Stopped);
+            }
+
+            tokio::select! {
+                biased;
+                is_settled = self.request_settlement(peers, &location, entries) => if is_settled {
+                    peers.leases.note_settled(entries);
+                } else if self.leader_contact.is_lost() {
+                    return Err(Error::NoQuorum);
+                } else {
+                    pause(&mut lead).await?;
+                },
+                changed = lead.changed() => changed.map_err(|_| Error::Stopped)?,
+                () = self.leader_contact.lost() => return Err(Error::NoQuorum),
+            }
+        }
+        Ok(())
+    }
+
+    async fn request_settlement(&self, peers: &Peers, leader: &LeaderLocation, entries: u64) -> bool {
+        match leader {
+            LeaderLocation::Local => self.settle_as_leader(entries).await,
+            LeaderLocation::Remote(leader) => {
+                let response =
+                    peers.net.call(leader, Lane::Raft, &Request::Settle(entries), SETTLE_TIMEOUT).await;
+                // Nobody holds a lease under a leader that does not know the request.
+                matches!(response, Ok(Response::Done | Response::Refused(Rejection::Unknown)))
+            }
+            LeaderLocation::Unknown | LeaderLocation::Stopped => false,
+        }
+    }
+}

@@ -1,0 +1,38 @@
+//! Accepts a token from this node's own state, and asks the leader only before it refuses.
+
+use keyraft_cluster::SessionView;
+
+use super::Sessions;
+use crate::Error;
+
+/// The reason why a check did not accept a token.
+pub trait Refusal: From<Error> {
+    /// Whether the check could not be completed, which a more recent view would not change.
+    fn is_failure(&self) -> bool;
+}
+
+impl Sessions {
+    /// Runs a check under this node's read lease. If there is no lease, or the check refuses, runs it on a view that the
+    /// leader has confirmed.
+    ///
+    /// The check may run twice, so it must have no effect that counts, such as an event or a consumed proof.
+    ///
+    /// # Errors
+    /// The refusal of the check on the confirmed view, or a failure.
+    pub async fn accept<T, R, F>(&self, check: impl Fn(SessionView) -> F) -> Result<T, R>
+    where
+        R: Refusal,
+        F: Future<Output = Result<T, R>>,
+    {
+        if let Some(view) = self.cluster.leased_view() {
+            match check(view).await {
+                // The session may have started, or been used, on another node a moment ago.
+                Err(refusal) if !refusal.is_failure() => {}
+                decided => return decided,
+            }
+        }
+
+        let view = self.view().await?;
+        check(view.into()).await
+    }
+}
