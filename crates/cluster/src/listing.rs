@@ -40,7 +40,7 @@ impl Cluster {
     /// Returns a page of an owner's sessions: `max` sessions after skipping `first`, one kind after the other.
     ///
     /// # Errors
-    /// As [`Cluster::view_of`].
+    /// As [`Cluster::find`].
     pub async fn page(
         &self,
         owner: &SessionOwner,
@@ -139,7 +139,7 @@ impl Cluster {
     /// Counts a client's sessions in memory and in the database.
     ///
     /// # Errors
-    /// As [`Cluster::view_of`].
+    /// As [`Cluster::find`].
     pub async fn count_of_client(
         &self,
         realm: &RealmId,
@@ -173,7 +173,7 @@ impl Cluster {
     /// [`Cluster::count_of_client`].
     ///
     /// # Errors
-    /// As [`Cluster::view_of`].
+    /// As [`Cluster::find`].
     pub async fn client_session_stats(&self, realm: &RealmId) -> Result<Vec<(ClientUuid, u64, u64)>, Error> {
         let view = self.view().await?;
         let in_memory = client_session_stats_in(&view, realm).await?;

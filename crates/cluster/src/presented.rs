@@ -37,7 +37,7 @@ impl Cluster {
     /// confirmed with the leader.
     ///
     /// # Errors
-    /// As [`Cluster::view_of`].
+    /// As [`Cluster::find`].
     pub async fn presented(&self, sid: &str, hash: &HandleHash) -> Result<PresentedCode, Error> {
         let mut presented = self.presented_here(sid, hash);
         if presented == PresentedCode::Unknown {
@@ -46,7 +46,7 @@ impl Cluster {
         }
         if presented == PresentedCode::Spent {
             // Its session may have been evicted.
-            self.view_of(sid, SessionKind::Online).await?;
+            self.find(sid, SessionKind::Online, None).await?;
             presented = self.presented_here(sid, hash);
         }
         Ok(presented)

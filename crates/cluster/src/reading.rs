@@ -1,6 +1,6 @@
 //! Reads of sessions that may not be in memory, and of the entity changes recorded in the log.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
 use keyraft_model::{RealmId, UserId};
@@ -8,6 +8,8 @@ use keyraft_model::{RealmId, UserId};
 use crate::{
     AppliedEvent, CacheSource, Cluster, ClusterView, Error, RefusalSource,
     command::{ChangeRecord, SessionUse},
+    handle::Sid,
+    persist::MAX_PER_LOAD,
     session::{SessionKind, UserSession},
     view::Found,
 };
@@ -16,22 +18,14 @@ use crate::{
 const TRIES: u32 = 3;
 
 impl Cluster {
-    /// Like [`Cluster::view`], but loads the session first if necessary, so that a session missing from the view does
-    /// not exist.
-    ///
-    /// # Errors
-    /// As [`Cluster::view`]; [`Error::Unavailable`] if the database is needed and cannot be read.
-    pub async fn view_of(&self, sid: &str, kind: SessionKind) -> Result<ClusterView, Error> {
-        Ok(self.find(sid, kind, None).await?.0)
-    }
-
-    /// Returns the live session with this ID from memory or the database, with the view that contains it.
+    /// Returns the live session with this ID from memory or the database, with a view that had it. The view may lose it
+    /// to eviction at any moment.
     ///
     /// A verified refresh token proves a use that the row may not reflect: a session whose row has expired is live if
     /// it was `used` since.
     ///
     /// # Errors
-    /// As [`Cluster::view_of`].
+    /// As [`Cluster::view`]; [`Error::Unavailable`] if the database is needed and cannot be read.
     pub async fn find(
         &self,
         sid: &str,
@@ -66,25 +60,56 @@ impl Cluster {
         Err(Error::evicted_repeatedly())
     }
 
-    /// Like [`Cluster::view`], but loads the user's sessions first.
+    /// Returns all live sessions of a user, and loads those that are only in the database.
     ///
     /// # Errors
-    /// As [`Cluster::view_of`].
-    pub async fn view_of_user(
+    /// As [`Cluster::find`].
+    pub async fn sessions_of_user(
         &self,
         realm: &RealmId,
         user: &UserId,
         kind: SessionKind,
-    ) -> Result<ClusterView, Error> {
-        let mut view = self.view().await?;
+    ) -> Result<Vec<Arc<UserSession>>, Error> {
+        // Memory is read first. A session that it lacks was evicted earlier, so its row exists by now.
+        let view = self.view().await?;
+        let mut sessions = view.sessions_of_user(realm, user, kind);
+
         if view.may_be_stored_of_realm(realm) {
-            let is_unknown = |sid: &str| matches!(view.find(sid, kind), Found::NotLoaded);
-            Box::pin(self.loader()?.load_of_user(realm, user, kind, is_unknown)).await?;
-            view = self.view().await?;
+            let in_memory: BTreeSet<&str> = sessions.iter().map(|session| session.sid.as_str()).collect();
+            let mut stored = Box::pin(self.loader()?.sids_of_user(realm, user, kind)).await?;
+            stored.retain(|sid| !in_memory.contains(sid.as_str()));
+
+            for sids in stored.chunks(MAX_PER_LOAD) {
+                sessions.extend(Box::pin(self.find_several(sids, kind)).await?);
+            }
+            sessions.sort_by_key(|session| Sid::parse(&session.sid));
         }
 
         self.before_reporting_endings().await?;
-        Ok(view)
+        Ok(sessions)
+    }
+
+    /// Returns those of the sessions that are live. Each is taken as soon as it is seen, because it may be evicted again.
+    async fn find_several(&self, sids: &[String], kind: SessionKind) -> Result<Vec<Arc<UserSession>>, Error> {
+        let mut live = Vec::new();
+        let mut unknown: Vec<_> = sids.iter().map(|sid| (sid.clone(), kind)).collect();
+
+        for _ in 0..TRIES {
+            let view = self.view().await?;
+            for (sid, kind) in std::mem::take(&mut unknown) {
+                match view.find(&sid, kind) {
+                    Found::Live(session) => live.push(session),
+                    Found::Absent => {}
+                    Found::NotLoaded => unknown.push((sid, kind)),
+                }
+            }
+
+            if unknown.is_empty() {
+                return Ok(live);
+            }
+            self.loader()?.load(&unknown, None).await?;
+        }
+        Err(Error::evicted_repeatedly())
     }
 
     /// Returns the sequence number of the last entity change applied here; see [`Cluster::change_of`].

@@ -362,13 +362,13 @@ pub(crate) async fn end_others(cx: &AuthContext, user: &UserRecord) -> Result<()
     let own = cx.identity.as_ref().map(|identity| identity.session.sid.clone());
     let sessions = &cx.core().sessions;
     let realm = &cx.browser.realm.id;
+
     let mut others = Vec::new();
-    for kind in [SessionKind::Online, SessionKind::Offline] {
-        let view = sessions.view_of_user(realm, &user.user.id, kind).await?;
-        for session in view.sessions_of_user(realm, &user.user.id, kind) {
-            if Some(&session.sid) != own.as_ref() {
-                others.push((session.sid.clone(), kind));
-            }
+    for session in
+        sessions.of_user(realm, &user.user.id, &[SessionKind::Online, SessionKind::Offline]).await?
+    {
+        if Some(&session.sid) != own.as_ref() {
+            others.push((session.sid.clone(), session.kind));
         }
     }
     cx.end_sessions(&others).await.map(drop)

@@ -31,7 +31,7 @@ const PAGE_OF_KEYS: usize = 5_000;
 /// The time by which a session's start must lie in the future to show that a wrong clock has stamped it.
 const FUTURE: DurationMs = DurationMs(60_000);
 /// The maximum number of sessions per load, because rows are large and commands are limited in size.
-const MAX_PER_LOAD: usize = 8;
+pub(crate) const MAX_PER_LOAD: usize = 8;
 
 /// The rows that [`Loader::skip`] has passed.
 #[derive(Debug, Default)]
@@ -148,31 +148,28 @@ impl Loader {
         is_of_this_log && state.clock.since(online.started) < cold_after()
     }
 
-    /// Loads the sessions of a user into memory.
+    /// Returns the IDs in the rows of a user, whether or not their sessions are live.
     ///
     /// # Errors
     /// As [`Loader::load`].
-    pub(crate) async fn load_of_user(
+    pub(crate) async fn sids_of_user(
         &self,
         realm: &RealmId,
         user: &UserId,
         kind: SessionKind,
-        is_unknown: impl Fn(&str) -> bool,
-    ) -> Result<(), Error> {
+    ) -> Result<Vec<String>, Error> {
         let owner = SessionOwner::User(realm.clone(), user.clone());
-        let mut missing = Vec::new();
+        let mut sids = Vec::new();
         let mut after = None;
         loop {
             let rows = self.page(&owner, kind, UnixMs(i64::MIN), after).await?;
             let is_last = rows.len() < PAGE;
             after = rows.last().and_then(page_cursor);
-            missing.extend(rows.iter().filter_map(|found| sid_of(&found.row.key)).map(str::to_owned));
+            sids.extend(rows.iter().filter_map(|found| sid_of(&found.row.key)).map(str::to_owned));
             if is_last || after.is_none() {
-                break;
+                return Ok(sids);
             }
         }
-        let missing = missing.into_iter().filter(|sid| is_unknown(sid)).map(|sid| (sid, kind));
-        self.load(&missing.collect::<Vec<_>>(), None).await
     }
 
     /// Passes up to `count` of the owner's sessions that only the database holds, by their keys alone.

@@ -23,7 +23,7 @@ use std::{
 
 use tokio::task::AbortHandle;
 
-pub(crate) use self::load::Loader;
+pub(crate) use self::load::{Loader, MAX_PER_LOAD};
 use crate::{
     Error,
     backing::{Backing, RowBatch},

@@ -144,7 +144,7 @@ pub(crate) async fn prune(core: Core) -> Result<(), Error> {
         for key in broker_sessions::due(&core.store, now).await? {
             let mut expires = None;
             for kind in BOTH_KINDS {
-                let session = core.sessions.view_of(&key.sid, kind).await?.session(&key.sid, kind);
+                let session = core.sessions.get(&key.sid, kind).await?;
                 expires = expires.max(session.map(|session| session.expires));
             }
             checked.push((key, expires.map(|expires| next_check(now, expires))));

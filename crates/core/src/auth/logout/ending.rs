@@ -31,8 +31,7 @@ pub async fn end_except(
     kind: SessionKind,
     informed: InformedClients<'_>,
 ) -> Result<Vec<UserSession>, Error> {
-    let view = core.sessions.view_of(sid, kind).await?;
-    let Some(session) = view.session(sid, kind) else { return Ok(Vec::new()) };
+    let Some(session) = core.sessions.get(sid, kind).await? else { return Ok(Vec::new()) };
     let mut clients = listeners(core, realm, session.clients.keys()).await;
     clients.retain(|id| !informed.includes(id));
     if clients.is_empty() {
@@ -61,7 +60,7 @@ pub async fn end_several(
     let mut clients = BTreeSet::new();
     let mut sessions = Vec::new();
     for (sid, kind) in which {
-        if let Some(session) = core.sessions.view_of(sid, *kind).await?.session(sid, *kind) {
+        if let Some(session) = core.sessions.get(sid, *kind).await? {
             clients.extend(session.clients.keys().cloned());
             sessions.push(session);
         }

@@ -31,32 +31,19 @@ impl Sessions {
         self.cluster.local_view().now()
     }
 
-    /// As [`Sessions::view`], after loading that session from the database if necessary. If the view lacks it, it does
-    /// not exist.
+    /// Returns the live session with this internal id from memory or the database, whatever its realm's current limits.
     ///
     /// # Errors
     /// [`Error::Unavailable`] if that cannot be determined, for example because the database is unavailable.
-    pub async fn view_of(&self, sid: &str, kind: SessionKind) -> Result<ClusterView, Error> {
-        Ok(self.cluster.view_of(sid, kind).await?)
-    }
-
-    /// As [`Sessions::view`], once the sessions of that user are in memory.
-    ///
-    /// # Errors
-    /// As [`Sessions::view_of`].
-    pub async fn view_of_user(
-        &self,
-        realm: &RealmId,
-        user: &UserId,
-        kind: SessionKind,
-    ) -> Result<ClusterView, Error> {
-        Ok(self.cluster.view_of_user(realm, user, kind).await?)
+    pub async fn get(&self, sid: &str, kind: SessionKind) -> Result<Option<Arc<UserSession>>, Error> {
+        let (_, session) = self.cluster.find(sid, kind, None).await?;
+        Ok(session)
     }
 
     /// Returns a user's sessions by kind, including those that are only in the database.
     ///
     /// # Errors
-    /// As [`Sessions::view_of`].
+    /// As [`Sessions::get`].
     pub async fn of_user(
         &self,
         realm: &RealmId,
@@ -65,7 +52,7 @@ impl Sessions {
     ) -> Result<Vec<Arc<UserSession>>, Error> {
         let mut all = Vec::new();
         for kind in kinds {
-            all.extend(self.view_of_user(realm, user, *kind).await?.sessions_of_user(realm, user, *kind));
+            all.extend(self.cluster.sessions_of_user(realm, user, *kind).await?);
         }
         // An offline session without client sessions has ended.
         all.retain(|session| session.kind == SessionKind::Online || !session.clients.is_empty());
@@ -76,7 +63,7 @@ impl Sessions {
     /// database.
     ///
     /// # Errors
-    /// As [`Sessions::view_of`].
+    /// As [`Sessions::get`].
     pub async fn page(
         &self,
         whose: &SessionOwner,
@@ -90,7 +77,7 @@ impl Sessions {
     /// Counts a client's sessions, including those that are only in the database.
     ///
     /// # Errors
-    /// As [`Sessions::view_of`].
+    /// As [`Sessions::get`].
     pub async fn count_of_client(
         &self,
         realm: &RealmId,
@@ -103,7 +90,7 @@ impl Sessions {
     /// Returns the numbers of online and offline sessions of each client of a realm that has any.
     ///
     /// # Errors
-    /// As [`Sessions::view_of`].
+    /// As [`Sessions::get`].
     pub async fn client_session_stats(&self, realm: &RealmId) -> Result<Vec<(ClientUuid, u64, u64)>, Error> {
         Ok(self.cluster.client_session_stats(realm).await?)
     }
@@ -111,7 +98,7 @@ impl Sessions {
     /// Looks up an authorization code by its session and SHA-256 hash, without consuming it.
     ///
     /// # Errors
-    /// As [`Sessions::view_of`].
+    /// As [`Sessions::get`].
     pub async fn presented(&self, sid: &str, hash: &HandleHash) -> Result<PresentedCode, Error> {
         Ok(self.cluster.presented(sid, hash).await?)
     }

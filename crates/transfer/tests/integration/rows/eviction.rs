@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use keyraft_cluster::{
     Found, SmallMap,
     backing::RowBatch,
-    row::{BackingRow, LogVersion},
+    command::{Command, CommandOutcome},
+    row::{BackingRow, LogVersion, RowKey},
     session::ClientSession,
 };
 
@@ -15,8 +16,26 @@ async fn until_flushed(core: &Core) {
     within(Duration::from_secs(15), "all is flushed", async || is_flushed(core).await).await;
 }
 
-/// Writes the rows of sessions at the shop as a lost log would have left them, and returns their ids.
+/// Starts a node whose session memory holds this many KiB.
+async fn small_node(database: &TestDatabase, folder: &Folder, kib: u64) -> Core {
+    let home = folder.join("node");
+    let mut settings = keyraft_cluster::ClusterSettings::new(home.join("cluster"));
+    settings.backing = Some(Arc::new(DatabaseBacking::new(store(database).await)));
+    settings.max_state_bytes = kib << 10;
+    node(database, &home, Some(Cluster::open(settings).await.expect("opens"))).await
+}
+
+/// Like [`leave_rows_of`], for `count` users.
 async fn leave_rows(database: &TestDatabase, count: usize, started: UnixMs) -> Vec<String> {
+    leave_rows_of(database, (0..count).map(|number| format!("user-{number}")), started).await
+}
+
+/// Writes the rows of sessions at the shop as a lost log would have left them, and returns their ids.
+async fn leave_rows_of(
+    database: &TestDatabase,
+    users: impl Iterator<Item = String>,
+    started: UnixMs,
+) -> Vec<String> {
     let expires = started.plus(DurationMs(HOUR));
     let at_shop = ClientSession {
         started,
@@ -28,9 +47,9 @@ async fn leave_rows(database: &TestDatabase, count: usize, started: UnixMs) -> V
         notes: SessionNotes::new(),
         chains: SmallMap::new(),
     };
-    let sessions: Vec<_> = (0..count)
-        .map(|number| {
-            let user = format!("user-{number}").into();
+    let sessions: Vec<_> = users
+        .map(|user| {
+            let user = user.into();
             UserSession {
                 sid: handle::new_sid(&lab(), &user),
                 kind: SessionKind::Online,
@@ -61,11 +80,7 @@ async fn ended_sessions_beyond_capacity_are_evicted_and_stay_ended() {
     let database = TestDatabase::File(folder.join("k.db"));
     let beside = store(&database).await;
     fill(&beside).await;
-    let home = folder.join("node");
-    let mut settings = keyraft_cluster::ClusterSettings::new(home.join("cluster"));
-    settings.backing = Some(Arc::new(DatabaseBacking::new(beside)));
-    settings.max_state_bytes = 96 << 10;
-    let core = node(&database, &home, Some(Cluster::open(settings).await.expect("opens"))).await;
+    let core = small_node(&database, &folder, 96).await;
     let realm = core.realm("lab").await.expect("reads").expect("is");
 
     // Their tombstones need more than the whole limit.
@@ -90,11 +105,7 @@ async fn loads_beyond_capacity_find_their_sessions_while_others_are_evicted() {
     let beside = store(&database).await;
     fill(&beside).await;
     let sids = leave_rows(&database, 1_600, beside.now().minus(DurationMs(120_000))).await;
-    let home = folder.join("node");
-    let mut settings = keyraft_cluster::ClusterSettings::new(home.join("cluster"));
-    settings.backing = Some(Arc::new(DatabaseBacking::new(beside)));
-    settings.max_state_bytes = 128 << 10;
-    let core = node(&database, &home, Some(Cluster::open(settings).await.expect("opens"))).await;
+    let core = small_node(&database, &folder, 128).await;
 
     // Each of these is idle when it arrives, and the sessions need several times the limit.
     let readers = sids.chunks(100).map(async |sids| {
@@ -111,6 +122,38 @@ async fn loads_beyond_capacity_find_their_sessions_while_others_are_evicted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn list_of_a_user_has_the_sessions_that_are_evicted_while_it_loads_the_others() {
+    const STORED: usize = 400;
+    let folder = Folder::new();
+    let database = TestDatabase::File(folder.join("k.db"));
+    let beside = store(&database).await;
+    fill(&beside).await;
+    let alice = std::iter::repeat_n("alice".to_owned(), STORED);
+    leave_rows_of(&database, alice, beside.now().minus(DurationMs(120_000))).await;
+    let core = node(&database, &folder.join("node"), None).await;
+    let (realm, user) = (lab(), "alice".into());
+
+    let evict_the_first = async {
+        let loaded = loop {
+            let loaded = core.cluster.local_view().sessions_of_user(&realm, &user, SessionKind::Online);
+            if !loaded.is_empty() {
+                break loaded;
+            }
+            tokio::task::yield_now().await;
+        };
+        let key =
+            |session: &Arc<UserSession>| RowKey::Session { sid: session.sid.clone(), kind: session.kind };
+        core.cluster.write(Command::Evict { keys: loaded.iter().map(key).collect() }).await.expect("writes")
+    };
+    let (listed, evicted) =
+        tokio::join!(core.sessions.of_user(&realm, &user, &[SessionKind::Online]), evict_the_first);
+
+    assert!(matches!(evicted, CommandOutcome::Evicted(1..)), "{evicted:?}");
+    assert_eq!(listed.expect("lists").len(), STORED);
+    stop(core).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn last_writes_before_an_outage_stay_in_memory_for_a_failover() {
     let folder = Folder::new();
     let Some(database) = TestDatabase::server(&folder) else { return };
@@ -119,11 +162,7 @@ async fn last_writes_before_an_outage_stay_in_memory_for_a_failover() {
     fill(&beside).await;
     // With this row, a session that is not in memory is looked up in the database.
     leave_rows(&database, 1, beside.now()).await;
-    let home = folder.join("node");
-    let mut settings = keyraft_cluster::ClusterSettings::new(home.join("cluster"));
-    settings.backing = Some(Arc::new(DatabaseBacking::new(beside)));
-    settings.max_state_bytes = 96 << 10;
-    let core = node(&database, &home, Some(Cluster::open(settings).await.expect("opens"))).await;
+    let core = small_node(&database, &folder, 96).await;
     // These raise the cluster version to the one that evicts ends.
     for _ in 0..300 {
         let session = when_capacity_allows(async || start(&core, "alice", None).await).await;

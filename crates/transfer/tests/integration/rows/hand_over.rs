@@ -54,14 +54,7 @@ async fn until_open(core: &Core) {
 
 /// Whether the offline session is live; `None` if that cannot be determined.
 async fn is_live(core: &Core, sid: &str) -> Option<bool> {
-    Some(
-        core.sessions
-            .view_of(sid, SessionKind::Offline)
-            .await
-            .ok()?
-            .session(sid, SessionKind::Offline)
-            .is_some(),
-    )
+    Some(core.sessions.get(sid, SessionKind::Offline).await.ok()?.is_some())
 }
 
 async fn until_end_is_stored(core: &Core, sid: &str) {
