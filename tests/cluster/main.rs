@@ -70,6 +70,7 @@ mod vault;
 mod versions;
 mod webhooks;
 mod workflows;
+mod zones;
 
 use std::{
     collections::BTreeSet,

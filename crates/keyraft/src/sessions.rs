@@ -56,6 +56,7 @@ pub(crate) fn settings(
             discovery: discovery(cluster),
             registry: Some(Arc::new(ClusterRegistry::new(store.clone()))),
             replicas_file: cluster.replicas_file.clone(),
+            zone: cluster.zone.clone(),
             timeouts: MemberTimeouts { replace: cluster.replace_after, remove: cluster.remove_after },
             operators,
         }),

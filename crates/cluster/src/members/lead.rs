@@ -145,6 +145,9 @@ impl Members {
     ) -> Option<Change> {
         let mut seen = Self::seen(metrics, leadership.began.elapsed());
         leadership.limit_silence(&mut seen);
+        for member in &mut seen {
+            member.zone = self.zone_of(member.id);
+        }
         let config = metrics.membership_config.membership();
         let peer_table = lock(&self.peer_table);
         let differs = |(id, member): &(&u64, &Member)| config.get_node(id).is_some_and(|now| now != *member);
@@ -181,6 +184,7 @@ impl Members {
             id: *id,
             name: member.name.clone(),
             is_voter: voters.contains(id),
+            zone: None,
             silent: if *id == metrics.id { Duration::ZERO } else { silent(id) },
             lag: if *id == metrics.id { Some(0) } else { lag(id) },
         };
@@ -355,8 +359,14 @@ mod tests {
     /// Plans for the leader 1 and these learners, none of which has responded.
     fn plan_with(leadership: &mut Leadership, learners: &[u64]) -> Option<Change> {
         let silent = leadership.began.elapsed();
-        let view =
-            |&id: &u64| MemberView { id, name: format!("k-{id}"), is_voter: id == 1, silent, lag: None };
+        let view = |&id: &u64| MemberView {
+            id,
+            name: format!("k-{id}"),
+            is_voter: id == 1,
+            zone: None,
+            silent,
+            lag: None,
+        };
         let mut members: Vec<_> = [1].iter().chain(learners).map(view).collect();
         leadership.limit_silence(&mut members);
         plan::next(&PlanInput {

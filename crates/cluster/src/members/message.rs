@@ -32,6 +32,8 @@ pub(crate) enum MembershipRequest {
     IsMember(u64),
     /// Asks the peer to bring its time to its wall clock.
     CorrectTime,
+    /// Asks for the peer's zone.
+    Zone,
 }
 
 /// The ID, name and address that the sender claims.
@@ -67,6 +69,8 @@ pub(crate) enum MembershipResponse {
     Status(Box<super::status::Status>),
     /// The response to `IsMember`.
     IsMember(bool),
+    /// The response to `Zone`; `None` if the peer has none.
+    Zone(Option<String>),
 }
 
 /// The status that a node reports to its peers.
@@ -116,7 +120,7 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
 impl MembershipRequest {
     /// Whether only the leader can handle the request.
     pub(crate) fn is_for_the_leader(&self) -> bool {
-        !matches!(self, Self::StatusHeartbeat | Self::Fresh | Self::CorrectTime)
+        !matches!(self, Self::StatusHeartbeat | Self::Fresh | Self::CorrectTime | Self::Zone)
     }
 }
 
@@ -133,6 +137,8 @@ mod tests {
         assert_eq!(encode(&envelope), [1, 3, 65, 1, b'a', 3, b'h', b':', b'1', 1]);
         assert_eq!(encode(&MembershipResponse::MemberIdentity { epoch: 1, id: 65 }), [1, 5, 1, 65]);
         assert_eq!(encode(&MembershipResponse::IsMember(true)), [1, 8, 1]);
+        assert_eq!(encode(&MembershipRequest::Zone), [1, 10]);
+        assert_eq!(encode(&MembershipResponse::Zone(Some("a".to_owned()))), [1, 9, 1, 1, b'a']);
     }
 
     #[test]

@@ -21,6 +21,7 @@ mod serve;
 mod settings;
 mod status;
 mod watch;
+mod zones;
 
 use std::{
     path::PathBuf,

@@ -25,7 +25,12 @@ impl Members {
     /// Returns the cluster's status as the leader sees it, or else as this node does.
     pub(crate) async fn cluster_status(self: &Arc<Self>) -> Status {
         match self.answer(Envelope { request: MembershipRequest::Status, hops: 0 }).await {
-            MembershipResponse::Status(status) => *status,
+            MembershipResponse::Status(mut status) => {
+                for node in &mut status.nodes {
+                    node.zone = self.zone_of(node.id);
+                }
+                status.with_summary()
+            }
             _ => self.status(),
         }
     }
@@ -278,6 +283,7 @@ impl Members {
         let leader =
             metrics.current_leader.and_then(|id| config.get_node(&id)).map(|member| member.name.clone());
         let nodes = Self::seen(&metrics, Duration::MAX).into_iter().map(|seen| {
+            let zone = self.zone_of(seen.id);
             let peer_table = lock(&self.peer_table);
             let received = peer_table.heartbeats.get(&seen.id);
             let silence = received.map_or(Duration::MAX, |received| received.at.elapsed());
@@ -306,6 +312,7 @@ impl Members {
                 id: seen.id,
                 name: seen.name,
                 address,
+                zone,
                 role,
                 healthy: problem.is_none(),
                 problem,
@@ -356,6 +363,9 @@ impl Members {
             status.nodes.iter().filter(|node| node.healthy && node.role != RaftRole::Learner);
         gauge("keyraft_cluster_healthy_voters", healthy_voters.count() as u64);
         gauge("keyraft_cluster_can_lose", status.can_lose.into());
+        if let Some(can_lose_zone) = status.can_lose_zone {
+            gauge("keyraft_cluster_can_lose_zone", can_lose_zone.into());
+        }
 
         let applied = metrics.last_applied.as_ref().map_or(0, |id| id.index);
         let committed = metrics.cluster_committed.as_ref().map_or(0, |id| id.index);

@@ -17,6 +17,8 @@ pub(crate) struct PeerTable {
     boots: BTreeMap<u64, u64>,
     /// The last status heartbeat of each member.
     pub(crate) heartbeats: BTreeMap<u64, ReceivedHeartbeat>,
+    /// The zone that each member reported last. It is kept while the member is down.
+    pub(crate) zones: BTreeMap<u64, Option<String>>,
     /// The addresses at which discovery found members that are unreachable at their recorded address.
     pub(crate) discovered_addresses: BTreeMap<u64, String>,
     /// Members that reported a new address to this node as leader.

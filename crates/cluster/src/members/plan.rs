@@ -2,14 +2,14 @@
 //!
 //! There are 1, 3 or 5 voters. A dead voter is replaced only by a healthy learner; a node that returns with a new disk
 //! replaces the member with its name in one change. A change is made only if the responding nodes can commit it: a
-//! majority of both the old and the new voters must be reachable.
+//! majority of both the old and the new voters must be reachable. Voters are spread over the members' zones.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
 
-use super::bootstrap::ordinal;
+use super::{bootstrap::ordinal, zones};
 use crate::Member;
 
 /// The number of entries by which a learner may lag and still count as caught up.
@@ -37,6 +37,8 @@ pub(crate) struct MemberView {
     pub(crate) id: u64,
     pub(crate) name: String,
     pub(crate) is_voter: bool,
+    /// Its zone, if it has one and the leader knows it.
+    pub(crate) zone: Option<String>,
     /// The time since it last responded to the leader.
     pub(crate) silent: Duration,
     /// The number of entries by which it lags; `None` if unknown.
@@ -73,6 +75,17 @@ pub(crate) enum Change {
     Voters(BTreeSet<u64>),
     /// Removes these learners.
     Forget(BTreeSet<u64>),
+}
+
+/// A member's claim to a vote, from the strongest to the weakest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Standing {
+    Leader,
+    Voter,
+    /// A learner that is caught up.
+    Learner,
+    /// A voter that has been silent for long enough to be replaced.
+    DeadVoter,
 }
 
 /// Decides the next change.
@@ -143,33 +156,62 @@ impl PlanInput<'_> {
 
     /// Returns the desired voters: the largest possible set of 1, 3 or 5, preferring reachable members.
     fn wanted(&self, gone: &BTreeSet<u64>) -> BTreeSet<u64> {
-        let rank = |seen: &MemberView| match seen {
-            seen if gone.contains(&seen.id) => None,
-            seen if seen.id == self.me => Some(0),
-            seen if seen.is_voter && seen.silent < self.timeouts.replace => Some(1),
-            seen if !seen.is_voter && self.is_caught_up(seen) && !self.has_name_conflict(seen, gone) => {
-                Some(2)
+        let mut usable: Vec<(Standing, &MemberView)> =
+            self.members.iter().filter_map(|seen| Some((self.standing(seen, gone)?, seen))).collect();
+        usable.sort_by_key(|(standing, seen)| {
+            (*standing, self.is_beyond_replicas(seen), ordinal(&seen.name), seen.id)
+        });
+
+        let all: Vec<&MemberView> = usable.iter().map(|(_, seen)| *seen).collect();
+        let count = self.voter_count(&all, gone);
+
+        // The spread is made of healthy members only, because a dead voter protects no zone. A learner that is about to be
+        // scaled away would not do so for long.
+        let healthy =
+            usable.iter().filter(|(standing, _)| *standing != Standing::DeadVoter).map(|(_, seen)| *seen);
+        let mut voters =
+            zones::spread(healthy.filter(|seen| seen.is_voter || !self.is_beyond_replicas(seen)), count);
+        for seen in all {
+            if voters.len() < count {
+                voters.insert(seen.id);
             }
-            seen if seen.is_voter => Some(3),
-            _ => None,
-        };
-        let mut usable: Vec<_> = self
-            .members
-            .iter()
-            .filter_map(|seen| {
-                Some((rank(seen)?, self.is_beyond_replicas(seen), ordinal(&seen.name), seen.id))
-            })
-            .collect();
-        usable.sort_unstable();
+        }
+        voters
+    }
+
+    /// Returns a member's claim to a vote; `None` if it cannot have one.
+    fn standing(&self, seen: &MemberView, gone: &BTreeSet<u64>) -> Option<Standing> {
+        if gone.contains(&seen.id) {
+            None
+        } else if seen.id == self.me {
+            Some(Standing::Leader)
+        } else if seen.is_voter && seen.silent < self.timeouts.replace {
+            Some(Standing::Voter)
+        } else if seen.is_voter {
+            Some(Standing::DeadVoter)
+        } else if self.is_caught_up(seen) && !self.has_name_conflict(seen, gone) {
+            Some(Standing::Learner)
+        } else {
+            None
+        }
+    }
+
+    /// Returns the number of voters to choose among the usable members.
+    fn voter_count(&self, usable: &[&MemberView], gone: &BTreeSet<u64>) -> usize {
+        // Of five nodes with three in one zone, only three voters can survive that zone. That is not done with a replicas
+        // file, where scaling from five to three stops two nodes at once, and they could be two of those voters.
+        let needs_three =
+            self.replicas.is_none() && !zones::can_spread(usable, 5) && zones::can_spread(usable, 3);
         let count = match usable.len() {
             0 => 0,
             1 | 2 => 1,
             3 | 4 => 3,
+            _ if needs_three => 3,
             _ => 5,
         };
+
         // Three voters with one down stay three: the unresponsive one remains until it is replaced.
-        let count = if count < self.voters().count().min(3) && gone.is_empty() { 3 } else { count };
-        usable.into_iter().take(count).map(|(.., id)| id).collect()
+        if count < self.voters().count().min(3) && gone.is_empty() { 3 } else { count }
     }
 
     /// Whether a learner's earlier disk still votes and responds, so that two nodes have the same name.

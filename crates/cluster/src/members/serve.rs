@@ -53,6 +53,7 @@ impl Members {
             MembershipRequest::Status => MembershipResponse::Status(Box::new(self.status())),
             MembershipRequest::IsMember(id) => self.is_member(id).await,
             MembershipRequest::CorrectTime => self.correct_own_time(),
+            MembershipRequest::Zone => MembershipResponse::Zone(self.founding.zone.clone()),
         }
     }
 
@@ -91,6 +92,14 @@ impl Members {
             last: of(|metrics| metrics.last_log_index.unwrap_or(0)),
             unready: self.unready(),
         }
+    }
+
+    /// Returns the zone of a member, if it has one and this node has heard it.
+    pub(super) fn zone_of(&self, id: u64) -> Option<String> {
+        if self.id() == Some(id) {
+            return self.founding.zone.clone();
+        }
+        lock(&self.peer_table).zones.get(&id).cloned().flatten()
     }
 
     /// Records a peer's status heartbeat.

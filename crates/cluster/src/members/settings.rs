@@ -22,6 +22,8 @@ pub struct FoundingSettings {
     pub registry: Option<Arc<dyn MemberRegistry>>,
     /// A file that holds the desired number of nodes. Changes take effect without a restart.
     pub replicas_file: Option<PathBuf>,
+    /// The zone of this node. Voters are spread over the zones.
+    pub zone: Option<String>,
     /// The timeouts for unresponsive members.
     pub timeouts: MemberTimeouts,
     /// The handle for operator commands, which is bound once the node opens.

@@ -1,5 +1,7 @@
 //! The cluster's status, as data and as a human-readable summary.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 /// The cluster as its leader sees it, or, where there is none, as this node does.
@@ -10,10 +12,13 @@ pub struct Status {
     pub cluster: String,
     /// Its epoch, which increases when the group is formed again.
     pub epoch: u64,
-    /// One or two sentences: how many nodes are healthy, and how many may be lost.
+    /// A few sentences: how many nodes are healthy, and how many may be lost.
     pub summary: String,
     /// The number of further voters that can fail without losing the quorum.
     pub can_lose: u32,
+    /// Whether the quorum would survive the loss of any one zone; `None` unless the nodes are in several zones.
+    #[serde(default, with = "json_only")]
+    pub can_lose_zone: Option<bool>,
     /// The leader's name, if there is one.
     pub leader: Option<String>,
     /// The leader's term.
@@ -36,6 +41,9 @@ pub struct Node {
     pub name: String,
     /// Its advertised address.
     pub address: String,
+    /// Its zone, if it has one.
+    #[serde(default, with = "json_only")]
+    pub zone: Option<String>,
     /// Its role.
     pub role: RaftRole,
     /// Whether it responds and is ready.
@@ -92,7 +100,57 @@ impl Status {
             names => format!(" Not healthy: {}.", names.join(", ")),
         };
         self.summary = format!("{well} of {all} {noun} healthy. {rest}{who}");
+
+        self.add_zone_summary(majority as usize);
         self
+    }
+
+    fn add_zone_summary(&mut self, majority: usize) {
+        let zones: BTreeSet<&str> = self.nodes.iter().filter_map(|node| node.zone.as_deref()).collect();
+        if zones.len() < 2 {
+            return;
+        }
+
+        let healthy_voters: Vec<&Node> =
+            self.nodes.iter().filter(|node| node.healthy && node.role != RaftRole::Learner).collect();
+        let mut vital = Vec::new();
+        for zone in zones {
+            // A voter without a zone may be in this one.
+            let elsewhere =
+                healthy_voters.iter().filter(|node| node.zone.as_deref().is_some_and(|own| own != zone));
+            if elsewhere.count() < majority {
+                vital.push(zone);
+            }
+        }
+
+        let sentence = match vital.as_slice() {
+            [] => " You can lose any one zone.".to_owned(),
+            // The summary already says that there is no majority.
+            _ if healthy_voters.len() < majority => String::new(),
+            vital => format!(" You cannot lose zone {}.", vital.join(" or ")),
+        };
+        self.can_lose_zone = Some(vital.is_empty());
+        self.summary.push_str(&sentence);
+    }
+}
+
+/// Leaves a field out of the message between nodes, which earlier releases must be able to read. Each node fills it in itself.
+mod json_only {
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+    pub(super) fn serialize<T: Serialize, S: Serializer>(
+        value: &T,
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
+        if serializer.is_human_readable() { value.serialize(serializer) } else { serializer.serialize_unit() }
+    }
+
+    pub(super) fn deserialize<'de, T, D>(deserializer: D) -> Result<T, D::Error>
+    where
+        T: Deserialize<'de> + Default,
+        D: Deserializer<'de>,
+    {
+        if deserializer.is_human_readable() { T::deserialize(deserializer) } else { Ok(T::default()) }
     }
 }
 
@@ -110,6 +168,47 @@ mod tests {
         let nodes = nodes.iter().enumerate().map(node).collect();
         let status = Status { nodes, ..Status::default() }.with_summary();
         (status.summary, status.can_lose)
+    }
+
+    /// Creates the status of voters in these zones. A voter in a capital one is down, and `?` has no zone.
+    fn in_zones(zones: &str) -> Status {
+        let node = |zone: char| Node {
+            name: "k".to_owned(),
+            role: RaftRole::Voter,
+            healthy: !zone.is_uppercase(),
+            zone: zone.is_alphabetic().then(|| zone.to_lowercase().to_string()),
+            ..Node::default()
+        };
+        Status { nodes: zones.chars().map(node).collect(), ..Status::default() }
+    }
+
+    #[test]
+    fn status_says_whether_a_zone_can_be_lost() {
+        let table = [
+            ("???", None, "You can lose 1."),
+            ("aaa", None, "You can lose 1."),
+            ("abc", Some(true), "You can lose 1. You can lose any one zone."),
+            ("aab", Some(false), "You can lose 1. You cannot lose zone a."),
+            ("ab?", Some(false), "You cannot lose zone a or b."),
+            ("aAbbc", Some(false), "Not healthy: k. You cannot lose zone b."),
+            ("aBC", Some(false), "Not healthy: k, k."),
+        ];
+        for (zones, can_lose_zone, end) in table {
+            let status = in_zones(zones).with_summary();
+            assert_eq!(status.can_lose_zone, can_lose_zone, "{zones}");
+            assert!(status.summary.ends_with(end), "{zones}: {}", status.summary);
+        }
+    }
+
+    #[test]
+    fn zones_do_not_change_the_message_between_nodes() {
+        let with_zones = Status { can_lose_zone: Some(true), ..in_zones("abc") };
+
+        let bytes = postcard::to_stdvec(&with_zones).unwrap();
+
+        let node = [0, 1, b'k', 0, 1, 1, 0, 0, 0, 0, 0];
+        assert_eq!(bytes, [&[0, 0, 0, 0, 0, 0, 0, 0, 3][..], &node, &node, &node].concat());
+        assert_eq!(postcard::from_bytes::<Status>(&bytes).unwrap(), in_zones("???"));
     }
 
     #[test]

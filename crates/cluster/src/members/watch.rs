@@ -33,6 +33,7 @@ pub(super) async fn heartbeats(members: Arc<Members>) {
             let peers = metrics.membership_config.membership().nodes().map(|(id, _)| *id);
             let peers: Vec<u64> = peers.filter(|id| Some(*id) != own).collect();
             lock(&members.peer_table).heartbeats.retain(|id, _| peers.contains(id));
+            lock(&members.peer_table).zones.retain(|id, _| peers.contains(id));
             let targets = peers.into_iter().filter_map(|id| Some((id, members.target_of(id, &metrics)?)));
             join_all(targets.map(|(id, target)| heartbeat(&members, id, target))).await;
         }
@@ -49,6 +50,11 @@ async fn heartbeat(members: &Arc<Members>, id: u64, target: Target) {
         ask(net, &target, MembershipRequest::StatusHeartbeat).await
     {
         members.record_heartbeat(id, heartbeat, sent, began.elapsed());
+
+        // A request of its own, because earlier releases could not read a longer heartbeat. They answer `Unknown`.
+        if let Some(MembershipResponse::Zone(zone)) = ask(net, &target, MembershipRequest::Zone).await {
+            lock(&members.peer_table).zones.insert(id, zone);
+        }
     }
 }
 

@@ -114,6 +114,7 @@ impl End {
 async fn look(name: &str, seed: u8, address: &str) -> Result<PeerInfo, String> {
     let discovery = PeerDiscovery::Static(vec![address.to_owned()]);
     let founding = FoundingSettings {
+        zone: None,
         expect: 3,
         is_automatic: false,
         discovery,

@@ -140,6 +140,9 @@ fn format_status(status: &Status, unready: Option<&str>) -> String {
             RaftRole::Learner => "learner",
         };
         let _ = write!(out, "\n  {:width$}  {role:7}  {}", node.name, node.address);
+        if let Some(zone) = &node.zone {
+            let _ = write!(out, "  zone {zone}");
+        }
         match (&node.problem, node.lag) {
             (Some(problem), _) => {
                 let _ = write!(out, "  {problem}");

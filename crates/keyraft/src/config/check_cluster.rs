@@ -65,6 +65,11 @@ pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>) {
             note(setting, &message, "Choose another; it becomes part of the nodes' certificates.");
         }
     }
+    if let Some(zone) = cluster.zone.as_deref().filter(|zone| !is_zone(zone)) {
+        let message =
+            format!("is {zone:?}: a zone has at most 63 letters, digits, dots, dashes and underscores");
+        note("zone", &message, "Use a name such as eu-west-1a.");
+    }
     if cluster.port == 0 {
         note("port", "is 0: the other nodes must know it", "Unset it to use 7900, or set a free port.");
     }
@@ -75,6 +80,11 @@ pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>) {
         note("ca_file", "certificate files are used only if all three are set", remedy);
     }
     check_timings(config, &mut note);
+}
+
+/// Whether a text is the name of a zone. Every value of a Kubernetes label is one.
+fn is_zone(text: &str) -> bool {
+    text.len() <= 63 && text.chars().all(|letter| letter.is_ascii_alphanumeric() || "._-".contains(letter))
 }
 
 fn check_timings(config: &Config, note: &mut impl FnMut(&str, &str, &str)) {

@@ -47,6 +47,13 @@ section! {
         /// Default: the host name. Env `KEYRAFT_CLUSTER_NODE_NAME`.
         node_name: Option<String> = "CLUSTER_NODE_NAME", "";
 
+        /// This node's availability zone, site or rack. Voters are spread so that the loss of one leaves a quorum.
+        ///
+        /// It has at most 63 letters, digits, dots, dashes and underscores.
+        ///
+        /// No default. Env `KEYRAFT_CLUSTER_ZONE`.
+        zone: Option<String> = "CLUSTER_ZONE", "";
+
         /// IP address to listen on for other nodes. These connections use mutual TLS.
         ///
         /// `::` means all IPv4 and IPv6 addresses, as for `http.host`.

@@ -14,6 +14,7 @@ fn seen(id: u64, name: &str, kind: char, silent: u64) -> MemberView {
         id,
         name: name.to_owned(),
         is_voter: kind == 'v',
+        zone: None,
         silent: Duration::from_secs(silent),
         lag: Some(0),
     }
@@ -88,6 +89,70 @@ fn dead_voter_is_replaced_only_by_a_healthy_learner() {
     assert_eq!(decide(&behind, None), None, "a learner that is behind");
     behind[3].lag = None;
     assert_eq!(decide(&behind, None), None, "a learner of which nothing is known");
+}
+
+/// Creates healthy members from the letters of their zones. Capitals vote, and `?` is a learner of unknown zone.
+fn in_zones(zones: &str) -> Vec<MemberView> {
+    let kinds: Vec<_> = zones.chars().map(|zone| (if zone.is_uppercase() { 'v' } else { 'l' }, 0)).collect();
+    let mut members = group(&kinds);
+    for (member, zone) in members.iter_mut().zip(zones.chars()) {
+        member.zone = zone.is_alphabetic().then(|| zone.to_lowercase().to_string());
+    }
+    members
+}
+
+#[test]
+fn voters_are_spread_so_that_any_zone_can_be_lost() {
+    let table = [
+        ("ABC", None),
+        ("AABc", voters(&[1, 3, 4])),
+        ("AAB?", None),
+        ("AAABBbccc", voters(&[1, 2, 4, 5, 7])),
+        ("AABBCabcc", None),
+        ("AAAAAbb", voters(&[1, 2, 3, 6, 7])),
+        ("AAABBb", None),
+        ("AAAAAa", None),
+        ("AAABC", voters(&[1, 4, 5])),
+        ("AaaBC", None),
+    ];
+    for (zones, expected) in table {
+        assert_eq!(decide(&in_zones(zones), None), expected, "{zones}");
+    }
+    assert_eq!(decide(&in_zones("AAABC"), Some(5)), None, "scaling to three would stop two of three voters");
+}
+
+#[test]
+fn every_placement_in_three_zones_settles_after_one_change() {
+    for placement in 0..3_u32.pow(7) {
+        let letter = |place: u32| char::from(b"abc"[(placement / 3_u32.pow(place) % 3) as usize]);
+        let zones: String = (0..7)
+            .map(|place| if place < 5 { letter(place).to_ascii_uppercase() } else { letter(place) })
+            .collect();
+        let mut members = in_zones(&zones);
+
+        if let Some(Change::Voters(voters)) = decide(&members, None) {
+            for member in &mut members {
+                member.is_voter = voters.contains(&member.id);
+            }
+        }
+
+        assert_eq!(decide(&members, None), None, "{zones}");
+        let voters: Vec<_> = members.iter().filter(|member| member.is_voter).collect();
+        let largest =
+            voters.iter().map(|one| voters.iter().filter(|other| other.zone == one.zone).count()).max();
+        let has_three_zones = "abc".chars().all(|zone| zones.to_lowercase().contains(zone));
+        assert_eq!(largest.unwrap() * 2 < voters.len(), has_three_zones, "{zones}");
+    }
+}
+
+#[test]
+fn voter_of_a_lost_zone_is_replaced_from_another_zone() {
+    let mut members = in_zones("ABCa");
+    members[2].silent = Duration::from_secs(20);
+    assert_eq!(decide(&members, None), None);
+
+    members[2].silent = Duration::from_secs(45);
+    assert_eq!(decide(&members, None), voters(&[1, 2, 4]));
 }
 
 #[test]

@@ -166,6 +166,7 @@ impl Lab {
             discovery: PeerDiscovery::Static(addresses),
             registry: Some(Arc::clone(&self.database) as Arc<dyn MemberRegistry>),
             replicas_file: Some(self.folder.join("replicas")),
+            zone: None,
             timeouts: MemberTimeouts { replace: Duration::from_secs(6), remove: self.remove_after },
             operators: node.operators.clone(),
         };

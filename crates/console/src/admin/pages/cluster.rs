@@ -77,7 +77,11 @@ fn row(node: &Node) -> Row {
         (problem, true) => Text::state(State::Care, role) + problem.as_ref().map(Text::meta),
         (problem, false) => Text::state(State::Failed, "Not healthy") + problem.as_ref().map(Text::meta),
     };
-    Row::new(Text::from(&node.name) + Text::meta(&node.address))
+    let place = match &node.zone {
+        Some(zone) => format!("{}, zone {zone}", node.address),
+        None => node.address.clone(),
+    };
+    Row::new(Text::from(&node.name) + Text::meta(&place))
         .cell(state)
         .cell(node.lag.map(number))
         .cell(node.clock_offset_ms.map(|offset| format!("{} ms", number(offset))))

@@ -119,6 +119,9 @@ async fn status(config: &Config) -> Option<Finding> {
         None if is_member_missing || (status.can_lose == 0 && status.nodes.len() > 1) => {
             Finding::warning(AREA, summary, "Restore the missing nodes before you stop another.")
         }
+        None if status.can_lose_zone == Some(false) => {
+            Finding::warning(AREA, summary, "Run nodes evenly in three zones, and set cluster.zone on each.")
+        }
         None => Finding::ok(AREA, summary),
     })
 }

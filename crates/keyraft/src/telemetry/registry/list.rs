@@ -85,6 +85,11 @@ const CLUSTER_MEMBERSHIP: &[Metric] = &[
         &[],
         "Voters that may still fail without a loss of the quorum, as this node sees it.",
     ),
+    gauge(
+        "keyraft_cluster_can_lose_zone",
+        &[],
+        "1 if the quorum would survive the loss of any one zone. It is reported once the nodes are in several zones.",
+    ),
     gauge("keyraft_cluster_term", &[], "The Raft term."),
     gauge("keyraft_cluster_epoch", &[], "The epoch, which rises when the cluster forms again."),
     counter(
