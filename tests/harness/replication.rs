@@ -71,6 +71,18 @@ impl Replication {
         ])
     }
 
+    /// Whether a query returns a row on the standby.
+    ///
+    /// # Errors
+    /// `psql` fails.
+    pub fn standby_has(&self, query: &str) -> Result<bool> {
+        let mut command = Command::new(postgres_program("psql")?);
+        command.args(["--no-psqlrc", "--tuples-only", "--no-align", "--command", query]);
+        let output = command.arg(self.standby.url()).output()?;
+        ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        Ok(!output.stdout.trim_ascii().is_empty())
+    }
+
     /// Promotes the standby and waits until it accepts writes.
     ///
     /// # Errors
