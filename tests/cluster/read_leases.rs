@@ -36,8 +36,8 @@ async fn start_with_links() -> Result<Option<Nodes>> {
 
 /// What one request asks of the leader. Each confirmation and each command costs a follower two round trips.
 #[derive(Debug, PartialEq, Eq)]
-struct Cost {
-    confirmations: u64,
+pub(crate) struct Cost {
+    pub(crate) confirmations: u64,
     commands: u64,
 }
 
@@ -77,10 +77,15 @@ fn accepted(reply: Reply) -> Result<Reply> {
     Ok(reply)
 }
 
+/// Returns the cost of a refresh without rotation.
+pub(crate) async fn refresh_cost(nodes: &Nodes, shop: &Shop, place: usize, token: &str) -> Result<Cost> {
+    cost(nodes, place, async || accepted(shop.refresh(place, token).await?).map(drop)).await
+}
+
 /// Waits until a node refreshes a session without asking the leader.
-async fn until_leased(nodes: &Nodes, shop: &Shop, place: usize, token: &str) -> Result<()> {
+pub(crate) async fn until_leased(nodes: &Nodes, shop: &Shop, place: usize, token: &str) -> Result<()> {
     let is_leased = async || {
-        let cost = cost(nodes, place, async || accepted(shop.refresh(place, token).await?).map(drop)).await;
+        let cost = refresh_cost(nodes, shop, place, token).await;
         ready_if!(cost.as_ref().is_ok_and(|cost| *cost == FREE), "a refresh at node {place} costs {cost:?}")
     };
     Wait::timeouts(1).until(is_leased).await
@@ -174,6 +179,16 @@ async fn node_without_leases_confirms_once_per_request() -> Result<()> {
     };
     assert_eq!(cost(&nodes, follower, rotate).await?, Cost { confirmations: 1, commands: 1 }, "a rotation");
 
+    let sign_in = async || {
+        let code = shop.code(follower, &mut Agent::new(&server), &alice).await?;
+        accepted(shop.redeem(follower, &code).await?).map(drop)
+    };
+    assert_eq!(
+        cost(&nodes, follower, sign_in).await?,
+        Cost { confirmations: 2, commands: 2 },
+        "a browser login"
+    );
+
     let sessions = realm.path(&format!("/users/{}/sessions", alice.id));
     let list = async || server.read(&sessions).await.map(drop);
     assert_eq!(
@@ -181,6 +196,40 @@ async fn node_without_leases_confirms_once_per_request() -> Result<()> {
         Cost { confirmations: 1, commands: 0 },
         "a list of sessions"
     );
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn use_is_recorded_after_the_response_unless_the_session_is_near_its_end() -> Result<()> {
+    const BACKGROUND: &str = "keyraft_session_background_touches_total";
+    let Some(nodes) = start(Setup::three()).await? else { return Ok(()) };
+    let leader = nodes.leader().await?;
+    let follower = (leader + 1) % 3;
+    let server = nodes.server(leader)?;
+    let mut sessions = Vec::new();
+    for (name, idle) in [("near", 60), ("far", 100)] {
+        let realm = server.realm(name, json!({ "ssoSessionIdleTimeout": idle })).await?;
+        let shop = Shop::open(&nodes, &realm, "shop", json!({})).await?;
+        let alice = realm.person("alice").await?;
+        let tokens = shop.sign_in(follower, &alice, "openid").await?;
+        sessions.push((shop, tokens, realm.path(&format!("/users/{}/sessions", alice.id))));
+    }
+
+    // A use is recorded once a quarter of the idle timeout has passed.
+    tokio::time::sleep(Duration::from_secs(26)).await;
+
+    for (expected, (shop, tokens, path)) in (0..).zip(&sessions) {
+        accepted(shop.refresh(follower, tokens.text("refresh_token")?).await?)?;
+        assert_eq!(counter(&nodes, follower, BACKGROUND).await?, expected, "{path}");
+
+        let is_recorded = async || {
+            let session = server.read(path).await?[0].clone();
+            let used_after =
+                session["lastAccess"].as_i64().unwrap_or(0) - session["start"].as_i64().unwrap_or(0);
+            ready_if!(used_after >= 25_000, "{session}")
+        };
+        Wait::timeouts(1).until(is_recorded).await?;
+    }
     Ok(())
 }
 
@@ -257,6 +306,32 @@ async fn repeated_logout_waits_for_the_first() -> Result<()> {
         nodes.until(other, "all are well again", is_healthy).await?;
     }
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn repeated_deletion_waits_for_the_first() -> Result<()> {
+    let Some(nodes) = start_with_links().await? else { return Ok(()) };
+    let leader = nodes.leader().await?;
+    let holder = (leader + 1) % 3;
+    let admins = [nodes.server(leader)?, nodes.server((leader + 2) % 3)?];
+    let realm = admins[0].realm("deleted", json!({})).await?;
+    let shop = Shop::open(&nodes, &realm, "shop", json!({})).await?;
+    let alice = realm.person("alice").await?;
+    let token = shop.sign_in(leader, &alice, "openid").await?.text("refresh_token")?.to_owned();
+    let client = realm.path(&format!("/clients/{}", shop.uuid));
+    admins[1].read(&client).await?;
+    until_leased(&nodes, &shop, holder, &token).await?;
+
+    nodes.edges().cut_off(holder);
+    let first = admins[0].admin(Method::DELETE, &client, None);
+    let second = async {
+        tokio::time::sleep(Duration::from_millis(300)).await;
+        let repeated = admins[1].admin(Method::DELETE, &client, None).await;
+        ensure!(repeated.as_ref().is_err_and(|error| error.to_string().contains(": 404")), "{repeated:?}");
+        is_never_accepted(&shop, holder, &token).await
+    };
+    let (first, second) = tokio::join!(first, second);
+    first.and(second)
 }
 
 #[tokio::test(flavor = "multi_thread")]

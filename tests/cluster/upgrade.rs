@@ -5,6 +5,7 @@ mod customers;
 mod finalize;
 mod logins;
 mod outage;
+mod read_leases;
 mod sessions;
 mod site;
 

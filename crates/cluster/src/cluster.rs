@@ -289,11 +289,21 @@ impl Cluster {
     /// If the request looked sessions up, its result is returned only when no node accepts what it may have found
     /// ended. A logout that finds nothing left to end thereby waits for the one that ended it.
     ///
+    /// `may_report_revocation` says whether a result can mean that something in the database is gone or disabled. If the
+    /// request changed nothing, another one may have done that and still be waiting, so it waits for the whole log.
+    ///
     /// # Errors
-    /// [`Error::NoQuorum`] or [`Error::Stopped`] if that wait fails. The request has then had its effects.
-    pub async fn serve_request<T>(&self, request: impl Future<Output = T>) -> Result<T, Error> {
-        let (result, has_seen_endings) = request_scope::run(request).await;
-        if has_seen_endings {
+    /// [`Error::NoQuorum`], [`Error::Timeout`] or [`Error::Stopped`] if that wait fails. The request has then had its effects.
+    pub async fn serve_request<T>(
+        &self,
+        request: impl Future<Output = T>,
+        may_report_revocation: impl FnOnce(&T) -> bool,
+    ) -> Result<T, Error> {
+        let (result, waits) = request_scope::run(request).await;
+
+        if !waits.has_settled_write && may_report_revocation(&result) {
+            self.settle_all().await?;
+        } else if waits.has_seen_endings {
             self.settle_endings().await?;
         }
         Ok(result)
@@ -301,8 +311,20 @@ impl Cluster {
 
     /// Prepares for telling someone that a session is gone, which no node may contradict afterwards. A request waits
     /// before its response, and any other caller waits here.
-    pub(crate) async fn before_reporting_endings(&self) -> Result<(), Error> {
+    ///
+    /// # Errors
+    /// As [`Self::serve_request`].
+    pub async fn before_reporting_endings(&self) -> Result<(), Error> {
         if request_scope::note_endings_seen() { Ok(()) } else { self.settle_endings().await }
+    }
+
+    /// Records that the current request has published a change, and has waited with [`Self::applied_everywhere`].
+    pub fn note_published_everywhere(&self) {
+        request_scope::note_write_settled();
+    }
+
+    fn settle_all(&self) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(self.engine.proposer().settle_all())
     }
 
     fn settle_endings(&self) -> BoxFuture<'_, Result<(), Error>> {

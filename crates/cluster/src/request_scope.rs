@@ -21,8 +21,16 @@ tokio::task_local! {
 #[derive(Debug, Default)]
 struct Request {
     confirmation: Confirmation,
+    waits: Waits,
+}
+
+/// What decides whether a request's response must wait for other nodes.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Waits {
     /// Whether the request may have seen that a session is gone, and may say so in its response.
-    has_seen_endings: bool,
+    pub(crate) has_seen_endings: bool,
+    /// Whether it has written an entry, and waited until no node serves without it and all earlier ones.
+    pub(crate) has_settled_write: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -35,11 +43,11 @@ enum Confirmation {
     Unusable,
 }
 
-/// Runs a request. Returns its result, and whether it may have seen endings; see [`note_endings_seen`].
-pub(crate) async fn run<T>(request: impl Future<Output = T>) -> (T, bool) {
+/// Runs a request. Returns its result, and what it has seen and waited for.
+pub(crate) async fn run<T>(request: impl Future<Output = T>) -> (T, Waits) {
     let scoped = async {
         let result = request.await;
-        (result, with_request(|request| request.has_seen_endings).unwrap_or(true))
+        (result, with_request(|request| request.waits).unwrap_or_default())
     };
     REQUEST.scope(Mutex::default(), scoped).await
 }
@@ -75,12 +83,12 @@ pub(crate) fn confirm_every_read() {
 
 /// Makes the response wait until the endings that this node has applied are settled. Returns `false` outside a request.
 pub(crate) fn note_endings_seen() -> bool {
-    with_request(|request| request.has_seen_endings = true).is_some()
+    with_request(|request| request.waits.has_seen_endings = true).is_some()
 }
 
-/// Records that one of this request's own endings is settled, and with it all that the request saw before.
-pub(crate) fn note_endings_settled() {
-    with_request(|request| request.has_seen_endings = false);
+/// Records that one of this request's own writes is settled, and with it all that the request saw before.
+pub(crate) fn note_write_settled() {
+    with_request(|request| request.waits = Waits { has_seen_endings: false, has_settled_write: true });
 }
 
 #[cfg(test)]

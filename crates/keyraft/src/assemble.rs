@@ -452,8 +452,17 @@ impl RealmSource for Realms {
         self.core.cluster.wait_until_current().await
     }
 
-    async fn handle(&self, handler: impl Future<Output = Response> + Send) -> Option<Response> {
-        self.core.cluster.serve_request(handler).await.ok()
+    async fn handle(
+        &self,
+        handler: impl Future<Output = Response> + Send,
+        may_revoke: bool,
+    ) -> Option<Response> {
+        // "Not found" can mean that it is gone, but no other error reports a state.
+        let may_report_revocation = |response: &Response| {
+            let status = response.status();
+            may_revoke && (status.is_success() || status.is_redirection() || status == StatusCode::NOT_FOUND)
+        };
+        self.core.cluster.serve_request(handler, may_report_revocation).await.ok()
     }
 
     fn is_fenced(&self) -> bool {

@@ -212,7 +212,7 @@ async fn answer(
         let checked = if token.is_refresh() {
             Box::pin(check_refresh_token(oidc, req, &token, is_hinted)).await
         } else {
-            live::accept(oidc, &req.realm, &token).await
+            live::accept(oidc, &req.realm, &token, |live| is_admitted(oidc, req, &client, live)).await
         };
         checked.map(|live| (token, live))
     };
@@ -228,8 +228,7 @@ async fn answer(
             | Inactive::NoSession,
         ) => return Ok(None),
     };
-    // A resource server that admits only some users must not accept the others' tokens from another client.
-    if oidc.core.admit_audience(&req.realm, &client, &live.user).await?.is_err() {
+    if !is_admitted(oidc, req, &client, live.clone()).await? {
         return Ok(None);
     }
     let question = Introspection { oidc, req, client: &client, token: &token, live: &live, now, is_key };
@@ -238,6 +237,17 @@ async fn answer(
         return Ok(body.map(|_| permissions::introspection(&token).to_string().into_bytes()));
     }
     Ok(body)
+}
+
+/// Whether the asking client admits the token's user. A resource server that admits only some users must not accept the
+/// others' tokens from another client.
+async fn is_admitted(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    client: &ClientView,
+    live: ActiveToken,
+) -> Result<bool, keyraft_core::Error> {
+    Ok(oidc.core.admit_audience(&req.realm, client, &live.user).await?.is_ok())
 }
 
 /// Checks a refresh token on a confirmed view, because a node with a read lease may not know yet that it is spent.

@@ -173,15 +173,29 @@ impl From<Ineligible> for Inactive {
 
 /// Like [`check`], without asking the leader if this node's own state accepts the token.
 ///
+/// `would_pass` anticipates the caller's further checks of the session. If they would fail, the leader is asked too.
+///
 /// # Errors
 ///
 /// See [`Inactive`].
-pub(crate) async fn accept(
+pub(crate) async fn accept<F>(
     oidc: &Oidc,
     realm: &Arc<RealmView>,
     token: &Token,
-) -> Result<ActiveToken, Inactive> {
-    oidc.core.sessions.accept(|view| async move { check(oidc, realm, &view, token).await }).await
+    would_pass: impl Fn(ActiveToken) -> F,
+) -> Result<ActiveToken, Inactive>
+where
+    F: Future<Output = Result<bool, Error>>,
+{
+    let would_pass = &would_pass;
+    let check = |view: SessionView| async move {
+        let live = check(oidc, realm, &view, token).await?;
+        if view.is_leased() && !would_pass(live.clone()).await? {
+            return Err(Inactive::NoSession);
+        }
+        Ok(live)
+    };
+    oidc.core.sessions.accept(check).await
 }
 
 /// Checks that a token is still valid.

@@ -233,7 +233,8 @@ async fn answer(
         }
     }
     let granted = token.text("scope").unwrap_or_default();
-    let live = match live::accept(oidc, &req.realm, &token).await {
+    let would_pass = |live| std::future::ready(Ok(check_policies(req, &live, presented, granted).is_ok()));
+    let live = match live::accept(oidc, &req.realm, &token, would_pass).await {
         Err(Inactive::Revoked(_)) if !scope::contains(granted, scope::OPENID) => {
             return Err(UserinfoError::NotOpenId);
         }
@@ -249,11 +250,7 @@ async fn answer(
     {
         return Err(UserinfoError::Lightweight);
     }
-    // The token's `scope` leaves out hidden scopes, which conditions may name.
-    let held = live.session.as_ref().and_then(|session| session.clients.get(&live.client.client.id));
-    PolicyCheck::new(req, &live.client.client, &Params::default())
-        .with_token(presented)
-        .run(client_policies::PolicyEvent::Userinfo, Some(held.map_or(granted, |held| &held.scope)))
+    check_policies(req, &live, presented, granted)
         .map_err(|violation| UserinfoError::Policy(violation, live.client.client.client_id.clone()))?;
     // A response that must be encrypted is not sent in clear text, even for a token from before that setting.
     let recipient = oidc
@@ -279,6 +276,19 @@ async fn answer(
     };
     oidc.core.events.passed(&req.realm.settings, EventType::UserInfoRequest, event);
     Ok(response)
+}
+
+fn check_policies(
+    req: &RealmRequest,
+    live: &ActiveToken,
+    presented: &str,
+    granted: &str,
+) -> Result<(), PolicyViolation> {
+    // The token's `scope` leaves out hidden scopes, which conditions may name.
+    let held = live.session.as_ref().and_then(|session| session.clients.get(&live.client.client.id));
+    PolicyCheck::new(req, &live.client.client, &Params::default())
+        .with_token(presented)
+        .run(client_policies::PolicyEvent::Userinfo, Some(held.map_or(granted, |held| &held.scope)))
 }
 
 fn is_signed(client: &ClientView) -> bool {

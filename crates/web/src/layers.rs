@@ -23,7 +23,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use futures::{FutureExt as _, future::BoxFuture};
-use http::{HeaderMap, HeaderValue, StatusCode, header};
+use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use keyraft_model::{DurationMs, Realm};
 use percent_encoding::percent_decode_str;
 use quick_cache::sync::Cache;
@@ -64,10 +64,12 @@ pub trait RealmSource: Clone + Send + Sync + 'static {
     fn informed(&self) -> impl Future<Output = bool> + Send;
 
     /// Runs a request's handler. Returns `None` if its response must be withheld, because this node lost its leader
-    /// before it knew that all nodes agree with it.
+    /// before it knew that all nodes agree with it. `may_revoke` means that the request can take access away by a change of
+    /// users, clients or other stored data.
     fn handle(
         &self,
         handler: impl Future<Output = Response> + Send,
+        _may_revoke: bool,
     ) -> impl Future<Output = Option<Response>> + Send {
         handler.map(Some)
     }
@@ -238,6 +240,7 @@ where
         let wishes = wishes(request.headers());
         let realm = realm_in(request.uri().path(), &kit.hostname.relative_path);
         let is_for_application = Endpoint::parse(request.uri().path(), &kit.root).is_some();
+        let may_revoke = may_revoke(request.method(), request.uri().path(), &kit.hostname.relative_path);
         let admitted = HERE.sync_scope(here.clone(), || kit.admit(request, id, is_known));
         let origin = admitted.as_ref().ok().and_then(|request| request.extensions().get::<RequestOrigin>());
         let ip = origin.map(|origin| origin.client_ip);
@@ -248,7 +251,7 @@ where
         let answered = HERE.scope(here, async move {
             let mut response = match below {
                 Ok(below) => {
-                    let handled = kit.realms.handle(kit.bodies.scope(below)).await;
+                    let handled = kit.realms.handle(kit.bodies.scope(below), may_revoke).await;
                     handled.unwrap_or_else(|| failure::unavailable(&wishes, id))
                 }
                 Err(refusal) => *refusal,
@@ -380,6 +383,23 @@ fn is_public(path: &str, root: &str) -> bool {
     )
 }
 
+/// Whether a request can take access away by a change of stored data. Every write can, except those of logins and of
+/// token requests, which must not wait for other nodes.
+fn may_revoke(method: &Method, path: &str, root: &str) -> bool {
+    if method.is_safe() {
+        return false;
+    }
+
+    let path = path.strip_prefix(root.trim_end_matches('/')).unwrap_or(path);
+    let parts: Vec<_> = path.trim_end_matches('/').split('/').skip(1).collect();
+    match parts[..] {
+        ["realms", _, "protocol", "openid-connect", "revoke"] => true,
+        ["realms", _, "protocol" | "login-actions" | "broker" | "device" | "forward-auth", ..]
+        | ["realms", _, "authz", "protection", "permission"] => false,
+        _ => true,
+    }
+}
+
 /// The realm that a path names: `/realms/{r}/…`, `/admin/realms/{r}/…` or `/admin/{r}/console/…`.
 fn realm_in(path: &str, root: &str) -> Option<String> {
     let path = path.strip_prefix(root.trim_end_matches('/')).unwrap_or(path);
@@ -473,6 +493,23 @@ mod tests {
     #[tokio::test]
     async fn handler_receives_the_client_ip_and_base_url() {
         assert_eq!(ask("/realms/shop/who", "*/*").await.2, "192.0.2.7 http://id.test");
+    }
+
+    #[test]
+    fn writes_may_revoke_unless_they_belong_to_a_login_or_a_token_request() {
+        let table = [
+            (Method::DELETE, "/auth/admin/realms/shop/users/1", true),
+            (Method::GET, "/auth/admin/realms/shop/users/1", false),
+            (Method::POST, "/auth/realms/shop/account/revoke", true),
+            (Method::PATCH, "/auth/realms/shop/scim/v2/Users/1", true),
+            (Method::POST, "/auth/realms/shop/protocol/openid-connect/revoke", true),
+            (Method::POST, "/auth/realms/shop/protocol/openid-connect/token", false),
+            (Method::POST, "/auth/realms/shop/login-actions/authenticate", false),
+            (Method::DELETE, "/auth/realms/shop/forward-auth/wiki/envoy/page", false),
+        ];
+        for (method, path, expected) in table {
+            assert_eq!(may_revoke(&method, path, "/auth"), expected, "{method} {path}");
+        }
     }
 
     #[tokio::test]

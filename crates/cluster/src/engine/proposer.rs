@@ -154,7 +154,7 @@ impl Proposer {
                     && ends_access.is_ending(outcome)
                 {
                     peers.leases.note_settled(*entries);
-                    request_scope::note_endings_settled();
+                    request_scope::note_write_settled();
                 }
             }
             Ok(Answer { entries: None, .. }) | Err(_) => request_scope::confirm_every_read(),

@@ -29,10 +29,19 @@ const ROUND_TIMEOUT: Duration = Duration::from_secs(1);
 /// The maximum number of rounds in progress. Reads that arrive meanwhile share the next one.
 const ROUNDS_MAX: usize = 8;
 
+/// The result of a round.
+#[derive(Clone, Copy, Debug)]
+struct Confirmed {
+    /// The number of entries that must be applied.
+    index: u64,
+    /// Whether the leader that was confirmed is this node.
+    is_own: bool,
+}
+
 /// The queue of reads that wait for a round.
 #[derive(Debug)]
 pub(crate) struct ReadRounds {
-    waiting: mpsc::UnboundedSender<oneshot::Sender<Option<u64>>>,
+    waiting: mpsc::UnboundedSender<oneshot::Sender<Option<Confirmed>>>,
     owner: Arc<OnceLock<Weak<Proposer>>>,
     task: AbortHandle,
 }
@@ -60,6 +69,16 @@ impl ReadRounds {
 
     /// Waits for the next round and returns the number of entries that must be applied; `None` if the round failed.
     pub(crate) async fn join(&self) -> Option<u64> {
+        self.next().await.map(|confirmed| confirmed.index)
+    }
+
+    /// Like [`Self::join`], but also fails if this node was deposed, so that the round asked another leader.
+    pub(crate) async fn join_as_leader(&self) -> Option<u64> {
+        let confirmed = self.next().await?;
+        confirmed.is_own.then_some(confirmed.index)
+    }
+
+    async fn next(&self) -> Option<Confirmed> {
         let (answer, answered) = oneshot::channel();
         self.waiting.send(answer).ok()?;
         answered.await.ok().flatten()
@@ -67,7 +86,7 @@ impl ReadRounds {
 }
 
 async fn run(
-    mut queue: mpsc::UnboundedReceiver<oneshot::Sender<Option<u64>>>,
+    mut queue: mpsc::UnboundedReceiver<oneshot::Sender<Option<Confirmed>>>,
     owner: Arc<OnceLock<Weak<Proposer>>>,
 ) {
     let in_progress = Arc::new(Semaphore::new(ROUNDS_MAX));
@@ -81,29 +100,29 @@ async fn run(
         // Without an owner the readers are dropped, which fails their round.
         let Some(proposer) = owner.get().and_then(Weak::upgrade) else { continue };
         tokio::spawn(async move {
-            let index = timeout(ROUND_TIMEOUT, ask(&proposer)).await.ok().flatten();
+            let confirmed = timeout(ROUND_TIMEOUT, ask(&proposer)).await.ok().flatten();
             for reader in readers {
                 // A reader may have given up.
-                _ = reader.send(index);
+                _ = reader.send(confirmed);
             }
             drop(permit);
         });
     }
 }
 
-async fn ask(proposer: &Proposer) -> Option<u64> {
+async fn ask(proposer: &Proposer) -> Option<Confirmed> {
     let location = proposer.lead.borrow().location.clone();
     match location {
         LeaderLocation::Local => {
             let linearizer = proposer.raft.get_read_linearizer(ReadPolicy::ReadIndex).await.ok()?;
             let last = *linearizer.read_log_id().log_id();
             proposer.peers.as_ref()?.leases.note_leadership(last.leader_id.term);
-            Some(last.index + 1)
+            Some(Confirmed { index: last.index + 1, is_own: true })
         }
         LeaderLocation::Remote(leader) => {
             let net = &proposer.peers.as_ref()?.net;
             match net.call(&leader, Lane::Raft, &Request::ReadIndex, ROUND_TIMEOUT).await {
-                Ok(Response::ReadIndex(index)) => Some(index),
+                Ok(Response::ReadIndex(index)) => Some(Confirmed { index, is_own: false }),
                 _ => None,
             }
         }

@@ -50,6 +50,11 @@ impl ChangeLog {
     pub(crate) async fn applied_everywhere(&self) {
         self.0.applied_everywhere(MEMBER_TIMEOUT).await;
     }
+
+    /// Spares the current request a second wait, after another task has published its changes and waited for it.
+    pub(crate) fn note_published_everywhere(&self) {
+        self.0.note_published_everywhere();
+    }
 }
 
 fn entry(change: &EntityChange) -> ChangedEntity {

@@ -67,9 +67,12 @@ pub(crate) fn after_commit(
             Arc::clone(&published),
             committed,
         ));
+        let log = log.clone();
         Box::pin(async move {
             // The change is committed even after a timeout, and its row remains until some node publishes it.
             let _ = tokio::time::timeout(PUBLISH_TIMEOUT, publishing).await;
+            // That holds for a timeout too: a further wait could only turn a committed change into an error.
+            log.note_published_everywhere();
         })
     }
 }

@@ -5,14 +5,14 @@ use std::{
     time::Duration,
 };
 
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout};
 
 use super::{LEASE, after};
 use crate::{
     Error,
     engine::proposer::{LeaderLocation, Peers, Proposer, pause},
     net::{
-        Lane,
+        CallError, Lane,
         wire::{LeaseGrant, Rejection, Request, Response},
     },
     test_hooks::{self, InjectedBug},
@@ -23,6 +23,9 @@ const RENEWAL: Duration = Duration::from_millis(400);
 
 /// The timeout for asking the leader to settle an ending, which includes its wait for a lease to expire.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The time after which a request stops waiting for that, however many leaders it has asked.
+const SETTLE_DEADLINE: Duration = Duration::from_secs(10);
 
 /// Keeps this node's lease renewed, until the engine stops.
 pub(crate) async fn renew(proposer: Arc<Proposer>) {
@@ -91,10 +94,33 @@ impl Proposer {
     /// Waits until every ending that this node has applied is settled, so that no node accepts what it ended.
     ///
     /// # Errors
-    /// [`Error::NoQuorum`] or [`Error::Stopped`].
+    /// [`Error::NoQuorum`], [`Error::Timeout`] or [`Error::Stopped`].
     pub(crate) async fn settle_endings(&self) -> Result<(), Error> {
+        self.settle(self.shared.last_ending()).await
+    }
+
+    /// Waits until every entry that was committed before this call is settled.
+    ///
+    /// # Errors
+    /// As [`Self::settle_endings`].
+    pub(crate) async fn settle_all(&self) -> Result<(), Error> {
+        if self.peers.is_none() {
+            return Ok(());
+        }
+
+        self.read().await?;
+        let applied = *self.applied.borrow();
+        self.settle(applied).await
+    }
+
+    async fn settle(&self, entries: u64) -> Result<(), Error> {
         let Some(peers) = &self.peers else { return Ok(()) };
-        let entries = self.shared.last_ending();
+        timeout(SETTLE_DEADLINE, self.settle_with_retries(peers, entries))
+            .await
+            .unwrap_or(Err(Error::Timeout))
+    }
+
+    async fn settle_with_retries(&self, peers: &Peers, entries: u64) -> Result<(), Error> {
         let mut lead = self.lead.clone();
 
         while peers.leases.settled() < entries {
@@ -126,7 +152,7 @@ impl Proposer {
                 let response =
                     peers.net.call(leader, Lane::Raft, &Request::Settle(entries), SETTLE_TIMEOUT).await;
                 // Nobody holds a lease under a leader that does not know the request.
-                matches!(response, Ok(Response::Done | Response::Refused(Rejection::Unknown)))
+                matches!(response, Ok(Response::Done) | Err(CallError::Refused(Rejection::Unknown)))
             }
             LeaderLocation::Unknown | LeaderLocation::Stopped => false,
         }

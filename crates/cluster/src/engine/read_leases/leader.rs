@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use crate::{
     engine::proposer::{Peers, Proposer},
     net::{
-        Lane, Target,
+        CallError, Lane, Target,
         wire::{LeaseGrant, Rejection, Request, Response},
     },
 };
@@ -42,7 +42,7 @@ impl Proposer {
         if !leases.grants().grant(member, leases.now()) {
             return None;
         }
-        let read_index = peers.rounds.join().await?;
+        let read_index = peers.rounds.join_as_leader().await?;
 
         leases.releases().note_lease(leases.now());
         Some(LeaseGrant { read_index, settled: leases.settled() })
@@ -97,7 +97,7 @@ impl Proposer {
         }
 
         // A deposed leader knows nothing of the leases that its successor granted before these entries.
-        let Some(read_index) = peers.rounds.join().await else { return false };
+        let Some(read_index) = peers.rounds.join_as_leader().await else { return false };
         if !self.has_applied_soon(read_index).await {
             return false;
         }
@@ -141,7 +141,7 @@ async fn wait_for_holder(peers: &Peers, member: Target, entries: u64, lease_end:
         let timeout = left.min(QUESTION_TIMEOUT);
         let response = peers.net.call(&member, Lane::Raft, &Request::Applied(entries), timeout).await;
         // A node that does not know the question runs an earlier release, and holds no lease.
-        if matches!(response, Ok(Response::Done | Response::Refused(Rejection::Unknown))) {
+        if matches!(response, Ok(Response::Done) | Err(CallError::Refused(Rejection::Unknown))) {
             return;
         }
         sleep_until(next).await;

@@ -33,6 +33,20 @@ async fn a_leader_votes_for_its_successor_during_its_lease() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_node_that_no_longer_leads_settles_nothing_from_its_own_records() {
+    let world = World::new(0, 3, false);
+    for id in 1..=3 {
+        world.start(id).await;
+    }
+    sleep(Duration::from_secs(10)).await;
+    let follower = world.running().into_iter().map(|node| node.proposer).find(|node| !node.leads()).unwrap();
+    let applied = *follower.applied.borrow();
+
+    assert!(follower.read().await.is_ok(), "its rounds succeed through the leader");
+    assert!(!follower.settle_as_leader(applied).await);
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_unanswered_heartbeat_ends_within_the_lease() {
     let network = SimNetwork::new(SimRng::new(0));
     network.set_faults(NetworkFaults { delay: 1 << 30, ..NetworkFaults::default() });

@@ -21,7 +21,8 @@ impl Sessions {
     /// The refusal of the check on the confirmed view, or a failure.
     pub async fn accept<T, R, F>(&self, check: impl Fn(SessionView) -> F) -> Result<T, R>
     where
-        R: Refusal,
+        T: Send,
+        R: Refusal + Send,
         F: Future<Output = Result<T, R>>,
     {
         if let Some(view) = self.cluster.leased_view() {
@@ -33,6 +34,11 @@ impl Sessions {
         }
 
         let view = self.view().await?;
-        check(view.into()).await
+        let decided = check(view.into()).await;
+        if decided.as_ref().is_err_and(|refusal| !refusal.is_failure()) {
+            // A client that repeats a replay, or a logout, may take this refusal as the end of the session.
+            self.cluster.before_reporting_endings().await.map_err(Error::from)?;
+        }
+        decided
     }
 }
