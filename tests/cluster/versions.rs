@@ -46,7 +46,7 @@ async fn cluster_version_rises_with_full_support_and_rejects_incompatible_nodes(
     upgrade(&mut nodes, 2, "1").await?;
     nodes.ready(2).await?;
     for place in 0..3 {
-        nodes.until(place, "the version has risen", |status| version(status) == Some(5)).await?;
+        nodes.until(place, "the version has risen", |status| version(status) == Some(6)).await?;
         all_stay_signed_in(&nodes, place, &tokens).await?;
     }
     let leader = nodes.leader().await?;
@@ -56,7 +56,7 @@ async fn cluster_version_rises_with_full_support_and_rejects_incompatible_nodes(
 
     let began = Instant::now();
     let late = (leader + 1) % 3;
-    for (ahead, why) in [("0", "the cluster has version 5"), ("3", "speaks protocols")] {
+    for (ahead, why) in [("0", "the cluster has version 6"), ("3", "speaks protocols")] {
         upgrade(&mut nodes, late, ahead).await?;
         until_logged(&nodes, late, why).await?;
         ensure!(!nodes.is_ready(late).await, "it serves all the same");
@@ -67,7 +67,7 @@ async fn cluster_version_rises_with_full_support_and_rejects_incompatible_nodes(
     nodes.wipe(late)?;
     nodes.set(late, AHEAD, "0");
     nodes.start_again(late)?;
-    until_logged(&nodes, late, "waiting for the cluster: the cluster has version 5").await?;
+    until_logged(&nodes, late, "waiting for the cluster: the cluster has version 6").await?;
     upgrade(&mut nodes, late, "1").await?;
     nodes.ready(late).await?;
     nodes.until(leader, "all are well", is_healthy).await?;
