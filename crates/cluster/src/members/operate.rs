@@ -179,6 +179,12 @@ impl Members {
             member.name == name || name.strip_prefix('#').is_some_and(|text| text == id.to_string())
         };
         let meant: BTreeSet<u64> = config.nodes().filter(is_meant).map(|(id, _)| *id).collect();
+        if meant.is_empty() && name.starts_with('#') {
+            // A leaving node repeats its request if the removal, which waits for its read lease, outlasts the first.
+            let is_committed =
+                metrics.committed_membership_config.log_id() == metrics.membership_config.log_id();
+            return if is_committed { MembershipResponse::Done } else { MembershipResponse::NoLeader };
+        }
         if meant.is_empty() {
             return MembershipResponse::Rejected(format!("no member is named {name}"));
         }

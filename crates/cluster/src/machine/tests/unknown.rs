@@ -61,7 +61,7 @@ fn unsupported_cluster_version_stops_the_node_and_cannot_be_skipped() {
     let refused = state.apply(7, &TestMachine::entry(0, 1, Body::Version(next))).unwrap_err();
 
     assert_eq!((refused.name(), state.cluster_version, state.applied), (None, 1, 0));
-    assert!(refused.to_string().contains("the cluster has version 5"), "{refused}");
+    assert!(refused.to_string().contains(&format!("the cluster has version {next}")), "{refused}");
     assert!(state.apply(7, &TestMachine::entry(0, 1, Body::Version(1))).is_ok());
 }
 
