@@ -34,7 +34,7 @@ async fn start_with_links() -> Result<Option<Nodes>> {
     start(Setup { edges: true, silence: Silence::Usual, ..Setup::three() }).await
 }
 
-/// What one request asks of the leader. Each confirmation and each command costs a follower two round trips.
+/// The confirmations and commands of one request. Each confirmation and each command costs a follower two round trips.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Cost {
     pub(crate) confirmations: u64,

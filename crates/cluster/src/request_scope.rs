@@ -1,4 +1,4 @@
-//! What one request has learnt about the log, so that it asks the leader only once.
+//! Tracks the read index of one request, so that it asks the leader only once.
 //!
 //! A read is linearizable if the state includes everything that was acknowledged before the *request* arrived, and the
 //! request's own writes. One read index, or the index of one of those writes, therefore serves all its later reads.
@@ -24,7 +24,7 @@ struct Request {
     waits: Waits,
 }
 
-/// What decides whether a request's response must wait for other nodes.
+/// The facts that decide whether a response must wait for other nodes.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Waits {
     /// Whether the request may have seen that a session is gone, and may say so in its response.
