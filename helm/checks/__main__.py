@@ -2,7 +2,7 @@
 
 import sys
 
-from . import files, from_keycloak, keycloak_export, monitoring, objects, realm_apply, refusals, server, shapes, table
+from . import files, from_keycloak, keycloak_export, monitoring, objects, realm_apply, refusals, scaling, server, shapes, table, zones
 from .chart import Chart
 
 
@@ -12,7 +12,7 @@ def main() -> int:
         return 0
     failed = passed = 0
     chart = Chart()
-    for module in (shapes, refusals, objects, files, from_keycloak, keycloak_export, realm_apply, server, monitoring, table):
+    for module in (shapes, refusals, objects, scaling, zones, files, from_keycloak, keycloak_export, realm_apply, server, monitoring, table):
         for check in module.checks(chart):
             problems = list(check())
             passed, failed = passed + (not problems), failed + bool(problems)

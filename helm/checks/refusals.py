@@ -11,9 +11,13 @@ GOOD = {"hostname": {"url": "https://id.example.com"}, "database": {"host": "db"
 # Path, value, and what is wrong with it.
 BAD = [
     ("replicaCount", 3, "no such value"),
-    ("replicas", 2, "two nodes survive no more than one"),
+    ("replicas", 32, "more than the chart supports"),
     ("replicas", 0, "nobody serves"),
     ("replicas", "3", "a text"),
+    ("autoscaling.minReplicas", 2, "too few to lose one"),
+    ("autoscaling.maxReplicas", 32, "more than the chart supports"),
+    ("autoscaling.enabled", "false", "a text that counts as true"),
+    ("cluster.zoneFrom", "eu-west-1a", "a zone instead of its source"),
     ("database.kind", "mysql", "not a database of ours"),
     ("database.kind", "sqlite", "a file with three nodes"),
     ("database.tls.mode", "prefer", "clear text where an attacker wants it"),

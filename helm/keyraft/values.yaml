@@ -1,8 +1,25 @@
 # All values of the chart. `helm/check --write` generates the table in README.md from the comments that begin with `--`.
 # Other server settings go into `settings`; docs/reference/configuration.md lists them.
 
-# -- Number of nodes: 1, 3 or 5. Three tolerate the loss of one, five of two. Changing between 3 and 5 restarts no pod.
+# -- Number of nodes: 1, or 3 to 31. Three or four tolerate the loss of one, five or more of two. [Scaling](../../docs/operate/kubernetes.md#scale) within 3 to 31 restarts no pod.
 replicas: 3
+
+autoscaling:
+  # -- Create a [HorizontalPodAutoscaler](../../docs/operate/kubernetes.md#autoscaling), and ignore `replicas`.
+  enabled: false
+  # -- Minimum number of nodes, at least 3.
+  minReplicas: 3
+  # -- Maximum number of nodes, at most 31.
+  maxReplicas: 9
+  # -- Target for the average CPU use of the Keyraft container, in percent of `resources.requests.cpu`.
+  targetCPUUtilizationPercentage: 70
+  # -- Metrics of the autoscaler. They replace the CPU target.
+  metrics: []
+  # -- Scaling behavior. Default: after five minutes of lower load, remove one pod every two minutes.
+  behavior:
+    scaleDown:
+      stabilizationWindowSeconds: 300
+      policies: [{type: Pods, value: 1, periodSeconds: 120}]
 
 image:
   # -- Image repository. Build the image from `docker/Dockerfile` and push it there.
@@ -96,6 +113,8 @@ mtls:
 cluster:
   # -- Cluster name. It is recorded in the database and cannot be changed later.
   name: keyraft
+  # -- Source of a node's [zone](../../docs/operate/kubernetes.md#zones): `auto` (the pod's zone label, or else its machine), `machine` or `none`.
+  zoneFrom: auto
   certManager:
     # -- Get node certificates from cert-manager's CSI driver instead of deriving them from the master key.
     enabled: false
@@ -294,7 +313,7 @@ serviceAccount:
   annotations: {}
 
 shutdown:
-  # -- How long a terminating pod keeps serving, so that proxies can stop routing to it.
+  # -- How long a terminating pod keeps serving, so that proxies can stop routing to it. At least `5s` with `autoscaling` or more than 5 replicas.
   delay: 10s
   # -- How long requests in progress may run after that delay.
   timeout: 20s
@@ -306,7 +325,7 @@ resources:
   requests: {cpu: 500m, memory: 512Mi}
   limits: {memory: 2Gi}
 
-# -- Number of pods that a drain may evict at once. More than one costs a three-node cluster its quorum.
+# -- Number of pods that a drain may evict at once. More than one can cost a cluster of three or four nodes its quorum.
 maxUnavailable: 1
 
 # -- Topology spread constraints; the chart adds the label selector. Kubernetes ignores all of them on nodes that lack one of the keys, so zones are spread by `affinity` instead.

@@ -42,7 +42,7 @@ paths from here, so that no two of them can differ.
 {{- $_ := merge $settings.db (include "keyraft.database" . | fromJson) -}}
 {{- $_ := merge $settings.cluster (dict
   "name" $values.cluster.name
-  "expect" (ternary 3 1 (ge (int $values.replicas) 3))
+  "expect" (ternary 3 1 (ge (int (include "keyraft.minReplicas" .)) 3))
   "dns_names" (list (include "keyraft.nodes" .))
   "replicas_file" "/etc/keyraft-replicas/replicas") -}}
 {{- if $values.cluster.certManager.enabled -}}

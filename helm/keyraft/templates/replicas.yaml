@@ -6,5 +6,5 @@ metadata:
   name: {{ include "keyraft.name" . }}-replicas
   labels: {{- include "keyraft.labels" . | nindent 4 }}
 data:
-  replicas: {{ int .Values.replicas | quote }}
+  replicas: {{ include "keyraft.minReplicas" . | quote }}
 {{- end }}

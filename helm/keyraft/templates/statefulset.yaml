@@ -1,13 +1,14 @@
 {{- $settings := include "keyraft.settings" . | fromJson -}}
 {{- $isClustered := include "keyraft.isClustered" . -}}
 {{- $values := .Values -}}
+{{- include "keyraft.checkScaling" . -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ include "keyraft.name" . }}
   labels: {{- include "keyraft.labels" . | nindent 4 }}
 spec:
-  replicas: {{ int $values.replicas }}
+  replicas: {{ include "keyraft.replicas" . }}
   serviceName: {{ include "keyraft.nodes" . }}
   # Nodes that start for the first time wait for each other.
   podManagementPolicy: Parallel
@@ -82,6 +83,9 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: KEYRAFT_CLUSTER_ADVERTISE
               value: $(POD_NAME).{{ include "keyraft.nodes" . }}:{{ int $settings.cluster.port }}
+            {{- with include "keyraft.zoneVariables" . }}
+            {{- trim . | nindent 12 }}
+            {{- end }}
             {{- end }}
             {{- with $values.extraEnv }}
             {{- toYaml . | nindent 12 }}

@@ -1,0 +1,3 @@
+hostname: {url: https://id.example.com}
+database: {host: cockroachdb-public}
+autoscaling: {enabled: true, minReplicas: 4, maxReplicas: 12}
