@@ -3,7 +3,7 @@
 use std::fs;
 
 use anyhow::Result;
-use keyraft_harness::{Condition, FaultProxy, Keyraft, Upstream, eventually, not_yet};
+use keyraft_harness::{Condition, FaultProxy, Keyraft, Upstream, eventually, not_yet, ready_if};
 use serde_json::json;
 
 use super::postgres::Postgres;
@@ -46,8 +46,12 @@ async fn rotated_database_password_is_read_without_a_restart() -> Result<()> {
     write(&keyraft).await?;
 
     server.sql("ALTER USER app PASSWORD 'hunter2-second'")?;
-    disconnect(&server)?;
-    assert!(write(&keyraft).await.is_err());
+    // A connection that was authenticated just before is not listed yet, and so may survive one attempt.
+    eventually(async || {
+        disconnect(&server)?;
+        ready_if!(write(&keyraft).await.is_err(), "a write succeeds with the old password")
+    })
+    .await?;
     fs::write(&file, "hunter2-second\n")?;
     recovers(&keyraft).await?;
 
