@@ -1,7 +1,7 @@
 //! RSA-OAEP decryption (RFC 8017 section 7.1.2) with separate hashes for digest and mask.
 //!
-//! AWS-LC does all the work, in constant time. `aws-lc-rs` offers only equal hashes, so this crate calls the C API. It
-//! holds the only `unsafe` code of the workspace.
+//! AWS-LC does all the work, in constant time. `aws-lc-rs` offers only equal hashes, so this crate calls the C API,
+//! which is `unsafe`.
 
 use std::ptr::{NonNull, null_mut};
 

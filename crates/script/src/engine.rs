@@ -1,5 +1,7 @@
 //! Runs one script in a QuickJS runtime of its own.
 
+mod bindings;
+
 use std::{borrow::Cow, cell::Cell, io, rc::Rc, time::Duration};
 
 use keyraft_model::script::{Output, ScriptFailureCause};
@@ -14,81 +16,6 @@ use crate::{
     natives::Native,
     protocol::{CallLimits, Fault, Message},
 };
-
-macro_rules! modules {
-    ($($name:literal),+) => { &[$((concat!("./", $name), include_str!(concat!("../bindings/", $name)))),+] };
-}
-
-/// The bindings. Each call compiles only those that it uses.
-const MODULES: &[(&str, &str)] = modules![
-    "arrays.cjs",
-    "authenticator.cjs",
-    "bearer-token.cjs",
-    "bytes.cjs",
-    "calendar.cjs",
-    "check.cjs",
-    "classes.cjs",
-    "client.cjs",
-    "collections.cjs",
-    "credentials.cjs",
-    "date-classes.cjs",
-    "digest-classes.cjs",
-    "encoding-classes.cjs",
-    "enum.cjs",
-    "exception.cjs",
-    "format.cjs",
-    "group.cjs",
-    "host.cjs",
-    "json.cjs",
-    "keycloak-classes.cjs",
-    "lang-classes.cjs",
-    "log.cjs",
-    "main.cjs",
-    "map.cjs",
-    "number.cjs",
-    "object.cjs",
-    "policy.cjs",
-    "providers.cjs",
-    "realm.cjs",
-    "removed.cjs",
-    "request.cjs",
-    "role-utils.cjs",
-    "role.cjs",
-    "session.cjs",
-    "stream.cjs",
-    "string.cjs",
-    "temporal.cjs",
-    "text-classes.cjs",
-    "time-amounts.cjs",
-    "time-classes.cjs",
-    "time-formatter.cjs",
-    "time-pattern.cjs",
-    "time-text.cjs",
-    "token-members.cjs",
-    "token.cjs",
-    "uri.cjs",
-    "user-relations.cjs",
-    "user.cjs",
-    "util-classes.cjs"
-];
-
-/// The globals that the bindings receive as parameters, because scripts replace them: `var Map = Java.type(…)`.
-const CAPTURED: &str =
-    "Array, BigInt, Boolean, Date, Error, JSON, Map, Math, Number, Object, Reflect, RegExp, String, Symbol";
-
-/// Defines `require`, and returns the exports of `main.cjs`.
-const LOADER: &str = "(host, captured) => {
-  const loaded = new Map();
-  const require = (name) => {
-    if (!loaded.has(name)) {
-      const module = {};
-      host.compile(name)(module, require, host, ...captured);
-      loaded.set(name, module.exports);
-    }
-    return loaded.get(name);
-  };
-  return require('./main.cjs');
-}";
 
 /// The global that holds the entry point until the call starts.
 const ENTRY: &str = "__run";
@@ -165,12 +92,8 @@ fn install<'js>(ctx: &Ctx<'js>, host: Rc<dyn Host>) -> rquickjs::Result<()> {
     let send = move |ctx: Ctx<'js>, message: String| {
         exchange(&*host, &message).map_err(|error| Exception::throw_type(&ctx, &error.to_string()))
     };
-    let compile = |ctx: Ctx<'js>, name: String| {
-        let found = MODULES.iter().find(|(known, _)| *known == name);
-        let (_, code) = found.ok_or_else(|| Exception::throw_reference(&ctx, &name))?;
-        evaluate(&ctx, &name, format!("(module, require, host, {CAPTURED}) => {{'use strict';{code}}}"))
-    };
-    let run_script = |ctx: Ctx<'js>, source: String| evaluate(&ctx, SCRIPT_NAME, source);
+    let load = |ctx: Ctx<'js>, name: String| bindings::load(&ctx, &name);
+    let run_script = |ctx: Ctx<'js>, source: String| evaluate(&ctx, source);
     let compute =
         |ctx: Ctx<'js>, request: String| match serde_json::from_str::<Native>(&well_formed(&request)) {
             Ok(native) => Ok(native.compute().to_string()),
@@ -178,11 +101,12 @@ fn install<'js>(ctx: &Ctx<'js>, host: Rc<dyn Host>) -> rquickjs::Result<()> {
         };
     let functions = Object::new(ctx.clone())?;
     functions.set("send", Function::new(ctx.clone(), send)?)?;
-    functions.set("compile", Function::new(ctx.clone(), compile)?)?;
+    functions.set("load", Function::new(ctx.clone(), load)?)?;
     functions.set("evaluate", Function::new(ctx.clone(), run_script)?)?;
     functions.set("compute", Function::new(ctx.clone(), compute)?)?;
-    let captured: Value<'js> = ctx.eval(format!("[{CAPTURED}]"))?;
-    let entry: Function<'js> = ctx.eval::<Function<'js>, _>(LOADER)?.call((functions, captured))?;
+
+    let loader: Function<'js> = bindings::load(ctx, bindings::LOADER)?.get()?;
+    let entry: Function<'js> = loader.call((functions,))?;
     ctx.globals().set(ENTRY, entry)
 }
 
@@ -195,10 +119,10 @@ fn exchange(host: &dyn Host, message: &str) -> io::Result<Option<String>> {
     }
 }
 
-fn evaluate<'js>(ctx: &Ctx<'js>, name: &str, source: String) -> rquickjs::Result<Value<'js>> {
+fn evaluate<'js>(ctx: &Ctx<'js>, source: String) -> rquickjs::Result<Value<'js>> {
     let mut options = EvalOptions::default();
     options.strict = false;
-    options.filename = Some(name.to_owned());
+    options.filename = Some(SCRIPT_NAME.to_owned());
     ctx.eval_with_options(source, options)
 }
 

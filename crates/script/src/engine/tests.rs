@@ -49,6 +49,25 @@ fn authenticator(body: &str) -> Result<Output, Fault> {
     run(&call, &format!("function authenticate(context) {{ {body} }}"))
 }
 
+#[test]
+fn memory_may_run_out_while_a_binding_is_loaded() {
+    let input = json!({
+        "name": "Test",
+        "realm": {"properties": {"id": "r", "name": "eng"}, "attributes": {}},
+        "call": {"kind": "token", "input": {}},
+    });
+    let source = "exports = Java.type('java.time.LocalDate').of(2026, 1, 2).toString()";
+
+    let mut results = Vec::new();
+    for kibibytes in (0..1_500).step_by(3) {
+        let limits = CallLimits { time: Duration::from_mins(1), memory_bytes: 1 + (kibibytes << 10) };
+        results.push(Engine::new(Rc::new(EmptyRealm)).unwrap().run(source, &input.to_string(), limits));
+    }
+
+    assert!(results[0].is_err() && results.last().unwrap().is_ok(), "{:?}", results.last());
+    assert!(results.iter().flatten().all(|output| output.value == "2026-01-02"));
+}
+
 /// Runs the recorded mappers, and describes those whose result differs.
 fn differences(recorded: &str) -> String {
     let cases = recorded.lines().skip(1).map(|line| line.split_once(" ⇒ ").unwrap());
