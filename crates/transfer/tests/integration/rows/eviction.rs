@@ -131,7 +131,8 @@ async fn list_of_a_user_has_the_sessions_that_are_evicted_while_it_loads_the_oth
     let alice = std::iter::repeat_n("alice".to_owned(), STORED);
     leave_rows_of(&database, alice, beside.now().minus(DurationMs(120_000))).await;
     let core = node(&database, &folder.join("node"), None).await;
-    let (realm, user) = (lab(), "alice".into());
+    let realm = lab();
+    let user = "alice".into();
 
     let evict_the_first = async {
         let loaded = loop {
