@@ -44,6 +44,7 @@ mod metadata_documents;
 mod migration;
 mod mtls;
 mod names;
+mod nine_nodes;
 mod operators;
 mod outage;
 mod overload;

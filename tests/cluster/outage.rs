@@ -141,13 +141,20 @@ async fn single_sign_on(nodes: &Nodes, shop: &Shop, place: usize, browser: &Agen
 
 const CLIENT_CREDENTIALS: [(&str, &str); 1] = [("grant_type", "client_credentials")];
 
+/// The time in which a node copies its own changes to its disk, with a margin for busy machines.
+const CHANGES_ARE_COPIED: Duration = Duration::from_secs(1);
+
+/// Counts the users in a node's disk cache.
+pub(crate) fn cached_users(nodes: &Nodes, place: usize) -> Result<usize> {
+    let folders = std::fs::read_dir(nodes.folder(place).join("data/copies"))?.flatten();
+    let of_users = folders.filter(|folder| folder.file_name() != "realms");
+    Ok(of_users.flat_map(|folder| std::fs::read_dir(folder.path()).into_iter().flatten()).count())
+}
+
 /// Waits until a node has finished its scan and has files of that many users.
-async fn until_cached(nodes: &Nodes, place: usize, users: usize) -> Result<()> {
+pub(crate) async fn until_cached(nodes: &Nodes, place: usize, users: usize) -> Result<()> {
     retry(async || {
-        let folders = std::fs::read_dir(nodes.folder(place).join("data/copies"))?.flatten();
-        let of_users = folders.filter(|folder| folder.file_name() != "realms");
-        let files =
-            of_users.flat_map(|folder| std::fs::read_dir(folder.path()).into_iter().flatten()).count();
+        let files = cached_users(nodes, place)?;
         ensure!(files >= users, "node {place} has {files} users");
         let metrics = nodes.metrics(place).await?;
         ensure!(metrics.contains("\nkeyraft_disk_cache_complete 1"), "node {place} is still scanning");
@@ -192,6 +199,7 @@ async fn every_node_serves_signed_in_users_and_unused_clients_without_the_databa
     let path = realm.path(&format!("/users/{}", bob.id));
     let renamed = json!({ "firstName": "Robert", "lastName": "Example", "email": "bob@example.com" });
     other.admin(Method::PUT, &path, Some(renamed)).await?;
+    tokio::time::sleep(CHANGES_ARE_COPIED).await;
     nodes.set_database_condition(Condition::Broken);
     // The only node that any user or client has talked to.
     nodes.kill(0)?;
@@ -271,6 +279,7 @@ async fn stale_disk_cache_bypasses_no_check_during_a_database_outage() -> Result
     ] {
         retry(async || server.admin(Method::PUT, &realm.path(&path), Some(change.clone())).await).await?;
     }
+    tokio::time::sleep(CHANGES_ARE_COPIED).await;
     nodes.set_database_condition(Condition::Broken);
     nodes.start_again(2)?;
     nodes.ready(2).await?;

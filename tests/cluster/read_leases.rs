@@ -309,6 +309,69 @@ async fn repeated_logout_waits_for_the_first() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn repeated_replay_of_a_refresh_token_waits_for_the_first() -> Result<()> {
+    let Some(nodes) = start_with_links().await? else { return Ok(()) };
+    let leader = nodes.leader().await?;
+    let holder = (leader + 1) % 3;
+    let other = (leader + 2) % 3;
+    let server = nodes.server(leader)?;
+    let realm = server.realm("replayed", json!({ "revokeRefreshToken": true })).await?;
+    let attributes = json!({ "allow.token.introspection.without.audience.check": "true" });
+    let shop = Shop::open(&nodes, &realm, "shop", attributes).await?;
+    let alice = realm.person("alice").await?;
+    let used = shop.sign_in(other, &alice, "openid").await?.text("refresh_token")?.to_owned();
+    let current = accepted(shop.refresh(other, &used).await?)?;
+    let form = [("token", current.text("access_token")?)];
+    let introspect = async || accepted(shop.post(holder, "token/introspect", &form).await?).map(drop);
+    let is_leased = async || ready_if!(cost(&nodes, holder, introspect).await? == FREE, "no lease");
+    Wait::timeouts(1).until(is_leased).await?;
+
+    nodes.edges().cut_off(holder);
+    let first = shop.refresh(leader, &used);
+    let second = async {
+        // The first has ended the client's session by now, and waits for the lease.
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        let reply = shop.refresh(other, &used).await?;
+        ensure!(reply.status == 400, "{reply:?}");
+        ensure!(introspect().await.is_err(), "the holder accepts a token of the ended session");
+        Ok(())
+    };
+    let (first, second) = tokio::join!(first, second);
+    ensure!(first?.status == 400);
+    second
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn node_that_missed_a_step_up_does_not_call_its_token_inactive() -> Result<()> {
+    let Some(nodes) = start_with_links().await? else { return Ok(()) };
+    let leader = nodes.leader().await?;
+    let holder = (leader + 1) % 3;
+    let server = nodes.server(leader)?;
+    let realm = server.realm("stepped", json!({})).await?;
+    let shop = Shop::open(&nodes, &realm, "shop", json!({})).await?;
+    let attributes = json!({
+        "keyraft.second-factor.required": "everybody", "allow.token.introspection.without.audience.check": "true",
+    });
+    let bank = Shop::open(&nodes, &realm, "bank", attributes).await?;
+
+    // The holder knows the session with one factor, and has the bank and the user in memory.
+    let mut alice = realm.person("alice").await?;
+    let mut browser = Agent::new(&server);
+    let tokens = shop.redeem(leader, &shop.code(leader, &mut browser, &alice).await?).await?;
+    realm.add_otp(&mut alice).await?;
+    bank.post(holder, "token/introspect", &[("token", tokens.text("access_token")?)]).await?;
+    until_leased(&nodes, &shop, holder, tokens.text("refresh_token")?).await?;
+
+    nodes.edges().cut_off(holder);
+    let stepped_up = bank.redeem(leader, &bank.code(leader, &mut browser, &alice).await?).await?;
+    let form = [("token", stepped_up.text("access_token")?)];
+
+    let reply = bank.post(holder, "token/introspect", &form).await?;
+    ensure!(reply.status == 503 || reply.body["active"] == true, "{reply:?}");
+    accepted(bank.post(leader, "token/introspect", &form).await?).map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn repeated_deletion_waits_for_the_first() -> Result<()> {
     let Some(nodes) = start_with_links().await? else { return Ok(()) };
     let leader = nodes.leader().await?;

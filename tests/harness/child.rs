@@ -220,7 +220,7 @@ impl Child {
 }
 
 impl Child {
-    fn ask_to_end(&self) {
+    pub(crate) fn ask_to_end(&self) {
         let Ok(id) = i32::try_from(self.process.id()) else { return };
         if let Some(pid) = rustix::process::Pid::from_raw(id) {
             let _ = rustix::process::kill_process(pid, rustix::process::Signal::TERM);

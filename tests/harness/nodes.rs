@@ -279,6 +279,21 @@ impl Nodes {
         self.members[place].child()?.terminate().await
     }
 
+    /// Asks several nodes to stop at the same time, and waits until they have.
+    ///
+    /// # Errors
+    /// One does not end in time.
+    pub async fn terminate_together(&mut self, places: &[usize]) -> Result<()> {
+        for place in places {
+            self.members[*place].child()?.ask_to_end();
+        }
+        for place in places {
+            self.until_ended(*place).await?;
+            self.members[*place].runs = false;
+        }
+        Ok(())
+    }
+
     /// Starts a node that was ended, or that never ran.
     ///
     /// # Errors

@@ -7,6 +7,18 @@ use serde_json::{Value, json};
 use crate::keyraft::{Keyraft, merge};
 use crate::otp::base32;
 
+/// A plain string, which is how Keycloak stores a secret without an encoding.
+const OTP_SECRET: &str = "it is twenty chars..";
+
+fn otp_credential() -> Value {
+    let settings =
+        json!({ "subType": "totp", "digits": 6, "counter": 0, "period": 30, "algorithm": "HmacSHA1" });
+    json!({
+        "type": "otp", "userLabel": "phone",
+        "secretData": json!({ "value": OTP_SECRET }).to_string(), "credentialData": settings.to_string(),
+    })
+}
+
 /// A realm that a test has made.
 #[derive(Debug)]
 pub struct Realm<'a> {
@@ -79,15 +91,22 @@ impl<'a> Realm<'a> {
     /// # Errors
     /// The server refuses.
     pub async fn person_with_otp(&self, name: &str) -> Result<Person> {
-        let secret = "it is twenty chars.."; // a plain string, which is how Keycloak stores a secret without an encoding
-        let otp = json!({
-            "type": "otp", "userLabel": "phone",
-            "secretData": json!({ "value": secret }).to_string(),
-            "credentialData": json!({ "subType": "totp", "digits": 6, "counter": 0, "period": 30, "algorithm": "HmacSHA1" })
-                .to_string(),
-        });
         let password = format!("{name} likes long walks");
-        self.make(name, password, base32(secret.as_bytes()), vec![otp], json!({})).await
+        self.make(name, password, base32(OTP_SECRET.as_bytes()), vec![otp_credential()], json!({})).await
+    }
+
+    /// Gives an existing user an OTP.
+    ///
+    /// # Errors
+    /// The server refuses.
+    pub async fn add_otp(&self, person: &mut Person) -> Result<()> {
+        let path = self.path(&format!("/users/{}", person.id));
+        let mut user = self.keyraft.read(&path).await?;
+        user["credentials"] = json!([otp_credential()]);
+        self.keyraft.admin(Method::PUT, &path, Some(user)).await?;
+
+        person.otp_secret = base32(OTP_SECRET.as_bytes());
+        Ok(())
     }
 
     async fn make(

@@ -51,7 +51,7 @@ pub use log_targets::NOISY_LOG_TARGETS;
 pub use machine::journal::AppliedEvent;
 pub use members::{
     ClusterRow, Founder, FoundingSettings, MemberRegistry, MemberTimeouts, Node, RaftRole, RegistryError,
-    Status,
+    Status, zone_of_machine,
 };
 pub use net::{CaSeed, Formation, NetworkSettings, PeerTls, bind};
 pub use operations::{ClusterOperation, OperatorHandle};

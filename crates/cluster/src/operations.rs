@@ -124,6 +124,15 @@ impl OperatorHandle {
 }
 
 impl Cluster {
+    /// Prepares the shutdown of a node that still serves: a learner that stays can take its vote, and another voter its
+    /// leadership.
+    pub async fn prepare_to_stop(&self) {
+        if let Some(members) = self.members() {
+            members.announce_stop();
+        }
+        self.step_down().await;
+    }
+
     /// Removes a node that is about to stop from its automatic cluster, unless it is the last member.
     pub async fn leave_before_stop(&self) {
         if let Some(members) = self.members() {

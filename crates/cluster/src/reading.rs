@@ -154,7 +154,12 @@ impl Cluster {
         Box::pin(self.engine().fetch_from_peer_caches(key))
     }
 
-    /// Serves this node's cache to the other members, which query it while the database is unavailable.
+    /// Returns the document that the leader has cached under this key, if the leader is another member and responds.
+    pub fn fetch_from_leader_cache(&self, key: Vec<u8>) -> BoxFuture<'_, Option<Vec<u8>>> {
+        Box::pin(self.engine().fetch_from_leader_cache(key))
+    }
+
+    /// Serves this node's cache to the other members.
     pub fn serve_cache(&self, source: Arc<dyn CacheSource>) {
         self.engine().serve_cache(source);
     }

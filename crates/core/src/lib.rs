@@ -89,8 +89,8 @@ pub struct Parts {
     pub(crate) crls: auth::x509::CrlCache,
     /// The encrypted disk cache.
     pub disk_cache: DiskCache,
-    /// The writers that wait for the disk cache.
-    pub(crate) writers: Arc<storage::disk_cache::fill::Writers>,
+    /// Wakes the task that fills the disk cache when this node has published a change.
+    pub(crate) own_changes: Arc<tokio::sync::Notify>,
     /// The running loads of realms, clients and users.
     pub(crate) loads: storage::load::Running,
     /// The other members, whose disk caches can be queried.
@@ -136,11 +136,11 @@ impl Core {
     ) -> Self {
         let log = ChangeLog::new(cluster.clone());
         let caches = Arc::new(Caches::new(Arc::new(log.clone())));
-        let writers = Arc::default();
+        let own_changes = Arc::default();
         store.on_commit(storage::changes::after_commit(
             Arc::clone(&caches),
             log.clone(),
-            Arc::clone(&writers),
+            Arc::clone(&own_changes),
         ));
         let events = Events::default();
         events.attach(Arc::clone(&caches), &cluster);
@@ -176,7 +176,7 @@ impl Core {
             login_effects: std::sync::OnceLock::new(),
             crls: auth::x509::CrlCache::default(),
             disk_cache,
-            writers,
+            own_changes,
             loads: storage::load::Running::default(),
             peers: Peers::over(cluster),
             log,

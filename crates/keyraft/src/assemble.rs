@@ -335,7 +335,10 @@ pub(crate) fn store_settings(config: &Config) -> Result<keyraft_store::DbSetting
         Target::Postgres(url) => url.expose().to_owned(),
     };
     let mut settings = keyraft_store::DbSettings::new(url);
-    settings.max_connections = config.database.pool_max_size;
+    match config.database.pool_max_size {
+        Some(size) => settings.max_connections = size,
+        None => settings.may_grow = true,
+    }
     let keystores = Arc::new(config.database.keystores());
     settings.keystores = Some(keystores.clone());
     if let Target::Postgres(url) = target {
@@ -514,10 +517,10 @@ impl App {
         })
     }
 
-    /// Transfers Raft leadership if this node is the leader, so that the others keep serving while it stops.
-    pub(crate) fn step_down(&self) -> impl Future<Output = ()> + Send + use<> {
+    /// Gives up this node's vote and leadership if others can take them, so that the others keep serving while it stops.
+    pub(crate) fn prepare_to_stop(&self) -> impl Future<Output = ()> + Send + use<> {
         let cluster = self.core.cluster.clone();
-        async move { cluster.step_down().await }
+        async move { cluster.prepare_to_stop().await }
     }
 
     /// Whether this start created the initial admin.

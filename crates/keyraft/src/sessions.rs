@@ -56,7 +56,10 @@ pub(crate) fn settings(
             discovery: discovery(cluster),
             registry: Some(Arc::new(ClusterRegistry::new(store.clone()))),
             replicas_file: cluster.replicas_file.clone(),
-            zone: cluster.zone.clone(),
+            zone: cluster
+                .zone
+                .clone()
+                .or_else(|| cluster.machine.as_deref().map(keyraft_cluster::zone_of_machine)),
             timeouts: MemberTimeouts { replace: cluster.replace_after, remove: cluster.remove_after },
             operators,
         }),

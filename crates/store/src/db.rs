@@ -39,8 +39,10 @@ pub struct DbSettings {
     /// `postgres://user:password@host/database?…` (also for CockroachDB) or `sqlite:path`. TLS is `verify-full` unless
     /// the URL sets another `sslmode` explicitly or names a socket.
     pub url: String,
-    /// The maximum number of connections of this node to PostgreSQL or CockroachDB; default 10.
+    /// The maximum number of connections of this node to PostgreSQL or CockroachDB; default 16.
     pub max_connections: u32,
+    /// Whether that maximum rises under load, while a PostgreSQL server has connections to spare; default `false`.
+    pub may_grow: bool,
     /// The maximum number of read connections to an SQLite file; default 4. There is one write connection.
     pub max_readers: u32,
     /// The time that a caller waits for a connection before it gets [`Error::Unavailable`]; default 1.5 s.
@@ -66,7 +68,8 @@ impl DbSettings {
     pub fn new(url: impl Into<String>) -> Self {
         Self {
             url: url.into(),
-            max_connections: 10,
+            max_connections: 16,
+            may_grow: false,
             max_readers: 4,
             acquire_timeout: Duration::from_millis(1_500),
             root_certificates: None,

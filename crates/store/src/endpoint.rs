@@ -17,11 +17,13 @@ use sqlx::{
     AssertSqlSafe, Connection as _, PgConnection, PgPool, Row as _,
     postgres::{PgConnectOptions, PgPoolOptions},
 };
+use tokio::sync::OwnedSemaphorePermit;
 
 use crate::{
-    DbFlavor,
+    DbFlavor, PoolUsage,
     address::Address,
     error::{code_of, is_transient},
+    pool_limit::{self, PoolLimit},
 };
 
 /// A setting that is sent at connection start. Poolers reject or drop it, so only a direct connection reads it back.
@@ -201,6 +203,8 @@ fn statements(command: &str, settings: &[String]) -> String {
 pub(crate) struct Endpoint {
     pub(crate) profile: Profile,
     pub(crate) pool: PgPool,
+    /// The limit of a pool that may grow; `None` if the driver's own limit applies.
+    limit: Option<Arc<PoolLimit>>,
     /// The statements that each transaction starts with; empty for direct connections.
     pub(crate) preamble: String,
     validity: Arc<Validity>,
@@ -224,7 +228,14 @@ impl Validity {
 
 impl Endpoint {
     /// Creates the pool, which connects on first use.
-    pub(crate) fn open(address: &Address, profile: Profile, pool: PgPoolOptions) -> Self {
+    pub(crate) fn open(address: &Address, profile: Profile, mut pool: PgPoolOptions, may_grow: bool) -> Self {
+        // Neither a pooler nor CockroachDB tells how many more connections it can serve.
+        let mut limit = None;
+        if may_grow && profile.flavor == DbFlavor::Postgres && !profile.is_pooled {
+            limit = Some(PoolLimit::new(pool.get_max_connections()));
+            pool = pool.max_connections(pool_limit::CEILING);
+        }
+
         let options = profile.options(address);
         let (session, preamble) = if profile.is_pooled {
             (String::new(), profile.local_settings())
@@ -254,7 +265,24 @@ impl Endpoint {
                 })
             })
             .connect_lazy_with(options);
-        Self { profile, pool, preamble, validity }
+        Self { profile, pool, limit, preamble, validity }
+    }
+
+    /// Waits until another connection may be used. The permit must be kept until that is back in the pool.
+    pub(crate) async fn admit(&self) -> Result<Option<OwnedSemaphorePermit>, sqlx::Error> {
+        match &self.limit {
+            Some(limit) => limit.admit(&self.pool).await.map(Some),
+            None => Ok(None),
+        }
+    }
+
+    /// Counts the connections.
+    pub(crate) fn usage(&self) -> PoolUsage {
+        let mut usage = PoolUsage::of(&self.pool);
+        if let Some(limit) = &self.limit {
+            usage.max = limit.current();
+        }
+        usage
     }
 
     /// Keeps all existing connections from being reused.

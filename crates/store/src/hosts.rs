@@ -147,7 +147,7 @@ impl Hosts {
     /// Counts the connections to the current host.
     pub(crate) fn usage(&self) -> PoolUsage {
         match &self.state.borrow().current {
-            Some(endpoint) => PoolUsage::of(&endpoint.pool),
+            Some(endpoint) => endpoint.usage(),
             None => PoolUsage { max: self.pool.get_max_connections(), ..PoolUsage::default() },
         }
     }
@@ -240,7 +240,7 @@ impl Hosts {
             if let Some(warning) = &profile.version_warning {
                 tracing::warn!("{warning}");
             }
-            let endpoint = Endpoint::open(address, profile, self.pool.clone());
+            let endpoint = Endpoint::open(address, profile, self.pool.clone(), self.settings.may_grow);
             // The previous pool closes when its last connection is returned.
             state.current = Some(Arc::new(endpoint));
         });

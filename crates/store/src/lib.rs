@@ -26,6 +26,7 @@ mod estimates;
 mod hosts;
 mod liveness;
 mod pool;
+mod pool_limit;
 mod retry;
 mod snapshot;
 mod source;

@@ -13,7 +13,10 @@ use std::{
 };
 
 use sqlx::{AssertSqlSafe, Postgres, pool::PoolConnection, postgres::PgPoolOptions};
-use tokio::time::{sleep, timeout};
+use tokio::{
+    sync::OwnedSemaphorePermit,
+    time::{sleep, timeout},
+};
 
 use crate::{
     DbFlavor, DbSettings, Error, PoolUsage, Sql,
@@ -93,6 +96,7 @@ impl Pool {
     pub(crate) async fn acquire(&self) -> Result<PooledConnection, sqlx::Error> {
         let acquire = async {
             let endpoint = self.hosts.endpoint().await?;
+            let permit = endpoint.admit().await?;
             let mut acquired = endpoint.pool.acquire().await;
             if acquired.as_ref().is_err_and(may_need_new_credentials) {
                 // Boxed, because few callers get this far.
@@ -107,6 +111,7 @@ impl Pool {
             let connection = Some(connection);
             Ok(PooledConnection {
                 connection,
+                permit,
                 has_begun: false,
                 last_statement: "",
                 endpoint,
@@ -252,6 +257,8 @@ fn timed_out() -> sqlx::Error {
 pub(crate) struct PooledConnection {
     /// `None` once it was closed.
     connection: Option<PoolConnection<Postgres>>,
+    /// The connection's share of a limit that may grow.
+    permit: Option<OwnedSemaphorePermit>,
     /// Whether a transaction may be open.
     has_begun: bool,
     /// The statement whose tables are probed if `COMMIT` is late.
@@ -412,6 +419,7 @@ impl PooledConnection {
     /// Closes the socket at once: the server rolls back, or never learns of it.
     fn close(&mut self) {
         drop(self.connection.take().map(PoolConnection::detach));
+        self.permit = None;
     }
 }
 
@@ -419,8 +427,11 @@ impl Drop for PooledConnection {
     fn drop(&mut self) {
         let Some(mut connection) = self.connection.take() else { return };
         let has_begun = self.has_begun;
+        let permit = self.permit.take();
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
         runtime.spawn(async move {
+            // Released earlier, it would let the next caller open a connection instead of waiting for this one.
+            let _permit = permit;
             if has_begun {
                 let rolled_back = timeout(RETURN, sqlx::raw_sql("ROLLBACK").execute(&mut *connection)).await;
                 if !matches!(rolled_back, Ok(Ok(_))) {

@@ -303,15 +303,17 @@ impl Engine {
 
     fn best_successor(&self) -> Option<u64> {
         let leases = &self.proposer.peers.as_ref()?.leases;
-        let metrics = self.proposer.raft.metrics();
-        let metrics = metrics.borrow_watched();
+        let metrics = self.proposer.raft.metrics().borrow_watched().clone();
+        if metrics.state != ServerState::Leader {
+            return None;
+        }
+
         let replication = metrics.replication.as_ref()?;
         let voters = metrics.membership_config.membership().voter_ids();
         let others = voters.filter(|id| *id != self.proposer.id);
+        let stays = |id: u64| !self.members.as_ref().is_some_and(|members| members.is_peer_stopping(id));
         let matched = |id: &u64| replication.get(id).and_then(|matched| matched.as_ref().map(|id| id.index));
-        others
-            .max_by_key(|id| (!leases.forbids_leader(*id), matched(id)))
-            .filter(|_| metrics.state == ServerState::Leader)
+        others.max_by_key(|id| (stays(*id), !leases.forbids_leader(*id), matched(id)))
     }
 
     /// Stops Raft, syncs the log and unlocks the folder.

@@ -180,6 +180,16 @@ impl Engine {
         answers.into_iter().filter_map(copy).collect()
     }
 
+    /// Returns the document that the leader has cached under this key, if the leader is another member.
+    pub(crate) async fn fetch_from_leader_cache(&self, key: Vec<u8>) -> Option<Vec<u8>> {
+        let location = self.proposer.lead.borrow().location.clone();
+        let LeaderLocation::Remote(leader) = location else { return None };
+        match self.proposer.ask(&[leader], &Query::Copy(key), LOOKUP_TIMEOUT).await.pop() {
+            Some((_, QueryReply::Copy(copy))) => copy,
+            _ => None,
+        }
+    }
+
     /// Serves this node's cache to other members.
     pub(crate) fn serve_cache(&self, source: Arc<dyn CacheSource>) {
         if let Some(peer_queries) = &self.peer_queries {

@@ -147,6 +147,7 @@ impl Members {
         leadership.limit_silence(&mut seen);
         for member in &mut seen {
             member.zone = self.zone_of(member.id);
+            member.is_stopping = self.is_peer_stopping(member.id);
         }
         let config = metrics.membership_config.membership();
         let peer_table = lock(&self.peer_table);
@@ -185,6 +186,7 @@ impl Members {
             name: member.name.clone(),
             is_voter: voters.contains(id),
             zone: None,
+            is_stopping: false,
             silent: if *id == metrics.id { Duration::ZERO } else { silent(id) },
             lag: if *id == metrics.id { Some(0) } else { lag(id) },
         };
@@ -364,6 +366,7 @@ mod tests {
             name: format!("k-{id}"),
             is_voter: id == 1,
             zone: None,
+            is_stopping: false,
             silent,
             lag: None,
         };

@@ -9,6 +9,11 @@ use crate::Member;
 
 const VERSION: u8 = 1;
 
+/// The reason in the status heartbeat of a node that is shutting down.
+///
+/// It is part of the wire format, because earlier releases could not read a heartbeat with another field.
+pub(super) const STOPPING: &str = "stopping";
+
 /// A membership request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum MembershipRequest {

@@ -47,6 +47,7 @@ pub use self::{
     registry::{ClusterRow, Founder, MemberRegistry, RegistryError},
     settings::FoundingSettings,
     status::{Node, RaftRole, Status},
+    zones::zone_of_machine,
 };
 use crate::{
     Error, Member, RaftTiming,
@@ -94,6 +95,8 @@ pub(crate) struct Members {
     reform: AtomicBool,
     /// Whether this node was ordered to leave, so that it does not rejoin.
     leaving: AtomicBool,
+    /// Whether this node is shutting down.
+    is_stopping: AtomicBool,
     net: OnceLock<Net>,
     raft: OnceLock<Raft>,
     proposer: OnceLock<Weak<Proposer>>,
@@ -133,6 +136,7 @@ impl Members {
             target: OnceLock::new(),
             reform: AtomicBool::new(false),
             leaving: AtomicBool::new(false),
+            is_stopping: AtomicBool::new(false),
             net: OnceLock::new(),
             raft: OnceLock::new(),
             proposer: OnceLock::new(),
@@ -193,6 +197,19 @@ impl Members {
             tokio::spawn(automatic::detect_lost_majority(Arc::clone(self))).abort_handle(),
             tokio::spawn(lead::lead(Arc::clone(self))).abort_handle(),
         ]
+    }
+
+    /// Tells the peers, in its status heartbeats, that this node is shutting down.
+    pub(crate) fn announce_stop(&self) {
+        self.is_stopping.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether a peer's last status heartbeat said that it is shutting down.
+    pub(crate) fn is_peer_stopping(&self, id: u64) -> bool {
+        let peer_table = lock(&self.peer_table);
+        let reason =
+            peer_table.heartbeats.get(&id).and_then(|received| received.heartbeat.unready.as_deref());
+        reason == Some(message::STOPPING)
     }
 
     /// Whether this disk has participated in its group before.

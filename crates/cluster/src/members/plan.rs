@@ -3,6 +3,9 @@
 //! There are 1, 3 or 5 voters. A dead voter is replaced only by a healthy learner; a node that returns with a new disk
 //! replaces the member with its name in one change. A change is made only if the responding nodes can commit it: a
 //! majority of both the old and the new voters must be reachable. Voters are spread over the members' zones.
+//!
+//! A voter that is shutting down gives its vote to a learner that stays. Scaling down can stop most voters at once, and
+//! afterwards there would be no majority to replace them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -39,6 +42,8 @@ pub(crate) struct MemberView {
     pub(crate) is_voter: bool,
     /// Its zone, if it has one and the leader knows it.
     pub(crate) zone: Option<String>,
+    /// Whether its last status heartbeat said that it is shutting down.
+    pub(crate) is_stopping: bool,
     /// The time since it last responded to the leader.
     pub(crate) silent: Duration,
     /// The number of entries by which it lags; `None` if unknown.
@@ -84,6 +89,8 @@ enum Standing {
     Voter,
     /// A learner that is caught up.
     Learner,
+    /// A voter that is shutting down.
+    StoppingVoter,
     /// A voter that has been silent for long enough to be replaced.
     DeadVoter,
 }
@@ -165,12 +172,9 @@ impl PlanInput<'_> {
         let all: Vec<&MemberView> = usable.iter().map(|(_, seen)| *seen).collect();
         let count = self.voter_count(&all, gone);
 
-        // The spread is made of healthy members only, because a dead voter protects no zone. A learner that is about to be
-        // scaled away would not do so for long.
-        let healthy =
-            usable.iter().filter(|(standing, _)| *standing != Standing::DeadVoter).map(|(_, seen)| *seen);
-        let mut voters =
-            zones::spread(healthy.filter(|seen| seen.is_voter || !self.is_beyond_replicas(seen)), count);
+        // The spread is made of healthy members only, because a dead or stopping voter protects no zone.
+        let healthy = usable.iter().filter(|(standing, _)| *standing <= Standing::Learner);
+        let mut voters = zones::spread(healthy.map(|(_, seen)| *seen), count);
         for seen in all {
             if voters.len() < count {
                 voters.insert(seen.id);
@@ -185,11 +189,13 @@ impl PlanInput<'_> {
             None
         } else if seen.id == self.me {
             Some(Standing::Leader)
-        } else if seen.is_voter && seen.silent < self.timeouts.replace {
-            Some(Standing::Voter)
-        } else if seen.is_voter {
+        } else if seen.is_voter && seen.silent >= self.timeouts.replace {
             Some(Standing::DeadVoter)
-        } else if self.is_caught_up(seen) && !self.has_name_conflict(seen, gone) {
+        } else if seen.is_voter && seen.is_stopping {
+            Some(Standing::StoppingVoter)
+        } else if seen.is_voter {
+            Some(Standing::Voter)
+        } else if self.is_caught_up(seen) && !seen.is_stopping && !self.has_name_conflict(seen, gone) {
             Some(Standing::Learner)
         } else {
             None

@@ -1,6 +1,9 @@
 //! Handles membership requests from other nodes.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use futures::{FutureExt, future::BoxFuture};
 use keyraft_model::UnixMs;
@@ -10,7 +13,9 @@ use tokio::time::Instant;
 use super::{
     Members, lock,
     member_identity::{ask, send_envelope},
-    message::{Claim, Envelope, MembershipRequest, MembershipResponse, StatusHeartbeat, decode, encode},
+    message::{
+        Claim, Envelope, MembershipRequest, MembershipResponse, STOPPING, StatusHeartbeat, decode, encode,
+    },
     peer_table::ReceivedHeartbeat,
     registry::joiner_id,
 };
@@ -81,6 +86,8 @@ impl Members {
     pub(super) fn heartbeat(&self) -> StatusHeartbeat {
         let metrics = self.raft_metrics();
         let of = |read: fn(&openraft::RaftMetrics<Types>) -> u64| metrics.as_ref().map_or(0, read);
+        let is_stopping = self.is_stopping.load(Ordering::Relaxed);
+
         StatusHeartbeat {
             id: self.id(),
             epoch: self.epoch(),
@@ -90,7 +97,7 @@ impl Members {
             leader: metrics.as_ref().and_then(|metrics| metrics.current_leader),
             applied: of(|metrics| metrics.last_applied.as_ref().map_or(0, |id| id.index)),
             last: of(|metrics| metrics.last_log_index.unwrap_or(0)),
-            unready: self.unready(),
+            unready: if is_stopping { Some(STOPPING.to_owned()) } else { self.unready() },
         }
     }
 

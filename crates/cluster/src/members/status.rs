@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+use super::zones::machine_of;
+
 /// The cluster as its leader sees it, or, where there is none, as this node does.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -113,21 +115,26 @@ impl Status {
 
         let healthy_voters: Vec<&Node> =
             self.nodes.iter().filter(|node| node.healthy && node.role != RaftRole::Learner).collect();
+
+        // Machines may all be in one zone, so surviving a machine must not be reported as surviving a zone.
+        let has_machines = zones.iter().any(|zone| machine_of(zone).is_some());
+        let noun = if has_machines { "machine" } else { "zone" };
+
         let mut vital = Vec::new();
         for zone in zones {
             // A voter without a zone may be in this one.
             let elsewhere =
                 healthy_voters.iter().filter(|node| node.zone.as_deref().is_some_and(|own| own != zone));
             if elsewhere.count() < majority {
-                vital.push(zone);
+                vital.push(machine_of(zone).unwrap_or(zone));
             }
         }
 
         let sentence = match vital.as_slice() {
-            [] => " You can lose any one zone.".to_owned(),
+            [] => format!(" You can lose any one {noun}."),
             // The summary already says that there is no majority.
             _ if healthy_voters.len() < majority => String::new(),
-            vital => format!(" You cannot lose zone {}.", vital.join(" or ")),
+            vital => format!(" You cannot lose {noun} {}.", vital.join(" or ")),
         };
         self.can_lose_zone = Some(vital.is_empty());
         self.summary.push_str(&sentence);
@@ -197,6 +204,22 @@ mod tests {
             let status = in_zones(zones).with_summary();
             assert_eq!(status.can_lose_zone, can_lose_zone, "{zones}");
             assert!(status.summary.ends_with(end), "{zones}: {}", status.summary);
+        }
+    }
+
+    #[test]
+    fn status_does_not_call_a_machine_a_zone() {
+        for (machines, end) in
+            [("abc", "You can lose any one machine."), ("aab", "You cannot lose machine a.")]
+        {
+            let mut status = in_zones(machines);
+            for node in &mut status.nodes {
+                node.zone = node.zone.as_deref().map(crate::zone_of_machine);
+            }
+
+            let summary = status.with_summary().summary;
+
+            assert!(summary.ends_with(end), "{summary}");
         }
     }
 

@@ -7,6 +7,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::plan::MemberView;
 
+/// The start of the name of a zone that is a single machine.
+const MACHINE: &str = "machine/";
+
+/// Returns the zone of a node of which only the machine is known.
+pub fn zone_of_machine(machine: &str) -> String {
+    format!("{MACHINE}{machine}")
+}
+
+/// Returns the machine that a zone stands for, if it stands for one.
+pub(super) fn machine_of(zone: &str) -> Option<&str> {
+    zone.strip_prefix(MACHINE)
+}
+
 /// Chooses up to `count` voters in the order given, and passes over those whose zone has its share.
 pub(super) fn spread<'a>(members: impl Iterator<Item = &'a MemberView>, count: usize) -> BTreeSet<u64> {
     let mut shares = Shares::of(count);

@@ -19,9 +19,9 @@ use keyraft_store::{
     changes::{ChangeCursor, ChangeKind, ChangeRow},
     shared_poll,
 };
-use tokio::time::sleep;
+use tokio::{sync::Notify, time::sleep};
 
-use super::{cache::Caches, change_log::ChangeLog, disk_cache::fill::Writers};
+use super::{cache::Caches, change_log::ChangeLog};
 use crate::{Core, runtime::supervised_tasks::TaskHeartbeat};
 
 /// The polling interval while there are rows, or the [shared poll](shared_poll) cannot tell.
@@ -53,7 +53,7 @@ fn invalidate(caches: &Caches, change: &EntityChange) {
 pub(crate) fn after_commit(
     caches: Arc<Caches>,
     log: ChangeLog,
-    writers: Arc<Writers>,
+    own_changes: Arc<Notify>,
 ) -> impl Fn(Db, Vec<EntityChange>) -> AfterCommit + Send + Sync + 'static {
     let published = Arc::new(PublishedRows::default());
     move |store, committed| {
@@ -63,7 +63,7 @@ pub(crate) fn after_commit(
         let publishing = crate::runtime::spans::spawn(publish(
             store,
             log.clone(),
-            Arc::clone(&writers),
+            Arc::clone(&own_changes),
             Arc::clone(&published),
             committed,
         ));
@@ -80,16 +80,15 @@ pub(crate) fn after_commit(
 async fn publish(
     store: Db,
     log: ChangeLog,
-    writers: Arc<Writers>,
+    own_changes: Arc<Notify>,
     published: Arc<PublishedRows>,
     committed: Vec<EntityChange>,
 ) {
     match log.publish(&committed).await {
         Ok(()) => {
             published.delete(store, committed);
-            // The change made every cached entry stale, so an outage that begins now needs the new one in the disk
-            // cache.
-            tokio::join!(log.applied_everywhere(), writers.wait());
+            own_changes.notify_one();
+            log.applied_everywhere().await;
         }
         Err(error) => tracing::warn!(%error, "failed to publish cache invalidation; will retry"),
     }

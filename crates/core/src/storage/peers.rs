@@ -1,4 +1,4 @@
-//! Queries the other members' disk caches when the database is unavailable and this node has no current entry.
+//! Queries the other members' disk caches for an entry that this node lacks.
 
 use futures::{FutureExt as _, future::BoxFuture};
 use keyraft_cluster::{CacheSource, Cluster};
@@ -18,6 +18,11 @@ impl Peers {
     /// Returns the other members' files for a key, encrypted as they are on disk.
     pub(crate) async fn ask(&self, key: &DiskCacheKey<'_>) -> Vec<Vec<u8>> {
         self.0.fetch_from_peer_caches(key.bytes()).await
+    }
+
+    /// Returns the leader's file for a key, if the leader is another member and has one.
+    pub(crate) async fn ask_leader(&self, key: &DiskCacheKey<'_>) -> Option<Vec<u8>> {
+        self.0.fetch_from_leader_cache(key.bytes()).await
     }
 }
 

@@ -157,10 +157,10 @@ async fn serve(
     tracing::info!("ready after {} ms", began.elapsed().as_millis());
     tokio::spawn({
         let readiness = readiness.clone();
-        let step_down = app.step_down();
+        let prepare_to_stop = app.prepare_to_stop();
         async move {
             readiness.stopped().await;
-            step_down.await;
+            prepare_to_stop.await;
         }
     });
     tokio::spawn(on_signal(signals, readiness, config.http.shutdown_delay, stop.clone()));

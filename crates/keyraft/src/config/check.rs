@@ -106,7 +106,7 @@ fn check_database(config: &Config, problems: &mut Vec<Problem>, warnings: &mut V
     if database.host.is_some() && database.used_host().is_none() {
         warnings.push("db.host is not used, because db.url is set or the database is embedded".into());
     }
-    if config.database.pool_max_size == 0 {
+    if config.database.pool_max_size == Some(0) {
         problems.push(Problem::new("db.pool_max_size", "is 0", "Allow at least one connection."));
     }
 }

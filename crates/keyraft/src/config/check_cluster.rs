@@ -4,6 +4,9 @@ use std::time::Duration;
 
 use super::{Config, Target, problem::Problem};
 
+/// The longest name of a zone or a machine, which is that of a node in Kubernetes.
+const MAX_PLACE_BYTES: usize = 253;
+
 /// Collects the problems of the cluster settings.
 pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>) {
     let mut note = |setting: &str, message: &str, remedy: &str| {
@@ -65,10 +68,16 @@ pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>) {
             note(setting, &message, "Choose another; it becomes part of the nodes' certificates.");
         }
     }
-    if let Some(zone) = cluster.zone.as_deref().filter(|zone| !is_zone(zone)) {
-        let message =
-            format!("is {zone:?}: a zone has at most 63 letters, digits, dots, dashes and underscores");
-        note("zone", &message, "Use a name such as eu-west-1a.");
+    for (setting, name, example) in
+        [("zone", &cluster.zone, "eu-west-1a"), ("machine", &cluster.machine, "worker-1")]
+    {
+        if let Some(name) = name
+            && (name.len() > MAX_PLACE_BYTES || name.contains(char::is_control))
+        {
+            let message =
+                format!("is {name:?}: a name has at most {MAX_PLACE_BYTES} bytes, and no control characters");
+            note(setting, &message, &format!("Use a name such as {example}."));
+        }
     }
     if cluster.port == 0 {
         note("port", "is 0: the other nodes must know it", "Unset it to use 7900, or set a free port.");
@@ -80,11 +89,6 @@ pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>) {
         note("ca_file", "certificate files are used only if all three are set", remedy);
     }
     check_timings(config, &mut note);
-}
-
-/// Whether a text is the name of a zone. Every value of a Kubernetes label is one.
-fn is_zone(text: &str) -> bool {
-    text.len() <= 63 && text.chars().all(|letter| letter.is_ascii_alphanumeric() || "._-".contains(letter))
 }
 
 fn check_timings(config: &Config, note: &mut impl FnMut(&str, &str, &str)) {

@@ -49,10 +49,24 @@ section! {
 
         /// This node's availability zone, site or rack. Voters are spread so that the loss of one leaves a quorum.
         ///
-        /// It has at most 63 letters, digits, dots, dashes and underscores.
+        /// The name has at most 253 bytes.
         ///
-        /// No default. Env `KEYRAFT_CLUSTER_ZONE`.
-        zone: Option<String> = "CLUSTER_ZONE", "";
+        /// No default. Env `KEYRAFT_CLUSTER_ZONE`, Keycloak's `KC_SPI_CACHE_EMBEDDED__DEFAULT__SITE_NAME` and
+        /// `KC_SPI_CACHE_EMBEDDED_DEFAULT_SITE_NAME`.
+        zone: Option<String> = "CLUSTER_ZONE"
+            / "KC_SPI_CACHE_EMBEDDED__DEFAULT__SITE_NAME"
+            / "KC_SPI_CACHE_EMBEDDED_DEFAULT_SITE_NAME", "";
+
+        /// The machine that this node shares with other nodes, such as a Kubernetes node. Without `cluster.zone`, it counts as
+        /// the zone `machine/NAME`.
+        ///
+        /// The name has at most 253 bytes.
+        ///
+        /// No default. Env `KEYRAFT_CLUSTER_MACHINE`, Keycloak's `KC_SPI_CACHE_EMBEDDED__DEFAULT__MACHINE_NAME` and
+        /// `KC_SPI_CACHE_EMBEDDED_DEFAULT_MACHINE_NAME`.
+        machine: Option<String> = "CLUSTER_MACHINE"
+            / "KC_SPI_CACHE_EMBEDDED__DEFAULT__MACHINE_NAME"
+            / "KC_SPI_CACHE_EMBEDDED_DEFAULT_MACHINE_NAME", "";
 
         /// IP address to listen on for other nodes. These connections use mutual TLS.
         ///

@@ -121,8 +121,9 @@ section! {
         /// The sum over all nodes must stay below the database's limit. A request waits up to 2 s for a free
         /// connection, then gets 503.
         ///
-        /// Default `16`. Env `KEYRAFT_DB_POOL_MAX_SIZE`, Keycloak's `KC_DB_POOL_MAX_SIZE`.
-        pool_max_size: u32 = "DB_POOL_MAX_SIZE" / "KC_DB_POOL_MAX_SIZE", "16";
+        /// Default: 16, and under load up to 64 if PostgreSQL has connections to spare. Env `KEYRAFT_DB_POOL_MAX_SIZE`,
+        /// Keycloak's `KC_DB_POOL_MAX_SIZE`.
+        pool_max_size: Option<u32> = "DB_POOL_MAX_SIZE" / "KC_DB_POOL_MAX_SIZE", "";
     }
 }
 

@@ -14,6 +14,7 @@ mod layout;
 mod migrated_sessions;
 mod migrations;
 mod plans;
+mod pool_limit;
 mod resource_servers;
 mod rows;
 mod server;

@@ -15,6 +15,7 @@ fn seen(id: u64, name: &str, kind: char, silent: u64) -> MemberView {
         name: name.to_owned(),
         is_voter: kind == 'v',
         zone: None,
+        is_stopping: false,
         silent: Duration::from_secs(silent),
         lag: Some(0),
     }
@@ -153,6 +154,46 @@ fn voter_of_a_lost_zone_is_replaced_from_another_zone() {
 
     members[2].silent = Duration::from_secs(45);
     assert_eq!(decide(&members, None), voters(&[1, 2, 4]));
+}
+
+#[test]
+fn pods_beyond_an_autoscalers_minimum_are_spread_too() {
+    assert_eq!(decide(&in_zones("ABCAAb"), Some(3)), voters(&[1, 2, 3, 4, 6]));
+}
+
+#[test]
+fn stopping_voter_gives_its_vote_only_to_a_learner_that_stays() {
+    let with_stopping = |zones: &str, stopping: &[usize]| {
+        let mut members = in_zones(zones);
+        for place in stopping {
+            members[*place].is_stopping = true;
+        }
+        decide(&members, None)
+    };
+
+    assert_eq!(with_stopping("AAA", &[2]), None);
+    assert_eq!(with_stopping("AAAAA", &[3, 4]), None);
+    assert_eq!(with_stopping("AAAa", &[2]), voters(&[1, 2, 4]));
+    assert_eq!(with_stopping("AAAa", &[2, 3]), None);
+    assert_eq!(with_stopping("AAAa", &[0]), None, "the leader steps down first");
+}
+
+#[test]
+fn any_three_of_nine_that_stay_get_a_majority_in_one_change() {
+    for stays in (0_u32..1 << 9).filter(|stays| stays.count_ones() == 3) {
+        let mut members = in_zones("ABCABcabc");
+        for (place, member) in members.iter_mut().enumerate() {
+            member.is_stopping = stays & (1 << place) == 0;
+        }
+
+        let voters = match decide(&members, Some(9)) {
+            Some(Change::Voters(voters)) => voters,
+            _ => BTreeSet::from([1, 2, 3, 4, 5]),
+        };
+
+        let staying = members.iter().filter(|member| !member.is_stopping && voters.contains(&member.id));
+        assert_eq!((staying.count(), voters.len()), (3, 5), "{stays:09b}");
+    }
 }
 
 #[test]

@@ -6,6 +6,7 @@
 
 mod refresh;
 mod scan;
+mod sign_ins;
 
 use std::{
     collections::BTreeSet,
@@ -17,10 +18,7 @@ use futures::{StreamExt as _, stream};
 use keyraft_cluster::{AppliedEvent, session};
 use keyraft_model::{ClientUuid, RealmId, UserId};
 use keyraft_store::{DbFlavor, Error, changes::ChangeKind};
-use tokio::{
-    sync::{Notify, oneshot},
-    time::{sleep, timeout},
-};
+use tokio::time::timeout;
 
 use super::{DiskCacheKey, entry::Area};
 use crate::{Core, runtime::supervised_tasks::TaskHeartbeat, storage::unavailable::is_unavailable};
@@ -29,38 +27,12 @@ use crate::{Core, runtime::supervised_tasks::TaskHeartbeat, storage::unavailable
 const TICK: Duration = Duration::from_millis(200);
 /// The number of concurrent reads of a worker.
 const READS: usize = 2;
-/// The same for the worker that follows changes, for which writers wait.
-const AWAITED_READS: usize = 8;
+/// The same for the worker that follows changes, whose entities have no current file until it is done.
+const CHANGE_READS: usize = 8;
 /// The limit of entities that wait for a worker. A scan replaces those beyond it.
 const BACKLOG: usize = 10_000;
 /// The number of new or replaced realms in one round that are copied at once. The others are left to the paced scan.
 const URGENT_REALMS: usize = 4;
-/// The longest that a writer waits for its change to reach the disk cache.
-const WRITER_WAITS: Duration = Duration::from_secs(1);
-
-/// The writers that wait until their changes are in this node's disk cache.
-#[derive(Debug, Default)]
-pub(crate) struct Writers {
-    /// `None` while [`run`] is not running.
-    waiting: Mutex<Option<Vec<oneshot::Sender<()>>>>,
-    arrived: Notify,
-}
-
-impl Writers {
-    /// Waits, for a second at most, until the changes that this node has applied are on its disk.
-    pub(crate) async fn wait(&self) {
-        let (done, is_done) = oneshot::channel();
-        match lock(&self.waiting).as_mut() {
-            Some(waiting) => {
-                waiting.retain(|other| !other.is_closed());
-                waiting.push(done);
-            }
-            None => return,
-        }
-        self.arrived.notify_one();
-        let _ = timeout(WRITER_WAITS, is_done).await;
-    }
-}
 
 /// The state that the workers share.
 struct Fill {
@@ -91,28 +63,26 @@ pub async fn run(core: Core, heartbeat: TaskHeartbeat) {
         () = fill.follow_sign_ins() => {}
         () = fill.scan_when_due() => {}
     }
-    *lock(&fill.core.writers.waiting) = None;
 }
 
 impl Fill {
     async fn follow_changes(&self, heartbeat: &TaskHeartbeat) {
-        let writers = &self.core.writers;
         while !self.core.store.is_closed() {
             let began = Instant::now();
-            let waiting = lock(&writers.waiting).replace(Vec::new());
             let changes = self.take_changes();
             if !changes.is_empty() {
                 let refresh = async |(kind, realm, entity): (ChangeKind, RealmId, String)| {
                     self.tolerate(self.refresh_changed(kind, &realm, &entity).await);
                     heartbeat.tick();
                 };
-                stream::iter(changes).for_each_concurrent(AWAITED_READS, refresh).await;
+                stream::iter(changes).for_each_concurrent(CHANGE_READS, refresh).await;
                 self.core.disk_cache.flush().await;
             }
-            drop(waiting);
             heartbeat.tick();
             // Pausing for as long as the round took merges a series of changes to a large realm into few reads.
-            let _ = timeout(began.elapsed().clamp(TICK, 10 * TICK), writers.arrived.notified()).await;
+            // A change by this node ends the pause, so that at least one node has the new file as early as possible.
+            let pause = began.elapsed().clamp(TICK, 10 * TICK);
+            let _ = timeout(pause, self.core.own_changes.notified()).await;
         }
     }
 
@@ -171,17 +141,6 @@ impl Fill {
                     || core.disk_cache.has(Area::Realms, &key).await;
                 if is_needed { self.copy_user(realm, &id).await } else { Ok(()) }
             }
-        }
-    }
-
-    async fn follow_sign_ins(&self) {
-        loop {
-            let users = std::mem::take(&mut lock(&self.backlog).users);
-            let refresh = async |(realm, user): (RealmId, UserId)| {
-                self.tolerate(self.refresh_user(&realm, &user).await);
-            };
-            stream::iter(users).for_each_concurrent(READS, refresh).await;
-            sleep(TICK).await;
         }
     }
 

@@ -38,10 +38,17 @@ impl Fill {
         ver: Option<i64>,
     ) -> Option<Stamped<T>> {
         let copy: Stamped<T> = self.core.disk_cache.find(key).await?;
-        let is_current = ver.is_none_or(|ver| ver == copy.ver)
-            && copy.as_of >= self.horizon()
-            && copy.is_current(self.core.caches.invalidations(), kind, realm, entity);
+        let is_current = ver.is_none_or(|ver| ver == copy.ver) && self.is_current(&copy, kind, realm, entity);
         is_current.then_some(copy)
+    }
+
+    fn is_current<T>(&self, file: &Stamped<T>, kind: ChangeKind, realm: &RealmId, entity: &str) -> bool {
+        file.as_of >= self.horizon() && file.is_current(self.core.caches.invalidations(), kind, realm, entity)
+    }
+
+    /// Whether a user's file is current and complete. Those of earlier releases lack the credentials.
+    pub(super) fn is_current_user(&self, file: &Stamped<UserRecord>, realm: &RealmId, id: &UserId) -> bool {
+        file.doc.credentials.is_some() && self.is_current(file, ChangeKind::User, realm, id.as_str())
     }
 
     /// Whether a realm's files are current. Only the small one is read, which is written after the large one.
@@ -177,10 +184,10 @@ impl Fill {
         if is_current { Ok(()) } else { self.copy_user(realm, &account.value).await }
     }
 
-    async fn has_user(&self, realm: &RealmId, id: &UserId, ver: Option<i64>) -> bool {
+    pub(super) async fn has_user(&self, realm: &RealmId, id: &UserId, ver: Option<i64>) -> bool {
         let key = DiskCacheKey::User(realm.as_str(), id.as_str());
-        let found = self.current::<UserRecord>(&key, ChangeKind::User, realm, id.as_str(), ver).await;
-        found.is_some_and(|record| record.doc.credentials.is_some())
+        let Some(file) = self.core.disk_cache.find(&key).await else { return false };
+        ver.is_none_or(|ver| ver == file.ver) && self.is_current_user(&file, realm, id)
     }
 
     pub(super) async fn refresh_user(&self, realm: &RealmId, id: &UserId) -> Result<(), Error> {
