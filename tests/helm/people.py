@@ -97,6 +97,11 @@ class Session:
 
     def keep(self, tokens: dict):
         self.refresh_token = tokens["refresh_token"]
+        self.access_token = tokens["access_token"]
+
+    def read_userinfo(self, service: Service) -> None:
+        """Presents the access token at the UserInfo endpoint, which also checks its session."""
+        service.ask("GET", f"{REALM}/protocol/openid-connect/userinfo", headers={"Authorization": f"Bearer {self.access_token}"})
 
     def refresh(self):
         """Swaps the refresh token for new ones, as an application does all day."""

@@ -14,6 +14,7 @@ import time
 import traceback
 from collections.abc import Callable
 
+import scaling
 from cluster import NAMESPACE, Failed, all_ready, get, helm, is_ready, kubectl, node, pods, run, soon, status
 from from_keycloak import move
 from keycloak_chart import run_replicas
@@ -177,6 +178,74 @@ class Story:
         finally:
             self.unnoticed(lambda: scale(3))
 
+    def scale_to(self, count: int) -> None:
+        self.upgrade(f"--set=replicas={count}", *scaling.force_conflicts())
+        self.members(count)
+
+    def autoscale(self) -> None:
+        """Autoscaling is switched on, upgraded and switched off, under load: no failed request, no pod stopped unasked"""
+
+        def upgrade(minimum: int) -> None:
+            self.upgrade(f"--set=autoscaling.enabled=true,autoscaling.minReplicas={minimum}")
+
+        def expect(count: int, kept: set[str]) -> None:
+            soon(f"{count} ready pods", lambda: all_ready(count), 240)
+            self.members(count)
+            if scaling.wanted_replicas() != count or not kept <= scaling.pod_ids():
+                raise Failed("pods were stopped")
+
+        def switch_on() -> None:
+            self.scale_to(4)
+            four = scaling.pod_ids()
+            upgrade(minimum=3)
+            expect(4, four)
+
+            # An autoscaler enforces its minimum even without metrics. From then on it owns the number of replicas.
+            upgrade(minimum=5)
+            expect(5, four)
+
+            five = scaling.pod_ids()
+            upgrade(minimum=3)
+            expect(5, five)
+
+        try:
+            self.unnoticed(switch_on)
+        finally:
+            self.unnoticed(lambda: self.scale_to(3))
+        if get("horizontalpodautoscalers")["items"]:
+            raise Failed("the autoscaler is still there")
+
+    def nine_pods(self) -> None:
+        """3 -> 9 on three machines, under load: no failed request, and the status says that any zone can be lost"""
+        self.unnoticed(lambda: self.scale_to(9))
+        scaling.check_zones()
+
+    def crash_zone(self) -> None:
+        """A machine with several of nine pods and the leader loses its power: logins and earlier tokens keep working"""
+        machine = scaling.prepare_worst_crash()
+        survivors = scaling.pods_outside(machine)
+        session = Session(self.service, "person-0")
+
+        node("crash", machine)
+        try:
+            scaling.check_serving(survivors, session)
+            self.still_signed_in()
+            self.sessions.append(soon("somebody signs in", self.try_to_sign_in))
+        finally:
+            node("boot", machine)
+
+        self.members(9)
+        soon("nine ready pods", lambda: all_ready(9), 300)
+        scaling.check_zones()
+
+    def nine_to_three(self) -> None:
+        """9 -> 3 in one step that stops the leader and most voters, under load: no failed request"""
+        try:
+            scaling.prepare_worst_scale_down()
+            soon("nine ready pods", lambda: all_ready(9), 240)
+        finally:
+            self.unnoticed(lambda: self.scale_to(3))
+
     def lose_pod(self):
         """A pod is deleted and comes back with another address"""
         before = get("pod", "keyraft-1")["status"]["podIP"]
@@ -307,11 +376,11 @@ class Story:
 
     def steps(self):
         yield from (self.install, self.log_in, self.test, self.test_https, self.change, self.change_back, self.broken)
-        yield from (self.scale_by_chart, self.scale_by_hand, self.lose_pod, self.lose_claim)
+        yield from (self.scale_by_chart, self.scale_by_hand, self.autoscale, self.lose_pod, self.lose_claim)
         if "KEYRAFT_TEST_K8S" in os.environ:
-            yield from (self.crash_node, self.cut_node)
+            yield from (self.crash_node, self.cut_node, self.nine_pods, self.crash_zone, self.nine_to_three)
         else:
-            print("SKIPPED: nodes that crash or are cut off: KEYRAFT_TEST_K8S names no program that can do that", file=sys.stderr)
+            print("SKIPPED: nodes that crash or are cut off, and nine pods: KEYRAFT_TEST_K8S names no program that can do that", file=sys.stderr)
         yield from (self.lose_all_pods, self.lose_all_claims, self.lose_quorum, self.lose_database, self.migrate)
         yield from (self.apply_realms, self.apply_rendered)
         if "KEYRAFT_TEST_KEYCLOAK_IMAGE" in os.environ:
