@@ -14,7 +14,7 @@ use std::{
 
 use sqlx::PgPool;
 use tokio::{
-    sync::{Mutex, OwnedSemaphorePermit, Semaphore},
+    sync::{Mutex, OwnedMutexGuard, OwnedSemaphorePermit, Semaphore},
     time::{sleep, timeout},
 };
 
@@ -28,7 +28,7 @@ const STEP_LIFETIME: Duration = Duration::from_mins(5);
 const AFTER_STEP: Duration = Duration::from_millis(100);
 /// The pause after the server had no room or did not respond.
 const AFTER_REFUSAL: Duration = Duration::from_secs(10);
-/// The time limit of the question, including the wait for a connection.
+/// The time limit of each round trip of a question.
 const QUESTION_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns the number of open connections, and the lowest limit of the server, the role and the database.
@@ -62,38 +62,44 @@ impl PoolLimit {
         self.current.load(Ordering::Relaxed)
     }
 
-    /// Waits for a permit to use a connection of `pool`. If none is free, it also tries to raise the limit.
+    /// Waits for a permit to use a connection of `pool`. A caller that had to wait may first try to raise the limit.
     pub(crate) async fn admit(self: &Arc<Self>, pool: &PgPool) -> Result<OwnedSemaphorePermit, sqlx::Error> {
-        if self.permits.available_permits() == 0 {
-            self.grow_in_background(pool);
+        let has_to_wait = self.permits.available_permits() == 0;
+        let permit = Arc::clone(&self.permits).acquire_owned().await.map_err(|_| sqlx::Error::PoolClosed)?;
+        if !has_to_wait || self.current() + STEP > CEILING {
+            return Ok(permit);
         }
-        Arc::clone(&self.permits).acquire_owned().await.map_err(|_| sqlx::Error::PoolClosed)
+        let Ok(growing) = Arc::clone(&self.growing).try_lock_owned() else { return Ok(permit) };
+
+        // The question borrows this caller's turn. At the end of a long queue it would come too late, and the server may have
+        // no room for a connection of its own. It is a task, so that it also ends properly if the caller is cancelled.
+        let limit = Arc::clone(self);
+        let pool = pool.clone();
+        let question = tokio::spawn(async move {
+            let has_room = limit.has_room(&pool).await.unwrap_or_else(|error| {
+                tracing::debug!(%error, "failed to count the database's connections");
+                false
+            });
+            tokio::spawn(limit.follow_answer(has_room, growing));
+            permit
+        });
+        question.await.map_err(|_| sqlx::Error::WorkerCrashed)
     }
 
-    fn grow_in_background(self: &Arc<Self>, pool: &PgPool) {
-        let Ok(growing) = Arc::clone(&self.growing).try_lock_owned() else { return };
-        if self.current() + STEP > CEILING {
+    /// Takes a step for its lifetime if the server has room, and delays the next question.
+    async fn follow_answer(self: Arc<Self>, has_room: bool, growing: OwnedMutexGuard<()>) {
+        if !has_room {
+            sleep(AFTER_REFUSAL).await;
             return;
         }
 
-        let limit = Arc::clone(self);
-        let pool = pool.clone();
-        tokio::spawn(async move {
-            let answer = timeout(QUESTION_TIMEOUT, limit.has_room(&pool)).await;
-            if !matches!(answer, Ok(Ok(true))) {
-                tracing::debug!(?answer, "the database has no connections to spare");
-                sleep(AFTER_REFUSAL).await;
-                return;
-            }
+        self.current.fetch_add(STEP, Ordering::Relaxed);
+        self.permits.add_permits(STEP as usize);
+        sleep(AFTER_STEP).await;
+        drop(growing);
 
-            limit.current.fetch_add(STEP, Ordering::Relaxed);
-            limit.permits.add_permits(STEP as usize);
-            sleep(AFTER_STEP).await;
-            drop(growing);
-
-            sleep(STEP_LIFETIME).await;
-            limit.take_step_back().await;
-        });
+        sleep(STEP_LIFETIME).await;
+        self.take_step_back().await;
     }
 
     /// Lowers the limit as connections are returned. The surplus ones are closed at the end of their lifetime.
@@ -106,12 +112,16 @@ impl PoolLimit {
 
     /// Whether at least half of the server's connections would still be free after another step.
     async fn has_room(&self, pool: &PgPool) -> Result<bool, sqlx::Error> {
-        // The question waits its turn, because the server may have no room for even one further connection.
-        let _permit = self.permits.acquire().await.map_err(|_| sqlx::Error::PoolClosed)?;
-        let mut connection = pool.acquire().await?;
-        let (open, capacity): (i64, i64) =
-            sqlx::query_as(CONNECTIONS_AND_CAPACITY).fetch_one(&mut *connection).await?;
-        connection.return_to_pool().await;
+        let mut connection =
+            timeout(QUESTION_TIMEOUT, pool.acquire()).await.map_err(|_| sqlx::Error::PoolTimedOut)??;
+        let question = sqlx::query_as(CONNECTIONS_AND_CAPACITY).fetch_one(&mut *connection);
+        let Ok(answer) = timeout(QUESTION_TIMEOUT, question).await else {
+            // The driver would wait for the response indefinitely.
+            drop(connection.detach());
+            return Err(sqlx::Error::PoolTimedOut);
+        };
+        let _ = timeout(QUESTION_TIMEOUT, connection.return_to_pool()).await;
+        let (open, capacity): (i64, i64) = answer?;
 
         // Connections of an earlier step may still be open, and are used first.
         let further = (self.current() + STEP).saturating_sub(pool.size());
