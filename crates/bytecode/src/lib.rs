@@ -3,7 +3,10 @@
 //! QuickJS does not validate bytecode, so loading it is `unsafe`. This crate makes it safe by loading only what it has
 //! compiled itself, in the same process.
 
-use rquickjs::{Context, Ctx, Module, Runtime, Value, WriteOptions};
+use rquickjs::{Context, Ctx, Module, Runtime, Value, WriteOptions, qjs};
+
+/// The memory limit of a runtime that has none.
+pub const NO_MEMORY_LIMIT: usize = 0;
 
 /// The bytecode of an ECMAScript module.
 #[derive(Debug)]
@@ -23,17 +26,33 @@ impl Bytecode {
 
     /// Evaluates the module in a context, and returns its default export.
     ///
+    /// The runtime's memory limit is lifted while the bytecode is read, because QuickJS can crash if an allocation fails
+    /// then. QuickJS does not tell the limit, so the caller names it in `memory_limit`.
+    ///
     /// # Errors
     /// Fails if the module throws or waits, or if the runtime reaches one of its limits.
-    pub fn default_export<'js>(&'static self, ctx: &Ctx<'js>) -> rquickjs::Result<Value<'js>> {
+    pub fn default_export<'js>(
+        &'static self,
+        ctx: &Ctx<'js>,
+        memory_limit: usize,
+    ) -> rquickjs::Result<Value<'js>> {
+        set_memory_limit(ctx, NO_MEMORY_LIMIT);
         // SAFETY: The bytes are the complete output of `Module::write` of the same QuickJS, because only `compile` creates
         // them and nothing changes them. QuickJS may keep pointers into them, which `'static` keeps valid.
-        let module = unsafe { Module::load(ctx.clone(), &self.0) }?;
+        let module = unsafe { Module::load(ctx.clone(), &self.0) };
+        set_memory_limit(ctx, memory_limit);
 
-        let (module, evaluation) = module.eval()?;
+        let (module, evaluation) = module?.eval()?;
         evaluation.result::<()>().unwrap_or(Err(rquickjs::Error::WouldBlock))?;
         module.get("default")
     }
+}
+
+/// Does what `Runtime::set_memory_limit` does, which cannot be called while a context is in use.
+fn set_memory_limit(ctx: &Ctx<'_>, bytes: usize) {
+    // SAFETY: A `Ctx` keeps its context and runtime alive, and proves that this thread holds the runtime's lock. The calls
+    // only read a pointer and store a number.
+    unsafe { qjs::JS_SetMemoryLimit(qjs::JS_GetRuntime(ctx.as_raw().as_ptr()), bytes as qjs::size_t) };
 }
 
 #[cfg(test)]
@@ -56,11 +75,34 @@ mod tests {
 
         for _ in 0..2 {
             context().with(|ctx| {
-                let next: Function<'_> = COUNTER.default_export(&ctx).unwrap().get().unwrap();
+                let next: Function<'_> =
+                    COUNTER.default_export(&ctx, NO_MEMORY_LIMIT).unwrap().get().unwrap();
                 let counts: [u32; 2] = [next.call(()).unwrap(), next.call(()).unwrap()];
                 assert_eq!(counts, [1, 2]);
             });
         }
+    }
+
+    #[test]
+    fn memory_may_run_out_at_any_allocation_and_the_limit_holds_afterwards() {
+        static MODULE: LazyLock<Bytecode> = LazyLock::new(|| {
+            Bytecode::compile("module", "export const other = 1; export default () => other").unwrap()
+        });
+
+        let mut is_loaded = Vec::new();
+        for spare in (0..20_000).step_by(8) {
+            let context =
+                Context::custom::<rquickjs::context::intrinsic::Promise>(&Runtime::new().unwrap()).unwrap();
+            let limit = usize::try_from(context.runtime().memory_usage().malloc_size).unwrap() + spare;
+            context.runtime().set_memory_limit(limit);
+
+            context.with(|ctx| {
+                is_loaded.push(MODULE.default_export(&ctx, limit).is_ok());
+                assert!(rquickjs::String::from_str(ctx, &"x".repeat(30_000)).is_err());
+            });
+        }
+
+        assert_eq!((is_loaded.first(), is_loaded.last()), (Some(&false), Some(&true)));
     }
 
     #[test]
@@ -69,6 +111,6 @@ mod tests {
             LazyLock::new(|| Bytecode::compile("throws", "export default 1; throw 2").unwrap());
 
         assert!(Bytecode::compile("broken", "export default (").is_err());
-        context().with(|ctx| assert!(THROWS.default_export(&ctx).is_err()));
+        context().with(|ctx| assert!(THROWS.default_export(&ctx, NO_MEMORY_LIMIT).is_err()));
     }
 }

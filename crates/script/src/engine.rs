@@ -4,6 +4,7 @@ mod bindings;
 
 use std::{borrow::Cow, cell::Cell, io, rc::Rc, time::Duration};
 
+use keyraft_bytecode::NO_MEMORY_LIMIT;
 use keyraft_model::script::{Output, ScriptFailureCause};
 use rquickjs::{
     CaughtError, Coerced, Context, Ctx, Exception, Function, Object, Runtime, Value,
@@ -42,7 +43,11 @@ pub(crate) trait Host {
 }
 
 /// A runtime that is ready for one call. A second call fails.
-pub(crate) struct Engine(Context);
+pub(crate) struct Engine {
+    context: Context,
+    /// The runtime's memory limit, which the loading of a binding lifts and restores.
+    memory_limit: Rc<Cell<usize>>,
+}
 
 impl Engine {
     pub(crate) fn new(host: Rc<dyn Host>) -> Result<Self, Fault> {
@@ -50,13 +55,18 @@ impl Engine {
             .and_then(|runtime| Context::custom::<Builtins>(&runtime))
             .map_err(|error| Fault::new(ScriptFailureCause::Unavailable, error.to_string()))?;
         context.runtime().set_max_stack_size(STACK_BYTES);
-        context.with(|ctx| install(&ctx, host).map_err(|error| fault(&ctx, "", error)))?;
-        Ok(Self(context))
+
+        let memory_limit = Rc::new(Cell::new(NO_MEMORY_LIMIT));
+        context.with(|ctx| {
+            install(&ctx, host, Rc::clone(&memory_limit)).map_err(|error| fault(&ctx, "", error))
+        })?;
+        Ok(Self { context, memory_limit })
     }
 
     pub(crate) fn run(&self, source: &str, input: &str, limits: CallLimits) -> Result<Output, Fault> {
         let is_late = self.limit(limits);
-        let result = self.0.with(|ctx| call(&ctx, source, input).map_err(|error| fault(&ctx, source, error)));
+        let result =
+            self.context.with(|ctx| call(&ctx, source, input).map_err(|error| fault(&ctx, source, error)));
         if is_late.get() {
             let message = format!("used more than {} ms of processor time", limits.time.as_millis());
             return Err(Fault {
@@ -75,8 +85,9 @@ impl Engine {
         let is_late = Rc::new(Cell::new(false));
         let end = processor_time() + limits.time;
         let flag = Rc::clone(&is_late);
-        self.0.runtime().set_memory_limit(limits.memory_bytes);
-        self.0.runtime().set_interrupt_handler(Some(Box::new(move || {
+        self.memory_limit.set(limits.memory_bytes);
+        self.context.runtime().set_memory_limit(limits.memory_bytes);
+        self.context.runtime().set_interrupt_handler(Some(Box::new(move || {
             flag.set(processor_time() > end);
             flag.get()
         })));
@@ -88,11 +99,11 @@ fn processor_time() -> Duration {
     clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default()
 }
 
-fn install<'js>(ctx: &Ctx<'js>, host: Rc<dyn Host>) -> rquickjs::Result<()> {
+fn install<'js>(ctx: &Ctx<'js>, host: Rc<dyn Host>, memory_limit: Rc<Cell<usize>>) -> rquickjs::Result<()> {
     let send = move |ctx: Ctx<'js>, message: String| {
         exchange(&*host, &message).map_err(|error| Exception::throw_type(&ctx, &error.to_string()))
     };
-    let load = |ctx: Ctx<'js>, name: String| bindings::load(&ctx, &name);
+    let load = move |ctx: Ctx<'js>, name: String| bindings::load(&ctx, &name, memory_limit.get());
     let run_script = |ctx: Ctx<'js>, source: String| evaluate(&ctx, source);
     let compute =
         |ctx: Ctx<'js>, request: String| match serde_json::from_str::<Native>(&well_formed(&request)) {
@@ -105,7 +116,7 @@ fn install<'js>(ctx: &Ctx<'js>, host: Rc<dyn Host>) -> rquickjs::Result<()> {
     functions.set("evaluate", Function::new(ctx.clone(), run_script)?)?;
     functions.set("compute", Function::new(ctx.clone(), compute)?)?;
 
-    let loader: Function<'js> = bindings::load(ctx, bindings::LOADER)?.get()?;
+    let loader: Function<'js> = bindings::load(ctx, bindings::LOADER, NO_MEMORY_LIMIT)?.get()?;
     let entry: Function<'js> = loader.call((functions,))?;
     ctx.globals().set(ENTRY, entry)
 }

@@ -101,14 +101,14 @@ fn loader() -> String {
     )
 }
 
-/// Returns the function that initializes a module.
-pub(super) fn load<'js>(ctx: &Ctx<'js>, name: &str) -> rquickjs::Result<Value<'js>> {
+/// Returns the function that initializes a module. `memory_limit` is the one that the runtime has now.
+pub(super) fn load<'js>(ctx: &Ctx<'js>, name: &str, memory_limit: usize) -> rquickjs::Result<Value<'js>> {
     let compiled = match &*COMPILED {
         Ok(compiled) => compiled,
         Err(broken) => return Err(Exception::throw_syntax(ctx, broken)),
     };
     match compiled.get(name) {
-        Some(bytecode) => bytecode.default_export(ctx),
+        Some(bytecode) => bytecode.default_export(ctx, memory_limit),
         None => Err(Exception::throw_reference(ctx, name)),
     }
 }

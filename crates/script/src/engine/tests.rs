@@ -68,6 +68,18 @@ fn memory_may_run_out_while_a_binding_is_loaded() {
     assert!(results.iter().flatten().all(|output| output.value == "2026-01-02"));
 }
 
+#[test]
+fn stack_may_run_out_while_a_binding_is_loaded() {
+    let source =
+        "function deepest() { try { return deepest() } catch (e) { return Java.type('java.util.UUID') } }
+        exports = typeof deepest()";
+
+    assert_eq!(
+        mapper(source).unwrap().value,
+        mapper("exports = typeof Java.type('java.util.UUID')").unwrap().value
+    );
+}
+
 /// Runs the recorded mappers, and describes those whose result differs.
 fn differences(recorded: &str) -> String {
     let cases = recorded.lines().skip(1).map(|line| line.split_once(" ⇒ ").unwrap());
