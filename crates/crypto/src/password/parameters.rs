@@ -9,8 +9,10 @@ use crate::Error;
 pub mod limits {
     /// Argon2 memory in KiB: 256 MiB.
     pub const ARGON2_MEMORY_KIB: u32 = 256 * 1024;
-    /// Argon2 passes.
-    pub const ARGON2_ITERATIONS: u32 = 20;
+    /// Argon2 passes. Keycloak does not use more either.
+    pub const ARGON2_ITERATIONS: u32 = 100;
+    /// Argon2's memory in KiB times its passes, to which its time is proportional.
+    pub const ARGON2_WORK: u32 = 20 * ARGON2_MEMORY_KIB;
     /// Argon2 lanes. They divide the memory, and add no work.
     pub const ARGON2_PARALLELISM: u32 = 16;
     /// PBKDF2 rounds.
@@ -180,11 +182,19 @@ impl HashParameters {
             Some(name) if VERIFIED_ONLY.contains(&name) => return Ok(Self::default()),
             _ => Self::default(),
         };
-        if let Some(wanted) = iterations.filter(|wanted| *wanted > 0)
-            && let Self::Argon2 { iterations, .. } | Self::Pbkdf2 { iterations, .. } = &mut parameters
-        {
-            *iterations = u32::try_from(wanted).unwrap_or(u32::MAX);
+
+        if let Some(wanted) = iterations.filter(|wanted| *wanted > 0) {
+            let wanted = u32::try_from(wanted).unwrap_or(u32::MAX);
+            match &mut parameters {
+                Self::Pbkdf2 { iterations, .. } => *iterations = wanted,
+                Self::Argon2 { iterations, .. } if wanted <= limits::ARGON2_ITERATIONS => {
+                    *iterations = wanted;
+                }
+                // A higher count is left over from when PBKDF2 was the default, and Keycloak ignores it too.
+                _ => {}
+            }
         }
+
         parameters.check()?;
         Ok(parameters)
     }
@@ -264,6 +274,7 @@ impl HashParameters {
             Self::Argon2 { memory_kib, iterations, parallelism, hash_length, .. } => {
                 within("Argon2 memory KiB", memory_kib.into(), limits::ARGON2_MEMORY_KIB.into())?;
                 within("Argon2 iterations", iterations.into(), limits::ARGON2_ITERATIONS.into())?;
+                within("Argon2 memory KiB × iterations", self.work(), limits::ARGON2_WORK.into())?;
                 within("Argon2 parallelism", parallelism.into(), limits::ARGON2_PARALLELISM.into())?;
                 if parallelism == 0 || memory_kib < 8 * parallelism || hash_length < 4 {
                     return Err(Error::HashMalformed("memory, parallelism or hashLength"));

@@ -100,7 +100,8 @@ fn too_costly_hash_error_names_the_limit() {
     let secret = KEYCLOAK_HASHES[0].1;
     for (credential, parameter, limit) in [
         (argon2("id", "1.3", "262145", 1, "1"), "Argon2 memory KiB", 262_144),
-        (argon2("id", "1.3", "7168", 21, "1"), "Argon2 iterations", 20),
+        (argon2("id", "1.3", "7168", 101, "1"), "Argon2 iterations", 100),
+        (argon2("id", "1.3", "262144", 21, "1"), "Argon2 memory KiB × iterations", 5_242_880),
         (argon2("id", "1.3", "7168", 1, "17"), "Argon2 parallelism", 16),
         (
             r#"{"hashIterations":5000001,"algorithm":"pbkdf2-sha256"}"#.to_owned(),
@@ -153,6 +154,13 @@ fn policy_selects_parameters_and_outdated_hashes_need_rehash() {
             .needs_rehash(&sha256)
     );
     assert!(HashParameters::from_policy(Some("pbkdf2"), Some(5_000_001)).is_err());
+}
+
+#[test]
+fn argon2_ignores_an_iteration_count_that_was_meant_for_pbkdf2() {
+    for (policy, passes) in [(21, 21), (100, 100), (101, 5), (27_500, 5), (i64::MAX, 5)] {
+        assert_eq!(HashParameters::from_policy(None, Some(policy)).unwrap().iterations(), passes);
+    }
 }
 
 #[test]
