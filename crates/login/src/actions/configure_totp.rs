@@ -148,7 +148,8 @@ pub(crate) fn uri(otp: &Otp, issuer: &str, username: &str) -> String {
         OtpKind::Totp => ("totp", format!("period={}", parameters.period)),
         OtpKind::Hotp => ("hotp", format!("counter={}", parameters.counter)),
     };
-    let issuer = escape(issuer);
+    // A colon ends the issuer in the label, and authenticator apps refuse one even if it is escaped.
+    let issuer = escape(&issuer.replace(':', " "));
     format!(
         "otpauth://{kind}/{issuer}:{}?secret={}&digits={}&algorithm={}&issuer={issuer}&{own}",
         escape(username),
@@ -178,6 +179,7 @@ mod tests {
             "otpauth://totp/Acme%20%26%20Co:al%3Aice?secret=NF2CA2LTEB2HOZLOOR4SAY3IMFZHGLRO&digits=8\
              &algorithm=SHA256&issuer=Acme%20%26%20Co&period=60"
         );
+        assert!(uri(&otp, "Acme:Staff", "alice").starts_with("otpauth://totp/Acme%20Staff:alice?"));
     }
 
     #[test]
