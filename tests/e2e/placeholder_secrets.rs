@@ -329,3 +329,34 @@ async fn stored_mask_is_refused_in_production_and_reported() -> Result<()> {
     assert!(Console::of(&realm).await?.open("").await?.text().contains(warning));
     Ok(())
 }
+
+#[tokio::test]
+async fn unrendered_secret_is_imported_only_literally_and_doctor_finds_it() -> Result<()> {
+    let site = Site::new()?;
+    let clients = json!([{"clientId": "batch", "secret": "{{ .Values.batch }}"}, {"clientId": "web", "secret": "4fT0v9zLk2QmXw7R"}]);
+    site.write(
+        "shop.json",
+        &json!({"realm": "shop", "clients": clients, "smtpServer": {"password": "%SMTP_PASSWORD%"}}),
+    )?;
+    let data = site.path("data").display().to_string();
+    let file = site.path("shop.json").display().to_string();
+    let own = [
+        ("KEYRAFT_DATA_DIR", data.as_str()),
+        ("KC_HOSTNAME", "https://sso.example.com"),
+        ("KC_HTTP_ENABLED", "true"),
+    ];
+    let settings = [&site.settings(&[])[..], &own[..]].concat();
+    let run = |arguments: &[&str]| binary().args(arguments).envs(settings.iter().copied()).output();
+
+    let refused = run(&["import", "--file", &file])?;
+    let error = String::from_utf8(refused.stderr)?;
+    assert!(!refused.status.success() && error.contains("$.clients[0].secret"), "{error}");
+
+    let imported = run(&["import", "--file", &file, "--import-literally=true"])?;
+    assert!(imported.status.success(), "{imported:?}");
+
+    let report = String::from_utf8(run(&["doctor"])?.stdout)?;
+    assert_eq!(report.matches("a placeholder that was never replaced").count(), 2, "{report}");
+    assert!(report.contains("of the client batch") && !report.contains(".Values"), "{report}");
+    Ok(())
+}

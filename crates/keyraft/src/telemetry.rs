@@ -8,6 +8,7 @@ mod process;
 mod registry;
 mod text;
 mod traces;
+pub(crate) mod warnings;
 
 use std::panic::PanicHookInfo;
 

@@ -1,5 +1,9 @@
 //! Identifies the secret fields of an entity.
 
+mod unrendered;
+
+pub use unrendered::is_unrendered;
+
 /// The text that replaces a secret in a response. In a request, it stands for the stored secret.
 pub const MASKED: &str = "**********";
 

@@ -205,6 +205,27 @@ async fn a_folder_with_users_files_and_placeholders_is_applied() -> Result<()> {
 }
 
 #[tokio::test]
+async fn placeholders_of_keycloak_config_cli_are_substituted_and_a_default_is_reported() -> Result<()> {
+    let keyraft = crate::keyraft().await?;
+    let realm = keyraft.realm("foreign", json!({})).await?;
+    let tool = Tool::start(keyraft.url()).await?;
+    let path = tool.folder.path().join("realm.yaml");
+    let clients = "- clientId: web\n  secret: $(env:WEB_SECRET)\n- clientId: wiki\n  secret: ${WIKI_SECRET:-dev-secret}\n";
+    std::fs::write(&path, format!("realm: {}\nclients:\n{clients}", realm.name()))?;
+
+    let run = tool.apply_path(&path, &[], &[]).await?;
+    assert!(!run.succeeded && run.writes.is_empty() && run.output.contains("WEB_SECRET"), "{}", run.output);
+
+    let run = tool.apply_path(&path, &[], &[("WEB_SECRET", "4fT0v9zLk2QmXw7R")]).await?;
+    assert!(run.succeeded && run.output.contains("WIKI_SECRET is not set"), "{}", run.output);
+    for (client, secret) in [("web", "4fT0v9zLk2QmXw7R"), ("wiki", "dev-secret")] {
+        let found = keyraft.read(&realm.path(&format!("/clients?clientId={client}"))).await?;
+        assert_eq!(found[0]["secret"], secret);
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn an_export_applies_to_its_own_realm_without_changes_and_to_a_copy() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let contents = json!({ "clients": [{ "clientId": "job", "serviceAccountsEnabled": true }], "users": [{ "username": "ann" }] });

@@ -6,12 +6,17 @@ use keyraft_apply::{ApplyOptions, apply_all, read_realms};
 use keyraft_transfer::import::files::Placeholders;
 
 use super::{connection, offline};
-use crate::cli::{Apply, print_error};
+use crate::{
+    cli::{Apply, print_error},
+    telemetry::warnings::printing_warnings,
+};
 
 pub(super) fn run(options: &Apply) -> anyhow::Result<()> {
     let listed = std::env::var("KEYRAFT_IMPORT_VARIABLES").unwrap_or_default();
     let placeholders = Placeholders::of_environment(listed.split(',').map(str::trim));
-    let realms = read_realms(&options.file, (!options.import_literally).then_some(&placeholders))?;
+    let placeholders = (!options.import_literally).then_some(&placeholders);
+    let realms = printing_warnings(|| read_realms(&options.file, placeholders))?;
+
     let mut server = connection::server(&options.connection)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let report = || print_error(&format!("waiting for {}", server.url()));

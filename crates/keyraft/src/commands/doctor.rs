@@ -11,6 +11,7 @@ mod nodes;
 mod rollback;
 mod state;
 mod stored_passwords;
+mod unrendered_secrets;
 
 use anyhow::bail;
 use finding::{Finding, Severity};

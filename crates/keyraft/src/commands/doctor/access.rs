@@ -72,6 +72,7 @@ async fn examine(db: &Db, features: Features) -> anyhow::Result<Vec<Finding>> {
                     UnknownSetting::REMEDY,
                 ));
             }
+            findings.extend(super::unrendered_secrets::check(db, &parts).await?);
             let view = keyraft_core::RealmView::of(parts);
             findings.extend(of_lapsed_domains(&view));
             findings.extend(super::stored_passwords::check(db, &view).await?);

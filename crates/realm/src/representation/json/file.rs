@@ -4,6 +4,7 @@
 
 use std::fmt::Write as _;
 
+use keyraft_model::secrets::is_unrendered;
 use serde_json::Value;
 
 use super::{JsonFault, scan::Scanner, shape::Shape};
@@ -83,19 +84,37 @@ pub fn locate(bytes: &[u8], at: usize, mut path: &str) -> usize {
     }
 }
 
-/// The length of the `${…}` that `text` starts with, nested ones included.
+/// The length of the `${…}` or `$(…)` that `text` starts with, nested ones of the same kind included.
 pub fn placeholder_len(text: &[u8]) -> Option<usize> {
+    let (opening, closing) = match text {
+        [b'$', b'{', ..] => (b'{', b'}'),
+        [b'$', b'(', ..] => (b'(', b')'),
+        _ => return None,
+    };
+
     let mut depth = 0_usize;
-    for (at, byte) in text.iter().enumerate() {
-        match byte {
-            b'{' if at > 0 && text[at - 1] == b'$' => depth += 1,
-            b'}' if depth == 1 => return Some(at + 1),
-            b'}' => depth = depth.checked_sub(1)?,
-            b'\n' => break,
-            _ => {}
+    for (at, &byte) in text.iter().enumerate().take_while(|(_, byte)| **byte != b'\n') {
+        if byte == opening && text[at - 1] == b'$' {
+            depth += 1;
+        } else if byte == closing {
+            depth -= 1;
+            if depth == 0 {
+                return Some(at + 1);
+            }
         }
     }
     None
+}
+
+/// Whether a string, as it is written and as it is read, may have a placeholder to replace or to refuse.
+fn may_have_placeholder(written: &[u8], text: &str) -> bool {
+    let has = |part: &[u8]| written.windows(part.len()).any(|window| window == part);
+    if written.contains(&b'$') && has(b"${") {
+        return true;
+    }
+
+    // Exports of release 0.3.0 escape only `${`, which must stay text even if the string also has another form.
+    (text.contains("$(") || is_unrendered(text)) && !has(br"\u0024")
 }
 
 /// The name in a string that is nothing but one placeholder.
@@ -123,7 +142,7 @@ impl Scanner<'_> {
         let start = self.at;
         let text = self.string()?;
         let written = &self.bytes[start..self.at];
-        if self.file.is_some() && written.contains(&b'$') && written.windows(2).any(|pair| pair == b"${") {
+        if self.file.is_some() && may_have_placeholder(written, &text) {
             return self.substituted(text);
         }
         Ok(text)
@@ -178,8 +197,9 @@ impl Scanner<'_> {
     /// Reads a `${NAME}` outside quotes: its value is JSON, or else a string.
     fn unquoted_placeholder(&mut self, shape: &Shape) -> Result<Value, JsonFault> {
         let rest = &self.bytes[self.at..];
-        let length = placeholder_len(rest).filter(|_| rest.starts_with(b"${"));
-        let Some(written) = length.and_then(|length| std::str::from_utf8(&rest[..length]).ok()) else {
+        let Some(written) =
+            placeholder_len(rest).and_then(|length| std::str::from_utf8(&rest[..length]).ok())
+        else {
             return Err(self.broken("a value"));
         };
         let text = self.substituted(written.to_owned())?;

@@ -1,7 +1,9 @@
-//! Replaces `${NAME}` and `${NAME:default}` in a file with environment variables.
+//! Replaces the placeholders in a file with environment variables, and refuses a secret that is still one.
 //!
 //! The server's own settings and secrets are withheld unless the operator lists them, so that a file from someone else
 //! cannot read them (CVE-2024-11736). Representations that arrive over the admin API are never substituted.
+
+mod syntax;
 
 use std::{
     borrow::Cow,
@@ -11,11 +13,16 @@ use std::{
 };
 
 use keyraft_model::{
-    AuthenticatorConfig, Client, Component, client_attribute,
-    secrets::{takes_vault, vault_key},
+    AuthenticatorConfig, Client, Component, IdentityProvider, client_attribute,
+    secrets::{is_unrendered, takes_vault, vault_key},
 };
-use keyraft_realm::representation::json::file::{PathStep, placeholder_len};
+use keyraft_realm::{
+    endpoints,
+    representation::json::file::{PathStep, placeholder_len},
+};
 
+pub(in crate::import) use self::syntax::is_variable;
+use self::syntax::{Fallback, Reference, is_name, names};
 use super::Author;
 
 /// The remedy for text that only looks like a placeholder.
@@ -148,9 +155,17 @@ impl Placeholders {
     /// Replaces the placeholders of the string at `path`. `place` names it in a warning.
     ///
     /// # Errors
-    /// The cause, if a placeholder without a value would become a secret, or a default would hide a withheld value.
+    /// The cause, if a placeholder would become a secret, a required variable has no value, or a default would hide a withheld value.
     fn replace(&self, text: &str, path: &[PathStep], place: &dyn Fn() -> String) -> Result<String, String> {
-        self.replace_nested(text, path, place, 0)
+        let replaced = self.replace_nested(text, path, place, 0)?;
+        if is_secret(path) && is_unrendered(&replaced) {
+            // The message must not quote the text, which may be a real secret of an unlucky shape.
+            return Err(format!(
+                "looks like the placeholder of a template or a secret manager, and that text would become the secret: \
+                 render the file first, or write ${{NAME}} and set the variable NAME; {LITERALLY}"
+            ));
+        }
+        Ok(replaced)
     }
 
     fn replace_nested(
@@ -163,42 +178,81 @@ impl Placeholders {
         if depth > MAX_NESTING {
             return Err(format!("placeholders are nested more than {MAX_NESTING} deep"));
         }
-        let is_label = fields(path).next().is_some_and(|field| LABELS.contains(&field));
+
         let mut out = String::with_capacity(text.len());
-        while let Some(start) = text.find("${") {
-            let Some(length) = placeholder_len(&text.as_bytes()[start..]) else { break };
-            let written = &text[start..start + length];
+        while let Some(start) = first_opening(text) {
             out.push_str(&text[..start]);
-            text = &text[start + length..];
-            let inside = &written[2..length - 1];
-            let (full, default) =
-                inside.split_once(':').map_or((inside, None), |(name, rest)| (name, Some(rest)));
-            let name = full.strip_prefix("env.").unwrap_or(full);
-            if default.is_none() && vault_key(written).is_some() {
+            text = &text[start..];
+            let Some(length) = placeholder_len(text.as_bytes()) else {
+                // Placeholders may still follow one that is never closed.
+                out.push('$');
+                text = &text[1..];
+                continue;
+            };
+            let (written, rest) = text.split_at(length);
+
+            let is_vault_expression = vault_key(written).is_some() && !written.contains(':');
+            if is_vault_expression {
                 let is_resolved =
-                    out.is_empty() && text.is_empty() && fields(path).next().is_some_and(takes_vault);
+                    out.is_empty() && rest.is_empty() && fields(path).next().is_some_and(takes_vault);
                 if is_secret(path) && !is_resolved {
                     return Err(format!(
                         "{written} would itself become the secret: {VAULT_RULE}; {LITERALLY}"
                     ));
                 }
                 out.push_str(written);
-            } else if !is_name(name) || is_reserved(full, is_label) && !self.listed.contains(name) {
-                out.push_str(written);
-            } else if let Some(value) = self.values.get(name) {
-                out.push_str(value);
-            } else if let Some(default) = default.filter(|_| !self.withheld.contains(name)) {
-                if self.is_first(name.to_owned()) {
-                    tracing::warn!("{}: {name} is not set, so its default is used; {LITERALLY}", place());
-                }
-                out.push_str(&self.replace_nested(default, path, place, depth + 1)?);
-            } else if default.is_some() || is_secret(path) || self.missing.contains(name) {
-                return Err(self.unavailable(name));
+            } else if let Some(reference) = Reference::parse(written) {
+                let value = self.resolve(&reference, path, place, depth)?;
+                out.push_str(value.as_deref().unwrap_or(written));
+            } else if written.starts_with("$(") {
+                // A script's `$(…)` may have a placeholder inside.
+                out.push('$');
+                text = &text[1..];
+                continue;
             } else {
                 out.push_str(written);
             }
+            text = rest;
         }
         Ok(out + text)
+    }
+
+    /// Returns the value of a placeholder; `None` if it stays as it is written.
+    fn resolve(
+        &self,
+        reference: &Reference<'_>,
+        path: &[PathStep],
+        place: &dyn Fn() -> String,
+        depth: usize,
+    ) -> Result<Option<String>, String> {
+        let name = reference.name;
+        let is_label = fields(path).next().is_some_and(|field| LABELS.contains(&field));
+        if !reference.has_prefix && is_reserved(name, is_label) && !self.listed.contains(name) {
+            return Ok(None);
+        }
+        if let Some(value) = self.values.get(name)
+            && !(reference.needs_content && value.is_empty())
+        {
+            return Ok(Some(value.clone()));
+        }
+
+        match reference.fallback {
+            Fallback::Text if is_secret(path) || self.missing.contains(name) => Err(self.unavailable(name)),
+            Fallback::Text => Ok(None),
+            _ if self.withheld.contains(name) => Err(self.unavailable(name)),
+            Fallback::Error("") => Err(format!("the variable {name} has no value: set it; {LITERALLY}")),
+            Fallback::Error(explanation) => Err(format!("the variable {name} has no value: {explanation:?}")),
+            Fallback::Default(default) => {
+                if self.is_first(name.to_owned()) {
+                    let which = if default == "-1" { " -1" } else { "" };
+                    tracing::warn!(
+                        "{}: {name} is not set, so its default{which} is used; {LITERALLY}",
+                        place()
+                    );
+                }
+                self.replace_nested(default, path, place, depth + 1).map(Some)
+            }
+        }
     }
 
     fn unavailable(&self, name: &str) -> String {
@@ -224,15 +278,14 @@ pub fn escape_placeholders(line: &str) -> Cow<'_, str> {
             line.split("${").skip(1).map(|rest| rest.split_once('}').map_or("", |(name, _)| name));
         names.all(|name| is_name(name) && is_reserved(name, is_label))
     };
-    if !line.as_bytes().contains(&b'$') || is_never_replaced() {
+    if !line.as_bytes().contains(&b'$') || (is_never_replaced() && !line.contains("$(")) {
         return line.into();
     }
-    line.replace("${", "\\u0024{").into()
+    line.replace("${", "\\u0024{").replace("$(", "\\u0024(").into()
 }
 
-/// The name after each `${`.
-fn names(text: &str) -> impl Iterator<Item = &str> {
-    text.split("${").skip(1).filter_map(|rest| rest.split([':', '}']).next())
+fn first_opening(text: &str) -> Option<usize> {
+    syntax::openings(text).next()
 }
 
 fn is_server_variable(name: &str) -> bool {
@@ -240,17 +293,6 @@ fn is_server_variable(name: &str) -> bool {
     let continues =
         |family| name.strip_prefix(family).is_some_and(|rest| rest.is_empty() || rest.starts_with('_'));
     name == "KEYCLOAK_ADMIN" || SERVER_VARIABLES.split(' ').any(continues)
-}
-
-fn is_name(name: &str) -> bool {
-    !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_.-".contains(&byte))
-}
-
-/// Whether a name is in upper case or starts with `env.`, as no message key does.
-pub(in crate::import) fn is_variable(name: &str) -> bool {
-    is_name(name)
-        && (name.starts_with("env.")
-            || name.bytes().all(|byte| byte.is_ascii_uppercase() || byte.is_ascii_digit() || byte == b'_'))
 }
 
 /// Whether a placeholder has a meaning at run time, so that no variable replaces it.
@@ -270,6 +312,9 @@ fn is_secret(path: &[PathStep]) -> bool {
     let mut names = fields(path);
     let name = names.next().unwrap_or_default();
     SECRETS.contains(&name)
+        || takes_vault(name)
+        || IdentityProvider::SECRETS.contains(&name)
+        || endpoints::attributes::is_secret(name)
         || Component::is_secret_key(name)
         || AuthenticatorConfig::is_secret_key(name)
         || Client::is_secret_attribute(name)
@@ -283,6 +328,8 @@ mod tests {
     fn replace(path: &str, text: &str) -> Result<String, String> {
         let set = ["HOST", "client_account", "authBaseUrl", "KC_REALM", "KC_DB_PASSWORD", "KC_HOSTNAME"];
         let variables = set.into_iter().map(|name| (name.to_owned(), "x${A}".to_owned()));
+        let variables =
+            variables.chain([("BLANK".to_owned(), String::new()), ("RAW".to_owned(), "{{ x }}".to_owned())]);
         let path: Vec<_> = path.split('.').map(|name| PathStep::Field(name.to_owned())).collect();
         Placeholders::of(variables, ["KC_HOSTNAME".to_owned()].into()).replace(text, &path, &String::new)
     }
@@ -302,6 +349,24 @@ mod tests {
                 "${authBaseUrl} ${UNSET} ${KC_DB_PASSWORD}",
             ),
             ("rootUrl", "${PORT:8080} ${A:${B:${HOST}}} ${EMPTY:}", "8080 x${A} "),
+            (
+                "secret",
+                "$(env:HOST) $(HOST) $(env:UNSET:-a:b) $(UNSET:-$(env:HOST))",
+                "x${A} x${A} a:b x${A}",
+            ),
+            ("name", "$(env:client_account) ${env.client_account}", "x${A} x${A}"),
+            (
+                "rootUrl",
+                "${UNSET:-a} ${BLANK:-b} ${UNSET:=c} ${HOST:?d} ${BLANK:e}$(BLANK:-f)",
+                "a b c x${A} ",
+            ),
+            ("maxCount", "${UNSET:-1} ${UNSET:-10} ${UNSET:é}", "-1 10 é"),
+            (
+                "code",
+                "$(document) $(UNSET) $(#${HOST}) $( ${HOST}",
+                "$(document) $(UNSET) $(#x${A}) $( x${A}",
+            ),
+            ("description", "{{ name }}", "{{ name }}"),
             ("code", "${a ? b : c} ${HOST}ab${cd", "${a ? b : c} x${A}ab${cd"),
         ] {
             assert_eq!(replace(field, text).as_deref(), Ok(wanted));
@@ -318,6 +383,15 @@ mod tests {
             ("credentials.value", "${vault.x}", "whole value"),
             ("clients.secret", "${KC_DB_PASSWORD}", "KEYRAFT_IMPORT_VARIABLES"),
             ("displayName", "${KC_DB_PASSWORD:x}", "KEYRAFT_IMPORT_VARIABLES"),
+            ("displayName", "$(env:KC_DB_PASSWORD)", "KEYRAFT_IMPORT_VARIABLES"),
+            ("displayName", "$(KC_DB_PASSWORD:-x)", "KEYRAFT_IMPORT_VARIABLES"),
+            ("rootUrl", "$(env:UNSET)", "UNSET has no value"),
+            ("rootUrl", "${BLANK:?ask the shop}", "ask the shop"),
+            ("clients.secret", "a$(UNSET)", "UNSET is not set"),
+            ("clients.secret", "{{ .Values.secret }}", "render the file"),
+            ("clients.secret", "${UNSET:%WEB_SECRET%}", "render the file"),
+            ("credentials.value", "${RAW}", "render the file"),
+            ("config.signingKey", "$(file:UTF-8:key.pem)", "render the file"),
         ] {
             assert!(replace(path, text).is_err_and(|cause| cause.contains(part)), "{text}");
         }
@@ -356,7 +430,12 @@ mod tests {
         ] {
             assert_eq!(escape_placeholders(line), line);
         }
-        for line in [r#""name": "${HOST}""#, r#""lastName": "${db_password}""#, r#""name": "${a}${B}""#] {
+        for line in [
+            r#""name": "${HOST}""#,
+            r#""lastName": "${db_password}""#,
+            r#""name": "${a}${B}""#,
+            r#""a": "$(env:B)""#,
+        ] {
             assert_eq!(escape_placeholders(line), line.replace('$', "\\u0024"));
         }
     }

@@ -51,6 +51,29 @@ fn resource() -> String {
 }
 
 #[test]
+fn placeholders_of_other_tools_are_replaced_or_refused_unless_escaped() {
+    let read = |fields: &str| read_all(&[("r.json", format!(r#"{{"realm": "r", {fields}}}"#).as_bytes())]);
+
+    let unquoted = read(r#""accessTokenLifespan": $(env:LIFE)"#).expect("is read");
+    assert_eq!(unquoted[0]["accessTokenLifespan"], 90);
+
+    let escaped = read(r#""displayName": "\u0024{LIFE} $(env:LIFE)""#).expect("is read");
+    assert_eq!(escaped[0]["displayName"], "${LIFE} $(env:LIFE)");
+
+    for (fields, path) in [
+        (r#""clients": [{"clientId": "a", "secret": "\u003c%= secret %\u003e"}]"#, "$.clients[0].secret"),
+        (r#""attributes": {"keyraft.webhook.crm.secret": "${UNSET}"}"#, "webhook.crm.secret"),
+        (
+            r#""users": [{"username": "a", "credentials": [{"value": "$ANN_PASSWORD"}]}]"#,
+            "credentials[0].value",
+        ),
+    ] {
+        let error = read(fields).expect_err(fields);
+        assert!(error.contains(path) && error.contains("become the secret"), "{error}");
+    }
+}
+
+#[test]
 fn every_spelling_gives_the_same_realm() {
     let wanted = json!([{
         "realm": "r", "users": [{"username": "zoë 😀", "enabled": true}], "accessTokenLifespan": 90,

@@ -1,0 +1,42 @@
+//! Finds the stored secrets that look like a template's placeholder. Passwords are hashed, and so cannot be examined.
+
+use keyraft_model::secrets::{Secrets, is_unrendered};
+use keyraft_store::{Db, clients, realm_parts::RealmParts};
+
+use super::{Finding, access::AREA};
+
+const REMEDY: &str = "Everybody who can read the realm's file knows that text. Set a real secret.";
+
+/// Returns a warning for each such secret of a realm.
+pub(super) async fn check(db: &Db, parts: &RealmParts) -> anyhow::Result<Vec<Finding>> {
+    let realm = &parts.realm;
+    let mut places = names_in(realm, "the realm");
+    for stored in clients::list(db, &realm.id, None, 0, None).await? {
+        places.extend(names_in(&stored.value, &format!("the client {}", stored.value.client_id)));
+    }
+    for component in &parts.components {
+        let name = component.name.as_deref().unwrap_or(component.id.as_str());
+        places.extend(names_in(component, &format!("the component {name}")));
+    }
+    for config in &parts.configs {
+        places.extend(names_in(config, &format!("the authenticator configuration {}", config.id)));
+    }
+
+    let finding = |place: &String| {
+        let message =
+            format!("realm {}: {place} looks like a placeholder that was never replaced", realm.name);
+        Finding::warning(AREA, message, REMEDY)
+    };
+    Ok(places.iter().map(finding).collect())
+}
+
+/// Names each such secret of an entity, which is described as `owner`.
+fn names_in(entity: &(impl Secrets + Clone), owner: &str) -> Vec<String> {
+    let mut names = Vec::new();
+    entity.clone().visit_secrets(&mut |name, secret| {
+        if is_unrendered(secret) {
+            names.push(format!("{name} of {owner}"));
+        }
+    });
+    names
+}
