@@ -8,6 +8,9 @@ use rquickjs::{Context, Ctx, Module, Runtime, Value, WriteOptions, qjs};
 /// The memory limit of a runtime that has none.
 pub const NO_MEMORY_LIMIT: usize = 0;
 
+/// The memory that must be free before a module is loaded. QuickJS may serve less from blocks that it already has.
+const PROBE_BYTES: usize = 2_048;
+
 /// The bytecode of an ECMAScript module.
 #[derive(Debug)]
 pub struct Bytecode(Vec<u8>);
@@ -36,6 +39,9 @@ impl Bytecode {
         ctx: &Ctx<'js>,
         memory_limit: usize,
     ) -> rquickjs::Result<Value<'js>> {
+        // A context never frees a module. Without this allocation, repeated loads could exceed the limit ever further.
+        drop(rquickjs::String::from_str(ctx.clone(), &" ".repeat(PROBE_BYTES))?);
+
         set_memory_limit(ctx, NO_MEMORY_LIMIT);
         // SAFETY: The bytes are the complete output of `Module::write` of the same QuickJS, because only `compile` creates
         // them and nothing changes them. QuickJS may keep pointers into them, which `'static` keeps valid.
@@ -103,6 +109,21 @@ mod tests {
         }
 
         assert_eq!((is_loaded.first(), is_loaded.last()), (Some(&false), Some(&true)));
+    }
+
+    #[test]
+    fn repeated_loads_stay_near_the_limit() {
+        static MODULE: LazyLock<Bytecode> =
+            LazyLock::new(|| Bytecode::compile("module", "export default 1").unwrap());
+        const LIMIT: usize = 500_000;
+        let context = context();
+        context.runtime().set_memory_limit(LIMIT);
+
+        let loads =
+            context.with(|ctx| (0..10_000).filter(|_| MODULE.default_export(&ctx, LIMIT).is_ok()).count());
+
+        let used = usize::try_from(context.runtime().memory_usage().malloc_size).unwrap();
+        assert!(loads > 0 && used < LIMIT + 20_000, "{used} bytes after {loads} loads");
     }
 
     #[test]

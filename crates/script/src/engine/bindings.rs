@@ -88,10 +88,13 @@ fn loader() -> String {
         "export default (host) => {{
           const captured = [{CAPTURED}];
           const loaded = new Map();
+          // An initialization that fails is repeated, and each load of its bytecode would take memory for good.
+          const initializers = new Map();
           const require = (name) => {{
             if (!loaded.has(name)) {{
               const module = {{}};
-              host.load(name)(module, require, host, ...captured);
+              if (!initializers.has(name)) initializers.set(name, host.load(name));
+              initializers.get(name)(module, require, host, ...captured);
               loaded.set(name, module.exports);
             }}
             return loaded.get(name);

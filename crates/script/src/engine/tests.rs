@@ -70,8 +70,8 @@ fn memory_may_run_out_while_a_binding_is_loaded() {
 
 #[test]
 fn stack_may_run_out_while_a_binding_is_loaded() {
-    let source =
-        "function deepest() { try { return deepest() } catch (e) { return Java.type('java.util.UUID') } }
+    // A `catch` would not run after a stack overflow, but `finally` does, at every depth.
+    let source = "function deepest() { try { deepest() } finally { return Java.type('java.util.UUID') } }
         exports = typeof deepest()";
 
     assert_eq!(
