@@ -193,8 +193,7 @@ impl Placeholders {
 
             let is_vault_expression = vault_key(written).is_some() && !written.contains(':');
             if is_vault_expression {
-                let is_resolved =
-                    out.is_empty() && rest.is_empty() && fields(path).next().is_some_and(takes_vault);
+                let is_resolved = out.is_empty() && rest.is_empty() && is_read_from_vault(path);
                 if is_secret(path) && !is_resolved {
                     return Err(format!(
                         "{written} would itself become the secret: {VAULT_RULE}; {LITERALLY}"
@@ -308,13 +307,16 @@ fn fields(path: &[PathStep]) -> impl Iterator<Item = &str> {
     })
 }
 
+fn is_read_from_vault(path: &[PathStep]) -> bool {
+    fields(path).next().is_some_and(|name| takes_vault(name) || endpoints::attributes::is_secret(name))
+}
+
 fn is_secret(path: &[PathStep]) -> bool {
     let mut names = fields(path);
     let name = names.next().unwrap_or_default();
     SECRETS.contains(&name)
-        || takes_vault(name)
+        || is_read_from_vault(path)
         || IdentityProvider::SECRETS.contains(&name)
-        || endpoints::attributes::is_secret(name)
         || Component::is_secret_key(name)
         || AuthenticatorConfig::is_secret_key(name)
         || Client::is_secret_attribute(name)
