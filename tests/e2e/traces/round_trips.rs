@@ -105,6 +105,9 @@ impl Run<'_> {
 fn round_trips(spans: &[Span], trace: u128) -> Vec<&str> {
     let own = spans.iter().filter(|span| span.trace_id == trace.to_be_bytes());
     let names = own.flat_map(|span| match span.name.strip_prefix("keyraft_store::") {
+        // After a change, the disk cache's task and the first request that needs the realm share one read of its journal.
+        // The span belongs to whichever is first, so it cannot be pinned to an operation.
+        Some("realm_journal::reading::FIND") => Vec::new(),
         Some(statement) => vec![statement],
         None if span.name.ends_with(" transaction") => vec!["BEGIN", "COMMIT"],
         None => Vec::new(),
