@@ -2,7 +2,10 @@
 //!
 //! It listens on a free port, accepts and records any credential that does not contain `revoked`, and returns messages decoded.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::{
+    collections::HashMap,
+    sync::{Arc, Mutex, PoisonError},
+};
 
 use anyhow::{Context as _, Result};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
@@ -46,6 +49,8 @@ struct Kept {
     mails: Vec<Mail>,
     /// The number of messages beyond which the server refuses, and its reply.
     quota: Option<(usize, &'static str)>,
+    /// The replies to `RCPT` for the addresses that the server refuses.
+    refused_recipients: HashMap<String, &'static str>,
     refusals: usize,
 }
 
@@ -167,6 +172,17 @@ impl Mailbox {
         self.kept.lock().unwrap_or_else(PoisonError::into_inner).quota = Some((count, reply));
     }
 
+    /// Gives this reply to each `RCPT` for an address.
+    pub fn refuse(&self, address: &str, reply: &'static str) {
+        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        kept.refused_recipients.insert(address.to_owned(), reply);
+    }
+
+    /// Ends the refusal of an address.
+    pub fn accept(&self, address: &str) {
+        self.kept.lock().unwrap_or_else(PoisonError::into_inner).refused_recipients.remove(address);
+    }
+
     /// Waits until more than `count` messages have been refused, and returns their number.
     ///
     /// # Errors
@@ -279,10 +295,7 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin> SmtpSession<'a, S> {
                     self.mail.from = address(&line);
                     "250 fine"
                 }
-                "RCPT" => {
-                    self.mail.to.push(address(&line));
-                    "250 fine"
-                }
+                "RCPT" => self.add_recipient(address(&line)),
                 "DATA" => {
                     self.say("354 go on").await?;
                     self.keep().await?
@@ -296,6 +309,17 @@ impl<'a, S: AsyncRead + AsyncWrite + Unpin> SmtpSession<'a, S> {
             self.say(answer).await?;
         }
         Ok(false)
+    }
+
+    /// Adds a recipient unless it is refused, and returns the reply.
+    fn add_recipient(&mut self, address: String) -> &'static str {
+        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(reply) = kept.refused_recipients.get(&address).copied() {
+            kept.refusals += 1;
+            return reply;
+        }
+        self.mail.to.push(address);
+        "250 fine"
     }
 
     /// Reads a message, and returns the reply.

@@ -113,7 +113,8 @@ impl Administration<'_> {
         first: i64,
         max: i64,
     ) -> Result<Vec<RowResult>, Error> {
-        let processed = self.user_job(actor, realm, id).await?.counts.processed();
+        let job = self.user_job(actor, realm, id).await?;
+        let processed = job.counts.processed() + job.deferred_rows.unwrap_or(0);
         let key = key(realm, id);
         let outcome = outcome.map(RowOutcome::as_str);
         let (first, max) = checked_page(first, max)?;

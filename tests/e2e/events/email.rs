@@ -168,3 +168,20 @@ async fn event_mail_to_a_silent_server_delays_no_login_and_no_other_email() -> R
     assert!(held.try_read(&mut [0]).is_err(), "the first email is still waiting");
     Ok(())
 }
+
+#[tokio::test]
+async fn event_mail_to_a_deferred_mailbox_lets_later_ones_pass() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let mailbox = Mailbox::start().await?;
+    let realm = keyraft.realm("deferred", listening(&mailbox)).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    mailbox.refuse("alice@example.com", "450 4.2.1 The user is receiving mail too quickly");
+
+    change_password(&keyraft, &shop, &realm.person("alice").await?).await?;
+    change_password(&keyraft, &shop, &realm.person("bob").await?).await?;
+    expect(&mailbox, 0, "bob", "changed a way to sign in").await?;
+
+    mailbox.accept("alice@example.com");
+    keyraft.advance(Duration::from_mins(2)).await?;
+    expect(&mailbox, 1, "alice", "changed a way to sign in").await
+}

@@ -108,3 +108,28 @@ async fn throttled_warning_keeps_its_user_enabled_until_it_is_sent_or_a_day_has_
     firm.pass_days(1).await?;
     firm.until("/users/bob", |bob| bob["enabled"] == false).await.map(drop)
 }
+
+#[tokio::test]
+async fn deferred_mailbox_holds_up_only_its_own_run() -> Result<()> {
+    let keyraft = server().await?;
+    let mailbox = Mailbox::start().await?;
+    mailbox.refuse("ada@example.test", "450 4.2.1 The user is receiving mail too quickly");
+    let firm = Firm::open(&keyraft, "workflow-mailbox").await?;
+    firm.0.change(json!({"smtpServer": mailbox.settings()})).await?;
+    firm.define("leaver", json!({"steps": [{"uses": "notify-user"}, {"uses": "disable-user"}]})).await?;
+
+    // A run has three attempts, and a deferral uses none.
+    firm.activate("leaver", "USERS/ada").await?;
+    for refusals in 0..4 {
+        mailbox.refusals_beyond(refusals).await?;
+        keyraft.advance(Duration::from_mins(20)).await?;
+    }
+    firm.activate("leaver", "USERS/bob").await?;
+    firm.until("/users/bob", |bob| bob["enabled"] == false).await?;
+    assert!(firm.is_enabled("ada").await?);
+
+    mailbox.accept("ada@example.test");
+    firm.pass_days(1).await?;
+    assert_eq!(mailbox.get(1).await?.to, ["ada@example.test"]);
+    Ok(())
+}

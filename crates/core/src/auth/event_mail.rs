@@ -1,8 +1,9 @@
 //! The `email` event listener: tells users about failed logins, changed credentials and new devices, in the background.
 //!
-//! The node that recorded an event sends its email, at most once.
+//! The node that recorded an event sends its email, at most once. A notice whose mailbox takes no message leaves its lane, and
+//! is queued again later.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use futures::{StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
 use keyraft_model::{EventType, RealmId, UnixMs, User};
@@ -12,18 +13,56 @@ use crate::{
     runtime::supervised_tasks::TaskHeartbeat,
     services::{
         events::notices::{self, EventNotice},
-        mail::{MailError, MailMessage},
+        mail::{MailError, MailMessage, next_attempt_at_mailbox},
     },
 };
 
 /// The interval of heartbeats while nothing happens.
 const IDLE: Duration = Duration::from_millis(500);
 
-/// The age up to which a notice waits for a mail server that asks to slow down. It is only in this node's memory.
+/// The age up to which a notice waits for a mail server or a mailbox. It is only in this node's memory.
 const MAX_WAIT: Duration = Duration::from_mins(10);
+/// The most notices that wait for their mailboxes.
+const MAX_DEFERRED: usize = 1_000;
 
 /// Renders the email to a user about an event at that time. The string is the realm's base URL, or empty.
 pub type Render = fn(&RealmView, &str, &User, &EventNotice, UnixMs) -> Option<MailMessage>;
+
+/// The result of a notice's turn in its lane.
+enum Delivery {
+    /// It is sent, has failed, or is not wanted.
+    Ended,
+    MailboxDeferred,
+}
+
+/// The notices that wait for their mailboxes, oldest first.
+#[derive(Default)]
+struct DeferredNotices(VecDeque<DeferredNotice>);
+
+struct DeferredNotice {
+    due: UnixMs,
+    realm: RealmId,
+    notice: EventNotice,
+}
+
+impl DeferredNotices {
+    fn add(&mut self, realm: RealmId, notice: EventNotice, now: UnixMs) {
+        if self.0.len() >= MAX_DEFERRED {
+            notices::count("dropped");
+            return;
+        }
+        // A notice is given up within minutes, so its pauses do not grow.
+        let due = next_attempt_at_mailbox(now, now);
+        self.0.push_back(DeferredNotice { due, realm, notice: EventNotice { is_repeated: true, ..notice } });
+    }
+
+    fn take_due(&mut self, now: UnixMs) -> Option<DeferredNotice> {
+        if self.0.front()?.due > now {
+            return None;
+        }
+        self.0.pop_front()
+    }
+}
 
 /// Sends queued notices until the store is closed. `public_url` is the server's configured URL, or empty.
 pub fn run(
@@ -37,18 +76,28 @@ pub fn run(
         let public_url = public_url.as_str();
         let mut sending = FuturesUnordered::new();
         let mut busy = Vec::new();
+        let mut deferred = DeferredNotices::default();
+        let now = || core.cluster.local_view().now();
         while !core.store.is_closed() {
+            while let Some(DeferredNotice { realm, notice, .. }) = deferred.take_due(now()) {
+                core.events.notices.push(&realm, notice);
+            }
             while let Some((lane, notice)) = core.events.notices.take(&busy) {
                 busy.push(lane.clone());
                 sending.push(async move {
-                    if let Err(error) = send(core, public_url, render, &lane.realm, &notice).await {
-                        note_failure(&lane.realm, &error);
-                    }
-                    lane
+                    let delivery = send(core, public_url, render, &lane.realm, &notice).await;
+                    (lane, notice, delivery)
                 });
             }
             tokio::select! {
-                Some(done) = sending.next() => busy.retain(|lane| *lane != done),
+                Some((done, notice, delivery)) = sending.next() => {
+                    busy.retain(|lane| *lane != done);
+                    match delivery {
+                        Ok(Delivery::Ended) => {}
+                        Ok(Delivery::MailboxDeferred) => deferred.add(done.realm, notice, now()),
+                        Err(error) => note_failure(&done.realm, &error),
+                    }
+                }
                 () = core.events.notices.arrived.notified() => {}
                 () = tokio::time::sleep(IDLE) => {}
             }
@@ -63,18 +112,21 @@ async fn send(
     render: Render,
     realm: &RealmId,
     notice: &EventNotice,
-) -> Result<(), Error> {
+) -> Result<Delivery, Error> {
     // The email about a new device has a setting of its own, which the login has read.
     let is_wanted = |view: &Arc<RealmView>| notice.kind == EventType::Login || notices::is_on(&view.settings);
-    let Some(realm) = core.realm_unless_closed(realm).await?.filter(is_wanted) else { return Ok(()) };
-    let Some(record) = core.user(&realm, &notice.user).await? else { return Ok(()) };
+    let Some(realm) = core.realm_unless_closed(realm).await?.filter(is_wanted) else {
+        return Ok(Delivery::Ended);
+    };
+    let Some(record) = core.user(&realm, &notice.user).await? else { return Ok(Delivery::Ended) };
     // An unverified address may be a third party's.
     if !record.user.email_verified || record.user.email.as_deref().is_none_or(str::is_empty) {
-        return Ok(());
+        return Ok(Delivery::Ended);
     }
-    if !core.may_send_event_mail(&realm, notice).await? {
+    // The first attempt has counted against the limits.
+    if !notice.is_repeated && !core.may_send_event_mail(&realm, notice).await? {
         notices::count("limited");
-        return Ok(());
+        return Ok(Delivery::Ended);
     }
     let now = core.now().await?;
     let waited = i64::try_from(notice.queued.elapsed().as_millis()).unwrap_or(i64::MAX);
@@ -89,12 +141,15 @@ async fn send(
                     tokio::time::sleep(until.since(core.now().await?).to_std()).await;
                     continue;
                 }
+                Err(MailError::MailboxDeferred) if notice.queued.elapsed() < MAX_WAIT => {
+                    return Ok(Delivery::MailboxDeferred);
+                }
                 Err(error) => note_failure(&realm.id, &error),
             }
             break;
         }
     }
-    Ok(())
+    Ok(Delivery::Ended)
 }
 
 fn note_failure(realm: &RealmId, error: &dyn std::error::Error) {

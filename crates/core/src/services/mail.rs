@@ -8,6 +8,7 @@ pub mod content;
 mod pacing;
 mod permits;
 mod smtp;
+mod transaction;
 mod transport;
 
 use std::sync::Arc;
@@ -29,14 +30,14 @@ use lettre::{
 };
 use tracing::Instrument as _;
 
-use self::{connect::Connector, permits::Permits};
+use self::{connect::Connector, permits::Permits, transaction::Refusal};
 use super::access_tokens::{TokenError, Tokens};
 use crate::{
     Core, RealmView,
     services::outbound::{Outbound, tls::TlsRefusal},
 };
 
-pub use smtp::Smtp;
+pub use self::{pacing::next_attempt_at_mailbox, smtp::Smtp};
 
 /// The maximum length of an SMTP reply that an administrator sees, in characters.
 const MAX_REPLY: usize = 500;
@@ -47,9 +48,15 @@ const SECRET_DESTINATION: &[Setting] = settings![HOST, PORT, USER, SSL, STARTTLS
 /// Whether two `smtpServer` settings have the same server and user, so that the secrets of one may be used with the
 /// other.
 pub fn is_same_server(one: &Attributes, other: &Attributes) -> bool {
+    changed_destination(one, other).is_none()
+}
+
+/// The first key in which two `smtpServer` settings differ about where their secrets are sent.
+pub fn changed_destination(one: &Attributes, other: &Attributes) -> Option<&'static str> {
     SECRET_DESTINATION
         .iter()
-        .all(|setting| setting.is_same(one.stored(setting.key), other.stored(setting.key)))
+        .find(|setting| !setting.is_same(one.stored(setting.key), other.stored(setting.key)))
+        .map(|setting| setting.key)
 }
 
 /// The name of the secret that `smtpServer` settings authenticate with.
@@ -105,6 +112,10 @@ pub enum MailError {
     /// The server has asked to slow down, so a message of a background task must be sent again at this time.
     #[error("The mail server has asked to wait.")]
     Deferred(UnixMs),
+    /// The server takes no message for this recipient now. A background task sends its other messages, and this one again at
+    /// the time of [`next_attempt_at_mailbox`].
+    #[error("The mail server takes no email for this address at the moment.")]
+    MailboxDeferred,
     /// The token endpoint gave no access token. The reason is only logged.
     #[error(
         "No access token was obtained for the mail server. More information is available in the server log."
@@ -130,8 +141,18 @@ impl MailError {
     /// Any other answer is only logged, because it would reveal what listens on the port.
     pub fn smtp_reply(&self) -> Option<String> {
         let Self::Transport(Some(cause)) = self else { return None };
-        let error = cause.downcast_ref::<lettre::transport::smtp::Error>()?;
+        let error = transaction::smtp_error(cause)?;
         error.status().map(|_| error.to_string().chars().take(MAX_REPLY).collect())
+    }
+
+    /// Whether the recipient's address or mailbox is at fault, so that the failure says nothing about other messages.
+    pub fn is_recipient_unusable(&self) -> bool {
+        matches!(self, Self::Recipient) || self.refusal() == Some(Refusal::MailboxUnusable)
+    }
+
+    fn refusal(&self) -> Option<Refusal> {
+        let Self::Transport(Some(cause)) = self else { return None };
+        Refusal::of(cause)
     }
 }
 

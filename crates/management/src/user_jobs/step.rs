@@ -40,10 +40,12 @@ pub(super) struct Step<'a> {
 /// The things that are known about a row, also if it fails.
 pub(super) struct Report {
     pub(super) result: RowResult,
-    /// Whether the mail server took the row's email, if there was one.
+    /// Whether the mail server took the row's email. `None` without an email, or if its recipient is unusable.
     pub(super) mailed: Option<bool>,
     /// The time at which the row's invitation must be sent again. The row is not finished then.
     pub(super) deferred_until: Option<UnixMs>,
+    /// Whether the row has failed only because its mailbox takes no invitation now.
+    pub(super) is_mailbox_deferred: bool,
 }
 
 impl Step<'_> {
@@ -63,6 +65,26 @@ impl Step<'_> {
             }
             _ => Box::pin(self.apply(&item.id, &mut report)).await,
         };
+        self.conclude(outcome, report)
+    }
+
+    /// Sends the invitation again for a row that has failed at its mailbox. Fails as [`Self::run`].
+    pub(super) async fn repeat_invitation(&self, failed: RowResult) -> Result<Report, Error> {
+        let (invitation, outcome) = match &self.job.action {
+            // An import invites only the users whom it creates.
+            JobAction::Import { invitation: Some(invitation), .. } => (invitation, RowOutcome::Created),
+            JobAction::Invite(invitation) => (invitation, RowOutcome::Done),
+            _ => return Err(Error::Internal("a job without invitations has a deferred row".into())),
+        };
+        let if_sent = RowResult { outcome, problems: Vec::new(), ..failed };
+
+        let mut report = Report::of(if_sent.clone());
+        let outcome = Box::pin(self.resume(&if_sent, invitation, &mut report)).await;
+        self.conclude(outcome, report)
+    }
+
+    /// Completes a report with the row's outcome, or with its problems.
+    fn conclude(&self, outcome: Result<RowOutcome, Error>, mut report: Report) -> Result<Report, Error> {
         match outcome {
             Ok(outcome) => report.result.outcome = outcome,
             Err(error @ (Error::Busy | Error::RateLimited | Error::Unavailable(_)))
@@ -173,7 +195,10 @@ impl Step<'_> {
             report.deferred_until = Some(until);
             return Ok(());
         }
-        report.mailed = (!matches!(sent, Err(MailError::Recipient))).then_some(sent.is_ok());
+        report.is_mailbox_deferred = matches!(sent, Err(MailError::MailboxDeferred));
+        if !sent.as_ref().is_err_and(MailError::is_recipient_unusable) {
+            report.mailed = Some(sent.is_ok());
+        }
         sent.map_err(|error| match error {
             MailError::Busy => Error::Busy,
             error => {
@@ -195,7 +220,11 @@ impl Report {
             problems: Vec::new(),
             password: None,
         };
-        Self { result, mailed: None, deferred_until: None }
+        Self::of(result)
+    }
+
+    fn of(result: RowResult) -> Self {
+        Self { result, mailed: None, deferred_until: None, is_mailbox_deferred: false }
     }
 
     pub(super) fn note(&mut self, message: &str) {

@@ -49,6 +49,22 @@ pub(super) struct Progress {
     /// The time since which the mail server has deferred every invitation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) deferred_since: Option<UnixMs>,
+    /// The rows before the next one whose invitations wait for their mailboxes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) deferred_rows: Vec<DeferredRow>,
+}
+
+/// A row whose invitation waits for its mailbox.
+///
+/// It is stored and counted as failed until the invitation is sent. That result is right whenever no further attempt follows:
+/// when the job is cancelled or stopped, and when a node of release 0.3.0 continues it and drops this list.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(super) struct DeferredRow {
+    pub(super) position: u32,
+    /// The time of the first deferral.
+    pub(super) since: UnixMs,
+    /// The time of the next attempt.
+    pub(super) due: UnixMs,
 }
 
 /// One row of a job.
@@ -85,7 +101,13 @@ pub(super) fn shortened(name: &str) -> String {
 pub(super) fn status(record: &UserJobRecord) -> Result<UserJob, Error> {
     let state = record.state.ok_or(Error::NotFound(EntityKind::Job))?;
     let Definition { label, action, dry_run, total, author, passwords, new_groups } = decode(&record.doc)?;
-    let Progress { counts, error, deferred_since, .. } = decode(&record.progress)?;
+    let Progress { mut counts, error, deferred_since, deferred_rows, .. } = decode(&record.progress)?;
+
+    // These rows have failed only once the job has ended.
+    let deferred_rows =
+        if state == JobState::Running { u32::try_from(deferred_rows.len()).unwrap_or(u32::MAX) } else { 0 };
+    counts.failed = counts.failed.saturating_sub(deferred_rows);
+
     Ok(UserJob {
         id: record.key.id.clone(),
         label,
@@ -100,6 +122,7 @@ pub(super) fn status(record: &UserJobRecord) -> Result<UserJob, Error> {
         passwords,
         new_groups,
         deferred_since: deferred_since.filter(|_| state == JobState::Running),
+        deferred_rows: (deferred_rows > 0).then_some(deferred_rows),
         error: error.filter(|_| state == JobState::Stopped),
     })
 }

@@ -3,6 +3,9 @@
 //! Results are stored only by the lease's holder. A batch of new users commits with its results. Any other rows that may have
 //! changed something have theirs stored before the next begin, so an interruption repeats at most one row of an import or of
 //! invitations, and [`WINDOW`] rows of the actions that are harmless to repeat.
+//!
+//! A row whose mailbox takes no invitation is set aside as a [`DeferredRow`], and the job goes on. The invitation is repeated
+//! between later rows, and after the last.
 
 use std::time::Duration;
 
@@ -10,7 +13,7 @@ use futures::future::join_all;
 use keyraft_core::{
     Core, Error,
     auth::new_user::{NewUser, UserOrigin},
-    services::throttle,
+    services::{mail::next_attempt_at_mailbox, throttle},
 };
 use keyraft_model::{DurationMs, EntityKind, UnixMs};
 use keyraft_realm::federation;
@@ -21,10 +24,10 @@ use keyraft_store::{
 use tokio::time::Instant;
 
 use super::{
-    INPUT_RETENTION, JobAction, JobState, RETENTION, RowOutcome,
+    INPUT_RETENTION, JobAction, JobState, RETENTION, RowOutcome, RowResult,
     batch::{self, Batch},
     step::{Report, Step},
-    stored::{self, Definition, Item, PART_ROWS, Progress},
+    stored::{self, DeferredRow, Definition, Item, PART_ROWS, Progress},
     worker::JobTexts,
 };
 use crate::AdministrationExt as _;
@@ -42,6 +45,9 @@ const RETRY: DurationMs = DurationMs::from_secs(5);
 const MAX_CLAIMS: i64 = 60;
 /// The number of consecutive failed emails that stops a job.
 const MAX_UNSENT: u32 = 20;
+/// The most rows that wait for their mailboxes. The list is written with every result, and so many deferrals suggest a limit of
+/// the server, so further rows wait until it is shorter.
+const MAX_DEFERRED_ROWS: usize = 500;
 /// The number of rows of a bulk action that run at the same time.
 const WINDOW: usize = 8;
 
@@ -49,7 +55,7 @@ const WINDOW: usize = 8;
 enum End {
     /// Its time is up.
     Paused,
-    /// The mail server has asked for a pause of this length.
+    /// No invitation can be sent for this long.
     Deferred(DurationMs),
     /// The job was cancelled, deleted, or claimed by another node.
     Lost,
@@ -57,6 +63,35 @@ enum End {
         dry_run: bool,
     },
     Stopped(String),
+}
+
+/// The next piece of work in a turn.
+#[derive(Debug, PartialEq, Eq)]
+enum Next {
+    /// The rows that have not begun.
+    Rows,
+    /// The invitation of the deferred row with this index.
+    DeferredRow(usize),
+    /// Nothing before this time.
+    Wait(UnixMs),
+    Finish,
+}
+
+impl Next {
+    fn of(progress: &Progress, total: u32, is_repeated: bool, now: UnixMs) -> Self {
+        let has_rows = progress.counts.processed() < total;
+        let earliest = progress.deferred_rows.iter().enumerate().min_by_key(|(_, row)| row.due);
+        let Some((index, row)) = earliest else {
+            return if has_rows { Self::Rows } else { Self::Finish };
+        };
+
+        // A row that an interrupted turn may have begun comes first, because any stored result ends that suspicion.
+        let may_begin_row = has_rows && progress.deferred_rows.len() < MAX_DEFERRED_ROWS;
+        if may_begin_row && (is_repeated || row.due > now) {
+            return Self::Rows;
+        }
+        if row.due <= now { Self::DeferredRow(index) } else { Self::Wait(row.due) }
+    }
 }
 
 /// The outcome of storing the results of some rows.
@@ -84,28 +119,68 @@ pub(super) struct Turn {
 struct Tally {
     progress: Progress,
     pending: Vec<StoredResult>,
+    /// The outcomes of those that are final.
+    finished: Vec<RowOutcome>,
 }
 
 impl Tally {
-    fn add(&mut self, Report { result, mailed, .. }: &Report) -> Result<(), Error> {
-        let position = self.progress.counts.processed();
-        self.pending.push(StoredResult {
-            position,
-            outcome: result.outcome.as_str(),
-            doc: stored::encode(result)?,
-        });
-        self.progress.counts.add(result.outcome);
+    /// Adds the result of the next row.
+    fn add(&mut self, report: &Report) -> Result<(), Error> {
+        self.put(self.progress.counts.processed(), &report.result)?;
         self.progress.deferred = None;
-        if let Some(is_sent) = *mailed {
-            self.progress.deferred_since = self.progress.deferred_since.filter(|_| !is_sent);
-            self.progress.unsent = if is_sent { 0 } else { self.progress.unsent + 1 };
-        }
+        self.finish(report);
         Ok(())
     }
 
+    /// Adds the next row, whose invitation must wait for its mailbox.
+    fn add_deferred(&mut self, report: &Report, now: UnixMs) -> Result<(), Error> {
+        let position = self.progress.counts.processed();
+        self.put(position, &report.result)?;
+        self.progress.deferred = None;
+        self.progress.deferred_since = None;
+
+        let due = next_attempt_at_mailbox(now, now);
+        self.progress.deferred_rows.push(DeferredRow { position, since: now, due });
+        Ok(())
+    }
+
+    /// Records another attempt at the deferred row with this index.
+    fn add_attempt(&mut self, index: usize, report: &Report, now: UnixMs) -> Result<(), Error> {
+        let row = &mut self.progress.deferred_rows[index];
+        if report.is_mailbox_deferred && now.since(row.since) < throttle::DEADLINE {
+            row.due = next_attempt_at_mailbox(row.since, now);
+            self.progress.deferred_since = None;
+            return Ok(());
+        }
+
+        // The final result replaces the failure that stood in for it.
+        let row = self.progress.deferred_rows.remove(index);
+        self.progress.counts.failed = self.progress.counts.failed.saturating_sub(1);
+        self.put(row.position, &report.result)?;
+        self.finish(report);
+        Ok(())
+    }
+
+    fn put(&mut self, position: u32, result: &RowResult) -> Result<(), Error> {
+        let doc = stored::encode(result)?;
+        self.pending.push(StoredResult { position, outcome: result.outcome.as_str(), doc });
+        self.progress.counts.add(result.outcome);
+        Ok(())
+    }
+
+    /// Notes that a row's result is final.
+    fn finish(&mut self, report: &Report) {
+        self.finished.push(report.result.outcome);
+        if let Some(is_sent) = report.mailed {
+            self.progress.deferred_since = self.progress.deferred_since.filter(|_| !is_sent);
+            self.progress.unsent = if is_sent { 0 } else { self.progress.unsent + 1 };
+        }
+    }
+
     fn mark_stored(&mut self) {
-        for result in self.pending.drain(..) {
-            metrics::counter!("keyraft_user_job_rows_total", "outcome" => result.outcome).increment(1);
+        self.pending.clear();
+        for outcome in self.finished.drain(..) {
+            metrics::counter!("keyraft_user_job_rows_total", "outcome" => outcome.as_str()).increment(1);
         }
     }
 }
@@ -118,7 +193,7 @@ impl Turn {
         let claimed =
             core.write(async |tx| user_jobs::claim(&tx, &lease, now, now.plus(LEASE)).await).await?;
         let Some((claims, progress)) = claimed else { return Ok(None) };
-        let tally = Tally { progress: stored::decode(&progress)?, pending: Vec::new() };
+        let tally = Tally { progress: stored::decode(&progress)?, pending: Vec::new(), finished: Vec::new() };
         Ok(Some(Self { core: core.clone(), texts, lease, claims, tally }))
     }
 
@@ -161,7 +236,14 @@ impl Turn {
         } else {
             0
         });
-        while self.position() < job.total {
+        loop {
+            let now = core.cluster.local_view().now();
+            let deferred_row = match Next::of(&self.tally.progress, job.total, is_repeated, now) {
+                Next::Rows => None,
+                Next::DeferredRow(index) => Some(index),
+                Next::Wait(until) => return Ok(End::Deferred(until.since(now))),
+                Next::Finish => return Ok(End::Finished { dry_run: job.dry_run }),
+            };
             if self.tally.progress.unsent >= MAX_UNSENT {
                 return Ok(End::Stopped(format!(
                     "{MAX_UNSENT} emails in a row failed. Test the realm's email settings."
@@ -170,7 +252,7 @@ impl Turn {
             if Instant::now() >= deadline && !is_repeated {
                 return Ok(End::Paused);
             }
-            if items.is_empty() {
+            if items.is_empty() && deferred_row.is_none() {
                 items = self.rest_of_part(&job).await?;
             }
             let Some(realm) = &core.realm_by_id(&key.realm).await? else {
@@ -182,7 +264,8 @@ impl Turn {
                 Ok(actor) => actor,
                 Err(reason) => return Ok(End::Stopped(reason)),
             };
-            let Progress { deferred, deferred_since, .. } = self.tally.progress.clone();
+            let deferred = self.tally.progress.deferred.clone();
+            let deferred_since = self.tally.progress.deferred_since;
             let may_defer = deferred_since.is_none_or(|since| now.since(since) < throttle::DEADLINE);
             let texts = self.texts;
             let step = Step {
@@ -201,9 +284,12 @@ impl Turn {
                     Err(reason) => return Ok(End::Stopped(reason)),
                 }
             }
-            let saved = match step.batch(self.position(), &items).await {
-                Some(batch) => self.write_batch(&step, batch, &mut items).await?,
-                None => self.run_rows(&step, &mut items).await?,
+            let saved = if let Some(index) = deferred_row {
+                Box::pin(self.repeat_invitation(&step, index)).await?
+            } else if let Some(batch) = step.batch(self.position(), &items).await {
+                self.write_batch(&step, batch, &mut items).await?
+            } else {
+                self.run_rows(&step, &mut items).await?
             };
             match saved {
                 Saved::Nothing => {}
@@ -221,7 +307,6 @@ impl Turn {
             // A row that caches can answer never waits, and would keep requests off this thread.
             tokio::task::yield_now().await;
         }
-        Ok(End::Finished { dry_run: job.dry_run })
     }
 
     /// Returns the position of the next row.
@@ -260,13 +345,37 @@ impl Turn {
                 return Ok(if self.save().await? { Saved::Deferral(until) } else { Saved::LeaseLost });
             }
             may_have_written |= !step.job.dry_run && report.result.outcome != RowOutcome::Skipped;
-            self.tally.add(&report)?;
+            if report.is_mailbox_deferred {
+                self.tally.add_deferred(&report, self.core.now().await?)?;
+            } else {
+                self.tally.add(&report)?;
+            }
         }
         items.drain(..count);
         if !may_have_written && !items.is_empty() {
             return Ok(Saved::Nothing);
         }
         Ok(if self.save().await? { Saved::Results } else { Saved::LeaseLost })
+    }
+
+    /// Sends the invitation of the deferred row with this index again.
+    async fn repeat_invitation(&mut self, step: &Step<'_>, index: usize) -> Result<Saved, Error> {
+        let position = self.tally.progress.deferred_rows[index].position;
+        let failed = user_jobs::rows::find_result(&self.core.store, &self.lease.key, position).await?;
+        let failed = stored::decode(&failed.ok_or(Error::NotFound(EntityKind::Job))?)?;
+
+        let report = step.repeat_invitation(failed).await?;
+
+        let now = self.core.now().await?;
+        let saved = if let Some(until) = report.deferred_until {
+            // Now the server itself asks to wait, and the row stays due.
+            self.tally.progress.deferred_since.get_or_insert(now);
+            Saved::Deferral(until)
+        } else {
+            self.tally.add_attempt(index, &report, now)?;
+            Saved::Results
+        };
+        Ok(if self.save().await? { saved } else { Saved::LeaseLost })
     }
 
     /// Writes the users of the first `items` with their results. If the database refuses one, each must run by itself.
@@ -347,4 +456,32 @@ impl Turn {
 async fn renew(core: &Core, lease: &UserJobLease) -> Result<bool, Error> {
     let now = core.now().await?;
     Ok(user_jobs::renew(&core.store, lease, now.plus(LEASE)).await?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn deferred_rows_take_their_turn_when_due_and_hold_up_others_only_at_the_limit() {
+        const NOW: UnixMs = UnixMs(100);
+        let at_the_limit = [101; MAX_DEFERRED_ROWS];
+
+        for (dues, rows_left, is_repeated, expected) in [
+            (&[][..], 1, false, Next::Rows),
+            (&[][..], 0, false, Next::Finish),
+            (&[101][..], 1, false, Next::Rows),
+            (&[101, 100][..], 1, false, Next::DeferredRow(1)),
+            (&[100][..], 1, true, Next::Rows),
+            (&[100][..], 0, true, Next::DeferredRow(0)),
+            (&[102, 101][..], 0, false, Next::Wait(UnixMs(101))),
+            (&at_the_limit[1..], 1, false, Next::Rows),
+            (&at_the_limit[..], 1, false, Next::Wait(UnixMs(101))),
+        ] {
+            let row = |due: &i64| DeferredRow { position: 0, since: UnixMs(0), due: UnixMs(*due) };
+            let progress = Progress { deferred_rows: dues.iter().map(row).collect(), ..Progress::default() };
+
+            assert_eq!(Next::of(&progress, rows_left, is_repeated, NOW), expected, "{dues:?} {rows_left}");
+        }
+    }
 }

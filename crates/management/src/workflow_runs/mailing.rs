@@ -6,7 +6,10 @@
 use jiff::Timestamp;
 use keyraft_core::{
     Error,
-    services::{mail::MailError, throttle},
+    services::{
+        mail::{MailError, next_attempt_at_mailbox},
+        throttle,
+    },
 };
 use keyraft_model::{UnixMs, workflow::WorkflowStep};
 use keyraft_realm::representation::merge::invalid;
@@ -38,6 +41,10 @@ impl<'a> Attempt<'a> {
     pub(super) async fn unsent(&mut self, step: &WorkflowStep, error: MailError) -> Result<Outcome, Error> {
         match error {
             MailError::Deferred(until) => self.defer(step, until).await,
+            MailError::MailboxDeferred => {
+                let since = UnixMs::from_secs(self.deferred_since().as_second());
+                self.defer(step, next_attempt_at_mailbox(since, self.now)).await
+            }
             MailError::Busy | MailError::Token | MailError::Transport(_) if self.has_email_attempts() => {
                 Err(invalid("email", error.to_string()))
             }
@@ -45,10 +52,15 @@ impl<'a> Attempt<'a> {
         }
     }
 
+    /// Returns the time of the email's first deferral, which is now unless the run has recorded one.
+    fn deferred_since(&self) -> Timestamp {
+        let recorded = self.run.error.strip_prefix(DEFERRED_SINCE).and_then(|time| time.parse().ok());
+        recorded.or(Timestamp::from_second(self.now.secs()).ok()).unwrap_or_default()
+    }
+
     /// Gives the attempt back. The later steps wait too, so nobody is disabled before their warning.
     async fn defer(&mut self, step: &WorkflowStep, until: UnixMs) -> Result<Outcome, Error> {
-        let recorded = self.run.error.strip_prefix(DEFERRED_SINCE).and_then(|time| time.parse().ok());
-        let since = recorded.or(Timestamp::from_second(self.now.secs()).ok()).unwrap_or_default();
+        let since = self.deferred_since();
         if self.now.since(UnixMs::from_secs(since.as_second())) >= throttle::DEADLINE {
             return self.give_up(step, &self.run.error.clone()).await;
         }

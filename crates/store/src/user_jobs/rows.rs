@@ -90,6 +90,15 @@ pub async fn results(
     on.rows(RESULTS.uncached(), args).await?.iter().map(|row| row.text(RESULTS, 0)).collect()
 }
 
+/// Finds the result of the row at a position.
+pub async fn find_result(
+    on: &impl ReadSource,
+    key: &UserJobKey,
+    position: u32,
+) -> Result<Option<String>, Error> {
+    Ok(results(on, key, position + 1, None, i64::from(position), 1).await?.pop())
+}
+
 pub(super) async fn delete_results(db: &Db, key: &UserJobKey) -> Result<(), Error> {
     delete_in_batches(db, DELETE_RESULTS, key, 500).await
 }

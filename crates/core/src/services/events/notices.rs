@@ -65,6 +65,8 @@ pub struct EventNotice {
     pub ip: String,
     pub(crate) user: UserId,
     pub(crate) queued: Instant,
+    /// Whether its mailbox has deferred it before.
+    pub(crate) is_repeated: bool,
 }
 
 /// Identifies notices that are sent one after the other.
@@ -103,11 +105,13 @@ impl Notices {
                 ip,
                 user: user.clone(),
                 queued: Instant::now(),
+                is_repeated: false,
             },
         );
     }
 
-    fn push(&self, realm: &RealmId, notice: EventNotice) {
+    /// Queues a notice at the end of its lane.
+    pub(crate) fn push(&self, realm: &RealmId, notice: EventNotice) {
         let lane = Lane { realm: realm.clone(), is_for_failures: is_failure(notice.kind) };
         // Without repetitions, the events of one user cannot fill a lane.
         let is_same = |it: &EventNotice| {
@@ -158,6 +162,7 @@ impl Notices {
             credential: credential.to_owned(),
             ip: event.ip_address.clone().unwrap_or_default(),
             queued: Instant::now(),
+            is_repeated: false,
         })
     }
 }

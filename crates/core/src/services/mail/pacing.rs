@@ -1,11 +1,13 @@
 //! Sends a realm's messages at the rate that its mail server allows.
+//!
+//! Only a refusal that concerns the server slows them down. One that concerns a mailbox is the business of that message alone.
 
 use std::time::Duration;
 
 use keyraft_model::{DurationMs, UnixMs};
 use tokio::time::Instant;
 
-use super::{MailError, MailMessage, Smtp};
+use super::{MailError, MailMessage, Smtp, transaction::Refusal};
 use crate::{
     Core, RealmView,
     services::throttle::{PATIENCE, Throttle, Turn},
@@ -17,18 +19,13 @@ const URGENT_DEADLINE: Duration = Duration::from_secs(10);
 const URGENT_PAUSE: Duration = Duration::from_secs(2);
 /// The least time by which a message is deferred.
 const MIN_DEFERRAL: DurationMs = DurationMs(100);
+/// The shortest and the longest pause between two attempts at a mailbox that takes no message.
+const MIN_MAILBOX_PAUSE: DurationMs = DurationMs::from_secs(60);
+const MAX_MAILBOX_PAUSE: DurationMs = DurationMs::from_secs(900);
 
-impl MailError {
-    /// Whether the server has asked to try again later (RFC 5321 section 4.2.1).
-    ///
-    /// A bad address and a full mailbox (RFC 3463) concern only this message, which must not hold up the others.
-    fn asks_to_slow_down(&self) -> bool {
-        let Self::Transport(Some(cause)) = self else { return false };
-        cause.downcast_ref::<lettre::transport::smtp::Error>().is_some_and(|error| {
-            let reply = error.to_string();
-            error.is_transient() && !["): 4.1.", "): 4.2.2 "].iter().any(|status| reply.contains(status))
-        })
-    }
+/// Returns the time at which to repeat a message that its mailbox has deferred `since` a time. Each pause doubles the wait.
+pub fn next_attempt_at_mailbox(since: UnixMs, now: UnixMs) -> UnixMs {
+    now.plus(now.since(since).clamp(MIN_MAILBOX_PAUSE, MAX_MAILBOX_PAUSE))
 }
 
 impl Core {
@@ -47,7 +44,8 @@ impl Core {
         loop {
             let turn = throttle.urgent_turn();
             let sent = self.mail.send(&realm.id, public_url, &smtp, message).await;
-            if report(turn, &sent).is_none() || Instant::now() + URGENT_PAUSE > deadline {
+            let is_temporary = report(turn, &sent).is_some() || is_mailbox_busy(&sent);
+            if !is_temporary || Instant::now() + URGENT_PAUSE > deadline {
                 return sent;
             }
             tokio::time::sleep(URGENT_PAUSE).await;
@@ -57,7 +55,8 @@ impl Core {
     /// Sends a message of a background task in its turn.
     ///
     /// # Errors
-    /// [`MailError::Deferred`] while the server asks to slow down; otherwise as [`Self::send_mail`].
+    /// [`MailError::Deferred`] while the server asks to slow down; [`MailError::MailboxDeferred`] while it takes no
+    /// message for this recipient; otherwise as [`Self::send_mail`].
     pub async fn send_background_mail(
         &self,
         realm: &RealmView,
@@ -69,6 +68,7 @@ impl Core {
         let sent = self.mail.send(&realm.id, public_url, &smtp, message).await;
         match report(turn, &sent) {
             Some(resumes) => Err(MailError::Deferred(resumes.max(throttle.now().plus(MIN_DEFERRAL)))),
+            None if is_mailbox_busy(&sent) => Err(MailError::MailboxDeferred),
             None => sent,
         }
     }
@@ -84,8 +84,12 @@ impl Core {
 fn report(turn: Turn<'_>, sent: &Result<(), MailError>) -> Option<UnixMs> {
     match sent {
         Ok(()) => turn.accepted(),
-        Err(error) if error.asks_to_slow_down() => return Some(turn.refused(None)),
+        Err(error) if error.refusal() == Some(Refusal::SlowDown) => return Some(turn.refused(None)),
         Err(_) => {}
     }
     None
+}
+
+fn is_mailbox_busy(sent: &Result<(), MailError>) -> bool {
+    sent.as_ref().is_err_and(|error| error.refusal() == Some(Refusal::MailboxBusy))
 }

@@ -16,7 +16,7 @@ use lettre::{
     },
 };
 
-use super::{Cause, MailError, Mailer, header, transport::Timeouts};
+use super::{Cause, MailError, Mailer, header, transaction, transport::Timeouts};
 use crate::services::access_tokens::TokenClient;
 
 /// An SMTP server with the sender and credentials to use.
@@ -118,10 +118,10 @@ impl Smtp {
         message: &[u8],
     ) -> Result<(), Cause> {
         let mut connection = self.open(mailer, realm, hello).await?;
-        connection.send(envelope, message).await?;
-        // Sends QUIT and ignores errors: the server has accepted the message.
+        let sent = transaction::send(&mut connection, envelope, message).await;
+        // Sends QUIT and ignores errors, which cannot change the result.
         connection.abort().await;
-        Ok(())
+        sent
     }
 
     /// Connects and authenticates. A refused token may have been revoked, so it is replaced once.

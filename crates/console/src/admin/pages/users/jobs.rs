@@ -167,6 +167,12 @@ async fn show(cx: Context) -> Result<Page, Error> {
                     + ".",
             )
         }))
+        .with_all(job.deferred_rows.map(|rows| {
+            let addresses = count(rows, "address", "addresses");
+            Notice::warning(format!(
+                "The mail server takes no email for {addresses} at the moment. The job keeps trying for a day."
+            ))
+        }))
         .with_all(report::new_groups(&job).map(Paragraph::new))
         .with_all(report::passwords(&job).map(Paragraph::new))
         .with_all(report::password_warnings(&job).map(Notice::warning));
