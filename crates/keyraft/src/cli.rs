@@ -16,7 +16,6 @@ mod transfer;
 use std::ffi::OsString;
 
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
-pub(crate) use keyraft_apply::output::{print_error, print_line};
 
 pub(crate) use self::{
     backup::{Backup, Restore},
@@ -192,6 +191,16 @@ pub(crate) fn parse() -> Command {
     }
     let matches = definition.get_matches_from(keycloak::rewrite(arguments));
     Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).command
+}
+
+/// Writes a line to standard output.
+pub(crate) fn print_line(text: &str) {
+    crate::progress::above_bar(|| keyraft_apply::output::print_line(text));
+}
+
+/// Writes a line to standard error.
+pub(crate) fn print_error(text: &str) {
+    crate::progress::above_bar(|| keyraft_apply::output::print_error(text));
 }
 
 /// Writes a warning to standard error. Control characters are escaped, because it can quote a setting.

@@ -18,6 +18,7 @@ mod listeners;
 mod management;
 mod memory_limit;
 mod ownership;
+mod progress;
 mod readiness;
 mod rejoin;
 mod sessions;

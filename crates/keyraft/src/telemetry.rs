@@ -25,7 +25,10 @@ use tracing_subscriber::{
 };
 
 pub(crate) use self::{http_metrics::HttpMetrics, http_spans::with_server_spans, traces::Traces};
-use crate::config::{Log, LogFormat, LogLevels};
+use crate::{
+    config::{Log, LogFormat, LogLevels},
+    progress::LogWriter,
+};
 
 /// The upper bounds of the request duration buckets, in seconds.
 const SECONDS: [f64; 12] = [0.001, 0.002, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 10.0];
@@ -36,7 +39,7 @@ const SECONDS: [f64; 12] = [0.001, 0.002, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0
 /// sites. Called once, before the first line is due; a second call changes nothing.
 pub(crate) fn start_logging(log: &Log, traces: Option<&Traces>) {
     let colours = std::io::IsTerminal::is_terminal(&std::io::stderr());
-    if subscribe(log, traces, BoxMakeWriter::new(std::io::stderr), colours).is_ok() {
+    if subscribe(log, traces, BoxMakeWriter::new(|| LogWriter), colours).is_ok() {
         std::panic::set_hook(Box::new(log_panic));
     }
 }

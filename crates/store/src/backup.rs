@@ -67,6 +67,17 @@ impl Snapshot {
         data_keys::list(&self.tx).await
     }
 
+    /// Returns the number of rows in all tables.
+    pub async fn count(&self) -> Result<u64, Error> {
+        let mut count = 0;
+        for table in self.tables() {
+            for row in self.tx.rows(table.count, Vec::new()).await? {
+                count += row.int(table.count, 0)?.unsigned_abs();
+            }
+        }
+        Ok(count)
+    }
+
     /// Returns the rows that follow `after`: as many as fit into a few MiB, and none at the table's end.
     pub async fn page(&self, table: &Table, after: Option<&RowValues>) -> Result<Vec<RowValues>, Error> {
         let (reads, mut args) = match after {
@@ -97,6 +108,7 @@ impl Snapshot {
 pub fn statements() -> Vec<Sql> {
     let of_table = |table: &Table| {
         [
+            table.count,
             table.first_page.sizes,
             table.first_page.rows,
             table.next_page.sizes,

@@ -17,6 +17,7 @@ use keyraft_store::{
 
 use self::file::{BackupReader, BackupWriter, Line, TableStart};
 pub use self::{file::Header, orphans::Orphans};
+use crate::progress::{Stage, StageCounter};
 
 /// The size of the lines after which a restore inserts their rows.
 const BATCH_BYTES: usize = 1 << 20;
@@ -82,9 +83,10 @@ pub async fn write(
     masters: &MasterKeys,
     now: UnixMs,
     to: impl Write,
+    progress: &StageCounter,
 ) -> Result<Contents, BackupError> {
     let snapshot = Snapshot::take(db).await?;
-    let written = write_snapshot(&snapshot, masters, now, to).await;
+    let written = write_snapshot(&snapshot, masters, now, to, progress).await;
     snapshot.end().await;
     written
 }
@@ -94,16 +96,23 @@ async fn write_snapshot(
     masters: &MasterKeys,
     now: UnixMs,
     to: impl Write,
+    progress: &StageCounter,
 ) -> Result<Contents, BackupError> {
     let data_keys = snapshot.data_keys().await?.into_iter().map(|key| key.wrapped).collect();
     let header = Header::new(now, snapshot.steps().to_vec(), data_keys);
     let mut writer = BackupWriter::begin(to, &header, checksum_key(&header, masters)?)?;
+
+    progress.begin(Stage::new("counting rows", None));
+    let rows = snapshot.count().await?;
+
+    progress.begin(Stage::new("backing up rows", Some(rows)));
     for table in snapshot.tables() {
         writer.table(&TableStart::of(table))?;
         let mut last = None;
         loop {
             let mut page = snapshot.page(table, last.as_ref()).await?;
             page.iter().try_for_each(|row| writer.row(row))?;
+            progress.advance(page.len());
             last = page.pop();
             if last.is_none() {
                 break;

@@ -9,6 +9,7 @@ pub mod import;
 pub mod memory;
 pub mod migrate;
 pub mod new_realm;
+pub mod progress;
 pub mod realm_data;
 pub mod realm_defaults;
 mod removed_users;

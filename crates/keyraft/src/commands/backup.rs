@@ -1,6 +1,7 @@
 //! `keyraft backup` and `keyraft restore`: copy the whole database to one file, and from it into an empty database.
 
 use std::{
+    cell::Cell,
     fs::{self, File, OpenOptions},
     io::{self, IsTerminal as _, Read, Seek as _, Write},
     os::unix::fs::OpenOptionsExt as _,
@@ -10,7 +11,10 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use keyraft_core::storage::seal;
-use keyraft_transfer::backup::{self, Contents, Orphans};
+use keyraft_transfer::{
+    backup::{self, Contents, Orphans},
+    progress::{Stage, StageCounter},
+};
 
 use super::{offline, staged_file::Staged};
 use crate::{
@@ -18,6 +22,7 @@ use crate::{
     cli::{Backup, Restore, print_error, print_line, print_warning},
     config::Config,
     dev,
+    progress::show_progress,
     shutdown::Signals,
 };
 
@@ -54,12 +59,14 @@ pub(super) fn write(options: Backup) -> anyhow::Result<()> {
 
 fn write_to(config: &Config, output: impl Write) -> anyhow::Result<Contents> {
     let masters = assemble::master_keys(config)?;
-    let written = super::runtime(config)?.block_on(async {
+    let runtime = super::runtime(config)?;
+    let progress = StageCounter::default();
+    let work = async {
         let mut signals = Signals::listen()?;
         let db = seal::open_without_migrating(&assemble::store_settings(config)?).await?;
         let writing = async {
             tokio::time::sleep(SESSION_WRITE_TIME).await;
-            backup::write(&db, &masters, offline::now(), output).await
+            backup::write(&db, &masters, offline::now(), output, &progress).await
         };
         let written = tokio::select! {
             written = Box::pin(writing) => written.map_err(Into::into),
@@ -67,7 +74,8 @@ fn write_to(config: &Config, output: impl Write) -> anyhow::Result<Contents> {
         };
         db.close().await;
         written
-    });
+    };
+    let written = show_progress(|| progress.stage(), || runtime.block_on(work));
     written.with_context(|| format!("cannot back up {}", offline::database_name(config)))
 }
 
@@ -81,9 +89,15 @@ pub(super) fn restore(options: Restore) -> anyhow::Result<()> {
     let failed = || format!("cannot restore {name}");
     let input =
         open_seekable(&file, &config.general.data_dir).with_context(|| format!("cannot read {name}"))?;
-    let from_start = || (&input).rewind().map(|()| &input);
+    let progress = StageCounter::default();
+    let stage = || progress.stage();
 
-    let checked = backup::check(from_start, &masters).with_context(failed)?;
+    let passes = Cell::new(0);
+    let next_pass = || {
+        passes.set(passes.get() + 1);
+        CountedFile::rewind(&input, format!("checking, pass {}", passes.get()), &progress)
+    };
+    let checked = show_progress(stage, || backup::check(next_pass, &masters)).with_context(failed)?;
     warn_of_orphans(&checked.orphans);
     let header = &checked.contents.header;
     let rows = checked.contents.rows - checked.orphans.count();
@@ -95,15 +109,42 @@ pub(super) fn restore(options: Restore) -> anyhow::Result<()> {
     }
     let database = offline::database_name(&config);
     dev::create_private_folder(&config.general.data_dir)?;
-    let restored = super::runtime(&config)?.block_on(async {
+    let runtime = super::runtime(&config)?;
+    progress.begin(Stage::new("creating tables", None));
+    let from_start = || CountedFile::rewind(&input, "restoring".to_owned(), &progress);
+    let work = async {
         let db = seal::open_without_migrating(&assemble::store_settings(&config)?).await?;
         let restored = Box::pin(backup::restore(&db, &masters, &checked, from_start)).await;
         db.close().await;
         anyhow::Ok(restored?)
-    });
+    };
+    let restored = show_progress(stage, || runtime.block_on(work));
     restored.with_context(|| format!("{} into {database}", failed()))?;
     print_line(&format!("Restored {description}, into {database}."));
     Ok(())
+}
+
+/// One pass over a backup, whose progress is the position in its file.
+struct CountedFile<'a> {
+    file: &'a File,
+    progress: &'a StageCounter,
+}
+
+impl<'a> CountedFile<'a> {
+    /// Begins a pass, as a stage with this label.
+    fn rewind(mut file: &'a File, label: String, progress: &'a StageCounter) -> io::Result<Self> {
+        file.rewind()?;
+        progress.begin(Stage { is_in_bytes: true, ..Stage::new(label, Some(file.metadata()?.len())) });
+        Ok(Self { file, progress })
+    }
+}
+
+impl Read for CountedFile<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = self.file.read(buffer)?;
+        self.progress.advance(count);
+        Ok(count)
+    }
 }
 
 fn warn_of_orphans(orphans: &Orphans) {

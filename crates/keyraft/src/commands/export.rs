@@ -19,10 +19,11 @@ use keyraft_store::{Db, realms, users};
 use keyraft_transfer::import::{TransferProgress, files};
 
 use self::writer::Writer;
-use super::{import::terminal, offline, staged_file::Staged};
+use super::{offline, staged_file::Staged};
 use crate::{
     cli::{Export, ExportRelease, Users, print_error, print_line},
     dev,
+    progress::show_progress,
     shutdown::Signals,
 };
 
@@ -39,7 +40,9 @@ pub(super) fn run(options: Export) -> anyhow::Result<()> {
     if let Destination::File(file) = &destination {
         offline::refuse_database_file(&config, file)?;
     }
-    let Written { names, staged, warnings } = terminal::with_progress(|progress| {
+    let progress = &TransferProgress::default();
+    let stage = || progress.stage();
+    let Written { names, staged, warnings } = show_progress(stage, || {
         super::runtime(&config)?.block_on(async {
             let (store, _) = offline::open(&config).await?;
             let mut signals = Signals::listen()?;

@@ -3,7 +3,7 @@
 //! All realms of an import are written in one transaction. Anything that a file configures and this release does not
 //! support is reported first, so that security is never weakened silently.
 
-pub(super) mod terminal;
+mod terminal;
 
 use anyhow::{Context as _, ensure};
 use keyraft_core::Core;
@@ -23,6 +23,7 @@ use crate::{
     assemble,
     cli::{Import, print_line},
     config::{Config, Mode},
+    progress::show_progress,
 };
 
 /// Runs `keyraft import`.
@@ -39,8 +40,8 @@ pub(super) fn run(options: Import) -> anyhow::Result<()> {
     }
     let themes = config.themes_for_report();
     let progress = &TransferProgress::default();
-    let mut sources =
-        terminal::showing(progress, || files::open(&path, placeholders(&config).as_ref(), progress))?;
+    let stage = || progress.stage();
+    let mut sources = show_progress(stage, || files::open(&path, placeholders(&config).as_ref(), progress))?;
     ensure!(!sources.is_empty(), "there is no realm in {}", path.display());
     for source in &mut sources {
         source.scripts = config.features.deployed_scripts;
@@ -52,7 +53,7 @@ pub(super) fn run(options: Import) -> anyhow::Result<()> {
     if overwrite.is_none() && terminal::can_ask() {
         confirm_replacement(&config, &sources)?;
     }
-    let ImportedBatch { reports, has_first_admin } = terminal::showing(progress, || {
+    let ImportedBatch { reports, has_first_admin } = show_progress(stage, || {
         super::runtime(&config)?.block_on(async {
             let (store, hasher) = offline::open(&config).await?;
             let now = offline::now();

@@ -3,7 +3,8 @@
 use tracing::level_filters::LevelFilter;
 
 /// The released and the current path of each moved module that logs.
-const MOVED: [(&str, &str); 6] = [
+const MOVED: [(&str, &str); 7] = [
+    ("keyraft::commands::import::terminal", "keyraft::progress"),
     ("keyraft_console::account", "keyraft_account"),
     ("keyraft_console::welcome", "keyraft_account::welcome"),
     ("keyraft_core::admin", "keyraft_management"),

@@ -26,6 +26,7 @@ pub struct Table {
     pub key: Vec<usize>,
     /// Its reference to another table. No table has more than one.
     pub foreign_key: Option<ForeignKey>,
+    pub(super) count: Sql,
     pub(super) first_page: PageReads,
     pub(super) next_page: PageReads,
     pub(super) insert: Sql,
@@ -110,6 +111,7 @@ impl Table {
         Some(Self {
             name: name.to_owned(),
             step: step.id.clone(),
+            count: sql("COUNT", format!("SELECT count(*) FROM {name}")),
             first_page: reads("FIRST", "", 1),
             next_page: reads("NEXT", &after, positions.len() + 1),
             // Nodes that keep running write their sessions during a restore, and theirs are newer.

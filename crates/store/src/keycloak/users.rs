@@ -47,6 +47,7 @@ macro_rules! consents {
 
 statements! {
     IDS = "SELECT id FROM user_entity WHERE realm_id = $1 AND id > $2 ORDER BY id LIMIT $3";
+    COUNT = "SELECT count(*) FROM user_entity WHERE realm_id = $1";
     /// `|| ''` keeps the statement off the indexes of the whole realm.
     USERS = "SELECT id, COALESCE(username, ''), COALESCE(email, ''), COALESCE(first_name, ''), COALESCE(last_name, ''), \
              enabled, email_verified, COALESCE(created_timestamp, 0), CAST(not_before AS BIGINT), \
@@ -67,6 +68,7 @@ statements! {
     OLDER_CONSENTS = consents!("user_consent", "user_consent_client_scope", "''");
 
     FEDERATED_IDS = "SELECT id FROM federated_user WHERE realm_id = $1 AND id > $2 ORDER BY id LIMIT $3";
+    FEDERATED_COUNT = "SELECT count(*) FROM federated_user WHERE realm_id = $1";
     FEDERATED_USERS = "SELECT id, id, '', '', '', true, false, CAST(0 AS BIGINT), CAST(0 AS BIGINT), \
                        COALESCE(storage_provider_id, ''), '' FROM federated_user WHERE realm_id = $1 AND id = ANY($2)";
     FEDERATED_ATTRIBUTES = "SELECT user_id, name, COALESCE(value, long_value) FROM fed_user_attribute \
@@ -162,6 +164,17 @@ pub struct Consent {
     pub updated: i64,
     /// The granted client scopes, each with its parameter. The client's own id may be among them.
     pub scopes: BTreeSet<(ScopeId, String)>,
+}
+
+/// Returns the number of ids that [`ids`] lists in both sets of tables.
+pub async fn count(snapshot: &KeycloakSnapshot, realm: &RealmId) -> Result<u64, Error> {
+    let mut count = 0;
+    for sql in [COUNT, FEDERATED_COUNT] {
+        for row in snapshot.rows(sql, args![realm.as_str()]).await? {
+            count += row.int(sql, 0)?.unsigned_abs();
+        }
+    }
+    Ok(count)
 }
 
 /// Returns up to `limit` ids of a realm's users that follow `after`.

@@ -1,6 +1,8 @@
-//! The progress of an import or export, for display on a terminal.
+//! The progress of an import or export, for display.
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+use crate::progress::Stage;
 
 /// Counters that an import or export advances while it runs.
 #[derive(Debug, Default)]
@@ -41,20 +43,24 @@ impl TransferProgress {
         self.written.fetch_add(users, Relaxed);
     }
 
-    /// The line to show; `None` until there is a user.
-    pub fn line(&self) -> Option<String> {
+    /// Returns the current stage; `None` until there is a user.
+    pub fn stage(&self) -> Option<Stage> {
         let [found, users, to_hash, hashed, written] =
             [&self.found, &self.users, &self.to_hash, &self.hashed, &self.written]
-                .map(|count| count.load(Relaxed));
-        // An export expects no service accounts.
-        let users = users.max(written);
-        let hashing = format!("hashing passwords: {hashed} of {to_hash}");
-        match (users, written, hashed < to_hash) {
-            (0, ..) => (found > 0).then(|| format!("reading files: {found} users")),
-            (_, 0, true) => Some(hashing),
-            (_, _, true) => Some(format!("writing users: {written} of {users}; {hashing}")),
-            (_, _, false) => Some(format!("writing users: {written} of {users}")),
+                .map(|count| count.load(Relaxed) as u64);
+
+        if users == 0 && written == 0 {
+            return (found > 0).then(|| Stage { done: found, ..Stage::new("reading users", None) });
         }
+
+        let is_hashing = hashed < to_hash;
+        if is_hashing && written == 0 {
+            return Some(Stage { done: hashed, ..Stage::new("hashing passwords", Some(to_hash)) });
+        }
+
+        // The passwords of a large file are hashed batch by batch, between the writes.
+        let detail = is_hashing.then(|| format!("hashing passwords: {hashed} of {to_hash}"));
+        Some(Stage { done: written, detail, ..Stage::new("writing users", Some(users)) })
     }
 }
 
@@ -63,22 +69,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_line_follows_reading_hashing_and_writing() {
+    fn transfer_progress_follows_reading_hashing_and_writing() {
         let progress = TransferProgress::default();
-        assert_eq!(progress.line(), None);
+        assert_eq!(progress.stage(), None);
 
         progress.found_user();
-        assert_eq!(progress.line().as_deref(), Some("reading files: 1 users"));
+        assert_eq!(progress.stage(), Some(Stage { done: 1, ..Stage::new("reading users", None) }));
 
         progress.expect_users(3);
         progress.expect_hashes(1);
-        assert_eq!(progress.line().as_deref(), Some("hashing passwords: 0 of 1"));
+        assert_eq!(progress.stage(), Some(Stage::new("hashing passwords", Some(1))));
 
+        let writing = Stage::new("writing users", Some(3));
         progress.hashed_one();
         progress.written(2);
-        assert_eq!(progress.line().as_deref(), Some("writing users: 2 of 3"));
+        assert_eq!(progress.stage(), Some(Stage { done: 2, ..writing.clone() }));
 
+        progress.expect_hashes(1);
+        let detail = Some("hashing passwords: 1 of 2".to_owned());
+        assert_eq!(progress.stage(), Some(Stage { done: 2, detail, ..writing.clone() }));
+
+        progress.hashed_one();
         progress.begin_writing();
-        assert_eq!(progress.line().as_deref(), Some("writing users: 0 of 3"));
+        assert_eq!(progress.stage(), Some(writing));
     }
 }

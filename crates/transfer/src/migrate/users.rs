@@ -13,7 +13,11 @@ use std::collections::HashMap;
 
 use keyraft_core::Error;
 use keyraft_crypto::{encoding, password::Hasher, seal::DataKey};
-use keyraft_store::{Isolation, keycloak::KeycloakSnapshot, users::migrated};
+use keyraft_store::{
+    Isolation,
+    keycloak::{self, KeycloakSnapshot},
+    users::{self, UserQuery, migrated},
+};
 use serde::Serialize;
 
 use self::writer::Writer;
@@ -69,6 +73,14 @@ impl<'a> Origin<'a> {
         }
     }
 
+    /// Returns the number of its users.
+    async fn count(&self, cx: &MigrationContext<'_>) -> Result<u64, Error> {
+        match self {
+            Self::Database(snapshot) => Ok(keycloak::users::count(snapshot, &cx.realm.id).await?),
+            Self::Export(index) => Ok(index.count()),
+        }
+    }
+
     /// Returns the digests of those of these users that Keycloak has.
     async fn digests(
         &self,
@@ -91,8 +103,11 @@ pub(super) async fn sync(
     hasher: &Hasher,
 ) -> Result<Counts, Error> {
     cx.progress.begin(&cx.realm.name, "comparing users");
+    cx.progress.set_total(users::count(cx.db, &cx.realm.id, &UserQuery::default()).await?.unsigned_abs());
     let mut counts = delete_outdated(cx, origin, removes).await?;
+
     cx.progress.begin(&cx.realm.name, "writing users");
+    cx.progress.set_total(origin.count(cx).await?);
     let mut writer = Writer::new(cx, counts.unchanged > 0);
     match origin {
         Origin::Database(snapshot) => {

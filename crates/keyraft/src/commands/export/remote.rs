@@ -2,6 +2,7 @@
 
 use anyhow::{Context as _, ensure};
 use keyraft_apply::admin_client::{AdminClient, segment};
+use keyraft_transfer::progress::{Stage, StageCounter};
 use serde_json::{Value, json};
 
 use super::{
@@ -13,6 +14,7 @@ use crate::{
     cli::{Export, Users, print_error, print_line},
     commands::{connection, staged_file::Staged},
     dev,
+    progress::show_progress,
 };
 
 const ONLY_LOCAL: &str = "the admin API reveals no credentials; run `keyraft export` or `keyraft backup` with the server's settings";
@@ -23,11 +25,13 @@ pub(super) fn run(options: &Export, destination: &Destination) -> anyhow::Result
     ensure!(options.keycloak_version.is_none(), "--keycloak-version cannot be combined with --server");
     let mut server = connection::server(&options.connection)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let staged = runtime.block_on(async {
-        let staged = Box::pin(write(&mut server, options.realm.as_deref(), destination)).await;
+    let progress = StageCounter::default();
+    let export = async {
+        let staged = Box::pin(write(&mut server, options.realm.as_deref(), destination, &progress)).await;
         server.sign_out().await;
         staged
-    })?;
+    };
+    let staged = show_progress(|| progress.stage(), || runtime.block_on(export))?;
     for file in staged {
         print_line(&file.publish()?.display().to_string());
     }
@@ -41,12 +45,15 @@ async fn write(
     server: &mut AdminClient,
     only: Option<&str>,
     destination: &Destination,
+    progress: &StageCounter,
 ) -> anyhow::Result<Vec<Staged>> {
     let names = match only {
         Some(name) => vec![name.to_owned()],
         None => server.realm_names().await?,
     };
     ensure!(!names.is_empty(), "nothing to export: this administrator may view no realm");
+
+    progress.begin(Stage::new("exporting realms", Some(names.len() as u64)));
     match destination {
         Destination::File(path) => {
             let mut output = Output::create(path)?;
@@ -55,6 +62,7 @@ async fn write(
             }
             for name in &names {
                 output.value(None, &read(server, name).await?)?;
+                progress.advance(1);
             }
             Ok(vec![output.finish()?])
         }
@@ -65,6 +73,7 @@ async fn write(
                 let mut output = Output::create(&realm_file(folder, name)?)?;
                 output.value(None, &read(server, name).await?)?;
                 staged.push(output.finish()?);
+                progress.advance(1);
             }
             Ok(staged)
         }

@@ -7,12 +7,15 @@ use http::StatusCode;
 use keyraft_apply::admin_client::{AdminClient, has_status, segment};
 use keyraft_console::spreadsheet::report;
 use keyraft_management::user_jobs::{JobState, RowResult, UserJob};
+use keyraft_transfer::progress::Stage;
 
-use crate::cli::print_error;
+use crate::{
+    cli::print_error,
+    progress::{Lines, ProgressDisplay},
+};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
-const PRINT_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The time for which the server may be unreachable, as it is while a node restarts.
 const MAX_OUTAGE: Duration = Duration::from_mins(2);
@@ -21,17 +24,14 @@ pub(super) fn path(job: &UserJob) -> String {
     format!("user-jobs/{}", segment(&job.id))
 }
 
-/// Prints the progress of a job until it has ended, and returns it then.
+/// Shows the progress of a job until it has ended, and returns it then.
 pub(super) async fn follow(server: &mut AdminClient, mut job: UserJob) -> anyhow::Result<UserJob> {
     let verb = if job.dry_run { "Checking" } else { "Importing" };
     print_error(&format!("{verb} in job {}", job.id));
     let mut answered = Instant::now();
-    let mut printed = Instant::now();
+    let mut display = ProgressDisplay::new(Lines::Plain);
     while job.state == JobState::Running {
-        if printed.elapsed() >= PRINT_INTERVAL {
-            print_error(&format!("{verb}: {} of {}", job.counts.processed(), job.total));
-            printed = Instant::now();
-        }
+        display.update(stage(verb, &job));
         tokio::time::sleep(POLL_INTERVAL).await;
         let result = server.get(&path(&job)).await;
         match &result {
@@ -49,6 +49,15 @@ pub(super) async fn follow(server: &mut AdminClient, mut job: UserJob) -> anyhow
         }
     }
     Ok(job)
+}
+
+fn stage(verb: &str, job: &UserJob) -> Stage {
+    let is_waiting = job.deferred_since.is_some() || job.deferred_rows.is_some();
+    Stage {
+        done: job.counts.processed().into(),
+        detail: is_waiting.then(|| "the mail server defers invitations".to_owned()),
+        ..Stage::new(verb, Some(job.total.into()))
+    }
 }
 
 /// Returns the `count` results with an outcome.

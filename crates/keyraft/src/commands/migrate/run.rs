@@ -3,7 +3,10 @@
 use keyraft_core::storage::migration::{MigrationPhase, list_closed};
 use keyraft_crypto::password::Hasher;
 use keyraft_store::Db;
-use keyraft_transfer::migrate::{self, AdminApi, MigrationOptions, MigrationProgress};
+use keyraft_transfer::{
+    migrate::{self, AdminApi, MigrationOptions, MigrationProgress},
+    progress::Stage,
+};
 
 use super::{issuer, sessions::Keycloak, sources};
 use crate::{
@@ -12,7 +15,8 @@ use crate::{
         migrate::{Common, MigrateRun},
         print_error,
     },
-    commands::{import::terminal, offline, runtime},
+    commands::{offline, runtime},
+    progress::show_progress,
 };
 
 /// Runs `keyraft migrate run`.
@@ -25,7 +29,8 @@ pub(super) fn run(options: MigrateRun) -> anyhow::Result<()> {
         let remedy = "Specify where the sessions are. To move realms without sessions, use `keyraft import`.";
         return Err(sources::invalid("--keycloak-db, --keycloak-url", "neither is set", remedy));
     }
-    let exported = migrate::open_export(&options.export)?;
+    let reading = || Some(Stage::new("reading the export", None));
+    let exported = show_progress(reading, || migrate::open_export(&options.export))?;
     let exported = exported.into_iter().map(sources::with_server_files(&config)).collect();
     let progress = MigrationProgress::default();
     let hasher = Hasher::start()?;
@@ -48,8 +53,7 @@ pub(super) fn run(options: MigrateRun) -> anyhow::Result<()> {
         now: offline::now(),
         progress: &progress,
     };
-    let report =
-        terminal::with_line(|| progress.line(), || runtime.block_on(migrate::run(&migration, exported)));
+    let report = show_progress(|| progress.stage(), || runtime.block_on(migrate::run(&migration, exported)));
     runtime.block_on(async {
         if let Some(keycloak) = &keycloak {
             keycloak.sign_out().await;

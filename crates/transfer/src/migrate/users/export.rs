@@ -41,6 +41,11 @@ impl Index {
         Ok(())
     }
 
+    /// Returns the number of users.
+    pub(super) fn count(&self) -> u64 {
+        self.0.len() as u64
+    }
+
     /// Returns the digests of those of these users that the export has.
     pub(super) fn digests(&self, ids: &[String]) -> HashMap<String, Digest> {
         let find = |id: &String| {
