@@ -68,6 +68,22 @@ async fn identity_assertion_is_bound_to_its_client_scope_and_resource() -> Resul
             "{typ} {claim}={value} {parameter:?}"
         );
     }
+
+    // Only the response to an ID-JAG names its resource, as the realm spells it.
+    for (typ, asserted, parameter, expected) in [
+        (ID_JAG, json!("https://api.test/"), None, Some("https://api.test")),
+        (ID_JAG, Value::Null, api, Some("https://api.test")),
+        (ID_JAG, Value::Null, None, None),
+        ("JWT", Value::Null, api, None),
+    ] {
+        let assertion = partner.sign(&shop, typ, claims_with("resource", asserted))?;
+        let form = [&[("grant_type", GRANT), ("assertion", &assertion)], parameter.as_slice()].concat();
+
+        let reply = shop.token(&form).await?;
+
+        assert_eq!(reply.status, 200);
+        assert_eq!(reply.text("resource").ok(), expected, "{typ} {parameter:?}");
+    }
     Ok(())
 }
 

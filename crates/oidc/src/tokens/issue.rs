@@ -59,6 +59,8 @@ pub struct Authorization {
     pub(crate) pending_rotation: Option<Box<PendingRotation>>,
     /// The limits of the tokens.
     pub restrictions: Restrictions,
+    /// Whether the response names the resource of the access token.
+    pub(crate) states_resource: bool,
     /// The options of a token exchange.
     pub exchange: Option<Exchange>,
     /// Further details for the event.
@@ -87,6 +89,7 @@ impl Authorization {
             rotation: None,
             pending_rotation: None,
             restrictions: Restrictions::default(),
+            states_resource: false,
             exchange: None,
             details: Attributes::default(),
             now,
@@ -197,7 +200,7 @@ pub struct TokenSet {
     scope: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     issued_token_type: Option<&'static str>,
-    /// The fields that mappers add.
+    /// The fields that mappers add, and `resource`.
     #[serde(flatten)]
     beside: JsonObject,
     #[serde(skip)]
@@ -375,11 +378,16 @@ pub async fn issue(
         made,
     };
     response.beside = external.response_fields(&context, || response.without_tokens()).await?;
+    if authorization.states_resource
+        && let Some(resource) = &restrictions.resource
+    {
+        response.beside.insert("resource".to_owned(), resource.as_str().into());
+    }
     Ok(response)
 }
 
 /// Returns the realm with the keys for the client's tokens, generating them if they are missing.
-pub(super) async fn signing_realm(
+pub(crate) async fn signing_realm(
     core: &Core,
     realm: &Arc<RealmView>,
     client: &ClientView,
