@@ -61,7 +61,7 @@ jobs:
           docker tag keyraft-keycloak "$repository:$KEYCLOAK_TAG_PREFIX$tag"
           docker push "$repository:$tag"
           docker push "$repository:$KEYCLOAK_TAG_PREFIX$tag"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: ${{ matrix.architecture }}
           path: dist
@@ -78,7 +78,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v7
         with:
           path: dist
           merge-multiple: true
