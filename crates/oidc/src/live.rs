@@ -260,6 +260,12 @@ pub(crate) async fn check(
     if !has_consent(realm, &client, &user, token) {
         return Err(Inactive::Revoked(Revocation::Consent));
     }
+    // Userinfo, introspection and an exchange would otherwise answer without the token's `organization` claim.
+    if let Some(session) = &session
+        && token.has_lost_organization(realm, session, &client.client, &user.user)
+    {
+        return Err(Inactive::NoSession);
+    }
     let mut live = ActiveToken::new(client, user, session);
     if agents::holds(realm, token) {
         Box::pin(agents::delegation::check(oidc, realm, token, &mut live, view.now())).await?;

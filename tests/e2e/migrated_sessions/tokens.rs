@@ -149,6 +149,54 @@ async fn keycloaks_tokens_keep_their_audience_and_the_chosen_organization() -> R
 }
 
 #[tokio::test]
+async fn keycloaks_tokens_are_refused_if_the_chosen_organization_is_unknown() -> Result<()> {
+    let server = Server::start().await?;
+    let mut moved = server.realm(json!({ "organizationsEnabled": true })).await?;
+    let realm = &moved.realm;
+    let shop = Shop::open(&moved.realm, "shop").await?;
+    let mut organizations = Vec::new();
+    for name in ["acme", "zenith"] {
+        let id = realm.create("/organizations", json!({ "name": name })).await?;
+        let members = realm.path(&format!("/organizations/{id}/members"));
+        server.keyraft.admin(Method::POST, &members, Some(json!(moved.alice.id))).await?;
+        organizations.push(realm.path(&format!("/organizations/{id}")));
+    }
+    let now = i64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs())?;
+    moved.then = now - 49;
+    // The admin API shows no scope. The database shows the request, here of a login that was offered no choice.
+    let listed = [SessionKind::Online, SessionKind::Offline].map(|kind| moved.session(SID, kind, &shop.uuid));
+    let mut stored = moved.session(UUID, SessionKind::Online, &shop.uuid);
+    for held in stored.clients.values_mut() {
+        held.scope = "openid organization".to_owned();
+    }
+    moved.migrate(&[&listed[..], &[stored]].concat()).await?;
+    let token =
+        |typ: &str, sid: &str, scope: &str| moved.token(typ, sid, &json!({ "scope": scope, "iat": now }));
+    let claim_after = async |token: &str| {
+        anyhow::Ok(claims(shop.refresh(token).await?.text("access_token")?)?["organization"].take())
+    };
+
+    let of_one = token("Refresh", SID, "openid organization");
+    for refused in [&of_one, &token("Offline", SID, "openid organization offline_access")] {
+        assert_eq!(shop.refresh(refused).await?.refusal(), (400, "invalid_grant"));
+    }
+    assert_eq!(shop.userinfo(&token("Bearer", SID, "openid organization")).await?.status, 401);
+
+    for (sid, scope, expected) in [
+        (SID, "openid", json!(null)),
+        (SID, "openid organization:zenith", json!(["zenith"])),
+        (SID, "openid organization:*", json!(["acme", "zenith"])),
+        (UUID, "openid organization", json!(null)),
+    ] {
+        assert_eq!(claim_after(&token("Refresh", sid, scope)).await?, expected, "{scope}");
+    }
+    // A member of one organization had nothing to choose.
+    server.keyraft.admin(Method::DELETE, &organizations[0], None).await?;
+    assert_eq!(claim_after(&of_one).await?, json!(["zenith"]));
+    Ok(())
+}
+
+#[tokio::test]
 async fn rotation_continues_keycloaks_chains_and_counts_parallel_uses() -> Result<()> {
     let server = Server::start().await?;
     let moved = server.realm(json!({ "revokeRefreshToken": true })).await?;

@@ -19,5 +19,8 @@ pub use self::{
     ids::{SID_NOTE, internal_sid, is_keycloak_sid, public_sid},
     lookup::NamedSession,
     open_login::OpenLogin,
-    tokens::{InternalToken, is_from_keycloak, scope_with_organization, verify_internal},
+    tokens::{
+        InternalToken, has_lost_organization, is_from_keycloak, organization_choices,
+        scope_with_organization, verify_internal,
+    },
 };

@@ -116,6 +116,10 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     if !granted.organizations_have_held(&cx.req.realm, &user, token.issued()) {
         return Err(GrantError::NotInOrganization);
     }
+    // The client then starts a login, which needs no password and asks for the organization again.
+    if token.has_lost_organization(&cx.req.realm, &session, &cx.client.client, &user.user) {
+        return Err(GrantError::NotInOrganization);
+    }
     check_consent(&cx, &user, &granted).await?;
     if kind == SessionKind::Offline && !granted.permitted(&cx.req.realm, &user).is_offline() {
         return Err(GrantError::OfflineNotGranted);

@@ -19,7 +19,7 @@ use keyraft_core::{
     },
 };
 use keyraft_crypto::{digest, jose, keys::Algorithm};
-use keyraft_model::{ClientUuid, UnixMs};
+use keyraft_model::{Client, ClientUuid, UnixMs, User};
 use keyraft_realm::mappers::pairwise;
 use keyraft_wire::oauth::scope;
 use quick_cache::sync::Cache;
@@ -296,6 +296,21 @@ impl Token {
         let held =
             session.filter(|_| self.is_from_keycloak()).and_then(|session| session.clients.get(client));
         held.map_or(scope.into(), |held| migrated::scope_with_organization(realm, scope, held).into())
+    }
+
+    /// Whether Keycloak issued it for an organization that the migration could not read.
+    pub(crate) fn has_lost_organization(
+        &self,
+        realm: &RealmView,
+        session: &UserSession,
+        client: &Client,
+        user: &User,
+    ) -> bool {
+        if !self.is_from_keycloak() {
+            return false;
+        }
+        let Some(held) = session.clients.get(&client.id) else { return false };
+        migrated::has_lost_organization(realm, client, user, self.text("scope").unwrap_or_default(), held)
     }
 
     /// Whether Keycloak issued it before the realm was migrated.

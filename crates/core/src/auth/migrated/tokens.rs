@@ -5,6 +5,7 @@ use keyraft_crypto::{
     jose::{self, VerifiedJws},
     keys::Algorithm,
 };
+use keyraft_model::{Client, ClientScope, User};
 
 use crate::{RealmView, auth::cut_off::CutOff};
 
@@ -61,4 +62,45 @@ pub fn scope_with_organization(realm: &RealmView, scope: &str, held: &ClientSess
         held.scope.split(' ').find(is_choice)
     };
     scope.split(' ').map(|word| chosen(word).unwrap_or(word)).collect::<Vec<_>>().join(" ")
+}
+
+/// Returns the scopes with which a client lets a member of several organizations choose one.
+///
+/// A default scope is none of them, because the user is asked only for a scope that the request names.
+pub fn organization_choices<'a>(
+    realm: &'a RealmView,
+    client: &'a Client,
+) -> impl Iterator<Item = &'a ClientScope> {
+    realm.scopes_of(&realm.organization_scopes).filter(move |scope| {
+        realm.organizations_enabled()
+            && client.optional_client_scopes.contains(&scope.id)
+            && !client.default_client_scopes.contains(&scope.id)
+    })
+}
+
+/// Whether a token from Keycloak with this scope may be for an organization that its client session does not name.
+///
+/// Keycloak's admin API does not show the user's choice. Claims that are computed again would then lack the organization.
+pub fn has_lost_organization(
+    realm: &RealmView,
+    client: &Client,
+    user: &User,
+    scope: &str,
+    held: &ClientSession,
+) -> bool {
+    let scope = scope_with_organization(realm, scope, held);
+    let is_lost = |choice: &ClientScope| {
+        let name = choice.name.as_str();
+        let is_requested = scope.split(' ').any(|word| word == name);
+        let is_selected = scope.split(' ').filter_map(|word| word.split_once(':')).any(|(of, _)| of == name);
+        // Keycloak's database had the request and no choice, as after a password grant. Keycloak sent no claim either.
+        let is_known_to_be_open = held.scope.split(' ').any(|word| word == name);
+        is_requested && !is_selected && !is_known_to_be_open
+    };
+    if !organization_choices(realm, client).any(is_lost) {
+        return false;
+    }
+
+    let memberships = realm.organizations.of_user(user);
+    memberships.iter().filter(|organization| organization.enabled).count() > 1
 }

@@ -81,6 +81,12 @@ pub(super) fn report(cx: &MigrationContext<'_>, count: usize) {
         "The admin API does not show when a client joined a session. If a client's tokens were revoked and it joined \
          the same session again, those tokens work until they expire.",
     );
+    if cx.realm.organizations_enabled() && cx.realm.organizations.count() > 1 {
+        cx.note(
+            "The admin API does not show which organization a member of several has chosen. Their tokens with the \
+             scope organization are refused, and their next login asks again.",
+        );
+    }
     if cx.realm.revoke_refresh_token {
         cx.note(
             "The admin API does not show which refresh tokens are spent. The first one that is presented is accepted, \
