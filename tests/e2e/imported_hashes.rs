@@ -60,6 +60,36 @@ async fn bcrypt_and_scrypt_hashes_sign_in_count_as_history_and_are_rehashed() ->
 }
 
 #[tokio::test]
+async fn policy_with_the_former_pbkdf2_iterations_takes_new_passwords() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let settings = json!({ "passwordPolicy": "length(8) and hashIterations(27500)" });
+    let realm = keyraft.realm("former-iterations", settings).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let alice = realm.person("alice").await?;
+    let signs_in = async |password: &str| {
+        let form = [("grant_type", "password"), ("username", "alice"), ("password", password)];
+        anyhow::Ok(shop.token(&form).await?.status == 200)
+    };
+
+    let temporary = json!({ "type": "password", "value": "from the administrator", "temporary": true });
+    keyraft
+        .admin(Method::PUT, &realm.path(&format!("/users/{}/reset-password", alice.id)), Some(temporary))
+        .await?;
+    let mut agent = keyraft_harness::Agent::new(&keyraft);
+    let mut login = agent.open(&shop.authorize(&[])?).await?.form()?;
+    login.fill("username", "alice");
+    login.fill("password", "from the administrator");
+    let mut update = agent.send(&login).await?.form()?;
+    update.fill("password-new", "chosen by alice");
+    update.fill("password-confirm", "chosen by alice");
+    agent.send(&update).await?;
+
+    assert!(signs_in("chosen by alice").await?);
+    assert!(!signs_in("from the administrator").await? && !signs_in(&alice.password).await?);
+    Ok(())
+}
+
+#[tokio::test]
 async fn hash_that_cannot_be_verified_is_refused_whatever_it_looks_like() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {

@@ -3,6 +3,7 @@
 mod admin_api;
 mod check;
 mod directory;
+mod rehearsal;
 mod scripts;
 
 use anyhow::Result;

@@ -68,6 +68,19 @@ pub(crate) fn prepare(config: &mut Config) -> anyhow::Result<AdminPassword> {
 #[derive(Debug)]
 pub(crate) struct TemporaryFolder(PathBuf);
 
+impl TemporaryFolder {
+    /// Creates a private folder among the system's temporary files.
+    pub(crate) fn create() -> anyhow::Result<Self> {
+        let folder = std::env::temp_dir().join(format!("keyraft-{}", random::alphanumeric(12)));
+        create_private_folder(&folder)?;
+        Ok(Self(folder))
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.0
+    }
+}
+
 impl Drop for TemporaryFolder {
     fn drop(&mut self) {
         if let Err(error) = fs::remove_dir_all(&self.0) {
@@ -84,9 +97,9 @@ pub(crate) fn use_temporary_folder(config: &mut Config) -> anyhow::Result<()> {
     if config.database.kind != Some(DatabaseKind::Temporary) {
         return Ok(());
     }
-    let folder = std::env::temp_dir().join(format!("keyraft-{}", random::alphanumeric(12)));
-    create_private_folder(&folder)?;
-    config.temporary_folder = Some(Arc::new(TemporaryFolder(folder.clone())));
+    let temporary = TemporaryFolder::create()?;
+    let folder = temporary.path().to_owned();
+    config.temporary_folder = Some(Arc::new(temporary));
     config.general.import_dir = Some(config.general.import_folder());
     if config.general.master_key.is_empty() {
         config.general.master_key = vec![master_key(&folder)?];

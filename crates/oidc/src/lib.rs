@@ -48,6 +48,7 @@ mod pages;
 mod par;
 mod protection;
 mod realm_info;
+pub mod rehearsal;
 mod resource;
 mod revocation;
 mod router;

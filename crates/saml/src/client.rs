@@ -119,7 +119,7 @@ fn rollover_certificates(client: &Client, current: &PeerCertificate) -> Vec<Peer
     }
 }
 
-fn metadata_url(client: &Client) -> Option<&str> {
+pub(crate) fn metadata_url(client: &Client) -> Option<&str> {
     let url = client.attribute(saml_attribute::METADATA_URL)?.trim();
     (client.setting(saml_attribute::USE_METADATA_URL) && !url.is_empty()).then_some(url)
 }

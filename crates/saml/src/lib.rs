@@ -21,6 +21,7 @@ pub mod installation;
 mod levels;
 mod logout;
 mod protocol;
+pub mod rehearsal;
 mod router;
 mod service_provider;
 mod sign_on;

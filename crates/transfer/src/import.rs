@@ -56,7 +56,7 @@ mod vault;
 pub use batch::{ImportBatch, ImportedBatch};
 pub use masked::MaskedSecrets;
 pub use progress::TransferProgress;
-pub(crate) use report::few;
+pub use report::few;
 pub use report::{ImportOutcome, ImportReport};
 
 /// The treatment of a realm whose name is taken.

@@ -21,6 +21,7 @@ mod revocations;
 pub mod sessions;
 mod settings;
 mod staleness;
+pub mod trial;
 mod users;
 mod workflows;
 

@@ -8,7 +8,7 @@ use super::{PASSWORD, command, exported};
 use crate::{in_process, shop::reply, starting::Folder};
 
 /// Returns the remedy of the blocker that mentions `subject`.
-fn remedy<'a>(findings: &'a Value, subject: &str) -> Result<&'a str> {
+pub(super) fn remedy<'a>(findings: &'a Value, subject: &str) -> Result<&'a str> {
     let mut blockers = findings["blocks"].as_array().into_iter().flatten();
     let found = blockers.find(|one| one["problem"].to_string().contains(subject));
     found.and_then(|one| one["remedy"].as_str()).with_context(|| format!("no {subject} in {findings:#}"))

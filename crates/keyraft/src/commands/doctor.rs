@@ -11,7 +11,7 @@ mod nodes;
 mod rollback;
 mod state;
 mod stored_passwords;
-mod unrendered_secrets;
+pub(super) mod unrendered_secrets;
 
 use anyhow::bail;
 use finding::{Finding, Severity};

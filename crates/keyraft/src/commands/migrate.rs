@@ -5,7 +5,9 @@
 mod check;
 mod findings;
 mod issuer;
+mod lost_claims;
 mod outbound;
+mod rehearsal;
 mod run;
 mod server_info;
 mod sessions;

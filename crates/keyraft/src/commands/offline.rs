@@ -8,6 +8,7 @@ use keyraft_crypto::{password::Hasher, seal::DataKeys};
 use keyraft_model::UnixMs;
 use keyraft_store::Db;
 use keyraft_transfer::bootstrap::BootstrapAdmin;
+use tracing::level_filters::LevelFilter;
 use url::{Position, Url};
 
 use crate::{
@@ -26,8 +27,18 @@ pub(super) fn load(settings: Settings) -> anyhow::Result<Config> {
 }
 
 /// As [`load`], for a command that opens no database. A problem of its settings is only a warning.
-pub(super) fn load_without_database(sources: &Sources) -> anyhow::Result<Config> {
+///
+/// The `quiet` targets get their own log levels, unless the operator has chosen one for them or for everything.
+pub(super) fn load_without_database(
+    sources: &Sources,
+    quiet: &[(&str, LevelFilter)],
+) -> anyhow::Result<Config> {
     let mut loaded = Config::read(Mode::Dev, sources);
+    let level = &mut loaded.config.log.level;
+    if level.root == LevelFilter::INFO {
+        level.targets.splice(..0, quiet.iter().map(|(target, level)| ((*target).to_owned(), *level)));
+    }
+
     let problems = std::mem::take(&mut loaded.problems).into_iter();
     let (of_database, others): (Vec<_>, Vec<_>) =
         problems.partition(|problem| problem.setting.starts_with("db."));

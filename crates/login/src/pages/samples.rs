@@ -3,11 +3,13 @@
 //! The pages are the real ones, so a theme gets the same context as in a login.
 
 mod factors;
+mod of_client;
 mod profile;
 
 use std::collections::BTreeSet;
 
 use keyraft_model::{DurationMs, Organization, Realm, UnixMs};
+use keyraft_realm::user_profile::UserProfile;
 use keyraft_web::{
     Frame, Link, Locales, LoginPage, Messages, Notice, Page, PageContext, RequestId, Tone,
     context::ContextSource,
@@ -15,16 +17,18 @@ use keyraft_web::{
 };
 use serde_json::json;
 
+pub use self::of_client::{ClientSample, PageSet};
 use super::{
     AlreadySignedInPage, ClientFrame, ConfirmDeletionPage, ConfirmLinkPage, ConsentPage, ConsentScope,
     DevicePage, ExpiredPage, IdpConfirmPage, IdpLinkEmailPage, LinkProviderPage, NegotiatePage,
     NotAdmittedPage, OutOfBandPage, PasswordPage, ProviderButton, Remember, ResetPasswordPage,
-    SelectAccountPage, SelectOrganizationPage, SignOutPage, SigningOutPage, TermsPage, UsernamePage,
+    SelectAccountPage, SelectOrganizationPage, SignOutPage, SigningOutPage, UsernamePage,
     UsernamePasswordPage, signed_out, wrong_credentials,
 };
 
 /// The URL of every form and link.
-const URL: &str = "/realms/sample/login-actions/authenticate?session_code=sample&client_id=shop";
+const URL: &str =
+    "/realms/sample/login-actions/authenticate?session_code=sample&execution=sample&client_id=shop";
 const USERNAME: &str = "ann";
 const PROVIDER: &str = "GitHub";
 
@@ -45,6 +49,10 @@ struct Sampler<'a> {
     frame: &'a Frame<'a>,
     /// Whether pages have their optional parts, such as errors, identity providers and "try another way".
     is_full: bool,
+    client_id: &'a str,
+    providers: &'a [ProviderButton],
+    /// The user profile of a real realm.
+    profile: Option<&'a UserProfile>,
     rendered: BTreeSet<&'static str>,
 }
 
@@ -56,17 +64,39 @@ pub fn render_samples(realm: &Realm, is_full: bool) -> BTreeSet<&'static str> {
     let mut frame =
         outside_a_login.clone().to(Some("Shop")).about(Some(&SampleLogin)).in_languages(&languages, URL);
     frame.browser_hash = is_full.then(|| "sample".to_owned());
-    let mut sampler = Sampler { t, frame: &frame, is_full, rendered: BTreeSet::new() };
-    sampler.first_steps();
-    sampler.factors();
-    sampler.profile_forms();
-    sampler.identity_providers();
-    sampler.confirmations();
-    sampler.results(if is_full { &frame } else { &outside_a_login });
+    let github = [ProviderButton {
+        alias: "github".to_owned(),
+        label: PROVIDER.to_owned(),
+        href: URL.to_owned(),
+        name: PROVIDER.to_owned(),
+        provider_id: "github".to_owned(),
+    }];
+    let providers: &[ProviderButton] = if is_full { &github } else { &[] };
+    let mut sampler = Sampler {
+        t,
+        frame: &frame,
+        is_full,
+        client_id: "shop",
+        providers,
+        profile: None,
+        rendered: BTreeSet::new(),
+    };
+    sampler.all_pages(&outside_a_login);
     sampler.rendered
 }
 
 impl<'a> Sampler<'a> {
+    fn all_pages(&mut self, outside_a_login: &Frame<'_>) {
+        let frame = self.frame;
+        self.login_form();
+        self.first_steps();
+        self.factors();
+        self.profile_forms();
+        self.identity_providers();
+        self.confirmations();
+        self.results(if self.is_full { frame } else { outside_a_login });
+    }
+
     fn show(&mut self, page: &impl LoginPage) {
         Page::new(page, self.t);
         self.rendered.insert(page.page_id());
@@ -80,39 +110,35 @@ impl<'a> Sampler<'a> {
         self.optional(Notice::new(Tone::Error, "Sample error"))
     }
 
-    fn providers(&self) -> Vec<ProviderButton> {
-        let button = ProviderButton {
-            alias: "github".to_owned(),
-            label: PROVIDER.to_owned(),
-            href: URL.to_owned(),
-            name: PROVIDER.to_owned(),
-            provider_id: "github".to_owned(),
-        };
-        self.optional(button).into_iter().collect()
+    fn remember(&self) -> Option<Remember> {
+        self.optional(Remember { checked: true, span: DurationMs::from_secs(86_400) })
+    }
+
+    fn login_form(&mut self) {
+        let Self { t, frame, is_full: has_other_way, providers, .. } = *self;
+        self.show(&UsernamePasswordPage {
+            t,
+            frame,
+            action: URL,
+            username: self.optional(USERNAME).unwrap_or_default(),
+            notice: self.optional(wrong_credentials(t, None)),
+            remember: self.remember(),
+            reset: self.optional(URL),
+            register: self.optional(URL),
+            has_other_way,
+            passkey: self.optional(factors::authentication()),
+            providers,
+        });
     }
 
     fn first_steps(&mut self) {
-        let Self { t, frame, is_full: has_other_way, .. } = *self;
+        let Self { t, frame, is_full: has_other_way, providers, .. } = *self;
         let action = URL;
         let link = self.optional(URL);
         let username = self.optional(USERNAME).unwrap_or_default();
         let notice = self.optional(wrong_credentials(t, None));
-        let remember = self.optional(Remember { checked: true, span: DurationMs::from_secs(86_400) });
-        let providers = &self.providers();
+        let remember = self.remember();
         let passkey = self.optional(factors::authentication());
-        self.show(&UsernamePasswordPage {
-            t,
-            frame,
-            action,
-            username,
-            notice: notice.clone(),
-            remember,
-            reset: link,
-            register: link,
-            has_other_way,
-            passkey: passkey.clone(),
-            providers,
-        });
         self.show(&UsernamePage {
             t,
             frame,
@@ -141,7 +167,15 @@ impl<'a> Sampler<'a> {
                 hides_username,
             });
         }
-        self.show(&ResetPasswordPage { t, frame, action, username, notice: self.error(), back: URL });
+        self.show(&ResetPasswordPage {
+            t,
+            frame,
+            action,
+            username,
+            notice: self.error(),
+            back: URL,
+            providers,
+        });
         self.show(&DevicePage { t, frame, action, code: "", notice: self.error() });
         self.show(&NegotiatePage { t, frame, action });
         let organization =
@@ -198,14 +232,13 @@ impl<'a> Sampler<'a> {
             code: "sample",
             notice: None,
             username: USERNAME,
-            client_id: "shop",
+            client_id: self.client_id,
             client_host: None,
             scopes,
             logo: None,
             policy: None,
             terms: None,
         });
-        self.show(&TermsPage { t, frame, action });
         for is_account in [false, true] {
             self.show(&ConfirmDeletionPage {
                 t,

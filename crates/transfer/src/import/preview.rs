@@ -31,7 +31,11 @@ use super::{
     prepare,
     report::remedy,
 };
-use crate::{realm_data::Representation, realm_defaults};
+use crate::{
+    migrate::trial::{TrialPerson, TrialRealm},
+    realm_data::Representation,
+    realm_defaults,
+};
 
 /// The realm that an import would make of a representation, without its RSA keys and clear-text passwords.
 pub struct ImportPreview {
@@ -68,21 +72,28 @@ impl ImportPreview {
 
     /// Builds the realm of an export, whose report also covers resource servers and the users that are still in files.
     ///
+    /// It also returns the realm in the form that a rehearsal loads.
+    ///
     /// # Errors
     /// As [`Self::of`].
-    pub async fn of_export(hasher: &Hasher, mut source: ImportSource, now: UnixMs) -> Result<Self, Error> {
+    pub async fn of_export(
+        hasher: &Hasher,
+        mut source: ImportSource,
+        now: UnixMs,
+    ) -> Result<(Self, TrialRealm), Error> {
         skip_costly_parts(&mut source.representation);
         let Prepared { data, mut report, stream, .. } =
             Box::pin(prepare(hasher, source, now, &TransferProgress::default())).await?;
+        let mut person = TrialPerson::default();
         if let Some(stream) = stream {
-            report.add_streamed(&data, stream.findings().await?);
+            report.add_streamed(&data, stream.findings(|user| person.consider(user)).await?);
         }
         let called_urls = called_urls::of(&data);
-        let mut view = RealmView::of(data.parts);
+        let mut view = RealmView::of(data.parts.clone());
         view.scripts = data.scripts;
         report.add_unbuilt(preview_imported(&view, &data.clients)?);
         report.advise(remedy::AUTHORIZATION);
-        Ok(Self { report, called_urls, view })
+        Ok((Self { report, called_urls, view }, TrialRealm::new(data, person)))
     }
 
     /// Returns the realm without its clients and users.

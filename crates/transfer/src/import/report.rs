@@ -301,7 +301,7 @@ impl fmt::Display for ImportReport {
 }
 
 /// Quotes the first names, and counts the rest.
-pub(crate) fn few(names: &[String]) -> String {
+pub fn few(names: &[String]) -> String {
     let shown = names.iter().take(FEW).map(|name| format!("{name:?}")).collect::<Vec<_>>().join(", ");
     match names.len().saturating_sub(FEW) {
         0 => shown,

@@ -86,11 +86,16 @@ impl UserStream {
         reader.await.map_err(|error| Error::Internal(format!("reading users failed: {error}")))?
     }
 
-    /// Reads the users only for the findings about them.
-    pub(super) async fn findings(self: Arc<Self>) -> Result<Findings, Error> {
+    /// Reads the users for the findings about them, and passes each to `visit` instead of writing it.
+    pub(super) async fn findings(
+        self: Arc<Self>,
+        mut visit: impl FnMut(UserData),
+    ) -> Result<Findings, Error> {
         let (sender, mut batches) = mpsc::channel(1);
         let reader = tokio::task::spawn_blocking(move || self.read(&sender));
-        while batches.recv().await.is_some() {}
+        while let Some(batch) = batches.recv().await {
+            batch.users.into_iter().for_each(&mut visit);
+        }
         reader.await.map_err(|error| Error::Internal(format!("reading users failed: {error}")))?
     }
 

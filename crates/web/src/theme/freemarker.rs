@@ -160,7 +160,7 @@ impl Themed<'_> {
             Some(Err(error)) => theme.faults.record(path, &freemarker.place(&error), &error.message),
             None => {
                 let place = format!("{}/{}", theme.name, freemarker.kind.name());
-                theme.faults.record(path, &place, "neither the theme nor a parent has the template");
+                theme.faults.record(path, &place, super::rehearsal::NO_TEMPLATE);
             }
         }
         None

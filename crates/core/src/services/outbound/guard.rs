@@ -40,6 +40,7 @@ pub struct OutboundGuard {
     is_listed: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
     is_development: bool,
     proxy_filters: bool,
+    is_closed: bool,
 }
 
 keyraft_model::redacted_debug!(OutboundGuard: is_development);
@@ -47,7 +48,12 @@ keyraft_model::redacted_debug!(OutboundGuard: is_development);
 impl OutboundGuard {
     /// A guard that allows every source the private and loopback addresses for which `is_listed` is true.
     pub fn new(is_listed: impl Fn(IpAddr) -> bool + Send + Sync + 'static) -> Self {
-        Self { is_listed: Arc::new(is_listed), is_development: false, proxy_filters: false }
+        Self { is_listed: Arc::new(is_listed), is_development: false, proxy_filters: false, is_closed: false }
+    }
+
+    /// A guard that allows no address and looks up no name, for work that must not reach any other system.
+    pub fn closed() -> Self {
+        Self { is_closed: true, ..Self::new(|_| false) }
     }
 
     /// In development, an administrator's URL may also lead to loopback.
@@ -108,6 +114,9 @@ impl OutboundGuard {
         port: u16,
         reach: Reach,
     ) -> Result<Vec<SocketAddr>, OutboundError> {
+        if self.is_closed {
+            return Err(OutboundError::Refused);
+        }
         let found = tokio::net::lookup_host((host, port)).await.map_err(OutboundError::Unresolved)?;
         self.filter(host, &found.collect::<Vec<_>>(), reach)
     }
@@ -142,6 +151,9 @@ impl OutboundGuard {
     }
 
     fn allows(&self, ip: IpAddr, reach: Reach) -> bool {
+        if self.is_closed {
+            return false;
+        }
         destinations(ip).into_iter().all(|ip| match classify(ip) {
             Class::Public => true,
             Class::Private => reach != Reach::Public || (self.is_listed)(ip),
@@ -178,6 +190,11 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn closed_outbound_guard_allows_no_source_any_address() {
+        assert_reached_by(&OutboundGuard::closed(), 0, "127.0.0.1 [::1] 10.0.0.1 93.184.216.34");
     }
 
     #[test]

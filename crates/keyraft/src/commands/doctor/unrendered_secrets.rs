@@ -1,6 +1,9 @@
 //! Finds the stored secrets that look like a template's placeholder. Passwords are hashed, and so cannot be examined.
 
-use keyraft_model::secrets::{Secrets, is_unrendered};
+use keyraft_model::{
+    Client,
+    secrets::{Secrets, is_unrendered},
+};
 use keyraft_store::{Db, clients, realm_parts::RealmParts};
 
 use super::{Finding, access::AREA};
@@ -10,9 +13,22 @@ const REMEDY: &str = "Everybody who can read the realm's file knows that text. S
 /// Returns a warning for each such secret of a realm.
 pub(super) async fn check(db: &Db, parts: &RealmParts) -> anyhow::Result<Vec<Finding>> {
     let realm = &parts.realm;
-    let mut places = names_in(realm, "the realm");
-    for stored in clients::list(db, &realm.id, None, 0, None).await? {
-        places.extend(names_in(&stored.value, &format!("the client {}", stored.value.client_id)));
+    let stored = clients::list(db, &realm.id, None, 0, None).await?;
+    let problems = problems(parts, stored.iter().map(|stored| &stored.value));
+
+    let finding =
+        |problem: &String| Finding::warning(AREA, format!("realm {}: {problem}", realm.name), REMEDY);
+    Ok(problems.iter().map(finding).collect())
+}
+
+/// Describes each such secret of a realm by its place, never by its value.
+pub(in crate::commands) fn problems<'a>(
+    parts: &RealmParts,
+    clients: impl Iterator<Item = &'a Client>,
+) -> Vec<String> {
+    let mut places = names_in(&parts.realm, "the realm");
+    for client in clients {
+        places.extend(names_in(client, &format!("the client {}", client.client_id)));
     }
     for component in &parts.components {
         let name = component.name.as_deref().unwrap_or(component.id.as_str());
@@ -21,13 +37,7 @@ pub(super) async fn check(db: &Db, parts: &RealmParts) -> anyhow::Result<Vec<Fin
     for config in &parts.configs {
         places.extend(names_in(config, &format!("the authenticator configuration {}", config.id)));
     }
-
-    let finding = |place: &String| {
-        let message =
-            format!("realm {}: {place} looks like a placeholder that was never replaced", realm.name);
-        Finding::warning(AREA, message, REMEDY)
-    };
-    Ok(places.iter().map(finding).collect())
+    places.iter().map(|place| format!("{place} looks like a placeholder that was never replaced")).collect()
 }
 
 /// Names each such secret of an entity, which is described as `owner`.

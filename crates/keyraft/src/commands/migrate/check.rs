@@ -1,4 +1,6 @@
 //! `keyraft migrate check`: sorts the report of an import into what works, what differs and what blocks a move.
+//!
+//! It then rehearses each realm, so that "ready" does not rest on reading its settings alone.
 
 use anyhow::{Context as _, bail, ensure};
 use keyraft_apply::admin_client::AdminClient;
@@ -15,14 +17,16 @@ use serde_json::Value;
 
 use super::{
     findings::{Findings, Report},
-    issuer, outbound,
+    issuer, lost_claims, outbound,
+    rehearsal::{self, Stage},
     server_info::ServerInfo,
     sessions, sources,
 };
 use crate::{
     cli::migrate::{Common, MigrateCheck},
-    commands::{import::terminal, offline, runtime},
+    commands::{doctor::unrendered_secrets, offline, runtime},
     config::{Config, Mode},
+    progress::show_progress,
 };
 
 const EXPORT_REMEDY: &str =
@@ -43,6 +47,7 @@ struct Check<'a> {
     guard: OutboundGuard,
     hasher: Hasher,
     server: Option<AdminClient>,
+    stage: Stage,
     progress: &'a MigrationProgress,
 }
 
@@ -50,7 +55,8 @@ struct Check<'a> {
 pub(super) fn run(options: MigrateCheck) -> anyhow::Result<()> {
     let Common { api, realms, format, settings } = options.common;
     let settings = settings.sources();
-    let config = offline::with_checked_scripts(offline::load_without_database(&settings)?);
+    let config = offline::load_without_database(&settings, rehearsal::LOG_LEVELS)?;
+    let config = offline::with_checked_scripts(config);
     let guard = Config::read(Mode::Production, &settings).config.outbound.guard(Mode::Production);
     let server = sources::admin_api(api, &config)?;
     if server.is_none() && options.export.is_none() {
@@ -59,12 +65,15 @@ pub(super) fn run(options: MigrateCheck) -> anyhow::Result<()> {
     let exported = options.export.as_deref().map(migrate::open_export).transpose()?;
     let progress = MigrationProgress::default();
     let runtime = runtime(&config)?;
-    let mut check = Check { config: &config, guard, hasher: Hasher::start()?, server, progress: &progress };
+    let hasher = Hasher::start()?;
+    let stage = runtime.block_on(Box::pin(Stage::open(&config, hasher.clone())))?;
+    let mut check = Check { config: &config, guard, hasher, server, stage, progress: &progress };
     let report =
-        terminal::with_line(|| progress.line(), || runtime.block_on(Box::pin(check.all(exported, &realms))));
+        show_progress(|| progress.stage(), || runtime.block_on(Box::pin(check.all(exported, &realms))));
     if let Some(server) = &mut check.server {
         runtime.block_on(server.sign_out());
     }
+    runtime.block_on(check.stage.close());
     let report = report?;
     super::print(&report, format)?;
     if report.is_ready() { Ok(()) } else { Err(Blocked.into()) }
@@ -143,8 +152,8 @@ impl Check<'_> {
             is_full = false;
         }
         let missing_file = source.missing_users_file();
-        let preview = match ImportPreview::of_export(&self.hasher, source, offline::now()).await {
-            Ok(preview) => preview,
+        let (preview, trial) = match ImportPreview::of_export(&self.hasher, source, offline::now()).await {
+            Ok(built) => built,
             Err(error @ Error::Invalid { .. }) => {
                 findings.block(
                     error.to_string(),
@@ -165,6 +174,9 @@ impl Check<'_> {
                 format!("the export has masked secrets ({})", preview.report.masked.len()),
                 EXPORT_REMEDY,
             );
+        }
+        for problem in unrendered_secrets::problems(trial.parts(), trial.clients()) {
+            findings.differs.push(format!("{problem}; anybody may know that text, so set a real secret"));
         }
         outbound::check(&self.guard, &preview.called_urls, &mut findings).await;
         let mut missing = missing_file;
@@ -198,7 +210,12 @@ impl Check<'_> {
                         .to_owned(),
                 ),
             }
+            Box::pin(lost_claims::check(server, preview.realm(), &trial, &mut findings)).await;
         }
+
+        // A large realm is not held twice while the rehearsal loads its own copy.
+        drop(preview);
+        Box::pin(self.stage.rehearse(self.config, &trial, self.progress, &mut findings)).await?;
         Ok(findings)
     }
 }

@@ -37,6 +37,8 @@ pub(super) struct Findings {
     pub(super) works: Vec<String>,
     pub(super) differs: Vec<String>,
     pub(super) blocks: Vec<Blocker>,
+    /// The parts that the rehearsal has left out, each with the reason.
+    pub(super) untried: Vec<String>,
 }
 
 /// Something that works on Keycloak and would be refused after the move.
@@ -99,6 +101,7 @@ impl fmt::Display for Findings {
             writeln!(f, "  BLOCKS   {problem}\n           {remedy}")?;
         }
         self.differs.iter().try_for_each(|line| writeln!(f, "  differs  {line}"))?;
-        self.works.iter().try_for_each(|line| writeln!(f, "  works    {line}"))
+        self.works.iter().try_for_each(|line| writeln!(f, "  works    {line}"))?;
+        self.untried.iter().try_for_each(|line| writeln!(f, "  untried  {line}"))
     }
 }

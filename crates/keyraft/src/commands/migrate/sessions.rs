@@ -1,5 +1,7 @@
 //! Lists sessions through Keycloak's admin API, one client at a time.
 
+use std::collections::HashSet;
+
 use anyhow::{Context as _, bail, ensure};
 use futures::{
     StreamExt as _, TryStreamExt as _,
@@ -144,6 +146,27 @@ pub(super) async fn count_users(server: &mut AdminClient) -> anyhow::Result<Opti
     count.map(Some)
 }
 
+/// Counts the selected realm's online and offline sessions that belong to one of these users and one of these clients.
+pub(super) async fn count_sessions(
+    server: &mut AdminClient,
+    users: &HashSet<String>,
+    clients: &HashSet<&str>,
+) -> anyhow::Result<usize> {
+    let mut counts: Vec<ClientCounts> = server.get("client-session-stats").await?;
+    counts.retain(|client| clients.contains(client.id.as_str()));
+
+    // A session is listed once for each of its clients, and pages overlap.
+    let mut found = HashSet::new();
+    for page in pages(&counts, true)? {
+        for session in server.get::<Vec<Session>>(&page.path).await? {
+            if users.contains(&session.user_id) && !server.owns_session(&session.id) {
+                found.insert((session.id, page.kind == SessionKind::Offline));
+            }
+        }
+    }
+    Ok(found.len())
+}
+
 fn refusal(cx: &MigrationContext<'_>, error: &anyhow::Error) -> Error {
     cx.refusal(format!("Keycloak's admin API: {error:#}"))
 }
@@ -189,8 +212,6 @@ fn offsets(count: usize) -> impl Iterator<Item = usize> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::HashSet;
-
     use super::*;
 
     #[test]

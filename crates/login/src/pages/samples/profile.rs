@@ -4,9 +4,12 @@ use keyraft_model::{MultiAttributes, UnixMs};
 use keyraft_realm::user_profile::{Attribute, Group, ROOT, UserProfile};
 
 use super::{Sampler, URL, USERNAME};
-use crate::pages::{
-    IdpReviewProfilePage, NewPassword, ProfileField, RecaptchaWidget, RegistrationPage, UpdateEmailPage,
-    UpdatePasswordPage, UpdateProfilePage, VerifyEmailPage,
+use crate::{
+    pages::{
+        IdpReviewProfilePage, NewPassword, ProfileField, RecaptchaWidget, RegistrationPage, TermsPage,
+        UpdateEmailPage, UpdatePasswordPage, UpdateProfilePage, VerifyEmailPage,
+    },
+    profile_form::{self, ProfileForm},
 };
 
 const EMAIL: &str = "ann@example.com";
@@ -32,15 +35,24 @@ impl Sampler<'_> {
         let action = URL;
         let may_cancel = is_full;
         let error = self.optional("Sample error".to_owned());
-        let profile = &profile();
+        let sample_profile = profile();
+        let profile = self.profile.unwrap_or(&sample_profile);
         let field = |name: &str| ProfileField {
             required: true,
             error: error.clone(),
             ..ProfileField::text(name, name, if is_full { USERNAME } else { "" })
         };
-        let fields = &ROOT.map(field);
         let values: &MultiAttributes =
             &ROOT.into_iter().map(|name| (name.to_owned(), vec![USERNAME.to_owned()])).collect();
+        let fields: &[ProfileField] = &match self.profile {
+            Some(real) => {
+                let form = ProfileForm { values, faults: &[], scopes: &[], has_username: true };
+                let shown = profile_form::fields(real, t, &form).into_iter();
+                shown.map(|field| ProfileField { error: error.clone(), ..field }).collect()
+            }
+            None => Vec::from(ROOT.map(field)),
+        };
+        self.show(&TermsPage { t, frame, action, profile: &UserProfile::default(), values });
         let password =
             NewPassword { rules: &[], min_length: None, error: error.clone(), confirm_error: error.clone() };
         let recaptcha = RecaptchaWidget {
@@ -63,7 +75,7 @@ impl Sampler<'_> {
             terms_error: error.clone(),
             recaptcha: self.optional(recaptcha),
             back: URL,
-            providers: &self.providers(),
+            providers: self.providers,
             profile,
         });
         self.show(&UpdateProfilePage { t, frame, action, notice: None, fields, values, may_cancel, profile });

@@ -1,0 +1,27 @@
+//! Tells which faults of a theme one rendering has caused, so that `keyraft migrate check` can name the realm and client.
+
+use std::collections::BTreeSet;
+
+use keyraft_model::branding::ThemeKind;
+
+use super::catalog;
+
+/// The reason that is recorded for a page or email without a template.
+pub(super) const NO_TEMPLATE: &str = "neither the theme nor a parent has the template";
+
+/// A place at which a theme's template has failed.
+#[derive(Debug)]
+pub struct TemplateFault {
+    /// The file, the line and the reason.
+    pub cause: String,
+    /// The pages or emails that fell back to the built-in markup.
+    pub affected: BTreeSet<String>,
+    /// Whether there is no template at all, as for a page that is newer than the parent themes.
+    pub is_missing: bool,
+}
+
+/// Returns the faults of a theme since the last call. A server must not call it: each fault would be logged again.
+pub fn take_faults(kind: ThemeKind, name: &str) -> Vec<TemplateFault> {
+    let theme = catalog().and_then(|catalog| catalog.find(kind, name));
+    theme.map(|theme| theme.faults.take()).unwrap_or_default()
+}
