@@ -5,16 +5,18 @@ mod expression;
 mod flaws;
 mod names;
 mod notification;
+mod parameter;
 mod parse;
 #[cfg(test)]
 mod tests;
 
 pub use self::{
     duration::parse_duration,
-    expression::{Expression, ExpressionCall, escape},
+    expression::{Expression, ExpressionCall},
     flaws::{FlawImpact, WorkflowFlaw},
     names::{NameKind, names_action, rewrite_names},
     notification::{MessagePart, Notification},
+    parameter::escape,
     parse::{MAX_BATCH, steps_of},
 };
 use crate::{ComponentId, DurationMs, MultiAttributes, Setting, names::named_enum};
@@ -206,6 +208,10 @@ pub struct Workflow {
     pub outline: String,
     /// The value of [`LENDS_ADMIN_ACCESS`].
     pub lends_admin_access: bool,
+    /// Whether it has a quoted parameter and was saved in Keycloak, which reads the quotes as part of the name.
+    ///
+    /// It then selects other users here than it did there, so an import does not start it.
+    pub has_misread_quotes: bool,
     /// The fields of the workflow and its steps that have no meaning.
     pub unknown_fields: Vec<WorkflowFlaw>,
     /// The events that start it.

@@ -15,7 +15,7 @@ fn yaml(part: &str) -> String {
 }
 
 #[tokio::test]
-async fn near_misses_quotes_and_comma_lists_are_refused() -> Result<()> {
+async fn near_misses_stray_quotes_and_comma_lists_are_refused() -> Result<()> {
     let keyraft = server().await?;
     let firm = Firm::open(&keyraft, "workflow-refused").await?;
     for (part, expected) in [
@@ -46,8 +46,13 @@ async fn near_misses_quotes_and_comma_lists_are_refused() -> Result<()> {
         ("if: not has-user-attribute(plan=\"gold\")", "without quotes"),
         ("if: not has-user-attribute(plan, gold)", "name:one,two"),
         ("if: not has-user-attribute(plan == gold)", "name:one,two"),
-        ("if: has-role(\"gold\")", "without quotes"),
-        ("on: user-group-membership-removed('/staff')", "without quotes"),
+        ("if: not has-user-attribute('cost center')", "a space ends"),
+        ("if: not has-user-attribute('cost center:7')", "a space ends"),
+        ("if: has-role('gold', 'trial')", "without quotes"),
+        ("if: has-role('gold,trial')", "A comma"),
+        ("if: has-role(`gold`)", "without quotes"),
+        ("on: user-group-membership-removed('')", "without quotes"),
+        ("on: user-created('corp')", "takes no parameter"),
         ("on: user-role-granted( gold )", "without the spaces"),
         ("on: user-created(corp)", "takes no parameter"),
     ] {
@@ -79,6 +84,10 @@ async fn missing_names_and_other_unknown_fields_are_saved_and_reported() -> Resu
         ("{uses: set-user-attribute, with: {delay: long}}", "null"),
         ("conditions: has-user-attribute(lastName = O'Brien)", "null"),
         (r"if: has-user-attribute(city:\'s-Hertogenbosch)", "null"),
+        (r"if: has-user-attribute('cost\ center = New York')", "null"),
+        ("if: has-role('some-role')", r#""errors":["The role 'some-role' does not"#),
+        ("if: has-identity-provider-link('corp') or has-role('till/refund')", "null"),
+        ("on: user-authenticated('till') or user-federated-identity-added('corp')", "null"),
     ] {
         assert_eq!(post_yaml(&firm.0, &yaml(part)).await?, (201, String::new()), "{part}");
         let state = firm.state("w").await?;
@@ -109,6 +118,49 @@ async fn stored_mistake_acts_on_nobody_even_after_it_is_saved_back() -> Result<(
             firm.save("w", true).await?;
         }
     }
+    Ok(())
+}
+
+#[tokio::test]
+async fn quoted_parameters_mean_their_text_and_are_stored_as_written() -> Result<()> {
+    let keyraft = server().await?;
+    let firm = Firm::open(&keyraft, "workflow-quoted").await?;
+    let on = r#"user-group-membership-added("/staff")"#;
+    let condition = "not has-role('gold') and not has-user-attribute('username:cyd')";
+    firm.define("w", json!({"on": on, "if": condition, "steps": [{"uses": "disable-user"}]})).await?;
+    firm.send(Method::POST, "/users/bob/role-mappings/realm", json!([{"name": "gold"}])).await?;
+    firm.send(Method::PUT, "/roles/gold", json!({"name": "platinum"})).await?;
+
+    for user in ["bob", "cyd", "ada"] {
+        firm.join(user, "staff").await?;
+    }
+
+    firm.until("/users/ada", |ada| ada["enabled"] == false).await?;
+    firm.settle().await?;
+    assert!(firm.is_enabled("bob").await? && firm.is_enabled("cyd").await?);
+    let stored = firm.read("/workflows/w").await?;
+    assert_eq!(stored["on"], on);
+    assert_eq!(stored["if"], condition.replace("gold", "platinum"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn imported_workflow_whose_quotes_keycloak_misread_waits_until_it_is_saved() -> Result<()> {
+    let keyraft = server().await?;
+    let mut config = json!({"on": ["user-group-membership-added('/staff')"]});
+    let step = json!({"providerId": "disable-user"});
+    let firm = Firm::with_stored(&keyraft, "quotes-of-keycloak", config.clone(), step.clone()).await?;
+
+    firm.join("ada", "staff").await?;
+    firm.settle().await?;
+    assert!(firm.is_enabled("ada").await? && firm.state("w").await?.contains("no author"));
+    firm.save("w", true).await?;
+    firm.join("bob", "staff").await?;
+    firm.until("/users/bob", |bob| bob["enabled"] == false).await?;
+
+    config["keyraft.lends-admin-access"] = json!(["false"]);
+    let own = Firm::with_stored(&keyraft, "quotes-of-keyraft", config, step).await?;
+    assert_eq!(own.state("w").await?, "null");
     Ok(())
 }
 

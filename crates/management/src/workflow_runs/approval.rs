@@ -158,6 +158,9 @@ pub async fn approve_imported(
     {
         let view = Box::new(RealmView::of(parts));
         for workflow in view.workflows.iter().take(MAX_WORKFLOWS) {
+            if workflow.has_misread_quotes {
+                continue;
+            }
             let approval = approval(&ResolvedWorkflow::within(tx, &view, workflow).await?, None, now)?;
             workflows::approve(tx, realm, &approval).await?;
         }

@@ -4,6 +4,8 @@
 
 use std::ops::Range;
 
+use super::parameter::Parameter;
+
 /// The most characters in an expression, as in Keycloak.
 const MAX_LENGTH: usize = 2_048;
 /// The most nested parentheses, as in Keycloak.
@@ -21,8 +23,10 @@ pub struct Expression<K> {
 pub struct ExpressionCall<K> {
     /// The event or condition.
     pub kind: K,
-    /// The text between its parentheses without escapes, unless that is empty.
+    /// The text between its parentheses without escapes and enclosing quotes, unless that is empty.
     pub parameter: Option<String>,
+    /// The quote that encloses the parameter.
+    pub quote: Option<char>,
     /// Whether an odd number of `not` applies to it.
     pub is_negated: bool,
     /// The bytes of the parameter in the expression.
@@ -77,10 +81,11 @@ impl<K> Expression<K> {
             let name = name.replace('_', "-").to_lowercase();
             let kind =
                 kind_of(&name).ok_or_else(|| format!("Could not find provider factory with id: {name}"))?;
-            let parameter = text[span.clone()].replace("\\)", ")").replace("\\\\", "\\");
+            let Parameter { value, quote } = Parameter::read(&text[span.clone()]);
             calls.push(ExpressionCall {
                 kind,
-                parameter: (!parameter.is_empty()).then_some(parameter),
+                parameter: (!value.is_empty()).then_some(value),
+                quote,
                 is_negated: false,
                 span,
             });
@@ -104,6 +109,7 @@ impl<K> Expression<K> {
         let calls = self.calls.iter().map(|call| ExpressionCall {
             kind: kind_of(call),
             parameter: call.parameter.clone(),
+            quote: call.quote,
             is_negated: call.is_negated,
             span: call.span.clone(),
         });
@@ -115,17 +121,16 @@ impl<K> Expression<K> {
         &self.calls
     }
 
+    pub(super) fn has_quotes(&self) -> bool {
+        self.calls.iter().any(|call| call.quote.is_some())
+    }
+
     pub(super) fn mentions(&self, kind: K) -> bool
     where
         K: Copy + PartialEq,
     {
         self.calls.iter().any(|call| call.kind == kind)
     }
-}
-
-/// Returns a parameter as it is written in an expression.
-pub fn escape(parameter: &str) -> String {
-    parameter.replace('\\', "\\\\").replace(')', "\\)")
 }
 
 struct Parser<'a> {

@@ -1,7 +1,8 @@
 //! Finds and replaces the names of roles, groups and clients in a workflow's components.
 
 use super::{
-    ConditionKind, EventKind, Expression, STEP_PROVIDER, StepKind, WORKFLOW_PROVIDER, expression::escape, key,
+    ConditionKind, EventKind, Expression, STEP_PROVIDER, StepKind, WORKFLOW_PROVIDER, key,
+    parameter::{enclose, escape},
 };
 use crate::Component;
 
@@ -24,16 +25,29 @@ pub fn names_action(name: &str, alias: &str) -> bool {
 type Rewrite<'a> = dyn FnMut(NameKind, &str) -> Option<String> + 'a;
 
 /// Passes each name in a workflow or step to `rewrite`, and replaces those for which it returns another.
-pub fn rewrite_names(component: &mut Component, rewrite: &mut Rewrite<'_>) {
+pub fn rewrite_names(component: &mut Component, new_name: &mut Rewrite<'_>) {
+    rewrite(component, Quotes::Keep, new_name);
+}
+
+/// What a rewrite does with the quotes around parameters.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Quotes {
+    /// A new name gets those of the old one, so that a tool which renames both a role and its mention finds no difference.
+    Keep,
+    /// All parameters lose them, also those that are no names.
+    Drop,
+}
+
+pub(super) fn rewrite(component: &mut Component, quotes: Quotes, new_name: &mut Rewrite<'_>) {
     let config = &mut component.config;
     if component.provider_type == WORKFLOW_PROVIDER {
         for name in [key::ON, key::RESTART_IN_PROGRESS, key::CANCEL_IN_PROGRESS] {
             for text in config.get_mut(name).into_iter().flatten() {
-                in_expression(text, EventKind::from_name, EventKind::parameter, rewrite);
+                in_expression(text, EventKind::from_name, EventKind::parameter, quotes, new_name);
             }
         }
         for text in config.get_mut(key::CONDITIONS).into_iter().flatten() {
-            in_expression(text, ConditionKind::from_name, ConditionKind::parameter, rewrite);
+            in_expression(text, ConditionKind::from_name, ConditionKind::parameter, quotes, new_name);
         }
     } else if component.provider_type == STEP_PROVIDER {
         let (name, kind) = match StepKind::from_name(&component.provider_id) {
@@ -43,7 +57,7 @@ pub fn rewrite_names(component: &mut Component, rewrite: &mut Rewrite<'_>) {
             _ => return,
         };
         for value in config.get_mut(name).into_iter().flatten() {
-            if let Some(new) = rewrite(kind, value) {
+            if let Some(new) = new_name(kind, value) {
                 *value = new;
             }
         }
@@ -54,16 +68,22 @@ fn in_expression<K: Copy + PartialEq>(
     text: &mut String,
     kind_of: fn(&str) -> Option<K>,
     parameter_of: fn(K) -> Option<NameKind>,
-    rewrite: &mut Rewrite<'_>,
+    quotes: Quotes,
+    new_name: &mut Rewrite<'_>,
 ) {
     let Ok(expression) = Expression::parse(text, kind_of) else { return };
     // From the right, so that the remaining spans stay valid.
     for call in expression.calls().iter().rev() {
-        if let (Some(kind), Some(name)) = (parameter_of(call.kind), &call.parameter)
-            && let Some(new) = rewrite(kind, name)
-        {
-            text.replace_range(call.span.clone(), &escape(&new));
-        }
+        let Some(parameter) = &call.parameter else { continue };
+        let renamed = parameter_of(call.kind).and_then(|kind| new_name(kind, parameter));
+
+        let written = match (renamed, call.quote) {
+            (Some(name), Some(quote)) if quotes == Quotes::Keep => enclose(&name, quote),
+            (Some(name), _) => escape(&name),
+            (None, Some(_)) if quotes == Quotes::Drop => escape(parameter),
+            (None, _) => continue,
+        };
+        text.replace_range(call.span.clone(), &written);
     }
 }
 

@@ -3,7 +3,10 @@
 use super::{
     Concurrency, ConditionKind, EventKind, Expression, LENDS_ADMIN_ACCESS, NameKind, ResourceKind,
     STEP_PROVIDER, Schedule, StepKind, WORKFLOW_PROVIDER, Workflow, WorkflowFlaw, WorkflowStep,
-    duration::signed_millis, key, parse_duration, rewrite_names,
+    duration::signed_millis,
+    key,
+    names::{Quotes, rewrite},
+    parse_duration,
 };
 use crate::{Component, DurationMs};
 
@@ -72,7 +75,7 @@ impl Workflow {
             WorkflowFlaw::of_blank(workflow.config(key::CONDITIONS), "An empty 'if' selects everybody.");
         let unknown_fields =
             of_workflow.chain(blank).chain(steps.iter().flat_map(WorkflowFlaw::of_step)).collect();
-        Ok(Self {
+        let mut parsed = Self {
             id: workflow.id.clone(),
             name: name.to_owned(),
             enabled: workflow.config(key::ENABLED).is_none_or(|flag| flag.eq_ignore_ascii_case("true")),
@@ -85,11 +88,18 @@ impl Workflow {
             lends_admin_access: workflow
                 .config(LENDS_ADMIN_ACCESS.key)
                 .is_none_or(|flag| flag.eq_ignore_ascii_case("true")),
+            has_misread_quotes: false,
             unknown_fields,
             on,
             restart,
             cancel,
-        })
+        };
+
+        let has_quotes = parsed.events().any(Expression::has_quotes)
+            || parsed.condition.as_ref().is_some_and(Expression::has_quotes);
+        let is_from_keycloak = workflow.config(LENDS_ADMIN_ACCESS.key).is_none();
+        parsed.has_misread_quotes = has_quotes && is_from_keycloak;
+        Ok(parsed)
     }
 }
 
@@ -204,7 +214,8 @@ fn outline(parts: &[&Component]) -> (String, Vec<(NameKind, String)>) {
     let mut outline = Vec::new();
     let mut names = Vec::new();
     for mut part in parts.iter().copied().cloned() {
-        rewrite_names(&mut part, &mut |kind, name| {
+        // Without its quotes, the outline no longer matches an approval from when they were part of the parameter.
+        rewrite(&mut part, Quotes::Drop, &mut |kind, name| {
             names.push((kind, name.to_owned()));
             Some("?".to_owned())
         });

@@ -115,8 +115,25 @@ fn malformed_expression_is_refused_with_its_position() {
 
 #[test]
 fn any_text_is_parsed_without_a_panic_and_survives_escaping() {
-    let pieces =
-        ["(", ")", "\\", " ", "not", "or", "true", "é", "9223372036854775807", "-", "p", "t", "h", "s", "."];
+    let pieces = [
+        "(",
+        ")",
+        "\\",
+        "'",
+        "\"",
+        " ",
+        "not",
+        "or",
+        "true",
+        "é",
+        "9223372036854775807",
+        "-",
+        "p",
+        "t",
+        "h",
+        "s",
+        ".",
+    ];
     let mut seed = 7_usize;
     let mut piece = || {
         seed = seed.wrapping_mul(1_103_515_245).wrapping_add(12_345);
@@ -125,9 +142,11 @@ fn any_text_is_parsed_without_a_panic_and_survives_escaping() {
     for length in (1..9).cycle().take(20_000) {
         let text: String = (0..length).map(|_| piece()).collect();
         let _ = (value(&text), parse_duration(&text));
-        let call = format!("has-role({})", expression::escape(&text));
-        let parsed = Expression::parse(&call, ConditionKind::from_name).unwrap();
-        assert_eq!(parsed.calls()[0].parameter, Some(text));
+        for written in [escape(&text), parameter::enclose(&text, '\''), parameter::enclose(&text, '"')] {
+            let parsed =
+                Expression::parse(&format!("has-role({written})"), ConditionKind::from_name).unwrap();
+            assert_eq!(parsed.calls()[0].parameter.as_ref(), Some(&text), "{written}");
+        }
     }
 }
 
@@ -193,5 +212,45 @@ fn renaming_keeps_the_outline_whose_format_is_fixed() {
             r#"[["w","default",{"conditions":["has-role(?) or is-member-of(?)"],"name":["n"]}],"#,
             r#"["1","grant-role",{"role":["?"]}]]"#
         )
+    );
+}
+
+#[test]
+fn quotes_are_dropped_only_if_they_enclose_the_whole_parameter() {
+    for (written, expected) in [
+        ("'gold'", "gold"),
+        (r#" "Sales EU" "#, "Sales EU"),
+        (r#""O'Brien""#, "O'Brien"),
+        (r"'O\'Brien (EU\)'", "O'Brien (EU)"),
+        (r"'urn\:x:a'", r"urn\:x:a"),
+        (r#""'gold'""#, "'gold'"),
+        ("O'Brien", "O'Brien"),
+        ("'s-Hertogenbosch", "'s-Hertogenbosch"),
+        ("'a', 'b'", "'a', 'b'"),
+        (r#"'a""#, r#"'a""#),
+        ("''", "''"),
+    ] {
+        let parsed = Expression::parse(&format!("has-role({written})"), ConditionKind::from_name).unwrap();
+        assert_eq!(parsed.calls()[0].parameter.as_deref(), Some(expected), "{written}");
+    }
+}
+
+#[test]
+fn renaming_keeps_the_quotes_and_the_outline() {
+    let condition = r#"has-role('a') or has-role(a) or is-member-of( "/a" ) or has-user-attribute('plan')"#;
+    let mut all = components(&[("conditions", condition)], &[("disable-user", &[])]);
+    let before = Workflow::parse(&all[0], &all).unwrap();
+
+    rewrite_names(&mut all[0], &mut |kind, _| (kind == NameKind::Role).then(|| "'b'".to_owned()));
+
+    let expected =
+        r#"has-role('\'b\'') or has-role("'b'") or is-member-of( "/a" ) or has-user-attribute('plan')"#;
+    assert_eq!(all[0].config("conditions"), Some(expected));
+    let after = Workflow::parse(&all[0], &all).unwrap();
+    assert_eq!(after.names.iter().map(|(_, name)| name).collect::<Vec<_>>(), ["/a", "'b'", "'b'"]);
+    assert_eq!(after.outline, before.outline);
+    // An approval of release 0.3.0, which did not run this workflow, has the quotes in its digest.
+    assert!(
+        after.outline.contains("has-role(?) or has-role(?) or is-member-of(?) or has-user-attribute(plan)")
     );
 }

@@ -52,7 +52,7 @@ impl ResolvedWorkflow<'_> {
             ConditionKind::HasIdentityProviderLink => {
                 (PROVIDER, self.realm.identity_provider(name).is_some())
             }
-            ConditionKind::HasUserAttribute => return of_attribute_test(name),
+            ConditionKind::HasUserAttribute => return of_attribute_test(name, call.quote.is_some()),
         };
         (!exists).then(|| missing(FlawImpact::Stops, noun, name))
     }
@@ -129,8 +129,17 @@ fn advice(name: &str) -> Option<&'static str> {
     }
 }
 
-fn of_attribute_test(parameter: &str) -> Option<WorkflowFlaw> {
+fn of_attribute_test(parameter: &str, is_quoted: bool) -> Option<WorkflowFlaw> {
     let (name, list) = split_property(parameter);
+    // Quotes promise that `'cost center'` is one name, but a space separates the name from its values.
+    if is_quoted && !list.is_empty() && is_split_at_space(parameter, &name) {
+        let message = format!(
+            "In has-user-attribute('{parameter}'), a space ends the attribute's name. Put a backslash before a space in \
+             the name, and a colon before the values."
+        );
+        return Some(WorkflowFlaw::mistake(FlawImpact::Stops, message));
+    }
+
     let has_quotes = parameter.split([':', '=', ',']).any(|part| part.trim_start().starts_with(QUOTES));
     let has_operator = name.contains([',', '!', '<', '>']) || list.starts_with([',', '=', '!', '<', '>']);
     let has_padding = list.split(',').any(|value| value.trim() != value);
@@ -140,4 +149,10 @@ fn of_attribute_test(parameter: &str) -> Option<WorkflowFlaw> {
         let rule = "Write has-user-attribute(name:one,two), without quotes, other operators or spaces around a value";
         WorkflowFlaw::mistake(FlawImpact::Stops, format!("{rule}, instead of has-user-attribute({parameter})."))
     })
+}
+
+/// Whether neither `:` nor `=` follows the attribute's `name` in a parameter of `has-user-attribute`.
+fn is_split_at_space(parameter: &str, name: &str) -> bool {
+    let unescaped = parameter.trim_start().replace('\\', "");
+    unescaped.strip_prefix(name).is_none_or(|rest| !rest.trim_start().starts_with([':', '=']))
 }

@@ -169,8 +169,15 @@ pub(super) fn workflows(data: &RealmData, ignored: &mut Vec<String>) {
             Ok(parsed) if valid < MAX_WORKFLOWS => {
                 valid += 1;
                 let mut flaws = parsed.unknown_fields.into_iter();
-                let Some(flaw) = flaws.find(|flaw| flaw.impact == FlawImpact::Stops) else { continue };
-                flaw.message.replace(char::is_control, " ")
+                match flaws.find(|flaw| flaw.impact == FlawImpact::Stops) {
+                    Some(flaw) => flaw.message.replace(char::is_control, " "),
+                    None if parsed.has_misread_quotes => {
+                        "Keycloak reads the quotes around a parameter as part of it, and Keyraft does not; check whom \
+                         the workflow selects, and save it"
+                            .to_owned()
+                    }
+                    None => continue,
+                }
             }
             Ok(_) => format!("a realm has at most {MAX_WORKFLOWS} workflows"),
             Err(_) if workflow.config.is_empty() => {
