@@ -5,6 +5,7 @@ mod nulls;
 mod patch;
 mod read_back;
 mod server_info;
+mod terraform;
 mod users;
 mod values;
 mod write_back;

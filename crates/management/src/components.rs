@@ -35,7 +35,12 @@ use keyraft_realm::{
 use keyraft_store::components;
 use serde::{Deserialize, Serialize};
 
-use super::{Administration, linked_users::Users, workflows};
+use super::{
+    Administration,
+    kept_secrets::{KeptSecret, require_same_destination},
+    linked_users::Users,
+    workflows,
+};
 pub use providers::{AdaptedProvider, AdaptedSetting, of_type, provider, takes, types};
 
 const USER_PROFILE: &str = keyraft_model::component::USER_PROFILE_PROVIDER;
@@ -43,7 +48,7 @@ const PROFILE: &str = "kc.user.profile.config";
 
 /// The LDAP bind password, and the configuration keys that determine where and how it is sent.
 const BIND_SECRET: &str = "bindCredential";
-const SECRET_DESTINATIONS: [&str; 5] =
+const BIND_DESTINATION: [&str; 5] =
     ["connectionUrl", "referralUrls", "bindDn", "startTls", "useTruststoreSpi"];
 
 /// Returns Keycloak's error for an unknown provider type or id.
@@ -323,44 +328,44 @@ fn changed(was: &Component, input: &ComponentInput) -> Result<Component, Error> 
     if !is_known && !keeps_provider {
         return Err(unknown());
     }
-    let mut keeps_secret = true;
     let config = input.config();
-    let kept = user_store_config::SECRETS
-        .map(|name| (name, config.get(name).is_none_or(|values| has_placeholder(name, values))));
     // An entry that is `null` or an empty list removes the stored one.
     component.config.retain(|name, _| {
         config.contains_key(name) || input.config.as_ref().is_none_or(|named| !named.0.contains_key(name))
     });
-    for (name, values) in config {
-        keeps_secret &= name != BIND_SECRET || has_placeholder(&name, &values);
+    for (name, values) in &config {
         if values.iter().all(|value| value.trim().is_empty()) {
-            component.config.shift_remove(&name);
-        } else if !has_placeholder(&name, &values) {
-            component.config.insert(name, values);
+            component.config.shift_remove(name);
+        } else if !has_placeholder(name, values) {
+            component.config.insert(name.clone(), values.clone());
         }
     }
-    if keeps_secret && component.config(BIND_SECRET).is_some() {
-        check_secret_destination(&component, was)?;
-    }
-    // Prevents the same exfiltration for a legacy user store.
-    if component.config(user_store_config::URL) != was.config(user_store_config::URL)
-        && let Some((name, _)) =
-            kept.into_iter().find(|(name, is_kept)| *is_kept && component.config(name).is_some())
-    {
-        return Err(invalid(name, "The secret must be given again when the URL changes"));
+
+    check_secret_destination(&component, was, &config, BIND_SECRET, &BIND_DESTINATION)?;
+    for field in user_store_config::SECRETS {
+        check_secret_destination(&component, was, &config, field, &[user_store_config::URL.key])?;
     }
     Ok(component)
 }
 
-/// Rejects keeping the bind password for another LDAP server. Otherwise an administrator could exfiltrate a password
-/// that they cannot read (CVE-2024-5967).
-fn check_secret_destination(component: &Component, was: &Component) -> Result<(), Error> {
-    let is_same = SECRET_DESTINATIONS.iter().all(|name| component.config(name) == was.config(name));
-    if was.config(BIND_SECRET).is_some() && !is_same {
-        let rule = "The bind credentials must be given again when the connection or its user changes";
-        return Err(invalid(BIND_SECRET, rule));
+/// Refuses to keep the stored secret in `field` if a key of its `destination` changes. `given` is the request's configuration.
+fn check_secret_destination(
+    component: &Component,
+    was: &Component,
+    given: &MultiAttributes,
+    field: &str,
+    destination: &[&str],
+) -> Result<(), Error> {
+    let values = given.get(field);
+    let placeholder =
+        values.into_iter().flatten().map(String::as_str).find(|value| is_withheld(field, value));
+    let is_replaced = values.is_some() && placeholder.is_none();
+    if is_replaced || component.config(field).is_none() {
+        return Ok(());
     }
-    Ok(())
+
+    let changed_setting = destination.iter().copied().find(|key| component.config(key) != was.config(key));
+    require_same_destination(KeptSecret { field, placeholder }, changed_setting)
 }
 
 /// Removes the configuration keys whose values are all blank.
@@ -412,18 +417,26 @@ fn policy(component: &Component) -> Result<(), Error> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]
     fn bind_password_is_not_kept_for_another_ldap_server() {
-        let directory = |url: &str| {
-            let config = [("connectionUrl", url), (BIND_SECRET, "s")];
-            let config = config.map(|(name, value)| (name.to_owned(), vec![value.to_owned()]));
-            Component { config: config.into_iter().collect(), ..Component::default() }
-        };
-        let was = directory("ldaps://people.test");
+        let config = [("connectionUrl", "ldaps://people.test"), (BIND_SECRET, "s")];
+        let config = config.map(|(name, value)| (name.to_owned(), vec![value.to_owned()]));
+        let was = Component { config: config.into_iter().collect(), ..Component::default() };
 
-        assert!(check_secret_destination(&was, &was).is_ok());
-        assert!(check_secret_destination(&directory("ldaps://evil.test"), &was).is_err());
+        for (config, is_accepted) in [
+            (json!({"connectionUrl": ["ldaps://people.test"]}), true),
+            (json!({"connectionUrl": ["ldaps://evil.test"]}), false),
+            (json!({"connectionUrl": ["ldaps://evil.test"], BIND_SECRET: ["**********"]}), false),
+            (json!({"connectionUrl": ["ldaps://evil.test"], BIND_SECRET: ["t", "**********"]}), false),
+            (json!({"connectionUrl": ["ldaps://evil.test"], BIND_SECRET: ["t"]}), true),
+            (json!({"connectionUrl": ["ldaps://evil.test"], BIND_SECRET: [""]}), true),
+        ] {
+            let input = serde_json::from_value(json!({ "config": config })).unwrap();
+            assert_eq!(changed(&was, &input).is_ok(), is_accepted, "{config}");
+        }
     }
 }

@@ -35,6 +35,7 @@ use keyraft_realm::{
 use serde_json::{Value, json};
 
 use super::Administration;
+use crate::kept_secrets::{KeptSecret, require_same_destination};
 
 pub(crate) use self::check::{alias_error, url as check_secure_url};
 pub use self::mappers::imported_mapper;
@@ -244,11 +245,14 @@ pub(crate) fn without_appearance(idp: &IdentityProvider) -> IdentityProvider {
     }
 }
 
-fn has_same_destination(input: &IdentityProviderInput, was: &IdentityProvider) -> bool {
-    input.provider_id.as_deref().unwrap_or_default() == was.provider_id
-        && SECRET_DESTINATIONS
-            .iter()
-            .all(|key| input.config(key).unwrap_or_default() == was.config(key).unwrap_or_default())
+/// The first setting with which an update changes where the client secret is sent.
+fn changed_destination(input: &IdentityProviderInput, was: &IdentityProvider) -> Option<&'static str> {
+    if input.provider_id.as_deref().unwrap_or_default() != was.provider_id {
+        return Some("providerId");
+    }
+    SECRET_DESTINATIONS
+        .into_iter()
+        .find(|key| input.config(key).unwrap_or_default() != was.config(key).unwrap_or_default())
 }
 
 /// Prevents privilege escalation: a caller who chooses a vault entry or its destination can have any of the realm's secrets
@@ -260,7 +264,7 @@ fn require_vault_access(
 ) -> Result<(), Error> {
     let secret = input.config(IdentityProvider::CLIENT_SECRET);
     let is_kept = was.is_some_and(|was| {
-        was.config(IdentityProvider::CLIENT_SECRET) == secret && has_same_destination(input, was)
+        was.config(IdentityProvider::CLIENT_SECRET) == secret && changed_destination(input, was).is_none()
     });
     if secret.is_some_and(names_vault) && !is_kept && !actor.has(Permission::ManageRealm) {
         return Err(Error::Denied(
@@ -270,18 +274,14 @@ fn require_vault_access(
     Ok(())
 }
 
-/// Refuses to keep the stored client secret if the URLs that it is sent to change. Otherwise an administrator could
-/// have a secret that they cannot read sent to their own server.
+/// Refuses to keep the stored client secret for another destination. An update that omits the secret removes it.
 fn check_secret_destination(input: &IdentityProviderInput, was: &IdentityProvider) -> Result<(), Error> {
-    let secret = IdentityProvider::CLIENT_SECRET;
-    if input.config(secret).is_some_and(is_placeholder)
-        && was.config(secret).is_some()
-        && !has_same_destination(input, was)
-    {
-        let rule = "The client secret must be given again when the URLs that it is sent to change";
-        return Err(invalid(secret, rule));
+    let field = IdentityProvider::CLIENT_SECRET;
+    let placeholder = input.config(field).filter(|secret| is_placeholder(secret));
+    if placeholder.is_none() || was.config(field).is_none() {
+        return Ok(());
     }
-    Ok(())
+    require_same_destination(KeptSecret { field, placeholder }, changed_destination(input, was))
 }
 
 /// Validates an identity provider of a partial import, and returns the form to store.

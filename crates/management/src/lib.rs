@@ -32,6 +32,7 @@ mod holders;
 pub mod hooks;
 pub mod identity_providers;
 pub mod initial_access;
+mod kept_secrets;
 pub mod key_files;
 mod linked_users;
 pub mod lists;

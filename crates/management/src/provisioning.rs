@@ -27,7 +27,11 @@ use keyraft_store::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::{Administration, endpoints::recorded};
+use super::{
+    Administration,
+    endpoints::recorded,
+    kept_secrets::{KeptSecret, require_same_destination},
+};
 
 /// The input for configuring a target. `None` keeps a setting, and so does the mask for the secret.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -91,8 +95,10 @@ impl ProvisioningInput {
         }
         // Both checks prevent exfiltration of a secret to a server of the caller's choice.
         let is_moved = !settings.has_urls_of(&was);
-        if is_moved && keeps_secret {
-            return Err(invalid("secret", "secret must be entered again when a URL changes"));
+        if keeps_secret {
+            let changed_url = if settings.url == was.url { "tokenUrl" } else { "url" };
+            let kept = KeptSecret { field: "secret", placeholder: self.secret.as_deref() };
+            require_same_destination(kept, is_moved.then_some(changed_url))?;
         }
         if names_vault(&settings.secret)
             && (is_moved || settings.secret != was.secret)

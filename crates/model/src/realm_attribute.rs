@@ -92,6 +92,11 @@ declare!(
     pub const KEYCLOAK_RELEASE: Setting = Setting::choice("keyraft.keycloak-release", "Behave as Keycloak")
         .options(&["26.7", KEYCLOAK_26_8])
         .help("Decides the few cases in which these releases contradict each other.");
+    pub const SERVICE_ACCOUNT_USER_ID: Setting<bool> =
+        Setting::flag("keyraft.service-account-user-id", "Name service accounts in clients").help(
+            "The admin API adds serviceAccountUserId to a client, for tools that are built for Keycloak 27. \
+             Keycloak 26 and Java admin clients before version 26 reject a client with that field.",
+        );
     pub const LOGIN_HOOK: Setting = Setting::text("keyraft.login.hook", "Ask this hook at every login")
         .refers_to(ReferenceTarget::Hook(HookKind::Login), ReferenceEffect::Restricts)
         .help(

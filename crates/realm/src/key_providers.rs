@@ -64,20 +64,23 @@ pub fn check(component: &Component) -> Result<(), Error> {
     {
         return Err(invalid(name, format!("'{label}' should be {}", either(choices))));
     }
-    let unsupported =
-        |name: &str, what: &str| Err(invalid(name, format!("{what} are not part of this release")));
     match (provider, component.config(key_config::KEY_SIZE)) {
         ("rsa-generated" | "rsa-enc-generated", Some("1024")) => {
-            return unsupported("keySize", "RSA keys of 1024 bits");
+            return Err(invalid(
+                "keySize",
+                "keySize is 1024, which is too weak for RSA. Use 2048, 3072 or 4096.",
+            ));
         }
         ("eddsa-generated", _) if component.config(key_config::EDDSA_ELLIPTIC_CURVE_KEY) == Some("Ed448") => {
-            return unsupported("eddsaEllipticCurveKey", "keys on Ed448");
+            let rule = "eddsaEllipticCurveKey is Ed448, which is not supported. Use Ed25519.";
+            return Err(invalid("eddsaEllipticCurveKey", rule));
         }
         (JAVA_KEYSTORE, _) => return java_keystore::check(component),
         ("ecdsa-generated" | "ecdh-generated", _)
             if component.setting(key_config::EC_GENERATE_CERTIFICATE) =>
         {
-            return unsupported("ecGenerateCertificate", "certificates of keys on elliptic curves");
+            let rule = "ecGenerateCertificate is true, but keys on elliptic curves get no certificate. Set it to false.";
+            return Err(invalid("ecGenerateCertificate", rule));
         }
         ("rsa" | "rsa-enc", _) if component.config(key_config::PRIVATE_KEY).is_none() => {
             return Err(invalid("privateKey", "'Private RSA Key' is required"));
@@ -221,6 +224,21 @@ mod tests {
     fn key(provider: &str, config: &[(&str, &str)]) -> Component {
         let config = config.iter().map(|(name, value)| ((*name).to_owned(), vec![(*value).to_owned()]));
         Component { provider_id: provider.to_owned(), config: config.collect(), ..Component::default() }
+    }
+
+    #[test]
+    fn unsupported_key_is_rejected_with_the_values_that_work() {
+        for (provider, name, value, advice) in [
+            ("rsa-generated", "keySize", "1024", "Use 2048, 3072 or 4096."),
+            ("rsa-enc-generated", "keySize", "1024", "Use 2048, 3072 or 4096."),
+            ("eddsa-generated", "eddsaEllipticCurveKey", "Ed448", "Use Ed25519."),
+            ("ecdsa-generated", "ecGenerateCertificate", "true", "Set it to false."),
+        ] {
+            let Err(Error::Invalid { rule, .. }) = check(&key(provider, &[(name, value)])) else {
+                panic!("{provider} accepts {value}");
+            };
+            assert!(rule.starts_with(&format!("{name} is {value}")) && rule.ends_with(advice), "{rule}");
+        }
     }
 
     #[test]

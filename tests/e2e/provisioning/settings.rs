@@ -25,8 +25,8 @@ async fn provisioning_refuses_invalid_settings_and_keeps_its_secret_from_another
     for (input, message) in [
         (json!({"url": "scim"}), "http or https"),
         (json!({"url": format!("{other}?a"), "secret": "s"}), "query"),
-        (json!({"url": other, "secret": stored["secret"]}), "entered again"),
-        (json!({"tokenUrl": other, "tokenClientId": "c"}), "entered again"),
+        (json!({"url": other, "secret": stored["secret"]}), "given again when url changes"),
+        (json!({"tokenUrl": other, "tokenClientId": "c"}), "given again when tokenUrl changes"),
         (json!({"tokenUrl": other, "secret": "s"}), "tokenClientId is required"),
         (json!({"enabled": true, "secret": ""}), "secret is required"),
         (json!({"secret": "a\r\nb"}), "control character"),

@@ -25,6 +25,7 @@ pub(crate) fn client(realm: &RealmView, visible: &VisibleClient, permissions: &A
         shown.default_client_scopes = None;
         shown.optional_client_scopes = None;
     }
+    shown.service_account_user_id = visible.service_account.as_ref().map(ToString::to_string);
     let is_changeable = !visible.is_management;
     shown.access = Some(ClientAccess {
         view: may(Permission::ViewClients),

@@ -9,7 +9,9 @@ use keyraft_core::{
     Error, RealmView, UserRecord,
     identity::actor::{Actor, AdminResource},
 };
-use keyraft_model::{Client, JsonObject, UserId, secrets::mask};
+use keyraft_model::{
+    Client, HasSettings as _, JsonObject, UserId, realm_attribute::SERVICE_ACCOUNT_USER_ID, secrets::mask,
+};
 use keyraft_realm::{
     admin_roles::Permission,
     client_policies::{PolicyEvent, check_access},
@@ -25,6 +27,8 @@ pub struct VisibleClient {
     pub client: Client,
     /// Whether it holds admin roles, and so is read-only.
     pub is_management: bool,
+    /// The id of its service account, if the realm shows that with its clients.
+    pub service_account: Option<UserId>,
 }
 
 /// A filter on `clientId`.
@@ -91,7 +95,13 @@ impl Administration<'_> {
         let may_read_secrets = self.may_read_client_secrets(actor, realm, client).await?;
         let is_management = self.is_management(realm, &client.id).await?
             || keyraft_core::identity::fine_grained::schema::is_admin_permissions_client(realm, &client.id);
-        Ok(VisibleClient { client: masked(client, may_read_secrets), is_management })
+
+        let mut service_account = None;
+        if client.service_accounts_enabled && realm.setting(SERVICE_ACCOUNT_USER_ID) {
+            service_account =
+                self.service_account(realm, &client.id).await?.map(|account| account.user.id.clone());
+        }
+        Ok(VisibleClient { client: masked(client, may_read_secrets), is_management, service_account })
     }
 
     /// The user for whom a client's example tokens are built. They reveal the user's attributes.

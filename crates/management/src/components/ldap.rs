@@ -118,6 +118,11 @@ const REQUIRED: [(&str, &str, &str); 15] = [
     (HARDCODED_ROLE, "role", "Role cant be null"),
 ];
 
+/// The DNs of a mapper. Like the provider's `usersDn`, and as in Keycloak, an invalid one is saved. It is then reported as
+/// a defect of the provider, which signs nobody in.
+const MAPPER_DNS: [&str; 4] =
+    ["groups.dn", "groups.relative.create.dn", "roles.dn", "roles.relative.create.dn"];
+
 /// Validates a mapper, except for the existence of a hardcoded role.
 fn check_mapper(realm: &RealmView, mapper: &Component) -> Result<(), Error> {
     for (_, key, rule) in REQUIRED.into_iter().filter(|(kind, ..)| *kind == mapper.provider_id) {
@@ -186,7 +191,8 @@ fn check_mapper(realm: &RealmView, mapper: &Component) -> Result<(), Error> {
         .map(|parent| MembershipMapper::new(parent, mapper))
     {
         Some(Err(LdapError::Misconfigured(rule))) => {
-            Err(invalid(rule.split(':').next().unwrap_or_default(), &rule))
+            let key = rule.split(':').next().unwrap_or_default();
+            refuse(!MAPPER_DNS.contains(&key), key, &rule)
         }
         _ => Ok(()),
     }

@@ -20,6 +20,8 @@ use keyraft_realm::{
 };
 use serde_json::{Value, json};
 
+use crate::kept_secrets::{KeptSecret, require_same_destination};
+
 use super::RealmInput;
 
 /// The compatible authenticator apps. They are derived from the OTP policy, regardless of the request.
@@ -86,8 +88,11 @@ const DEFAULT_ATTRIBUTES: [(&str, &str); 7] = [
 ];
 
 /// The attributes that an update keeps if it omits them: Keycloak has no such switches, so its tools do not send them.
-const KEPT_ATTRIBUTES: [&str; 2] =
-    [realm_attribute::ADMIN_PROTECTIONS.key, realm_attribute::KEYCLOAK_RELEASE.key];
+const KEPT_ATTRIBUTES: [&str; 3] = [
+    realm_attribute::ADMIN_PROTECTIONS.key,
+    realm_attribute::KEYCLOAK_RELEASE.key,
+    realm_attribute::SERVICE_ACCOUNT_USER_ID.key,
+];
 
 /// The start of the attributes that Keycloak does not have.
 pub(super) const OWN_PREFIX: &str = "keyraft.";
@@ -175,27 +180,23 @@ pub fn is_smtp_credential(name: &str) -> bool {
     matches!(name, "user" | "password" | "authType") || name.starts_with("authToken")
 }
 
-/// Replaces the masked secrets in SMTP settings with the stored ones.
-///
-/// This is rejected if the server changes. Otherwise an administrator could exfiltrate a password that they cannot
-/// read.
+/// Replaces the masked secrets in SMTP settings with the stored ones, which must stay with their server.
 fn unmasked(mut representation: Attributes, stored: &Attributes) -> Result<Attributes, Error> {
+    let changed_setting = mail::changed_destination(&representation, stored);
     for name in Realm::SMTP_SECRETS {
         if representation.get(name).is_none_or(|value| !is_placeholder(value)) {
             continue;
         }
-        representation.shift_remove(name);
-        if let Some(secret) = stored.get(name) {
-            if !mail::is_same_server(&representation, stored) {
-                // The secret of the other authentication type is dropped.
-                if name != mail::secret_in_use(&representation) {
-                    continue;
-                }
-                let rule = format!("The {name} must be given again when the mail server or its user changes");
-                return Err(invalid(&format!("smtpServer.{name}"), rule));
-            }
-            representation.insert(name.to_owned(), secret.clone());
+        let placeholder = representation.shift_remove(name);
+        let Some(secret) = stored.get(name) else { continue };
+
+        // The secret of the other authentication type is dropped.
+        if changed_setting.is_some() && name != mail::secret_in_use(&representation) {
+            continue;
         }
+        let kept = KeptSecret { field: &format!("smtpServer.{name}"), placeholder: placeholder.as_deref() };
+        require_same_destination(kept, changed_setting)?;
+        representation.insert(name.to_owned(), secret.clone());
     }
     Ok(representation)
 }

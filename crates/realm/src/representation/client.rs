@@ -12,8 +12,9 @@ use super::{
 };
 use crate::view::RealmView;
 
-/// The fields that follow from the caller's permissions, the client's storage provider and the realm's default role.
-pub const DERIVED: &[&str] = &["access", "origin", "defaultRoles"];
+/// The fields that follow from the caller's permissions, the client's storage provider, the realm's default role and the
+/// service account.
+pub const DERIVED: &[&str] = &["access", "origin", "defaultRoles", "serviceAccountUserId"];
 
 /// The fields that list other entities. The admin API changes them through endpoints of their own.
 pub const RELATIONS: &[&str] = &["protocolMappers", DEFAULT_SCOPES, OPTIONAL_SCOPES, AUTHORIZATION_SETTINGS];
@@ -83,6 +84,9 @@ crate::representation! {
         /// The caller's permissions.
         #[serde(skip_deserializing)]
         pub access: Option<ClientAccess>,
+        /// The id of the service account, as in Keycloak 27. It is read-only.
+        #[serde(skip_deserializing)]
+        pub service_account_user_id: Option<String>,
     }
 }
 

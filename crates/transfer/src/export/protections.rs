@@ -23,7 +23,7 @@ const OWN_KEYS: &str = "keyraft.";
 const OWN_PROVIDERS: &str = "keyraft-";
 
 /// The starts of the keys whose loss admits nobody.
-const HARMLESS: [&str; 25] = [
+const HARMLESS: [&str; 26] = [
     "keyraft.api-keys.",
     client_attribute::IDENTITY_ASSERTIONS,
     keyraft_model::ScimToken::ATTRIBUTE_PREFIX,
@@ -36,6 +36,7 @@ const HARMLESS: [&str; 25] = [
     realm_attribute::OFFER_PASSKEY.key,
     realm_attribute::OFFER_RECOVERY_CODES.key,
     realm_attribute::SECOND_FACTOR_PROVIDERS,
+    realm_attribute::SERVICE_ACCOUNT_USER_ID.key,
     saml_attribute::CONSUMER_SERVICES.key,
     saml_attribute::ROLLOVER_CERTIFICATES.key,
     mapper_config::ADD_ORGANIZATION_ROLES.key,

@@ -58,7 +58,6 @@ async fn ldap_components_get_keycloaks_default_mappers_and_validation() -> Resul
             "Can not disable Importing",
         ),
         (groups("groups.dn", ""), "Missing configuration for LDAP Groups DN"),
-        (groups("groups.dn", "no name"), "groups.dn"),
         (groups("mode", "SOMETIMES"), "expected LDAP_ONLY"),
         (groups("membership.attribute.type", "UID"), "Not possible to preserve group inheritance"),
         (groups("groups.path", "/gone"), "Groups path group does not exist"),

@@ -46,6 +46,7 @@ pub(super) fn fields() -> Groups {
     let others = vec![
         Field::attribute(ACR_LOA_MAP),
         Field::attribute(realm_attribute::KEYCLOAK_RELEASE).default("26.7"),
+        Field::attribute(realm_attribute::SERVICE_ACCOUNT_USER_ID),
         Field::pairs(OTHER_ATTRIBUTES, "Other attributes")
             .hint("The attributes that have no field of their own. Write name = value on each line."),
     ];
