@@ -20,6 +20,11 @@ pub struct TemplateFault {
     pub is_missing: bool,
 }
 
+/// Whether a page has no template, or is one of Keyraft's own that builds on a template which the parents lack.
+pub(super) fn is_missing_template(place: &str, reason: &str) -> bool {
+    reason == NO_TEMPLATE || (place.starts_with("keyraft/") && reason.starts_with("template not found"))
+}
+
 /// Returns the faults of a theme since the last call. A server must not call it: each fault would be logged again.
 pub fn take_faults(kind: ThemeKind, name: &str) -> Vec<TemplateFault> {
     let theme = catalog().and_then(|catalog| catalog.find(kind, name));
