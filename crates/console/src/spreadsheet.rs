@@ -6,7 +6,9 @@
 //! [`Unreadable`]; a fault of one value fails only its row. Whatever is left out is named in [`Sheet::notes`] or in the mapping.
 
 mod archive;
+mod column;
 pub(crate) mod csv;
+mod doubt;
 mod encoding;
 mod end_date;
 mod header;
@@ -19,9 +21,11 @@ mod row;
 mod sheet;
 mod source;
 mod status;
+mod summary;
 mod target;
 #[cfg(test)]
 mod tests;
+mod words;
 mod workbook;
 
 use keyraft_crypto::password::is_hash_text;
@@ -30,9 +34,10 @@ pub use keyraft_management::user_jobs::{MAX_ROWS, MAX_UPLOAD as MAX_BYTES};
 use keyraft_model::action_id;
 
 pub use self::{
+    column::{Column, Suggestion},
     layout::firebase::FirebaseHashing,
     mapping::{Grants, SheetMapping},
-    sheet::{Column, Sheet, Suggestion},
+    sheet::Sheet,
     target::ColumnTarget,
 };
 

@@ -57,6 +57,48 @@ pub(super) fn read(cell: &str, bare_day: BareDay, now: UnixMs) -> Result<Option<
     Ok(Some(latest))
 }
 
+/// Whether a cell is a date, or a number of seconds or milliseconds since 1970.
+pub(super) fn looks_like_time(cell: &str) -> bool {
+    if of_unix(cell).is_some() || cell.starts_with("/Date(") {
+        return true;
+    }
+
+    let runs: Vec<_> = cell.split(|c: char| !c.is_ascii_digit()).filter(|run| !run.is_empty()).collect();
+    let is_short = |run: &&str| run.len() <= 2;
+    match runs.as_slice() {
+        [year, month, day, ..] if year.len() == 4 => is_short(month) && is_short(day),
+        [first, second, year, ..] if matches!(year.len(), 2 | 4) => is_short(first) && is_short(second),
+        [_, _] => with_month_name(cell).is_some(),
+        _ => false,
+    }
+}
+
+/// Whether a time has passed; `None` if that is unclear. The order of day and month varies, so such a date counts by its year.
+pub(super) fn is_past(cell: &str, now: UnixMs) -> Option<bool> {
+    let now = Timestamp::from_millisecond(now.0).ok()?;
+
+    // SQL Server writes a space before the offset.
+    let cell = cell.replace(" +", "+").replace(" -", "-");
+    let in_utc = || TimeZone::UTC.to_timestamp(cell.parse::<DateTime>().ok()?).ok();
+    if let Some(time) = of_unix(&cell).or_else(|| exact(&cell)).or_else(in_utc) {
+        return Some(time <= now);
+    }
+
+    let year: i16 =
+        cell.split(|c: char| !c.is_ascii_digit()).find(|digits| digits.len() == 4)?.parse().ok()?;
+    let this_year = TimeZone::UTC.to_datetime(now).year();
+    (year != this_year).then_some(year < this_year)
+}
+
+/// Reads the seconds or milliseconds since 1970 of a time between 2001 and 2065.
+fn of_unix(cell: &str) -> Option<Timestamp> {
+    const SECONDS: std::ops::Range<i64> = 1_000_000_000..3_000_000_000;
+
+    let number: i64 = cell.parse().ok()?;
+    let seconds = [number, number / 1_000].into_iter().find(|seconds| SECONDS.contains(seconds))?;
+    Timestamp::from_second(seconds).ok()
+}
+
 /// Reads the forms that name a moment: RFC 3339, the JSON of Windows PowerShell, and Windows's own count.
 fn exact(cell: &str) -> Option<Timestamp> {
     if let Some(milliseconds) = cell.strip_prefix("/Date(").and_then(|rest| rest.strip_suffix(")/")) {

@@ -5,7 +5,7 @@
 
 mod fields;
 
-use std::{collections::HashMap, fmt};
+use std::{borrow::Cow, collections::HashMap, fmt};
 
 use serde::{
     Deserialize, Deserializer as _,
@@ -27,11 +27,34 @@ const MAX_OBJECTS: usize = 10 * MAX_ROWS;
 
 /// Whether a text starts like an object, or like an array of objects. A CSV heading may start with a bracket too.
 pub(super) fn is_json(text: &str) -> bool {
-    let mut marks = text.chars().filter(|c| !c.is_whitespace());
-    matches!((marks.next(), marks.next()), (Some('{'), Some('"' | '}')) | (Some('['), Some('{' | '[' | ']')))
+    let lines = text.lines().filter(|line| !is_comment(line));
+    let mut marks = lines.flat_map(str::chars).filter(|c| !c.is_whitespace());
+    matches!(
+        (marks.next(), marks.next()),
+        (Some('{'), Some('"' | '}' | '/')) | (Some('['), Some('{' | '[' | ']' | '/'))
+    )
+}
+
+/// Whether a whole line is a comment. It cannot be part of a string, because JSON has no line breaks there.
+fn is_comment(line: &str) -> bool {
+    let line = line.trim();
+    let is_block = line
+        .strip_prefix("/*")
+        .and_then(|rest| rest.split_once("*/"))
+        .is_some_and(|(_, rest)| rest.is_empty());
+    line.starts_with("//") || line.starts_with('#') || is_block
+}
+
+/// Empties the lines that are comments, so that an error still names the right line.
+fn without_comments(text: &str) -> Cow<'_, str> {
+    if !text.lines().any(is_comment) {
+        return text.into();
+    }
+    text.lines().flat_map(|line| [if is_comment(line) { "" } else { line }, "\n"]).collect()
 }
 
 pub(super) fn read(text: &str) -> Result<Source, Unreadable> {
+    let text = &*without_comments(text);
     let mut headings = Vec::new();
     let mut columns = HashMap::new();
     let mut groups = fields::DjangoGroups::new();
@@ -74,7 +97,7 @@ pub(super) fn read(text: &str) -> Result<Source, Unreadable> {
     })?;
     let mut source = Source::converted(table, Origin::Json);
     source.notes.extend(has_more.then(|| {
-        "The file ends with a link to a further page, so it lacks some users. Append the other pages to it.".to_owned()
+        "The file announces a further page, so it lacks some users. Append the other pages to it.".to_owned()
     }));
     Ok(source)
 }
@@ -87,7 +110,9 @@ struct Page<'a> {
         alias = "Users",
         alias = "value",
         alias = "data",
+        alias = "result",
         alias = "results",
+        alias = "humanUsers",
         alias = "Resources"
     )]
     users: Option<&'a RawValue>,
@@ -98,6 +123,12 @@ struct Page<'a> {
         alias = "NextToken"
     )]
     next: Option<IgnoredAny>,
+    /// Zitadel's `details` and authentik's `pagination`, which count the users of all pages.
+    #[serde(borrow, alias = "pagination")]
+    details: Option<&'a RawValue>,
+    /// The organizations of Zitadel's export, each of which may have users.
+    #[serde(borrow)]
+    orgs: Option<&'a RawValue>,
     #[serde(alias = "username")]
     email: Option<IgnoredAny>,
     /// phpMyAdmin writes a `header`, a `database`, and a `table` with its `name` for each table.
@@ -107,10 +138,28 @@ struct Page<'a> {
     name: Option<&'a RawValue>,
 }
 
+impl Page<'_> {
+    fn announced_users(&self) -> usize {
+        #[derive(Deserialize)]
+        struct Details<'a> {
+            #[serde(borrow, alias = "totalResult")]
+            count: &'a RawValue,
+        }
+
+        let details =
+            self.details.and_then(|details| serde_json::from_str::<Details<'_>>(details.get()).ok());
+        // Zitadel writes its numbers as strings.
+        details.and_then(|details| details.count.get().trim_matches('"').parse().ok()).unwrap_or(0)
+    }
+}
+
 /// One pass over the objects of a file.
 struct Walk<'a> {
     take: &'a mut dyn FnMut(Value) -> Result<(), Unreadable>,
     objects: usize,
+    users: usize,
+    /// The number of users that the pages say there are.
+    announced: usize,
     /// Whether the last page has a successor.
     has_more: bool,
 }
@@ -118,7 +167,7 @@ struct Walk<'a> {
 impl Walk<'_> {
     /// Passes each object to `take`, and returns whether further pages exist.
     fn over(text: &str, take: &mut dyn FnMut(Value) -> Result<(), Unreadable>) -> Result<bool, Unreadable> {
-        let mut walk = Walk { take, objects: 0, has_more: false };
+        let mut walk = Walk { take, objects: 0, users: 0, announced: 0, has_more: false };
         for document in serde_json::Deserializer::from_str(text).into_iter::<&RawValue>() {
             // The parser's own message can quote a password.
             let document = document.map_err(|error| {
@@ -127,7 +176,7 @@ impl Walk<'_> {
             })?;
             walk.visit(document, 0)?;
         }
-        Ok(walk.has_more)
+        Ok(walk.has_more || walk.announced > walk.users)
     }
 
     fn visit(&mut self, value: &RawValue, depth: usize) -> Result<(), Unreadable> {
@@ -143,6 +192,13 @@ impl Walk<'_> {
             return for_each(text, &mut |element| self.visit(element, depth + 1));
         }
         let page: Page<'_> = serde_json::from_str(text).unwrap_or_default();
+        if let Some(organizations) = page.orgs.filter(|list| list.get().contains("\"humanUsers\"")) {
+            return for_each(organizations.get(), &mut |organization| {
+                let page: Page<'_> = serde_json::from_str(organization.get()).unwrap_or_default();
+                page.users.map_or(Ok(()), |users| self.visit(users, depth + 1))
+            });
+        }
+
         let is_of_users =
             || page.name.is_some_and(|name| name.get().trim_end_matches(['"', 's']).ends_with("user"));
         match (page.kind.map(RawValue::get), page.users.filter(|users| users.get().starts_with('['))) {
@@ -151,6 +207,7 @@ impl Walk<'_> {
             (Some("\"table\""), _) if !is_of_users() => Ok(()),
             (_, Some(users)) => {
                 self.has_more = page.next.is_some();
+                self.announced = self.announced.max(page.announced_users());
                 self.visit(users, depth + 1)
             }
             (_, None) => self.user(text),
@@ -158,6 +215,7 @@ impl Walk<'_> {
     }
 
     fn user(&mut self, text: &str) -> Result<(), Unreadable> {
+        self.users += 1;
         if text.len() > MAX_RECORD {
             return Err(Unreadable(format!(
                 "An object has more than {} KiB. The users must be a list, or be under a field such as \"users\".",

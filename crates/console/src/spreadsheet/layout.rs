@@ -28,6 +28,8 @@ pub(super) struct Layout {
     pub(super) omission: Option<Omission>,
     /// Whether a username that is an email address is also the user's address, in a file without a column for that.
     pub(super) has_address_as_login: bool,
+    /// Whether it is a table to which applications add columns of their own, which may block a user too.
+    pub(super) is_extensible: bool,
     /// The way to an export that says who is blocked; empty if the product blocks nobody.
     status_advice: &'static str,
 }

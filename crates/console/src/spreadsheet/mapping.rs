@@ -1,17 +1,40 @@
 //! Turns the rows of a sheet into the rows of an import job.
 
+use keyraft_crypto::password::could_hold_digest;
 use keyraft_management::user_jobs::ImportRow;
 use keyraft_model::UnixMs;
 use keyraft_realm::user_profile::{UserProfile, is_email};
 
 use super::{
-    ColumnTarget, FirebaseHashing, Sheet, Unreadable, layout::Row, quoted, row::RowBuilder, target::MAX_NAME,
+    Column, ColumnTarget, FirebaseHashing, Sheet, Unreadable,
+    layout::Row,
+    quoted,
+    row::{RowBuilder, is_null},
+    status,
+    target::MAX_NAME,
 };
 
 /// The maximum number of values in an import. It bounds the memory that many short cells or many grants take.
 const MAX_VALUES: usize = 2_000_000;
 /// The memory of a value in a row, without its text.
 const VALUE_BYTES: usize = 64;
+
+/// The parts of a heading, as a layout names it, by which a column says how the password was hashed.
+const HASHING_KEYS: [&str; 11] = [
+    "salt",
+    "algo",
+    "hasher",
+    "iterations",
+    "encryption",
+    "encoder",
+    "hashtype",
+    "hashfunction",
+    "hashmethod",
+    "hashscheme",
+    "passwordscheme",
+];
+/// The values by which such a column says that it was not.
+const NOT_HASHED: [&str; 5] = ["none", "plain", "plaintext", "clear", "cleartext"];
 
 /// The groups and roles for every user of an import.
 #[derive(Debug, Default, serde::Deserialize)]
@@ -94,7 +117,11 @@ impl SheetMapping {
         let copies_login =
             sheet.layout.is_some_and(|it| it.has_address_as_login && !it.has_email_column(&sheet.columns))
                 && !self.targets.contains(&ColumnTarget::Email);
+        let hashing_columns: Vec<_> =
+            (0..sheet.columns.len()).filter(|index| describes_hashing(&sheet.columns[*index])).collect();
+
         for (number, cells) in sheet.rows() {
+            let is_hashed = hashing_columns.iter().any(|index| is_hashing_parameter(&cells[*index]));
             let mut builder = RowBuilder::new(number, profile, self.now);
             let whole = Row {
                 columns: &sheet.columns,
@@ -106,6 +133,17 @@ impl SheetMapping {
                 match column.role.as_ref().and_then(|role| role.read(target, &whole)) {
                     Some(Ok(value)) => builder.set(target, &value),
                     Some(Err(message)) => builder.fail(target, message),
+                    None if *target == ColumnTarget::Password
+                        && (is_hashed || is_among_hashes(column, cell)) =>
+                    {
+                        builder.set_hash_as_password(cell);
+                    }
+                    None if *target == ColumnTarget::Disabled => {
+                        match status::is_blocked_by_time(&column.heading, cell, self.now) {
+                            Some(is_blocked) => builder.set(target, &is_blocked.to_string()),
+                            None => builder.set(target, cell),
+                        }
+                    }
                     None => builder.set(target, cell),
                 }
             }
@@ -155,4 +193,17 @@ impl SheetMapping {
             None => Ok(()),
         }
     }
+}
+
+fn describes_hashing(column: &Column) -> bool {
+    column.key == "scheme" || HASHING_KEYS.iter().any(|part| column.key.contains(part))
+}
+
+fn is_hashing_parameter(cell: &str) -> bool {
+    !is_null(cell) && !NOT_HASHED.iter().any(|word| word.eq_ignore_ascii_case(cell))
+}
+
+/// Catches the few hashes that happen to read like words, by the other values of their column.
+fn is_among_hashes(column: &Column, cell: &str) -> bool {
+    column.values.has_mostly_hashes() && could_hold_digest(cell)
 }

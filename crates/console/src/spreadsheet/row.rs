@@ -23,6 +23,9 @@ use super::{
 const FORMULA_ERRORS: [&str; 8] =
     ["#N/A", "#REF!", "#NAME?", "#VALUE!", "#DIV/0!", "#NUM!", "#NULL!", "#ERROR!"];
 
+/// Stands for a formula in a workbook that was saved without its result.
+pub(super) const NO_RESULT: &str = "#NO RESULT!";
+
 /// The spellings of a database's null. `Null` is not among them, because it is a surname.
 const NULLS: [&str; 7] = ["NULL", "null", r"\N", "(null)", "(NULL)", "<null>", "[NULL]"];
 
@@ -52,6 +55,13 @@ impl<'a> RowBuilder<'a> {
         self.values = self.values.max(before + 1);
     }
 
+    /// Sets a text in the column of passwords that is known to be a hash, unless the row has a column of hashes too.
+    pub(super) fn set_hash_as_password(&mut self, cell: &str) {
+        if self.row.user.credentials.is_none() {
+            self.set(&ColumnTarget::PasswordHash, cell);
+        }
+    }
+
     pub(super) fn fail(&mut self, target: &ColumnTarget, message: String) {
         self.row.problems.push(Problem::at(target.name(), message));
     }
@@ -77,8 +87,8 @@ impl<'a> RowBuilder<'a> {
                 user.last_name = last.map(str::to_owned);
             }
             ColumnTarget::Enabled | ColumnTarget::Disabled => {
-                let flag = || boolean(cell).map(|is_set| is_set == (*target == ColumnTarget::Enabled));
-                user.enabled = Some(state(cell).map_or_else(flag, Ok)? && user.enabled != Some(false));
+                let is_enabled = is_enabled(target, cell)?;
+                user.enabled = Some(is_enabled && user.enabled != Some(false));
             }
             ColumnTarget::AccountEnds => self.end_account(cell)?,
             ColumnTarget::EmailVerified => user.email_verified = Some(boolean(cell)?),
@@ -178,11 +188,36 @@ fn is_absent(target: &ColumnTarget, cell: &str) -> bool {
     }
 }
 
+/// Reads a state, or else a boolean whose meaning depends on the column.
+fn is_enabled(target: &ColumnTarget, cell: &str) -> Result<bool, String> {
+    if let Some(is_enabled) = state(cell) {
+        return Ok(is_enabled);
+    }
+
+    match boolean(cell) {
+        Ok(is_set) => Ok(is_set == (*target == ColumnTarget::Enabled)),
+        Err(_) if end_date::looks_like_time(cell) => Err(format!(
+            "{} is a date. If the account ends then, choose the field accountEnds for its column.",
+            quoted(cell)
+        )),
+        Err(_) => Err(format!("Write true, false, active or blocked instead of {}.", quoted(cell))),
+    }
+}
+
+/// Whether a cell has no value because of its formula.
+pub(super) fn is_damaged(cell: &str) -> bool {
+    cell == NO_RESULT || FORMULA_ERRORS.contains(&cell)
+}
+
 /// Refuses a value that a spreadsheet has destroyed. The message does not repeat it, since it may be a password.
 fn check_intact(cell: &str) -> Result<(), &'static str> {
     let is_number = |text: &str| text.replace(',', ".").parse::<f64>().is_ok();
     if FORMULA_ERRORS.contains(&cell) {
         Err("The cell holds the error of a formula. Correct it in the spreadsheet.")
+    } else if cell == NO_RESULT {
+        Err(
+            "The cell holds a formula without a result. Open the workbook in a spreadsheet and save it again.",
+        )
     } else if cell.contains("E+") && is_number(cell) {
         Err(
             "The spreadsheet has rounded this long number. Format the column as text, and enter the value again.",

@@ -4,80 +4,22 @@ use keyraft_model::UnixMs;
 use keyraft_realm::user_profile::{UserProfile, is_email};
 
 use super::{
-    ColumnTarget, MAX_CELL, MAX_COLUMNS, MAX_ROWS, SheetFormat, Unreadable, archive, column_letters,
-    encoding,
+    MAX_CELL, MAX_COLUMNS, MAX_ROWS, SheetFormat, Unreadable, archive,
+    column::{self, Column, Suggestion},
+    column_letters, encoding,
     header::{self, Header},
-    layout::{self, Layout, Role, Row},
+    layout::{self, Layout, Row},
     quoted,
     records::{Record, Records},
-    row::is_null,
     source::{Origin, Source},
     status,
-    target::MAX_NAME,
+    words::{has, words_of},
 };
 
 /// The number of row numbers that a note lists.
 const LISTED_ROWS: usize = 5;
-
-/// A column that has a heading or a value.
-pub struct Column {
-    /// Its position in the file, from 0.
-    pub index: usize,
-    /// Its heading, which may be empty.
-    pub heading: String,
-    /// Its heading as a layout names it.
-    pub(super) key: String,
-    /// The start of its first value, unless it is empty.
-    pub(super) first: Option<String>,
-    /// Whether it has a word such as "suspended".
-    names_blocked_state: bool,
-    /// Its part in the file's layout.
-    pub(super) role: Option<Role>,
-}
-
-/// The meaning that a column seems to have.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Suggestion {
-    /// It fills this field, or is known to be of no use.
-    Field(ColumnTarget),
-    /// Its meaning is not known.
-    Unknown,
-    /// Its meaning is not known, and it may say who is blocked. Leaving it out needs a decision.
-    Status,
-}
-
-impl Suggestion {
-    /// The field that the column fills unless an administrator chooses another.
-    pub fn target(&self) -> ColumnTarget {
-        if let Self::Field(target) = self { target.clone() } else { ColumnTarget::Skip }
-    }
-}
-
-impl Column {
-    fn new(index: usize, heading: &str) -> Self {
-        let key = if heading.len() <= MAX_NAME { layout::key_of(heading) } else { String::new() };
-        Self { index, heading: heading.to_owned(), key, first: None, names_blocked_state: false, role: None }
-    }
-
-    fn note(&mut self, cell: &str) {
-        if !is_null(cell) {
-            self.first.get_or_insert_with(|| cell.chars().take(MAX_NAME).collect());
-            self.names_blocked_state |= status::state(cell) == Some(false);
-        }
-    }
-
-    /// Its name in a spreadsheet, such as `C`.
-    pub fn letters(&self) -> String {
-        column_letters(self.index)
-    }
-}
-
-impl std::fmt::Display for Column {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let heading = if self.heading.is_empty() { "no heading".into() } else { quoted(&self.heading) };
-        write!(f, "{} ({heading})", self.letters())
-    }
-}
+/// The words with which a row of sums begins.
+const TOTALS: &str = "total totals subtotal grand sum count summe gesamt gesamtergebnis ergebnis anzahl somme totale totaal итого";
 
 /// A table with a header. It keeps the text and splits it again on demand, since cells take many times its memory.
 pub struct Sheet {
@@ -170,34 +112,7 @@ impl Sheet {
 
     /// Returns the meaning that each of [`Self::columns`] seems to have in a realm.
     pub fn suggestions(&self, profile: &UserProfile) -> Vec<Suggestion> {
-        let offered = ColumnTarget::offered("", profile);
-        let of_layout = |column: &Column| {
-            column.role.as_ref().map(Role::target).filter(|target| offered.contains(target))
-        };
-        let mut taken: Vec<_> = self.columns.iter().filter_map(of_layout).collect();
-        let suggest = |column: &Column| {
-            let by_heading = ColumnTarget::of_heading(&column.heading, profile);
-            match (of_layout(column), by_heading) {
-                (Some(ColumnTarget::Skip), Some(attribute @ ColumnTarget::Attribute(_))) => {
-                    Suggestion::Field(attribute)
-                }
-                (Some(target), _) => Suggestion::Field(target),
-                // Two such columns in a file of no layout are an error, because nothing says which is better.
-                (None, Some(target))
-                    if self.layout.is_none() || !taken.iter().any(|other| target.yields_to(other)) =>
-                {
-                    taken.push(target.clone());
-                    Suggestion::Field(target)
-                }
-                _ if column.first.is_some()
-                    && (column.names_blocked_state || status::is_status_heading(&column.heading)) =>
-                {
-                    Suggestion::Status
-                }
-                _ => Suggestion::Unknown,
-            }
-        };
-        self.columns.iter().map(suggest).collect()
+        column::suggestions(&self.columns, self.layout, profile)
     }
 
     /// Returns each row's number, and its cell for each of [`Self::columns`].
@@ -249,8 +164,7 @@ impl Sheet {
         let escaped = || firsts().filter_map(|cell| cell.strip_prefix('\''));
         let is_address =
             |text: &str| text.starts_with(char::is_alphanumeric) && text.contains('@') && is_email(text);
-        let is_bare_text =
-            |cell: &str| cell.starts_with(char::is_alphabetic) && status::boolean(cell).is_err();
+        let is_bare_text = |cell: &str| cell.starts_with(char::is_alphabetic) && !status::is_boolean(cell);
         escaped().any(|text| text.starts_with("auth0|"))
             || escaped().any(is_address) && !firsts().any(is_bare_text)
     }
@@ -269,6 +183,7 @@ impl Sheet {
         let mut titles = Vec::new();
         let mut repeats = Vec::new();
         let mut widths = Vec::new();
+        let mut last = None;
         for record in self.records() {
             let record = record?;
             self.check_cells(&record)?;
@@ -289,6 +204,7 @@ impl Sheet {
                     columns[index].note(cell);
                 }
                 widths.push((record.number, record.cells.len()));
+                last = Some(record);
             }
         }
         let Some(narrowest) = widths.iter().map(|(_, width)| *width).min() else {
@@ -310,11 +226,20 @@ impl Sheet {
                 "Row {row} has no separator {separator:?}. Complete or delete the row."
             )));
         }
+        if let Some(last) = last
+            && headed > 1
+            && is_total(&last)
+        {
+            return Err(Unreadable(format!("Row {} is a total, not a user. Delete the row.", last.number)));
+        }
         let short: Vec<_> = widths.iter().filter(|(_, width)| *width < headed).map(|(row, _)| *row).collect();
         self.notes.extend(note("Left out above the headings", &titles));
         self.notes.extend(note("Left out as a repetition of the headings", &repeats));
         self.notes.extend(note("Shorter than the header, so the last columns count as empty", &short));
         columns.retain(|column| is_used[column.index]);
+        for column in &mut columns {
+            column.values.rows = widths.len();
+        }
         self.columns = columns;
         self.row_count = widths.len();
         Ok(())
@@ -370,6 +295,16 @@ impl Sheet {
         }
         Ok(())
     }
+}
+
+/// Whether a row has a label such as "Total", and otherwise only numbers.
+fn is_total(record: &Record) -> bool {
+    let mut texts = record.filled().filter(|cell| cell.contains(char::is_alphabetic));
+    let (Some(label), None) = (texts.next(), texts.next()) else { return false };
+
+    // An address or a username such as `sum.lee` is no label.
+    let is_label = !label.contains(['@', '.', '_', '-']);
+    is_label && words_of(label).first().is_some_and(|word| has(TOTALS, word))
 }
 
 fn note(what: &str, rows: &[u32]) -> Option<String> {

@@ -1,6 +1,11 @@
-//! Reads the state of an account, and recognizes the columns that may have it.
+//! Reads the state of an account from a cell.
 
-use super::quoted;
+use keyraft_model::UnixMs;
+
+use super::{
+    end_date, quoted,
+    words::{has, starts_with_any, words_of},
+};
 
 /// Booleans as people type them, and as spreadsheets write them in several languages.
 const TRUE: &str =
@@ -8,16 +13,32 @@ const TRUE: &str =
 const FALSE: &str = "false f no n 0 off falsch nein faux non falso não onwaar nee falskt fałsz ложь";
 
 /// The states in which a user can sign in, at once or after choosing a password, without spaces and underscores.
-const ENABLED: &str = "enabled active provisioned pendinguseraction recovery passwordreset passwordexpired";
+const ENABLED: &str = "enabled active activated provisioned pendinguseraction recovery passwordreset passwordexpired initial \
+    member admin owner primaryowner multichannelguest singlechannelguest \
+    aktiv aktiviert actif activé activo activa attivo ativo actief";
 /// The states in which they cannot.
-const DISABLED: &str = "disabled inactive blocked suspended deactivated deprovisioned staged locked lockedout archived deleted banned terminated";
+const DISABLED: &str = "disabled inactive blocked suspend suspended deactivated deprovisioned staged locked lockedout archived \
+    deleted banned terminated gesperrt inaktiv deaktiviert gelöscht ausgeschieden inactif désactivé bloqué suspendu inactivo \
+    inactiva desactivado bloqueado suspendido inattivo disabilitato bloccato inativo desativado inactief geblokkeerd";
+/// The words around a state in a constant such as `USER_STATE_ACTIVE`.
+const CONSTANT_PREFIXES: &str = "user account state status";
+/// The words that turn a state into its opposite.
+const NEGATIONS: &str = "not non no never un nicht";
+/// The length in bytes of the longest cell that can be a state.
+pub(super) const MAX_STATE: usize = 64;
 
-/// The starts of the words by which a heading may concern the state of an account.
-const STEMS: &str = "status active inactive enable disable block suspend lock ban banned delete archived deactivat expir \
-                     terminat revoked approved leaver gesperrt aktiv inaktiv deaktiviert statut actif bloqu estado activo";
-/// The words by which such a heading concerns something else.
-const OTHER_SUBJECTS: &str =
-    "password pwd sync dirsync mfa 2sv license licenses licence mail email phone marital reason changed last";
+/// The starts of the words by which a heading says that a user is blocked.
+pub(super) const BLOCK_STEMS: &str = "inactive disable block suspen lock bann delete archived deactivat terminat revoked \
+    prohibit frozen gesperrt inaktiv deaktiviert bloqu";
+/// The words by which a heading says that a block ends.
+const END_WORDS: &str = "until till end ends expires expiry expiration bis";
+/// The starts of the times that MySQL, Go and others write in place of a null.
+const ZERO_TIMES: [&str; 3] = ["0000-00-00", "0001-01-01", "1970-01-01"];
+
+pub(super) fn is_boolean(cell: &str) -> bool {
+    let word = cell.to_lowercase();
+    has(TRUE, &word) || has(FALSE, &word)
+}
 
 pub(super) fn boolean(cell: &str) -> Result<bool, String> {
     let word = cell.to_lowercase();
@@ -25,76 +46,53 @@ pub(super) fn boolean(cell: &str) -> Result<bool, String> {
     found.map(|(_, value)| value).ok_or_else(|| format!("Write true or false instead of {}.", quoted(cell)))
 }
 
-/// Whether a word for the state of an account means that it is enabled.
+/// Whether a cell that is nothing but a state means that the account is enabled.
+pub(super) fn whole_state(cell: &str) -> Option<bool> {
+    if cell.len() > MAX_STATE {
+        return None;
+    }
+
+    let mut words = words_of(cell);
+    words.retain(|word| !has(CONSTANT_PREFIXES, word));
+    let joined = words.concat();
+    if has(ENABLED, &joined) {
+        return Some(true);
+    }
+    has(DISABLED, &joined).then_some(false)
+}
+
+/// Whether a cell means that the account is enabled. One word can block it, as in `ldap_blocked`, but none can enable it.
 pub(super) fn state(cell: &str) -> Option<bool> {
-    const LONGEST: usize = 24;
-    let word = Some(cell).filter(|cell| cell.len() <= LONGEST)?.to_lowercase().replace([' ', '_', '-'], "");
-    [(ENABLED, true), (DISABLED, false)]
-        .into_iter()
-        .find(|(words, _)| has(words, &word))
-        .map(|(_, is_enabled)| is_enabled)
+    if cell.len() > MAX_STATE {
+        return None;
+    }
+    if let Some(is_enabled) = whole_state(cell) {
+        return Some(is_enabled);
+    }
+
+    let words = words_of(cell);
+    let has_any = |list: &str| words.iter().any(|word| has(list, word));
+    let is_blocked = if has_any(NEGATIONS) { has_any(ENABLED) } else { has_any(DISABLED) };
+    is_blocked.then_some(false)
 }
 
-/// Whether a heading suggests that its column says who may sign in.
-pub(super) fn is_status_heading(heading: &str) -> bool {
+/// Whether a time in a column that blocks users does so now; `None` if the cell is no time, or the heading does not tell.
+///
+/// A time below "Locked until" is the end of a block, and one below "Deleted at" is its start.
+pub(super) fn is_blocked_by_time(heading: &str, cell: &str, now: UnixMs) -> Option<bool> {
+    if !end_date::looks_like_time(cell) {
+        return None;
+    }
     let words = words_of(heading);
-    // `ban` must be the whole word, unlike in `bank`.
-    let is_status = |word: &String| {
-        STEMS.split_whitespace().any(|stem| word.starts_with(stem) && (stem != "ban" || word == stem))
-    };
-    let is_access = words.windows(2).any(|pair| {
-        matches!((pair[0].as_str(), pair[1].as_str()), ("account" | "user", "state" | "control"))
-    });
-    (is_access || words.iter().any(is_status)) && !words.iter().any(|word| has(OTHER_SUBJECTS, word))
-}
-
-fn has(words: &str, word: &str) -> bool {
-    words.split_whitespace().any(|own| own == word)
-}
-
-/// Splits a heading at punctuation and at the capitals of camel case, into lower case.
-fn words_of(heading: &str) -> Vec<String> {
-    let mut spaced = String::new();
-    let mut was_lower = false;
-    for c in heading.chars() {
-        spaced.extend((was_lower && c.is_uppercase()).then_some(' '));
-        spaced.push(c);
-        was_lower = c.is_lowercase();
+    if !words.iter().any(|word| word == "ban" || starts_with_any(BLOCK_STEMS, word)) {
+        return None;
     }
-    spaced
-        .split(|c: char| !c.is_alphanumeric())
-        .filter(|word| !word.is_empty())
-        .map(str::to_lowercase)
-        .collect()
-}
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn status_heading_is_told_from_others_with_the_same_words() {
-        for heading in [
-            "Account status",
-            "is_locked",
-            "bannedUntil",
-            "Block sign-in",
-            "deleted_at",
-            "Account State",
-            "Konto gesperrt",
-        ] {
-            assert!(is_status_heading(heading), "{heading}");
-        }
-        for heading in [
-            "State",
-            "Bank",
-            "Clock",
-            "PasswordNeverExpires",
-            "DirSyncEnabled",
-            "Marital status",
-            "Last active",
-        ] {
-            assert!(!is_status_heading(heading), "{heading}");
-        }
+    if ZERO_TIMES.iter().any(|zero| cell.starts_with(zero)) {
+        return Some(false);
     }
+    if words.iter().any(|word| has(END_WORDS, word)) {
+        return Some(end_date::is_past(cell, now) != Some(true));
+    }
+    Some(true)
 }

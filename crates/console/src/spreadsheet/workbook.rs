@@ -1,19 +1,22 @@
 //! Reads one sheet of an Excel workbook (`.xlsx`), cell by cell.
 
-use std::{io::Cursor, panic::catch_unwind};
+use std::{collections::HashSet, io::Cursor, panic::catch_unwind};
 
 use calamine::{DataRef, Reader as _, SheetType, SheetVisible, Xlsx};
 
 use super::{
-    Unreadable,
+    MAX_ROWS, Unreadable,
     archive::{self, not_a_workbook},
     quoted,
     records::MAX_LINES,
+    row::NO_RESULT,
     source::{Origin, Source, check_size, push_row},
 };
 
 /// The size from which a number has more digits than a spreadsheet keeps.
 const ROUNDED: f64 = 1e15;
+/// The length in bytes of the longest number format, as in Excel.
+const MAX_FORMAT: usize = 255;
 /// The number of other sheets that a message names.
 const LISTED_SHEETS: usize = 5;
 
@@ -43,19 +46,99 @@ fn read_checked(bytes: &[u8], name: Option<&str>) -> Result<Source, Unreadable> 
         return Err(name.map_or_else(not_a_workbook, missing));
     };
     let chosen = names.remove(index);
-    let mut cells = workbook.worksheet_cells_reader(&chosen).map_err(|_| not_a_workbook())?;
-    let mut rows = Rows::default();
-    while let Some(cell) = cells.next_cell().map_err(|_| not_a_workbook())? {
-        let (row, column) = cell.get_position();
-        rows.add(row, column, &text_of(cell.get_value()))?;
-    }
-    let mut source = Source::converted(rows.finish()?, Origin::Workbook(chosen));
+    let mut source = Source::converted(as_csv(&mut workbook, &chosen)?, Origin::Workbook(chosen));
     if name.is_none() && !names.is_empty() {
         source
             .notes
             .push(format!("Only the first sheet is read. To read another, name it: {}.", listed(&names)));
     }
     Ok(source)
+}
+
+/// Writes the cells of a sheet as a spreadsheet shows them.
+fn as_csv(workbook: &mut Xlsx<Cursor<&[u8]>>, sheet: &str) -> Result<String, Unreadable> {
+    let without_result = formulas_without_result(workbook, sheet)?;
+
+    let mut cells = workbook.worksheet_cells_reader(sheet).map_err(|_| not_a_workbook())?;
+    let mut rows = Rows::default();
+    while let Some((cell, style)) = cells.next_cell_with_style_id().map_err(|_| not_a_workbook())? {
+        let (row, column) = cell.get_position();
+        let mut text = text_of(cell.get_value());
+
+        if without_result.contains(&(row, column)) {
+            NO_RESULT.clone_into(&mut text);
+        } else if matches!(cell.get_value(), DataRef::Int(_) | DataRef::Float(_))
+            && let Some(format) = cells.styles().get(style).and_then(|style| style.number_format.as_ref())
+            && let Some(shown) = padded(&text, &format.format_code)
+        {
+            text = shown;
+        }
+        rows.add(row, column, &text)?;
+    }
+    rows.finish()
+}
+
+/// Returns the positions of the formulas that a library has written without computing them. They are not empty cells.
+fn formulas_without_result(
+    workbook: &mut Xlsx<Cursor<&[u8]>>,
+    sheet: &str,
+) -> Result<HashSet<(u32, u32)>, Unreadable> {
+    let mut cells = workbook.worksheet_cells_reader(sheet).map_err(|_| not_a_workbook())?;
+    let mut positions = HashSet::new();
+    while let Some(cell) = cells.next_cell_with_formula_metadata().map_err(|_| not_a_workbook())? {
+        if cell.formula.is_some() && cell.value == DataRef::Empty {
+            positions.insert(cell.pos);
+        }
+        if positions.len() > MAX_ROWS {
+            let message =
+                "The workbook has formulas without results. Open it in a spreadsheet and save it again.";
+            return Err(Unreadable(message.into()));
+        }
+    }
+    Ok(positions)
+}
+
+/// Shows a whole number in a format of zeros and fixed text, such as `00000` or `"U"000`, which makes it an identifier.
+///
+/// Returns `None` for any other number or format.
+fn padded(digits: &str, format: &str) -> Option<String> {
+    if format.len() > MAX_FORMAT || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+
+    // `None` stands for the place of a digit.
+    let mut places = Vec::new();
+    let mut letters = format.chars();
+    while let Some(letter) = letters.next() {
+        match letter {
+            '0' => places.push(None),
+            '\\' => places.push(Some(letters.next()?)),
+            '"' => places.extend(letters.by_ref().take_while(|quoted| *quoted != '"').map(Some)),
+            '-' | '+' | '(' | ')' | ' ' => places.push(Some(letter)),
+            _ => return None,
+        }
+    }
+    let width = places.iter().filter(|place| place.is_none()).count();
+    if width < 2 {
+        return None;
+    }
+
+    // The first place also takes the digits for which the format has no room.
+    let digits = format!("{digits:0>width$}");
+    let mut rest = digits.as_str();
+    let mut count = digits.len() - width + 1;
+    let mut shown = String::new();
+    for place in places {
+        if let Some(letter) = place {
+            shown.push(letter);
+            continue;
+        }
+        let (taken, later) = rest.split_at(count);
+        shown.push_str(taken);
+        rest = later;
+        count = 1;
+    }
+    Some(shown)
 }
 
 fn text_of(value: &DataRef<'_>) -> String {

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `bcrypt` | modular crypt: `$2a$`, `$2b$` or `$2y$` |
 //! | `scrypt` | base64, with `N`, `r` and `p` among the additional parameters; a PHC string; or `$s0$` |
-//! | `argon2`, `pbkdf2`, `pbkdf2-sha256`, `pbkdf2-sha512` | a PHC string, or Django's form |
+//! | `argon2`, `pbkdf2`, `pbkdf2-sha256`, `pbkdf2-sha512` | a PHC string, or the form of Django or ASP.NET Identity |
 //! | `phpass` | `$P$`, `$H$` or `$S$` |
 //! | `wordpress-bcrypt`, `django-bcrypt-sha256` | `$wp$2y$`, `bcrypt_sha256$$2b$` |
 //! | `firebase-scrypt` | `$firescrypt$`; or base64 as for `scrypt`, with the project's secrets in `secretData` |
@@ -19,6 +19,7 @@ use base64::engine::{GeneralPurpose, general_purpose::NO_PAD};
 use serde::Deserialize;
 use zeroize::Zeroizing;
 
+use super::aspnet;
 use super::derive::ScryptCosts;
 use super::firebase::{self, ProjectSecrets};
 use super::hash::PasswordHash;
@@ -79,6 +80,7 @@ pub(super) fn from_text(text: &str) -> Option<PasswordHash> {
         ["bcrypt_sha256", "", "2a" | "2b" | "2y", cost, rest] => {
             prehashed_bcrypt(BcryptPrehash::Django, cost, rest)
         }
+        [bytes] => aspnet::from_text(bytes),
         ["", id, rest] => phpass::from_text(id, rest),
         ["", "firescrypt", costs, salt, value, separator, signer_key] => firebase::hash(
             phc_scrypt_costs(costs)?,

@@ -9,6 +9,7 @@
 //! gets the password as its [`LoginForm`] changes it. Hashes that exceed [`limits`] are rejected, because an
 //! administrator can import arbitrary hashes.
 
+mod aspnet;
 mod decoy;
 mod derive;
 mod firebase;
@@ -24,6 +25,7 @@ mod queue;
 mod tests;
 mod text;
 
+pub use aspnet::aspnet_v2_as_phc;
 pub use decoy::decoy;
 pub use derive::Argon2Memory;
 pub use hash::PasswordHash;
@@ -31,4 +33,4 @@ pub use hasher::Hasher;
 pub use login_form::LoginForm;
 pub use parameters::{Argon2Variant, Argon2Version, HashParameters, Pbkdf2Digest, VERIFIED_ONLY, limits};
 pub use prehash::BcryptPrehash;
-pub use text::{is_hash_text, may_be_hash_text};
+pub use text::{could_hold_digest, is_hash_text, may_be_hash_text};

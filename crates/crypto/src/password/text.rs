@@ -8,13 +8,17 @@ const MIN_LENGTH: usize = 24;
 /// The starts of hashes in lower case: modular crypt and PHC, Django, Werkzeug, LDAP and Spring, and others.
 const SCHEMES: &str = "$1$ $2$ $2a$ $2b$ $2x$ $2y$ $5$ $6$ $7$ $y$ $gy$ $p$ $h$ $s$ $s0$ $wp$ $apr1$ $md5 $sha $argon2 \
     $bcrypt $pbkdf2 $scrypt $firescrypt argon2$ bcrypt$ bcrypt_sha256$ pbkdf2_ scrypt$ sha1$ sha256$ sha512$ md5$ pbkdf2: \
-    scrypt: {sha {ssha {md4} {md5} {smd5} {crypt} {bcrypt} {argon2 {pbkdf2 {scrypt {pkcs5s2} scram-sha- aqaaaaeaa aqaaaaiaa";
+    scrypt: {sha {ssha {md4} {md5} {smd5} {crypt} {bcrypt} {argon2 {pbkdf2 {scrypt {pkcs5s2} scram-sha- aqaaaaaaa aqaaaaeaa aqaaaaiaa";
 
-/// The lengths of MD5, SHA-1 and the SHA-2 digests in hexadecimal.
-const HEX_LENGTHS: [usize; 6] = [32, 40, 56, 64, 96, 128];
+/// The length of the shortest hash in hexadecimal, which is that of MySQL 3.
+const SHORTEST_HEX: usize = 16;
+/// The lengths of digests in hexadecimal, and in base64 without padding.
+const MD5_HEX: usize = 32;
+const MD5_BASE64: usize = 22;
+const SHA256_BASE64: usize = 43;
 
 impl PasswordHash {
-    /// Reads a hash in the modular crypt, PHC, phpass or Django form; `None` if it is in none, or exceeds a limit.
+    /// Reads a hash in the modular crypt, PHC, phpass, Django or ASP.NET form; `None` if it is in none, or exceeds a limit.
     pub fn from_text(text: &str) -> Option<Self> {
         let text = unquoted(text);
         // LDAP servers and Spring Security put the scheme in front, as in `{bcrypt}`.
@@ -31,22 +35,66 @@ pub fn is_hash_text(text: &str) -> bool {
     is_encoded(text) && SCHEMES.split(' ').any(starts_with)
 }
 
-/// Whether a text has the shape of a hash. A bare digest cannot be told from a random password.
+/// Whether a text could be a hash. A bare digest cannot be told from a long random password, so both count.
+///
+/// A text cannot be a hash if it is too short, reads like words, or has punctuation that no encoding uses.
 pub fn may_be_hash_text(text: &str) -> bool {
     let text = unquoted(text);
-    let is_digest = |part: &str| {
-        let hex = ["0x", r"\x", "*", "md5"].iter().find_map(|mark| part.strip_prefix(mark)).unwrap_or(part);
-        (HEX_LENGTHS.contains(&hex.len()) && hex.bytes().all(|byte| byte.is_ascii_hexdigit()))
-            || (part.len() >= MIN_LENGTH && part.len().is_multiple_of(4) && part.ends_with('='))
-    };
+    let longest_hex = text.split(|c: char| !c.is_ascii_hexdigit()).map(str::len).max().unwrap_or(0);
+    let longest_base64 = text.split(|c| !is_base64(c)).max_by_key(|run| run.len()).unwrap_or_default();
+
+    // A salt beside a long digest may have any characters.
+    if longest_hex >= MD5_HEX || (longest_base64.len() >= SHA256_BASE64 && !reads_like_words(longest_base64))
+    {
+        return true;
+    }
+    let is_short_hex = text.len() == longest_hex && text.len() >= SHORTEST_HEX;
+    if is_short_hex && text.contains(char::is_alphabetic) && text.contains(char::is_numeric) {
+        return true;
+    }
+    if !could_hold_digest(text) || is_uuid(text) {
+        return false;
+    }
+
     let has_scheme = (text.starts_with('$') && text.matches('$').count() > 2)
         || (text.starts_with('{') && text.contains('}'));
-    is_encoded(text) && (has_scheme || text.split([':', '$']).any(is_digest))
+    let has_padding = text
+        .split([':', '$'])
+        .any(|part| part.len() >= MIN_LENGTH && part.len().is_multiple_of(4) && part.ends_with('='));
+    let has_digest = longest_base64.len() >= MD5_BASE64 && !reads_like_words(longest_base64);
+    (has_scheme && is_encoded(text)) || has_padding || has_digest
+}
+
+/// Whether a text has the length and the characters of a hash in base64, whatever it reads like.
+pub fn could_hold_digest(text: &str) -> bool {
+    text.len() >= MD5_BASE64 && text.chars().all(is_hash_character)
+}
+
+/// Whether a character is in the standard, the URL-safe or the crypt alphabet of base64.
+fn is_base64(c: char) -> bool {
+    c.is_ascii_alphanumeric() || "+/-_.".contains(c)
+}
+
+fn is_hash_character(c: char) -> bool {
+    is_base64(c) || r"$=,:{}@*\".contains(c)
+}
+
+/// Whether at least half of a text is runs of three or more letters of one case. In random base64, under a third is.
+fn reads_like_words(text: &str) -> bool {
+    let in_runs = |is_of_case: fn(&u8) -> bool| -> usize {
+        let runs = text.as_bytes().split(|byte| !is_of_case(byte));
+        runs.map(<[u8]>::len).filter(|length| *length >= 3).sum()
+    };
+    let of_words = in_runs(u8::is_ascii_lowercase).max(in_runs(u8::is_ascii_uppercase));
+    2 * of_words >= text.len()
+}
+
+fn is_uuid(text: &str) -> bool {
+    text.split('-').map(str::len).eq([8, 4, 4, 4, 12])
 }
 
 fn is_encoded(text: &str) -> bool {
-    text.len() >= MIN_LENGTH
-        && text.chars().all(|c| c.is_ascii_alphanumeric() || r"$./+=,:_-{}@*\".contains(c))
+    text.len() >= MIN_LENGTH && text.chars().all(is_hash_character)
 }
 
 /// Removes the quotes of an SQL dump or of Python's bytes, and the apostrophe that keeps a spreadsheet from reading a formula.
@@ -72,6 +120,8 @@ mod tests {
             "$argon2id$v=19$m=256,t=2,p=1$c29tZXNhbHQ$nf65EOgLrQMR/uIPnA4rEsF5h7TKyQwu9U1bMCHGi/4",
             "argon2$argon2id$v=19$m=256,t=2,p=8$c29tZXNhbHRzb21lc2FsdHNvbWVzYQ$gi20fqPHjEgcx1NG6ztUdv1nRvXBbhtizCSSj2kS8Xo",
             "$2b$04$BF6E3FyvyzljE0OcJj8U8OZcoJVBomI1oiNJLyWGowRUX7BXFog0a",
+            "AQAAAAEAACcQAAAAEAABAgMEBQYHCAkKCwwNDg/rbIFTVZIgPAkrFY+NOQlnI2Km9dvQDZgoBEy6qLJS6Q==",
+            "AQAAAAIAAAPoAAAAEAABAgMEBQYHCAkKCwwNDg/HTkCA0Pu0H+5YaMD/YP11rK4mOCFZh+X/VPjq4hEzmw==",
             "bcrypt$$2b$04$BF6E3FyvyzljE0OcJj8U8OZcoJVBomI1oiNJLyWGowRUX7BXFog0a",
             "{bcrypt}$2b$04$BF6E3FyvyzljE0OcJj8U8OZcoJVBomI1oiNJLyWGowRUX7BXFog0a",
         ] {
@@ -111,6 +161,17 @@ mod tests {
             ("*2470C0C06DEE42FD1618BB99005ADCA2EC9D1E19", true),
             ("W6ph5Mm5Pz8GgiULbPgzG37mj9g=", true),
             ("$other$1$somesalt$c29tZXZhbHVl", true),
+            ("5f4dcc3b5aa765d61d8327deb882cf99.415290769594460e", true),
+            ("s@lt & pepper!|5F4DCC3B5AA765D61D8327DEB882CF99", true),
+            ("XohImNooBHFR0OVvjcYpJ3NgPQ1qq73WKhHvch0VQtg#s!lt", true),
+            ("X03MO1qnZdYdgyfeuILPmQ", true),
+            ("Vp8sE1aGj6UoC3iMt0XkN5bYw2DrFh7", true),
+            ("5d2e19393cc5ef67", true),
+            ("Xk3vQ9mL2pTz7RbW4nHc", false),
+            ("Xk3v!Q9mL2pTz7RbW4nHc8%dF5sJ", false),
+            ("CorrectHorseBatteryStaple2027", false),
+            ("CORRECT-HORSE-BATTERY-STAPLE", false),
+            ("Welcome.To.The.Company-2027", false),
             ("$1$ecret", false),
             ("$uper$ecret$2024", false),
             ("correct-horse-battery-staple", false),

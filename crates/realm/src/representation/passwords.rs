@@ -4,7 +4,11 @@
 //! or has seen the file.
 
 use keyraft_crypto::password::{PasswordHash, is_hash_text, may_be_hash_text};
-use keyraft_model::{JsonObject, credential_type::PASSWORD, secrets::is_placeholder};
+use keyraft_model::{
+    JsonObject,
+    credential_type::PASSWORD,
+    secrets::{is_placeholder, is_unrendered},
+};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -58,7 +62,7 @@ impl PasswordKind {
     /// Classifies a text from a user list, where a doubtful one is no password. A list has a dry run that says so.
     pub fn in_list(text: &str) -> Self {
         match Self::of(text) {
-            Self::Plain if is_filler(text) => Self::Placeholder,
+            Self::Plain if is_filler(text) || is_unrendered(text) => Self::Placeholder,
             Self::Plain if may_be_hash_text(text) => Self::UnsupportedHash,
             kind => kind,
         }

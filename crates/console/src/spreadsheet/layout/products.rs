@@ -3,10 +3,10 @@
 use super::{
     Layout, Omission, column, converted, firebase,
     values::{
-        blocked_by_flags, blocked_if_filled, blocked_unless_active, blocked_unless_zero, blocked_until,
-        cognito_status, expiry, full_name, google_hash, google_password, group_names, groups_by_address,
-        name_in_metadata, only_ids, only_type_name, primary_address, true_if_filled, unless_uuid,
-        unsalted_hash, without_lost_letters,
+        aspnet_hash, blocked_by_flags, blocked_if_filled, blocked_unless_active, blocked_unless_zero,
+        blocked_until, cognito_status, expiry, full_name, google_hash, google_password, group_names,
+        groups_by_address, name_in_metadata, names_of_objects, only_ids, only_type_name, primary_address,
+        true_if_filled, unless_uuid, unsalted_hash, without_lost_letters,
     },
 };
 use crate::spreadsheet::ColumnTarget::{
@@ -21,6 +21,7 @@ const BLANK: Layout = Layout {
     ignored: "",
     omission: None,
     has_address_as_login: false,
+    is_extensible: false,
     status_advice: "",
 };
 
@@ -33,7 +34,7 @@ const WITHOUT_ADDRESS: Option<Omission> = Some(Omission {
 pub(super) static AUTH0: &Layout = &ALL[0];
 
 /// The first that fits counts.
-pub(super) static ALL: [Layout; 12] = [
+pub(super) static ALL: [Layout; 15] = [
     Layout {
         name: "Auth0",
         signs: &[
@@ -80,7 +81,7 @@ pub(super) static ALL: [Layout; 12] = [
             converted("deletiontime", Disabled, blocked_if_filled).secondary(),
             converted("groups", Groups, groups_by_address).unless(only_ids),
         ],
-        ignored: "geminilimitstatus disabled",
+        ignored: "geminilimitstatus disabled suspensionreason suspensiontime",
         status_advice: "Download the column Status too, or the fields suspended and archived.",
         ..BLANK
     },
@@ -246,6 +247,69 @@ pub(super) static ALL: [Layout; 12] = [
         ..BLANK
     },
     Layout {
+        name: "Zitadel",
+        signs: &["humanemailemail", "userusername useremailemail", "userid state preferredloginname"],
+        meanings: &[
+            column("username userusername", Username),
+            column("humanemailemail useremailemail", Email),
+            column("humanemailisverified humanemailisemailverified useremailisemailverified", EmailVerified),
+            column("humanprofilegivenname humanprofilefirstname userprofilefirstname", FirstName),
+            column("humanprofilefamilyname humanprofilelastname userprofilelastname", LastName),
+            column("userhashedpasswordvalue", PasswordHash),
+            column("state", Enabled).required(),
+        ],
+        omission: Some(Omission {
+            reason: "Left out because they are service users",
+            applies: |row| row.get("machinename").is_some(),
+        }),
+        status_advice: "Import the list of the user API, which has the field state, as an update afterwards.",
+        ..BLANK
+    },
+    Layout {
+        name: "authentik",
+        signs: &["username pk uid", "username isactive passwordchangedate"],
+        meanings: &[
+            column("username", Username),
+            column("email", Email),
+            converted("name", FullName, full_name),
+            column("password", PasswordHash),
+            column("isactive", Enabled).required(),
+            converted("groupsobj", Groups, names_of_objects),
+        ],
+        // `groups` and `roles` have ids, and authentik leaves Django's two names empty.
+        ignored: "groups roles uid firstname lastname",
+        omission: Some(Omission {
+            reason: "Left out because they are service accounts or the anonymous user",
+            applies: |row| {
+                row.get("type").is_some_and(|kind| kind.ends_with("service_account"))
+                    || row.get("username") == Some("AnonymousUser")
+            },
+        }),
+        status_advice: "Export the column is_active too.",
+        ..BLANK
+    },
+    Layout {
+        name: "ASP.NET Identity",
+        signs: &[
+            "username normalizedusername",
+            "username securitystamp",
+            "username lockoutend",
+            "username lockoutenddateutc",
+        ],
+        meanings: &[
+            column("username", Username),
+            column("email", Email),
+            column("emailconfirmed", EmailVerified),
+            converted("passwordhash", PasswordHash, aspnet_hash),
+            converted("lockoutend lockoutenddateutc", Disabled, blocked_until),
+        ],
+        // `LockoutEnabled` only says that a user can be locked out.
+        ignored: "lockoutenabled accessfailedcount",
+        is_extensible: true,
+        status_advice: "Export the column LockoutEnd too.",
+        ..BLANK
+    },
+    Layout {
         name: "Django",
         signs: &["password issuperuser", "isstaff datejoined", "isstaff issuperuser"],
         meanings: &[
@@ -257,6 +321,8 @@ pub(super) static ALL: [Layout; 12] = [
             column("isactive", Enabled).required(),
             column("groups", Groups).unless(only_ids),
         ],
+        ignored: "userpermissions",
+        is_extensible: true,
         status_advice: "Export the column is_active too.",
         ..BLANK
     },

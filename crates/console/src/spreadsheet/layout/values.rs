@@ -4,7 +4,7 @@
 
 use std::borrow::Cow;
 
-use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
+use keyraft_crypto::password::aspnet_v2_as_phc;
 use keyraft_realm::representation::passwords::PasswordKind;
 use serde_json::Value;
 
@@ -66,28 +66,13 @@ pub(super) fn cognito_status(cell: &str, _: &Row<'_>) -> Converted {
 
 /// Reads the end of a ban. One whose time is unclear counts as in force.
 pub(super) fn blocked_until(cell: &str, row: &Row<'_>) -> Converted {
-    blocked(is_past(cell, row) != Some(true))
+    blocked(end_date::is_past(cell, row.now) != Some(true))
 }
 
 /// Reads the end of an account in Active Directory. A date whose time a spreadsheet has dropped stands for midnight.
 pub(super) fn expiry(cell: &str, row: &Row<'_>) -> Converted {
     let end = end_date::read(cell, BareDay::Excluded, row.now)?;
     Ok(end.map(|end| end.to_string()).unwrap_or_default())
-}
-
-/// Whether a time has passed; `None` if that is unclear. The order of day and month varies, so such a date counts by its year.
-fn is_past(cell: &str, row: &Row<'_>) -> Option<bool> {
-    let now = Timestamp::from_millisecond(row.now.0).ok()?;
-    let of_powershell =
-        || Timestamp::from_millisecond(cell.strip_prefix("/Date(")?.strip_suffix(")/")?.parse().ok()?).ok();
-    let in_utc = || TimeZone::UTC.to_timestamp(cell.parse::<DateTime>().ok()?).ok();
-    if let Some(time) = cell.parse::<Timestamp>().ok().or_else(in_utc).or_else(of_powershell) {
-        return Some(time <= now);
-    }
-    let year: i16 =
-        cell.split(|c: char| !c.is_ascii_digit()).find(|digits| digits.len() == 4)?.parse().ok()?;
-    let this_year = TimeZone::UTC.to_datetime(now).year();
-    (year != this_year).then_some(year < this_year)
 }
 
 /// Keeps a display name only if it reads like a person's name. It is often a username or an address instead.
@@ -145,6 +130,18 @@ pub(super) fn unsalted_hash(cell: &str, row: &Row<'_>) -> Converted {
         || row.get("custompasswordhashpasswordencoding").is_some_and(|encoding| encoding != "utf8");
     Ok(if is_altered && PasswordKind::of(cell) == PasswordKind::Hash { UNVERIFIABLE } else { cell }
         .to_owned())
+}
+
+/// A hash of ASP.NET Identity 2 does not name its scheme, so only the layout can tell what it is.
+pub(super) fn aspnet_hash(cell: &str, _: &Row<'_>) -> Converted {
+    Ok(aspnet_v2_as_phc(cell).unwrap_or_else(|| cell.to_owned()))
+}
+
+/// Reads the names from a list of groups in JSON.
+pub(super) fn names_of_objects(cell: &str, _: &Row<'_>) -> Converted {
+    let groups: Vec<Value> = serde_json::from_str(cell).map_err(|_| "The groups are not a list in JSON.")?;
+    let names = groups.iter().filter_map(|group| group["name"].as_str());
+    Ok(names.flat_map(|name| [name, VALUE_SEPARATOR]).collect())
 }
 
 /// GAM separates the addresses of groups by spaces.

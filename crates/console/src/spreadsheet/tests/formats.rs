@@ -9,6 +9,13 @@ use zip::{ZipWriter, write::SimpleFileOptions};
 use super::{read, read_as, sample};
 use crate::spreadsheet::{MAX_BYTES, MAX_CELL, MAX_COLUMNS, MAX_ROWS, Sheet, SheetFormat};
 
+/// The styles 1 to 3 pad a number, make it an identifier, and show it as an amount.
+const STYLES: &str = r##"<styleSheet><numFmts>
+    <numFmt numFmtId="164" formatCode="00000"/>
+    <numFmt numFmtId="165" formatCode="&quot;u&quot;00\-00"/>
+    <numFmt numFmtId="166" formatCode="#,##0.00"/>
+    </numFmts><cellXfs><xf numFmtId="0"/><xf numFmtId="164"/><xf numFmtId="165"/><xf numFmtId="166"/></cellXfs></styleSheet>"##;
+
 /// Builds a workbook whose sheets have these rows.
 fn workbook(sheets: &[(&str, &str)]) -> Vec<u8> {
     const RELATIONSHIPS: &str = "http://schemas.openxmlformats.org/officeDocument/2006/relationships";
@@ -29,6 +36,7 @@ fn workbook(sheets: &[(&str, &str)]) -> Vec<u8> {
             format!(r#"<workbook xmlns:r="{RELATIONSHIPS}"><sheets>{listed}</sheets></workbook>"#),
         ),
         ("xl/_rels/workbook.xml.rels".to_owned(), format!("<Relationships>{linked}</Relationships>")),
+        ("xl/styles.xml".to_owned(), STYLES.to_owned()),
     ];
     parts.extend(sheets.iter().map(|(name, rows)| {
         (format!("xl/worksheets/{name}.xml"), format!("<worksheet><sheetData>{rows}</sheetData></worksheet>"))
@@ -79,6 +87,33 @@ fn workbook_keeps_row_numbers_and_fails_damaged_cells() {
 }
 
 #[test]
+fn workbook_gives_an_identifier_as_it_is_shown() {
+    for (style, number, expected) in
+        [(1, 123, "00123"), (2, 123, "u01-23"), (2, 12_345, "u123-45"), (3, 123, "123")]
+    {
+        let cell = format!(r#"<row><c r="A2" s="{style}"><v>{number}</v></c></row>"#);
+
+        let rows = read(workbook(&[("Staff", &(text("A1", "username") + &cell))])).unwrap();
+
+        assert_eq!(rows[0]["user"]["username"], expected);
+    }
+}
+
+#[test]
+fn formula_without_a_result_fails_its_row() {
+    let rows = [
+        text("A1", "username") + &text("B1", "enabled"),
+        text("A2", "ann") + r#"<row><c r="B2"><f>1=2</f><v></v></c></row>"#,
+        text("A3", "bob") + r#"<row><c r="B3" t="str"><f>""</f><v></v></c></row>"#,
+    ];
+
+    let rows = read(workbook(&[("Staff", &rows.concat())])).unwrap();
+
+    assert!(rows[0]["problems"][0]["message"].as_str().unwrap().contains("without a result"));
+    assert_eq!(rows[1], json!({"line": 3, "user": {"username": "bob"}}));
+}
+
+#[test]
 fn compressed_file_has_the_limits_of_csv() {
     let padding = " ".repeat(4 * MAX_BYTES);
     let long = text("A1", "username") + &text("A2", &"a".repeat(MAX_CELL + 1));
@@ -107,6 +142,7 @@ fn json_gives_the_same_users_in_every_wrapping_and_encoding() {
     for text in [
         format!("{:#}", json!([ann, bob])).replace('\n', "\r\n"),
         format!("{ann}\r\n\r\n{bob}"),
+        format!("// Staff\n[\n  # Sales\n{ann},\n  /* has left */\n{bob}]"),
         json!({"users": [ann, bob], "total": 2}).to_string(),
         format!("{}\n{}", json!({"value": [ann], "@odata.nextLink": "x"}), json!({"value": [bob]})),
     ] {
@@ -117,8 +153,14 @@ fn json_gives_the_same_users_in_every_wrapping_and_encoding() {
             assert_eq!(json!(read(file).expect(&text)), expected, "{text}");
         }
     }
-    let page = json!({"users": [ann], "nextPageToken": "x"}).to_string();
-    assert!(Sheet::read(page.as_bytes(), &SheetFormat::default()).unwrap().notes[0].contains("further page"));
+    for page in [
+        json!({"users": [ann], "nextPageToken": "x"}),
+        json!({"result": [ann], "details": {"totalResult": "2"}}),
+        json!({"results": [ann], "pagination": {"count": 2}}),
+    ] {
+        let sheet = Sheet::read(page.to_string().as_bytes(), &SheetFormat::default()).unwrap();
+        assert!(sheet.notes[0].contains("further page"), "{page}");
+    }
 }
 
 #[test]

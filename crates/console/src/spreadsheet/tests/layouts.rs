@@ -70,8 +70,15 @@ fn layout_of_each_sample_is_recognized_and_keeps_blocked_users_blocked() {
 }
 
 #[test]
-fn layout_of_firebase_gives_hashes_that_verify() {
-    for name in ["firebase.json", "firebase.csv"] {
+fn layout_gives_hashes_that_verify() {
+    for name in [
+        "firebase.json",
+        "firebase.csv",
+        "aspnet-core.csv",
+        "aspnet-v2.csv",
+        "authentik-table.csv",
+        "zitadel-export.json",
+    ] {
         let rows = read(sample(name)).unwrap();
         let hash =
             PasswordHash::from_text(rows[0]["user"]["credentials"][0]["value"].as_str().unwrap()).unwrap();
@@ -232,15 +239,6 @@ fn layout_leaves_out_what_is_no_user_and_says_so() {
         assert_eq!((sheet.row_count, sheet.rows().count()), (1, 1));
         assert!(sheet.notes.iter().any(|own| own.ends_with(note)), "{:?}", sheet.notes);
     }
-}
-
-#[test]
-fn unread_column_that_may_block_needs_a_decision() {
-    let file =
-        "username,Locked out,Employment,Team,Deleted on\nann,no,current,sales,\nbob,yes,Terminated,sales,";
-
-    let expected = [Suggestion::Status, Suggestion::Status, Suggestion::Unknown, Suggestion::Unknown];
-    assert_eq!(sheet(file).suggestions(&profile())[1..], expected);
 }
 
 #[test]

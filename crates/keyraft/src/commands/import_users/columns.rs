@@ -30,7 +30,8 @@ pub(super) fn targets(
     let undecided = names(Suggestion::Status);
     ensure!(
         undecided.is_empty(),
-        "column {undecided} may say who is blocked. Add --map COLUMN=enabled, --map COLUMN=disabled or --map COLUMN=skip"
+        "column {undecided} may say who is blocked. For each, add --map COLUMN=enabled, --map COLUMN=disabled, \
+         --map COLUMN=accountEnds or --map COLUMN=skip"
     );
     let unknown = names(Suggestion::Unknown);
     ensure!(

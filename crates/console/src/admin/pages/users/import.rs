@@ -27,7 +27,7 @@ const FIREBASE_FIELD: &str = "firebaseHashConfig";
 const FORMAT_FIELDS: [&str; 4] = ["separator", "encoding", "sheet", "headerRow"];
 
 /// The words in the heading of a column whose values the preview hides.
-const SECRET_WORDS: [&str; 7] = ["pass", "hash", "salt", "token", "secret", "_key", "factor"];
+const SECRET_WORDS: [&str; 8] = ["otp", "pass", "hash", "salt", "token", "secret", "_key", "factor"];
 
 /// The size of the preview.
 const PREVIEW_ROWS: usize = 3;

@@ -1,0 +1,92 @@
+//! Decides whether a column that no field claims may say who is blocked.
+//!
+//! Every product has its own words for a block, so no list of them is complete. The rule is therefore the other way round:
+//! a column is in doubt unless its values cannot be states, or its heading names another subject. A word that these lists
+//! lack costs the administrator one decision, and never enables a blocked user.
+
+use super::{
+    status::BLOCK_STEMS,
+    summary::ValueSummary,
+    words::{has, starts_with_any, words_of},
+};
+
+/// The starts of the further words by which a heading concerns the state of an account.
+const STATUS_STEMS: &str = "status active enable expir approved leaver aktiv statut actif estado activo";
+/// The subjects that have a state of their own, as in "Password expired".
+const SUBJECTS_WITH_A_STATE: &str = "password pwd sync dirsync mfa 2fa 2sv otp totp factor license licenses licence mail email \
+    phone marital changed last newsletter notification notifications";
+/// The subjects of a yes or no that does not concern signing in.
+const OTHER_FLAGS: &str = "admin administrator superuser staff moderator manager owner bot external subscribed marketing consent \
+    terms private public online vip";
+/// The subjects of words, numbers and times that do not concern signing in.
+const OTHER_SUBJECTS: &str = "id uid uuid guid pk key number no nr name nickname initials displayname fullname username login title \
+    salutation gender sex pronouns birth birthday birthdate dob age nationality language lang locale timezone tz zone theme \
+    color colour size hobby bio description comment comments note notes remark remarks avatar picture photo image url website \
+    mobile tel telephone fax extension address street city town zip postal postcode province region county country location site \
+    building floor room office desk company organization organisation org division department dept unit team group groups role \
+    roles job position cost center centre project class grade course provider source visibility count total salt scheme algorithm \
+    hash token stamp version created create creation inserted insert joined join registered registration signup updated update \
+    modified seen start hire hired since abteilung standort firma telefon ort land";
+/// The words by which a file has postal addresses, so that its "State" is a part of the country.
+const ADDRESS_WORDS: &str = "city zip postal postcode street";
+
+/// What is known about a file beyond the one column.
+#[derive(Clone, Copy)]
+pub(super) enum Knowledge {
+    /// It is the export of a product whose ways of blocking a user are known, and are read from other columns.
+    KnownProduct,
+    /// It may have any columns.
+    None { has_addresses: bool },
+}
+
+/// Whether a heading belongs to a postal address.
+pub(super) fn is_address_heading(heading: &str) -> bool {
+    words_of(heading).iter().any(|word| has(ADDRESS_WORDS, word))
+}
+
+/// Whether leaving a column out needs a decision.
+pub(super) fn may_be_status(heading: &str, values: &ValueSummary, knowledge: Knowledge) -> bool {
+    if values.is_empty() {
+        return false;
+    }
+    if values.has_blocked_state {
+        return true;
+    }
+
+    let words = words_of(heading);
+    let names = |subjects: &str| words.iter().any(|word| has(subjects, word));
+    if names(SUBJECTS_WITH_A_STATE) {
+        return false;
+    }
+    if suggests_status(&words) {
+        return true;
+    }
+
+    let Knowledge::None { has_addresses } = knowledge else { return false };
+    if names("state") {
+        return !has_addresses || values.mentions_blocked_state;
+    }
+    if names(OTHER_FLAGS) {
+        return false;
+    }
+    if values.has_only_booleans() {
+        // The other subjects do not count here, because "No login" or "Left the company" has their words.
+        let is_count =
+            values.has_only_numbers() && words.last().is_some_and(|last| has(OTHER_SUBJECTS, last));
+        return !is_count;
+    }
+    if values.has_times() && names("left leave leaving exit end until") {
+        return true;
+    }
+    !names(OTHER_SUBJECTS) && (values.mentions_blocked_state || values.could_be_states())
+}
+
+fn suggests_status(words: &[String]) -> bool {
+    // `ban` must be the whole word, unlike in `bank`.
+    let is_status = |word: &String| {
+        word == "ban" || starts_with_any(BLOCK_STEMS, word) || starts_with_any(STATUS_STEMS, word)
+    };
+    let is_account_state = |pair: &[String]| has("account user", &pair[0]) && has("state control", &pair[1]);
+
+    words.iter().any(is_status) || words.windows(2).any(is_account_state)
+}
