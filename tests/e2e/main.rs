@@ -119,6 +119,7 @@ mod realm_list;
 mod redirects;
 mod references;
 mod refresh;
+mod refusals;
 mod registration;
 mod regular_expressions;
 mod released;

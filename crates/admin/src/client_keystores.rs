@@ -48,7 +48,7 @@ fn refused(error: CoreError) -> Error {
         CoreError::Invalid { field: Field::Format, rule } => {
             Error::Described(StatusCode::NOT_IMPLEMENTED, "Not implemented", rule)
         }
-        CoreError::Invalid { field: Field::Keystore, .. } => Error::malformed(),
+        CoreError::Invalid { field: Field::Keystore, rule } => Error::malformed(rule),
         other => other.into(),
     }
 }

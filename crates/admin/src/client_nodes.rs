@@ -11,7 +11,7 @@ use crate::{context::Context, error::Error, json::JsonFault, reply::Reply};
 pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     let representation = match cx.object("{t}") {
-        Err(Error::Body(JsonFault::Empty)) => return Err(Error::malformed()),
+        Err(Error::Body(JsonFault::Empty)) => return Err(Error::no_body()),
         read => read?,
     };
     let node = representation.get("node").and_then(Value::as_str);

@@ -46,7 +46,7 @@ fn read_body<I: Input>(cx: &Context, nothing: &str) -> Result<I, Error> {
 
 fn map_core_error(error: CoreError) -> Error {
     match error {
-        CoreError::Internal(_) => Error::malformed(),
+        CoreError::Internal(cause) => Error::malformed(cause),
         other => other.into(),
     }
 }

@@ -63,7 +63,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 /// Reads the body. A missing body is a 400 here and a 500 in Keycloak.
 fn read_body(cx: &Context) -> Result<ComponentInput, Error> {
     match cx.input() {
-        Err(Error::Body(JsonFault::Empty)) => Err(Error::malformed()),
+        Err(Error::Body(JsonFault::Empty)) => Err(Error::no_body()),
         read => read,
     }
 }
@@ -86,7 +86,9 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let id = writable_id(&cx)?;
     let representation = read_body(&cx)?;
     if representation.provider_id.is_none() || representation.provider_type.is_none() {
-        return Err(Error::malformed());
+        return Err(Error::malformed(
+            "providerId, providerType: an update needs both, but one is missing; send them as GET returns them",
+        ));
     }
     cx.core
         .admin()
@@ -117,7 +119,8 @@ pub(crate) async fn sub_types(cx: Context) -> Result<Reply, Error> {
     if kind == federation::LDAP_MAPPER {
         return Ok(Reply::Json(described(components::ldap::mapper_types(parent))));
     }
-    let providers = components::of_type(kind).ok_or_else(Error::malformed)?;
+    let providers = components::of_type(kind)
+        .ok_or_else(|| Error::not_known("type", kind, "a component type from GET /admin/serverinfo"))?;
     Ok(Reply::Json(described(providers)))
 }
 

@@ -12,6 +12,9 @@ use serde_json::{Value, json};
 
 use crate::{json::JsonFault, reply};
 
+/// The number of characters of a parameter that a message repeats.
+const MAX_REPEATED: usize = 40;
+
 /// An error response of the admin API.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
@@ -80,11 +83,24 @@ impl Error {
         Self::Plain(StatusCode::BAD_REQUEST, sentence.into())
     }
 
-    /// 400 for a malformed request to which Keycloak responds with 500.
-    pub(crate) fn malformed() -> Self {
-        let advice =
-            "Something in the request is missing, null, or of a kind that is not known here".to_owned();
-        Self::Described(StatusCode::BAD_REQUEST, "unknown_error", advice)
+    /// 400 for a malformed request to which Keycloak responds with 500. `explanation` names the field and the remedy.
+    pub(crate) fn malformed(explanation: impl Into<String>) -> Self {
+        Self::Described(StatusCode::BAD_REQUEST, "unknown_error", explanation.into())
+    }
+
+    /// 400 for a request without a body, to which Keycloak responds with 500.
+    pub(crate) fn no_body() -> Self {
+        Self::malformed(JsonFault::Empty.to_string())
+    }
+
+    /// 400 for a parameter that is none of the `allowed` words, to which Keycloak responds with 500.
+    pub(crate) fn unknown_word(parameter: &str, received: &str, allowed: &[&str]) -> Self {
+        Self::not_known(parameter, received, &format!("one of {}", allowed.join(", ")))
+    }
+
+    /// 400 for a parameter that does not name what is `expected`, to which Keycloak responds with 500.
+    pub(crate) fn not_known(parameter: &str, received: &str, expected: &str) -> Self {
+        Self::malformed(expectation(parameter, received, expected))
     }
 
     /// 409 for an update to a name that is already in use.
@@ -130,11 +146,27 @@ impl Error {
     }
 }
 
+/// Returns Keycloak's fields, and in `errorMessage` what they do not say.
 fn unreadable(fault: &JsonFault) -> Value {
+    let explanation = fault.to_string();
     match fault.response_fields() {
-        (error, Some(description)) => json!({"error": error, "error_description": description}),
-        (error, None) => json!({"error": error}),
+        (error, Some(description)) => {
+            json!({"error": error, "error_description": description, "errorMessage": explanation})
+        }
+        (error, None) => json!({"error": error, "errorMessage": explanation}),
     }
+}
+
+/// Says what a parameter or field takes, and repeats the start of what it had.
+pub(crate) fn expectation(name: &str, received: &str, expected: &str) -> String {
+    let received: String = received.chars().take(MAX_REPEATED).collect();
+    format!("{name}: expected {expected}, but got {received:?}")
+}
+
+/// Returns the message about an invalid value. The rule for a place in a document says nothing without that place.
+fn with_path(field: &Field, rule: &str) -> String {
+    let path = field.as_str();
+    if path.starts_with('$') { format!("{path}: {rule}") } else { rule.to_owned() }
 }
 
 fn map_core_error(error: &keyraft_core::Error) -> (StatusCode, Value) {
@@ -146,7 +178,9 @@ fn map_core_error(error: &keyraft_core::Error) -> (StatusCode, Value) {
         E::Invalid { field: Field::DirectoryMembership, rule } => {
             (StatusCode::BAD_REQUEST, json!({"error": rule, "error_description": rule}))
         }
-        E::Invalid { rule, .. } => (StatusCode::BAD_REQUEST, json!({"errorMessage": rule})),
+        E::Invalid { field, rule } => {
+            (StatusCode::BAD_REQUEST, json!({"errorMessage": with_path(field, rule)}))
+        }
         E::Password(violation) => {
             let sentence = violation.sentence();
             (StatusCode::BAD_REQUEST, json!({"error": violation.key, "error_description": sentence}))
@@ -257,8 +291,8 @@ mod tests {
 
     #[test]
     fn error_bodies_match_keycloak() {
-        assert_eq!(status_and_body(JsonFault::Mismatch).1["error"], "unknown_error");
-        assert_eq!(status_and_body(JsonFault::Broken).1["error"], "invalid_request");
+        assert_eq!(status_and_body(JsonFault::Mismatch(String::new())).1["error"], "unknown_error");
+        assert_eq!(status_and_body(JsonFault::Broken(String::new())).1["error"], "invalid_request");
         let taken = keyraft_core::Error::Conflict { what: Conflict::Email, name: "a@b".to_owned() };
         assert_eq!(status_and_body(taken), (409, json!({"errorMessage": "User exists with same email"})));
         assert_eq!(

@@ -92,7 +92,11 @@ fn enum_values<T>(query: &Query, name: &str, parse: fn(&str) -> Option<T>) -> Re
     query
         .all(name)
         .filter(|value| !value.is_empty())
-        .map(|value| parse(value).ok_or_else(Error::malformed))
+        .map(|value| {
+            parse(value).ok_or_else(|| {
+                Error::not_known(name, value, "a name from the enums of GET /admin/serverinfo")
+            })
+        })
         .collect()
 }
 

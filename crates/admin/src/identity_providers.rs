@@ -45,7 +45,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(None)?;
     let brief = cx.query.flag("briefRepresentation").unwrap_or(false);
     let known = |name: &str, all: &[&str]| match cx.query.filled(name) {
-        Some(word) if !all.contains(&word) => Err(Error::malformed()),
+        Some(word) if !all.contains(&word) => Err(Error::unknown_word(name, word, all)),
         word => Ok(word.map(str::to_owned)),
     };
     let of_type = known("type", &TYPES)?;
@@ -94,7 +94,7 @@ fn name_matches(alias: &str, search: &str) -> bool {
 /// Reads the body. A missing body is a 400 here and a 500 in Keycloak.
 fn read_body(cx: &Context) -> Result<IdentityProviderInput, Error> {
     match cx.input() {
-        Err(Error::Body(JsonFault::Empty)) => Err(Error::malformed()),
+        Err(Error::Body(JsonFault::Empty)) => Err(Error::no_body()),
         read => read,
     }
 }
@@ -102,7 +102,7 @@ fn read_body(cx: &Context) -> Result<IdentityProviderInput, Error> {
 fn map_core_error(error: CoreError) -> Error {
     match error {
         CoreError::Invalid { field: Field::ReservedAlias, rule } => Error::plain(rule),
-        CoreError::Internal(_) => Error::malformed(),
+        CoreError::Invalid { field: Field::ProviderFlow, rule } => Error::malformed(rule),
         CoreError::Conflict { name, .. } => {
             Error::Message(StatusCode::CONFLICT, format!("Identity Provider {name} already exists"))
         }
@@ -168,7 +168,7 @@ pub(crate) async fn reload_keys(cx: Context) -> Result<Reply, Error> {
                 cx.core.admin().reload_identity_provider_keys(&cx.actor, &cx.realm, &idp.alias).await?.into(),
             ))
         }
-        _ => Err(Error::malformed()),
+        other => Err(Error::malformed(format!("a provider of the type {other:?} has no keys to reload"))),
     }
 }
 

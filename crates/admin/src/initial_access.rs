@@ -14,7 +14,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 
 /// `POST clients-initial-access`: the token is returned only in this response.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
-    let input = cx.input().map_err(|error| error.on_empty_body(Error::malformed))?;
+    let input = cx.input().map_err(|error| error.on_empty_body(Error::no_body))?;
     let made = cx.core.admin().create_initial_access(&cx.actor, &cx.realm, &input).await;
     let (entry, token) = made.map_err(|error| match error {
         CoreError::Invalid { field: Field::Count, rule } => {

@@ -29,7 +29,9 @@ pub(crate) async fn uploaded(cx: &Context, no_entry: &str) -> Result<KeyFile, Er
     let not_found =
         |what: &str| Error::Described(StatusCode::BAD_REQUEST, "certificate-not-found", what.to_owned());
     key_files::parse(format, file, entry).await.map_err(|error| match error {
-        KeyFileError::Malformed => Error::malformed(),
+        KeyFileError::Malformed => Error::malformed(
+            "file: it cannot be read in this keystoreFormat; check the format and the passwords",
+        ),
         KeyFileError::NoKey => not_found("Certificate or key error loding from uploaded file"),
         KeyFileError::NoEntry => not_found(no_entry),
         KeyFileError::Keystore(KeystoreError::WrongPassword) if format == "JKS" => {

@@ -40,7 +40,7 @@ pub(crate) async fn put_all(cx: Context) -> Result<Reply, Error> {
             json::object(file, "{t}").map_err(|_| Error::plain("Could not read file."))?
         }
         None => match cx.string_map() {
-            Err(Error::Body(JsonFault::Empty)) => return Err(Error::malformed()),
+            Err(Error::Body(JsonFault::Empty)) => return Err(Error::no_body()),
             read => read?,
         },
     };

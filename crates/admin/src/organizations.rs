@@ -153,7 +153,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let organization = find_organization(&cx)?;
     let input = match cx.input() {
-        Err(Error::Body(JsonFault::Empty)) => return Err(Error::malformed()),
+        Err(Error::Body(JsonFault::Empty)) => return Err(Error::no_body()),
         input => input?,
     };
     cx.core

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use crate::{
     context::Context,
-    error::Error,
+    error::{Error, expectation},
     json::{self, JsonFault},
     reply::Reply,
 };
@@ -37,8 +37,10 @@ pub(crate) async fn export(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn import(cx: Context) -> Result<Reply, Error> {
     let document = read_body(&cx)?;
     keyraft_web::body::reserve_total(memory::of_partial_import(&document.0)).await?;
-    let if_exists = IfExists::from_name(json::text(&document.0, "ifResourceExists").unwrap_or("FAIL"))
-        .ok_or_else(|| unreadable("unknown_error"))?;
+    let policy = json::text(&document.0, "ifResourceExists").unwrap_or("FAIL");
+    let if_exists = IfExists::from_name(policy).ok_or_else(|| {
+        JsonFault::Mismatch(expectation("$.ifResourceExists", policy, "one of FAIL, SKIP, OVERWRITE"))
+    })?;
     let imported = Transfer::new(&cx.core).import_partially(&cx.actor, &cx.realm, &document, if_exists).await;
     let done = imported.map_err(map_core_error)?;
     let count = |action: ImportAction| done.iter().filter(|done| done.action == action).count();
@@ -53,16 +55,11 @@ pub(crate) async fn import(cx: Context) -> Result<Reply, Error> {
 fn read_body(cx: &Context) -> Result<PartialImport, Error> {
     cx.require_media_type("application/json")?;
     PartialImport::read(&cx.body).map_err(|fault| match fault {
-        JsonFault::Broken => unreadable("invalid_request"),
-        JsonFault::Empty if cx.body.starts_with(b"null") => Error::malformed(),
-        JsonFault::Empty | JsonFault::Mismatch | JsonFault::TooLarge | JsonFault::Unrecognized { .. } => {
-            unreadable("unknown_error")
-        }
+        JsonFault::Empty if cx.body.starts_with(b"null") => Error::no_body(),
+        JsonFault::Broken(_) => fault.into(),
+        // Keycloak gives every other fault the error of a wrong type.
+        other => JsonFault::Mismatch(other.to_string()).into(),
     })
-}
-
-fn unreadable(error: &'static str) -> Error {
-    Error::Described(StatusCode::BAD_REQUEST, error, "Cannot parse the JSON".to_owned())
 }
 
 fn map_core_error(error: CoreError) -> Error {

@@ -1,5 +1,6 @@
 //! Reads the body of a `PATCH` request: a JSON Merge Patch (RFC 7396), in which `null` removes a field.
 
+use keyraft_realm::representation::json::kind_of;
 use serde_json::Value;
 
 use crate::{
@@ -21,8 +22,12 @@ pub(crate) fn read(cx: &Context, class: &str) -> Result<ClassObject, Error> {
     let mut patch = json::object(&cx.body, class)?;
     let sent = json::object(&cx.body, "{*}")?;
     for (name, value) in &mut patch {
-        if !sent.get(name).is_some_and(|sent| is_faithful(sent, value)) {
-            return Err(Error::message(format!("{name} has a value of the wrong type")));
+        let written = sent.get(name).unwrap_or(&Value::Null);
+        if !is_faithful(written, value) {
+            return Err(Error::message(format!(
+                "{name} has a value of the wrong type: {}, or one of its members. Write the type that GET returns, or null to remove it",
+                kind_of(written)
+            )));
         }
         strip_lists(value);
     }

@@ -16,14 +16,15 @@ use crate::{context::Context, error::Error, json, nulls, reply::Reply, represent
 
 pub(crate) use self::list::list;
 
-/// `POST /admin/realms`. Every invalid body gets the same error message.
+/// `POST /admin/realms`. As in Keycloak, every unreadable body gets the same `errorMessage`.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     if !cx.actor.may_create_realms() {
         return Err(Error::forbidden());
     }
     cx.require_media_type("application/json")?;
-    let mut representation = json::object(&cx.body, "RealmRepresentation")
-        .map_err(|_| Error::message("unable to read contents from stream"))?;
+    let mut representation = json::object(&cx.body, "RealmRepresentation").map_err(|fault| {
+        Error::Explained("unable to read contents from stream".to_owned(), fault.to_string())
+    })?;
     nulls::strip(&mut representation);
     keyraft_web::body::reserve_total(keyraft_transfer::memory::of_realm(&representation)).await?;
     let report = Transfer::new(&cx.core)
@@ -31,7 +32,6 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
         .await
         .map_err(|error| match error {
             CoreError::Invalid { field: Field::Name, rule } => Error::plain(rule),
-            CoreError::Invalid { rule, .. } => Error::message(rule),
             other => other.into(),
         })?;
     Ok(cx.created(&report.realm))

@@ -177,7 +177,7 @@ impl RegistrationContext {
             }
         };
         let read = match read {
-            Err(JsonFault::Empty) if !bytes.is_empty() => return Err(Error::malformed()),
+            Err(JsonFault::Empty) if !bytes.is_empty() => return Err(Error::no_body()),
             Err(JsonFault::Empty) => JsonObject::new(),
             read => read?,
         };

@@ -189,7 +189,7 @@ pub(crate) async fn take(cx: &Context, list: RoleList<'_>) -> Result<Reply, Erro
 pub(crate) fn listed_roles(cx: &Context) -> Result<Vec<RoleRepresentation>, Error> {
     let listed = cx.list(RoleRepresentation::CLASS)?.into_iter().map(|role| match role {
         Value::Object(role) => Ok(RoleRepresentation::from_object(role)?),
-        _ => Err(Error::malformed()),
+        _ => Err(Error::malformed("$: expected a list of roles, but one of its elements is null")),
     });
     listed.collect()
 }

@@ -90,12 +90,12 @@ fn clients_of<'a>(flow: &Flow, clients: &'a [Client]) -> Vec<&'a str> {
 pub(crate) async fn used(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(None)?;
     let flow = cx.realm.flows.iter().find(|flow| flow.id.as_str() == cx.parameter("id"));
-    let flow = flow.ok_or_else(Error::malformed)?;
+    let flow = flow.ok_or_else(|| Error::not_known("id", cx.parameter("id"), "the id of a flow"))?;
     let clients = cx.core.admin().list_clients(&cx.realm, None, 0, None).await?;
     let names = match cx.parameter("type") {
         "clients" => clients_of(flow, &clients).into_iter().map(str::to_owned).collect(),
         "idp" => identity_providers_of(&cx, flow),
-        _ => return Err(Error::malformed()),
+        other => return Err(Error::unknown_word("type", other, &["clients", "idp"])),
     };
     let search = cx.query.filled("search").map(str::to_lowercase).unwrap_or_default();
     let fitting = names.into_iter().filter(|name| name.to_lowercase().contains(&search));
@@ -119,7 +119,7 @@ pub(crate) async fn users(cx: Context) -> Result<Reply, Error> {
     let statuses = cx.core.admin().brute_force_statuses(&cx.actor, &cx.realm, &ids).await?;
     let is_protected = attempts::policy(&cx.realm.settings).is_some();
     let Reply::Json(Value::Array(mut shown)) = users::list_reply(&cx, &found, true).await? else {
-        return Err(Error::malformed());
+        return Err(keyraft_core::Error::Internal("the list of users is not an array".into()).into());
     };
     for (row, status) in shown.iter_mut().zip(statuses) {
         let failures = status.failures;

@@ -154,7 +154,7 @@ fn read_body(cx: &Context) -> Result<Definition, Error> {
     let is_json = cx.require_media_type(JSON).is_ok();
     let read = if is_json {
         // The reader of definitions also accepts the comments and trailing commas of files.
-        json::object(&cx.body, "{*}").map_err(|fault| Error::from(fault).on_empty_body(Error::malformed))?;
+        json::object(&cx.body, "{*}").map_err(|fault| Error::from(fault).on_empty_body(Error::no_body))?;
         Definition::from_json(&cx.body)
     } else {
         cx.require_media_type(YAML)?;
@@ -164,15 +164,15 @@ fn read_body(cx: &Context) -> Result<Definition, Error> {
         UnreadableWorkflow::Syntax(cause) => {
             Error::Described(StatusCode::BAD_REQUEST, "invalid_request", cause)
         }
-        UnreadableWorkflow::Mismatch(_) if is_json => {
+        UnreadableWorkflow::Mismatch(cause) if is_json => {
             match json::object(&cx.body, "WorkflowRepresentation") {
                 // Keycloak names an unknown field only in the classes that refuse all of them.
-                Err(JsonFault::Unrecognized { class, .. })
+                Err(JsonFault::Unrecognized { class, explanation, .. })
                     if matches!(class.as_str(), "WorkflowRepresentation" | "WorkflowStepRepresentation") =>
                 {
-                    JsonFault::Mismatch.into()
+                    JsonFault::Mismatch(explanation).into()
                 }
-                strict => strict.err().unwrap_or(JsonFault::Mismatch).into(),
+                strict => strict.err().unwrap_or(JsonFault::Mismatch(cause)).into(),
             }
         }
         UnreadableWorkflow::Mismatch(cause) => {

@@ -130,6 +130,7 @@ fields! {
     Keystore = "keystore",
     LogoutUrl = "logout_url",
     Metadata = "metadata",
+    ProviderFlow = "flowAlias",
     MissingLabel = "missingCredentialLabel",
     Name = "name",
     Owner = "owner",

@@ -30,7 +30,9 @@ pub(crate) async fn import(cx: Context) -> Result<Reply, Error> {
 }
 
 fn known(kind: &str) -> Result<(), Error> {
-    identity_providers::provider(kind).map(|_| ()).ok_or_else(Error::malformed)
+    identity_providers::provider(kind).map(|_| ()).ok_or_else(|| {
+        Error::not_known("providerId", kind, "a type of identity provider, such as oidc or saml")
+    })
 }
 
 /// Keycloak answers 500 if the metadata cannot be fetched or parsed.

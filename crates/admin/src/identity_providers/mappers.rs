@@ -54,7 +54,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 
 fn read_body(cx: &Context) -> Result<IdentityProviderMapperInput, Error> {
     match cx.input() {
-        Err(Error::Body(JsonFault::Empty)) => Err(Error::malformed()),
+        Err(Error::Body(JsonFault::Empty)) => Err(Error::no_body()),
         read => read,
     }
 }
@@ -78,7 +78,9 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let id = mapper(&cx)?.id;
     let representation = read_body(&cx)?;
     if representation.id.as_deref() != Some(id.as_str()) {
-        return Err(Error::malformed());
+        return Err(Error::malformed(format!(
+            "$.id: expected {id}, as in the path, but it is missing or differs"
+        )));
     }
     cx.core.admin().update_identity_provider_mapper(&cx.actor, &cx.realm, &id, &representation).await?;
     Ok(Reply::NoContent)

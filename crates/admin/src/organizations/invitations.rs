@@ -78,7 +78,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
             "" => None,
             "PENDING" => Some((false, now)),
             "EXPIRED" => Some((true, now)),
-            _ => return Err(Error::malformed()),
+            other => return Err(Error::unknown_word("status", other, &["PENDING", "EXPIRED"])),
         },
     };
     let listed = cx

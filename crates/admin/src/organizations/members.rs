@@ -60,7 +60,9 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let organization = find_organization(&cx)?;
     let kind = cx.query.filled("membershipType").map(|kind| {
         let known = MembershipType::ALL.into_iter().find(|known| known.as_str().eq_ignore_ascii_case(kind));
-        known.map(|known| known == MembershipType::Managed).ok_or_else(Error::malformed)
+        let known =
+            known.ok_or_else(|| Error::unknown_word("membershipType", kind, &["MANAGED", "UNMANAGED"]));
+        known.map(|known| known == MembershipType::Managed)
     });
     let query = Members {
         search: cx.query.filled("search").unwrap_or_default().to_owned(),

@@ -47,8 +47,11 @@ pub(super) fn check(metadata: &JsonObject) -> Result<(), Error> {
     let are_known = words.all(|word| ["code", "none", "token", "id_token"].contains(&word));
     let subjects = body::text(metadata, "subject_type");
     let are_subjects_known = subjects.is_none_or(|subjects| ["public", "pairwise"].contains(&subjects));
-    if metadata.get("jwks").is_some_and(|jwks| !jwks.is_null() && !jwks.is_object()) {
-        return Err(JsonFault::Mismatch.into());
+    if let Some(jwks) = metadata.get("jwks")
+        && !jwks.is_null()
+        && !jwks.is_object()
+    {
+        return Err(JsonFault::mismatch("$.jwks", "an object", jwks).into());
     }
     if body::text(metadata, "initiate_login_uri").is_some_and(|uri| !uri.is_empty() && !is_https_url(uri)) {
         let message = format!("initiate_login_uri must be an https URL of at most {MAX_URL} bytes");

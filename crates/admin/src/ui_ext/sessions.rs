@@ -17,8 +17,9 @@ pub(crate) async fn all(cx: Context) -> Result<Reply, Error> {
 
 /// `GET sessions/client`.
 pub(crate) async fn of_client(cx: Context) -> Result<Reply, Error> {
-    let id = ClientUuid::from(cx.query.filled("clientId").ok_or_else(Error::malformed)?);
-    let client = cx.core.client_by_id(&cx.realm, &id).await?.ok_or_else(Error::malformed)?;
+    let id = cx.query.filled("clientId").unwrap_or_default();
+    let client = cx.core.client_by_id(&cx.realm, &ClientUuid::from(id)).await?;
+    let client = client.ok_or_else(|| Error::not_known("clientId", id, "the internal id of a client"))?;
     represent(&cx, Some(&client.client.id)).await
 }
 

@@ -100,7 +100,10 @@ pub(super) fn all(
     ] {
         let named = flow.as_deref().filter(|flow| !flow.is_empty());
         if let Some(flow) = named.filter(|flow| view.flow_by_alias(flow).is_none()) {
-            return Err(Error::Internal(format!("{name}: there is no flow {flow:?}")));
+            return Err(Error::Invalid {
+                field: keyraft_core::Field::ProviderFlow,
+                rule: format!("{name}: there is no flow {flow:?}; write the alias of a flow of this realm"),
+            });
         }
     }
     Ok(())

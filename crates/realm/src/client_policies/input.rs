@@ -137,7 +137,7 @@ fn executor(input: &ExecutorInput) -> Result<ProfileExecutor, Error> {
         );
     }
     if input.configuration.is_none() {
-        return Err(Error::Internal("an executor without configuration".into()));
+        return Err(Error::Internal("an executor has no configuration; write {} for none".into()));
     }
     Ok(ProfileExecutor { id, configuration: input.configuration.clone() })
 }

@@ -21,8 +21,10 @@ pub trait Input: Serialize + DeserializeOwned {
     /// # Errors
     /// [`Error::Invalid`] for a field of the wrong type.
     fn from_object(object: JsonObject) -> Result<Self, Error> {
-        serde_json::from_value(Value::Object(object))
-            .map_err(|error| Error::Invalid { field: "representation".into(), rule: error.to_string() })
+        serde_path_to_error::deserialize(Value::Object(object)).map_err(|error| Error::Invalid {
+            field: "representation".into(),
+            rule: format!("$.{}: {}", error.path(), without_received_text(&error.inner().to_string())),
+        })
     }
 
     /// The fields that are set, as a JSON object.
@@ -31,6 +33,14 @@ pub trait Input: Serialize + DeserializeOwned {
         fields.retain(|_, value| !value.is_null());
         fields
     }
+}
+
+/// Removes the string that a message of serde repeats, as in `invalid type: string "hunter2", expected a map`.
+pub fn without_received_text(message: &str) -> String {
+    let Some((before, rest)) = message.split_once("string \"") else { return message.to_owned() };
+    let expectation =
+        rest.rsplit_once("\", expected ").map_or("another type", |(_, expectation)| expectation);
+    format!("{before}a string, expected {expectation}")
 }
 
 /// A list in an input. `null` elements are dropped.

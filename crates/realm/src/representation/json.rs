@@ -5,75 +5,24 @@
 //! (`"true"` to a boolean, `5` to a string). Nesting is limited, so that a document cannot exhaust the stack.
 
 mod coerce;
+mod fault;
 pub mod file;
 mod scan;
 pub mod shape;
 
 use serde_json::{Map, Value};
 
+pub use self::fault::{JsonFault, kind_of};
+
 /// A JSON object that was read against a class.
 pub type ClassObject = Map<String, Value>;
-
-/// The reason why a body was rejected.
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub enum JsonFault {
-    /// A field that its class does not have. Columns count bytes from 1, as in Jackson.
-    #[error("unknown member {field:?} of {class} at line {line} column {column}")]
-    Unrecognized {
-        /// The class of the object.
-        class: String,
-        /// The unknown field.
-        field: String,
-        /// The line, from 1.
-        line: usize,
-        /// The column at which reading stopped.
-        column: usize,
-    },
-    /// Valid JSON of the wrong type.
-    #[error("a value of the wrong type")]
-    Mismatch,
-    /// A number that its type cannot hold.
-    #[error("a number that is too large")]
-    TooLarge,
-    /// Not JSON, or nested too deeply.
-    #[error("not JSON")]
-    Broken,
-    /// Nothing, or `null`, where an object is needed.
-    #[error("no body")]
-    Empty,
-}
-
-impl JsonFault {
-    /// Returns `error` and `error_description` of Keycloak's 400 response.
-    pub fn response_fields(&self) -> (String, Option<&'static str>) {
-        let cannot_parse = |error: &str| (error.to_owned(), Some("Cannot parse the JSON"));
-        match self {
-            Self::Unrecognized { class, field, line, column } => {
-                let place = format!("at line {line} column {column}");
-                (
-                    format!(
-                        "Invalid json representation for {class}. Unrecognized field \"{field}\" {place}."
-                    ),
-                    None,
-                )
-            }
-            Self::Mismatch => cannot_parse("unknown_error"),
-            Self::TooLarge => cannot_parse("HTTP 400 Bad Request"),
-            Self::Broken | Self::Empty => cannot_parse("invalid_request"),
-        }
-    }
-}
 
 /// Reads an object of `class`, a name in `json/shapes.txt`.
 ///
 /// # Errors
 /// The first fault in reading order.
 pub fn object(bytes: &[u8], class: &str) -> Result<ClassObject, JsonFault> {
-    match read(bytes, class)? {
-        Value::Object(fields) => Ok(fields),
-        Value::Null => Err(JsonFault::Empty),
-        _ => Err(JsonFault::Mismatch),
-    }
+    into_object(read(bytes, class)?)
 }
 
 /// Reads a list of `element`s: a class name, or a type such as `t`.
@@ -84,7 +33,7 @@ pub fn list(bytes: &[u8], element: &str) -> Result<Vec<Value>, JsonFault> {
     match read(bytes, &format!("[{element}]"))? {
         Value::Array(elements) => Ok(elements),
         Value::Null => Err(JsonFault::Empty),
-        _ => Err(JsonFault::Mismatch),
+        other => Err(JsonFault::mismatch("$", "a list", &other)),
     }
 }
 
@@ -94,11 +43,18 @@ pub fn list(bytes: &[u8], element: &str) -> Result<Vec<Value>, JsonFault> {
 /// # Errors
 /// The first fault in reading order.
 pub fn lenient_object(bytes: &[u8], class: &str) -> Result<ClassObject, JsonFault> {
-    match scan::Scanner::lenient(bytes).document(&shape::parse(class).ok_or(JsonFault::Mismatch)?)? {
-        Value::Object(fields) => Ok(fields),
-        Value::Null => Err(JsonFault::Empty),
-        _ => Err(JsonFault::Mismatch),
-    }
+    into_object(scan::Scanner::lenient(bytes).document(&shape_of(class)?)?)
+}
+
+/// Reads the value of the top-level field `name`, which has been taken out of its document.
+///
+/// # Errors
+/// The first fault in reading order, with the path that it has in the document.
+pub fn member(name: &str, value: &Value, shape: &str) -> Result<Value, JsonFault> {
+    let text = value.to_string();
+    let mut scanner = scan::Scanner::strict(text.as_bytes());
+    scanner.path.push(file::PathStep::Field(name.to_owned()));
+    scanner.document(&shape_of(shape)?)
 }
 
 /// Reads a value of any shape.
@@ -110,7 +66,19 @@ pub fn value(bytes: &[u8], shape: &str) -> Result<Value, JsonFault> {
 }
 
 fn read(bytes: &[u8], shape: &str) -> Result<Value, JsonFault> {
-    scan::Scanner::strict(bytes).document(&shape::parse(shape).ok_or(JsonFault::Mismatch)?)
+    scan::Scanner::strict(bytes).document(&shape_of(shape)?)
+}
+
+fn shape_of(text: &str) -> Result<shape::Shape, JsonFault> {
+    shape::parse(text).ok_or_else(|| JsonFault::Mismatch(format!("the type {text} is not known")))
+}
+
+fn into_object(value: Value) -> Result<ClassObject, JsonFault> {
+    match value {
+        Value::Object(fields) => Ok(fields),
+        Value::Null => Err(JsonFault::Empty),
+        other => Err(JsonFault::mismatch("$", "an object", &other)),
+    }
 }
 
 /// Returns a body with its fields in the order of its class and without nulls. `change` is called with each object's
@@ -142,10 +110,6 @@ pub fn without_bom(json: &[u8]) -> &[u8] {
 mod tests {
     use super::*;
 
-    fn unrecognized(class: &str, field: &str, column: usize) -> JsonFault {
-        JsonFault::Unrecognized { class: class.to_owned(), field: field.to_owned(), line: 1, column }
-    }
-
     #[test]
     fn unknown_field_is_reported_with_its_position() {
         let cases: [(&str, &str, &str, usize); 5] = [
@@ -157,7 +121,10 @@ mod tests {
         ];
 
         for (body, class, field, column) in cases {
-            assert_eq!(object(body.as_bytes(), class), Err(unrecognized(class, field, column)), "{body}");
+            let (error, _) = object(body.as_bytes(), class).unwrap_err().response_fields();
+
+            let end = format!("for {class}. Unrecognized field \"{field}\" at line 1 column {column}.");
+            assert!(error.ends_with(&end), "{error}");
         }
     }
 
@@ -176,16 +143,16 @@ mod tests {
     fn wrong_types_are_distinguished_from_syntax_errors() {
         let read = |body: &str| object(body.as_bytes(), "UserRepresentation");
 
-        assert_eq!(read(r#"{"username": "unk", "enabled": "maybe"}"#), Err(JsonFault::Mismatch));
-        assert_eq!(read(r#"{"username": {"a": 1}}"#), Err(JsonFault::Mismatch));
-        assert_eq!(read(r#"{"notBefore": 2147483648}"#), Err(JsonFault::TooLarge));
-        assert_eq!(read(r#"{"notBefore": "2147483648"}"#), Err(JsonFault::Mismatch));
+        assert!(matches!(read(r#"{"username": "unk", "enabled": "maybe"}"#), Err(JsonFault::Mismatch(_))));
+        assert!(matches!(read(r#"{"username": {"a": 1}}"#), Err(JsonFault::Mismatch(_))));
+        assert!(matches!(read(r#"{"notBefore": 2147483648}"#), Err(JsonFault::TooLarge(_))));
+        assert!(matches!(read(r#"{"notBefore": "2147483648"}"#), Err(JsonFault::Mismatch(_))));
         assert!(read(r#"{"createdTimestamp": 2147483648}"#).is_ok(), "it has 64 bits");
-        assert_eq!(read("[]"), Err(JsonFault::Mismatch));
+        assert!(matches!(read("[]"), Err(JsonFault::Mismatch(_))));
         assert_eq!(read("null"), Err(JsonFault::Empty));
         assert_eq!(read(""), Err(JsonFault::Empty));
-        assert_eq!(read(r#"{"username":"#), Err(JsonFault::Broken));
-        assert_eq!(read("{"), Err(JsonFault::Broken));
+        assert!(matches!(read(r#"{"username":"#), Err(JsonFault::Broken(_))));
+        assert!(matches!(read("{"), Err(JsonFault::Broken(_))));
         assert!(read(r#"{"username":"a"} x"#).is_ok(), "what stands behind the value is not looked at");
     }
 
@@ -214,7 +181,7 @@ mod tests {
     fn json_nesting_is_limited() {
         let body = format!("{{\"annotations\":{{\"a\":{}1{}}}}}", "[".repeat(5000), "]".repeat(5000));
 
-        assert_eq!(object(body.as_bytes(), "UPAttribute"), Err(JsonFault::Broken));
+        assert!(matches!(object(body.as_bytes(), "UPAttribute"), Err(JsonFault::Broken(_))));
     }
 
     #[test]
@@ -224,6 +191,9 @@ mod tests {
         let user = object(body, "UserRepresentation").expect("it reads");
 
         assert_eq!(user["username"], "ü😀\n\"/");
-        assert_eq!(object(br#"{"username":"\ud83d"}"#, "UserRepresentation"), Err(JsonFault::Broken));
+        assert!(matches!(
+            object(br#"{"username":"\ud83d"}"#, "UserRepresentation"),
+            Err(JsonFault::Broken(_))
+        ));
     }
 }

@@ -4,7 +4,7 @@ use keyraft_core::Error;
 use keyraft_model::{Component, JsonObject};
 use serde_json::{Value, json};
 
-use super::shape::{assign_id, coerce_to_lists, entity, invalid_at, members, take_object, text};
+use super::shape::{assign_id, coerce_to_lists, entity, invalid_at, members, take_object, text, wrong_kind};
 use crate::realm_data::Representation;
 
 /// The maximum nesting depth of components.
@@ -30,7 +30,7 @@ fn read(
     }
     for (kind, values) in kinds {
         let path = format!("{path}[{kind:?}]");
-        let Value::Array(values) = values else { return Err(invalid_at(&path, "is not an array")) };
+        let Value::Array(values) = values else { return Err(wrong_kind(&path, "a list", &values)) };
         for (place, value) in values.into_iter().enumerate() {
             let path = format!("{path}[{place}]");
             let mut component = members(value, &path)?;

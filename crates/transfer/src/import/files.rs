@@ -36,7 +36,7 @@ use crate::realm_data::Representation;
 
 pub(super) use authors::{Author, is_export};
 pub(super) use placeholders::is_variable;
-pub use placeholders::{Placeholders, escape_placeholders};
+pub use placeholders::{Placeholders, escape_placeholders, first_unrendered_secret};
 pub use source::ImportSource;
 pub(super) use source::{Item, Section};
 

@@ -55,10 +55,7 @@ impl PartialImport {
             ("ifResourceExists", "t"),
         ] {
             let Some(value) = read.get(name).filter(|value| !value.is_null()) else { continue };
-            let fits = json::value(value.to_string().as_bytes(), class).map_err(|fault| match fault {
-                json::JsonFault::Broken | json::JsonFault::Empty => json::JsonFault::Mismatch,
-                other => other,
-            })?;
+            let fits = json::member(name, value, class)?;
             representation.insert(name.to_owned(), fits);
         }
         Ok(Self(representation))

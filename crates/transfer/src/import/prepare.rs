@@ -75,6 +75,7 @@ pub(super) async fn prepare(
         source;
     let keystores = vault.clone().map(|vault| Keystores { folder: source.keystores_folder, vault });
     json::strip_nulls(&mut representation);
+    super::shape::remove_empty_id(&mut representation);
     let is_export = is_export(&representation);
     let literals = literals::in_realm(&representation);
     let name = representation.get("realm").and_then(serde_json::Value::as_str).unwrap_or_default();

@@ -9,7 +9,7 @@ use super::{
     names::Names,
     shape::{
         coerce_to_lists, id_or_random, invalid_at, members, parse, read, required, take_list, take_object,
-        texts,
+        texts, wrong_kind,
     },
 };
 use crate::realm_data::Representation;
@@ -31,7 +31,7 @@ pub(super) fn build(representation: &mut Representation, names: &mut Names) -> R
     for (client_id, values) in take_object(&mut roles, "client", "$.roles")? {
         let path = format!("$.roles.client.{client_id}");
         names.client(&client_id, &path)?;
-        let Value::Array(values) = values else { return Err(invalid_at(&path, "is not an array")) };
+        let Value::Array(values) = values else { return Err(wrong_kind(&path, "a list", &values)) };
         for (place, value) in values.into_iter().enumerate() {
             open.push(role(value, Some(client_id.clone()), format!("{path}[{place}]"), names)?);
         }
@@ -74,7 +74,7 @@ fn with_composites(pending: PendingRole, names: &Names) -> Result<Role, Error> {
 pub(super) fn list_of(value: Value, path: &str) -> Result<Vec<String>, Error> {
     match value {
         Value::Array(items) => texts(items, path),
-        _ => Err(invalid_at(path, "is not an array")),
+        other => Err(wrong_kind(path, "a list", &other)),
     }
 }
 

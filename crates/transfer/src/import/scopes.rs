@@ -11,7 +11,8 @@ use super::{
     names::Names,
     roles::list_of,
     shape::{
-        assign_id, coerce_to_strings, entity, invalid_at, members, take_list, take_object, take_strings, text,
+        assign_id, coerce_to_strings, entity, invalid_at, members, take_list, take_object, take_strings,
+        text, wrong_kind,
     },
 };
 use crate::realm_data::Representation;
@@ -93,7 +94,7 @@ pub(super) fn mappings(representation: &mut Representation, names: &mut Names) -
     for list in ["applicationScopeMappings", "clientScopeMappings"] {
         for (client, values) in take_object(representation, list, "$")? {
             let path = format!("$.{list}.{client}");
-            let Value::Array(values) = values else { return Err(invalid_at(&path, "is not an array")) };
+            let Value::Array(values) = values else { return Err(wrong_kind(&path, "a list", &values)) };
             for (place, value) in values.into_iter().enumerate() {
                 add(&mut mappings, value, Some(&client), &format!("{path}[{place}]"), names)?;
             }

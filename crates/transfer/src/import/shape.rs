@@ -2,7 +2,10 @@
 
 use keyraft_core::Error;
 use keyraft_model::JsonObject;
-use keyraft_realm::representation::json::strip_nulls;
+use keyraft_realm::representation::{
+    input::without_received_text,
+    json::{kind_of, strip_nulls},
+};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
@@ -27,11 +30,18 @@ where
     R: DeserializeOwned,
     T: Default + Serialize,
 {
-    if let Some(id) = members.get("id")
-        && id.as_str().is_none_or(|id| id.is_empty() || id.chars().count() > MAX_ID)
-    {
-        return Err(invalid_at(&format!("{path}.id"), "an id is text of 1 to 36 characters"));
+    remove_empty_id(&mut members);
+    if let Some(id) = members.get("id") {
+        let path = format!("{path}.id");
+        let length = id.as_str().ok_or_else(|| wrong_kind(&path, "a string", id))?.chars().count();
+        if length > MAX_ID {
+            let rule = format!(
+                "expected at most {MAX_ID} characters, but got {length}; shorten the id, or remove it"
+            );
+            return Err(invalid_at(&path, &rule));
+        }
     }
+
     members.retain(|name, _| !name.starts_with('_') && !ignored.contains(&name.as_str()));
     strip_nulls(&mut members);
     convert::<T>(&mut members);
@@ -43,7 +53,9 @@ where
 /// Given the unknown fields of a representation, it returns an entity that keeps those which no field of its own names.
 pub(super) fn parse<T: DeserializeOwned>(members: JsonObject, path: &str) -> Result<T, Error> {
     let parsed = serde_path_to_error::deserialize(Value::Object(members));
-    parsed.map_err(|error| invalid_at(&format!("{path}.{}", error.path()), &error.inner().to_string()))
+    parsed.map_err(|error| {
+        invalid_at(&format!("{path}.{}", error.path()), &without_received_text(&error.inner().to_string()))
+    })
 }
 
 /// Returns the id of a representation, or a random one if it has none.
@@ -56,7 +68,7 @@ pub(super) fn take_list(members: &mut JsonObject, name: &str, path: &str) -> Res
     match members.remove(name) {
         None | Some(Value::Null) => Ok(Vec::new()),
         Some(Value::Array(items)) => Ok(items),
-        Some(_) => Err(invalid_at(&format!("{path}.{name}"), "is not an array")),
+        Some(other) => Err(wrong_kind(&format!("{path}.{name}"), "a list", &other)),
     }
 }
 
@@ -65,7 +77,7 @@ pub(super) fn take_object(members: &mut JsonObject, name: &str, path: &str) -> R
     match members.remove(name) {
         None | Some(Value::Null) => Ok(Representation::new()),
         Some(Value::Object(inner)) => Ok(inner),
-        Some(_) => Err(invalid_at(&format!("{path}.{name}"), "is not an object")),
+        Some(other) => Err(wrong_kind(&format!("{path}.{name}"), "an object", &other)),
     }
 }
 
@@ -78,7 +90,7 @@ pub(super) fn take_strings(members: &mut JsonObject, name: &str, path: &str) -> 
 pub(super) fn texts(items: Vec<Value>, path: &str) -> Result<Vec<String>, Error> {
     let text = |(place, item)| match item {
         Value::String(text) => Ok(text),
-        _ => Err(invalid_at(&format!("{path}[{place}]"), "is not text")),
+        other => Err(wrong_kind(&format!("{path}[{place}]"), "a string", &other)),
     };
     items.into_iter().enumerate().map(text).collect()
 }
@@ -87,19 +99,30 @@ pub(super) fn texts(items: Vec<Value>, path: &str) -> Result<Vec<String>, Error>
 pub(super) fn members(value: Value, path: &str) -> Result<JsonObject, Error> {
     match value {
         Value::Object(members) => Ok(members),
-        _ => Err(invalid_at(path, "is not an object")),
+        other => Err(wrong_kind(path, "an object", &other)),
     }
 }
 
 /// Returns a required string field.
 pub(super) fn text<'a>(members: &'a JsonObject, name: &str, path: &str) -> Result<&'a str, Error> {
-    required(members.get(name).and_then(Value::as_str), name, path)
+    match members.get(name) {
+        None | Some(Value::Null) => required(None, name, path),
+        Some(Value::String(text)) => required(Some(text), name, path),
+        Some(other) => Err(wrong_kind(&format!("{path}.{name}"), "a string", other)),
+    }
 }
 
 /// Returns the value of the required string field `name`.
 pub(super) fn required<'a>(value: Option<&'a str>, name: &str, path: &str) -> Result<&'a str, Error> {
-    let text = value.filter(|text| !text.is_empty());
-    text.ok_or_else(|| invalid_at(&format!("{path}.{name}"), "is missing, or is not text"))
+    let received = match value {
+        None => "it is missing",
+        Some("") => "it is empty",
+        Some(text) => return Ok(text),
+    };
+    Err(invalid_at(
+        &format!("{path}.{name}"),
+        &format!("expected a string that is not empty, but {received}"),
+    ))
 }
 
 /// Coerces numbers and booleans in a map to strings, as Keycloak does.
@@ -143,9 +166,22 @@ fn convert<T: Default + Serialize>(members: &mut JsonObject) {
 
 /// Assigns a random id to an entity that has none.
 pub(super) fn assign_id(members: &mut JsonObject) {
-    if members.get("id").is_none_or(Value::is_null) {
+    remove_empty_id(members);
+    if !members.contains_key("id") {
         members.insert("id".into(), Value::String(keyraft_crypto::random::uuid()));
     }
+}
+
+/// Removes an id that is null or empty. Tools such as Ansible send the empty string for an id that they do not know.
+pub(super) fn remove_empty_id(members: &mut JsonObject) {
+    if members.get("id").is_some_and(|id| id.is_null() || id == "") {
+        members.shift_remove("id");
+    }
+}
+
+/// Returns the error for a value that is not of the `expected` kind.
+pub(super) fn wrong_kind(path: &str, expected: &str, received: &Value) -> Error {
+    invalid_at(path, &format!("expected {expected}, but got {}", kind_of(received)))
 }
 
 /// Returns the error for an invalid value at a JSON path.

@@ -359,7 +359,10 @@ fn credentials(
         credential.entry("createdDate").or_insert(json!(now.0));
         let mut credential: Credential = entity(credential, &path)?;
         if credential.kind.is_empty() {
-            return Err(invalid_at(&path, "a credential without type"));
+            return Err(invalid_at(
+                &path,
+                "the credential has no type; add one, such as \"type\": \"password\"",
+            ));
         }
         credential.priority = PRIORITY_STEP * (1 + i64::try_from(data.credentials.len()).unwrap_or(0));
         check_hash(&credential, username, &path, names);

@@ -32,7 +32,7 @@ impl Protection {
 /// Reads a body as a representation of `class`, which rejects unknown fields.
 pub(super) async fn read<I: Input>(request: Request, class: &str) -> Result<I, UmaError> {
     let object = json::object(&json_bytes(request).await?, class)?;
-    I::from_object(object).map_err(|_| JsonFault::Mismatch.into())
+    I::from_object(object).map_err(|error| JsonFault::Mismatch(error.to_string()).into())
 }
 
 /// Returns a boolean parameter. As in Java, any text but `true` is false.

@@ -2,10 +2,10 @@
 
 use serde_json::{Number, Value, json};
 
-use super::{JsonFault, shape::Shape};
+use super::{fault::ScanFault, shape::Shape};
 
 /// Coerces a scalar to the expected type, as Jackson does.
-pub(super) fn coerce(value: Value, shape: &Shape) -> Result<Value, JsonFault> {
+pub(super) fn coerce(value: Value, shape: &Shape) -> Result<Value, ScanFault> {
     match (shape, value) {
         (_, Value::Null) => Ok(Value::Null),
         (Shape::Any, value)
@@ -14,29 +14,29 @@ pub(super) fn coerce(value: Value, shape: &Shape) -> Result<Value, JsonFault> {
         | (Shape::Number, value @ Value::Number(_)) => Ok(value),
         (Shape::Text, Value::Bool(flag)) => Ok(Value::String(flag.to_string())),
         (Shape::Bool, Value::Number(number)) => {
-            Ok(Value::Bool(number.as_i64().ok_or(JsonFault::Mismatch)? != 0))
+            Ok(Value::Bool(number.as_i64().ok_or(ScanFault::Mismatch)? != 0))
         }
         (Shape::Bool, Value::String(text)) => match text.trim() {
             "true" | "True" | "TRUE" => Ok(Value::Bool(true)),
             "false" | "False" | "FALSE" => Ok(Value::Bool(false)),
             "" | "null" => Ok(Value::Null),
-            _ => Err(JsonFault::Mismatch),
+            _ => Err(ScanFault::Mismatch),
         },
         (Shape::Int, Value::Number(number)) => {
-            i32::try_from(whole(&number)?).map(Value::from).map_err(|_| JsonFault::TooLarge)
+            i32::try_from(whole(&number)?).map(Value::from).map_err(|_| ScanFault::TooLarge)
         }
         (Shape::Long, Value::Number(number)) => whole(&number).map(Value::from),
         (Shape::Int | Shape::Long | Shape::Number, Value::String(text)) => match (text.trim(), shape) {
             ("" | "null", _) => Ok(Value::Null),
-            (number, Shape::Int) => number.parse::<i32>().map(Value::from).map_err(|_| JsonFault::Mismatch),
-            (number, _) => number.parse::<i64>().map(Value::from).map_err(|_| JsonFault::Mismatch),
+            (number, Shape::Int) => number.parse::<i32>().map(Value::from).map_err(|_| ScanFault::Mismatch),
+            (number, _) => number.parse::<i64>().map(Value::from).map_err(|_| ScanFault::Mismatch),
         },
         (Shape::Word(words), Value::String(text)) if words.contains(&text.as_str()) => {
             Ok(Value::String(text))
         }
         // Keycloak's class has a constructor that takes the name.
         (Shape::Class("ScopeRepresentation"), Value::String(name)) => Ok(json!({ "name": name })),
-        _ => Err(JsonFault::Mismatch),
+        _ => Err(ScanFault::Mismatch),
     }
 }
 
@@ -57,12 +57,12 @@ pub(super) fn expected(shape: &Shape) -> String {
 }
 
 /// A number without its fraction, if it fits.
-fn whole(number: &Number) -> Result<i64, JsonFault> {
+fn whole(number: &Number) -> Result<i64, ScanFault> {
     if let Some(whole) = number.as_i64() {
         return Ok(whole);
     }
     let fraction =
-        number.as_f64().filter(|n| n.is_finite() && n.abs() < 9.0e15).ok_or(JsonFault::TooLarge)?;
+        number.as_f64().filter(|n| n.is_finite() && n.abs() < 9.0e15).ok_or(ScanFault::TooLarge)?;
     #[expect(
         clippy::cast_possible_truncation,
         reason = "the range was checked, the fraction is dropped on purpose"

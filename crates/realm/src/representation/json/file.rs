@@ -7,7 +7,10 @@ use std::fmt::Write as _;
 use keyraft_model::secrets::is_unrendered;
 use serde_json::Value;
 
-use super::{JsonFault, scan::Scanner, shape::Shape};
+use super::{fault::ScanFault, scan::Scanner, shape::Shape};
+
+/// The most placeholders that may be open at once.
+const MAX_OPEN_PLACEHOLDERS: usize = 64;
 
 /// One step of a JSON path.
 #[derive(Clone, Debug)]
@@ -96,6 +99,10 @@ pub fn placeholder_len(text: &[u8]) -> Option<usize> {
     for (at, &byte) in text.iter().enumerate().take_while(|(_, byte)| **byte != b'\n') {
         if byte == opening && text[at - 1] == b'$' {
             depth += 1;
+            // Without a limit, a text of openings that are never closed would be read to its end once for each.
+            if depth > MAX_OPEN_PLACEHOLDERS {
+                return None;
+            }
         } else if byte == closing {
             depth -= 1;
             if depth == 0 {
@@ -138,8 +145,9 @@ impl Scanner<'_> {
     }
 
     /// Reads a string and replaces its placeholders. As in Keycloak, an escaped `$` starts none.
-    pub(super) fn substituted_string(&mut self) -> Result<String, JsonFault> {
+    pub(super) fn substituted_string(&mut self) -> Result<String, ScanFault> {
         let start = self.at;
+        self.is_from_variable = false;
         let text = self.string()?;
         let written = &self.bytes[start..self.at];
         if self.file.is_some() && may_have_placeholder(written, &text) {
@@ -148,16 +156,18 @@ impl Scanner<'_> {
         Ok(text)
     }
 
-    fn substituted(&mut self, text: String) -> Result<String, JsonFault> {
+    fn substituted(&mut self, text: String) -> Result<String, ScanFault> {
         let Some(substitute) = self.file.and_then(|file| file.substitute) else { return Ok(text) };
-        substitute(&text, &self.path).map_err(|cause| {
+        let replaced = substitute(&text, &self.path).map_err(|cause| {
             self.cause = cause;
-            JsonFault::Broken
-        })
+            ScanFault::Broken
+        })?;
+        self.is_from_variable = replaced != text;
+        Ok(replaced)
     }
 
     /// Coerces a string of a file.
-    pub(super) fn file_string(&mut self, text: String, shape: &Shape) -> Result<Value, JsonFault> {
+    pub(super) fn file_string(&mut self, text: String, shape: &Shape) -> Result<Value, ScanFault> {
         if matches!(shape, Shape::Text | Shape::Any) {
             return Ok(Value::String(text));
         }
@@ -168,12 +178,12 @@ impl Scanner<'_> {
                 _ => {}
             }
         }
-        let unreplaced = variable(&text).map(|name| format!(", but the variable {name} was not substituted"));
+        let unreplaced = variable(&text).map(|name| format!("; the variable {name} was not substituted"));
         self.coerced(Value::String(text), shape).inspect_err(|_| self.cause.extend(unreplaced))
     }
 
     /// Reads a value that only a file may spell this way; `None` for any other.
-    pub(super) fn file_spelling(&mut self, first: u8, shape: &Shape) -> Result<Option<Value>, JsonFault> {
+    pub(super) fn file_spelling(&mut self, first: u8, shape: &Shape) -> Result<Option<Value>, ScanFault> {
         match (first, shape) {
             (b'$', _) => self.unquoted_placeholder(shape).map(Some),
             (b'{', Shape::Text) if self.is_below(1, &["secretData", "credentialData"]) => {
@@ -195,7 +205,7 @@ impl Scanner<'_> {
     }
 
     /// Reads a `${NAME}` outside quotes: its value is JSON, or else a string.
-    fn unquoted_placeholder(&mut self, shape: &Shape) -> Result<Value, JsonFault> {
+    fn unquoted_placeholder(&mut self, shape: &Shape) -> Result<Value, ScanFault> {
         let rest = &self.bytes[self.at..];
         let Some(written) =
             placeholder_len(rest).and_then(|length| std::str::from_utf8(&rest[..length]).ok())
@@ -212,7 +222,7 @@ impl Scanner<'_> {
     }
 
     /// Moves to the child that `path` starts with, and returns the rest of the path.
-    fn descend<'p>(&mut self, path: &'p str) -> Result<Option<&'p str>, JsonFault> {
+    fn descend<'p>(&mut self, path: &'p str) -> Result<Option<&'p str>, ScanFault> {
         let close = match self.peek() {
             Some(b'{') => b'}',
             Some(b'[') => b']',

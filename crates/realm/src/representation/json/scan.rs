@@ -3,9 +3,9 @@
 use serde_json::{Map, Number, Value};
 
 use super::{
-    JsonFault,
     coerce::{coerce, expected},
-    file::{JsonDialect, PathStep},
+    fault::{JsonFault, ScanFault, excerpt, kind_of, unknown_field},
+    file::{self, JsonDialect, PathStep},
     shape::{self, Shape},
     without_bom,
 };
@@ -26,15 +26,26 @@ pub(super) struct Scanner<'a> {
     pub(super) file: Option<JsonDialect<'a>>,
     /// The path of the current value. After a fault, it is the path of the fault.
     pub(super) path: Vec<PathStep>,
-    /// The last fault in words. It never quotes a value, which may be a secret.
+    /// The last fault in words. It never quotes a value that may be a secret.
     pub(super) cause: String,
+    /// Whether the last string has the value of a variable, which may be a secret in any field.
+    pub(super) is_from_variable: bool,
 }
 
 impl<'a> Scanner<'a> {
     /// Creates a reader that rejects unknown fields.
     pub(super) fn strict(bytes: &'a [u8]) -> Self {
         let bytes = without_bom(bytes);
-        Self { bytes, at: 0, depth: 0, lenient: false, file: None, path: Vec::new(), cause: String::new() }
+        Self {
+            bytes,
+            at: 0,
+            depth: 0,
+            lenient: false,
+            file: None,
+            path: Vec::new(),
+            cause: String::new(),
+            is_from_variable: false,
+        }
     }
 
     /// Creates a reader that drops unknown fields of the outermost object.
@@ -54,10 +65,34 @@ impl<'a> Scanner<'a> {
             return Err(JsonFault::Empty);
         }
         // As in Keycloak, anything after the value is ignored.
-        self.value(shape)
+        self.value(shape).map_err(|fault| self.explained(fault))
     }
 
-    pub(super) fn value(&mut self, shape: &Shape) -> Result<Value, JsonFault> {
+    /// Adds the place and the cause to the fault at which reading stopped.
+    fn explained(&self, fault: ScanFault) -> JsonFault {
+        let place = file::path("$", &self.path);
+        let (line, column) = self.position();
+        match fault {
+            ScanFault::Mismatch => JsonFault::Mismatch(format!("{place}: {}", self.cause)),
+            ScanFault::TooLarge => JsonFault::TooLarge(format!("{place}: {}", self.cause)),
+            ScanFault::Broken => {
+                JsonFault::Broken(format!("{place}, at line {line} column {column}: {}", self.cause))
+            }
+            ScanFault::Unrecognized { class, field } => {
+                let explanation = format!("{place}: {}", unknown_field(&class, &field));
+                JsonFault::Unrecognized { class, field, line, column, explanation }
+            }
+        }
+    }
+
+    /// Returns the line and the column in bytes, both from 1.
+    fn position(&self) -> (usize, usize) {
+        let before = &self.bytes[..self.at.min(self.bytes.len())];
+        let line_start = before.iter().rposition(|byte| *byte == b'\n').map_or(0, |newline| newline + 1);
+        (before.split(|byte| *byte == b'\n').count(), before.len() - line_start + 1)
+    }
+
+    pub(super) fn value(&mut self, shape: &Shape) -> Result<Value, ScanFault> {
         let Some(byte) = self.peek() else { return Err(self.broken("a value")) };
         if self.file.is_some()
             && let Some(value) = self.file_spelling(byte, shape)?
@@ -69,7 +104,7 @@ impl<'a> Scanner<'a> {
             let depth = self.depth;
             let steps = self.path.len();
             return match self.value(wanted) {
-                Err(JsonFault::Mismatch | JsonFault::TooLarge) => {
+                Err(ScanFault::Mismatch | ScanFault::TooLarge) => {
                     (self.at, self.depth) = (at, depth);
                     self.path.truncate(steps);
                     let nothing = match **wanted {
@@ -101,15 +136,15 @@ impl<'a> Scanner<'a> {
                 Shape::Any => self.fields(|_| Some(&Shape::Any), ""),
                 Shape::Map(value) => self.fields(|_| Some(value), ""),
                 Shape::Class(name) => {
-                    let fields = shape::fields(name).ok_or(JsonFault::Mismatch)?;
+                    let fields = shape::fields(name).ok_or(ScanFault::Mismatch)?;
                     self.fields(|member| fields.get(member), name)
                 }
-                _ => Err(self.unfit(JsonFault::Mismatch, shape)),
+                _ => Err(self.unfit(ScanFault::Mismatch, shape, "an object")),
             },
             b'[' => match shape {
                 Shape::Any => self.list(&Shape::Any),
                 Shape::List(element) => self.list(element),
-                _ => Err(self.unfit(JsonFault::Mismatch, shape)),
+                _ => Err(self.unfit(ScanFault::Mismatch, shape, "a list")),
             },
             _ => self.scalar(shape),
         }
@@ -119,7 +154,7 @@ impl<'a> Scanner<'a> {
         &mut self,
         of: impl Fn(&str) -> Option<&'s Shape>,
         class: &str,
-    ) -> Result<Value, JsonFault> {
+    ) -> Result<Value, ScanFault> {
         self.enter()?;
         let mut fields = Map::new();
         if self.closes(b'}')? {
@@ -148,7 +183,7 @@ impl<'a> Scanner<'a> {
     }
 
     /// Reads the name of a field and its colon, and stops at the value.
-    pub(super) fn name(&mut self) -> Result<String, JsonFault> {
+    pub(super) fn name(&mut self) -> Result<String, ScanFault> {
         if self.peek() != Some(b'"') {
             return Err(self.broken("a field name in double quotes"));
         }
@@ -162,7 +197,7 @@ impl<'a> Scanner<'a> {
         Ok(name)
     }
 
-    fn list(&mut self, element: &Shape) -> Result<Value, JsonFault> {
+    fn list(&mut self, element: &Shape) -> Result<Value, ScanFault> {
         self.enter()?;
         let mut elements = Vec::new();
         if self.closes(b']')? {
@@ -178,7 +213,7 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    fn scalar(&mut self, shape: &Shape) -> Result<Value, JsonFault> {
+    fn scalar(&mut self, shape: &Shape) -> Result<Value, ScanFault> {
         let value = match self.peek() {
             Some(b'"') => Value::String(self.substituted_string()?),
             Some(b'-' | b'0'..=b'9') => {
@@ -201,39 +236,51 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    pub(super) fn coerced(&mut self, value: Value, shape: &Shape) -> Result<Value, JsonFault> {
-        coerce(value, shape).map_err(|fault| self.unfit(fault, shape))
+    pub(super) fn coerced(&mut self, value: Value, shape: &Shape) -> Result<Value, ScanFault> {
+        if matches!(shape, Shape::Any | Shape::Text) {
+            return coerce(value, shape);
+        }
+
+        // A text in place of a list or an object may be a secret, as in `"credentials": "hunter2"`.
+        let wants_container =
+            matches!(shape, Shape::List(_) | Shape::OneOrMany(_) | Shape::Map(_) | Shape::Class(_));
+        let may_be_secret = wants_container || (self.is_from_variable && value.is_string());
+        coerce(value.clone(), shape).map_err(|fault| {
+            let received = if may_be_secret { kind_of(&value).to_owned() } else { excerpt(&value) };
+            self.unfit(fault, shape, &received)
+        })
     }
 
-    fn unfit(&mut self, fault: JsonFault, shape: &Shape) -> JsonFault {
-        self.cause = format!("expected {}", expected(shape));
+    fn unfit(&mut self, fault: ScanFault, shape: &Shape, received: &str) -> ScanFault {
+        self.cause = format!("expected {}, but got {received}", expected(shape));
         fault
     }
 
-    pub(super) fn broken(&mut self, wanted: &str) -> JsonFault {
-        let end = if self.at < self.bytes.len() { "" } else { ", but the file ends" };
+    pub(super) fn broken(&mut self, wanted: &str) -> ScanFault {
+        let end = match (self.peek(), self.file) {
+            (Some(_), _) => "",
+            (None, Some(_)) => ", but the file ends",
+            (None, None) => ", but the text ends",
+        };
         self.cause = format!("expected {wanted}{end}");
-        JsonFault::Broken
+        ScanFault::Broken
     }
 
     /// Returns the fault for an unknown field. Jackson reports the position after the value's first token: a whole
     /// number or keyword, or the opening character of a string, array or object.
-    fn unrecognized(&mut self, class: &str, field: String) -> JsonFault {
+    fn unrecognized(&mut self, class: &str, field: String) -> ScanFault {
         match self.peek() {
             Some(b'"' | b'[' | b'{') => self.at += 1,
             _ => {
                 if self.scalar(&Shape::Any).is_err() {
-                    return JsonFault::Broken;
+                    return ScanFault::Broken;
                 }
             }
         }
-        let before = &self.bytes[..self.at];
-        let line_start = before.iter().rposition(|byte| *byte == b'\n').map_or(0, |newline| newline + 1);
-        let line = before.split(|byte| *byte == b'\n').count();
-        JsonFault::Unrecognized { class: class.to_owned(), field, line, column: self.at - line_start + 1 }
+        ScanFault::Unrecognized { class: class.to_owned(), field }
     }
 
-    fn number(&mut self) -> Result<Number, JsonFault> {
+    fn number(&mut self) -> Result<Number, ScanFault> {
         let start = self.at;
         while self
             .bytes
@@ -245,7 +292,7 @@ impl<'a> Scanner<'a> {
         serde_json::from_slice(&self.bytes[start..self.at]).map_err(|_| self.broken("a JSON number"))
     }
 
-    fn word(&mut self, word: &str, value: Value) -> Result<Value, JsonFault> {
+    fn word(&mut self, word: &str, value: Value) -> Result<Value, ScanFault> {
         let end = self.at + word.len();
         if self.bytes.get(self.at..end) != Some(word.as_bytes()) {
             return Err(self.broken("a value"));
@@ -255,7 +302,7 @@ impl<'a> Scanner<'a> {
     }
 
     /// Reads a string. `serde_json` decodes one that has escapes.
-    pub(super) fn string(&mut self) -> Result<String, JsonFault> {
+    pub(super) fn string(&mut self) -> Result<String, ScanFault> {
         let bytes = self.bytes;
         let start = self.at;
         let mut end = start + 1;
@@ -280,7 +327,7 @@ impl<'a> Scanner<'a> {
         Ok(text)
     }
 
-    pub(super) fn enter(&mut self) -> Result<(), JsonFault> {
+    pub(super) fn enter(&mut self) -> Result<(), ScanFault> {
         self.depth += 1;
         self.at += 1;
         let limit = if self.file.is_some() { MAX_FILE_DEPTH } else { MAX_DEPTH };
@@ -291,7 +338,7 @@ impl<'a> Scanner<'a> {
     }
 
     /// Whether an object or list ends here.
-    pub(super) fn closes(&mut self, close: u8) -> Result<bool, JsonFault> {
+    pub(super) fn closes(&mut self, close: u8) -> Result<bool, ScanFault> {
         self.blank();
         match self.peek() {
             Some(byte) if byte == close => {
@@ -304,7 +351,7 @@ impl<'a> Scanner<'a> {
     }
 
     /// Whether an object or list ends after an element; otherwise stands at the next one.
-    pub(super) fn ends(&mut self, close: u8) -> Result<bool, JsonFault> {
+    pub(super) fn ends(&mut self, close: u8) -> Result<bool, ScanFault> {
         self.blank();
         match self.peek() {
             Some(b',') => {

@@ -13,13 +13,14 @@ use std::{
 };
 
 use keyraft_model::{
-    AuthenticatorConfig, Client, Component, IdentityProvider, client_attribute,
+    AuthenticatorConfig, Client, Component, IdentityProvider, JsonObject, client_attribute,
     secrets::{is_unrendered, takes_vault, vault_key},
 };
 use keyraft_realm::{
     endpoints,
-    representation::json::file::{PathStep, placeholder_len},
+    representation::json::file::{self, PathStep, placeholder_len},
 };
+use serde_json::Value;
 
 pub(in crate::import) use self::syntax::is_variable;
 use self::syntax::{Fallback, Reference, is_name, names};
@@ -283,6 +284,36 @@ pub fn escape_placeholders(line: &str) -> Cow<'_, str> {
     line.replace("${", "\\u0024{").replace("$(", "\\u0024(").into()
 }
 
+/// Returns the path of the first secret in a document that is still a placeholder.
+///
+/// This is for an uploaded file, in which nothing is substituted.
+pub fn first_unrendered_secret(document: &JsonObject) -> Option<String> {
+    let mut steps = Vec::new();
+    let is_found = document
+        .iter()
+        .any(|(name, value)| finds_unrendered(PathStep::Field(name.clone()), value, &mut steps));
+    is_found.then(|| file::path("$", &steps))
+}
+
+/// Searches the value at one further step. If it succeeds, `steps` is the path of the secret.
+fn finds_unrendered(step: PathStep, value: &Value, steps: &mut Vec<PathStep>) -> bool {
+    steps.push(step);
+    let is_found = match value {
+        Value::Object(fields) => {
+            fields.iter().any(|(name, child)| finds_unrendered(PathStep::Field(name.clone()), child, steps))
+        }
+        Value::Array(items) => {
+            items.iter().enumerate().any(|(at, child)| finds_unrendered(PathStep::Index(at), child, steps))
+        }
+        Value::String(text) => is_secret(steps) && is_unrendered(text),
+        Value::Null | Value::Bool(_) | Value::Number(_) => false,
+    };
+    if !is_found {
+        steps.pop();
+    }
+    is_found
+}
+
 fn first_opening(text: &str) -> Option<usize> {
     syntax::openings(text).next()
 }
@@ -397,6 +428,17 @@ mod tests {
         ] {
             assert!(replace(path, text).is_err_and(|cause| cause.contains(part)), "{text}");
         }
+    }
+
+    #[test]
+    fn unrendered_secret_of_an_upload_is_found_by_its_path() {
+        let find = |secret: &str| {
+            let clients = serde_json::json!([{"name": "${a}"}, {"secret": secret}]);
+            first_unrendered_secret(&JsonObject::from_iter([("clients".to_owned(), clients)]))
+        };
+
+        assert_eq!(find("${WEB_SECRET}").as_deref(), Some("$.clients[1].secret"));
+        assert_eq!([find("${vault.web}"), find("Xk3vQ9mL")], [None, None]);
     }
 
     #[test]

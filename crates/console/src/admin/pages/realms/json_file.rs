@@ -1,6 +1,8 @@
 //! Reads an uploaded JSON file, and explains why it cannot be read.
 
+use keyraft_model::JsonObject;
 use keyraft_realm::representation::json::{self, JsonFault};
+use keyraft_transfer::import::files::first_unrendered_secret;
 use serde::de::IgnoredAny;
 
 use crate::admin::prelude::*;
@@ -14,21 +16,24 @@ pub(in crate::admin::pages) fn read_upload<T>(
     read(bytes).map_err(|fault| invalid("file", describe(&fault, bytes)))
 }
 
+/// Refuses an uploaded realm with a placeholder as a secret, because the console substitutes no variables.
+pub(super) fn require_rendered(realm: &JsonObject) -> Result<(), Error> {
+    let Some(path) = first_unrendered_secret(realm) else { return Ok(()) };
+    let message = format!(
+        "The secret at {path} looks like a placeholder, and that text would become the secret. Write the secret into \
+         the file, or import the file with keyraft import, which substitutes variables."
+    );
+    Err(invalid("file", message))
+}
+
 fn describe(fault: &JsonFault, bytes: &[u8]) -> String {
-    match (fault, serde_json::from_slice::<IgnoredAny>(bytes)) {
-        (JsonFault::Unrecognized { class, field, .. }, _) => {
-            let field: String = field.chars().take(100).collect();
-            format!("The file has the field {field:?}, which a {class} does not have. Remove or correct it.")
-        }
-        (_, Err(error)) => format!("The file is not JSON: {error}."),
-        (JsonFault::Broken, _) => "The file is nested too deeply, or has a broken character.".to_owned(),
-        (JsonFault::TooLarge, _) => "A number in the file is too large for its field.".to_owned(),
-        (JsonFault::Mismatch, _) if bytes.trim_ascii_start().starts_with(b"{") => {
-            "A value in the file has the wrong type, such as a word where a number or a list belongs."
-                .to_owned()
-        }
-        (JsonFault::Mismatch | JsonFault::Empty, _) => "The file must hold one JSON object.".to_owned(),
+    if let Err(error) = serde_json::from_slice::<IgnoredAny>(bytes) {
+        return format!("The file is not JSON: {error}.");
     }
+    if !bytes.trim_ascii_start().starts_with(b"{") {
+        return "The file must hold one JSON object.".to_owned();
+    }
+    format!("The file is invalid at {fault}.")
 }
 
 #[cfg(test)]
@@ -40,9 +45,9 @@ mod tests {
         let cases = [
             ("{\n  \"realm\": \"a\"\n  \"enabled\": true}", "at line 3 column 3"),
             ("realm: a", "not JSON"),
-            (r#"{"relm": "a"}"#, "\"relm\", which a RealmRepresentation"),
-            (r#"{"enabled": "maybe"}"#, "wrong type"),
-            (r#"{"notBefore": 2147483648}"#, "too large"),
+            (r#"{"relm": "a"}"#, "no field \"relm\"; write \"realm\""),
+            (r#"{"enabled": "maybe"}"#, "$.enabled: expected true or false, but got \"maybe\""),
+            (r#"{"notBefore": 2147483648}"#, "but got 2147483648"),
             (r#"[{"realm": "a"}]"#, "one JSON object"),
         ];
         for (file, expected) in cases {

@@ -42,6 +42,7 @@ pub(super) async fn import(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", "realms"));
     form.serve(&cx, page, async |submission| {
         let mut document = read_upload(&submission, |bytes| json::object(bytes, "RealmRepresentation"))?;
+        super::json_file::require_rendered(&document)?;
         json::strip_nulls(&mut document);
         reserve_total(memory::of_realm(&document)).await.map_err(refused_body)?;
         let report = Transfer::new(&cx.core)
@@ -80,6 +81,7 @@ pub(super) async fn import_partially(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", "settings"));
     form.serve(&cx, page, async |submission| {
         let document = read_upload(&submission, PartialImport::read)?;
+        super::json_file::require_rendered(&document.0)?;
         reserve_total(memory::of_partial_import(&document.0)).await.map_err(refused_body)?;
         let if_exists = IfExists::from_name(submission.text("ifResourceExists")).unwrap_or(IfExists::Fail);
         let results =
