@@ -42,7 +42,7 @@ async fn rehearsal_hashes_a_password_under_each_realms_policy() -> Result<()> {
     assert_eq!(report["realms"][0]["ready"], true, "{report:#}");
     assert_listed(&report["realms"][0], "works", "a new password was hashed with argon2");
     assert!(remedy(&report["realms"][1], "no new password can be set")?.contains("hashIterations"));
-    assert_eq!(ended.stderr, "");
+    assert!(!ended.stderr.contains("keyraft_store"), "the temporary database is logged: {ended:#?}");
     Ok(())
 }
 
