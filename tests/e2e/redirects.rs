@@ -308,3 +308,28 @@ async fn redirect_uri_may_contain_non_ascii_letters() -> Result<()> {
     assert_eq!(shop.token(&form).await?.status, 200);
     Ok(())
 }
+
+#[tokio::test]
+async fn redirect_uri_with_characters_that_browsers_leave_is_escaped_and_redeems_in_either_spelling()
+-> Result<()> {
+    let keyraft = keyraft().await?;
+    if keyraft.skip_unless_own() {
+        return Ok(()); // Keycloak refuses them
+    }
+    let realm = keyraft.realm("unescaped", json!({})).await?;
+    let shop = Shop::open_with(&realm, "shop", json!({ "redirectUris": ["http://127.0.0.1:9/*"] })).await?;
+    let alice = realm.person("alice").await?;
+    let typed = "http://127.0.0.1:9/list?tags=a|b";
+    let escaped = "http://127.0.0.1:9/list?tags=a%7Cb";
+    let mut agent = Agent::new(&keyraft);
+
+    for (repeated, status) in [(typed, 200), (escaped, 200), ("http://127.0.0.1:9/list?tags=a|c", 400)] {
+        let back = agent.sign_in(&shop.authorize(&[("redirect_uri", typed)])?, &alice).await?;
+        assert!(back.as_str().starts_with(&format!("{escaped}&state=")), "{back}");
+
+        let code = parameter(&back, "code")?;
+        let form = [("grant_type", "authorization_code"), ("code", &code), ("redirect_uri", repeated)];
+        assert_eq!(shop.token(&form).await?.status, status, "{repeated}");
+    }
+    Ok(())
+}

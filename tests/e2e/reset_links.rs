@@ -1,5 +1,6 @@
 //! A link that can set a password is void once another reset link was used or the password changed.
 
+mod application_link;
 mod handover;
 
 use anyhow::{Context as _, Result, ensure};

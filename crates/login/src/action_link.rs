@@ -220,7 +220,8 @@ async fn reset(
         cx.record_success(&prompt.execution, Some(&verified_link.user), "").await?;
     }
     cx.auth_session.attempted.clone_from(&verified_link.user.user.username);
-    cx.auth_session.link = Some(verified_link.link(!verified_link.is_own));
+    let ends_here = !verified_link.is_own || cx.request.reset_only.is_some();
+    cx.auth_session.link = Some(verified_link.link(ends_here));
     if choice == Some(Choice::Keep) {
         cx.keep_account();
     }
@@ -383,7 +384,7 @@ pub(crate) async fn confirm(
 /// Handles an expired link. In the browser that requested it, the login restarts.
 async fn expired(login: &Login, req: &BrowserRequest, token: &ActionToken) -> Result<Response, Error> {
     match resume(login, req, token).await? {
-        Some((mut cx, true)) => {
+        Some((mut cx, true)) if cx.request.reset_only.is_none() => {
             emit_refusal(login, req, Some(token), EventError::ExpiredCode);
             cx.enter_new_tab(FlowBinding::SignIn);
             cx.next_with_notice(Notice::LinkExpired).await

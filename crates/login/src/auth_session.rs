@@ -219,8 +219,8 @@ impl Sealing {
 
     /// Opens `client_data`; `None` unless it was sealed here for this realm and client.
     pub fn open_request(&self, client_ref: ClientRef<'_>, client_data: &str) -> Option<LoginRequest> {
-        let (request, idp_hint, forwarded) = self.open(&request_aad(client_ref), client_data)?;
-        Some(LoginRequest { idp_hint, forwarded, ..request })
+        let (request, idp_hint, forwarded, reset_only) = self.open(&request_aad(client_ref), client_data)?;
+        Some(LoginRequest { idp_hint, forwarded, reset_only, ..request })
     }
 
     /// Seals an authentication session into its cookie.
@@ -250,7 +250,7 @@ impl Sealing {
         cookie: &str,
         now: UnixMs,
     ) -> Option<AuthSession> {
-        let ((auth_session, _padding), extension, notes): ((AuthSession, Vec<u8>), _, _) =
+        let ((auth_session, _padding), extension, notes, ()): ((AuthSession, Vec<u8>), _, _, _) =
             self.open(&tab_aad(client_ref, tab_ref), cookie)?;
         (now < auth_session.expires).then_some(AuthSession { extension, notes, ..auth_session })
     }
@@ -306,7 +306,7 @@ impl Sealing {
 
     /// Opens the result of [`Self::seal_bound`].
     pub(crate) fn open_bound<T: DeserializeOwned>(&self, scope: &[&str], text: &str) -> Option<T> {
-        self.open(&aad(scope), text).map(|(value, (), ())| value)
+        self.open(&aad(scope), text).map(|(value, (), (), ())| value)
     }
 
     fn seal<T: Serialize>(&self, aad: &[u8], value: &T) -> Option<Vec<u8>> {
@@ -314,20 +314,23 @@ impl Sealing {
         Some(self.keys.seal_bytes(aad, &plain))
     }
 
-    /// Opens a value and the two extensions after it, which are empty if a node of an earlier release sealed the value.
-    fn open<T: DeserializeOwned, E: DeserializeOwned + Default, F: DeserializeOwned + Default>(
-        &self,
-        aad: &[u8],
-        text: &str,
-    ) -> Option<(T, E, F)> {
+    /// Opens a value and the three extensions after it, which are empty if a node of an earlier release sealed the value.
+    fn open<T, E, F, G>(&self, aad: &[u8], text: &str) -> Option<(T, E, F, G)>
+    where
+        T: DeserializeOwned,
+        E: DeserializeOwned + Default,
+        F: DeserializeOwned + Default,
+        G: DeserializeOwned + Default,
+    {
         if text.len() > MAX_CLIENT_DATA {
             return None;
         }
         let plain = self.keys.open_bytes(aad, &encoding::from_base64url(text)?).ok()?;
         let (sealed, rest): (Sealed<T>, _) = postcard::take_from_bytes(&plain).ok()?;
         let (first, rest) = take_extension(rest)?;
-        let (second, _) = take_extension(rest)?;
-        (sealed.version == VERSION).then_some((sealed.value, first, second))
+        let (second, rest) = take_extension(rest)?;
+        let (third, _) = take_extension(rest)?;
+        (sealed.version == VERSION).then_some((sealed.value, first, second, third))
     }
 }
 
@@ -337,7 +340,7 @@ fn take_extension<E: DeserializeOwned + Default>(rest: &[u8]) -> Option<(E, &[u8
 
 /// Returns a request followed by the fields that earlier releases do not know.
 fn extended(request: &LoginRequest) -> impl Serialize {
-    (request, &request.idp_hint, &request.forwarded)
+    (request, &request.idp_hint, &request.forwarded, &request.reset_only)
 }
 
 /// Whether a request is small enough for [`Sealing::seal_request`].
@@ -473,8 +476,8 @@ mod tests {
         let new = sealing.seal_auth_session(client_ref, TAB_REF, &extended).expect("small");
         assert_eq!(sealing.open_auth_session(client_ref, TAB_REF, &new, UnixMs(9)), Some(extended));
         assert_eq!(
-            sealing.open::<AuthSession, (), ()>(&tab_aad(client_ref, TAB_REF), &new),
-            Some((auth_session, (), ()))
+            sealing.open::<AuthSession, (), (), ()>(&tab_aad(client_ref, TAB_REF), &new),
+            Some((auth_session, (), (), ()))
         );
     }
 
@@ -489,7 +492,7 @@ mod tests {
         let text = sealing.seal_request(client_ref, &extended).expect("small");
 
         assert_eq!(sealing.open_request(client_ref, &text), Some(extended));
-        assert_eq!(sealing.open(&request_aad(client_ref), &text), Some((request(), idp_hint, ())));
+        assert_eq!(sealing.open(&request_aad(client_ref), &text), Some((request(), idp_hint, (), ())));
     }
 
     #[test]

@@ -52,6 +52,9 @@ impl AuthContext {
 
     /// Continues with the next step, showing `notice` on its page.
     pub(crate) async fn next_with_notice(&mut self, notice: Notice) -> Result<Response, Error> {
+        if self.has_left_reset() {
+            return Ok(self.return_to_client());
+        }
         if !self.is_open() {
             let key = match self.auth_session.binding {
                 FlowBinding::Registration if self.request.invitation.is_some() => {
@@ -143,6 +146,11 @@ impl AuthContext {
                 StatusCode::BAD_REQUEST,
                 PageError::ExpiredAction,
             )));
+        }
+        // A custom reset flow can succeed without an emailed link.
+        if self.request.reset_only.is_some() {
+            self.clear_auth_session();
+            return Ok(self.with_cookies(view::account_updated(self, self.reset_redirect_uri())));
         }
         // The browser flow cannot step up in its place, because it may lead back to the provider.
         if self.is_brokered_below_level() {

@@ -2,9 +2,10 @@
 
 use axum::response::Response;
 use http::{StatusCode, header};
+use keyraft_core::ClientView;
 use keyraft_model::PageError;
 use keyraft_web::{
-    Fields, Frame, Locales, Messages, RequestId,
+    Fields, Frame, Locales, Messages, RequestId, failure,
     messages::RealmLocales,
     pages::{ErrorCause, ErrorPage, advice},
 };
@@ -43,11 +44,7 @@ pub fn texts(req: &RealmRequest, query: &Fields) -> Messages {
 }
 
 /// Like [`texts`], with the theme and branding of the client that the page is about.
-pub fn texts_of_client(
-    req: &RealmRequest,
-    query: &Fields,
-    client: Option<&keyraft_core::ClientView>,
-) -> Messages {
+pub fn texts_of_client(req: &RealmRequest, query: &Fields, client: Option<&ClientView>) -> Messages {
     client.iter().fold(texts(req, query), |t, client| t.for_client(&client.client))
 }
 
@@ -68,29 +65,42 @@ pub fn frame<'a>(req: &'a RealmRequest, query: &Fields, t: &'a Messages) -> Fram
 
 /// Renders the error page, or JSON if the caller prefers it.
 pub fn error(req: &RealmRequest, query: &Fields, sentence: ErrorMessage) -> Response {
-    error_with_back_link(req, query, sentence, None)
+    error_of_client(req, query, sentence, None)
 }
 
-/// Renders the error page with a link to the client. `back` comes from the client's settings, never from the request.
+/// Renders the error page of a request whose client may be known: in its theme, and with a link to its home URL.
+pub fn error_of_client(
+    req: &RealmRequest,
+    query: &Fields,
+    sentence: ErrorMessage,
+    client: Option<&ClientView>,
+) -> Response {
+    explained_error(req, query, sentence, |_| None, client)
+}
+
+/// Like [`error_of_client`] with another link. `back` must be allowed by the client's settings.
 pub fn error_with_back_link(
     req: &RealmRequest,
     query: &Fields,
     sentence: ErrorMessage,
+    client: Option<&ClientView>,
     back: Option<&str>,
 ) -> Response {
-    render(req, &frame(req, query, &texts(req, query)), sentence, None, back)
+    let t = texts_of_client(req, query, client);
+    render(req, &frame_of_client(req, query, &t, client), sentence, None, back)
 }
 
-/// Like [`error_with_back_link`]. `explanation` replaces the message's usual advice.
+/// Like [`error_of_client`]. `explanation` replaces the message's usual advice.
 pub fn explained_error(
     req: &RealmRequest,
     query: &Fields,
     sentence: ErrorMessage,
     explanation: impl FnOnce(&Messages) -> Option<String>,
-    back: Option<&str>,
+    client: Option<&ClientView>,
 ) -> Response {
-    let t = texts(req, query);
-    render(req, &frame(req, query, &t), sentence, explanation(&t).as_deref(), back)
+    let t = texts_of_client(req, query, client);
+    let frame = frame_of_client(req, query, &t, client);
+    render(req, &frame, sentence, explanation(&t).as_deref(), home(req, client).as_deref())
 }
 
 /// Renders the error page that ends a login, in the browser's language and with a link to its client.
@@ -98,7 +108,29 @@ pub fn error_in_login(browser: &BrowserContext, sentence: ErrorMessage) -> Respo
     let back = view::home(&browser.client, &browser.realm, &browser.origin);
     let req = RealmRequest::of(browser);
     let t = view::messages(browser, None);
-    render(&req, &Frame::of_realm(&t, &req.realm.settings, &req.origin.root), sentence, None, back.as_deref())
+    let frame =
+        Frame::of_realm(&t, &req.realm.settings, &req.origin.root).about(Some(&browser.client.client));
+    render(&req, &frame, sentence, None, back.as_deref())
+}
+
+/// Responds with 404: a page in the realm's theme if the caller accepts HTML, and otherwise JSON with this `error`.
+pub fn not_found(req: &RealmRequest, error: &str) -> Response {
+    let t = texts(req, &Fields::default());
+    let frame = Frame::of_realm(&t, &req.realm.settings, &req.origin.root);
+    failure::no_page_in(&frame, &req.headers, req.id, error)
+}
+
+fn frame_of_client<'a>(
+    req: &'a RealmRequest,
+    query: &Fields,
+    t: &'a Messages,
+    client: Option<&'a ClientView>,
+) -> Frame<'a> {
+    frame(req, query, t).about(client.map(|view| &view.client))
+}
+
+fn home(req: &RealmRequest, client: Option<&ClientView>) -> Option<String> {
+    view::home(client?, &req.realm, &req.origin)
 }
 
 fn render(
@@ -127,9 +159,10 @@ fn render(
 }
 
 /// A 400 page with an error description that has no message key.
-pub fn description(req: &RealmRequest, query: &Fields, text: &str) -> Response {
-    let t = texts(req, query);
-    let frame = frame(req, query, &t);
+pub fn description(req: &RealmRequest, query: &Fields, text: &str, client: Option<&ClientView>) -> Response {
+    let t = texts_of_client(req, query, client);
+    let frame = frame_of_client(req, query, &t, client);
+    let back = home(req, client);
     let page = ErrorPage {
         t: &t,
         frame: &frame,
@@ -138,7 +171,7 @@ pub fn description(req: &RealmRequest, query: &Fields, text: &str) -> Response {
         cause: ErrorCause::new(text, ""),
         id: req.id.unwrap_or_else(RequestId::current),
         at: req.origin.at,
-        back: None,
+        back: back.as_deref(),
         restart: None,
     };
     page.respond(&req.headers, StatusCode::BAD_REQUEST)

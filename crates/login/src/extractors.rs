@@ -20,12 +20,12 @@ use crate::{
     browser_request::BrowserRequest,
     login::{BROWSER, Login},
     migrated,
-    protocol::{AbortReason, BrowserContext, LoginRequest},
+    protocol::{AbortReason, LoginRequest},
     view,
 };
 
 /// The client of the account pages, which every realm has.
-const ACCOUNT: &str = "account";
+pub(crate) const ACCOUNT: &str = "account";
 
 /// The path parameter that all login endpoints share.
 #[derive(serde::Deserialize)]
@@ -130,19 +130,6 @@ impl BrowserRequest {
             return Err(Box::new(view::disabled(self, &client)));
         }
         Ok(Some((client, request)))
-    }
-
-    /// Returns the [`BrowserContext`] for the account client; `None` if the realm has none.
-    ///
-    /// # Errors
-    /// The response to send if the client cannot be loaded.
-    pub(crate) async fn account(&self, login: &Login) -> Result<Option<BrowserContext>, Box<Response>> {
-        let found = login.services().core.client(&self.realm, ACCOUNT).await;
-        let client = found.map_err(|error| {
-            Box::new(view::unavailable_without_realm(&self.headers, self.origin.at, &error))
-        })?;
-        let is_open = |client: &Arc<ClientView>| client.client.enabled && self.realm.enabled;
-        Ok(client.filter(is_open).map(|client| self.browser(client)))
     }
 
     /// Restores the login in progress.

@@ -89,7 +89,8 @@ pub(crate) fn send_reset_later(cx: &AuthContext, user: &UserRecord, to: String, 
     let realm = Arc::clone(&cx.browser.realm);
     let sent_event = event(cx, kind, user, true);
     let failed_event = event(cx, kind, user, false);
-    let (token, lifespan) = token(cx, ActionTokenPurpose::ResetCredentials, user);
+    let (mut token, lifespan) = token(cx, ActionTokenPurpose::ResetCredentials, user);
+    token.reduri = cx.reset_redirect_uri().map(str::to_owned);
     let url = cx.url("action-token", Some(execution), false);
     let head = letterhead(cx, user, &to);
     let user = user.user.id.clone();

@@ -57,14 +57,14 @@ pub use qr::qr_code;
 pub use recovery_codes::{ConfigureRecoveryCodesPage, RecoveryCodePage};
 pub use registration::{NewPassword, RecaptchaWidget, RegistrationPage};
 pub use reset_password::ResetPasswordPage;
-pub use samples::render_samples;
+pub use samples::{ClientSample, PageSet, render_samples};
 pub use select_account::SelectAccountPage;
 pub use select_authenticator::{Alternative, SelectAuthenticatorPage};
 pub use select_organization::SelectOrganizationPage;
 pub use sign_in::{
     PasswordPage, ProviderButton, Remember, UsernamePage, UsernamePasswordPage, wrong_credentials,
 };
-pub use sign_out::{ClientFrame, SignOutPage, SigningOutPage, signed_out};
+pub use sign_out::{ClientFrame, SignOutPage, SignedOutPage, SigningOutPage, signed_out};
 pub use sms::{ConfigureSmsPage, SentSms, SmsCodePage};
 pub use terms::TermsPage;
 pub use trust_device::TrustDevicePage;

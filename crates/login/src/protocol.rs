@@ -74,6 +74,16 @@ pub struct LoginRequest {
     /// `prompt=select_account`. It is not sealed, because only the first page of a login depends on it.
     #[serde(skip)]
     pub selects_account: bool,
+    /// Set if the login may only reset a password, and never starts a session. Sealed after `forwarded`, in the same way.
+    #[serde(skip)]
+    pub reset_only: Option<ResetOnly>,
+}
+
+/// A password reset that a client has linked to, without a request that its protocol could answer.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ResetOnly {
+    /// The link's `redirect_uri`, to which the last page links instead of the client's home URL.
+    pub redirect_uri: Option<String>,
 }
 
 impl LoginRequest {
@@ -203,6 +213,17 @@ pub enum RestartOutcome {
     With(Box<LoginRequest>),
 }
 
+/// The result of [`LoginProtocol::reset_return`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ResetReturn {
+    /// The redirect URI is not registered for the client.
+    Unregistered,
+    /// The client demands more of a request than the link has, so the user returns without being signed in.
+    SignedOut,
+    /// The link is a whole request. The browser makes it at this URL, where it is checked like any other.
+    Request(String),
+}
+
 /// A protocol that uses the login to authenticate users.
 pub trait LoginProtocol: Send + Sync {
     /// The value of `protocol` in the settings of its clients.
@@ -240,6 +261,11 @@ pub trait LoginProtocol: Send + Sync {
     /// Builds the request for a login that the client did not start, such as from an emailed link or a password reset.
     /// It ends at `page`, or else at the account pages.
     fn default_request(&self, browser: &BrowserContext, page: Option<&str>) -> LoginRequest;
+
+    /// Decides how the user of a client's own "Forgot password" link returns to its `redirect_uri`.
+    fn reset_return(&self, _: &BrowserContext, _redirect_uri: &str) -> ResetReturn {
+        ResetReturn::Unregistered
+    }
 
     /// Builds the request of an IdP-initiated login to the client with this URL name.
     fn unsolicited_request<'a>(
@@ -361,6 +387,11 @@ impl LoginProtocols {
     pub fn with(mut self, protocol: Arc<dyn LoginProtocol>) -> Self {
         self.others.push(protocol);
         self
+    }
+
+    /// The protocol of clients that name none.
+    pub(crate) fn default_protocol(&self) -> &Arc<dyn LoginProtocol> {
+        &self.default
     }
 
     /// The protocol with this [`LoginProtocol::id`].

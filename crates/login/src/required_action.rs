@@ -81,6 +81,7 @@ pub(crate) fn is_page_expired(cx: &AuthContext) -> bool {
 }
 
 pub(crate) async fn restart_login(cx: &mut AuthContext) -> Result<Option<Response>, Error> {
-    cx.enter_new_tab(FlowBinding::SignIn);
+    let is_reset_only = cx.request.reset_only.is_some();
+    cx.enter_new_tab(if is_reset_only { FlowBinding::ResetCredentials } else { FlowBinding::SignIn });
     Box::pin(cx.next_with_notice(Notice::Expired)).await.map(Some)
 }

@@ -1,19 +1,31 @@
 //! `/login-actions/reset-credentials`: the entry to the reset credentials flow.
+//!
+//! The login page links here with its sealed request. An application links here with `client_id` and at times
+//! `redirect_uri`. Anyone can write such a link, so it must give no more than the client's own endpoints would: it
+//! either becomes an authorization request, or it is [`ResetOnly`] and ends without a session.
+
+use std::sync::Arc;
 
 use axum::{extract::State, response::Response};
 use http::StatusCode;
+use keyraft_core::ClientView;
 use keyraft_model::PageError;
+use keyraft_web::{extract::query_value, page::redirect};
 
 use crate::{
     auth_context::AuthContext,
     auth_session::FlowBinding,
     authenticate,
     browser_request::BrowserRequest,
-    extractors::FormSubmission,
+    error_pages::{self, ErrorMessage},
+    extractors::{ACCOUNT, FormSubmission},
     login::{BROWSER, Login},
-    protocol::{BrowserContext, LoginRequest},
+    protocol::{BrowserContext, LoginRequest, ResetOnly, ResetReturn},
     view,
 };
+
+/// The parameters of an application's link that choose the language.
+const LANGUAGE_PARAMETERS: [&str; 2] = ["kc_locale", "ui_locales"];
 
 /// `GET`: prompts for the username, starting a login if none is in progress.
 pub(crate) async fn show(State(login): State<Login>, req: BrowserRequest) -> Response {
@@ -23,15 +35,97 @@ pub(crate) async fn show(State(login): State<Login>, req: BrowserRequest) -> Res
             request.login_hint = typed_name(&login, &req, &browser, &request).await.or(request.login_hint);
             login.begin_at(FlowBinding::ResetCredentials, browser, request).await
         }
-        Ok(None) => match req.account(&login).await {
-            Ok(Some(browser)) => {
-                let request = login.protocol_of(&browser).default_request(&browser, None);
-                login.begin_at(FlowBinding::ResetCredentials, browser, request).await
-            }
-            Ok(None) => view::error_at(&req, StatusCode::BAD_REQUEST, PageError::InvalidRequest),
-            Err(response) => *response,
-        },
+        Ok(None) => follow_link(&login, &req).await,
         Err(response) => *response,
+    }
+}
+
+/// Starts the reset of an application's own link.
+async fn follow_link(login: &Login, req: &BrowserRequest) -> Response {
+    let client = match linked_client(login, req).await {
+        Ok(client) => client,
+        Err(response) => return *response,
+    };
+    let browser = req.browser(client);
+    let redirect_uri = req.query.filled("redirect_uri");
+
+    match redirect_uri.map(|uri| reset_return(login, &browser, uri)) {
+        Some(ResetReturn::Unregistered) => {
+            let message = ErrorMessage::about(PageError::InvalidParameter, "redirect_uri");
+            return refuse(req, message, Some(&browser.client));
+        }
+        Some(ResetReturn::Request(url)) => return redirect(StatusCode::FOUND, &with_language(url, req)),
+        Some(ResetReturn::SignedOut) | None => {}
+    }
+
+    let mut request = login.protocol_of(&browser).default_request(&browser, None);
+    request.ui_locales = req.query.filled("ui_locales").map(str::to_owned);
+    // The default request ends in the account pages, which is right only for their own client.
+    if request.client_id != ACCOUNT || redirect_uri.is_some() {
+        request.reset_only = Some(ResetOnly { redirect_uri: redirect_uri.map(str::to_owned) });
+    }
+    login.begin_at(FlowBinding::ResetCredentials, browser, request).await
+}
+
+/// Returns the enabled client that a link names, or else that of the account pages.
+async fn linked_client(login: &Login, req: &BrowserRequest) -> Result<Arc<ClientView>, Box<Response>> {
+    let client_id = req.query.filled("client_id");
+    let found = login.services().core.client(&req.realm, client_id.unwrap_or(ACCOUNT)).await;
+    let client = found.map_err(|error| Box::new(error_pages::unavailable(&req.realm_request(), &error)))?;
+
+    let message = match &client {
+        _ if !req.realm.enabled => ErrorMessage::bad_request(PageError::RealmNotEnabled),
+        _ if !req.realm.reset_password_allowed => {
+            ErrorMessage::bad_request(PageError::ResetCredentialNotAllowed)
+        }
+        _ if client_id.is_none() && req.query.filled("redirect_uri").is_some() => {
+            ErrorMessage::about(PageError::MissingParameter, "client_id")
+        }
+        None => ErrorMessage::bad_request(PageError::ClientNotFound),
+        Some(client) if !client.client.enabled => ErrorMessage::bad_request(PageError::ClientDisabled),
+        Some(client) => return Ok(Arc::clone(client)),
+    };
+    let named = client.filter(|_| client_id.is_some());
+    Err(Box::new(refuse(req, message, named.as_deref())))
+}
+
+fn refuse(req: &BrowserRequest, message: ErrorMessage, client: Option<&ClientView>) -> Response {
+    error_pages::error_of_client(&req.realm_request(), &req.query, message, client)
+}
+
+/// Asks the default protocol, because the link has its parameters whichever protocol the client uses.
+fn reset_return(login: &Login, browser: &BrowserContext, redirect_uri: &str) -> ResetReturn {
+    login.services().protocols.default_protocol().reset_return(browser, redirect_uri)
+}
+
+/// Appends the link's choice of language to a URL that has a query.
+fn with_language(mut url: String, req: &BrowserRequest) -> String {
+    for name in LANGUAGE_PARAMETERS {
+        if let Some(value) = req.query.filled(name) {
+            url = format!("{url}&{name}={}", query_value(value));
+        }
+    }
+    url
+}
+
+impl AuthContext {
+    /// Returns the redirect URI of a [`ResetOnly`] login. A sealed request does not expire, so it is checked again.
+    pub(crate) fn reset_redirect_uri(&self) -> Option<&str> {
+        let uri = self.request.reset_only.as_ref()?.redirect_uri.as_deref()?;
+        (reset_return(&self.login, &self.browser, uri) != ResetReturn::Unregistered).then_some(uri)
+    }
+
+    /// Whether a [`ResetOnly`] login has left its flow, as by "Back to sign-in".
+    pub(crate) fn has_left_reset(&self) -> bool {
+        let is_resetting =
+            matches!(self.auth_session.binding, FlowBinding::ResetCredentials | FlowBinding::Link);
+        self.request.reset_only.is_some() && !is_resetting
+    }
+
+    /// Sends the user of a [`ResetOnly`] login to the application, which can start a login of its own.
+    pub(crate) fn return_to_client(&self) -> Response {
+        let url = view::way_back(self, self.reset_redirect_uri());
+        self.with_cookies(redirect(StatusCode::FOUND, &keyraft_wire::oauth::redirect_uri::for_location(&url)))
     }
 }
 

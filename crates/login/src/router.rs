@@ -6,7 +6,7 @@ use axum::{
     response::{IntoResponse as _, Response},
     routing::{MethodRouter, get, post},
 };
-use http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use http::{HeaderValue, Method, StatusCode, header};
 use keyraft_web::{failure, handler::boxed, page::NO_STORE};
 
 use crate::{
@@ -16,7 +16,7 @@ use crate::{
     authenticators::{email_link, organization},
     broker,
     browser_request::BrowserRequest,
-    consent,
+    consent, error_pages,
     login::Login,
     logout, registration, required_action, reset_credentials, switch_user, view,
 };
@@ -68,10 +68,10 @@ async fn allowed(_: BrowserRequest) -> Response {
 }
 
 /// Responds with 404 to a `GET` of a `POST`-only endpoint and vice versa.
-async fn wrong_method(_: BrowserRequest, method: Method, headers: HeaderMap) -> Response {
+async fn wrong_method(req: BrowserRequest, method: Method) -> Response {
     let is_page = [Method::GET, Method::HEAD, Method::POST].contains(&method);
     let mut response = if is_page {
-        failure::no_page(&headers, None, "HTTP 404 Not Found")
+        error_pages::not_found(&req.realm_request(), "HTTP 404 Not Found")
     } else {
         failure::wrong_method().await
     };

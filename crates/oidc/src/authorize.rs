@@ -13,6 +13,7 @@ mod policies;
 mod protocol;
 pub(crate) mod request_object;
 mod request_object_encryption;
+mod reset_link;
 pub mod respond;
 mod restart;
 pub(crate) mod signed;
@@ -132,14 +133,15 @@ async fn begin(
         Err(error) => {
             events::emit_error(oidc, &req, &params, binding, &error);
             let client = match &error {
-                AuthorizeError::RedirectUri
-                | AuthorizeError::NoRedirectUri
-                | AuthorizeError::Duplicated(_)
-                | AuthorizeError::Redirect(..)
-                | AuthorizeError::Unprotected(..)
-                | AuthorizeError::Policy(Some(_), _) => find_client(oidc, &req, &params).await,
-                // The other errors do not need the client, and after an internal error the lookup may fail again.
-                _ => None,
+                // These errors come before the client is accepted. After an internal one, the lookup may fail again.
+                AuthorizeError::HttpsRequired
+                | AuthorizeError::RealmDisabled
+                | AuthorizeError::ClientUnknown
+                | AuthorizeError::ClientDisabled
+                | AuthorizeError::Protocol
+                | AuthorizeError::BearerOnly
+                | AuthorizeError::Failure(_) => None,
+                _ => find_client(oidc, &req, &params).await,
             };
             refuse(oidc, &req, &query, &error, client.as_deref()).await
         }
@@ -256,6 +258,7 @@ async fn prepare(
         scopes: scopes.ids(),
         continuation: continuation.to_bytes()?,
         invitation: None,
+        reset_only: None,
         idp_hint: params.get("kc_idp_hint").map(str::to_owned),
         forwarded: [
             keyraft_login::broker::forwardable(&req.realm, |name| params.standard(name)),
@@ -325,12 +328,9 @@ pub(crate) async fn refuse(
 ) -> Response {
     let (target, code, description) = match error.presentation() {
         checks::Presentation::Page(sentence) => {
-            let lost = client
-                .filter(|_| matches!(error, AuthorizeError::RedirectUri | AuthorizeError::NoRedirectUri));
-            let home = lost.and_then(|client| home(&client.client, req));
-            return pages::explained_error(req, query, sentence, |t| error.explanation(t), home.as_deref());
+            return pages::explained_error(req, query, sentence, |t| error.explanation(t), client);
         }
-        checks::Presentation::Description(text) => return pages::description(req, query, text),
+        checks::Presentation::Description(text) => return pages::description(req, query, text, client),
         checks::Presentation::Failure(error) => return pages::failure(req, query, error),
         checks::Presentation::Redirect(target, code, description) => (target, code, description),
     };
@@ -345,7 +345,7 @@ pub(crate) async fn refuse(
     };
     match sealed {
         Ok(answer) => answer.respond(&req.realm.settings, &pages::texts(req, query), &req.origin.root),
-        Err(SealError::Unprotected(missing)) => pages::description(req, query, &missing.to_string()),
+        Err(SealError::Unprotected(missing)) => pages::description(req, query, &missing.to_string(), client),
         Err(SealError::Failure(error)) => pages::failure(req, query, &error),
     }
 }

@@ -5,7 +5,7 @@ use axum::{
     extract::{Path, State},
     response::{IntoResponse, Response},
 };
-use http::{HeaderMap, StatusCode, header};
+use http::{StatusCode, header};
 use keyraft_crypto::keys::Algorithm;
 use keyraft_model::{ClientScope, HasSettings as _, scope_attribute};
 use keyraft_realm::{features::Features, flows::levels::browser_levels};
@@ -103,16 +103,11 @@ pub(crate) fn serve(
 }
 
 /// Serves the root form (RFC 8414 section 3.1), only for OAuth metadata as in Keycloak.
-pub(crate) async fn root(
-    oidc: State<Oidc>,
-    Path(path): Path<RootPath>,
-    headers: HeaderMap,
-    req: RealmRequest,
-) -> Response {
+pub(crate) async fn root(oidc: State<Oidc>, Path(path): Path<RootPath>, req: RealmRequest) -> Response {
     if path.provider == "oauth-authorization-server" {
         return document(oidc, req).await;
     }
-    keyraft_web::failure::no_page(&headers, req.id, "HTTP 404 Not Found")
+    crate::pages::not_found(&req, "HTTP 404 Not Found")
 }
 
 /// Whether a scope is listed; it can opt out with an attribute.

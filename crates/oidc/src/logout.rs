@@ -43,7 +43,7 @@ enum LogoutError {
     #[error("id_token_hint was issued to another client")]
     HintOfOther,
     #[error("post_logout_redirect_uri is not registered for this client")]
-    RedirectUri { client_id: Option<String> },
+    RedirectUri { client_id: Option<String>, client: Option<Arc<ClientView>> },
     #[error("the logout confirmation has expired or belongs to another session")]
     NotConfirmed,
     #[error("{}", RefusalReason::HttpsRequired)]
@@ -59,7 +59,10 @@ impl LogoutError {
             Self::HintInvalid | Self::HintOfOther => {
                 ErrorMessage::about(PageError::InvalidParameter, "id_token_hint")
             }
-            Self::RedirectUri { .. } => ErrorMessage::bad_request(PageError::InvalidRedirectUri),
+            Self::RedirectUri { client, .. } => {
+                let sentence = ErrorMessage::bad_request(PageError::InvalidRedirectUri);
+                return pages::error_of_client(req, query, sentence, client.as_deref());
+            }
             Self::NotConfirmed => ErrorMessage::bad_request(PageError::LogoutFailed),
             Self::HttpsRequired => {
                 ErrorMessage { status: StatusCode::FORBIDDEN, key: PageError::HttpsRequired, argument: "" }
@@ -76,7 +79,7 @@ impl LogoutError {
             Self::HintMissing => (EventError::InvalidRequest, None, ("reason", HINT_MISSING)),
             Self::HintInvalid => (EventError::InvalidToken, client_id, ("reason", "Invalid IDToken")),
             Self::HintOfOther => (EventError::InvalidToken, client_id, ("reason", HINT_OF_OTHER)),
-            Self::RedirectUri { client_id } => {
+            Self::RedirectUri { client_id, .. } => {
                 let uri = params.standard("post_logout_redirect_uri").unwrap_or_default();
                 (EventError::InvalidRedirectUri, client_id.as_deref(), ("redirect_uri", uri))
             }
@@ -200,7 +203,7 @@ impl LogoutRequest {
         let is_post_logout_uri =
             |uri: &str| client.as_ref().is_some_and(|client| is_post_logout_uri(req, &client.client, uri));
         if next.is_some_and(|uri| !is_post_logout_uri(uri)) {
-            return Err(LogoutError::RedirectUri { client_id: client_id.or(azp).map(str::to_owned) });
+            return Err(LogoutError::RedirectUri { client_id: client_id.or(azp).map(str::to_owned), client });
         }
         Ok(Self {
             next: next.map(str::to_owned),

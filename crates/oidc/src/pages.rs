@@ -7,7 +7,8 @@ use keyraft_web::Fields;
 
 use crate::realm_request::RealmRequest;
 pub(crate) use keyraft_login::error_pages::{
-    ErrorMessage, description, error, error_with_back_link, explained_error, frame, texts, texts_of_client,
+    ErrorMessage, description, error, error_in_login, error_of_client, error_with_back_link, explained_error,
+    frame, not_found, texts, texts_of_client,
 };
 
 /// Renders the page for an internal error and logs the cause.

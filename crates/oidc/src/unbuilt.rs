@@ -2,11 +2,12 @@
 
 use axum::extract::Path;
 use axum::response::Response;
-use http::{HeaderMap, Method, Uri, header};
+use http::{Method, Uri, header};
 use keyraft_web::{failure, page::NO_STORE};
 use serde::Deserialize;
 
 use crate::cors::allow;
+use crate::pages;
 use crate::realm_request::RealmRequest;
 
 /// The path after the realm.
@@ -29,12 +30,7 @@ const LEAF_ENDPOINTS: [(&str, &[Method], Option<&str>); 8] = [
 ];
 
 /// Responds to an unknown path, distinguishing an unknown realm, protocol, method and path.
-pub(crate) async fn unknown(
-    req: RealmRequest,
-    Path(path): Path<UnknownPath>,
-    method: Method,
-    headers: HeaderMap,
-) -> Response {
+pub(crate) async fn unknown(req: RealmRequest, Path(path): Path<UnknownPath>, method: Method) -> Response {
     let (start, rest) = path.rest.split_once('/').unwrap_or((&path.rest, ""));
     let (protocol, rest) = rest.split_once('/').unwrap_or((rest, ""));
     let (known, allowed): (&[Method], _) = match start {
@@ -48,15 +44,15 @@ pub(crate) async fn unknown(
                 .map_or((&[Method::GET], None), |(_, known, allowed)| (*known, *allowed))
         }
         "protocol" if !matches!(protocol, "" | "saml") => {
-            return failure::no_page(&headers, req.id, "Protocol not found");
+            return pages::not_found(&req, "Protocol not found");
         }
         "login-actions" => (&[Method::GET, Method::HEAD, Method::POST], Some("HEAD, POST, GET, OPTIONS")),
-        _ => return failure::no_page(&headers, req.id, NOT_FOUND),
+        _ => return pages::not_found(&req, NOT_FOUND),
     };
     let mut response = match (method, allowed) {
         (Method::OPTIONS, Some(allowed)) => allow(allowed),
         (method, _) if known.contains(&method) || method == Method::OPTIONS => {
-            failure::no_page(&headers, req.id, NOT_FOUND)
+            pages::not_found(&req, NOT_FOUND)
         }
         _ => failure::wrong_method().await,
     };
@@ -71,7 +67,7 @@ const NOT_FOUND: &str = "HTTP 404 Not Found";
 /// Responds to an unsupported method. An unknown realm is reported first.
 pub(crate) async fn wrong_method(req: RealmRequest, uri: Uri) -> Response {
     if uri.path().contains("/.well-known/") {
-        return failure::no_page(&req.headers, req.id, NOT_FOUND);
+        return pages::not_found(&req, NOT_FOUND);
     }
     failure::wrong_method().await
 }

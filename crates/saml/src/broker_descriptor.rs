@@ -7,7 +7,7 @@ use axum::{
 use http::{StatusCode, header};
 use keyraft_core::{RealmView, broker::links};
 use keyraft_federation::saml::{SamlProviderSettings, is_saml};
-use keyraft_login::realm_request::RealmRequest;
+use keyraft_login::{error_pages, realm_request::RealmRequest};
 use keyraft_model::{IdentityProvider, IdentityProviderMapper, ListKey};
 use keyraft_web::{extract::segment, failure};
 use keyraft_wire::saml::{
@@ -31,10 +31,10 @@ const REQUESTING_MAPPERS: [&str; 3] =
 /// `GET`: the metadata for an enabled SAML provider.
 pub(crate) async fn get(Path((_, alias)): Path<(String, String)>, req: RealmRequest) -> Response {
     let Some(provider) = links::active(&req.realm, &alias) else {
-        return failure::no_page(&req.headers, req.id, &format!("Identity Provider [{alias}] not found."));
+        return error_pages::not_found(&req, &format!("Identity Provider [{alias}] not found."));
     };
     if !is_saml(&provider) {
-        return failure::no_page(&req.headers, req.id, "HTTP 404 Not Found");
+        return error_pages::not_found(&req, "HTTP 404 Not Found");
     }
     match xml(&req.realm, &req.issuer, &provider) {
         Ok(text) => {

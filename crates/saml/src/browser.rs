@@ -91,7 +91,7 @@ pub(crate) async fn initiate(
     };
     match prepared {
         Ok((client, request)) => begin(&saml, req.into_browser(&query, client), &query, request, false).await,
-        Err(failure) => failure.into_page(&saml.core, &req, EventType::Login),
+        Err(failure) => failure.into_page(&saml.core, &req, EventType::Login).await,
     }
 }
 
@@ -100,7 +100,7 @@ async fn receive(saml: &Saml, req: RealmRequest, query: &Fields, arrival: Arriva
     let event = arrival.event();
     let (accepted, step) = match arrival.accept(saml, &req).await {
         Ok(accepted) => accepted,
-        Err(failure) => return failure.into_page(core, &req, event),
+        Err(failure) => return failure.into_page(core, &req, event).await,
     };
     let answered = match step {
         Step::LogoutRequest => Box::pin(logout::request(saml, &req, accepted)).await,
@@ -118,7 +118,10 @@ async fn receive(saml: &Saml, req: RealmRequest, query: &Fields, arrival: Arriva
             return protocol::send_status(core, &browser, &sign_on, status, accepted.now);
         }
     };
-    answered.unwrap_or_else(|failure| failure.into_page(core, &req, EventType::Logout))
+    match answered {
+        Ok(response) => response,
+        Err(failure) => failure.into_page(core, &req, EventType::Logout).await,
+    }
 }
 
 /// Starts the login, with the hints in the query. `redirects` moves it to a URL that the browser can reload.

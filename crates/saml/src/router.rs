@@ -7,7 +7,7 @@ use axum::{
 };
 use http::{Method, header};
 use keyraft_core::Core;
-use keyraft_login::{Login, realm_request::RealmRequest};
+use keyraft_login::{Login, error_pages, realm_request::RealmRequest};
 use keyraft_web::{failure, handler::boxed};
 
 use crate::{Saml, artifacts, broker_descriptor, browser, descriptor};
@@ -34,9 +34,7 @@ pub fn router(core: Core, login: Login) -> Router {
 async fn other_method(req: RealmRequest, method: Method) -> Response {
     match method {
         Method::OPTIONS => [(header::ALLOW, "HEAD, POST, GET, OPTIONS")].into_response(),
-        Method::GET | Method::HEAD | Method::POST => {
-            failure::no_page(&req.headers, req.id, "HTTP 404 Not Found")
-        }
+        Method::GET | Method::HEAD | Method::POST => error_pages::not_found(&req, "HTTP 404 Not Found"),
         _ => failure::wrong_method().await,
     }
 }

@@ -110,7 +110,7 @@ impl PageContext {
     /// Sets the page's message. Without a tone it is plain information.
     pub fn message(&mut self, tone: Option<Tone>, summary: &str) {
         let kind = match tone {
-            None => "info",
+            None | Some(Tone::Info) => "info",
             Some(Tone::Done) => "success",
             Some(Tone::Warning) => "warning",
             Some(Tone::Error) => "error",

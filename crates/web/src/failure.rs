@@ -57,6 +57,19 @@ pub fn no_page(request_headers: &HeaderMap, id: Option<RequestId>, error: &str) 
     json(StatusCode::NOT_FOUND, &json!({ "error": error }))
 }
 
+/// Like [`no_page`], for a path below a realm, whose theme draws the page.
+pub fn no_page_in(
+    frame: &Frame<'_>,
+    request_headers: &HeaderMap,
+    id: Option<RequestId>,
+    error: &str,
+) -> Response {
+    if !accept::names_html(request_headers) {
+        return no_page(request_headers, id, error);
+    }
+    page_in(frame, StatusCode::NOT_FOUND, ErrorCause::new(PageError::PageNotFound.as_str(), error), id)
+}
+
 /// Responds with a generic 500 and the request id. The cause is logged under the same id.
 pub fn internal(request_headers: &HeaderMap, id: Option<RequestId>) -> Response {
     if accept::names_html(request_headers) {
@@ -115,12 +128,16 @@ fn page(
 ) -> Response {
     let t = Messages::without_realm(&Locales::read(request_headers, &Fields::default()));
     let root = HERE.try_with(|here| Arc::clone(&here.root)).unwrap_or_default();
-    let frame = Frame::new(&t, "", &root);
+    page_in(&Frame::new(&t, "", &root), status, cause, id)
+}
+
+fn page_in(frame: &Frame<'_>, status: StatusCode, cause: ErrorCause, id: Option<RequestId>) -> Response {
+    let t = frame.t;
     let advice = t.get("tryAgainLater");
     let sentence = t.get(&cause.key).into_owned();
     let page = ErrorPage {
-        t: &t,
-        frame: &frame,
+        t,
+        frame,
         sentence: &sentence,
         cause,
         advice: (status == StatusCode::INTERNAL_SERVER_ERROR).then_some(&*advice),

@@ -63,6 +63,8 @@ impl HtmlSafe for Html {}
 pub enum Tone {
     /// A success.
     Done,
+    /// An explanation of why the page appears. Built-in pages draw it like a warning.
+    Info,
     /// A warning to read before continuing.
     Warning,
     /// An error. The notice takes the focus, and the page's title mentions it.
@@ -111,7 +113,7 @@ impl<'a> Notice<'a> {
     pub fn class(&self) -> &'static str {
         match self.tone {
             Tone::Done => "",
-            Tone::Warning => " warn",
+            Tone::Info | Tone::Warning => " warn",
             Tone::Error => " error",
         }
     }

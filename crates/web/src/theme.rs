@@ -16,6 +16,7 @@ mod freemarker;
 mod keycloak_keys;
 mod keycloakify;
 mod parents;
+pub mod rehearsal;
 mod renderer;
 mod resources;
 pub(crate) mod scheme;
@@ -213,6 +214,8 @@ impl Appearance {
 pub fn router<S: Clone + Send + Sync + 'static>() -> Router<S> {
     Router::new()
         .route("/resources/themes/{hash}/{kind}/{name}/{*path}", get(serve))
+        // Keycloak's URL, with any version as the hash. The emails that it has sent load their images from there.
+        .route("/resources/{hash}/{kind}/{name}/{*path}", get(serve))
         .route("/resources/branding/{realm}/{hash}/{name}/branding.css", get(stylesheet::serve))
 }
 

@@ -2,6 +2,8 @@
 
 mod commands;
 mod emails;
+mod model;
+mod rehearsal;
 
 use std::fs;
 

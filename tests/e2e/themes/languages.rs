@@ -30,7 +30,7 @@ async fn menu_of_many_languages_continues_the_login() -> Result<()> {
     let page = agent.open(&shop.authorize(&[])?).await?.body;
     assert_eq!(attributes(&page, "#kc-locale [name=kc_locale] option", "value").len(), LOCALES.len());
     let [names, values] = ["name", "value"].map(|name| attributes(&page, "#kc-locale input", name));
-    let mut url = Url::parse(&linked(&page, "#kc-locale", "action")?)?;
+    let mut url = Url::parse(&linked(&page, "#kc-locale button", "formaction")?)?;
     url.query_pairs_mut().clear().extend_pairs(names.iter().zip(&values)).append_pair("kc_locale", "de");
 
     let german = agent.open(url.as_str()).await?;

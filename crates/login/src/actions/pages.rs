@@ -100,12 +100,20 @@ fn grouped(key: &str) -> String {
     letters.chunks(4).map(String::from_iter).collect::<Vec<_>>().join(" ")
 }
 
-pub(super) fn terms(cx: &AuthContext) -> Response {
+pub(super) fn terms(cx: &AuthContext, user: &UserRecord) -> Response {
     let t = texts(cx);
     let client = client_name(&cx.browser, &t);
     let frame = frame(cx, &t, &client);
     let url = cx.url("required-action", Some(BuiltInAction::Terms.alias()), true);
-    Page::new(&TermsPage { t: &t, frame: &frame, action: &url }, &t).into_response()
+    let values = keyraft_realm::user_profile::values_of(&user.user);
+    let page = TermsPage {
+        t: &t,
+        frame: &frame,
+        action: &url,
+        profile: cx.browser.realm.profile(),
+        values: &values,
+    };
+    Page::new(&page, &t).into_response()
 }
 
 pub(super) fn update_password(cx: &AuthContext, user: &UserRecord, notice: &Notice) -> Response {

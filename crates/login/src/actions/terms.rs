@@ -16,8 +16,8 @@ const EVENT_DETAILS: [(&str, &str); 1] = [("custom_required_action", action_id::
 pub(super) struct Terms;
 
 impl RequiredAction for Terms {
-    fn page(&self, cx: &AuthContext, _: BuiltInAction, _: &UserRecord, _: &Notice) -> Response {
-        pages::terms(cx)
+    fn page(&self, cx: &AuthContext, _: BuiltInAction, user: &UserRecord, _: &Notice) -> Response {
+        pages::terms(cx, user)
     }
 
     fn submit<'a>(

@@ -27,6 +27,11 @@ impl AuthContext {
 
     /// Whether the realm allows the current flow. A flow that is already under way may continue.
     pub(crate) fn is_open(&self) -> bool {
+        // No request of the client stands behind such a login, so it must not reach the client's other flows.
+        if self.has_left_reset() {
+            return false;
+        }
+
         let realm = &self.browser.realm.settings;
         match self.auth_session.binding {
             FlowBinding::SignIn | FlowBinding::Link => true,

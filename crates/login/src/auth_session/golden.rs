@@ -81,6 +81,7 @@ fn client_data_keeps_its_released_encoding() {
         idp_hint: Some("corp".into()),
         forwarded: vec![("prompt".into(), "login".into())],
         selects_account: false,
+        reset_only: None,
     };
 
     assert!(extends(&request_aad(client), &sealing().seal_request(client, &request).unwrap(), CLIENT_DATA));

@@ -64,6 +64,10 @@ impl Form for ChooseUser {
                 Err(failure) => return Ok(Some(cx.refuse(&failure).await)),
             }
             cx.enter_new_tab(FlowBinding::SignIn);
+            if cx.request.reset_only.is_some() {
+                let page = view::info(cx, "emailForgotTitle", "emailSentMessage", cx.reset_redirect_uri());
+                return Ok(Some(cx.with_cookies(page)));
+            }
             cx.auth_session.attempted = name;
             cx.next_with_notice(Notice::MailSent).await.map(Some)
         })
@@ -78,6 +82,7 @@ fn challenge(cx: &AuthContext, form: StepForm<'_>) -> Response {
         username: &view::name_to_fill(cx),
         notice: form.notice,
         back: &cx.url("authenticate", None, false),
+        providers: &crate::broker::providers::buttons(cx, form.t),
     };
     Page::new(&page, form.t).into_response()
 }

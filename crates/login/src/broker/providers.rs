@@ -46,9 +46,13 @@ fn buttons_of<'a>(
     mut offered: Vec<&'a IdentityProvider>,
 ) -> Vec<ProviderButton> {
     let realm = &cx.browser.realm;
-    // A brokered login would accept no invitation.
-    let is_entry = matches!(cx.auth_session.binding, FlowBinding::SignIn | FlowBinding::Registration)
-        && cx.request.invitation.is_none();
+    let starts_login = match cx.auth_session.binding {
+        FlowBinding::SignIn | FlowBinding::Registration => true,
+        FlowBinding::ResetCredentials => cx.auth_session.passed.is_empty(),
+        FlowBinding::Link | FlowBinding::FirstBrokerLogin | FlowBinding::PostBrokerLogin => false,
+    };
+    // A brokered login would accept no invitation, and a reset without a request has no client to answer.
+    let is_entry = starts_login && cx.request.invitation.is_none() && cx.request.reset_only.is_none();
     let signed_in = cx.continued().and(cx.user.as_deref()).map(|user| &user.user);
     let known = organization::known(cx);
     // A customer's provider is hidden, so that the page does not cost more with every organization.
@@ -65,14 +69,26 @@ fn buttons_of<'a>(
     }
     offered.sort_by_key(|provider| provider.setting(broker_config::GUI_ORDER).unwrap_or(LAST));
     let links = cx.links();
-    let button = |provider: &IdentityProvider| ProviderButton {
+    offered.into_iter().map(|provider| button(provider, t, links.to_provider(&provider.alias))).collect()
+}
+
+/// Returns the buttons that an unknown visitor gets, for a sample page. All of them lead to `href`.
+pub(crate) fn sample_buttons(realm: &RealmView, t: &Messages, href: &str) -> Vec<ProviderButton> {
+    let visible = realm.identity_providers.sorted_by(ListKey::VisibleAlias);
+    let mut offered: Vec<_> = visible.filter(|provider| is_offered(realm, provider, None, None)).collect();
+    offered.sort_by_key(|provider| provider.setting(broker_config::GUI_ORDER).unwrap_or(LAST));
+    offered.into_iter().map(|provider| button(provider, t, href.to_owned())).collect()
+}
+
+fn button(provider: &IdentityProvider, t: &Messages, href: String) -> ProviderButton {
+    let name = t.resolve(display_name(provider)).into_owned();
+    ProviderButton {
         alias: provider.alias.clone(),
-        label: t.with("continueWithProvider", &[&t.resolve(display_name(provider))]).into_owned(),
-        href: links.to_provider(&provider.alias),
-        name: t.resolve(display_name(provider)).into_owned(),
+        label: t.with("continueWithProvider", &[&name]).into_owned(),
+        href,
+        name,
         provider_id: provider.provider_id.clone(),
-    };
-    offered.into_iter().map(button).collect()
+    }
 }
 
 fn is_offered(

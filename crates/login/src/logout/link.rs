@@ -9,7 +9,7 @@ use keyraft_wire::oauth::redirect_uri;
 use serde::{Deserialize, Serialize};
 
 use super::{AwaitedParty, Logout, steps::RETURN_LIFESPAN};
-use crate::{error_pages, pages::signed_out};
+use crate::{error_pages, pages::SignedOutPage};
 
 /// The purpose of the key that seals the `state`.
 const PURPOSE: &str = "upstream sign-out";
@@ -79,6 +79,7 @@ impl Logout<'_> {
             .to(name.as_deref())
             .about(client.map(|view| &view.client));
         let heading = t.get("successLogout");
+        let is_next_requested = next.is_some();
         let home = next.or_else(|| {
             let client = client?;
             let root = client.client.root_url.as_deref();
@@ -87,7 +88,7 @@ impl Logout<'_> {
         });
         let back = name.as_deref().map(|name| t.with("backTo", &[name]));
         let next = home.as_deref().zip(back.as_deref()).map(|(href, text)| Link { text, href });
-        let page = signed_out(&t, &frame, &heading, next);
+        let page = SignedOutPage { t: &t, frame: &frame, heading: &heading, next, is_next_requested };
         Page::new(&page, &t).into_response()
     }
 }

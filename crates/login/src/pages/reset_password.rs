@@ -4,6 +4,8 @@ use askama::Template;
 use keyraft_web::{Frame, LoginPage, Messages, Notice, PageContext};
 use serde_json::json;
 
+use super::{ProviderButton, sign_in_context::describe_providers};
+
 /// Prompts for a username or email address.
 #[derive(Debug, Template)]
 #[template(path = "login/reset_password.html")]
@@ -20,6 +22,8 @@ pub struct ResetPasswordPage<'a> {
     pub notice: Option<Notice<'a>>,
     /// The URL of the login page.
     pub back: &'a str,
+    /// The identity providers, which only a theme shows.
+    pub providers: &'a [ProviderButton],
 }
 
 impl ResetPasswordPage<'_> {
@@ -39,6 +43,7 @@ impl LoginPage for ResetPasswordPage<'_> {
 
     fn describe(&self, context: &mut PageContext) {
         context.form_with_field(self.action, self.notice.as_ref(), "username");
+        describe_providers(self.providers, context);
         context
             .add(json!({ "url": { "loginUrl": self.back }, "auth": { "attemptedUsername": self.username } }));
     }

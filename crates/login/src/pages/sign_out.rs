@@ -2,8 +2,7 @@
 
 use askama::Template;
 use keyraft_web::layout::Link;
-use keyraft_web::pages::InfoPage;
-use keyraft_web::{Frame, LoginPage, Messages, PageContext};
+use keyraft_web::{Frame, LoginPage, Messages, PageContext, Tone};
 use serde_json::json;
 
 /// Asks for confirmation, because a link alone must not sign a user out.
@@ -86,12 +85,51 @@ impl LoginPage for SigningOutPage<'_> {
     }
 }
 
-/// Returns the "signed out" page. `next` links back to the client, if that is allowed.
+/// Says that the user is signed out.
+#[derive(Debug, Template)]
+#[template(path = "login/signed_out.html")]
+pub struct SignedOutPage<'a> {
+    /// The localized messages.
+    pub t: &'a Messages,
+    /// The page layout.
+    pub frame: &'a Frame<'a>,
+    /// The heading.
+    pub heading: &'a str,
+    /// The link back to the client.
+    pub next: Option<Link<'a>>,
+    /// Whether that link is the request's post-logout redirect URI, rather than the client's home URL.
+    pub is_next_requested: bool,
+}
+
+impl LoginPage for SignedOutPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "info.ftl"
+    }
+
+    /// Unlike other information pages, it has no `messageHeader`, as in Keycloak.
+    fn describe(&self, context: &mut PageContext) {
+        context.message(Some(Tone::Done), self.heading);
+        context.add(json!({ "skipLink": self.next.is_none() }));
+
+        let href = self.next.map(|link| link.href);
+        if self.is_next_requested {
+            context.add(json!({ "pageRedirectUri": href }));
+        } else {
+            context.add(json!({ "client": { "baseUrl": href } }));
+        }
+    }
+}
+
+/// Returns the "signed out" page. `next` links to the client's home URL, if it has one.
 pub fn signed_out<'a>(
     t: &'a Messages,
     frame: &'a Frame<'a>,
     heading: &'a str,
     next: Option<Link<'a>>,
-) -> InfoPage<'a> {
-    InfoPage { t, frame, heading, detail: None, notice: None, next, other: None }
+) -> SignedOutPage<'a> {
+    SignedOutPage { t, frame, heading, next, is_next_requested: false }
 }

@@ -37,7 +37,12 @@ fn fields(t: &Messages) -> Vec<ProfileField> {
 
 /// Every page in a typical state, by name.
 fn samples(t: &Messages) -> Vec<(&'static str, String)> {
-    let frame = frame(t);
+    samples_in(&frame(t))
+}
+
+fn samples_in(frame: &Frame<'_>) -> Vec<(&'static str, String)> {
+    let t = frame.t;
+    let frame = frame.clone();
     let links = frame.clone().in_languages(&["en", "de", "ar"], "/realms/example/here?tab_id=Qw3rTy7uIoP");
     let action = action_url("authenticate");
     let reset = action_url("reset-credentials");
@@ -212,6 +217,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         username: "",
         notice: Some(Notice::new(Tone::Error, t.get("missingUsernameMessage")).id("input-error-username")),
         back: &reset,
+        providers: &[],
     };
     let verify_email = VerifyEmailPage {
         t,
@@ -294,6 +300,13 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
     };
     let x509 =
         X509Page { t, frame: &frame, action: &action, notice: None, subject: "alice", username: "alice" };
+    let terms = TermsPage {
+        t,
+        frame: &frame,
+        action: &action,
+        profile: &UserProfile::default(),
+        values: &MultiAttributes::default(),
+    };
     let render = |page: Result<String, askama::Error>| page.unwrap();
     vec![
         ("sign-in", render(sign_in("", false).render())),
@@ -306,7 +319,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         ("update-password", render(update_password.render())),
         ("update-profile", render(update_profile.render())),
         ("consent", render(consent.render())),
-        ("terms", render(TermsPage { t, frame: &frame, action: &action }.render())),
+        ("terms", render(terms.render())),
         ("recovery-code", render(recovery_code.render())),
         ("recovery-codes", render(recovery_codes.render())),
         ("trust-device", render(TrustDevicePage { t, frame: &frame, action: &action, days: "30" }.render())),
@@ -427,6 +440,26 @@ fn every_form_has_its_action_directly_before_its_method() {
     }
 }
 
+/// Programs such as saml2aws post every input of a page to the action of its last form that has one.
+#[test]
+fn language_menu_never_changes_the_forms_that_a_program_finds() {
+    let t = Messages::of_tag("en");
+    let actions = |html: &str| -> Vec<String> {
+        let tags = html.split("<form").skip(1).filter_map(|form| form.split('>').next());
+        tags.filter_map(|tag| Some(tag.split_once(" action=")?.1.to_owned())).collect()
+    };
+    let with_menu = frame(&t).in_languages(&["en", "de", "ar", "fr", "it"], "/here?tab_id=1");
+
+    let mut menus = 0;
+    for ((name, plain), (_, html)) in samples(&t).into_iter().zip(samples_in(&with_menu)) {
+        menus += html.matches("id=\"kc-locale\"").count();
+        assert_eq!(actions(&html), actions(&plain), "{name}");
+        // A page's other forms, such as "try another way", post to the step's URL too.
+        assert_eq!(actions(&html).first(), actions(&html).last(), "{name}");
+    }
+    assert!(menus > 20, "only {menus} pages have the menu");
+}
+
 #[test]
 fn login_forms_use_keycloaks_names_and_ids() {
     let html = sample(&Messages::of_tag("en"), "sign-in-error");
@@ -439,7 +472,7 @@ fn login_forms_use_keycloaks_names_and_ids() {
         "id=\"kc-login\" name=\"login\"",
         ">Sign In</button>",
         "<label for=\"username\">Username or email</label>",
-        "id=\"input-error-username\">Invalid username or password.</h2>",
+        "<div id=\"input-error-username\"><h2>Invalid username or password.</h2></div>",
     ] {
         assert!(html.contains(part), "{part}");
     }

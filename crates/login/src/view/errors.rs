@@ -14,8 +14,8 @@ use keyraft_wire::oauth::redirect_uri;
 
 use super::{client_name, frame, texts};
 use crate::{
-    auth_context::AuthContext, browser_request::BrowserRequest, custom_steps::StepRejection, login::Login,
-    pages::ExpiredPage, protocol::BrowserContext,
+    auth_context::AuthContext, browser_request::BrowserRequest, custom_steps::StepRejection, error_pages,
+    login::Login, pages::ExpiredPage, protocol::BrowserContext,
 };
 
 /// Renders an error of a login in progress. The restart link keeps the client's request.
@@ -153,7 +153,9 @@ pub(crate) fn overloaded(mut form: Response) -> Response {
 pub(crate) fn unavailable(browser: &BrowserContext, error: &Error) -> Response {
     let t = super::messages(browser, None);
     let client = client_name(browser, &t);
-    let frame = Frame::of_realm(&t, &browser.realm.settings, &browser.origin.root).to(Some(&client));
+    let frame = Frame::of_realm(&t, &browser.realm.settings, &browser.origin.root)
+        .to(Some(&client))
+        .about(Some(&browser.client.client));
     fail(&t, &frame, browser.origin.at, error)
 }
 
@@ -217,39 +219,28 @@ pub(crate) async fn cookies_missing(req: &BrowserRequest, login: &Login) -> Resp
         }
         format!("{base}/login-actions/restart?{}", query.finish())
     });
-    let back = client.as_deref().and_then(|client| home(client, &req.realm, &req.origin));
-    let exits = ExitLinks { restart: restart.as_deref(), back: back.as_deref() };
-    plain(req, StatusCode::BAD_REQUEST, PageError::CookieNotFound, exits)
+    plain(req, StatusCode::BAD_REQUEST, PageError::CookieNotFound, client.as_deref(), restart.as_deref())
 }
 
 /// Renders the error for a realm or client that was disabled during the login.
 pub(crate) fn disabled(req: &BrowserRequest, client: &ClientView) -> Response {
     let key = if client.client.enabled { PageError::RealmNotEnabled } else { PageError::ClientDisabled };
-    let back = home(client, &req.realm, &req.origin);
-    plain(req, StatusCode::BAD_REQUEST, key, ExitLinks { restart: None, back: back.as_deref() })
+    plain(req, StatusCode::BAD_REQUEST, key, Some(client), None)
 }
 
 /// Renders an error outside a login in progress.
 pub(crate) fn error_at(req: &BrowserRequest, status: StatusCode, key: PageError) -> Response {
-    plain(req, status, key, ExitLinks::default())
+    plain(req, status, key, None, None)
 }
 
-/// Like [`error_at`], with a link back to the client.
+/// Like [`error_at`], in the theme of the client and with a link back to it.
 pub(crate) fn error_with_back_link(
     req: &BrowserRequest,
     status: StatusCode,
     key: PageError,
     client: Option<&ClientView>,
 ) -> Response {
-    let back = client.and_then(|client| home(client, &req.realm, &req.origin));
-    plain(req, status, key, ExitLinks { restart: None, back: back.as_deref() })
-}
-
-/// The links that an error page offers.
-#[derive(Clone, Copy, Debug, Default)]
-struct ExitLinks<'a> {
-    restart: Option<&'a str>,
-    back: Option<&'a str>,
+    plain(req, status, key, client, None)
 }
 
 /// Returns the client's home URL, if it has one.
@@ -259,10 +250,18 @@ pub(crate) fn home(client: &ClientView, realm: &RealmView, origin: &RequestOrigi
     redirect_uri::home(root, base, origin.client_base(&realm.settings, &client.client))
 }
 
-fn plain(req: &BrowserRequest, status: StatusCode, key: PageError, exits: ExitLinks<'_>) -> Response {
+fn plain(
+    req: &BrowserRequest,
+    status: StatusCode,
+    key: PageError,
+    client: Option<&ClientView>,
+    restart: Option<&str>,
+) -> Response {
     let key = key.as_str();
-    let t = Messages::for_locale(&req.realm.settings, &Locales::read(&req.headers, &req.query));
-    let frame = Frame::of_realm(&t, &req.realm.settings, &req.origin.root);
+    let t = error_pages::texts_of_client(&req.realm_request(), &req.query, client);
+    let frame =
+        Frame::of_realm(&t, &req.realm.settings, &req.origin.root).about(client.map(|view| &view.client));
+    let back = client.and_then(|client| home(client, &req.realm, &req.origin));
     let sentence = t.get(key);
     let advice = advice(&t, key, "");
     let client_id = req.query.filled("client_id").map(str::to_owned);
@@ -274,8 +273,8 @@ fn plain(req: &BrowserRequest, status: StatusCode, key: PageError, exits: ExitLi
         cause: ErrorCause { client_id, ..ErrorCause::new(key, "") },
         id: RequestId::current(),
         at: req.origin.at,
-        back: exits.back,
-        restart: exits.restart,
+        back: back.as_deref(),
+        restart,
     };
     page.respond(&req.headers, status)
 }

@@ -150,6 +150,14 @@ fn account_url(cx: &AuthContext) -> String {
     format!("{}/account/", cx.browser.origin.issuer(&cx.browser.realm.settings))
 }
 
+/// Returns `back`, or else the client's home URL. Without either, it returns the URL of the account pages.
+pub(crate) fn way_back(cx: &AuthContext, back: Option<&str>) -> String {
+    let browser = &cx.browser;
+    let of_client =
+        back.map(str::to_owned).or_else(|| home(&browser.client, &browser.realm, &browser.origin));
+    of_client.unwrap_or_else(|| account_url(cx))
+}
+
 /// Renders the page that follows the last action of a link.
 pub(crate) fn account_updated(cx: &AuthContext, back: Option<&str>) -> Response {
     info(cx, "accountUpdatedTitle", "accountUpdatedMessage", back)
@@ -163,12 +171,8 @@ pub(crate) fn info(cx: &AuthContext, heading: &str, detail: &str, back: Option<&
     let heading = t.get(heading);
     let detail = t.get(detail);
     let text = t.with("backTo", &[&client]);
-    let account = account_url(cx);
-    // Without a client to return to, link to the account pages.
-    let browser = &cx.browser;
-    let home = home(&browser.client, &browser.realm, &browser.origin);
-    let href = back.or(home.as_deref()).unwrap_or(&account);
-    let next = Some(Link { text: &text, href });
+    let href = way_back(cx, back);
+    let next = Some(Link { text: &text, href: &href });
     let page = InfoPage {
         t: &t,
         frame: &frame,

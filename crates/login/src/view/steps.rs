@@ -122,7 +122,7 @@ fn to_page_notice<'a>(
         Notice::None
             if cx.identity.is_some() && cx.auth_session.passed.is_empty() && cx.needs_reauthentication() =>
         {
-            key(Warning, "reauthenticate")
+            key(layout::Tone::Info, "reauthenticate")
         }
         Notice::None | Notice::Due | Notice::Field(..) | Notice::Profile(..) | Notice::Wait(_) => None,
     }

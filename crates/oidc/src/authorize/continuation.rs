@@ -13,7 +13,10 @@ use keyraft_login::protocol::{BrowserContext, FinishedLogin, GrantedSession, Log
 use keyraft_model::{HasSettings as _, UnixMs, UserId, client_attribute};
 use keyraft_realm::client_policies::{ClientPolicies, PolicyEffects};
 use keyraft_wire::{
-    oauth::{AuthorizationRequest, ErrorCode, ResponseMode, ResponseType, pkce::PkceMethod},
+    oauth::{
+        AuthorizationRequest, ErrorCode, ResponseMode, ResponseType, pkce::PkceMethod,
+        redirect_uri::escape_query,
+    },
     oidc::claims_request::RequestedClaims,
 };
 use serde::{Deserialize, Serialize};
@@ -260,9 +263,9 @@ impl Continuation {
         }
     }
 
-    /// Returns the redirect URI that the token request must repeat.
+    /// Returns the redirect URI that the token request must repeat, in the spelling in which the two are compared.
     pub fn sent_redirect_uri(&self) -> Option<String> {
-        self.is_redirect_uri_sent.then(|| self.redirect_uri.clone())
+        self.is_redirect_uri_sent.then(|| escape_query(&self.redirect_uri).into_owned())
     }
 
     /// Returns the request's details for login events.

@@ -14,7 +14,7 @@ use keyraft_login::{
     logout::FrontChannel,
     protocol::{
         AbortReason, BrowserContext, EventDetails, FinishedLogin, GrantedSession, LoginProtocol,
-        LoginRequest, RestartOutcome, SessionGrant,
+        LoginRequest, ResetReturn, RestartOutcome, SessionGrant,
     },
 };
 use keyraft_model::{Client, DurationMs, PageError, Realm, UnixMs};
@@ -29,6 +29,7 @@ use keyraft_wire::oauth::{ErrorCode, ResponseType};
 use super::{
     checks,
     continuation::Continuation,
+    reset_link,
     respond::AuthorizationResponse,
     restart,
     signed::{self, SealError},
@@ -192,6 +193,10 @@ impl LoginProtocol for OpenIdConnect {
         }
     }
 
+    fn reset_return(&self, browser: &BrowserContext, redirect_uri: &str) -> ResetReturn {
+        reset_link::reset_return(browser, redirect_uri)
+    }
+
     fn respond<'a>(
         &'a self,
         browser: &'a BrowserContext,
@@ -279,7 +284,7 @@ impl LoginProtocol for OpenIdConnect {
         }
         if continuation.is_redirect_uri_revoked(&self.core, browser) {
             let sentence = ErrorMessage::about(PageError::InvalidParameter, "redirect_uri");
-            return ready(pages::error(&RealmRequest::of(browser), &Fields::default(), sentence)).boxed();
+            return ready(pages::error_in_login(browser, sentence)).boxed();
         }
         let (code, description) = match why {
             AbortReason::LoginRequired => (ErrorCode::LoginRequired, None),
@@ -352,7 +357,8 @@ impl OpenIdConnect {
         match signed::seal(&self.core, &self.encryption_keys, &browser.realm, &issuer, client, answer).await {
             Ok(answer) => respond(browser, request, &answer),
             Err(SealError::Unprotected(missing)) => {
-                pages::description(&RealmRequest::of(browser), &Fields::default(), &missing.to_string())
+                let req = RealmRequest::of(browser);
+                pages::description(&req, &Fields::default(), &missing.to_string(), Some(&browser.client))
             }
             Err(SealError::Failure(error)) => failure(browser, &error),
         }
@@ -361,7 +367,7 @@ impl OpenIdConnect {
     /// Shows the error for an unreadable continuation of an older version; the user must start again.
     fn broken(browser: &BrowserContext) -> Response {
         let sentence = ErrorMessage::bad_request(PageError::InvalidRequest);
-        pages::error(&RealmRequest::of(browser), &Fields::default(), sentence)
+        pages::error_in_login(browser, sentence)
     }
 }
 

@@ -41,8 +41,9 @@ pub(crate) async fn get(State(oidc): State<Oidc>, req: RealmRequest, Query(query
         Ok(client) => client.filter(|view| view.client.enabled && forward_auth::is_enabled(&view.client)),
         Err(error) => return pages::failure(&req, &query, &error),
     };
-    let back =
-        query.filled("back").filter(|url| client.is_some_and(|view| is_registered(&req, &view.client, url)));
+    let back = query
+        .filled("back")
+        .filter(|url| client.as_ref().is_some_and(|view| is_registered(&req, &view.client, url)));
     let message = match query.get("error").unwrap_or_default() {
         name if name == Failure::NoCookie.name() => ErrorMessage::bad_request(PageError::CookieNotFound),
         name if name == Failure::Denied.name() => {
@@ -50,5 +51,5 @@ pub(crate) async fn get(State(oidc): State<Oidc>, req: RealmRequest, Query(query
         }
         _ => ErrorMessage::bad_request(PageError::InvalidCode),
     };
-    pages::error_with_back_link(&req, &query, message, back)
+    pages::error_with_back_link(&req, &query, message, client.as_deref(), back)
 }

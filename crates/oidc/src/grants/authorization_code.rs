@@ -16,6 +16,7 @@ use keyraft_core::{
 use keyraft_crypto::digest;
 use keyraft_model::{Attributes, EventType, RealmId, UserId};
 use keyraft_realm::client_policies::PolicyEvent;
+use keyraft_wire::oauth::redirect_uri::escape_query;
 use keyraft_wire::oauth::{pkce, token_request::GrantType};
 
 use super::{Grant, GrantContext, GrantError, PolicyEvents, permit::Permit};
@@ -76,7 +77,7 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
         hash: code.hash(),
         sid: code.sid.to_owned(),
         client: cx.client.client.id.clone(),
-        redirect_uri: cx.params.standard("redirect_uri").map(str::to_owned),
+        redirect_uri: cx.params.standard("redirect_uri").map(|uri| escape_query(uri).into_owned()),
         // A malformed verifier matches nothing, and invalidates the code like any other wrong one.
         verifier: verifier.map(|verifier| digest::sha256(verifier.as_bytes())),
     };

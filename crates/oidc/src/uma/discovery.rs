@@ -34,7 +34,7 @@ const ENDPOINTS: [(&str, &str); 3] = [
 /// Serves the document.
 pub(crate) async fn document(State(oidc): State<Oidc>, req: RealmRequest) -> Response {
     if !oidc.core.features().authorization {
-        return keyraft_web::failure::no_page(&req.headers, req.id, "HTTP 404 Not Found");
+        return crate::pages::not_found(&req, "HTTP 404 Not Found");
     }
     let backend = req.origin.backchannel_issuer(&req.realm.settings);
     discovery::serve(&oidc, &req, |openid| {

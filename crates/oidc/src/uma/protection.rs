@@ -127,7 +127,7 @@ impl FromRequestParts<Oidc> for Protection {
     async fn from_request_parts(parts: &mut Parts, oidc: &Oidc) -> Result<Self, Response> {
         let req = RealmRequest::from_request_parts(parts, oidc).await?;
         if !oidc.core.features().authorization {
-            return Err(keyraft_web::failure::no_page(&req.headers, req.id, "HTTP 404 Not Found"));
+            return Err(crate::pages::not_found(&req, "HTTP 404 Not Found"));
         }
         Box::pin(Self::authenticate(oidc, req, parts)).await.map_err(IntoResponse::into_response)
     }

@@ -62,9 +62,15 @@ impl Refusal {
     }
 
     /// Emits an error event and renders the error page with status 400.
-    pub(crate) fn into_page(self, core: &Core, req: &RealmRequest, event: EventType) -> Response {
+    pub(crate) async fn into_page(self, core: &Core, req: &RealmRequest, event: EventType) -> Response {
         self.emit(core, req, event);
-        error_pages::error(req, &Fields::default(), ErrorMessage::bad_request(self.message_key))
+        // The client only gives the page its look, so a failed lookup must not replace the refusal.
+        let client = match &self.client_id {
+            Some(client_id) => core.client(&req.realm, client_id).await.ok().flatten(),
+            None => None,
+        };
+        let message = ErrorMessage::bad_request(self.message_key);
+        error_pages::error_of_client(req, &Fields::default(), message, client.as_deref())
     }
 }
 
@@ -79,9 +85,9 @@ pub enum SamlFailure {
 
 impl SamlFailure {
     /// Renders the error page, and emits an error event for a refusal.
-    pub(crate) fn into_page(self, core: &Core, req: &RealmRequest, event: EventType) -> Response {
+    pub(crate) async fn into_page(self, core: &Core, req: &RealmRequest, event: EventType) -> Response {
         match self {
-            Self::Refused(refusal) => refusal.into_page(core, req, event),
+            Self::Refused(refusal) => refusal.into_page(core, req, event).await,
             Self::Server(error) => error_pages::unavailable(req, &error),
         }
     }

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Letterhead, MailedLink, RenderedEmail, span};
+use super::{Letterhead, MailedLink, RenderedEmail, samples::EVENTS, span};
 use crate::Html;
 
 /// The comment on either side of the content of an HTML body, where a theme's templates cut it.
@@ -25,6 +25,12 @@ pub(crate) const EMAIL_IDS: [&str; 11] = [
     "sign-in-link",
     "workflow-notification",
 ];
+
+/// Whether Keyraft renders the `FreeMarker` template with this name, given without its extension.
+pub(crate) fn is_email_template(name: &str) -> bool {
+    let is_of_event = |event: &str| EVENTS.iter().any(|kind| kind.as_str().to_ascii_lowercase() == event);
+    EMAIL_IDS.contains(&name) || name.strip_prefix("event-").is_some_and(is_of_event)
+}
 
 impl Letterhead {
     /// Returns the boundary if the theme has templates, which remove it again.

@@ -8,7 +8,8 @@ use keyraft_model::{
 use super::{Letterhead, MailedLink, RenderedEmail};
 use crate::{Locales, Messages};
 
-const EVENTS: [EventType; 8] = [
+/// The events whose email has a template in Keycloak.
+pub(super) const EVENTS: [EventType; 8] = [
     EventType::LoginError,
     EventType::RemoveCredential,
     EventType::RemoveTotp,

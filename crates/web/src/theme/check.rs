@@ -9,8 +9,10 @@ use super::catalog;
 pub struct Findings {
     /// The reasons why pages or emails that were rendered so far fell back to the built-in markup, and missing parents.
     pub faults: Vec<String>,
-    /// The templates and variables that only a Java extension of Keycloak would use or set.
+    /// The variables that only a Java extension of Keycloak would set.
     pub needs_java: Vec<String>,
+    /// The templates that are never rendered, such as backup copies and the pages of Java extensions.
+    pub unused: Vec<String>,
     /// Further remarks.
     pub notes: Vec<String>,
 }
@@ -33,6 +35,7 @@ pub fn findings(kind: ThemeKind, name: &str) -> Option<Findings> {
         |parent: &String| format!("the parent or import {parent:?} is not installed, circular or too deep");
     findings.faults.extend(theme.missing.iter().map(missing));
     findings.faults.extend(theme.faults.lines());
+    findings.notes.extend(theme.faults.notes());
     findings.notes.retain(|note| !findings.faults.iter().any(|fault| fault.starts_with(note)));
     Some(findings)
 }

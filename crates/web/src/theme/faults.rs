@@ -7,6 +7,8 @@ use std::{
 
 use keyraft_model::branding::ThemeKind;
 
+use super::rehearsal::{TemplateFault, is_missing_template};
+
 /// The faults of one kind of a theme.
 #[derive(Debug)]
 pub(super) struct Faults {
@@ -14,6 +16,8 @@ pub(super) struct Faults {
     kind: ThemeKind,
     /// By file and line.
     seen: Mutex<BTreeMap<String, Fault>>,
+    /// Remarks on templates that did render. Each names a file and line, so their number is bounded.
+    notes: Mutex<BTreeSet<String>>,
 }
 
 #[derive(Debug)]
@@ -25,7 +29,7 @@ struct Fault {
 
 impl Faults {
     pub(super) fn new(theme: &str, kind: ThemeKind) -> Self {
-        Self { theme: theme.to_owned(), kind, seen: Mutex::default() }
+        Self { theme: theme.to_owned(), kind, seen: Mutex::default(), notes: Mutex::default() }
     }
 
     /// Counts a failure of the page or email `affected`. Anyone can request a page, so each place is logged once.
@@ -39,6 +43,26 @@ impl Faults {
             Fault { reason: reason.to_owned(), affected: BTreeSet::new() }
         });
         fault.affected.insert(affected.to_owned());
+    }
+
+    /// Returns the faults, and forgets them.
+    pub(super) fn take(&self) -> Vec<TemplateFault> {
+        let seen = std::mem::take(&mut *self.seen.lock().unwrap_or_else(PoisonError::into_inner));
+        let describe = |(place, fault): (String, Fault)| TemplateFault {
+            cause: format!("{place}: {}", fault.reason),
+            is_missing: is_missing_template(&place, &fault.reason),
+            affected: fault.affected,
+        };
+        seen.into_iter().map(describe).collect()
+    }
+
+    /// Keeps a remark for `keyraft theme check`.
+    pub(super) fn note(&self, remark: String) {
+        self.notes.lock().unwrap_or_else(PoisonError::into_inner).insert(remark);
+    }
+
+    pub(super) fn notes(&self) -> BTreeSet<String> {
+        self.notes.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Describes each fault in one line.

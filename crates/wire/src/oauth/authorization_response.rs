@@ -1,6 +1,6 @@
 //! The authorization response: fields in a query, a fragment or a form (RFC 6749 section 4.1.2).
 
-use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, utf8_percent_encode};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::ResponseMode;
 
@@ -30,10 +30,10 @@ impl ResponseFields {
 
     /// Returns the redirect URI with the fields in its query or fragment. For a form post, returns the URI alone.
     ///
-    /// Non-ASCII characters are escaped. As in Keycloak, the URI's own fragment is kept and fragment fields follow it
+    /// Characters that a URI cannot have are escaped. As in Keycloak, the URI's own fragment is kept and fragment fields follow it
     /// after `&`; only a signed response replaces it.
     pub fn to_url(&self, redirect_uri: &str, mode: ResponseMode) -> String {
-        let escaped = std::borrow::Cow::from(utf8_percent_encode(redirect_uri, CONTROLS));
+        let escaped = super::redirect_uri::for_location(redirect_uri);
         match escaped.split_once('#') {
             Some((uri, "")) if mode == ResponseMode::Fragment => self.append_to(uri, mode),
             Some((uri, _)) if mode == ResponseMode::FragmentJwt => self.append_to(uri, mode),

@@ -7,10 +7,12 @@
 //! parameters, backslashes, malformed escapes, and schemes that run script.
 //!
 //! As in Keycloak, a URI that matches a wildcard may have a fragment, where single-page applications keep their routes.
+//! Those applications send the page's own address, so its query and fragment may have the characters that browsers
+//! leave unescaped there. They are escaped in the redirect.
 
 use std::borrow::Cow;
 
-use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
+use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, percent_encode_byte, utf8_percent_encode};
 
 /// The redirect URI of an installed application that asks the user to copy the code from a page.
 pub const OUT_OF_BAND: &str = "urn:ietf:wg:oauth:2.0:oob";
@@ -28,6 +30,9 @@ const NOT_IN_PATHS: &AsciiSet = &CONTROLS
     .add(b'{')
     .add(b'|')
     .add(b'}');
+
+/// The characters that RFC 3986 forbids, and that browsers leave unescaped in a query or a fragment.
+const LEFT_BY_BROWSERS: [char; 6] = ['\\', '^', '`', '{', '|', '}'];
 
 /// The schemes whose URIs are scripts or documents rather than destinations. They are rejected even if registered.
 const REFUSED_SCHEMES: [&str; 6] = ["javascript", "data", "vbscript", "blob", "file", "about"];
@@ -54,6 +59,10 @@ impl RedirectUris<'_> {
     ///
     /// A fragment is allowed under a wildcard in the path or port, or if exactly this URI is registered.
     pub fn allow_redirect(&self, uri: &str) -> bool {
+        self.allow_escaped_redirect(&escape_query(uri))
+    }
+
+    fn allow_escaped_redirect(&self, uri: &str) -> bool {
         if has_response_parameter(uri) {
             return false;
         }
@@ -118,6 +127,28 @@ impl RedirectUris<'_> {
         }
         origins
     }
+}
+
+/// Escapes the characters that browsers leave in a query or a fragment. Both spellings mean the same URI.
+pub fn escape_query(uri: &str) -> Cow<'_, str> {
+    let (resource, rest) = uri.split_at(uri.find(['?', '#']).unwrap_or(uri.len()));
+    if !rest.contains(LEFT_BY_BROWSERS) {
+        return Cow::Borrowed(uri);
+    }
+
+    let mut escaped = resource.to_owned();
+    for character in rest.chars() {
+        match u8::try_from(character) {
+            Ok(byte) if LEFT_BY_BROWSERS.contains(&character) => escaped.push_str(percent_encode_byte(byte)),
+            _ => escaped.push(character),
+        }
+    }
+    Cow::Owned(escaped)
+}
+
+/// Returns an allowed redirect URI as a `Location` header has it: in ASCII, and with its query escaped.
+pub fn for_location(uri: &str) -> String {
+    utf8_percent_encode(&escape_query(uri), CONTROLS).to_string()
 }
 
 /// Returns the base of a client's relative URLs: its root URL with Keycloak's `${authBaseUrl}` and `${authAdminUrl}`
@@ -439,6 +470,31 @@ mod tests {
         ] {
             assert!(!allow(bad), "{bad}");
         }
+    }
+
+    #[test]
+    fn characters_that_browsers_leave_are_allowed_only_after_the_path_and_are_escaped() {
+        let patterns = ["https://a.test*".to_owned(), "https://b.test/cb?x=a|b".to_owned()];
+        let uris = RedirectUris { patterns: &patterns, root_url: "" };
+        let escapes = [('\\', "%5C"), ('^', "%5E"), ('`', "%60"), ('{', "%7B"), ('|', "%7C"), ('}', "%7D")];
+
+        for (character, escape) in escapes {
+            for start in ["https://a.test?x=", "https://a.test/list?x=", "https://a.test/#/list?x="] {
+                let uri = format!("{start}a{character}b");
+                assert!(uris.allow_redirect(&uri), "{uri}");
+                assert_eq!(for_location(&uri), format!("{start}a{escape}b"));
+            }
+            for start in ["https://a.test", "https://a.test/", "https://a.test/?code=1&x="] {
+                assert!(!uris.allow_redirect(&format!("{start}{character}b?y")), "{start}{character}");
+            }
+        }
+        for character in [' ', '"', '<', '>', '\n', '%'] {
+            assert!(!uris.allow_redirect(&format!("https://a.test/?x={character}")), "{character}");
+        }
+        assert!(
+            uris.allow_redirect("https://b.test/cb?x=a|b")
+                && uris.allow_redirect("https://b.test/cb?x=a%7Cb")
+        );
     }
 
     #[test]

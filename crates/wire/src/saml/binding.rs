@@ -267,6 +267,7 @@ fn signed_query(
 
 /// Appends a query to a URL, after its own query and before its fragment.
 fn with_query(endpoint: &str, query: &str) -> String {
+    let endpoint = crate::oauth::redirect_uri::escape_query(endpoint);
     let (url, fragment) = endpoint.split_at(endpoint.find('#').unwrap_or(endpoint.len()));
     let separator = match url.split_once('?') {
         None => "?",

@@ -17,6 +17,9 @@ fn commands_lead_from_a_keycloak_folder_to_a_checked_theme() -> Result<()> {
         ("themes/acme/login/sms-form.ftl", "${phone}"),
         ("themes/mail/email/theme.properties", "parent=base"),
         ("themes/mail/email/html/org-invite.ftl", "Welcome"),
+        ("themes/mail/email/html/email-verification.ftl", "${link}\nDear ${user.username},"),
+        ("themes/mail/email/html/password-reset.ftl", "Dear ${user.username!'reader'}, ${link}"),
+        ("themes/mail/email/html/event-login_error.ftl", "${event.ipAddress}"),
         ("themes/plain/login/footer.html", "Imprint"),
         ("realm.json", r#"{"realm": "shop", "loginTheme": "acme", "emailTheme": "absent"}"#),
         ("keycloak/lib/lib/main/other.jar", ""),
@@ -60,16 +63,21 @@ fn commands_lead_from_a_keycloak_folder_to_a_checked_theme() -> Result<()> {
     assert!(!said.contains("loginTheme"), "{said}");
     run("theme check plain", 0, &["plain/login: 44 pages checked, no faults"])?;
     run("theme check absent", 1, &["\"absent\" is not installed"])?;
-    run(
+    let said = run(
         "theme check themes/acme mail",
         1,
         &[
             "fault: acme/login/terms.ftl:2: null or missing value: contract (in terms.ftl)",
             "needs Java: acme/login/terms.ftl:2: Keyraft does not set `contract`",
-            "needs Java: acme/login/sms-form.ftl: no page or email of Keyraft uses it",
+            "not used: acme/login/sms-form.ftl: no page or email of Keyraft uses it",
             "fault: mail/email/html/org-invite.ftl: it does not print the link",
+            "note: mail/email/html/email-verification.ftl:2: a field of `user` is printed untested",
             "do not run whole: acme, mail",
         ],
     )?;
+    assert!(
+        !said.contains("html/event-login_error.ftl") && !said.contains("html/password-reset.ftl"),
+        "{said}"
+    );
     Ok(())
 }

@@ -77,7 +77,7 @@ fn check(name: &str) -> anyhow::Result<bool> {
                 ThemeKind::Account => 0,
             };
         }
-        let Findings { faults, needs_java, notes } = theme::findings(kind, name).unwrap_or_default();
+        let Findings { faults, needs_java, unused, notes } = theme::findings(kind, name).unwrap_or_default();
         let rendered = match kind {
             ThemeKind::Login => format!("{count} pages checked, "),
             ThemeKind::Email => format!("{count} emails checked, "),
@@ -85,7 +85,9 @@ fn check(name: &str) -> anyhow::Result<bool> {
         };
         let verdict = if faults.is_empty() { "no faults" } else { "faults found" };
         print_line(&format!("{name}/{}: {rendered}{verdict}", kind.name()));
-        for (label, lines) in [("fault", &faults), ("needs Java", &needs_java), ("note", &notes)] {
+        for (label, lines) in
+            [("fault", &faults), ("needs Java", &needs_java), ("not used", &unused), ("note", &notes)]
+        {
             for line in lines {
                 // Prevents terminal escape injection: the lines quote the theme's files.
                 print_line(&format!("  {label}: {}", line.replace(char::is_control, " ")));

@@ -18,7 +18,27 @@ pub(super) struct Bean {
     pub(super) otherwise: Option<Value>,
 }
 
+/// Returns the string that identifies the bean at a place of the model. Java prints the class and an address instead.
+fn identity(place: &str) -> Text {
+    Text::untrusted(&format!("Bean@{place}"))
+}
+
+/// Whether Keycloak has a Java map at a path. Unlike a bean, it is no string, so `+` merges two of them.
+fn is_map(path: &[&str]) -> bool {
+    let is_within_map = path.iter().any(|name| matches!(*name, "annotations" | "validators"));
+    is_within_map
+        || matches!(
+            path,
+            [.., "attributes" | "attributesByName" | "detailsByName" | "formData" | "html5DataAnnotations"]
+        )
+}
+
 impl Bean {
+    /// Makes the bean a string too, as every Java object is for a template, so that it can be compared.
+    pub(super) fn at(self, place: &str) -> Self {
+        Self { text: Some(identity(place)), ..self }
+    }
+
     pub(super) fn set(&mut self, name: &str, value: impl Into<Value>) {
         self.fields.insert(name.to_owned(), value.into());
     }
@@ -101,7 +121,8 @@ impl<'a> FromIterator<(&'a str, Value)> for Bean {
     }
 }
 
-/// The rules by which JSON becomes a data model. A `path` has the names of the fields that lead to a value.
+/// The rules by which JSON becomes a data model. A `path` has the names of the fields that lead to a value, and a
+/// `place` has the positions in lists too.
 pub(super) trait Conversion {
     /// Converts a string.
     fn text(&self, text: &str, path: &[&str]) -> Text;
@@ -110,11 +131,11 @@ pub(super) trait Conversion {
     fn finish(&self, bean: &mut Bean, json: &Json, path: &[&str]);
 
     /// Converts an object.
-    fn bean<'a>(&self, json: &'a Json, path: &mut Vec<&'a str>) -> Bean {
-        let mut bean = Bean::default();
+    fn bean<'a>(&self, json: &'a Json, path: &mut Vec<&'a str>, place: &str) -> Bean {
+        let mut bean = if is_map(path) { Bean::default() } else { Bean::default().at(place) };
         for (name, field) in json.as_object().into_iter().flatten() {
             path.push(name);
-            bean.extend([(name.as_str(), self.value(field, path))]);
+            bean.extend([(name.as_str(), self.value(field, path, &format!("{place}/{name}")))]);
             path.pop();
         }
         self.finish(&mut bean, json, path);
@@ -122,7 +143,7 @@ pub(super) trait Conversion {
     }
 
     /// Converts any value.
-    fn value<'a>(&self, json: &'a Json, path: &mut Vec<&'a str>) -> Value {
+    fn value<'a>(&self, json: &'a Json, path: &mut Vec<&'a str>, place: &str) -> Value {
         match json {
             Json::Null => Value::Null,
             Json::Bool(flag) => Value::Bool(*flag),
@@ -130,8 +151,11 @@ pub(super) trait Conversion {
                 .as_i64()
                 .map_or_else(|| Value::from_f64(number.as_f64().unwrap_or_default()), Value::from),
             Json::String(text) => self.text(text, path).into(),
-            Json::Array(items) => items.iter().map(|item| self.value(item, path)).collect::<Vec<_>>().into(),
-            Json::Object(_) => self.bean(json, path).into(),
+            Json::Array(items) => {
+                let convert = |(index, item)| self.value(item, path, &format!("{place}/{index}"));
+                items.iter().enumerate().map(convert).collect::<Vec<_>>().into()
+            }
+            Json::Object(_) => self.bean(json, path, place).into(),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Turns the context of an email into Keycloak's data model, and renders its two bodies.
 
-use keyraft_freemarker::{ErrorKind, Text, Value};
-use keyraft_model::branding::ThemeKind;
+use keyraft_freemarker::{Error, ErrorKind, Text, Value};
+use keyraft_model::branding::{ThemeKind, is_built_in_theme};
 use serde_json::Value as Json;
 
 use super::{
@@ -98,7 +98,7 @@ impl Themed<'_> {
             first.make_ascii_uppercase();
         }
         let own = [
-            ("url", url.into()),
+            ("url", url.at("url").into()),
             ("locale", locale.into()),
             ("ltr", (t.dir() == "ltr").into()),
             ("realmName", text(&realm)),
@@ -107,15 +107,33 @@ impl Themed<'_> {
         own.into_iter().chain(functions).chain(freemarker.constants.fields()).collect()
     }
 
+    /// Remarks on a template of the theme's own that has printed a withheld field of the user, as in "Dear ,".
+    fn note_untested_user(self, error: &Error) {
+        let Self { theme, freemarker } = self;
+        let source = freemarker.sources.get(&error.template);
+        if source.is_some_and(|source| !is_built_in_theme(&source.theme)) {
+            theme.faults.note(format!(
+                "{}: a field of `user` is printed untested, and is empty in an email to an unverified address",
+                freemarker.place(error)
+            ));
+        }
+    }
+
     fn body(self, path: &str, common: &Bean, context: &Json, is_html: bool) -> Option<String> {
         let render = |fills_user| {
-            let mut model = EmailModel { is_html, fills_user }.bean(context, &mut Vec::new());
+            let mut model = EmailModel { is_html, fills_user }.bean(context, &mut Vec::new(), "");
             model.extend(common.fields());
             self.freemarker.render(path, &model, is_html)
         };
         // A template that tests for a name gets none if it is withheld. One that prints it untested gets an empty one.
         let result = match render(false) {
-            Some(Err(error)) if error.kind == ErrorKind::MissingValue => render(true),
+            Some(Err(error)) if error.kind == ErrorKind::MissingValue => {
+                let filled = render(true);
+                if matches!(filled, Some(Ok(_))) {
+                    self.note_untested_user(&error);
+                }
+                filled
+            }
             result => result,
         };
         let body = self.checked(path, result)?;

@@ -127,6 +127,9 @@ fn complete(context: &mut Json) {
     }
     let action =
         context["url"].get("loginAction").or(context["url"].get("loginUrl")).cloned().unwrap_or_default();
+    if context["execution"].is_null() {
+        context["execution"] = json!(action.as_str().and_then(execution_in));
+    }
     for name in URLS {
         if context["url"][name].is_null() {
             context["url"][name] = action.clone();
@@ -148,6 +151,14 @@ fn complete(context: &mut Json) {
     context["social"]["displayInfo"].take();
     context["x-keycloakify"].take();
     context["realm"]["identityFederationEnabled"] = json!(context["social"]["providers"] != json!([]));
+}
+
+/// Returns the execution or required action that a form's URL names.
+fn execution_in(action: &str) -> Option<String> {
+    let (_, query) = action.split_once('?')?;
+    let (_, execution) =
+        url::form_urlencoded::parse(query.as_bytes()).find(|(name, _)| name == "execution")?;
+    Some(execution.into_owned())
 }
 
 /// Adds a client and a locale to a page that lacks them, and returns whether it did.
@@ -174,6 +185,17 @@ fn add_stand_ins(context: &mut Json, frame: &Frame<'_>) -> bool {
 
 /// Gives a page the message that Keycloak would: the errors of all fields of a profile, or else a step's warning.
 fn complete_message(context: &mut Json, frame: &Frame<'_>) {
+    // Keycloakify gives a login error to both fields. A template gets it once, and always for the form's last field,
+    // because Keycloak's choice between them reveals whether the user exists.
+    let other_field = match context["pageId"].as_str() {
+        Some("login.ftl" | "login-password.ftl") => Some("username"),
+        Some("login-username.ftl") => Some("password"),
+        _ => None,
+    };
+    if let (Some(field), Some(errors)) = (other_field, context["messagesPerField"].as_object_mut()) {
+        errors.shift_remove(field);
+    }
+
     let errors = context["messagesPerField"].as_object().into_iter().flat_map(|fields| fields.values());
     let errors: Vec<_> = errors.filter_map(Json::as_str).collect();
     let has_field_errors = errors.len() > usize::from(context["messagesPerField"].get(GLOBAL).is_some());
@@ -192,7 +214,7 @@ fn complete_message(context: &mut Json, frame: &Frame<'_>) {
 impl PageModel<'_> {
     fn root(&self, context: &Json, frame: &Frame<'_>, template: &str) -> Bean {
         let Themed { theme, freemarker } = self.themed;
-        let mut model = self.bean(context, &mut Vec::new());
+        let mut model = self.bean(context, &mut Vec::new(), "");
         let title = match template {
             "frontchannel-logout.ftl" => "frontchannel-logout.title",
             "logout-confirm.ftl" => "logoutConfirmTitle",
@@ -200,7 +222,11 @@ impl PageModel<'_> {
         };
         let allows_dark = frame.t.appearance().fixed_scheme() != Some(ColorScheme::Light);
         let messages = FieldMessages {
-            messages: self.bean(&context["messagesPerField"], &mut vec!["messagesPerField"]),
+            messages: self.bean(
+                &context["messagesPerField"],
+                &mut vec!["messagesPerField"],
+                "/messagesPerField",
+            ),
             is_global_error: context["message"]["type"] == "error",
         };
         model.set("pageId", Text::trusted(template.trim_end_matches(".ftl")));
@@ -317,6 +343,10 @@ impl Object for FieldMessages {
             ("printIfExists", [field, text]) => or_empty(message(field).map(|_| text.clone())),
             _ => return None,
         }))
+    }
+
+    fn text(&self) -> Option<Text> {
+        self.messages.text.clone()
     }
 
     fn is_empty(&self) -> bool {

@@ -1,10 +1,10 @@
-//! Reads a theme's own templates for the parts that need a Java extension of Keycloak.
+//! Reads a theme's own templates for those that are not used, and for variables that need a Java extension of Keycloak.
 
 use std::collections::BTreeSet;
 
 use super::FreeMarker;
 use crate::{
-    mail::overrides::EMAIL_IDS,
+    mail::overrides::is_email_template,
     messages::properties,
     theme::{Findings, templates::PAGES},
 };
@@ -41,9 +41,9 @@ impl FreeMarker {
             let file = path.rsplit('/').next().unwrap_or(path);
             let is_included = ["\"", "'"].iter().any(|quote| text.contains(&format!("{file}{quote}")));
             let stem = file.trim_end_matches(".ftl");
-            let is_shown = PAGES.split(' ').chain(EMAIL_IDS).any(|name| name == stem);
+            let is_shown = PAGES.split(' ').any(|name| name == stem) || is_email_template(stem);
             if !(self.sources[*path].is_standard || is_included || is_shown) {
-                findings.needs_java.push(format!("{}: no page or email of Keyraft uses it", self.path(path)));
+                findings.unused.push(format!("{}: no page or email of Keyraft uses it", self.path(path)));
                 continue;
             }
             match parsed {

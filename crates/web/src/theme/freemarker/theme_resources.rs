@@ -16,7 +16,7 @@ const FAVICONS: &str = "favicons";
 
 pub(super) fn of(properties: &Properties) -> Value {
     let lists = ["styles", "stylesCommon", "scripts", FAVICONS].into_iter();
-    lists.map(|list| (list, entries(properties, list).into())).collect::<Bean>().into()
+    lists.map(|list| (list, entries(properties, list).into())).collect::<Bean>().at("themeResources").into()
 }
 
 fn entries(properties: &Properties, list: &str) -> Vec<Value> {
@@ -57,5 +57,5 @@ fn entry<'a>(list: &str, path: &'a str, attribute: &dyn Fn(&str) -> Option<&'a s
     bean.extend(
         ["async", "defer"].map(|name| (name, text(attribute(name).filter(|value| is_on(name, value))))),
     );
-    bean.into()
+    bean.at(&format!("{list}/{path}")).into()
 }

@@ -56,8 +56,8 @@ impl<'a> Parts<'a> {
         let (main, rest) = rest.split_once("</main>")?;
         let (footer, _) = rest.rsplit_once("</body>")?;
         let content = main.trim_start().strip_prefix(logo)?.trim();
-        let (heading, rest) = leading(content, "<header>", "</header>");
-        let (notice, form) = leading(rest, r#"<div class="notice"#, "</div>");
+        let (heading, rest) = leading(content, "<header>", "header");
+        let (notice, form) = leading(rest, r#"<div class="notice"#, "div");
         let [head, header, footer] = [head, header, footer].map(str::trim);
         Some(Self { head, header, logo, content, heading, notice, form, footer })
     }
@@ -80,8 +80,17 @@ impl<'a> Parts<'a> {
 }
 
 /// Splits off the element with which some markup starts, if it is of this kind.
-fn leading<'a>(markup: &'a str, start: &str, end: &str) -> (&'a str, &'a str) {
-    let length = markup.find(end).filter(|_| markup.starts_with(start)).map_or(0, |at| at + end.len());
+fn leading<'a>(markup: &'a str, start: &str, tag: &str) -> (&'a str, &'a str) {
+    if !markup.starts_with(start) {
+        return ("", markup);
+    }
+
+    // The element may contain others of its kind.
+    let opening = format!("<{tag}");
+    let closing = format!("</{tag}>");
+    let is_balanced = |part: &str| part.matches(&opening).count() == part.matches(&closing).count();
+    let mut ends = markup.match_indices(&closing).map(|(at, _)| at + closing.len());
+    let length = ends.find(|end| is_balanced(&markup[..*end])).unwrap_or(0);
     (&markup[..length], markup[length..].trim_start())
 }
 
