@@ -158,8 +158,9 @@ impl AuthContext {
         }
         let required = self.required_level();
         let is_too_weak = Some(self.completion.level.unwrap_or(1)) < required;
-        if self.auth_session.binding != FlowBinding::SignIn && (is_too_weak || self.completion.forces_login) {
-            // A reset or registration must not be a way around the step-up of the browser flow.
+        let must_sign_in = is_too_weak || self.completion.forces_login || self.has_skipped_flow_of_client();
+        if self.auth_session.binding != FlowBinding::SignIn && must_sign_in {
+            // A reset or registration must not be a way around a step-up, or around the client's own browser flow.
             self.enter_new_tab(FlowBinding::SignIn);
             self.auth_session.attempted.clone_from(&user.user.username);
             return Box::pin(self.next_with_notice(Notice::SignInToContinue)).await;

@@ -1,6 +1,7 @@
 //! An application's own link to `login-actions/reset-credentials`.
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
+use http::Method;
 use keyraft_harness::{Agent, Answer, Mailbox, Realm};
 use serde_json::json;
 use url::Url;
@@ -116,6 +117,32 @@ async fn reset_link_gives_no_code_or_session_to_a_client_that_demands_more() -> 
     let query = [("client_id", "other"), ("redirect_uri", REDIRECT)];
     let done = reset(&mut Agent::new(&keyraft), &realm, &mailbox, &query).await?;
     assert_eq!((done.status, done.link("127.0.0.1:9")?), (200, REDIRECT.to_owned()));
+    Ok(())
+}
+
+#[tokio::test]
+async fn reset_is_no_way_round_the_browser_flow_of_a_client() -> Result<()> {
+    let keyraft = keyraft().await?;
+    if keyraft.skip_unless_own() {
+        return Ok(()); // Keycloak issues a code
+    }
+    let mailbox = Mailbox::start().await?;
+    let realm = realm_with(&keyraft, &mailbox, json!({})).await?;
+    let path = realm.path("/authentication/flows");
+    keyraft.admin(Method::POST, &format!("{path}/browser/copy"), Some(json!({ "newName": "own" }))).await?;
+    let flows = keyraft.read(&path).await?;
+    let own = flows.as_array().into_iter().flatten().find(|flow| flow["alias"] == "own");
+    let overrides = json!({ "browser": own.context("no flow")?["id"] });
+    Shop::open_with(&realm, "shop", json!({ "authenticationFlowBindingOverrides": overrides })).await?;
+    let mut agent = Agent::new(&keyraft);
+
+    let page =
+        reset(&mut agent, &realm, &mailbox, &[("client_id", "shop"), ("redirect_uri", REDIRECT)]).await?;
+
+    assert!(parameter(&page.url, "code").is_err(), "{page:?}");
+    let mut form = page.form()?;
+    form.fill("password", "a new long password");
+    assert!(parameter(&agent.send(&form).await?.url, "code").is_ok());
     Ok(())
 }
 
