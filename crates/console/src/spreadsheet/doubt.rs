@@ -13,13 +13,13 @@ use super::{
 /// The starts of the further words by which a heading concerns the state of an account.
 const STATUS_STEMS: &str = "status active enable expir approved leaver aktiv statut actif estado activo";
 /// The subjects that have a state of their own, as in "Password expired".
-const SUBJECTS_WITH_A_STATE: &str = "password pwd sync dirsync mfa 2fa 2sv otp totp factor license licenses licence mail email \
+const SUBJECTS_WITH_A_STATE: &str = "password passwd pass pwd pw sync dirsync mfa 2fa 2sv otp totp factor license licenses licence mail email \
     phone marital changed last newsletter notification notifications";
 /// The subjects of a yes or no that does not concern signing in.
 const OTHER_FLAGS: &str = "admin administrator superuser staff moderator manager owner bot external subscribed marketing consent \
     terms private public online vip";
 /// The subjects of words, numbers and times that do not concern signing in.
-const OTHER_SUBJECTS: &str = "id uid uuid guid pk key number no nr name nickname initials displayname fullname username login title \
+const OTHER_SUBJECTS: &str = "uid uuid guid userid rowid realname quota key number no nr name nickname initials displayname fullname username login title \
     salutation gender sex pronouns birth birthday birthdate dob age nationality language lang locale timezone tz zone theme \
     color colour size hobby bio description comment comments note notes remark remarks avatar picture photo image url website \
     mobile tel telephone fax extension address street city town zip postal postcode province region county country location site \
@@ -27,6 +27,12 @@ const OTHER_SUBJECTS: &str = "id uid uuid guid pk key number no nr name nickname
     roles job position cost center centre project class grade course provider source visibility count total salt scheme algorithm \
     hash token stamp version created create creation inserted insert joined join registered registration signup updated update \
     modified seen start hire hired since abteilung standort firma telefon ort land";
+/// The subjects of numbers, among which 0 and 1 are no booleans.
+const NUMBERS: &str = "number nr count total floor room grade class version";
+/// The words before "id" by which it identifies the user or their place, and is not the code of a state.
+const OWNERS: &str = "user account employee customer member person tenant parent";
+/// The subjects of remarks, in which people also write that someone has left.
+const REMARKS: &str = "note notes comment comments remark remarks description";
 /// The words by which a file has postal addresses, so that its "State" is a part of the country.
 const ADDRESS_WORDS: &str = "city zip postal postcode street";
 
@@ -55,7 +61,8 @@ pub(super) fn may_be_status(heading: &str, values: &ValueSummary, knowledge: Kno
 
     let words = words_of(heading);
     let names = |subjects: &str| words.iter().any(|word| has(subjects, word));
-    if names(SUBJECTS_WITH_A_STATE) {
+    let is_last_day = names("last") && names("day workday");
+    if names(SUBJECTS_WITH_A_STATE) && !is_last_day {
         return false;
     }
     if suggests_status(&words) {
@@ -66,13 +73,19 @@ pub(super) fn may_be_status(heading: &str, values: &ValueSummary, knowledge: Kno
     if names("state") {
         return !has_addresses || values.mentions_blocked_state;
     }
+    if names(REMARKS) && values.mentions_blocked_state {
+        return true;
+    }
     if names(OTHER_FLAGS) {
         return false;
     }
+    if names("id pk") {
+        let is_code = words.len() > 1 && values.has_only_numbers() && values.could_be_states();
+        return is_code && !names(OWNERS) && !names(OTHER_SUBJECTS);
+    }
     if values.has_only_booleans() {
         // The other subjects do not count here, because "No login" or "Left the company" has their words.
-        let is_count =
-            values.has_only_numbers() && words.last().is_some_and(|last| has(OTHER_SUBJECTS, last));
+        let is_count = values.has_only_numbers() && words.last().is_some_and(|last| has(NUMBERS, last));
         return !is_count;
     }
     if values.has_times() && names("left leave leaving exit end until") {

@@ -1,6 +1,6 @@
 //! Turns the rows of a sheet into the rows of an import job.
 
-use keyraft_crypto::password::could_hold_digest;
+use keyraft_crypto::password::{could_hold_digest, has_short_crypt_form};
 use keyraft_management::user_jobs::ImportRow;
 use keyraft_model::UnixMs;
 use keyraft_realm::user_profile::{UserProfile, is_email};
@@ -203,7 +203,7 @@ fn is_hashing_parameter(cell: &str) -> bool {
     !is_null(cell) && !NOT_HASHED.iter().any(|word| word.eq_ignore_ascii_case(cell))
 }
 
-/// Catches the few hashes that happen to read like words, by the other values of their column.
+/// Catches the hashes that are short or happen to read like words, by the other values of their column.
 fn is_among_hashes(column: &Column, cell: &str) -> bool {
-    column.values.has_mostly_hashes() && could_hold_digest(cell)
+    column.values.has_mostly_hashes() && (could_hold_digest(cell) || has_short_crypt_form(cell))
 }

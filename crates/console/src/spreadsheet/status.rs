@@ -32,7 +32,7 @@ pub(super) const BLOCK_STEMS: &str = "inactive disable block suspen lock bann de
     prohibit frozen gesperrt inaktiv deaktiviert bloqu";
 /// The words by which a heading says that a block ends.
 const END_WORDS: &str = "until till end ends expires expiry expiration bis";
-/// The starts of the times that MySQL, Go and others write in place of a null.
+/// The starts of the times that databases and Go write in place of a null.
 const ZERO_TIMES: [&str; 3] = ["0000-00-00", "0001-01-01", "1970-01-01"];
 
 pub(super) fn is_boolean(cell: &str) -> bool {

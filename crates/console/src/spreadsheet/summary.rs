@@ -1,6 +1,6 @@
 //! Sums up the values of a column, so that its meaning can be judged without keeping them.
 
-use keyraft_crypto::password::may_be_hash_text;
+use keyraft_crypto::password::{has_short_crypt_form, may_be_hash_text, reads_like_words};
 
 use super::{
     end_date::looks_like_time,
@@ -40,7 +40,7 @@ impl ValueSummary {
     /// Counts a cell that is not empty.
     pub(super) fn add(&mut self, cell: &str) {
         self.filled += 1;
-        if may_be_hash_text(cell) {
+        if may_be_hash_text(cell) || (has_short_crypt_form(cell) && !reads_like_words(cell)) {
             self.hashes += 1;
         }
         if cell.contains('@') {

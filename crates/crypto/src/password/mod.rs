@@ -33,4 +33,4 @@ pub use hasher::Hasher;
 pub use login_form::LoginForm;
 pub use parameters::{Argon2Variant, Argon2Version, HashParameters, Pbkdf2Digest, VERIFIED_ONLY, limits};
 pub use prehash::BcryptPrehash;
-pub use text::{could_hold_digest, is_hash_text, may_be_hash_text};
+pub use text::{could_hold_digest, has_short_crypt_form, is_hash_text, may_be_hash_text, reads_like_words};

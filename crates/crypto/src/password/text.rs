@@ -10,7 +10,7 @@ const SCHEMES: &str = "$1$ $2$ $2a$ $2b$ $2x$ $2y$ $5$ $6$ $7$ $y$ $gy$ $p$ $h$ 
     $bcrypt $pbkdf2 $scrypt $firescrypt argon2$ bcrypt$ bcrypt_sha256$ pbkdf2_ scrypt$ sha1$ sha256$ sha512$ md5$ pbkdf2: \
     scrypt: {sha {ssha {md4} {md5} {smd5} {crypt} {bcrypt} {argon2 {pbkdf2 {scrypt {pkcs5s2} scram-sha- aqaaaaaaa aqaaaaeaa aqaaaaiaa";
 
-/// The length of the shortest hash in hexadecimal, which is that of MySQL 3.
+/// The length of the shortest hash in hexadecimal, which has 64 bits.
 const SHORTEST_HEX: usize = 16;
 /// The lengths of digests in hexadecimal, and in base64 without padding.
 const MD5_HEX: usize = 32;
@@ -39,7 +39,12 @@ pub fn is_hash_text(text: &str) -> bool {
 ///
 /// A text cannot be a hash if it is too short, reads like words, or has punctuation that no encoding uses.
 pub fn may_be_hash_text(text: &str) -> bool {
-    let text = unquoted(text);
+    // Python prints bytes as `\x8f`, and a URL has `%2B` for the `+` of base64.
+    if text.matches(r"\x").count() > 2 {
+        return true;
+    }
+    let text = &unquoted(text).replace("%2B", "+").replace("%2F", "/").replace("%3D", "=");
+
     let longest_hex = text.split(|c: char| !c.is_ascii_hexdigit()).map(str::len).max().unwrap_or(0);
     let longest_base64 = text.split(|c| !is_base64(c)).max_by_key(|run| run.len()).unwrap_or_default();
 
@@ -65,6 +70,27 @@ pub fn may_be_hash_text(text: &str) -> bool {
     (has_scheme && is_encoded(text)) || has_padding || has_digest
 }
 
+/// Whether a text has the form of a hash of DES crypt, its extended variant or Cisco's PIX, also after a label such as `CRYPT:`.
+///
+/// Many generated passwords have such a form by chance, so it counts only if the other values of a list have it too.
+pub fn has_short_crypt_form(text: &str) -> bool {
+    /// The last character of DES crypt encodes only four bits.
+    const DES_ENDINGS: &str = ".26AEIMQUYcgkosw";
+
+    let hash = text.rsplit([':', '*', '}', '!']).next().unwrap_or(text);
+    let digits = hash.strip_prefix('_').unwrap_or(hash);
+    if !digits.chars().all(|c| c.is_ascii_alphanumeric() || "./".contains(c)) {
+        return false;
+    }
+
+    let is_mixed = digits.contains(char::is_lowercase) && digits.matches(char::is_uppercase).count() > 1;
+    match (hash.len(), digits.len()) {
+        (13, 13) | (20, 19) => is_mixed && digits.ends_with(|last| DES_ENDINGS.contains(last)),
+        (16, 16) => is_mixed && digits.contains(['.', '/']),
+        _ => false,
+    }
+}
+
 /// Whether a text has the length and the characters of a hash in base64, whatever it reads like.
 pub fn could_hold_digest(text: &str) -> bool {
     text.len() >= MD5_BASE64 && text.chars().all(is_hash_character)
@@ -80,7 +106,7 @@ fn is_hash_character(c: char) -> bool {
 }
 
 /// Whether at least half of a text is runs of three or more letters of one case. In random base64, under a third is.
-fn reads_like_words(text: &str) -> bool {
+pub fn reads_like_words(text: &str) -> bool {
     let in_runs = |is_of_case: fn(&u8) -> bool| -> usize {
         let runs = text.as_bytes().split(|byte| !is_of_case(byte));
         runs.map(<[u8]>::len).filter(|length| *length >= 3).sum()
@@ -167,6 +193,8 @@ mod tests {
             ("X03MO1qnZdYdgyfeuILPmQ", true),
             ("Vp8sE1aGj6UoC3iMt0XkN5bYw2DrFh7", true),
             ("5d2e19393cc5ef67", true),
+            (r"b'\x8f\x12a\xd0\x07'", true),
+            ("W6ph5Mm5Pz8GgiU%2BbPgzG37mj9g%3D", true),
             ("Xk3vQ9mL2pTz7RbW4nHc", false),
             ("Xk3v!Q9mL2pTz7RbW4nHc8%dF5sJ", false),
             ("CorrectHorseBatteryStaple2027", false),

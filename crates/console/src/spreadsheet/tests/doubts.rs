@@ -1,8 +1,9 @@
 //! Files of no known layout, whose columns may block a user or hold a hash.
 
+use keyraft_realm::user_profile::UserProfile;
 use serde_json::{Value, json};
 
-use super::{NOW, profile, read};
+use super::{NOW, profile, read, sample};
 use crate::spreadsheet::{ColumnTarget, Grants, Sheet, SheetFormat, SheetMapping, Suggestion, csv};
 
 fn sheet(file: &str) -> Sheet {
@@ -36,6 +37,9 @@ fn column_that_could_be_a_status_needs_a_decision() {
         ("state_id", ["1", "4"]),
         ("Department", ["Sales", "Terminated"]),
         ("Employment", ["current", "former"]),
+        ("lifecycle_id", ["1", "4"]),
+        ("last_day", ["", "2024-03-31"]),
+        ("notes", ["", "Account disabled, left in March"]),
         ("Standing", ["1", "7"]),
         ("Raus", ["", "x"]),
         ("Austritt", ["", "31.03.2024"]),
@@ -53,6 +57,7 @@ fn column_that_cannot_be_a_status_is_only_unknown() {
     for (heading, cells) in [
         ("Deleted on", ["", "NULL"]),
         ("Team", ["sales", "support"]),
+        ("user_id", ["1", "2"]),
         ("Floor", ["0", "1"]),
         ("is_admin", ["true", "false"]),
         ("two_factor_enabled", ["true", "false"]),
@@ -72,6 +77,29 @@ fn column_that_cannot_be_a_status_is_only_unknown() {
     assert_eq!(with_column("Motto", &many).suggestions(&profile())[1], Suggestion::Unknown);
     let postal = sheet("username,City,State\nann,Austin,TX\nbob,Reno,NV");
     assert_eq!(postal.suggestions(&profile())[2], Suggestion::Unknown);
+}
+
+#[test]
+fn block_in_the_export_of_an_unlisted_product_is_never_left_out_silently() {
+    for (name, heading) in [
+        ("dolibarr.csv", "statut"),
+        ("joomla.csv", "block"),
+        ("otrs.csv", "valid_id"),
+        ("redmine.csv", "status"),
+        ("synapse.json", "locked"),
+    ] {
+        let sheet = Sheet::read(&sample(&format!("../unlisted-user-lists/{name}")), &SheetFormat::default())
+            .expect(name);
+        let index = sheet.columns.iter().position(|column| column.heading == heading).expect(name);
+
+        // A realm without an attribute `status`, in which that heading means `enabled`.
+        let suggestion = sheet.suggestions(&UserProfile::default()).remove(index);
+        assert_eq!(sheet.product(), None, "{name}");
+        assert!(
+            suggestion == Suggestion::Status || suggestion.target().is_status(),
+            "{name}: {suggestion:?}"
+        );
+    }
 }
 
 #[test]
@@ -128,11 +156,16 @@ fn password_beside_a_salt_or_among_hashes_never_signs_in() {
 
     for file in [
         "username,password,salt\nann,abJnggxhB,pepper".to_owned(),
+        "username,password\nann,AnlW24nYdsg9I\nbob,roK20XGbWEsSM".to_owned(),
+        "username,password\nann,CRYPT:AnlW24nYdsg9I".to_owned(),
+        "username,password\nann,_J9..rasmBYk8r9AiWNc".to_owned(),
+        "username,password\nann,NuLKvvWGg.x9HEKO".to_owned(),
         "username,encryptionScheme,password\nann,salted-md5,abJnggxhB".to_owned(),
         format!("username,password\nann,qwertzXasdfgh7yxcvbnm3\n{hashes}"),
     ] {
         assert_eq!(password_of_first(&file), Value::Null, "{file}");
     }
+    assert_eq!(password_of_first("username,password\nann,WelcomeHome22"), "WelcomeHome22");
     for file in [
         "username,password,salt\nann,Welcome-1,\nbob,abJnggxhB,pepper".to_owned(),
         "username,password,algorithm\nann,Welcome-1,plain".to_owned(),
