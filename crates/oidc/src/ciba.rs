@@ -26,5 +26,5 @@ const PING_NOTE: &str = "ciba_ping";
 /// Returns the response of both endpoints if the feature `ciba` is disabled.
 fn hidden(oidc: &Oidc, req: &RealmRequest) -> Option<Response> {
     let is_off = !oidc.core.features().ciba;
-    is_off.then(|| crate::pages::not_found(&req, "HTTP 404 Not Found"))
+    is_off.then(|| crate::pages::not_found(req, "HTTP 404 Not Found"))
 }

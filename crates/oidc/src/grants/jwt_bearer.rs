@@ -80,7 +80,7 @@ struct Assertion {
     provider: IdentityProvider,
     subject: String,
     access: AssertedAccess,
-    is_identity_assertion: bool,
+    is_id_jag: bool,
     /// The latest expiry of the access token.
     expires_by: Option<UnixMs>,
     now: UnixMs,
@@ -155,7 +155,7 @@ async fn redeem(cx: GrantContext<'_>, check: &mut PolicyCheck<'_>) -> Result<Aut
     Ok(Authorization {
         acr: Some("1".to_owned()),
         // The client need not have named the resource, because an ID-JAG can.
-        states_resource: assertion.is_identity_assertion,
+        states_resource: assertion.is_id_jag,
         restrictions: Restrictions {
             resource,
             has_fixed_scope: assertion.access.limits_scope(),
@@ -188,8 +188,8 @@ async fn verify(cx: &GrantContext<'_>) -> Result<Assertion, GrantError> {
         return Err(JwtGrantError::ProviderNotAllowed.into());
     }
     let mut rules = usage.rules(&provider);
-    let is_identity_assertion = token.header.is_identity_assertion();
-    let access = if is_identity_assertion {
+    let is_id_jag = token.header.is_identity_assertion();
+    let access = if is_id_jag {
         rules.is_reusable = false;
         AssertedAccess::read(claims, cx)?
     } else {
@@ -210,7 +210,7 @@ async fn verify(cx: &GrantContext<'_>) -> Result<Assertion, GrantError> {
         return Err(JwtGrantError::Invalid(AssertionError::Reused).into());
     }
     let expires_by = rules.limits_access_token.then_some(UnixMs::from_secs(validity.exp.max(now.secs() + 1)));
-    Ok(Assertion { provider, subject, access, is_identity_assertion, expires_by, now })
+    Ok(Assertion { provider, subject, access, is_id_jag, expires_by, now })
 }
 
 /// An entry of the client's audiences: a provider's alias and an audience.

@@ -25,10 +25,10 @@ use crate::realm_data::Representation;
 /// Assigns each client an id and records its name. Must run before anything that refers to a client is read.
 pub(super) fn register_names(representation: &mut Representation, names: &mut Names) -> Result<(), Error> {
     let Some(clients) = representation.get_mut("clients") else { return Ok(()) };
-    let Value::Array(clients) = clients else { return Err(wrong_kind("$.clients", "a list", &clients)) };
+    let Value::Array(clients) = clients else { return Err(wrong_kind("$.clients", "a list", clients)) };
     for (place, client) in clients.iter_mut().enumerate() {
         let path = format!("$.clients[{place}]");
-        let Value::Object(client) = client else { return Err(wrong_kind(&path, "an object", &client)) };
+        let Value::Object(client) = client else { return Err(wrong_kind(&path, "an object", client)) };
         assign_id(client);
         let client_id = text(client, "clientId", &path)?.to_owned();
         let id = ClientUuid::from(text(client, "id", &path)?);
