@@ -128,7 +128,7 @@ impl Stage {
 
         match hash_password(core, &realm).await {
             Ok(algorithm) => {
-                findings.works.push(format!("a new password was hashed with {algorithm}, and verified"))
+                findings.works.push(format!("a new password was hashed with {algorithm}, and verified"));
             }
             Err(error) => findings.block(format!("no new password can be set: {error:#}"), PASSWORD_REMEDY),
         }
