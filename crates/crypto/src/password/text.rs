@@ -105,14 +105,14 @@ fn is_hash_character(c: char) -> bool {
     is_base64(c) || r"$=,:{}@*\".contains(c)
 }
 
-/// Whether at least half of a text is runs of three or more letters of one case. In random base64, under a third is.
+/// Whether half of a text's letters and digits are runs of three or more letters of one case. In random base64, under a third is.
 pub fn reads_like_words(text: &str) -> bool {
     let in_runs = |is_of_case: fn(&u8) -> bool| -> usize {
         let runs = text.as_bytes().split(|byte| !is_of_case(byte));
         runs.map(<[u8]>::len).filter(|length| *length >= 3).sum()
     };
     let of_words = in_runs(u8::is_ascii_lowercase).max(in_runs(u8::is_ascii_uppercase));
-    2 * of_words >= text.len()
+    2 * of_words >= text.bytes().filter(u8::is_ascii_alphanumeric).count()
 }
 
 fn is_uuid(text: &str) -> bool {

@@ -163,6 +163,10 @@ mod tests {
                     let of_request = json::object(body.as_bytes(), class).expect_err(&body);
                     assert_eq!(of_request.to_string(), format!("$.{field}: {cause}"), "{class}");
 
+                    // The error of a file repeats no text.
+                    let received = if value.is_string() { "a string" } else { received };
+                    let cause = format!("expected {}, but got {received}", expected(shape));
+
                     // A file may have an object in place of JSON in a string.
                     if value.is_object() && ["secretData", "credentialData"].contains(field) {
                         continue;

@@ -147,7 +147,6 @@ impl Scanner<'_> {
     /// Reads a string and replaces its placeholders. As in Keycloak, an escaped `$` starts none.
     pub(super) fn substituted_string(&mut self) -> Result<String, ScanFault> {
         let start = self.at;
-        self.is_from_variable = false;
         let text = self.string()?;
         let written = &self.bytes[start..self.at];
         if self.file.is_some() && may_have_placeholder(written, &text) {
@@ -158,12 +157,10 @@ impl Scanner<'_> {
 
     fn substituted(&mut self, text: String) -> Result<String, ScanFault> {
         let Some(substitute) = self.file.and_then(|file| file.substitute) else { return Ok(text) };
-        let replaced = substitute(&text, &self.path).map_err(|cause| {
+        substitute(&text, &self.path).map_err(|cause| {
             self.cause = cause;
             ScanFault::Broken
-        })?;
-        self.is_from_variable = replaced != text;
-        Ok(replaced)
+        })
     }
 
     /// Coerces a string of a file.

@@ -28,24 +28,13 @@ pub(super) struct Scanner<'a> {
     pub(super) path: Vec<PathStep>,
     /// The last fault in words. It never quotes a value that may be a secret.
     pub(super) cause: String,
-    /// Whether the last string has the value of a variable, which may be a secret in any field.
-    pub(super) is_from_variable: bool,
 }
 
 impl<'a> Scanner<'a> {
     /// Creates a reader that rejects unknown fields.
     pub(super) fn strict(bytes: &'a [u8]) -> Self {
         let bytes = without_bom(bytes);
-        Self {
-            bytes,
-            at: 0,
-            depth: 0,
-            lenient: false,
-            file: None,
-            path: Vec::new(),
-            cause: String::new(),
-            is_from_variable: false,
-        }
+        Self { bytes, at: 0, depth: 0, lenient: false, file: None, path: Vec::new(), cause: String::new() }
     }
 
     /// Creates a reader that drops unknown fields of the outermost object.
@@ -241,10 +230,11 @@ impl<'a> Scanner<'a> {
             return coerce(value, shape);
         }
 
-        // A text in place of a list or an object may be a secret, as in `"credentials": "hunter2"`.
+        // A text in place of a list or an object may be a secret, as in `"credentials": "hunter2"`. So may any
+        // text of a file, whose errors are logged and whose values can come from variables.
         let wants_container =
             matches!(shape, Shape::List(_) | Shape::OneOrMany(_) | Shape::Map(_) | Shape::Class(_));
-        let may_be_secret = wants_container || (self.is_from_variable && value.is_string());
+        let may_be_secret = wants_container || (self.file.is_some() && value.is_string());
         coerce(value.clone(), shape).map_err(|fault| {
             let received = if may_be_secret { kind_of(&value).to_owned() } else { excerpt(&value) };
             self.unfit(fault, shape, &received)
