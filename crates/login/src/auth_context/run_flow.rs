@@ -273,7 +273,12 @@ impl AuthContext {
     pub(crate) fn has_skipped_flow_of_client(&self) -> bool {
         let is_shared_flow =
             matches!(self.auth_session.binding, FlowBinding::ResetCredentials | FlowBinding::Registration);
-        is_shared_flow && self.browser_flow_alias() != self.browser.realm.browser_flow.as_str()
+        // The flow that a client policy selects is guarded by its level instead.
+        let overrides = &self.browser.client.client.authentication_flow_binding_overrides;
+        let has_own_flow = overrides.get("browser").is_some_and(|id| !id.is_empty());
+        is_shared_flow
+            && has_own_flow
+            && self.browser_flow_alias() != self.browser.realm.browser_flow.as_str()
     }
 
     /// The alias of the browser flow, which a client policy or the client can override.
