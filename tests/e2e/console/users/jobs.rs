@@ -68,7 +68,7 @@ async fn csv_file_is_mapped_checked_and_imported() -> Result<()> {
                 bob;bob;;yes;\n=cy;cy@example.com;;<x-markup>;\nroot;root@example.com;;no;\n";
     let path = console.upload_users(&realm, file).await?;
     let mapping = console.open(&path).await?;
-    for shown in ["above the headings: row 1.", "choose a field: column C", "ann · bob · =cy"] {
+    for shown in ["above the headings: row 1.", "Column C (\"<x-markup>\") may say", "ann · bob · =cy"] {
         assert!(mapping.text().contains(shown), "{shown}: {}", mapping.text());
     }
     assert!(!mapping.0.body.contains("password-canary"));
