@@ -85,7 +85,7 @@ async fn linked_client(login: &Login, req: &BrowserRequest) -> Result<Arc<Client
         Some(client) if !client.client.enabled => ErrorMessage::bad_request(PageError::ClientDisabled),
         Some(client) => return Ok(Arc::clone(client)),
     };
-    let named = client.filter(|_| client_id.is_some());
+    let named = if client_id.is_some() { client } else { None };
     Err(Box::new(refuse(req, message, named.as_deref())))
 }
 

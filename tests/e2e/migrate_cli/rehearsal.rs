@@ -1,4 +1,4 @@
-//! What `keyraft migrate check` tries with a realm, and what it says of secrets and of the claims of moved sessions.
+//! The rehearsal of `keyraft migrate check`, and its findings about secrets and the claims of moved sessions.
 
 use std::{io::ErrorKind, net::TcpListener};
 

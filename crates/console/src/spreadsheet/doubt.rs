@@ -36,7 +36,7 @@ const REMARKS: &str = "note notes comment comments remark remarks description";
 /// The words by which a file has postal addresses, so that its "State" is a part of the country.
 const ADDRESS_WORDS: &str = "city zip postal postcode street";
 
-/// What is known about a file beyond the one column.
+/// The facts about a file beyond the one column.
 #[derive(Clone, Copy)]
 pub(super) enum Knowledge {
     /// It is the export of a product whose ways of blocking a user are known, and are read from other columns.

@@ -29,7 +29,7 @@ pub fn rewrite_names(component: &mut Component, new_name: &mut Rewrite<'_>) {
     rewrite(component, Quotes::Keep, new_name);
 }
 
-/// What a rewrite does with the quotes around parameters.
+/// The treatment of the quotes around parameters in a rewrite.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Quotes {
     /// A new name gets those of the old one, so that a tool which renames both a role and its mention finds no difference.
