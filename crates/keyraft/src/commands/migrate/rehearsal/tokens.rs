@@ -92,9 +92,8 @@ async fn try_client(
     }
 
     let trial = loaded.trial;
-    let service_account = trial
-        .service_account(&client.id)
-        .filter(|_| client.service_accounts_enabled && client.is_openid_connect());
+    let has_service_account = client.service_accounts_enabled && client.is_openid_connect();
+    let service_account = if has_service_account { trial.service_account(&client.id) } else { None };
     let has_logins =
         client.standard_flow_enabled || client.implicit_flow_enabled || client.direct_access_grants_enabled;
     let mut users = Vec::from_iter(service_account);
