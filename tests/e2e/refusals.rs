@@ -1,7 +1,7 @@
 //! A refused representation names the field, what it had and what it takes, and repeats no secret.
 
 use anyhow::Result;
-use http::StatusCode;
+use http::{Method, StatusCode};
 use keyraft_harness::Keyraft;
 use serde_json::{Value, json};
 
@@ -130,6 +130,98 @@ async fn empty_id_counts_as_none() -> Result<()> {
     for (path, pointer) in [("", "/id"), ("/users", "/0/id")] {
         let stored = keyraft.read(&realm.path(path)).await?;
         assert_eq!(stored.pointer(pointer).and_then(Value::as_str).map(str::len), Some(36), "{stored}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn keycloaks_message_is_kept_and_explained() -> Result<()> {
+    let keyraft = keyraft().await?;
+    if keyraft.skip_unless_own() {
+        return Ok(()); // Keycloak gives no explanation
+    }
+    let realm = keyraft.realm("explained", json!({})).await?;
+    let ann = realm.person("ann").await?;
+    let reset = format!("/users/{}/reset-password", ann.id);
+    let uris = ["https://shop.example/a", "https://shop.example/a b"];
+
+    for (method, path, body, message, explanation) in [
+        (
+            Method::POST,
+            "/clients",
+            json!({"clientId": "a", "rootUrl": "shop"}),
+            "Root URL is not a valid URL",
+            "$.rootUrl: expected an absolute URL",
+        ),
+        (
+            Method::POST,
+            "/clients",
+            json!({"clientId": "a", "redirectUris": uris}),
+            "A redirect URI is not a valid URI",
+            "but got \"https://shop.example/a b\"",
+        ),
+        (
+            Method::POST,
+            "/clients",
+            json!({"clientId": "a", "rootUrl": "https://a:Canary@b c"}),
+            "Root URL is not a valid URL",
+            "$.rootUrl: expected",
+        ),
+        (
+            Method::POST,
+            "/clients",
+            json!({"clientId": "a", "protocol": "oidc"}),
+            "Invalid protocol: oidc",
+            "$.protocol: expected openid-connect or saml",
+        ),
+        (
+            Method::PUT,
+            "",
+            json!({"sslRequired": "yes"}),
+            "Invalid value for sslRequired",
+            "$.sslRequired: expected one of all, external, none, but got \"yes\"",
+        ),
+        (
+            Method::PUT,
+            "",
+            json!({"browserFlow": "browser", "directGrantFlow": "gone"}),
+            "No flow gone in the realm",
+            "$.directGrantFlow: expected",
+        ),
+        (
+            Method::POST,
+            "/identity-provider/instances",
+            json!({"providerId": "oidc"}),
+            "path is null",
+            "$.alias: expected a name for the provider, but it is missing",
+        ),
+        (
+            Method::POST,
+            "/identity-provider/instances",
+            json!({"alias": "a", "providerId": "okta"}),
+            "Invalid identity provider id [okta]",
+            "$.providerId: expected a kind",
+        ),
+        (
+            Method::PUT,
+            reset.as_str(),
+            json!({"type": "password"}),
+            "No password provided",
+            "$.value: expected the password",
+        ),
+    ] {
+        let request = keyraft.http().request(method, format!("{}{}", keyraft.url(), realm.path(path)));
+        let answer = request.bearer_auth(keyraft.token().await?).json(&body).send().await?;
+        assert_eq!(answer.status(), 400, "{body}");
+
+        let answer: Value = answer.json().await?;
+        let texts: Vec<_> =
+            answer.as_object().into_iter().flatten().filter_map(|(_, text)| text.as_str()).collect();
+        assert!(texts.contains(&message) && texts.iter().any(|text| text.contains(explanation)), "{answer}");
+        assert!(
+            !answer.to_string().contains("Canary") && !answer.to_string().contains("browserFlow"),
+            "{answer}"
+        );
     }
     Ok(())
 }

@@ -151,7 +151,9 @@ async fn dispatch(
             Box::pin(request_body::read(&context, route, Request::from_parts(parts, body))).await?;
     }
     let before = Box::pin(Before::read(&context, route)).await;
-    let mut response = operation(context).await?.into_response();
+    let request_body = context.body.clone();
+    let reply = operation(context).await.map_err(|error| error.explained_for(&request_body))?;
+    let mut response = reply.into_response();
     if let Some(before) = before {
         Box::pin(before.record()).await;
     }

@@ -10,7 +10,7 @@ use keyraft_model::Conflict;
 use keyraft_realm::user_profile::ProfileFault;
 use serde_json::{Value, json};
 
-use crate::{json::JsonFault, reply};
+use crate::{explanations, json::JsonFault, reply};
 
 /// The number of characters of a parameter that a message repeats.
 const MAX_REPEATED: usize = 40;
@@ -33,6 +33,9 @@ pub(crate) enum Error {
     /// 400 `{"errorMessage":…,"error_description":…}`.
     #[error("{0}: {1}")]
     Explained(String, String),
+    /// The response of another error, with an explanation in the member that it does not use.
+    #[error("{0}: {1}")]
+    Annotated(Box<Self>, String),
     /// An invalid request body.
     #[error(transparent)]
     Body(#[from] JsonFault),
@@ -113,6 +116,20 @@ impl Error {
         if matches!(self, Self::Body(JsonFault::Empty)) { sentence() } else { self }
     }
 
+    /// Adds an explanation to a 400 whose message does not say what is wrong with this request body.
+    pub(crate) fn explained_for(self, request_body: &[u8]) -> Self {
+        let (status, response_body) = self.status_and_body();
+        if status != StatusCode::BAD_REQUEST {
+            return self;
+        }
+        let members = ["errorMessage", "error_description", "error"];
+        let message = members.into_iter().find_map(|member| response_body[member].as_str());
+        match explanations::explain(message.unwrap_or_default(), request_body) {
+            Some(explanation) => Self::Annotated(Box::new(self), explanation),
+            None => self,
+        }
+    }
+
     /// Converts to an HTTP response and logs server errors.
     pub(crate) fn into_response(self) -> Response {
         let (status, body) = self.status_and_body();
@@ -139,6 +156,15 @@ impl Error {
             Self::Message(status, sentence) => (*status, json!({"errorMessage": sentence})),
             Self::Explained(name, cause) => {
                 (StatusCode::BAD_REQUEST, json!({"errorMessage": name, "error_description": cause}))
+            }
+            Self::Annotated(error, explanation) => {
+                let (status, mut body) = error.status_and_body();
+                let unused =
+                    ["errorMessage", "error_description"].into_iter().find(|member| body[member].is_null());
+                if let Some(member) = unused {
+                    body[member] = explanation.as_str().into();
+                }
+                (status, body)
             }
             Self::Body(fault) => (StatusCode::BAD_REQUEST, unreadable(fault)),
             Self::Core(error) => map_core_error(error),

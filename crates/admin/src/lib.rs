@@ -35,6 +35,7 @@ mod end_dates;
 mod error;
 mod evaluate_scopes;
 mod events;
+mod explanations;
 mod federated_identities;
 mod form;
 mod groups;
