@@ -62,7 +62,9 @@ pub(super) fn may_be_status(heading: &str, values: &ValueSummary, knowledge: Kno
     let words = words_of(heading);
     let names = |subjects: &str| words.iter().any(|word| has(subjects, word));
     let is_last_day = names("last") && names("day workday");
-    if names(SUBJECTS_WITH_A_STATE) && !is_last_day {
+    // "Email blocked" may mean that mail bounces, or that the user with this address is banned.
+    let blocks_address = matches!(&words[..], [subject, state] if has("mail email", subject) && starts_with_any(BLOCK_STEMS, state));
+    if names(SUBJECTS_WITH_A_STATE) && !is_last_day && !blocks_address {
         return false;
     }
     if suggests_status(&words) {

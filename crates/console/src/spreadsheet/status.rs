@@ -7,10 +7,10 @@ use super::{
     words::{has, starts_with_any, words_of},
 };
 
-/// Booleans as people type them, and as spreadsheets write them in several languages.
+/// Booleans as people type them, and as spreadsheets write them in several languages. pandas writes `1.0` in a column with gaps.
 const TRUE: &str =
-    "true t yes y 1 on wahr ja vrai oui verdadero sí si vero verdadeiro sim waar sant prawda истина";
-const FALSE: &str = "false f no n 0 off falsch nein faux non falso não onwaar nee falskt fałsz ложь";
+    "true t yes y 1 1.0 on wahr ja vrai oui verdadero sí si vero verdadeiro sim waar sant prawda истина";
+const FALSE: &str = "false f no n 0 0.0 off falsch nein faux non falso não onwaar nee falskt fałsz ложь";
 
 /// The states in which a user can sign in, at once or after choosing a password, without spaces and underscores.
 const ENABLED: &str = "enabled active activated provisioned pendinguseraction recovery passwordreset passwordexpired initial \
